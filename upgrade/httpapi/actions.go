@@ -15,30 +15,36 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
-// A BlobInfo is the answer to an upload. drpcli prints Path and Size.
+// A BlobInfo is the response body of a successful upload. Digital Rebar Provision's client drpcli prints Path and Size.
 type BlobInfo struct {
-	Path   string      // digest of the archive: the name under which it is kept
-	Size   int64       // bytes
+	Path string // the archive's digest, which is also its name in the store
+	Size int64  // the archive's size in bytes
+
+	// Staged describes the staged release. It is nil if the server is another implementation of the API.
 	Staged *api.Staged `json:",omitempty"`
 }
 
-// headerRun carries the id of the run that a start began, or found working.
+// headerRun is the response header with the ID of the run that a request started, or found in progress.
 const headerRun = "Upgrade-Run"
 
 const (
-	maxHead    = 2 << 20 // bytes of an archive.Head
+	maxHead    = 2 << 20 // maximum size of an encoded archive.Head
 	maxOptions = 64 << 10
-	smallTotal = time.Minute // for bodies of these sizes
+	smallTotal = time.Minute // time limit for reading a JSON body
 )
 
+// receive is the signature of Upgrader.Stage and Upgrader.Legacy.
 type receive func(context.Context, io.Reader, api.StageOptions) (api.Staged, error)
 
 func (h *Handler) stage(c *call) (reply, error) { return h.upload(c, "staged", h.c.Upgrader.Stage) }
 
+// legacy serves POST system/upgrade, which uploads an archive and starts the upgrade in one request.
 func (h *Handler) legacy(c *call) (reply, error) {
 	return h.upload(c, "staged and started", h.c.Upgrader.Legacy)
 }
 
+// upload validates an upload request and streams its body to receive. Only one upload is accepted at a time. done is
+// the message to log on success.
 func (h *Handler) upload(c *call, done string, receive receive) (reply, error) {
 	if err := checkUploadHeaders(c.r); err != nil {
 		return reply{}, err
@@ -52,7 +58,7 @@ func (h *Handler) upload(c *call, done string, receive receive) (reply, error) {
 		return reply{}, err
 	}
 	replace := c.r.URL.Query().Get("replace")
-	if replace != "" { // that removes what somebody has staged
+	if replace != "" { // replacing discards the staged archive
 		if err := h.permit(c.r, endpoint{rights: []Right{RightAbort}}); err != nil {
 			return reply{}, err
 		}
@@ -77,7 +83,7 @@ func (h *Handler) upload(c *call, done string, receive receive) (reply, error) {
 		Skip: sent.Skip, Forget: sent.Forget, Replace: replace, FetchByWave: sent.Rollout.FetchByWave})
 	if err != nil {
 		if b.err != nil {
-			return reply{}, b.err // what the upgrader saw is only that reading failed
+			return reply{}, b.err // more specific than the Upgrader's read error
 		}
 		return reply{}, b.explain(err)
 	}
@@ -88,6 +94,7 @@ func (h *Handler) upload(c *call, done string, receive receive) (reply, error) {
 	return rep, nil
 }
 
+// run serves POST run, which starts the upgrade to the staged release.
 func (h *Handler) run(c *call) (reply, error) {
 	o, err := h.runOptions(c, rollout.Start)
 	if err != nil {
@@ -106,6 +113,7 @@ func (h *Handler) start(c *call, o api.StartOptions) (reply, error) {
 	return runReply(run), nil
 }
 
+// runReply returns a 202 response with the run's ID in a header.
 func runReply(run string) reply {
 	rep := emptyReply(http.StatusAccepted)
 	rep.header[headerRun] = run
@@ -136,8 +144,8 @@ func (h *Handler) resume(c *call) (reply, error) {
 	return emptyReply(http.StatusNoContent), nil
 }
 
-// exec is how a leader of the reference product drives one of its members. Here nobody
-// commands another: it starts the run of all.
+// exec serves POST exec, with which a Digital Rebar Provision leader upgrades one member. Members of this library never
+// command each other, so exec starts the upgrade of all members, unless the staged release is already running.
 func (h *Handler) exec(c *call) (reply, error) {
 	installed, err := h.c.Upgrader.Installed(c.r.Context())
 	if err != nil {
@@ -157,7 +165,8 @@ func (h *Handler) unstage(c *call) (reply, error) {
 	return emptyReply(http.StatusNoContent), nil
 }
 
-// schemaUnchanged has a route of its own, since a released server would take an option of unstage for a plain one.
+// schemaUnchanged serves the request that declares that a failed migration changed nothing. It is a separate route,
+// because older library versions would ignore an option of unstage, and just unstage.
 func (h *Handler) schemaUnchanged(c *call) (reply, error) {
 	o := api.UnstageOptions{By: c.by, Note: c.note, SchemaUnchanged: c.r.URL.Query().Get("version")}
 	if o.SchemaUnchanged == "" {
@@ -185,12 +194,13 @@ func (h *Handler) plan(c *call) (reply, error) {
 		return reply{}, err
 	}
 	report.Problems = h.checksFor(c.r, report.Problems)
-	if len(report.Data) > 0 && !h.mayRun(c.r) { // they have the path of the data
+	if len(report.Data) > 0 && !h.mayRun(c.r) { // these lines contain the path of the data
 		report.Data = []string{redactedNotice}
 	}
 	return confirmRollout(c, jsonReply(http.StatusOK, report)), nil
 }
 
+// checkOptions parses the options of a check or plan request, including the archive head in the body of a POST.
 func (h *Handler) checkOptions(c *call) (api.CheckOptions, error) {
 	sent, err := h.runOptions(c, rollout.Check|rollout.Plan)
 	o, q := sent.ForCheck(), c.r.URL.Query()
@@ -201,7 +211,7 @@ func (h *Handler) checkOptions(c *call) (api.CheckOptions, error) {
 	if o.Probe, err = boolParam(q, "probe"); err != nil {
 		return o, err
 	}
-	// Only who could start the new program anyway has it started for a check.
+	// A probe executes the new binary, so it is only for members and for callers who may start an upgrade.
 	o.Probe = o.Probe && (strings.HasPrefix(c.path, peerRoutes) || h.mayRun(c.r))
 	if c.r.Method != http.MethodPost || c.r.ContentLength == 0 {
 		return o, nil
@@ -210,7 +220,7 @@ func (h *Handler) checkOptions(c *call) (api.CheckOptions, error) {
 	return o, h.decode(c, maxHead, o.Head, !strings.HasPrefix(c.path, peerRoutes))
 }
 
-// decode reads a JSON body of at most limit bytes into v.
+// decode reads a JSON body of at most limit bytes into v. If strict is set, unknown keys are an error.
 func (h *Handler) decode(c *call, limit int64, v any, strict bool) error {
 	if coding := c.r.Header.Get("Content-Encoding"); coding != "" {
 		return &api.Refusal{Kind: api.Invalid, Reason: ReasonMediaType,
@@ -237,7 +247,7 @@ func (h *Handler) decode(c *call, limit int64, v any, strict bool) error {
 		return b.err
 	}
 	if errors.Is(err, io.EOF) && b.n == 0 && b.want < 0 {
-		return nil // of unknown length, and empty
+		return nil // an empty body of unknown length
 	}
 	return &api.Refusal{Kind: api.Invalid, Reason: ReasonBadRequest,
 		Message: "the body is not the JSON expected here", Remedy: readDocs, Err: err}

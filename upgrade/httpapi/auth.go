@@ -2,7 +2,7 @@ package httpapi
 
 import "net/http"
 
-// BearerAuth is a ClientConfig.Auth for a token.
+// BearerAuth returns a function for [ClientConfig.Auth] that sends token as a bearer token.
 func BearerAuth(token string) func(*http.Request) error {
 	return func(r *http.Request) error {
 		r.Header.Set("Authorization", "Bearer "+token)
@@ -10,7 +10,7 @@ func BearerAuth(token string) func(*http.Request) error {
 	}
 }
 
-// BasicAuth is a ClientConfig.Auth for a user and a password.
+// BasicAuth returns a function for [ClientConfig.Auth] that uses HTTP Basic authentication.
 func BasicAuth(user, password string) func(*http.Request) error {
 	return func(r *http.Request) error {
 		r.SetBasicAuth(user, password)

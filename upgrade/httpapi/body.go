@@ -20,43 +20,43 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// A body reads what a client uploads, within limits of size and time, and turns
-// every way in which it can end too early into a refusal. It keeps nothing.
+// A body streams a request body while enforcing size and time limits. It reports every kind of premature end as an
+// *api.Refusal.
 type body struct {
 	src      io.Reader
-	rc       *http.ResponseController // nil if the writer takes no deadlines
-	pump     *pump                    // in its place
-	want     int64                    // bytes announced, -1 if unknown
+	rc       *http.ResponseController // nil if the ResponseWriter does not support deadlines
+	pump     *pump                    // enforces the deadlines if rc is nil
+	want     int64                    // Content-Length, or -1 if unknown
 	limit    int64
-	tooLarge *api.Refusal // for more than limit
+	tooLarge *api.Refusal // returned when limit is exceeded
 	idle     time.Duration
 	ends     time.Time
 	drop     func() // asks net/http to close the connection after the reply
 
 	n   int64
 	eof bool
-	err *api.Refusal // what ended it, other than its end
+	err *api.Refusal // the read error; nil after a clean EOF
 
-	mu      sync.Mutex      // for the deadline, and eof: Abort comes from elsewhere
-	aborted context.Context // done when nobody waits for more of it
+	mu      sync.Mutex      // guards the deadline and eof, since another goroutine may call Abort
+	aborted context.Context // done after Abort or close
 	abort   context.CancelFunc
 }
 
-// newBody reads the body of r. The caller must close it.
+// newBody returns a reader for the request body of c. It fails with tooLarge after limit bytes, and times out after
+// total. The caller must close it.
 func (h *Handler) newBody(c *call, limit int64, tooLarge *api.Refusal, total time.Duration) *body {
 	b := &body{src: c.r.Body, want: c.r.ContentLength, limit: limit, tooLarge: tooLarge, idle: h.c.UploadIdle, ends: time.Now().Add(total)}
 	b.aborted, b.abort = context.WithCancel(context.Background())
 	c.body = b
 	b.drop = func() {
-		if c.r.ProtoMajor < 2 { // a stream of HTTP/2 ends by itself
+		if c.r.ProtoMajor < 2 { // HTTP/2 ends just the stream
 			c.w.Header().Set("Connection", "close")
 		}
 	}
 	rc := http.NewResponseController(c.w)
 	if err := rc.SetReadDeadline(b.deadline()); err == nil {
 		b.rc = rc
-		// The server's own limits count from the head of the request, and would
-		// leave no time to answer a long upload.
+		// The server's write timeout starts at the request header, and would expire during a long upload.
 		_ = rc.SetWriteDeadline(time.Time{})
 		return b
 	}
@@ -65,6 +65,7 @@ func (h *Handler) newBody(c *call, limit int64, tooLarge *api.Refusal, total tim
 	return b
 }
 
+// deadline returns the deadline for the next read: the idle timeout or the overall limit, whichever comes first.
 func (b *body) deadline() time.Time {
 	d := time.Now().Add(b.idle)
 	if b.ends.Before(d) {
@@ -73,18 +74,18 @@ func (b *body) deadline() time.Time {
 	return d
 }
 
-// Abort ends a Read that waits for the client, and all later ones. It may be called at any
-// time: an Upgrader does so when its server ends.
+// Abort interrupts a blocked Read and makes later ones fail. It may be called at any time; an Upgrader calls it when
+// the server shuts down.
 func (b *body) Abort() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.abort()
-	if b.rc != nil && !b.eof { // once it is all there net/http waits for the client to go
+	if b.rc != nil && !b.eof { // after EOF, net/http is reading to detect a disconnect
 		_ = b.rc.SetReadDeadline(time.Now())
 	}
 }
 
-// setReadDeadline sets the deadline of the read that follows.
+// setReadDeadline sets the connection's deadline for the next read. It fails after Abort.
 func (b *body) setReadDeadline() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -95,14 +96,13 @@ func (b *body) setReadDeadline() error {
 	return nil
 }
 
-// markEOF notes that the whole body was read.
+// markEOF records that the whole body has been read, and clears the read deadline.
 func (b *body) markEOF() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.eof = true
 	if b.rc != nil {
-		// The deadline was for the body. net/http goes on reading, to notice that
-		// the client is gone.
+		// net/http keeps reading to detect a disconnect, and that read must not time out.
 		_ = b.rc.SetReadDeadline(time.Time{})
 	}
 }
@@ -117,8 +117,7 @@ func (b *body) Read(p []byte) (int, error) {
 	case len(p) == 0:
 		return 0, nil
 	}
-	// One byte more than allowed is asked for: an upload of just the limit is
-	// told from a longer one.
+	// Read one byte past the limit, to distinguish an upload of exactly that size from a longer one.
 	if remaining := b.limit + 1 - b.n; int64(len(p)) > remaining {
 		p = p[:remaining]
 	}
@@ -146,7 +145,7 @@ func (b *body) Read(p []byte) (int, error) {
 	return n, b.err
 }
 
-// truncatedError is the refusal for a body that ended by err, before its end.
+// truncatedError returns a refusal that explains why reading the body failed early with err.
 func (b *body) truncatedError(err error) *api.Refusal {
 	var netErr net.Error
 	if errors.As(err, &netErr) && netErr.Timeout() {
@@ -179,8 +178,8 @@ func (b *body) truncatedError(err error) *api.Refusal {
 
 const earlyRemedy = "Upload again; if it ends at the same place, raise the limit on request bodies in the middleware or proxy in front of the server."
 
-// close lets go of the connection. If the client has not sent everything, the
-// reply does not wait for the rest, as net/http would have it: it may never come.
+// close releases the reader. If the body is incomplete, it asks net/http to close the connection. Otherwise net/http
+// would delay the response to wait for the rest, which may never arrive.
 func (b *body) close() {
 	b.abort()
 	if b.pump != nil {
@@ -195,8 +194,8 @@ func (b *body) close() {
 	}
 }
 
-// explain adds a guess to a refusal of an archive whose upload ended at a round
-// number of bytes: a middleware may end a body of unknown length without a trace.
+// explain adds a hint to err if it rejects an archive whose upload ended at a suspiciously round size. A middleware may
+// silently truncate a body of unknown length.
 func (b *body) explain(err error) error {
 	const binary, decimal = 64 << 10, 1_000_000
 	var r *api.Refusal
@@ -215,7 +214,7 @@ func jsonTooLarge(limit int64) *api.Refusal {
 		Remedy:  "Send less: no setting raises this limit. An archive goes to system/upgrade/stage."}
 }
 
-// maxArchive returns upgrade.Config.MaxArchive of u; 0 if u does not tell.
+// maxArchive returns the upgrade.Config.MaxArchive of u, or 0 if u does not report it.
 func maxArchive(u Upgrader) int64 {
 	if l, ok := u.(interface{ MaxArchive() int64 }); ok {
 		return l.MaxArchive()
@@ -223,8 +222,8 @@ func maxArchive(u Upgrader) int64 {
 	return 0
 }
 
-// archiveTooLarge is the refusal for an upload of more than Config.MaxUpload. It names that field only where raising MaxArchive
-// alone would not help.
+// archiveTooLarge returns the refusal for an upload that exceeds Config.MaxUpload. The remedy mentions that field only
+// if raising MaxArchive would not be enough.
 func (h *Handler) archiveTooLarge() *api.Refusal {
 	limit, remedy := h.c.MaxUpload, "Pack less, or raise Config.MaxArchive of the server"
 	if own := maxArchive(h.c.Upgrader); own > 0 && own <= limit {
@@ -237,7 +236,7 @@ func (h *Handler) archiveTooLarge() *api.Refusal {
 		Message: fmt.Sprintf("the archive is larger than the %d bytes that this server accepts", limit)}
 }
 
-// checkUploadHeaders judges the headers of an upload.
+// checkUploadHeaders returns an error if the Content-Encoding or Content-Type of r is not valid for an archive.
 func checkUploadHeaders(r *http.Request) error {
 	if coding := r.Header.Get("Content-Encoding"); coding != "" && !strings.EqualFold(coding, "identity") {
 		return &api.Refusal{Kind: api.Invalid, Reason: ReasonMediaType,
@@ -263,7 +262,8 @@ func checkUploadHeaders(r *http.Request) error {
 	return refusal
 }
 
-// declaredDigest returns the digest that the client says its body has, "" if none.
+// declaredDigest returns the body's digest from the sha256 parameter or the Content-Digest header, or "" if the client
+// sent neither.
 func declaredDigest(r *http.Request) (archive.Digest, error) {
 	var found archive.Digest
 	add := func(raw []byte, err error, where, value string) error {
@@ -308,5 +308,5 @@ func badRequest(format string, args ...any) *api.Refusal {
 	return &api.Refusal{Kind: api.Invalid, Reason: ReasonBadRequest, Message: fmt.Sprintf(format, args...), Remedy: readDocs}
 }
 
-// readDocs is the remedy for who has written a request wrongly.
+// readDocs is the remedy for a malformed request.
 const readDocs = "Fix the request; openapi.yaml describes each route."

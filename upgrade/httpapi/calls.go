@@ -21,56 +21,61 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
-// ReasonUploadLost says that the connection was lost during an upload.
+// ReasonUploadLost is the reason code of the error that a [Client] returns if the connection breaks during an upload.
 const ReasonUploadLost = reasons.UploadLost
 
-// UploadOptions go with an upload.
+// UploadOptions are the options of [Client.Stage] and [Client.Legacy].
 type UploadOptions struct {
-	Digest archive.Digest // of the archive, for the server to compare; may be ""
-	Skip   []string       // ids of checks to go on without
-	Forget []string       // members that are gone for good
+	Digest archive.Digest // the archive's digest, which the server verifies; optional
+	Skip   []string       // IDs of prerequisite checks to skip
+	Forget []string       // IDs of permanently lost members to exclude from the upgrade
 
-	// Replace is the run whose staged archive this one replaces, unless that run has begun. A
-	// server of an earlier version refuses that.
+	// Replace is the ID of a staged upgrade whose archive this upload replaces, provided that the upgrade has not
+	// started. Servers with older library versions refuse this option.
 	Replace string
 
-	// FetchByWave is that of api.StageOptions. A server of an earlier version refuses or ignores it.
+	// FetchByWave lets the members of a fleet fetch the archive batch by batch during the upgrade, rather than all at
+	// upload time; see upgrade.StageOptions. Servers with older library versions refuse or ignore it.
 	FetchByWave bool
 
-	// Progress is told how many bytes have been sent, each time some were; may be
-	// nil. It is not called after the upload has returned.
+	// Progress, if not nil, is called repeatedly with the total number of bytes sent. It is not called after the upload
+	// has returned.
 	Progress func(sent int64)
 }
 
-// Stage uploads the archive in body, and returns once it is staged. size is its length in
-// bytes, or -1 if that is not known. An upload is sent again only if nothing of it was
-// read. After an error body may still be read for a moment. It is never closed.
+// Stage uploads the release archive in body, and returns once it is staged: verified and stored, but not installed.
+// size is its length in bytes, or -1 if unknown.
+//
+// The upload is retried only if nothing has been read from body. After an error, body may still be read briefly. Stage
+// never closes it.
 func (c *Client) Stage(ctx context.Context, body io.Reader, size int64, o UploadOptions) (api.Staged, error) {
 	return c.upload(ctx, "system/upgrade/stage", body, size, o)
 }
 
-// Legacy uploads an archive and starts it, for servers that know no other way.
+// Legacy uploads an archive like [Client.Stage], and starts the upgrade in the same request. It is for servers that
+// support only this single-request API.
 func (c *Client) Legacy(ctx context.Context, body io.Reader, size int64, o UploadOptions) (api.Staged, error) {
 	return c.upload(ctx, "system/upgrade", body, size, o)
 }
 
-// Run starts what is staged, and returns the ID of the run. The server ignores
-// StartOptions.By: it knows who asks. One with an earlier version refuses a Rollout.
+// Run starts the upgrade to the staged release, and returns the ID of the run. o.By is ignored, because the server
+// identifies the caller. Servers with older library versions refuse o.Rollout.
 func (c *Client) Run(ctx context.Context, o api.StartOptions) (string, error) {
 	q := queryOf(rollout.Start, rollout.Options{Skip: o.Skip, Forget: o.Forget, AllowOutage: o.AllowOutage, Plan: o.Plan})
 	body := rollout.Options{Rollout: o.Rollout, PauseAfter: max(o.PauseAfter, 0), BakeTime: o.BakeTime}
 	return c.begin(ctx, "run", q, body)
 }
 
-// Retry goes on after a run that failed, and returns the id of the new one.
+// Retry starts a new run that continues a failed upgrade or rollback, and returns its ID.
 func (c *Client) Retry(ctx context.Context, o api.RetryOptions) (string, error) {
 	q := queryOf(rollout.Retry, rollout.Options{Skip: o.Skip, Forget: o.Forget, AllowOutage: o.AllowOutage})
 	return c.begin(ctx, "retry", q, rollout.Options{})
 }
 
-// Rollback goes back to the previous version, and returns the ID of the run that does it.
-// A server with an earlier version does not know Now: it refuses a rollback while an
-// upgrade works. It refuses RestoreData and Rollout too.
+// Rollback starts a rollback to the previous version, and returns the ID of that run.
+//
+// Servers with older library versions do not support o.Now, and refuse a rollback during an upgrade. They also refuse
+// o.RestoreData and o.Rollout.
 func (c *Client) Rollback(ctx context.Context, o api.RollbackOptions) (string, error) {
 	q := queryOf(rollout.Rollback,
 		rollout.Options{Skip: o.Skip, Forget: o.Forget, AllowOutage: o.AllowOutage, To: o.To, Now: o.Now})
@@ -88,31 +93,33 @@ func (c *Client) begin(ctx context.Context, route string, query url.Values, body
 	return a.header.Get(headerRun), explainRollout(err)
 }
 
-// Commit gives up the way back: the programs that are kept for it are removed.
+// Commit finalizes an upgrade. The members delete their previous binaries, so rollback is no longer possible.
 func (c *Client) Commit(ctx context.Context) error {
 	_, err := c.ask(ctx, request{method: http.MethodPost, path: "system/upgrade/commit", changes: true})
 	return err
 }
 
-// Pause lets no further member begin its turn; a turn in flight is completed.
+// Pause stops further members from starting their upgrade. A member that has already started completes it.
 func (c *Client) Pause(ctx context.Context) error {
 	_, err := c.ask(ctx, request{method: http.MethodPost, path: "system/upgrade/pause", changes: true})
 	return err
 }
 
-// Resume lets a paused run go on.
+// Resume continues a paused upgrade or rollback.
 func (c *Client) Resume(ctx context.Context) error {
 	_, err := c.ask(ctx, request{method: http.MethodPost, path: "system/upgrade/resume", changes: true})
 	return err
 }
 
-// Unstage removes what is staged, and cancels a run that works.
+// Unstage discards the staged release, and cancels the upgrade or rollback if one is in progress.
 func (c *Client) Unstage(ctx context.Context) error {
 	_, err := c.ask(ctx, request{method: http.MethodDelete, path: "system/upgrade/stage", changes: true})
 	return err
 }
 
-// DeclareSchemaUnchanged retracts the NoWayBack of version in a fleet: see api.UnstageOptions.
+// DeclareSchemaUnchanged declares that the failed database migration of version changed nothing. In a fleet, this
+// retracts that version's NoWayBack call, which made the upgrade irreversible, so older members serve again. See
+// upgrade.UnstageOptions.
 func (c *Client) DeclareSchemaUnchanged(ctx context.Context, version string) error {
 	_, err := c.ask(ctx, request{method: http.MethodPost, path: "system/upgrade/schema-unchanged", changes: true,
 		query: url.Values{"version": {version}}})
@@ -124,18 +131,19 @@ func (c *Client) DeclareSchemaUnchanged(ctx context.Context, version string) err
 	return err
 }
 
-// Check asks whether an upgrade would work.
+// Check runs the prerequisite checks of an upgrade, and returns their results. It changes nothing.
 func (c *Client) Check(ctx context.Context, o api.CheckOptions) (api.CheckReport, error) {
 	var report api.CheckReport
 	return report, c.report(ctx, "system/upgrade/check", o, &report)
 }
 
-// Plan asks what a run would do.
+// Plan returns what an upgrade would do, without starting it.
 func (c *Client) Plan(ctx context.Context, o api.CheckOptions) (api.PlanReport, error) {
 	var report api.PlanReport
 	return report, c.report(ctx, "system/upgrade/plan", o, &report)
 }
 
+// report sends a check or plan request to path, and decodes the response into the value that into points to.
 func (c *Client) report(ctx context.Context, path string, o api.CheckOptions, into any) error {
 	q := request{method: http.MethodGet, path: path, query: queryOf(rollout.Check|rollout.Plan, rollout.Options{
 		Skip: o.Skip, Forget: o.Forget, AllowOutage: o.AllowOutage, BakeTime: o.BakeTime, Rollout: o.Rollout})}
@@ -162,14 +170,14 @@ func (c *Client) report(ctx context.Context, path string, o api.CheckOptions, in
 	return a.decode(into)
 }
 
-// Status asks how far an upgrade is.
+// Status returns the state of the members and the progress of the current or last upgrade.
 func (c *Client) Status(ctx context.Context) (api.Status, error) {
 	var s api.Status
 	a, err := c.ask(ctx, request{method: http.MethodGet, path: statusPath, query: statusQuery()})
 	if err != nil {
 		return s, err
 	}
-	var has struct{ Status *string } // every server says that, whatever its version
+	var has struct{ Status *string } // every library version sends this key
 	if err := a.decode(&has); err == nil && has.Status == nil {
 		return s, notTheAPI("what answers is another API: it says %s", excerptOf(a.body))
 	}
@@ -180,8 +188,8 @@ const statusPath = "system/upgrade/status"
 
 func statusQuery() url.Values { return url.Values{"view": {"2"}} }
 
-// Profile asks how far an upgrade is, in the form that existing clients know. If nothing
-// is staged, the refusal is of kind NotFound.
+// Profile returns the upgrade's progress in Digital Rebar Provision's format; new code should use [Client.Status]. If
+// nothing is staged, the error is a refusal of kind NotFound.
 func (c *Client) Profile(ctx context.Context) (tracking.Profile, error) {
 	var p tracking.Profile
 	a, err := c.ask(ctx, request{method: http.MethodGet, path: statusPath})
@@ -191,6 +199,7 @@ func (c *Client) Profile(ctx context.Context) (tracking.Profile, error) {
 	return p, a.decode(&p)
 }
 
+// upload posts an archive to path. It fails over to other servers and retries only while the archive is unread.
 func (c *Client) upload(ctx context.Context, path string, from io.Reader, size int64, o UploadOptions) (api.Staged, error) {
 	header := map[string]string{"Content-Type": "application/octet-stream", "Expect": "100-continue"}
 	if o.Digest != "" {
@@ -247,7 +256,7 @@ func decodeStaged(a response) (api.Staged, error) {
 	if err := a.decode(&info); err != nil {
 		return api.Staged{}, err
 	}
-	if info.Staged == nil { // another implementation of the contract
+	if info.Staged == nil { // another implementation of the API
 		return api.Staged{Release: archive.Release{Size: info.Size}}, nil
 	}
 	return *info.Staged, nil
@@ -261,13 +270,13 @@ func (c *Client) uploadOnce(ctx context.Context, to string, query url.Values, bo
 	addNote(r.Header, c.note)
 	r.ContentLength = size
 	if size == 0 {
-		r.Body = http.NoBody // a length of 0 beside a body means "unknown"
+		r.Body = http.NoBody // with a body, a ContentLength of 0 means "unknown"
 	}
 	return c.send(r, query, header)
 }
 
-// A uploadReader hands on the archive that is uploaded. The transport may go on
-// reading when the reply is there already; after stop it gets nothing more.
+// An uploadReader wraps the archive being uploaded, and reports progress. The transport may keep reading after the
+// response has arrived, so stop makes further reads fail.
 type uploadReader struct {
 	from     io.Reader
 	progress func(int64)
@@ -276,7 +285,7 @@ type uploadReader struct {
 	sent    int64
 	began   bool
 	stopped bool
-	err     error // of from, other than its end
+	err     error // the read error, other than io.EOF
 }
 
 // Read implements io.Reader.
@@ -316,7 +325,8 @@ func (s *uploadReader) wasRead() bool {
 	return s.began
 }
 
-// explain says what a lost connection means for what was sent.
+// explain returns the error for an upload that failed with err after it had begun. It distinguishes an unreadable
+// archive, a connection lost midway, and a lost response.
 func (s *uploadReader) explain(err error, size int64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

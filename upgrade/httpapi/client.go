@@ -22,66 +22,61 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// A ClientConfig says how a Client reaches its servers. Servers is required.
+// A ClientConfig configures a [Client]. Only Servers is required.
 type ClientConfig struct {
-	// Servers are the base URLs of servers that share a record, such as
-	// "https://10.0.0.11:8092". The one that answered last is asked first. If it does not
-	// answer, the others are asked in their order.
+	// Servers lists the base URLs of members of one cluster, such as "https://10.0.0.11:8092". The server that
+	// responded last is tried first, and then the others in order.
 	Servers []string
 
-	Prefix string // as Config.Prefix
+	Prefix string // the API's path prefix, as in [Config.Prefix]; DefaultPrefix if empty
 
-	// OnlyServers keeps Watch from asking other members of the cluster while none of
-	// Servers answers. Without it Watch finds them by the addresses in the status, and
-	// sends them the same credentials.
+	// OnlyServers restricts [Client.Watch] to Servers. By default, while none of them responds, Watch tries the other
+	// members at the addresses in the status, and sends them the same credentials.
 	OnlyServers bool
 
-	// HTTP makes the requests. If nil, it is a client that waits 5 seconds for a
-	// connection. Redirects are never followed, because uploads would be lost.
+	// HTTP sends the requests. If nil, a client with a 5-second connection timeout is used. Redirects are never
+	// followed, because uploads would be lost.
 	//
-	// A Transport of your own should set ExpectContinueTimeout. Otherwise the body of an
-	// upload is sent before the server has said whether it accepts it, and the reason of
-	// a refusal may be lost with the connection.
+	// A custom Transport should set ExpectContinueTimeout. Otherwise an upload is sent before the server has accepted
+	// it, and the reason for a refusal may be lost when the connection closes.
 	HTTP *http.Client
 
-	// CAFile is a file with the certificate of the authority that has signed those of the
-	// servers, in PEM or DER; "" for the authorities of this machine. It is read again
-	// when it has changed. HTTP must then have no Transport, or an *http.Transport.
+	// CAFile names the CA certificate file, in PEM or DER, with which to verify the servers. If empty, the system's CAs
+	// are used. The file is reloaded when it changes. With CAFile, the Transport of HTTP must be nil or an
+	// *http.Transport.
 	CAFile string
 
 	// Auth adds credentials to a request, each time it is sent; nil adds none.
 	Auth func(r *http.Request) error
 
-	// Note is sent in headers with each request that changes something. A server with an earlier version ignores it.
-	// Its Reason has at most 200 bytes and its LocalUser 64, each on one line. The Note in the options of a call is not sent.
+	// Note is an audit note that is sent in the headers of every state-changing request. Its Reason is limited to one
+	// line of 200 bytes, and its LocalUser to one line of 64. The Note in a call's options is not sent. Servers with
+	// older library versions ignore notes.
 	Note tracking.Note
 
-	// Silent, if not nil, is called when a server has not answered a question for some
-	// seconds. next is the server that is then asked as well, or "" if there is none. A
-	// request that changes something is sent to one server only, which may take its time:
-	// Silent is not called for it.
+	// Silent, if not nil, is called when a server has not responded to a read-only request for a few seconds. next is
+	// the server that is now also asked, or "" if there is none. It is not called for state-changing requests, which
+	// wait for a single server.
 	Silent func(server, next string)
 
-	// Refresh, if not nil, is called after a 401, and the request is then sent once more.
-	// Use it to log in again: a token may not be valid any more after the server has
-	// restarted.
+	// Refresh, if not nil, is called after a 401 response, and the request is then retried once. Use it to log in
+	// again, since a server restart may invalidate a token.
 	Refresh func(ctx context.Context) error
 
-	Timeout time.Duration // for the answer to a request without upload; one minute if zero
+	Timeout time.Duration // time limit for each attempt of a request, except uploads; one minute if zero
 
-	// Retries is how often a request without upload is sent again if no server answers,
-	// or if a proxy says that none does (502, 503, 504). One that changes nothing is also
-	// sent again after a 429. It is sent again after 0.2, 0.5, 1, 2 and then every 3
-	// seconds. 6 if zero, never if negative.
+	// Retries is how many times a request other than an upload is retried if no server responds, or a proxy responds
+	// with 502, 503 or 504. Read-only requests are also retried after a 429. The delays are 0.2, 0.5, 1, 2 and then 3
+	// seconds. Zero means 6 retries, and a negative value means none.
 	Retries int
 }
 
-// A Client calls the routes of a Handler. If a server refuses something, the error is an
-// *api.Refusal, as if it had been called directly. If no server has answered, it is one
-// of kind Unavailable. A Client is safe for concurrent use.
+// A Client calls the upgrade API that a [Handler] serves. If a server refuses a request, the error is the
+// *upgrade.Refusal that a direct call would return. If no server responds, it is a refusal of kind Unavailable. A
+// Client is safe for concurrent use.
 type Client struct {
 	servers     []string
-	prefix      string // between slashes
+	prefix      string // with leading and trailing slashes
 	onlyServers bool
 	http        *http.Client
 	note        tracking.Note
@@ -94,7 +89,7 @@ type Client struct {
 	lastContact atomic.Pointer[contact]
 }
 
-// NewClient returns a Client for c. It sends nothing.
+// NewClient validates c and returns a [Client]. It does not contact any server.
 func NewClient(c ClientConfig) (*Client, error) {
 	if len(c.Servers) == 0 {
 		return nil, errors.New("httpapi: new client: no server to ask")
@@ -134,7 +129,7 @@ func NewClient(c ClientConfig) (*Client, error) {
 	return client, nil
 }
 
-// withCAFile has a transport go by the authorities in file.
+// withCAFile returns a transport based on t that trusts the CA certificates in file.
 func withCAFile(t http.RoundTripper, file string) (http.RoundTripper, error) {
 	if _, err := certfile.Pool(file); err != nil {
 		return nil, err
@@ -146,7 +141,7 @@ func withCAFile(t http.RoundTripper, file string) (http.RoundTripper, error) {
 	return &certfile.Transport{Base: base, File: file}, nil
 }
 
-// checkServer says how the address of a server is written, if this is none.
+// checkServer returns an error that shows the expected form if text is not a valid server URL.
 func checkServer(text string) error {
 	u, err := url.Parse(text)
 	if err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != "" && u.RawQuery == "" &&
@@ -160,28 +155,27 @@ func checkServer(text string) error {
 	return fmt.Errorf("%q is not a server address, such as https://127.0.0.1:8092", text)
 }
 
-// A request is a request without upload.
+// A request describes an API request other than an upload.
 type request struct {
 	method, path string
 	query        url.Values
 	header       map[string]string
 	body         []byte // JSON
 	timeout      time.Duration
-	changes      bool // the server does something for it
+	changes      bool // the request changes state on the server
 }
 
-// An response is a reply with a status below 400.
+// A response is an HTTP response with a status below 400.
 type response struct {
 	status int
 	header http.Header
 	body   []byte
 }
 
-// errNoAnswer ends an exchange that took longer than it may.
+// errNoAnswer is the cancellation cause of a request that timed out.
 var errNoAnswer = errors.New("no answer in time")
 
-// exchange sends q to server, twice if the first answer is a 401 that can be
-// helped.
+// exchange sends q to server. After a 401, it refreshes the credentials if it can, and retries once.
 func (c *Client) exchange(ctx context.Context, server string, q request) (response, error) {
 	a, err := c.once(ctx, server, q)
 	if c.refresh == nil || !errors.Is(err, ErrUnauthenticated) {
@@ -193,6 +187,7 @@ func (c *Client) exchange(ctx context.Context, server string, q request) (respon
 	return c.once(ctx, server, q)
 }
 
+// once sends q to server a single time, with a timeout.
 func (c *Client) once(ctx context.Context, server string, q request) (response, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, cmp.Or(q.timeout, c.timeout), errNoAnswer)
 	defer cancel()
@@ -213,7 +208,8 @@ func (c *Client) once(ctx context.Context, server string, q request) (response, 
 	return c.send(r, q.query, q.header)
 }
 
-// send sends r and reads the whole reply.
+// send adds the query, headers and credentials to r, sends it, and reads the whole response. Error statuses, redirects
+// and responses that are not JSON are returned as errors.
 func (c *Client) send(r *http.Request, query url.Values, header map[string]string) (response, error) {
 	r.URL.RawQuery = query.Encode()
 	r.Header.Set("Accept", "application/json")
@@ -259,13 +255,13 @@ func (a response) decode(v any) error {
 	return nil
 }
 
-// temporary reports whether the same request may be answered later.
+// temporary reports whether a request that failed with err may succeed later.
 func temporary(err error) bool {
 	var r *api.Refusal
 	return errors.As(err, &r) && r.Kind == api.Unavailable && r.Reason != ReasonCertificate
 }
 
-// busy reports whether err is a 429, of a server or of a proxy.
+// busy reports whether err is a 429 from a server or a proxy.
 func busy(err error) bool {
 	var r *api.Refusal
 	return errors.As(err, &r) && r.Kind == api.Busy

@@ -103,7 +103,7 @@ func TestRefusalsComeBack(t *testing.T) {
 	}
 }
 
-// answering is a server that gives one answer.
+// answering returns a Client whose server always sends the given response.
 func answering(t testing.TB, status int, kind, body string) *httpapi.Client {
 	s := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", kind)
@@ -150,7 +150,7 @@ func TestForeignAnswers(t *testing.T) {
 	}
 }
 
-// Where no body is expected, the type still tells.
+// The content type reveals a foreign response even if no body is expected.
 func TestForeignAnswerToUnstage(t *testing.T) {
 	err := answering(t, 200, "text/html", "<html>log in").Unstage(t.Context())
 	var r *upgrade.Refusal
@@ -159,7 +159,7 @@ func TestForeignAnswerToUnstage(t *testing.T) {
 	}
 }
 
-// What a server says of its trouble is not lost to the silence of the next.
+// One server's error response takes precedence over the next server's connection failure.
 func TestTroubleTellsMoreThanSilence(t *testing.T) {
 	s := trips(func(r *http.Request) (*http.Response, error) {
 		if r.URL.Host == "a" {
@@ -242,7 +242,7 @@ func TestRetriesEnd(t *testing.T) {
 		if _, err := c.Run(t.Context(), upgrade.StartOptions{}); err != nil || n != 4 {
 			t.Errorf("%d attempts, %v", n, err)
 		}
-		// By the caller's context, with its cause.
+		// The caller's context ends the retries, and its cause is reported.
 		n = -1000
 		why := errors.New("Ctrl-C")
 		ctx, cancel := context.WithTimeoutCause(t.Context(), 2*time.Second, why)
@@ -251,7 +251,7 @@ func TestRetriesEnd(t *testing.T) {
 		if err := c.Unstage(ctx); !errors.Is(err, why) || time.Since(began) != 2*time.Second {
 			t.Errorf("%v after %v", err, time.Since(began))
 		}
-		// By a server that accepts and says nothing: not asked again.
+		// A request that times out is not retried.
 		n = 0
 		hang := trips(func(r *http.Request) (*http.Response, error) {
 			n++

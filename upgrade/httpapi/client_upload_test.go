@@ -46,7 +46,7 @@ func TestRefresh(t *testing.T) {
 	if put, err := c.Stage(t.Context(), strings.NewReader("abc"), 3, httpapi.UploadOptions{}); err != nil || put.Release.Size != 3 || refreshed != 2 {
 		t.Errorf("Stage: %v, %v, refreshed %d times", put, err, refreshed)
 	}
-	// Once is enough.
+	// Credentials are refreshed only once.
 	token.Store("old")
 	c = client(t, httpapi.ClientConfig{Servers: []string{s.URL}, Auth: httpapi.BearerAuth("old"), Refresh: func(context.Context) error { refreshed++; return nil }})
 	if _, err := c.Status(t.Context()); !errors.Is(err, httpapi.ErrUnauthenticated) || refreshed != 3 {
@@ -103,7 +103,7 @@ func TestUploadLost(t *testing.T) {
 	}
 }
 
-// Certificates that nobody trusts do not become trusted by asking again.
+// An untrusted certificate is not retried.
 func TestUntrustedCertificate(t *testing.T) {
 	s := httptest.NewUnstartedServer(handler(t, config(staged())))
 	s.Config.ErrorLog = log.New(io.Discard, "", 0)

@@ -16,115 +16,123 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// DefaultPrefix is the path below which existing clients expect the routes.
+// DefaultPrefix is the default URL path prefix of the API. Clients of Digital Rebar Provision expect it.
 const DefaultPrefix = "/api/v3"
 
-// Limits of a Config that does not set them.
+// Default values of the upload limits in [Config].
 const (
 	DefaultMaxUpload   = archive.DefaultMaxSize // bytes
 	DefaultUploadIdle  = 30 * time.Second
 	DefaultUploadTotal = time.Hour
 )
 
-// MaxWait bounds how long a request with Prefer: wait is held.
+// MaxWait is the longest time for which a [Handler] holds a long poll, which is a request with "Prefer: wait".
 const MaxWait = 60 * time.Second
 
-// MaxWaiting is how many requests with Prefer: wait a Handler holds for callers with
-// RightRun, and how many for all others. One more gets 429 unless there is a change to report.
+// MaxWaiting is the number of long polls (requests with "Prefer: wait") that a [Handler] holds at once. It applies
+// separately to callers with [RightRun] and to all others. Further long polls get 429, unless there is already a change
+// to report.
 const MaxWaiting = 256
 
-// A Right is what a caller needs for a request.
+// A Right is a permission that a request requires. [Config.Authorize] grants or denies it.
 type Right string
 
-// Rights. They are separate so that, for example, one team may stage a release
-// and only another may start it.
+// The API's permissions. They are separate so that, for example, one team may upload a release and only another may
+// install it.
 const (
 	RightStage  Right = "stage"  // upload an archive
-	RightRun    Right = "run"    // start what is staged; retry, rollback, commit, resume, pause
-	RightAbort  Right = "abort"  // unstage, cancel, pause; a rollback that cancels, with run
-	RightStatus Right = "status" // read anything; check and plan, which change nothing
-	RightPeer   Right = "peer"   // what only members ask of each other
+	RightRun    Right = "run"    // start, pause, resume, retry, roll back or commit an upgrade; restart members
+	RightAbort  Right = "abort"  // discard an upload, cancel or pause; with RightRun, cancel and roll back at once
+	RightStatus Right = "status" // read the status and history; request checks and plans, which change nothing
+	RightPeer   Right = "peer"   // send the requests that members use among themselves
 )
 
-// ErrUnauthenticated says that it is not known who asks. Wrap it in an error of
-// Config.Authorize, so that the answer is 401; other errors give 403. Errors of a Client
-// wrap it if a server has answered 401.
+// ErrUnauthenticated means that the caller's credentials are missing or invalid. [Config.Authorize] wraps it to respond
+// with 401 rather than 403. A [Client] wraps it when a server responds with 401.
 var ErrUnauthenticated = errors.New("not authenticated")
 
-// An Upgrader does what the routes ask for. *upgrade.Orchestrator is one. Its methods are
-// called concurrently. If one of them refuses, the error is or wraps an *api.Refusal. Any
-// other error is answered with 500 and its text. The context of a call ends with its
-// request. The result of one call of Status or Record may be sent to several callers.
+// An Upgrader performs the operations that a [Handler] exposes. *upgrade.Orchestrator implements it.
 //
-// Upgrader is frozen: applications implement and wrap it, so it never gets another method. A new
-// command gets a small interface of its own, as [Historian] is, and the handler asks the Upgrader
-// for it by a type assertion. If the Upgrader lacks it, that route alone is refused, with the kind
-// api.Unsupported (501) and a reason of its own, such as [ReasonNoHistory]. A wrapper hides such a
-// method unless it passes it on, or embeds *upgrade.Orchestrator and not this interface.
+// Its methods are called concurrently, with a context that ends with the request. To refuse a request, return or wrap
+// an *upgrade.Refusal. Any other error results in a 500 with the error's text. One result of Status or Record may be
+// sent to several callers.
+//
+// # Optional methods
+//
+// Applications implement and wrap Upgrader, so it will never gain a method. New operations get small interfaces such as
+// [Historian], which the handler detects by type assertion. If one is not implemented, only its route is refused, with
+// the kind Unsupported (501) and a specific reason such as [ReasonNoHistory]. A wrapper hides these methods unless it
+// forwards them, or embeds *upgrade.Orchestrator rather than this interface.
 type Upgrader interface {
-	// Stage reads an archive from body and stages it. An error of body must be
-	// wrapped. What a failed call read is gone when it returns.
+	// Stage reads a release archive from body and stores it for a later Start. It must wrap any error from body. If it
+	// fails, it discards what it has read before returning.
 	Stage(ctx context.Context, body io.Reader, o api.StageOptions) (api.Staged, error)
 
-	// Legacy does Stage and Start in one, for clients that know no other way. In
-	// a cluster it is refused before body is read. Clients need the whole reply:
-	// what it started must not restart before that is out. An Orchestrator sees to
-	// it by the Drain of its Config, or waits GraceTime where there is none.
+	// Legacy combines Stage and Start, for clients that only use the single-request API. In a cluster, it refuses
+	// before reading body. The server must not restart until the whole response has been sent. An Orchestrator ensures
+	// this by calling Config.Drain, or by waiting for GraceTime if there is no Drain.
 	Legacy(ctx context.Context, body io.Reader, o api.StageOptions) (api.Staged, error)
 
-	// Start starts what is staged and returns the id of the run, without waiting
-	// for it; the restart waits for the reply as after Legacy. Starting a run that is
-	// working succeeds: clients repeat a request whose reply was lost.
+	// Start begins the upgrade to the staged release, and returns the run's ID without waiting for it to finish. As
+	// with Legacy, the restart waits for the response. Start succeeds if the run is already in progress, because
+	// clients repeat a request whose response was lost.
 	Start(ctx context.Context, o api.StartOptions) (run string, err error)
 
-	// Retry goes on after a run that failed, as a run of its own, and returns its
-	// id. Retrying while that one works succeeds.
+	// Retry starts a new run that continues a failed one, and returns its ID. Repeating the call while the new run is
+	// in progress succeeds.
 	Retry(ctx context.Context, o api.RetryOptions) (run string, err error)
 
-	// Rollback goes back to the programs that are kept, as a run of its own, and
-	// returns its id. Repeating it while that one works succeeds. Commit gives them
-	// up and returns once that is on record; repeating it succeeds.
+	// Rollback starts a run that reinstalls the previous binaries, and returns its ID. Repeating the call while that
+	// run is in progress succeeds.
 	Rollback(ctx context.Context, o api.RollbackOptions) (run string, err error)
+
+	// Commit finalizes an upgrade, so that the members delete their previous binaries. It returns once the decision is
+	// stored, and is idempotent.
 	Commit(ctx context.Context, o api.CommitOptions) error
 
-	// Pause lets no further member begin, Resume lets them again. Both return once
-	// that is on record, and repeating either succeeds.
+	// Pause stops further members from starting their upgrade. It returns once the pause is stored, and is idempotent.
 	Pause(ctx context.Context, o api.PauseOptions) error
+
+	// Resume continues a paused run. It returns once the change is stored, and is idempotent.
 	Resume(ctx context.Context, o api.PauseOptions) error
 
-	// Unstage removes what is staged, and cancels the run if one is working.
-	// Repeating it after a lost reply succeeds. Where nothing was there to remove,
-	// then or before, it is a refusal of kind NotFound.
+	// Unstage discards the staged release, and cancels the run if one is in progress. Repeating the call after a lost
+	// response succeeds. If there was never anything to discard, it returns a refusal of kind NotFound.
 	Unstage(ctx context.Context, o api.UnstageOptions) error
 
-	// Check judges the prerequisites, and Plan says what a run would do. Neither
-	// changes anything.
+	// Check runs the prerequisite checks of an upgrade. It changes nothing.
 	Check(ctx context.Context, o api.CheckOptions) (api.CheckReport, error)
+
+	// Plan returns what an upgrade would do. It changes nothing.
 	Plan(ctx context.Context, o api.CheckOptions) (api.PlanReport, error)
 
-	// Status returns the record as the document for our own clients, Record as it
-	// is.
+	// Status returns the status document that this library's clients display.
 	Status(ctx context.Context) (api.Status, error)
+
+	// Record returns the current run as it is stored in the members' shared state.
 	Record(ctx context.Context) (tracking.Run, error)
 
-	// Wait returns once the record has changed after since, and the place to wait
-	// from next; with "" at once, with the place that is now. No change between
-	// two such calls is missed.
+	// Wait blocks until the shared upgrade state has changed after revision since, and returns the revision to pass to
+	// the next call. If since is "", it returns the current revision immediately. No change between two calls is
+	// missed.
 	Wait(ctx context.Context, since tracking.Revision) (tracking.Revision, error)
 
-	// PeerReport says what this member is, PeerBlob opens an archive that the
-	// record names, and returns its size; the reader is closed. Both are what other
-	// members ask for. PeerLook has this one look at the record.
+	// PeerReport returns this member's description of itself, for another member.
 	PeerReport(ctx context.Context) (api.PeerReport, error)
+
+	// PeerBlob opens an archive that the shared upgrade state refers to, so that another member can download it. It
+	// also returns the archive's size. The handler closes the reader.
 	PeerBlob(ctx context.Context, d archive.Digest) (io.ReadSeekCloser, int64, error)
+
+	// PeerLook makes this member reread the shared upgrade state, at another member's request.
 	PeerLook(ctx context.Context) error
 
-	// Installed reports whether the program of the staged release is the one that
-	// runs.
+	// Installed reports whether the running binary is that of the staged release.
 	Installed(ctx context.Context) (bool, error)
 }
 
-// A Logger takes the log lines of the handler. hclog.Logger and *slog.Logger are Loggers.
+// A Logger receives the log messages of a [Handler], with alternating keys and values in args. hclog.Logger and
+// *slog.Logger implement it.
 type Logger interface {
 	Debug(msg string, args ...any)
 	Info(msg string, args ...any)
@@ -132,64 +140,62 @@ type Logger interface {
 	Error(msg string, args ...any)
 }
 
-// A Config says what a Handler serves, and to whom. Upgrader and Authorize are required.
+// A Config configures a [Handler]. Upgrader and Authorize are required.
 type Config struct {
+	// Upgrader performs the requested operations. It is usually an *upgrade.Orchestrator.
 	Upgrader Upgrader
 
-	// Authorize decides whether r may use a right. It is called before the body is read,
-	// and must not read it.
+	// Authorize returns nil if the caller of r has the given permission. It is called before the body is read, and must
+	// not read it.
 	//
-	// An error refuses the request, and its text is sent to the caller. The answer is 401
-	// if it wraps ErrUnauthenticated. If it wraps an *api.Refusal, that decides (of kind
-	// Unavailable if your token service is down, for example). Otherwise it is 403.
+	// An error refuses the request, and its text is sent to the caller. The status is 401 if the error wraps
+	// [ErrUnauthenticated]. If it wraps an *upgrade.Refusal, the refusal determines the status; for example, use the
+	// kind Unavailable while your token service is down. Otherwise the status is 403.
 	//
-	// Authorize is also called to find out which buttons and details to show to the
-	// caller, and which limits apply. So a "no" does not mean that somebody has tried
-	// something.
+	// Authorize is also called to decide which buttons, details and limits apply to a caller, so a denial does not
+	// imply an attempt at a forbidden action.
 	Authorize func(r *http.Request, right Right) error
 
-	// Principal returns the name of the caller, for the record. The address of the client
-	// if nil.
+	// Principal returns the caller's name, which is logged and stored with the changes that the caller makes. If nil,
+	// the client's network address is used.
 	Principal func(r *http.Request) string
 
 	// Challenge is the WWW-Authenticate header of a 401; "Bearer" if empty.
 	Challenge string
 
-	// Prefix is the path that the routes lie below; DefaultPrefix if empty. It is
-	// what a request still has when it gets here: "/" behind an http.StripPrefix
-	// that took everything off.
+	// Prefix is the URL path prefix of all routes; [DefaultPrefix] if empty. It must match the path as the handler sees
+	// it, so use "/" if http.StripPrefix has removed the whole prefix.
 	Prefix string
 
-	// MaxUpload bounds the bytes of one upload. Leave it zero: then upgrade.Config.MaxArchive is the one limit. For an
-	// Upgrader without the method MaxArchive of *upgrade.Orchestrator, zero is DefaultMaxUpload.
+	// MaxUpload is the maximum size of an upload in bytes. Normally leave it zero, so that upgrade.Config.MaxArchive is
+	// the only limit. If the Upgrader lacks the MaxArchive method of *upgrade.Orchestrator, zero means
+	// [DefaultMaxUpload].
 	MaxUpload int64
 
-	UploadIdle  time.Duration // between two pieces of an upload; DefaultUploadIdle if zero
-	UploadTotal time.Duration // of one upload; DefaultUploadTotal if zero
+	UploadIdle  time.Duration // how long an upload may send no data; DefaultUploadIdle if zero
+	UploadTotal time.Duration // time limit for a whole upload; DefaultUploadTotal if zero
 
-	// Origins are websites whose pages may send requests other than GET, in the form
-	// "https://host:port". The pages of the server itself always may. Others are refused,
-	// because a browser sends the operator's credentials along (see
-	// http.CrossOriginProtection).
+	// Origins lists the web origins, as "https://host:port", whose pages may send requests other than GET. The server's
+	// own pages are always allowed. All others are refused, because browsers attach the operator's credentials; see
+	// [http.CrossOriginProtection].
 	//
-	// With Page they may also read the answers. So name the other members of the cluster
-	// here: then the page of a member goes on through them while that member restarts.
+	// If Page is set, these origins may also read responses (CORS). List the other members of the cluster, so that a
+	// member's status page can use them while that member restarts.
 	Origins []string
 
-	// Page serves a status page for browsers at system/upgrade/. It shows how far the
-	// upgrade is, and has buttons for what the caller may do.
+	// Page enables a status page for browsers at system/upgrade/ under Prefix. It shows the upgrade's progress, and has
+	// buttons for the actions that the caller is permitted.
 	Page bool
 
-	// Draining returns a channel that is closed when the server is about to restart.
-	// Requests that only wait for a change are answered at once then. It may be nil. At
-	// any other end of the server the Handler knows it from Upgrader.Wait.
+	// Draining, if not nil, returns a channel that is closed when the server is about to restart. Pending long polls
+	// are then answered immediately. The handler detects other kinds of shutdown through [Upgrader.Wait].
 	Draining func() <-chan struct{}
 
-	Logger Logger // none if nil
+	Logger Logger // receives log messages; if nil, nothing is logged
 }
 
-// New returns the Handler for c. Authorize is required: without it, anybody who can reach
-// the server could install a program.
+// New validates c and returns a [Handler] for the upgrade API. c.Authorize is required, because anyone who can reach
+// the server could otherwise install a binary.
 func New(c Config) (*Handler, error) {
 	switch {
 	case c.Upgrader == nil:

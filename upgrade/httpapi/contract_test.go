@@ -33,7 +33,7 @@ func raw(t *testing.T, s *httptest.Server, request string) string {
 	if _, err := io.WriteString(conn, strings.ReplaceAll(request, "\n", "\r\n")); err != nil {
 		t.Fatal(err)
 	}
-	// The reply has to be whole without the end of the connection.
+	// The response must be complete while the connection is still open.
 	var wire bytes.Buffer
 	method, _, _ := strings.Cut(request, " ")
 	resp, err := http.ReadResponse(bufio.NewReader(io.TeeReader(conn, &wire)), &http.Request{Method: method})
@@ -47,15 +47,15 @@ func raw(t *testing.T, s *httptest.Server, request string) string {
 }
 
 const (
-	// What drpcli v4.7.0 sends with each request.
+	// The headers that drpcli v4.7.0 sends with each request.
 	common = "Host: 127.0.0.1:8092\nUser-Agent: Go-http-client/1.1\n"
 	always = "Accept: application/json\nAuthorization: Bearer tok123\nCache-Control: no-store\n"
 
 	noBody = "Cache-Control: no-store\nContent-Type: application/json\nX-Content-Type-Options: nosniff\n"
 )
 
-// The requests are those of the real client (chunked upload; a run of length 0),
-// the replies what it needs: above all the JSON type on each.
+// The requests are those of drpcli (a chunked upload, and run with an empty body). Above all, it needs the JSON content
+// type on every response.
 func TestContractTranscripts(t *testing.T) {
 	f := staged()
 	f.stage = func(_ context.Context, body io.Reader, _ upgrade.StageOptions) (upgrade.Staged, error) {
@@ -129,7 +129,7 @@ func TestContractNotModified(t *testing.T) {
 	}
 }
 
-// h2 serves h over TLS and HTTP/2, as drpcli speaks it where it is offered.
+// h2 serves h over TLS and HTTP/2, which drpcli prefers.
 func h2(t *testing.T, h http.Handler) (*httptest.Server, *http.Client) {
 	t.Helper()
 	s := httptest.NewUnstartedServer(h)
@@ -181,8 +181,7 @@ func TestContractOverHTTP2(t *testing.T) {
 	}
 }
 
-// A repeated run and a repeated unstage are the upgrader's to allow: nothing here
-// keeps a second one from it.
+// The handler forwards repeated run and unstage requests; the Upgrader decides whether to allow them.
 func TestRepeatedRequestsReachTheUpgrader(t *testing.T) {
 	f := staged()
 	f.set("", func(r *tracking.Run) { r.Status = tracking.Working })

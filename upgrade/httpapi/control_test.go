@@ -57,7 +57,7 @@ func rollbackOptions(o upgrade.RetryOptions) upgrade.RollbackOptions {
 	return upgrade.RollbackOptions{By: o.By, Skip: o.Skip, Forget: o.Forget, AllowOutage: o.AllowOutage}
 }
 
-// The data are restored only by a request that says so.
+// Data is restored only if the request asks for it.
 func TestRollbackRestoreData(t *testing.T) {
 	f := staged()
 	h := handler(t, config(f))
@@ -71,7 +71,7 @@ func TestRollbackRestoreData(t *testing.T) {
 	}
 }
 
-// Only a rollback can cancel what works.
+// Only rollback accepts the option that cancels a run in progress.
 func TestRollbackNow(t *testing.T) {
 	f := staged()
 	h := handler(t, config(f))
@@ -111,7 +111,7 @@ func TestAllowOutage(t *testing.T) {
 			t.Errorf("%s with a value that nobody knows: %s", path, r.Status)
 		}
 	}
-	// The single-step request and the one of a leader ask for no outage.
+	// The single-request upgrade and exec never allow an outage.
 	for _, path := range []string{"", "/exec"} {
 		f.start = upgrade.StartOptions{}
 		do(h, "POST", "/api/v3/system/upgrade"+path+"?allow-outage=1", "PK")
@@ -121,8 +121,7 @@ func TestAllowOutage(t *testing.T) {
 	}
 }
 
-// Who may cancel may pause, and who may run may as well; nobody else. All that
-// begins a run, or gives up the way back, is for who may run.
+// Pausing requires RightAbort or RightRun. Starting any run, or committing, requires RightRun.
 func TestRightsToSteer(t *testing.T) {
 	for has, want := range map[string][5]int{
 		"abort":        {204, 403, 403, 403, 403},
@@ -199,7 +198,7 @@ func TestClientWishes(t *testing.T) {
 	}
 }
 
-// What is asked of the client arrives, whole, with each call.
+// Every option of every Client call reaches the Upgrader.
 func TestClientOptionsArrive(t *testing.T) {
 	f := staged()
 	cfg := config(f)
@@ -239,7 +238,7 @@ func TestClientOptionsArrive(t *testing.T) {
 	}
 }
 
-// Who may stage and not abort does not remove what somebody else has staged.
+// Replacing a staged archive requires RightAbort in addition to RightStage.
 func TestReplaceNeedsAbort(t *testing.T) {
 	c := config(staged())
 	c.Authorize = func(_ *http.Request, right httpapi.Right) error {

@@ -7,12 +7,11 @@ import (
 	"time"
 )
 
-// A pump reads with a deadline from what knows none. Its one goroutine reads
-// into a buffer of its own: after a deadline it may still be at it, and ends when
-// the connection does.
+// A pump adds deadlines to a reader that does not support them. A goroutine does the reading, into a private buffer,
+// because its read may outlast the deadline and block until the connection closes.
 type pump struct {
 	ask  chan struct{}
-	got  chan piece // of capacity one: the goroutine never waits to be heard
+	got  chan piece // buffered, so that the goroutine never blocks on sending
 	quit chan struct{}
 	rest []byte
 	err  error
@@ -23,6 +22,7 @@ type piece struct {
 	err  error
 }
 
+// newPump starts a goroutine that reads from r on demand, so that callers can time out. Closing quit stops it.
 func newPump(r io.Reader) *pump {
 	p := &pump{ask: make(chan struct{}), got: make(chan piece, 1), quit: make(chan struct{})}
 	go func() {
@@ -39,7 +39,7 @@ func newPump(r io.Reader) *pump {
 	return p
 }
 
-// read ends at the deadline, or when aborted is closed. It must not be called again after
+// read is like io.Reader's Read, but fails at the deadline or when aborted is closed. It must not be called again after
 // an error.
 func (p *pump) read(into []byte, deadline time.Time, aborted <-chan struct{}) (int, error) {
 	if len(p.rest) == 0 && p.err == nil {
@@ -63,8 +63,8 @@ func (p *pump) read(into []byte, deadline time.Time, aborted <-chan struct{}) (i
 	return n, p.err
 }
 
-// readPiece keeps a panic of r, which may be some middleware's, from ending the
-// process: no server recovers those of other goroutines.
+// readPiece reads once from r, and converts a panic into an error. r may come from a middleware, and net/http recovers
+// panics only in the handler's goroutine.
 func readPiece(r io.Reader, buf []byte) (got piece) {
 	defer func() {
 		if v := recover(); v != nil {

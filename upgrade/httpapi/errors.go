@@ -12,32 +12,31 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// An Error is the body of every answer with a status of 400 or more. A Client returns an
-// *Error only if the server has failed. If the server has refused, it returns an
-// *api.Refusal.
+// An Error is the JSON body of every response with a status of 400 or above. A [Client] returns an *Error only for an
+// internal server failure; for a refused request, it returns an *upgrade.Refusal.
 //
-// The first five keys are those of Digital Rebar Provision's error object
-// (models/errors.go, v4.7.0). Decoders in Go match names without case. So no other key,
-// now or later, may differ from one of them only in case.
+// The first five keys match Digital Rebar Provision's error object (models/errors.go, v4.7.0). Go's JSON decoder
+// ignores case, so no other key may ever differ from one of them only in case.
 type Error struct {
-	Model    string   // "system" or "profiles"
-	Key      string   // "upgrade", or the name of a profile
-	Type     string   // an api.Kind, or TypeInternal
-	Messages []string // what happened; then the checks that failed; then what to do
-	Code     int      // the status of the reply
+	Model    string   // the type of the requested resource: "system" or "profiles"
+	Key      string   // the requested resource: "upgrade", or the name of a profile
+	Type     string   // the error's category: an upgrade.Kind, or TypeInternal
+	Messages []string // the error message, then any failed checks, then the remedy
+	Code     int      // the HTTP status code
 
-	Reason string      `json:",omitempty"` // CamelCase, for programs; never renamed
-	Remedy string      `json:",omitempty"`
-	Member string      `json:",omitempty"`
-	Gate   string      `json:",omitempty"`
-	Until  time.Time   `json:",omitzero"`
-	Checks []api.Check `json:",omitempty"`
+	Reason string      `json:",omitempty"` // stable, machine-readable code in CamelCase
+	Remedy string      `json:",omitempty"` // what the operator should do next
+	Member string      `json:",omitempty"` // ID of the affected member, if any
+	Gate   string      `json:",omitempty"` // the safety gate that refused: "A" (admission), "B" (pre-restart), "C" (health)
+	Until  time.Time   `json:",omitzero"`  // when a retry may succeed, if known
+	Checks []api.Check `json:",omitempty"` // the prerequisite checks that failed
 }
 
-// TypeInternal is the Type of an Error if the server has failed, and did not refuse.
+// TypeInternal is the Type of an [Error] that reports an internal server failure, rather than a refused request.
 const TypeInternal = reasons.Internal
 
-// Reasons of refusals that the handler, or a Client, makes itself.
+// Reason codes of the errors that originate in a [Handler] or [Client]. Compare them with the Reason field of an
+// upgrade.Refusal or [Error]. docs/reasons.md explains each.
 const (
 	ReasonUnauthenticated  = reasons.Unauthenticated
 	ReasonForbidden        = reasons.Forbidden
@@ -53,22 +52,23 @@ const (
 	ReasonUploadStalled    = reasons.UploadStalled
 	ReasonUploadTooSlow    = reasons.UploadTooSlow
 	ReasonUploadInProgress = reasons.UploadInProgress
-	ReasonTooManyWaiting   = reasons.TooManyWaiting // see MaxWaiting
+	ReasonTooManyWaiting   = reasons.TooManyWaiting // too many concurrent long polls or checks; see MaxWaiting
 	ReasonRange            = reasons.RangeNotSatisfiable
 	ReasonRequestEnded     = reasons.RequestEnded
-	ReasonUnreachable      = reasons.Unreachable  // no server answered a Client
-	ReasonCertificate      = reasons.Certificate  // a server has a certificate that a Client does not take
-	ReasonScheme           = reasons.WrongScheme  // a Client was told http for https, or the other way round
-	ReasonNotTheAPI        = reasons.NotTheAPI    // something else answered a Client
-	ReasonRunReplaced      = reasons.RunReplaced  // the run that was watched is no longer the one in the record
-	ReasonRecordBehind     = reasons.RecordBehind // every server that answers knows less than was seen before
+	ReasonUnreachable      = reasons.Unreachable  // no server responded to the Client
+	ReasonCertificate      = reasons.Certificate  // the Client does not trust the server's certificate
+	ReasonScheme           = reasons.WrongScheme  // the URL has http instead of https, or vice versa
+	ReasonNotTheAPI        = reasons.NotTheAPI    // the response did not come from this API
+	ReasonRunReplaced      = reasons.RunReplaced  // a later run has replaced the one being watched
+	ReasonRecordBehind     = reasons.RecordBehind // the servers that respond have an outdated status
 )
 
+// Error returns the reason code, or the type if there is none, followed by the messages.
 func (e *Error) Error() string {
 	return cmp.Or(e.Reason, e.Type) + ": " + strings.Join(e.Messages, "; ")
 }
 
-// statusOf is the table in the package comment.
+// statusOf returns the HTTP status for r, as listed in the package comment.
 func statusOf(r *api.Refusal) int {
 	switch r.Reason {
 	case ReasonUnauthenticated:
@@ -111,11 +111,12 @@ func statusOf(r *api.Refusal) int {
 	return http.StatusInternalServerError
 }
 
+// knownKind reports whether k is a kind of refusal that this package maps to an HTTP status.
 func knownKind(k api.Kind) bool {
 	return statusOf(&api.Refusal{Kind: k}) != http.StatusInternalServerError
 }
 
-// kindOf is for replies that others made, a proxy or a middleware.
+// kindOf returns the kind of refusal for an HTTP status from a proxy or middleware, or "" if none fits.
 func kindOf(status int) api.Kind {
 	switch status {
 	case http.StatusUnauthorized, http.StatusForbidden, http.StatusProxyAuthRequired:
@@ -145,8 +146,8 @@ func kindOf(status int) api.Kind {
 	return ""
 }
 
-// refusalOf returns the refusal in err, or the one that a plain error of the
-// standard library amounts to, or nil.
+// refusalOf returns the refusal that err wraps. It converts context errors and errors.ErrUnsupported to refusals, and
+// returns nil for all others.
 func refusalOf(err error) *api.Refusal {
 	var r *api.Refusal
 	switch {
@@ -162,7 +163,7 @@ func refusalOf(err error) *api.Refusal {
 	return nil
 }
 
-// encodeError returns the Error for err, about model and key.
+// encodeError converts err to the body of an error response. model and key identify the requested resource.
 func encodeError(model, key string, err error) Error {
 	r := refusalOf(err)
 	if r == nil || !knownKind(r.Kind) {
@@ -172,7 +173,7 @@ func encodeError(model, key string, err error) Error {
 	e := Error{Model: model, Key: key, Type: string(r.Kind), Code: statusOf(r), Reason: r.Reason, Remedy: r.Remedy,
 		Member: r.Member, Gate: r.Gate, Until: r.Until, Checks: r.Checks}
 	if r.Reason == ReasonNoSuchProfile {
-		e.Type = http.MethodGet // the words of the reference product
+		e.Type = http.MethodGet // as Digital Rebar Provision does
 	}
 	text := r.Message
 	if r.Err != nil {
@@ -195,6 +196,7 @@ func encodeError(model, key string, err error) Error {
 	return e
 }
 
+// markUnauthenticated returns r, after making it wrap ErrUnauthenticated if status is 401.
 func markUnauthenticated(status int, r *api.Refusal) error {
 	if status == http.StatusUnauthorized {
 		r.Reason, r.Err = ReasonUnauthenticated, ErrUnauthenticated

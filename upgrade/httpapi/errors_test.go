@@ -54,7 +54,7 @@ func TestErrors(t *testing.T) {
 			}
 			r := do(h, method, "/api/v3/"+path, body)
 			raw := text(t, r)
-			// The contract's struct, in a decoder that does not mind case, and ours.
+			// Decode into both Digital Rebar's struct and ours. The decoder ignores case.
 			var theirs contractError
 			var ours httpapi.Error
 			if err := errors.Join(json.Unmarshal([]byte(raw), &theirs), json.Unmarshal([]byte(raw), &ours)); err != nil {

@@ -14,8 +14,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// A host mounts the handler into its own mux. The rights are its own to give:
-// here whoever knows one token may do everything, and others may look.
+// The application mounts the handler on its own mux, and grants the permissions. Here, one token allows everything, and
+// all other callers are read-only.
 func ExampleNew() {
 	orchestrator := staged() // an *upgrade.Orchestrator
 	h, err := httpapi.New(httpapi.Config{
@@ -54,7 +54,7 @@ func ExampleNew() {
 	// r1 <nil>
 }
 
-// What a server refuses is the same value as if it had been called directly.
+// A refused request returns the same error value as a direct call of the Orchestrator.
 func ExampleClient_Stage() {
 	orchestrator := &fake{fail: &upgrade.Refusal{Kind: upgrade.Untrusted, Reason: "UnknownKey",
 		Message: "the archive is signed by 9F2C11AB, which is no key of this server", Remedy: "Sign it with a key that is."}}
@@ -80,7 +80,7 @@ func ExampleClient_Stage() {
 	// Sign it with a key that is.
 }
 
-// Watch outlives the server that it asks; what it could not see meanwhile follows.
+// Watch continues across server restarts, and then yields the lines that it missed.
 func ExampleClient_Watch() {
 	orchestrator := staged()
 	orchestrator.set("m1 runs 4.12.0", func(r *tracking.Run) { r.Status = tracking.Finished })

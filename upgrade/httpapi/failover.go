@@ -13,17 +13,15 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// askNextAfter is for how long a server may say nothing before somebody else is asked.
+// askNextAfter is how long the client waits for a server before it also asks the next one.
 const askNextAfter = 5 * time.Second
 
-// ask asks the servers in turn, and all of them again after a while, until one
-// answers.
+// ask sends q to each server in turn until one responds, and retries the whole list with back-off.
 //
-// One that takes the connection and says nothing may hang, or only be slow. It keeps
-// the question, and after some seconds the next one is asked the same. But what changes
-// something is left with the first: it may do that an hour later, once it goes on. That
-// is sent again only where the connection has ended, since nothing can come of it later;
-// each of these calls may be repeated at once.
+// A server that accepts the connection but does not respond may hang or just be slow. A read-only request stays open
+// there, and after a few seconds is also sent to the next server. A request that changes state is not duplicated,
+// because the first server might still execute it an hour later. It is resent only after its connection has ended, when
+// it can no longer have a delayed effect; all such requests are safe to repeat immediately.
 func (c *Client) ask(ctx context.Context, q request) (response, error) {
 	if q.changes {
 		if err := c.findLiveServer(ctx); err != nil {
@@ -40,7 +38,8 @@ func (c *Client) ask(ctx context.Context, q request) (response, error) {
 	return r.answer, r.err
 }
 
-// findLiveServer makes the server that is asked first one that answers, if there is a choice.
+// findLiveServer makes sure that the preferred server responds, by requesting the status with failover. It does nothing
+// if there is only one server, or if the preferred one responded recently.
 func (c *Client) findLiveServer(ctx context.Context) error {
 	if len(c.servers) == 1 {
 		return nil
@@ -52,10 +51,10 @@ func (c *Client) findLiveServer(ctx context.Context) error {
 	if err != nil && (temporary(err) || ctx.Err() != nil) {
 		return err
 	}
-	return nil // any other "no" is an answer
+	return nil // a permanent refusal still shows that the server responds
 }
 
-// outcomeUnknown is for a change that a server was asked for, and never said a word of.
+// outcomeUnknown amends the error of an unanswered state-changing request with the advice that it may have succeeded.
 func outcomeUnknown(err error) error {
 	var refusal *api.Refusal
 	if !errors.As(err, &refusal) {
@@ -67,26 +66,26 @@ func outcomeUnknown(err error) error {
 	return &amended
 }
 
-// An failover is one question on its way to an answer.
+// A failover holds the state of one request while it is tried on several servers.
 type failover struct {
 	c       *Client
 	ctx     context.Context
 	q       request
 	replies chan outcome
-	pending map[string]bool // who has the question, and has not answered
-	last    error           // the trouble of this round that tells most
-	before  error           // that of the round before
+	pending map[string]bool // servers that have the request and have not responded
+	last    error           // the most informative error of this round
+	before  error           // the same for the previous round
 }
 
-// An outcome is what came of the question to one server.
+// An outcome is the response or error from one server.
 type outcome struct {
 	server string
 	answer response
 	err    error
 }
 
-// run returns the first reply that is more than trouble for the moment, or the last
-// trouble.
+// run tries the servers in rounds, and returns the first response or permanent error. If the retries run out, it
+// returns the last temporary error.
 func (a *failover) run() outcome {
 	for round := 0; ; round++ {
 		turn := a.c.serverOrder()
@@ -116,6 +115,7 @@ func (a *failover) run() outcome {
 	}
 }
 
+// send sends the request to server in the background. The outcome arrives on a.replies.
 func (a *failover) send(server string) {
 	a.pending[server] = true
 	go func() {
@@ -124,8 +124,8 @@ func (a *failover) send(server string) {
 	}()
 }
 
-// await waits for a reply that settles the question, from whoever has it. ok is false
-// where none came until enough is true, or within limit, if that is not 0.
+// await waits until any pending server returns a final outcome, and records temporary errors meanwhile. It returns
+// false once enough reports true or limit has passed. A limit of 0 means no limit.
 func (a *failover) await(enough func() bool, limit time.Duration) (r outcome, ok bool) {
 	var late <-chan time.Time
 	if limit > 0 {
@@ -153,7 +153,7 @@ func (a *failover) await(enough func() bool, limit time.Duration) (r outcome, ok
 			return r, true
 		}
 		a.c.moveOnFrom(r.server)
-		// What a server said of its trouble tells more than silence.
+		// An error response is more informative than a connection failure.
 		if a.last == nil || unreachable(a.last) {
 			a.last = r.err
 		}
@@ -161,8 +161,8 @@ func (a *failover) await(enough func() bool, limit time.Duration) (r outcome, ok
 	return outcome{}, false
 }
 
-// hedgeDelay is how long to wait for a server before the next one is asked too, 0 if that
-// is not to be. All get their turn before the time of the caller is up.
+// hedgeDelay returns how long to wait for a server before also asking the next, or 0 if the request must not be
+// duplicated. The delay is short enough to try every server before the caller's deadline.
 func (a *failover) hedgeDelay() time.Duration {
 	if a.q.changes {
 		return 0
@@ -174,7 +174,8 @@ func (a *failover) hedgeDelay() time.Duration {
 	return max(min(askNextAfter, time.Until(end)/time.Duration(len(a.c.servers)+1)), time.Millisecond)
 }
 
-// skipSlow goes on from a server that says nothing; rest are those of this round.
+// skipSlow moves on from a server that has not responded in time, and calls ClientConfig.Silent. rest lists the
+// remaining servers of this round.
 func (a *failover) skipSlow(server string, rest []string) {
 	a.c.moveOnFrom(server)
 	if a.c.silent == nil {
@@ -187,12 +188,13 @@ func (a *failover) skipSlow(server string, rest []string) {
 	a.c.silent(a.c.base(server), next)
 }
 
-// A contact is when a server has answered.
+// A contact records when a server last responded.
 type contact struct {
 	server string
 	at     time.Time
 }
 
+// server returns the API URL of the preferred server, which is asked first.
 func (c *Client) server() string {
 	return c.servers[int(c.current.Load())%len(c.servers)]
 }
@@ -203,7 +205,7 @@ func (c *Client) serverOrder() []string {
 	return append(slices.Clone(c.servers[first:]), c.servers[:first]...)
 }
 
-// markLive notes that server does: it is asked first from now on.
+// markLive records that server has responded, and makes it the preferred server.
 func (c *Client) markLive(server string) {
 	if i := slices.Index(c.servers, server); i >= 0 {
 		c.current.Store(int64(i))
@@ -211,12 +213,12 @@ func (c *Client) markLive(server string) {
 	}
 }
 
-// moveOnFrom goes on to the server after this one, unless somebody did already.
+// moveOnFrom makes the server after the given one the preferred server, unless another request has already moved on.
 func (c *Client) moveOnFrom(server string) {
 	if i := c.current.Load(); c.servers[int(i)%len(c.servers)] == server {
 		c.current.CompareAndSwap(i, (i+1)%int64(len(c.servers)))
 	}
 }
 
-// base is the address of a server as it was given.
+// base returns a server's URL as it was configured, without the API prefix.
 func (c *Client) base(server string) string { return strings.TrimSuffix(server, c.prefix) }

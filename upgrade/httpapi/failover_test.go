@@ -14,8 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// hangingServers are servers of which some take a request and say nothing for so long. It notes
-// what each was asked.
+// hangingServers is a transport that delays the responses of some servers, and records all requests.
 type hangingServers struct {
 	mu    sync.Mutex
 	hangs map[string]time.Duration // by host
@@ -36,7 +35,7 @@ func (d *hangingServers) RoundTrip(r *http.Request) (*http.Response, error) {
 	return reply(r, http.StatusOK, body), nil
 }
 
-// client asks a, b and c, and notes whom it calls silent.
+// client returns a Client for the servers a, b and c, and a record of its Silent callbacks.
 func (d *hangingServers) client(t *testing.T) (c *httpapi.Client, silent *[]string) {
 	silent = new([]string)
 	return client(t, httpapi.ClientConfig{Servers: []string{"http://a", "http://b", "http://c"}, HTTP: &http.Client{Transport: d},
@@ -49,13 +48,13 @@ func (d *hangingServers) requestLog() string {
 	return strings.Join(d.asked, ", ")
 }
 
-// A server that takes the connection and says nothing holds no question up.
+// A server that accepts the connection but hangs does not block a read.
 func TestAsksTheNextOfASilentServer(t *testing.T) {
 	const ever = time.Hour
 	for _, c := range []struct {
 		name   string
 		hangs  map[string]time.Duration
-		limit  time.Duration // of the caller
+		limit  time.Duration // the caller's timeout
 		from   string
 		within time.Duration
 		silent string
@@ -84,7 +83,7 @@ func TestAsksTheNextOfASilentServer(t *testing.T) {
 				if got := strings.Join(*silent, ", "); got != c.silent {
 					t.Errorf("silent %q, want %q", got, c.silent)
 				}
-				// Who has answered is asked first from then on.
+				// The server that responded is now preferred.
 				d.asked = nil
 				if _, err := cl.Status(t.Context()); err != nil || !strings.HasPrefix(d.requestLog(), c.from) {
 					t.Errorf("asked %s next: %v", d.requestLog(), err)
@@ -94,8 +93,7 @@ func TestAsksTheNextOfASilentServer(t *testing.T) {
 	}
 }
 
-// What changes something goes to a server that answers, and to no second one while the
-// first may still do it.
+// A state-changing request goes to a responsive server, and is not duplicated while that server may still execute it.
 func TestChangesAreSentOnce(t *testing.T) {
 	for name, call := range map[string]func(context.Context, *httpapi.Client) error{
 		"POST run": func(ctx context.Context, c *httpapi.Client) error {
@@ -130,7 +128,7 @@ func TestChangesAreSentOnce(t *testing.T) {
 				if got, want := d.requestLog(), "a GET, b GET, b "+method; got != want {
 					t.Errorf("asked %s, want %s", got, want)
 				}
-				if name == "POST stage" { // how long that may take, the caller says
+				if name == "POST stage" { // only the caller limits the time of an upload
 					return
 				}
 				// It hangs right after it has answered.

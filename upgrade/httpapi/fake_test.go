@@ -28,12 +28,12 @@ type fake struct {
 	members []upgrade.StatusMember
 	checks  []upgrade.Check
 	calls   []string
-	waiting chan struct{} // told of each Wait that blocks, if not nil
+	waiting chan struct{} // if not nil, signalled by each Wait that blocks
 
-	// In place of the answers below.
+	// Overrides of the default results.
 	stage     func(ctx context.Context, body io.Reader, o upgrade.StageOptions) (upgrade.Staged, error)
 	blob      func(ctx context.Context) (io.ReadSeekCloser, int64, error)
-	fail      error // of every method but Wait
+	fail      error // returned by every method but Wait
 	installed bool
 
 	check    upgrade.CheckOptions    // of the last Check or Plan

@@ -11,15 +11,18 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// A Subscriber is an Upgrader that follows a feed, and has bake times. *upgrade.Orchestrator is one.
+// A Subscriber is an [Upgrader] that supports automatic updates from a release feed, and a bake time (monitoring after
+// an upgrade). The routes for these features require it. *upgrade.Orchestrator implements it.
 type Subscriber interface {
+	// Feed returns the operations on the release feed.
 	Feed() api.Feed
 
-	// PeerEndBake ends the bake time of this member, for another one that is about to commit.
+	// PeerEndBake ends this member's post-upgrade monitoring. Another member requests this before it commits the
+	// upgrade.
 	PeerEndBake(ctx context.Context) error
 }
 
-// subscribed returns an endpoint that needs a Subscriber.
+// subscribed returns an endpoint that calls serve if the Upgrader implements Subscriber, and refuses otherwise.
 func (h *Handler) subscribed(serve func(*call, Subscriber) (reply, error), rights ...Right) endpoint {
 	return endpoint{rights: rights, serve: func(c *call) (reply, error) {
 		s, ok := h.c.Upgrader.(Subscriber)
@@ -27,13 +30,14 @@ func (h *Handler) subscribed(serve func(*call, Subscriber) (reply, error), right
 			return reply{}, &api.Refusal{Kind: api.Unsupported, Reason: reasons.NoFeed, Message: "this server knows no feed and no bake time",
 				Remedy: "Give the Upgrader of its httpapi.Config the methods of httpapi.Subscriber."}
 		}
-		// The source may take longer than the server allows for its own answers.
+		// Fetching the feed may take longer than the server's write timeout.
 		_ = http.NewResponseController(c.w).SetWriteDeadline(time.Time{})
 		return serve(c, s)
 	}}
 }
 
-// available makes a request to the source only for those who could install what it offers.
+// available serves the list of releases in the feed. It refreshes the feed only for callers with RightRun; others get a
+// redacted view of the cached feed.
 func (h *Handler) available(c *call, s Subscriber) (reply, error) {
 	if !h.mayRun(c.r) {
 		if !h.checks.take() {
@@ -51,7 +55,7 @@ func (h *Handler) available(c *call, s Subscriber) (reply, error) {
 	return jsonReply(http.StatusOK, offered), nil
 }
 
-// latestBody has the options of the route latest.
+// latestBody is the JSON body of POST latest.
 type latestBody struct {
 	Version string   `json:"version,omitempty"`
 	Skip    []string `json:"skip,omitempty"`
@@ -62,6 +66,7 @@ type latestBody struct {
 	} `json:"rollout,omitzero"`
 }
 
+// latest serves POST latest, which starts to download and stage a release from the feed.
 func (h *Handler) latest(c *call, s Subscriber) (reply, error) {
 	var sent latestBody
 	if err := h.options(c, &sent); err != nil {
@@ -77,6 +82,7 @@ func (h *Handler) latest(c *call, s Subscriber) (reply, error) {
 	return jsonReply(http.StatusAccepted, d), nil
 }
 
+// auto serves POST auto, which sets the policy for automatic updates.
 func (h *Handler) auto(c *call, s Subscriber) (reply, error) {
 	var p api.FeedPolicy
 	if err := h.options(c, &p); err != nil {
@@ -91,6 +97,7 @@ func (h *Handler) auto(c *call, s Subscriber) (reply, error) {
 	return jsonReply(http.StatusOK, p), nil
 }
 
+// peerFeed serves the signed release feed to another member. A POST asks for a fresh copy.
 func peerFeed(c *call, s Subscriber) (reply, error) {
 	signed, err := s.Feed().Signed(c.r.Context(), c.r.Method == http.MethodPost)
 	if err != nil {
@@ -99,18 +106,20 @@ func peerFeed(c *call, s Subscriber) (reply, error) {
 	return jsonReply(http.StatusOK, signed), nil
 }
 
+// peerEndBake ends this member's bake time (post-upgrade monitoring) at another member's request.
 func peerEndBake(c *call, s Subscriber) (reply, error) {
 	return emptyReply(http.StatusNoContent), s.PeerEndBake(c.r.Context())
 }
 
-// Available says what the feed offers. The server asks its source first, if the caller has the right run.
+// Available returns the releases that the server's release feed offers. If the caller has [RightRun], the server
+// refreshes the feed first.
 func (c *Client) Available(ctx context.Context) (f api.StatusFeed, err error) {
 	err = c.askFeed(ctx, request{method: http.MethodPost, path: "system/upgrade/available"}, nil, &f)
 	return f, err
 }
 
-// Fetch has the cluster download and stage a release of the feed. It returns once that is on record: the status shows
-// how it goes on. The server ignores By, Note and Wait.
+// Fetch asks the cluster to download and stage a release from its feed. It returns once the request is stored; use
+// [Client.Status] to follow the download. o.By, o.Note and o.Wait are ignored.
 func (c *Client) Fetch(ctx context.Context, o api.FetchOptions) (d api.FeedDownload, err error) {
 	q := request{method: http.MethodPost, path: "system/upgrade/latest", changes: true}
 	body := latestBody{Version: o.Version, Skip: o.Skip, Forget: o.Forget}
@@ -119,12 +128,14 @@ func (c *Client) Fetch(ctx context.Context, o api.FetchOptions) (d api.FeedDownl
 	return d, err
 }
 
-// SetPolicy says what the cluster does by itself, and returns p with its defaults.
+// SetPolicy sets the cluster's policy for automatic updates, and returns p with defaults filled in.
 func (c *Client) SetPolicy(ctx context.Context, p api.FeedPolicy) (set api.FeedPolicy, err error) {
 	err = c.askFeed(ctx, request{method: http.MethodPost, path: "system/upgrade/auto", changes: true}, p, &set)
 	return set, explainRollout(err)
 }
 
+// askFeed sends q to a feed route, with body as JSON, and decodes the response. It reports an unknown route as a server
+// that is too old for feeds.
 func (c *Client) askFeed(ctx context.Context, q request, body, into any) (err error) {
 	if body != nil {
 		if q.body, err = json.Marshal(body); err != nil {

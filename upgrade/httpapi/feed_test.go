@@ -13,7 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// A subscriber notes what it is asked to do.
+// A subscriber is a fake Subscriber that records its calls.
 type subscriber struct {
 	*fake
 	did []string

@@ -17,8 +17,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// A Handler serves the routes in the package comment. It answers every request that
-// reaches it; unknown ones get a 404. Make it with New.
+// A Handler is an [http.Handler] that serves the upgrade API. It responds to unknown paths with 404. Use [New] to
+// create one.
 type Handler struct {
 	c         Config
 	prefix    string // with a slash at the end
@@ -27,29 +27,30 @@ type Handler struct {
 	routes    map[string]resource
 	uploading chan struct{} // holds one token while an upload is read
 
-	followsMaxArchive bool // Config.MaxUpload is not set, and the Upgrader tells its own limit
+	followsMaxArchive bool // Config.MaxUpload is unset, and the Upgrader reports its own limit
 
 	operators, viewers *readers // callers with RightRun, and without
-	checks, checking   slots    // checks and plans of viewers: accepted, and running
+	checks, checking   slots    // limit the viewers' checks and plans that are accepted and running
 }
 
-// A resource is what answers under one path.
+// A resource holds the endpoints of one path.
 type resource struct {
-	model, key string // for errors
+	model, key string // reported in Error
 	methods    map[string]endpoint
 }
 
-// An endpoint answers one method. It does not write: what it returns is written
-// when nothing can go wrong any more.
+// An endpoint handles one HTTP method of a resource. It returns its response rather than writing it, so that a late
+// error can still replace it.
 type endpoint struct {
-	rights   []Right // all of them are needed
+	rights   []Right // all are required
 	serve    func(c *call) (reply, error)
-	altRight Right // does as well as rights, if not empty
+	altRight Right // if set, accepted instead of rights
 
-	inputs  *inputs // nil if what it does not read is ignored
-	changes bool    // it changes something, and takes a note
+	inputs  *inputs // if nil, unknown inputs are ignored
+	changes bool    // the request changes state, and accepts an audit note
 }
 
+// serve validates the request's inputs and audit note as e requires, and then calls e's handler.
 func (h *Handler) serve(c *call, e endpoint) (reply, error) {
 	if e.inputs != nil {
 		if err := h.rejectUnknownInputs(c, *e.inputs); err != nil {
@@ -62,28 +63,28 @@ func (h *Handler) serve(c *call, e endpoint) (reply, error) {
 	return e.serve(c)
 }
 
-// A call is one request on its way.
+// A call holds the state of one request.
 type call struct {
 	w          http.ResponseWriter
 	r          *http.Request
-	path       string // below the prefix
+	path       string // without the prefix
 	by         string // principal
 	note       tracking.Note
-	statusView bool  // it is for our own Client
-	body       *body // that is being read; nil if none is
+	statusView bool  // the caller requested view 2, as Client does
+	body       *body // nil unless the request body is being read
 }
 
-// A reply is what is written in the end.
+// A reply is a response that has not been written yet.
 type reply struct {
 	status int
 	body   []byte
-	header map[string]string // beyond those that all replies have
-	flush  bool              // the body must be on its way before the caller goes on
-	send   *streamBody       // in place of body, if not nil
-	read   *body             // of the request, as far as it was read; nil if nothing was
+	header map[string]string // in addition to the common headers
+	flush  bool              // flush before the handler returns
+	send   *streamBody       // if not nil, sent instead of body
+	read   *body             // the request body's reader; nil if it was not read
 }
 
-// ServeHTTP implements http.Handler.
+// ServeHTTP authorizes and serves one request to the upgrade API.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	traffic.Ignore(r.Context()) // canary analysis judges only the application's requests
 	if h.forBrowser(w, r) {
@@ -94,6 +95,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	linger(w, r, rep.read)
 }
 
+// dispatch routes, authorizes and serves r, and returns the response. Errors and panics become error responses.
 func (h *Handler) dispatch(w http.ResponseWriter, r *http.Request) (rep reply) {
 	path, below := strings.CutPrefix(r.URL.Path, h.prefix)
 	res := h.resource(path)
@@ -141,8 +143,8 @@ func (h *Handler) dispatch(w http.ResponseWriter, r *http.Request) (rep reply) {
 	return rep
 }
 
-// permit asks whether r may do what e does. A page of another site is refused
-// first: its requests carry credentials that are not its own.
+// permit returns a refusal unless the caller of r has the permissions that e requires. It rejects cross-origin requests
+// first, because browsers attach the operator's credentials to them.
 func (h *Handler) permit(r *http.Request, e endpoint) error {
 	if err := h.origins.Check(r); err != nil {
 		return &api.Refusal{Kind: api.Forbidden, Reason: ReasonCrossOrigin,
@@ -174,6 +176,7 @@ func (h *Handler) permit(r *http.Request, e endpoint) error {
 	return nil
 }
 
+// principal returns the caller's name from Config.Principal, or else its network address.
 func (h *Handler) principal(r *http.Request) string {
 	if h.c.Principal != nil {
 		return h.c.Principal(r)
@@ -197,7 +200,7 @@ func (h *Handler) refuse(res resource, err error) reply {
 	return rep
 }
 
-// retryAfter is in whole seconds (RFC 9110, 10.2.3), at least one.
+// retryAfter returns the Retry-After value (RFC 9110, 10.2.3) for until: 1 to 3600 seconds, or 5 if until is zero.
 func retryAfter(until time.Time) string {
 	seconds := 5.0
 	if !until.IsZero() {
@@ -208,7 +211,7 @@ func retryAfter(until time.Time) string {
 
 func jsonReply(status int, v any) reply {
 	body, err := json.Marshal(v)
-	if err != nil { // the types of this package and of those it serves always can
+	if err != nil { // all response types can be encoded
 		panic(fmt.Errorf("httpapi: encode %T: %w", v, err))
 	}
 	return reply{status: status, body: append(body, '\n'), header: map[string]string{}}
@@ -218,6 +221,7 @@ func emptyReply(status int) reply {
 	return reply{status: status, header: map[string]string{}, flush: true}
 }
 
+// write sends rep with the headers that all responses share.
 func (h *Handler) write(w http.ResponseWriter, r *http.Request, rep reply) {
 	length := int64(len(rep.body))
 	if rep.send != nil {
@@ -234,7 +238,7 @@ func (h *Handler) write(w http.ResponseWriter, r *http.Request, rep reply) {
 	switch rep.status {
 	case http.StatusNoContent:
 	case http.StatusNotModified:
-		// For HTTP/1, net/http takes the type off a 304 by its canonical name.
+		// In HTTP/1, net/http strips Content-Type from a 304, but only under its canonical name.
 		if r.ProtoMajor < 2 {
 			header.Del("Content-Type")
 			header["content-type"] = []string{"application/json"}

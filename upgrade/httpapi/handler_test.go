@@ -33,7 +33,7 @@ func TestNewRefusesToExist(t *testing.T) {
 	}
 }
 
-// do makes one request of h itself.
+// do sends one request directly to h.
 func do(h http.Handler, method, target, body string, header ...string) *http.Response {
 	r := httptest.NewRequest(method, target, strings.NewReader(body))
 	if body == "" {
@@ -69,7 +69,7 @@ func TestRoutes(t *testing.T) {
 		method, target, body string
 		status               int
 		want                 string // beginning of the body
-		rights               string // that Authorize is asked for; after status, run decides on details and limits
+		rights               string // passed to Authorize; reads also ask for run, to select details and limits
 	}{
 		{"POST", "/system/upgrade/stage", "bytes", 201, `{"Path":"sha256:`, "stage"},
 		{"POST", "/system/upgrade", "bytes", 201, `{"Path":"sha256:`, "stage run"},
@@ -146,7 +146,7 @@ func TestRoutes(t *testing.T) {
 	}
 }
 
-// mounts are ways in which a host serves the handler, by the prefix it then has.
+// mounts lists ways for an application to mount the handler, keyed by the resulting prefix.
 var mounts = map[string]func(testing.TB, httpapi.Config) http.Handler{
 	"/api/v3": func(t testing.TB, c httpapi.Config) http.Handler { return handler(t, c) },
 	"/deep/er": func(t testing.TB, c httpapi.Config) http.Handler {

@@ -9,10 +9,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// A Historian is an Upgrader that also knows how the last runs have ended, the latest
-// first. *upgrade.Orchestrator is one. It is a separate interface because some hosts have
-// written their Upgrader before it existed.
+// A Historian is an [Upgrader] that also reports the results of past upgrades and rollbacks. *upgrade.Orchestrator
+// implements it. It is a separate interface so that existing Upgrader implementations keep compiling.
 type Historian interface {
+	// History returns the results of recent upgrades and rollbacks, newest first.
 	History(ctx context.Context) ([]tracking.Ending, error)
 }
 
@@ -38,11 +38,11 @@ func (h *Handler) history(c *call) (reply, error) {
 	})
 }
 
-// ReasonNoHistory says that the server keeps no history: its Upgrader is no Historian.
+// ReasonNoHistory is the reason code for a history request to a server whose [Upgrader] does not implement [Historian].
 const ReasonNoHistory = reasons.NoHistory
 
-// History asks how the last runs have ended, the latest first. A server with an earlier
-// version refuses it with the kind NotFound.
+// History returns the results of recent upgrades and rollbacks, newest first. Servers with older library versions
+// refuse it with the kind NotFound.
 func (c *Client) History(ctx context.Context) ([]tracking.Ending, error) {
 	a, err := c.ask(ctx, request{method: http.MethodGet, path: "system/upgrade/history"})
 	if err != nil {

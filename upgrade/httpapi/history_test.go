@@ -14,7 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// historian is a fake that knows the past.
+// historian is a fake with a history.
 type historian struct {
 	*fake
 	runs []tracking.Ending
@@ -56,8 +56,7 @@ func TestHistory(t *testing.T) {
 	}
 }
 
-// An Upgrader of a host that was written before there was a history goes on working, and
-// says why it has none.
+// An Upgrader without the History method still works, and the route explains what is missing.
 func TestHistoryOfEarlierHosts(t *testing.T) {
 	h := handler(t, config(staged()))
 	got := do(h, http.MethodGet, httpapi.DefaultPrefix+"/system/upgrade/history", "")

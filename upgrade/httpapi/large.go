@@ -8,27 +8,27 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// What keeps the API usable with up to 20,000 members.
+// This file keeps the API usable with up to 20,000 members.
 
 const (
-	// maxResponse is how many bytes of an answer a Client reads. Each of 20,000 members may take 6 kB of that: its status needs
-	// about 0.8 kB, and so does each of its checks that fails.
+	// maxResponse is the largest response that a Client reads. It allows 6 kB for each of 20,000 members. A member's
+	// status takes about 0.8 kB, as does each failed check.
 	maxResponse = 128 << 20
 
-	// foldAbove is the number of members above which the checks that pass are not listed. They take 8 kB for each member.
+	// foldAbove is the number of members above which passing checks are collapsed. They take 8 kB per member.
 	foldAbove = 1000
 
-	// maxLearned is how many addresses from the status a watch tries before it asks its own servers again.
+	// maxLearned is how many addresses from the status a watch tries before it returns to the configured servers.
 	maxLearned = 20
 
-	// paceAbove is the number of members above which a watch pauses after each change, by paceEach for each of them. Such a
-	// run changes many times a second, and each answer has all members.
+	// With more than paceAbove members, a watch pauses after each change for paceEach per member. Such a run changes
+	// many times a second, and every response lists all members.
 	paceAbove = 100
 	paceEach  = 200 * time.Microsecond
 )
 
-// foldChecks returns the checks of r. In a large report, a member that has checked its machine has one check in place of all
-// that have passed there, or are left to the run.
+// foldChecks returns the checks of r. In a large report, it collapses each member's passed and deferred checks into one
+// entry, provided that the member has checked its own machine.
 func foldChecks(r api.CheckReport) []api.Check {
 	if len(r.Members) <= foldAbove {
 		return r.Checks
@@ -54,12 +54,12 @@ func foldChecks(r api.CheckReport) []api.Check {
 	return checks
 }
 
-// checkedRemotely reports whether a check of a member may be there although the member has made none itself.
+// checkedRemotely reports whether the check id can have a result for a member that ran no checks itself.
 func checkedRemotely(id string) bool {
 	return slices.Contains([]string{"server-ready", "journal", api.CheckCertificate, api.CheckOlder}, id)
 }
 
-// pace is how long a watch pauses after it has seen s.
+// pace returns how long a watch pauses after receiving s, to limit the load on large clusters.
 func pace(s *api.Status) time.Duration {
 	if s == nil || len(s.Members) <= paceAbove {
 		return 0

@@ -23,7 +23,7 @@ const mostMembers = 20_000
 
 func longID(i int) string { return fmt.Sprintf("%064d", i) }
 
-// A reporting is a shown with a report of checks.
+// A reporting is a pageFake that also returns a check report.
 type reporting struct {
 	*pageFake
 	report api.CheckReport
@@ -37,7 +37,7 @@ type transport func(*http.Request) (*http.Response, error)
 
 func (f transport) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// What a real member says is copied for each of a large fleet.
+// A real member's data is copied for every member of a large fleet.
 func TestAnswersOfTheLargestFleetCanBeRead(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	var status api.Status
@@ -65,7 +65,7 @@ func TestAnswersOfTheLargestFleetCanBeRead(t *testing.T) {
 		member.ID, member.URL, step.Member, step.Addr, warning.Member = id, "https://"+id, id, "https://"+id, id
 		status.Members, status.Rollback.Members = append(status.Members, member), append(status.Rollback.Members, id)
 		plan.Steps, plan.Problems = append(plan.Steps, step), append(plan.Problems, warning)
-		if i > 1000 { // the rest of the report follows by its size
+		if i > 1000 { // the size of the rest is extrapolated
 			continue
 		}
 		report.Members, report.Checks = append(report.Members, api.MemberBrief{ID: id}), append(report.Checks, warning)

@@ -6,17 +6,15 @@ import (
 	"time"
 )
 
-// lingerTime is for how long a connection stays open after a reply that did not wait
-// for the end of the request.
+// lingerTime is how long a connection stays open after a response that was sent before the request body ended.
 const lingerTime = 2 * time.Second
 
-// linger reads on, and discards, where a reply came before the end of the body. The
-// kernel resets a connection that is closed while bytes arrive, and the reply is lost
-// with it: the client, which is still sending, learns that the connection broke and not
-// why. net/http does the same, but not for who expects 100 Continue, nor where a
-// middleware has wrapped the body. read is what was read of that, nil if nothing was.
+// linger briefly discards the rest of the request body after an early response. Closing a connection while data is
+// arriving makes the kernel reset it, and the client would lose the response. net/http also lingers, but not for
+// clients that expect 100 Continue, nor if a middleware has wrapped the body. read is the body's reader, or nil if the
+// body was not read.
 func linger(w http.ResponseWriter, r *http.Request, read *body) {
-	sends := r.Header.Get("Expect") != "" // it may have begun without being asked to
+	sends := r.Header.Get("Expect") != "" // the client may send without waiting for 100 Continue
 	if read != nil {
 		sends = !read.eof
 	}

@@ -12,8 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// What is said against an upload reaches who sends it, also in the middle of sending,
-// and also who began without waiting for 100 Continue.
+// The client receives a refusal even in the middle of an upload, and even if it did not wait for 100 Continue.
 func TestRefusedWhileSending(t *testing.T) {
 	full := &upgrade.Refusal{Kind: upgrade.NoSpace, Reason: "StoreFull", Message: "the disk is full"}
 	wrapped := func(h http.Handler) http.Handler {
@@ -26,8 +25,8 @@ func TestRefusedWhileSending(t *testing.T) {
 	for _, c := range []struct {
 		name       string
 		middleware func(http.Handler) http.Handler
-		wait       time.Duration // of the client for 100 Continue
-		reads      int64         // bytes, before it refuses
+		wait       time.Duration // how long the client waits for 100 Continue
+		reads      int64         // bytes that the server reads before it refuses
 	}{
 		{"after a part", plain, time.Minute, 1 << 20},
 		{"after a part, behind a middleware", wrapped, time.Minute, 1 << 20},

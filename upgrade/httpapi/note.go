@@ -14,17 +14,17 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// A caller's note travels in headers, as percent-encoded UTF-8: an earlier version would refuse it in a body.
+// An audit note is sent in headers, as percent-encoded UTF-8, because older library versions would refuse it in a body.
 const (
 	headerReason    = "Upgrade-Reason"
 	headerLocalUser = "Upgrade-Local-User"
-	headerNote      = "Upgrade-Note" // in the reply: the note was read
+	headerNote      = "Upgrade-Note" // acknowledges the note in the response
 
 	maxReason    = 200 // bytes, decoded
 	maxLocalUser = 64
 )
 
-// parseNote returns the note in the headers of a request.
+// parseNote returns the audit note in a request's headers.
 func parseNote(h http.Header) (n tracking.Note, err error) {
 	if n.Reason, err = noteField(h, headerReason, maxReason); err != nil {
 		return n, err
@@ -33,6 +33,7 @@ func parseNote(h http.Header) (n tracking.Note, err error) {
 	return n, err
 }
 
+// noteField decodes and validates one header of an audit note.
 func noteField(h http.Header, name string, limit int) (string, error) {
 	text, err := url.PathUnescape(h.Get(name))
 	switch {
@@ -50,7 +51,7 @@ func noteField(h http.Header, name string, limit int) (string, error) {
 	return text, nil
 }
 
-// checkNote returns the error that a server would have for n.
+// checkNote returns an error if a server would refuse the audit note n.
 func checkNote(n tracking.Note) error {
 	return cmp.Or(checkNoteText("the reason", n.Reason, maxReason), checkNoteText("the local user's name", n.LocalUser, maxLocalUser))
 }
@@ -67,7 +68,7 @@ func checkNoteText(what, text string, limit int) error {
 	return nil
 }
 
-// addNote writes what noteIn reads.
+// addNote encodes the audit note n in request headers.
 func addNote(h http.Header, n tracking.Note) {
 	if n.Reason != "" {
 		h.Set(headerReason, url.PathEscape(n.Reason))
@@ -77,7 +78,7 @@ func addNote(h http.Header, n tracking.Note) {
 	}
 }
 
-// serveWithNote serves a request that changes something: it reads the note, and confirms it.
+// serveWithNote parses the request's audit note, calls serve, and acknowledges the note in the response.
 func serveWithNote(c *call, serve func(*call) (reply, error)) (rep reply, err error) {
 	if c.note, err = parseNote(c.r.Header); err != nil {
 		return rep, err
@@ -88,7 +89,7 @@ func serveWithNote(c *call, serve func(*call) (reply, error)) (rep reply, err er
 	return rep, err
 }
 
-// logChange logs what was done for c: who has asked, from where, and with which note.
+// logChange logs a successful state change with the caller's name, address and audit note.
 func (h *Handler) logChange(c *call, done string, args ...any) {
 	who := []any{"by", c.by, "remote", c.r.RemoteAddr}
 	if c.note.LocalUser != "" {

@@ -31,7 +31,7 @@ func TestOpenAPIRoutes(t *testing.T) {
 	}
 }
 
-// Who looks on sees what is not as described, or the other tests would prove nothing.
+// The validator must detect deviations from the specification, or the other tests would prove nothing.
 func TestOpenAPIWatched(t *testing.T) {
 	d := apitest.Load(t, openAPI, "")
 	for _, c := range []struct {

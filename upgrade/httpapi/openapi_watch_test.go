@@ -10,7 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// checkedAgainstOpenAPI has t fail if anything that goes through h is not as openapi.yaml has it.
+// checkedAgainstOpenAPI wraps h so that t fails if its traffic deviates from openapi.yaml.
 func checkedAgainstOpenAPI(t testing.TB, h http.Handler) http.Handler {
 	t.Helper()
 	if _, ok := h.(*httpapi.Handler); !ok {

@@ -12,15 +12,16 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
-// inputs is all that a route reads of a request. Anything else is refused, since it may have been meant to hold a run back.
-// The routes of members have none: a newer member may say more than this one knows.
+// inputs lists everything that a route reads from a request. Anything else is refused, because an ignored option may
+// have been meant to limit a run. Peer routes have no such list, since a newer member may send options that this one
+// does not know.
 type inputs struct {
 	scope rollout.Scope // selects the run options
 	query []string      // other parameters
-	body  bool          // the route reads it, and refuses what it does not know
+	body  bool          // the route reads and validates the body itself
 }
 
-// rejectUnknownInputs refuses a request that has more than t.
+// rejectUnknownInputs returns an error if the request has a query parameter or body that t does not allow.
 func (h *Handler) rejectUnknownInputs(c *call, t inputs) error {
 	q, err := url.ParseQuery(c.r.URL.RawQuery) // URL.Query would drop "waves=5%"
 	if err != nil {
@@ -106,7 +107,7 @@ func queryOf(route rollout.Scope, all rollout.Options) url.Values {
 	return q
 }
 
-// options reads the JSON body that may be in place of the query, and refuses keys that into does not have.
+// options decodes the request's optional JSON body into the value that into points to, and refuses unknown keys.
 func (h *Handler) options(c *call, into any) error {
 	if c.r.ContentLength == 0 {
 		return nil
@@ -114,8 +115,8 @@ func (h *Handler) options(c *call, into any) error {
 	return h.decode(c, maxOptions, into, true)
 }
 
-// boolParam reports whether the query asks for name, which may have the value 1,
-// true, 0 or false, or none.
+// boolParam parses the boolean query parameter name. It is true if it is "1", "true" or empty, and false if it is "0",
+// "false" or absent.
 func boolParam(q url.Values, name string) (bool, error) {
 	switch v := q.Get(name); {
 	case !q.Has(name), v == "0", v == "false":

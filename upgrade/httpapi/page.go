@@ -11,7 +11,8 @@ import (
 
 const pagePath = "system/upgrade/"
 
-// withPage adds the page to routes, if the host wants one. It holds no data, so it is served to whoever asks.
+// withPage adds the status page and its login route to routes if Config.Page is set. The page contains no data, so it
+// requires no permission.
 func (h *Handler) withPage(routes map[string]resource) map[string]resource {
 	if !h.c.Page {
 		return routes
@@ -31,12 +32,11 @@ func (h *Handler) withPage(routes map[string]resource) map[string]resource {
 	return routes
 }
 
-// forBrowser sets what only browsers need in an answer to r, and reports whether that
-// is all of it: so it is with the question whether a page may ask something.
+// forBrowser sets the headers that only browsers need. It answers CORS preflights and redirects to the status page
+// itself, and reports whether it has done so.
 //
-// A browser keeps its connections open, and the page goes on using only one, for the status.
-// Nobody could ask the others to leave before a restart, which would wait for them until its
-// LameDuck is over. So they are closed with the answer.
+// A browser keeps idle connections open, while the page keeps using only the one that polls the status. A restart would
+// wait for the others until LameDuck expires, so they are closed after each response.
 func (h *Handler) forBrowser(w http.ResponseWriter, r *http.Request) (answered bool) {
 	origin, header := r.Header.Get("Origin"), w.Header()
 	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
@@ -44,8 +44,8 @@ func (h *Handler) forBrowser(w http.ResponseWriter, r *http.Request) (answered b
 	if !polls && r.ProtoMajor < 2 && (origin != "" || r.Header.Get("Sec-Fetch-Site") != "") {
 		header.Set("Connection", "close")
 	}
-	// Addresses in the page are relative, so that it works behind any prefix. Other
-	// clients get the 405 that they know.
+	// The page uses relative URLs, to work under any prefix, so it needs the trailing slash. Other clients still get
+	// 405.
 	if h.c.Page && reads && r.URL.Path == h.prefix+strings.TrimSuffix(pagePath, "/") && accepts(r, "text/html") {
 		header.Set("Location", "upgrade/")
 		w.WriteHeader(http.StatusTemporaryRedirect)
@@ -68,15 +68,14 @@ func (h *Handler) forBrowser(w http.ResponseWriter, r *http.Request) (answered b
 	return true
 }
 
-// statusResponse is an api.Status with what the caller may do, for the page: nobody should
-// see a button that does nothing.
+// A statusResponse is the status plus the caller's permitted actions, so that the page can hide the other buttons.
 type statusResponse struct {
 	situation.Document
-	May []string `json:"may,omitzero"` // verbs: those of Actions, and rollback-now
+	May []string `json:"may,omitzero"` // the verbs of Status.Actions, and rollback-now
 }
 
-// permittedVerbs returns what the caller of r may do, who has the right run or not; nil if there
-// is no page to tell.
+// permittedVerbs returns the actions that the caller of r may perform, or nil if the status page is disabled. run is
+// whether the caller has RightRun.
 func (h *Handler) permittedVerbs(r *http.Request, run bool) []string {
 	if !h.c.Page {
 		return nil

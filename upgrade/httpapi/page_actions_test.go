@@ -17,7 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// What a server refuses is told with its reason and what to do, commands among it.
+// The page shows a refusal with its reason and remedy, including commands.
 func TestPageTellsWhyNot(t *testing.T) {
 	t.Parallel()
 	f := newShown(pageStates()["staged"])
@@ -37,7 +37,7 @@ func TestPageTellsWhyNot(t *testing.T) {
 	b.Says("The plan is another one by now", "To do: look at it again")
 }
 
-// The question names the version and who stays behind, and the request is for exactly that.
+// The dialog names the target version and the excluded members, and the request matches it.
 func TestPageRollsBackAsItSays(t *testing.T) {
 	t.Parallel()
 	status := pageStates()["finished"]
@@ -59,7 +59,7 @@ func TestPageRollsBackAsItSays(t *testing.T) {
 	}
 }
 
-// A check that may be skipped is offered for that, and the start has all that was entered, with the plan that was shown for it.
+// The dialog offers to skip a skippable check. The request has all entered options and the displayed plan.
 func TestPageStartsWithOptions(t *testing.T) {
 	t.Parallel()
 	status := fleetState(30, 0, 0)
@@ -98,7 +98,7 @@ func openForRetries(t *testing.T, f *pageFake) (*browsertest.Browser, <-chan str
 	})), asked
 }
 
-// A program that was put back is tried again only without a check, and the page offers that.
+// Retrying a binary that was rolled back requires skipping a check, which the page offers.
 func TestPageRetriesAfterAPutBack(t *testing.T) {
 	t.Parallel()
 	b, asked := openForRetries(t, newShown(pageStates()["failed"]))
@@ -110,7 +110,7 @@ func TestPageRetriesAfterAPutBack(t *testing.T) {
 	}
 }
 
-// A run that waits offers its way out, which takes a typed word.
+// The page offers to unblock a waiting run, after a typed confirmation.
 func TestPageEndsAWait(t *testing.T) {
 	t.Parallel()
 	f := newShown(pageStates()["waiting"])
@@ -155,7 +155,7 @@ func TestPagePausesOnADoubleClick(t *testing.T) {
 	}
 }
 
-// Discarding a release and cancelling a run are one request. So the question goes when somebody else starts the run.
+// Discarding and cancelling use the same request, so the dialog closes if another operator starts the run.
 func TestPageWithdrawsAQuestion(t *testing.T) {
 	t.Parallel()
 	f := newShown(pageStates()["staged"])
@@ -169,7 +169,7 @@ func TestPageWithdrawsAQuestion(t *testing.T) {
 	}
 }
 
-// A member that has had no turn answers a cancellation only when the turn of another has ended. The question goes sooner.
+// A member that has had no turn responds to a cancellation only after another member's turn. The dialog closes sooner.
 func TestPageCancelsDuringATurn(t *testing.T) {
 	t.Parallel()
 	status := pageStates()["working"]
@@ -200,7 +200,7 @@ func TestPageCancelsDuringATurn(t *testing.T) {
 	quiet(t, b)
 }
 
-// A file that is too large is not sent. One that a skippable check refuses is sent again without it, if the operator says so.
+// An oversized file is not sent. If a skippable check fails, the operator can skip it and upload again.
 func TestPageUploads(t *testing.T) {
 	t.Parallel()
 	file := func(name string, size int) string {
@@ -232,7 +232,7 @@ func TestPageUploads(t *testing.T) {
 	quiet(t, b)
 }
 
-// uploads tells of each upload, and answers it as the test says.
+// uploads reports each upload to the test, which supplies the result.
 type uploads struct {
 	*pageFake
 	got    chan string

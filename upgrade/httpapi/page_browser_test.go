@@ -32,7 +32,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// browser starts one, unless there is little time.
+// browser starts a browser, or skips the test in short mode.
 func browser(t *testing.T) *browsertest.Browser {
 	t.Helper()
 	tiertest.Need(t, tiertest.CI)
@@ -58,7 +58,7 @@ func openPage(t *testing.T, h http.Handler) *browsertest.Browser {
 	return b
 }
 
-// What each state looks like, on a desk and on a phone. No button ever is in another place than its slot.
+// Every state renders on a desktop and a phone, with each button in its slot.
 func TestPageStates(t *testing.T) {
 	t.Parallel()
 	f := newShown(pageStates()["none"])
@@ -123,7 +123,7 @@ func quiet(t *testing.T, b *browsertest.Browser) {
 	}
 }
 
-// look finds that nothing is cut off, and takes pictures if somebody wants them.
+// look checks that nothing is clipped, and takes screenshots if they were requested.
 func look(t *testing.T, b *browsertest.Browser, state string, check func(where string)) {
 	t.Helper()
 	for _, s := range []struct {
@@ -140,7 +140,7 @@ func look(t *testing.T, b *browsertest.Browser, state string, check func(where s
 	}
 }
 
-// axe returns a function that fails the test where axe-core finds a barrier.
+// axe returns a function that fails the test if axe-core finds an accessibility violation.
 func axe(t *testing.T, b *browsertest.Browser) func(where string) {
 	t.Helper()
 	if !tiertest.Runs(t, tiertest.CI) {
@@ -168,7 +168,7 @@ func axe(t *testing.T, b *browsertest.Browser) func(where string) {
 	}
 }
 
-// Who may only look sees all, and no button, nor a command that would be refused.
+// Read-only callers see the status, but no buttons or commands that would be refused.
 func TestPageForWhoLooks(t *testing.T) {
 	t.Parallel()
 	f := newShown(pageStates()["failed"])
@@ -199,14 +199,14 @@ func TestPageForWhoLooks(t *testing.T) {
 	}
 }
 
-// A server that restarts is away as planned, for as long as that takes. After that the
-// page says that there is no answer, and what to do.
+// The page shows a restart as planned while it takes the usual time. After that, it reports the missing response and
+// gives advice.
 func TestPageWithoutAnAnswer(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name  string
-		since time.Duration // that it restarts
-		start float64       // what that took another member
+		since time.Duration // time since the restart began
+		start float64       // duration of another member's restart
 		says  []string
 	}{
 		{"planned", time.Minute, 600, []string{"m1 is restarting, as planned"}},
@@ -215,7 +215,7 @@ func TestPageWithoutAnAnswer(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			status := pageStates()["working"]
 			for i := range status.Members {
-				status.Members[i].URL = "" // there is nobody else to ask
+				status.Members[i].URL = "" // prevent failover
 			}
 			status.Members[0].State, status.Members[0].Since = "restarting", ago(c.since)
 			status.Members[1].Away, status.Members[2] = c.start, upgrade.StatusMember{ID: "m3", Healthy: true, State: "pending"}
@@ -234,7 +234,7 @@ func TestPageWithoutAnAnswer(t *testing.T) {
 	}
 }
 
-// The page says what has become of the data, and names what a commit removes.
+// The page shows what happened to the data, and lists what a commit removes.
 func TestPageTellsOfData(t *testing.T) {
 	t.Parallel()
 	status := pageStates()["finished"]
@@ -259,7 +259,7 @@ func TestPageTimeline(t *testing.T) {
 	}
 }
 
-// A fleet of 1,000 is a grid by zone. News of a few members touch their cells and no others.
+// A fleet of 1,000 is a grid by zone. A change in a few members updates only their cells.
 func TestPageOfALargeFleet(t *testing.T) {
 	t.Parallel()
 	f := newShown(fleetState(1000, 400, 40))

@@ -6,14 +6,15 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi/internal/page"
 )
 
-// headerLogin has the random ID under which the page keeps a share of its login here: see page.Shares.
+// headerLogin carries the random ID under which the server stores its share of the page's login; see page.Shares.
 const headerLogin = "Upgrade-Login"
 
 type loginShare struct {
 	Share []byte `json:"share"` // null if the server has none
 }
 
-// loginRoute keeps shares for callers who have logged in. The ID alone gets one back, or removes it.
+// loginRoute returns the route that stores one half of a browser's credentials across reloads; see page.Shares. Storing
+// a share requires a login, while reading or deleting it requires only its ID.
 func (h *Handler) loginRoute() resource {
 	shares := new(page.Shares)
 	withID := func(serve func(c *call, id string) (reply, error)) func(*call) (reply, error) {

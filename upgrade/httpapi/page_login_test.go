@@ -77,7 +77,7 @@ func TestPageKeepsTheLogin(t *testing.T) {
 	id := <-deposited
 
 	b.Click("Log out")
-	<-anonymous // the page has loaded itself again
+	<-anonymous // the page has reloaded
 	if got := text(t, do(*process.Load(), "GET", pageAt+"login", "", "Upgrade-Login", id)); got != `{"share":null}` {
 		t.Errorf("after logging out the server has %s", got)
 	}
@@ -88,7 +88,7 @@ func TestPageKeepsTheLogin(t *testing.T) {
 	quiet(t, b)
 }
 
-// Nobody stores anything on a server without having logged in, or under an ID that can be guessed.
+// Storing a share requires a login and an ID that is too long to guess.
 func TestLoginShareIsRefused(t *testing.T) {
 	id := strings.Repeat("x", 32)
 	h := handler(t, pageConfig(func(c *httpapi.Config) {

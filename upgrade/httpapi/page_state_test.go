@@ -12,13 +12,13 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// A pageFake is an Upgrader with a status as a test has written it.
+// A pageFake is an Upgrader whose status the test sets.
 type pageFake struct {
 	*fake
 	mu     sync.Mutex
 	status upgrade.Status
 	plan   upgrade.PlanReport
-	no     error // that a start gets
+	no     error // returned by Start
 	past   []tracking.Ending
 	starts chan upgrade.StartOptions
 }
@@ -29,7 +29,7 @@ func newShown(s upgrade.Status) *pageFake {
 	return f
 }
 
-// show has the page told of s.
+// show makes s the status, and wakes the page's poll.
 func (f *pageFake) show(s upgrade.Status) {
 	f.set("", func(r *tracking.Run) {
 		s.Schema, s.ObservedAt, s.Revision = upgrade.StatusSchema, time.Now(), r.Rev+1
@@ -50,7 +50,7 @@ func (f *pageFake) Status(context.Context) (upgrade.Status, error) {
 	return s, nil
 }
 
-// Plan says that a skippable check passes once it is skipped.
+// Plan reports that a skippable check passes once it is skipped.
 func (f *pageFake) Plan(_ context.Context, o upgrade.CheckOptions) (upgrade.PlanReport, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -72,7 +72,7 @@ func pastRuns() []tracking.Ending {
 	}
 }
 
-// setPlan has a start go so, or be refused.
+// setPlan sets the result of Plan and the error of Start.
 func (f *pageFake) setPlan(plan upgrade.PlanReport, no error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -88,7 +88,7 @@ func (f *pageFake) Start(_ context.Context, o upgrade.StartOptions) (string, err
 
 func some[T any](v T) *T { return &v }
 
-// turn returns the times of one, in seconds before now; 0 for what is still to come.
+// turn returns a turn with the given times, in seconds before now. 0 means not yet.
 func turn(began, left, back, ended float64) *api.StatusTurn {
 	at := func(s float64) time.Time {
 		if s == 0 {
@@ -189,7 +189,7 @@ func pageStates() map[string]upgrade.Status {
 		m1.Reason = some("LeaderGoesLast")
 		m2.Version, m2.State, m2.Took, m2.Away = "1.1.0", "done", 12, 1.3
 		m3.State, m3.Since, m3.Until, m3.Healthy = "restarting", ago(3*time.Second), some(time.Now().Add(12*time.Minute)), false
-		m2.Turn, m3.Turn, m2.Away = turn(20, 17, 16, 6), turn(6, 3, 0, 0), 600 // so long may a start take
+		m2.Turn, m3.Turn, m2.Away = turn(20, 17, 16, 6), turn(6, 3, 0, 0), 600 // allows a start to take this long
 	})
 	all["working"] = working
 

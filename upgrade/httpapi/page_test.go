@@ -71,7 +71,7 @@ func TestPageKnowsAllVerbs(t *testing.T) {
 	}
 }
 
-// permittedVerbs is what the status says that a caller may do who lacks some rights.
+// permittedVerbs returns the actions that the status lists for a caller who lacks the given permissions.
 func permittedVerbs(t *testing.T, lacks []httpapi.Right) []string {
 	t.Helper()
 	c := pageConfig(nil)
@@ -104,7 +104,7 @@ func TestStatusSaysWhatTheCallerMay(t *testing.T) {
 	}
 }
 
-// The page of another member may ask, and no other page may.
+// Only the pages of other members may send cross-origin requests.
 func TestPageOfAnotherMember(t *testing.T) {
 	const member = "https://127.0.0.1:9112"
 	h := handler(t, pageConfig(func(c *httpapi.Config) { c.Origins = []string{member} }))
@@ -117,7 +117,7 @@ func TestPageOfAnotherMember(t *testing.T) {
 		{"GET", member, 200, member},
 		{"POST", member, 202, member},
 		{"OPTIONS", "https://evil.example", 405, ""},
-		{"GET", "https://evil.example", 200, ""}, // which the browser keeps to itself
+		{"GET", "https://evil.example", 200, ""}, // the browser hides the response from the page
 		{"POST", "https://evil.example", 403, ""},
 	} {
 		path := map[string]string{"POST": "run"}[c.method]

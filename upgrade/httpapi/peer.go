@@ -16,15 +16,15 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// peerRoutes is where members ask each other, and peerBlobs where archives are, followed
-// by their digest.
+// peerRoutes is the path prefix of requests between members. peerBlobs, followed by a digest, is the path of an
+// archive.
 const (
 	peerRoutes = "system/upgrade/peer/"
 	peerBlobs  = peerRoutes + "blob/"
 )
 
-// sendIdle is how long a member may take no byte of an archive: it goes on with
-// another connection, and a server that drains does not wait for it for long.
+// sendIdle is how long an archive download may stall before it is aborted. The member resumes on a new connection, and
+// a draining server is not delayed for long.
 const sendIdle = 10 * time.Second
 
 func (h *Handler) peerReport(c *call) (reply, error) {
@@ -35,7 +35,7 @@ func (h *Handler) peerReport(c *call) (reply, error) {
 	return jsonReply(http.StatusOK, report), nil
 }
 
-// peerCheck judges the machine of this member, for another one that judges the cluster.
+// peerCheck runs the prerequisite checks on this machine, for a member that is checking the whole cluster.
 func (h *Handler) peerCheck(c *call) (reply, error) {
 	o, err := h.checkOptions(c)
 	if err != nil {
@@ -47,10 +47,11 @@ func (h *Handler) peerCheck(c *call) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
-	report.Archive = nil // who asks has it
+	report.Archive = nil // the caller already has it
 	return jsonReply(http.StatusOK, report), nil
 }
 
+// peerLook makes this member reread the shared upgrade state, at another member's request.
 func (h *Handler) peerLook(c *call) (reply, error) {
 	if err := h.c.Upgrader.PeerLook(c.r.Context()); err != nil {
 		return reply{}, err
@@ -58,10 +59,11 @@ func (h *Handler) peerLook(c *call) (reply, error) {
 	return emptyReply(http.StatusNoContent), nil
 }
 
-// maxQuestion is ample for the traffic of a leader.
+// maxQuestion limits the body of peer/question. It is ample for a leader's traffic statistics.
 const maxQuestion = 256 << 10
 
-// peerQuestion answers as a released binary does if the Upgrader lacks the method, which came later.
+// peerQuestion serves another member's query about this replica. If the Upgrader lacks the optional method
+// PeerQuestion, it responds with 404, as older library versions do.
 func (h *Handler) peerQuestion(c *call) (reply, error) {
 	u, ok := h.c.Upgrader.(interface {
 		PeerQuestion(ctx context.Context, question json.RawMessage) (json.RawMessage, error)
@@ -83,6 +85,7 @@ func (h *Handler) peerQuestion(c *call) (reply, error) {
 	return jsonReply(http.StatusOK, answer), nil
 }
 
+// peerBlob sends an archive, or the requested byte range of it, to another member.
 func (h *Handler) peerBlob(c *call) (reply, error) {
 	src, size, err := h.c.Upgrader.PeerBlob(c.r.Context(), archive.Digest(strings.TrimPrefix(c.path, peerBlobs)))
 	if err != nil {
@@ -115,9 +118,8 @@ func (h *Handler) peerBlob(c *call) (reply, error) {
 	return rep, nil
 }
 
-// parseRange returns the first byte of a Range and how many there are, 0 if the
-// range has none of them. What is no single range of bytes is passed over, as
-// RFC 9110, 14.2 allows.
+// parseRange returns the offset and length that a Range header selects from size bytes. n is 0 if the range is
+// unsatisfiable. Anything but a single byte range is ignored, as RFC 9110, 14.2 allows, and part is then false.
 func parseRange(header string, size int64) (from, n int64, part bool) {
 	spec, ok := strings.CutPrefix(header, "bytes=")
 	first, last, ok2 := strings.Cut(strings.TrimSpace(spec), "-")
@@ -151,24 +153,22 @@ func parseRange(header string, size int64) (from, n int64, part bool) {
 	return from, end - from + 1, true
 }
 
-// A streamBody is a body that is not held in memory.
+// A streamBody is a response body that is not held in memory.
 type streamBody struct {
 	src  io.ReadSeekCloser
-	size int64 // bytes to send, from where src stands
+	size int64 // bytes to send from the current offset of src
 }
 
 func (s *streamBody) close() { s.src.Close() }
 
-// errDraining ends what is sent when the server is about to stop.
+// errDraining interrupts downloads and long polls when the server is about to stop.
 var errDraining = errors.New("the server is about to stop")
 
-// stream sends the body. If that fails the connection is cut: it is the only way
-// to say so.
+// stream copies s to the response. On failure it aborts the connection, which is the only way left to signal an error.
 func (h *Handler) stream(w http.ResponseWriter, r *http.Request, s *streamBody) {
 	rc := http.NewResponseController(w)
-	// Limits of the server, or of a middleware, are for short replies. The one on
-	// reading ends the request's context while it is answered: net/http goes on
-	// reading, to notice that the client is gone.
+	// The timeouts of the server or a middleware are meant for short responses. Even the read timeout would cancel the
+	// request's context, because net/http keeps reading to detect a disconnect.
 	_ = rc.SetReadDeadline(time.Time{})
 	var draining <-chan struct{}
 	if h.c.Draining != nil {
@@ -186,7 +186,7 @@ func (h *Handler) stream(w http.ResponseWriter, r *http.Request, s *streamBody) 
 	_ = rc.SetWriteDeadline(time.Time{})
 }
 
-// streamReader sets the deadline of the write that follows each read.
+// A streamReader extends the connection's write deadline after each read, and fails once the server is draining.
 type streamReader struct {
 	src      io.Reader
 	rc       *http.ResponseController

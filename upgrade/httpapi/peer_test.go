@@ -22,7 +22,7 @@ import (
 
 const peerAt = "/api/v3/system/upgrade/peer/"
 
-// closing is a blob that tells whether it was closed.
+// closing is a blob that records when it is closed.
 type closing struct {
 	io.ReadSeeker
 	open *atomic.Int64
@@ -30,7 +30,7 @@ type closing struct {
 
 func (c closing) Close() error { c.open.Add(-1); return nil }
 
-// fakeWithBlob is a fake that gives out content.
+// fakeWithBlob returns a fake that serves content, and its count of open readers.
 func fakeWithBlob(content io.ReadSeeker, size int64) (*fake, *atomic.Int64) {
 	f, open := staged(), new(atomic.Int64)
 	f.blob = func(context.Context) (io.ReadSeekCloser, int64, error) {
@@ -80,8 +80,7 @@ func TestPeerTranscripts(t *testing.T) {
 	}
 }
 
-// Every route asks for the right of members, before anything else is done; errors
-// are error objects; pages of other sites are refused.
+// Every peer route checks RightPeer first, returns errors as error objects, and refuses cross-origin requests.
 func TestPeerRights(t *testing.T) {
 	f, _ := fakeWithBlob(strings.NewReader("PK"), 2)
 	c := config(f)
@@ -127,7 +126,7 @@ func TestPeerRights(t *testing.T) {
 	}
 }
 
-// endless is size bytes that are nowhere in memory.
+// endless generates size bytes without storing them.
 type endless struct{ at, size int64 }
 
 func (e *endless) Read(p []byte) (int, error) {
@@ -144,8 +143,7 @@ func (e *endless) Seek(offset int64, whence int) (int64, error) {
 	return e.at, nil
 }
 
-// A server's limits on the time of requests are not for archives, which come
-// whole also over HTTP/2.
+// The server's timeouts do not interrupt an archive download, even over HTTP/2.
 func TestPeerBlobOutlivesLimits(t *testing.T) {
 	t.Parallel()
 	const size = 32 << 20
@@ -185,8 +183,8 @@ func TestPeerBlobOutlivesLimits(t *testing.T) {
 	}
 }
 
-// Nor is the limit on reading that a middleware sets: net/http, which reads on to
-// notice that the client is gone, would end the request's context by it.
+// A middleware's read deadline does not interrupt a download. net/http keeps reading to detect a disconnect, and would
+// cancel the request's context at that deadline.
 func TestPeerBlobOutlivesMiddleware(t *testing.T) {
 	const size = 32 << 20
 	f, _ := fakeWithBlob(nil, 0)
@@ -235,8 +233,7 @@ func (f failing) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// What cannot be read to its end, and a server that is about to stop, cut the
-// connection: the receiver must not take it for the end.
+// A read error or a drain aborts the connection, so that the receiver cannot mistake it for the end of the archive.
 func TestPeerBlobIsCut(t *testing.T) {
 	broken, _ := fakeWithBlob(failing{bytes.NewReader(make([]byte, 1000))}, 2000)
 	h1 := serve(t, handler(t, config(broken)))
@@ -244,7 +241,7 @@ func TestPeerBlobIsCut(t *testing.T) {
 	for s, client := range map[*httptest.Server]*http.Client{h1: h1.Client(), h2: client} {
 		resp, err := client.Get(s.URL + peerAt + "blob/sha256:ab")
 		if err != nil {
-			continue // it was cut before anything was on its way
+			continue // aborted before anything was sent
 		}
 		if n, err := io.Copy(io.Discard, resp.Body); err == nil {
 			t.Errorf("%s: %d bytes, and no error", resp.Proto, n)
@@ -274,7 +271,7 @@ func TestPeerBlobIsCut(t *testing.T) {
 	}
 }
 
-// Who goes away frees the slot.
+// A client that disconnects frees its slot.
 func TestPeerBlobLeft(t *testing.T) {
 	f, open := fakeWithBlob(&endless{size: 1 << 40}, 1<<40)
 	s := serve(t, handler(t, config(f)))

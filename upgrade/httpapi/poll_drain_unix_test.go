@@ -11,8 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// Whoever watches an upgrade does not delay its restart. That also holds after a drain
-// that was undone.
+// A long poll does not delay a restart, even after an earlier drain was undone.
 func TestWaitDoesNotHoldUpTheDrain(t *testing.T) {
 	must := func(err error) {
 		t.Helper()

@@ -141,9 +141,9 @@ func TestWaitWakesAtOnce(t *testing.T) {
 		f := staged()
 		s := serve(t, handler(t, config(f)))
 		answer := held(t, f, s.URL, path)
-		f.set("", func(*tracking.Run) {}) // shows in the status alone
+		f.set("", func(*tracking.Run) {}) // changes only the status view
 		if path != statusPath+"?view=2" {
-			<-f.waiting // held again: nothing to see there
+			<-f.waiting // waiting again, since this view has not changed
 		}
 		f.set("claimed", func(r *tracking.Run) { r.Status = tracking.Working })
 		r := <-answer
@@ -162,7 +162,7 @@ func TestWaitForWhatGoesAway(t *testing.T) {
 	}
 }
 
-// ending is an Upgrader whose server is about to end once ends is closed.
+// ending is an Upgrader that reports a shutdown once ends is closed.
 type ending struct {
 	*fake
 	ends chan struct{}
@@ -187,8 +187,7 @@ func (e ending) Wait(ctx context.Context, since tracking.Revision) (tracking.Rev
 	}
 }
 
-// A server that ends or restarts answers who waits at once, in a way that lets
-// the client ask again by itself.
+// A server that stops or restarts ends long polls immediately, in a way that makes clients poll again.
 func TestWaitEndsWithTheServer(t *testing.T) {
 	for name, set := range map[string]func(c *httpapi.Config, over chan struct{}){
 		"drains": func(c *httpapi.Config, over chan struct{}) { c.Draining = func() <-chan struct{} { return over } },
@@ -224,7 +223,7 @@ func TestWaitEndsWithTheServer(t *testing.T) {
 	}
 }
 
-// A client that follows redirects goes on waiting, for the next program.
+// A client that follows redirects continues its long poll on the new process.
 func TestWaitGoesOnAfterARestart(t *testing.T) {
 	f := staged()
 	c := config(f)
@@ -234,7 +233,7 @@ func TestWaitGoesOnAfterARestart(t *testing.T) {
 	c.Draining = func() <-chan struct{} { return *drains.Load() }
 	answer := held(t, f, serve(t, handler(t, c)).URL, profilePath)
 	again := make(chan struct{})
-	drains.Store(&again) // the next program's
+	drains.Store(&again) // the new process's channel
 	close(draining)
 	<-f.waiting // asked again
 	f.set("claimed", func(r *tracking.Run) { r.Status = tracking.Working })
@@ -243,8 +242,7 @@ func TestWaitGoesOnAfterARestart(t *testing.T) {
 	}
 }
 
-// The timeouts of the server count from the head of a request, and know nothing
-// of one that is held.
+// The server's timeouts start at the request header, but must not end a long poll.
 func TestWaitOutlastsTheServersTimeouts(t *testing.T) {
 	t.Parallel()
 	f := staged()

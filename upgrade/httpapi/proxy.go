@@ -13,10 +13,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// What does not come from the API comes from something in front of it: a proxy, a balancer,
-// a login. Who sees it has to know that, and what to set there.
+// This file interprets error responses. One that is not in the API's format comes from a proxy, load balancer or login
+// page, so its error names that component and the setting to check.
 
-// decodeError returns the error that a reply of 400 or more is.
+// decodeError converts a response with a status of 400 or above to an error. from is the server's base URL.
 func decodeError(status int, header http.Header, body []byte, isJSON bool, from string) error {
 	var e Error
 	if isJSON && json.Unmarshal(body, &e) == nil && len(e.Messages) > 0 {
@@ -47,10 +47,10 @@ func decodeError(status int, header http.Header, body []byte, isJSON bool, from 
 	return markUnauthenticated(status, &api.Refusal{Kind: kind, Reason: string(kind), Message: message, Remedy: remedy})
 }
 
-// toTLS is what servers say to who speaks HTTP to a port for HTTPS.
+// toTLS matches the messages with which common servers reject plain HTTP on an HTTPS port.
 var toTLS = lazy.Regexp(`(?i)HTTP request (was sent )?to (an )?HTTPS (server|port)|speaking plain HTTP to an SSL`)
 
-// proxyName names what answered in the place of the server.
+// proxyName describes the proxy that responded instead of the server at from, using its Server header.
 func proxyName(header http.Header, from string) string {
 	name, _, _ := strings.Cut(header.Get("Server"), "/")
 	if name = strings.TrimSpace(name); name == "" || len(name) > 30 {
@@ -59,7 +59,7 @@ func proxyName(header http.Header, from string) string {
 	return name + " in front of " + from
 }
 
-// explainProxyStatus says what such an answer means, and what to set there.
+// explainProxyStatus returns the message and remedy for an error status from the proxy described by who.
 func explainProxyStatus(status int, who string) (message, remedy string) {
 	switch status {
 	case http.StatusRequestEntityTooLarge:
@@ -83,7 +83,8 @@ func explainProxyStatus(status int, who string) (message, remedy string) {
 
 var login = lazy.Regexp(`(?i)log-?in|sign-?in|/auth|sso|oauth|saml|openid`)
 
-// redirectError is the error for a reply that leads elsewhere.
+// redirectError returns the error for a redirect from the server at from. It recognizes redirects to HTTPS and to login
+// pages.
 func redirectError(from, location string) error {
 	to, err := url.Parse(location)
 	asked, err2 := url.Parse(from)
@@ -97,12 +98,13 @@ func redirectError(from, location string) error {
 	return notTheAPI(from+" redirects to %.200q", location)
 }
 
+// notTheAPI returns the error for a response that did not come from the upgrade API.
 func notTheAPI(format string, args ...any) error {
 	return &api.Refusal{Kind: api.Unsupported, Reason: ReasonNotTheAPI, Message: fmt.Sprintf(format, args...),
 		Remedy: notTheAPIRemedy}
 }
 
-// notTheAPIRemedy is the remedy where something else than the API has answered.
+// notTheAPIRemedy is the remedy for a response that did not come from the upgrade API.
 const notTheAPIRemedy = "Use an address that leads to the server itself, and check the prefix of the API."
 
 var (
@@ -110,8 +112,7 @@ var (
 	tag   = lazy.Regexp(`(?s)<[^>]*>`)
 )
 
-// excerptOf returns what a body that is no JSON says, on one line. Of a page that is its
-// title.
+// excerptOf returns a short, quoted, one-line excerpt of body for an error message. For HTML, it uses the title.
 func excerptOf(body []byte) string {
 	text := string(body)
 	if strings.Contains(text, "<") {

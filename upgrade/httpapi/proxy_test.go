@@ -27,8 +27,7 @@ func nginx(status int) string {
 		"</h1></center>\r\n<hr><center>nginx/1.22.1</center>\r\n</body>\r\n</html>\r\n"
 }
 
-// What something in front of the server answers is told as that, on one line, with what
-// to set there.
+// A proxy's response is attributed to the proxy, on one line, with the setting to change.
 func TestInFront(t *testing.T) {
 	for _, c := range []struct {
 		status   int
@@ -75,7 +74,7 @@ func TestInFront(t *testing.T) {
 	}
 }
 
-// Who gets no answer is told why.
+// The error explains why no response arrived.
 func TestNoReply(t *testing.T) {
 	plain := serve(t, handler(t, config(staged())))
 	secure := httptest.NewUnstartedServer(handler(t, config(staged())))
@@ -127,7 +126,7 @@ func TestNoReply(t *testing.T) {
 	}
 }
 
-// Who stops waiting is told what stood in the way until then.
+// A cancelled request reports the error that caused its retries.
 func TestStopped(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	asked := 0

@@ -17,32 +17,33 @@ import (
 const (
 	readGap = 100 * time.Millisecond // between the starts of two reads; see sharedRead
 
-	// Checks and plans of callers who may only look. Fewer run at a time than an
-	// Orchestrator queues, so there is always room for those of operators.
+	// Limits on the checks and plans of read-only callers. Fewer run at once than an Orchestrator can queue, so
+	// operators are never locked out.
 	maxChecks     = 16 // running or waiting
 	runningChecks = 2
 
-	busyRetry = time.Second // Retry-After past a limit
+	busyRetry = time.Second // Retry-After when a limit is exceeded
 )
 
-// A readers is one of two groups of callers: those with RightRun, and all others. Each has
-// its own limits and reads, so neither holds up the other.
+// readers holds the limits and shared reads of one group of callers: those with RightRun, or all others. The groups are
+// separate so that neither delays the other.
 type readers struct {
 	mayRun  bool
-	waiting slots // one for each request that waits for a change
+	waiting slots // one slot per long poll
 
 	status   sharedRead[api.Status]
 	profiles sharedRead[[]tracking.Profile]
 	history  sharedRead[[]tracking.Ending]
 }
 
+// newReaders returns the request limits for one group of callers. Reads are rate-limited unless mayRun is set.
 func newReaders(mayRun bool) *readers {
 	g := &readers{mayRun: mayRun, waiting: make(slots, MaxWaiting)}
 	g.status.paced, g.profiles.paced, g.history.paced = !mayRun, !mayRun, !mayRun
 	return g
 }
 
-// readersOf returns the group of the caller of r.
+// readersOf returns the limits and shared reads that apply to the caller of r.
 func (h *Handler) readersOf(r *http.Request) *readers {
 	if h.mayRun(r) {
 		return h.operators
@@ -65,15 +66,15 @@ func (s slots) take() bool {
 
 func (s slots) release() { <-s }
 
-// tooMany is the refusal past a limit; what names the requests that it counts.
+// tooMany returns the 429 refusal for an exceeded concurrency limit. what names the requests that the limit counts.
 func tooMany(limit int, what string) error {
 	return &api.Refusal{Kind: api.Busy, Reason: ReasonTooManyWaiting, Until: time.Now().Add(busyRetry),
 		Message: fmt.Sprintf("this server already holds %d %s, which is its limit", limit, what),
 		Remedy:  "Ask again in a second, or ask another member."}
 }
 
-// runCheck calls check, which is Check or Plan of the Upgrader, with the options of c. Callers
-// who may only look take turns.
+// runCheck calls check, which is Upgrader.Check or Upgrader.Plan, with the request's options. It limits the concurrency
+// of read-only callers.
 func runCheck[T any](h *Handler, c *call, check func(context.Context, api.CheckOptions) (T, error)) (report T, err error) {
 	ctx, limited := c.r.Context(), !h.mayRun(c.r)
 	if limited {
@@ -97,29 +98,29 @@ func runCheck[T any](h *Handler, c *call, check func(context.Context, api.CheckO
 	return check(ctx, o)
 }
 
-// A sharedRead gives one result to all who ask at about the same time. A caller never gets
-// the result of a read that began before it asked, so it misses no change.
+// A sharedRead coalesces concurrent reads into one. A caller never gets the result of a read that began before its
+// call, so it misses no change.
 //
-// A read begins readGap after the one before it began or, unless paced is set, as soon as
-// that one has ended. So a read that hangs does not hold up the next.
+// A read starts readGap after the previous one started or, unless paced is set, as soon as the previous one ends. A
+// hung read therefore does not block the next.
 type sharedRead[T any] struct {
 	paced bool
 
 	mu   sync.Mutex
-	next *reading[T] // has not begun, and may be joined; nil if nobody waits
-	last *reading[T] // the latest that has begun
+	next *reading[T] // the pending read, which callers can still join; may be nil
+	last *reading[T] // the most recently started read
 }
 
 // A reading is one read. Its result is set when done is closed.
 type reading[T any] struct {
 	began time.Time
 	done  chan struct{}
-	valid bool // false if its caller has left, or it has panicked
+	valid bool // false if the read was cancelled or panicked
 	value T
 	err   error
 }
 
-// do returns the result of read, called here or by another caller. It must not be changed.
+// do returns the result of read, sharing one call with concurrent callers. The result must not be modified.
 func (s *sharedRead[T]) do(ctx context.Context, read func(context.Context) (T, error)) (none T, _ error) {
 	for ctx.Err() == nil {
 		s.mu.Lock()
@@ -143,7 +144,7 @@ func (s *sharedRead[T]) do(ctx context.Context, read func(context.Context) (T, e
 	return none, ctx.Err()
 }
 
-// run makes the reading r, which follows last.
+// run waits until a read may follow last, calls read, and publishes the result in r for the other callers.
 func (s *sharedRead[T]) run(ctx context.Context, r, last *reading[T], read func(context.Context) (T, error)) (T, error) {
 	defer close(r.done)
 	if last != nil {

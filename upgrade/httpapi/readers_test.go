@@ -33,7 +33,7 @@ func newSlow() *slow {
 	return s
 }
 
-// late returns what was read, once the time for a read is over.
+// late returns the result of read after the configured delay.
 func late[T any](ctx context.Context, s *slow, read func(context.Context) (T, error)) (T, error) {
 	s.reads.Add(1)
 	v, err := read(ctx)
@@ -66,7 +66,7 @@ func (s *slow) Plan(ctx context.Context, o upgrade.CheckOptions) (upgrade.PlanRe
 	return upgrade.PlanReport{}, err
 }
 
-// handler lets a request with "Who: viewer" only look, and all others do everything.
+// handler treats requests with "Who: viewer" as read-only, and permits everything to all others.
 func (s *slow) handler(t *testing.T) http.Handler {
 	return handler(t, httpapi.Config{Upgrader: s, Authorize: func(r *http.Request, right httpapi.Right) error {
 		if r.Header.Get("Who") == "viewer" && right != httpapi.RightStatus {
@@ -76,7 +76,7 @@ func (s *slow) handler(t *testing.T) http.Handler {
 	}})
 }
 
-// crowd sends n requests at once. What it returns waits for them, and counts their statuses.
+// crowd sends n requests at once. The returned function waits for them, and counts their statuses.
 func crowd(h http.Handler, n int, method, path string, header ...string) func() string {
 	var all sync.WaitGroup
 	var mu sync.Mutex
@@ -161,7 +161,7 @@ func TestViewersArePaced(t *testing.T) {
 	})
 }
 
-// A read that began earlier is not shared, and holds nobody up if it hangs.
+// A read that began earlier is not shared, and blocks no caller if it hangs.
 func TestSharedReadIsFresh(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSlow()
@@ -177,7 +177,7 @@ func TestSharedReadIsFresh(t *testing.T) {
 	})
 }
 
-// If the caller who reads for the others leaves, before its read or during it, they get their answer.
+// If the caller that performs a shared read is cancelled before or during it, the others still get a result.
 func TestSharedReadOutlivesItsCaller(t *testing.T) {
 	for _, stays := range []time.Duration{time.Millisecond, time.Second} {
 		synctest.Test(t, func(t *testing.T) {
@@ -196,7 +196,7 @@ func TestSharedReadOutlivesItsCaller(t *testing.T) {
 	}
 }
 
-// Checks and plans of viewers leave room for those of operators and members.
+// The checks and plans of viewers do not lock out operators and members.
 func TestManyCheck(t *testing.T) {
 	for _, route := range []string{"check", "plan"} {
 		synctest.Test(t, func(t *testing.T) {
@@ -218,12 +218,12 @@ func TestManyCheck(t *testing.T) {
 	}
 }
 
-// A watch that may not wait sees the run to its end, reports no outage, and pauses as it is told.
+// A watch whose long polls are refused backs off, reports no outage, and follows the run to its end.
 func TestWatchAmongTooMany(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSlow()
 		h := s.handler(t)
-		// This tag matches always, so they stay.
+		// This tag always matches, so the requests keep waiting.
 		defer crowd(h, httpapi.MaxWaiting, "GET", statusPath, "If-None-Match", "*", "Prefer", "wait=60")()
 		refused := 0
 		cl := client(t, httpapi.ClientConfig{Servers: []string{"http://a"}, HTTP: &http.Client{
@@ -248,7 +248,7 @@ func TestWatchAmongTooMany(t *testing.T) {
 	})
 }
 
-// What changes nothing is asked again after a 429, whoever has sent that.
+// A read-only request is retried after a 429 from any source.
 func TestClientAsksAgainWhenBusy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		busy := status(429, "{}")
@@ -269,12 +269,12 @@ func TestClientAsksAgainWhenBusy(t *testing.T) {
 	})
 }
 
-// A page that may not wait asks again after a pause, and does not say that the server is away.
+// A page whose long poll is refused retries after a pause, and reports no outage.
 func TestPageAmongTooMany(t *testing.T) {
 	t.Parallel()
 	status := pageStates()["staged"]
 	for i := range status.Members {
-		status.Members[i].URL = "" // there is nobody else to ask
+		status.Members[i].URL = "" // prevent failover
 	}
 	f := newShown(status)
 	h := handler(t, pageConfig(func(c *httpapi.Config) { c.Upgrader = f }))

@@ -15,14 +15,16 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
-// A caller without the right run learns what is wrong, but no path, address or error text of the server. Any message
-// may quote an error, so such a caller gets the summary of its reason instead. Faults of an archive are no secret.
+// This file redacts responses for callers without RightRun. They may learn what is wrong, but see no path, address or
+// error text of the server. Any message may quote an error, so they get the summary of its reason code instead.
+// Problems with an archive are not secret.
 
 const redactedNotice = "The details require the permission to run upgrades."
 
+// mayRun reports whether the caller of r has permission to run upgrades.
 func (h *Handler) mayRun(r *http.Request) bool { return h.c.Authorize(r, RightRun) == nil }
 
-// checksFor returns what the caller of r sees of all.
+// checksFor returns the checks, redacted unless the caller of r has RightRun.
 func (h *Handler) checksFor(r *http.Request, all []api.Check) []api.Check {
 	if len(all) == 0 || h.mayRun(r) {
 		return all
@@ -39,6 +41,7 @@ func edited[T any](all []T, edit func(*T)) []T {
 	return all
 }
 
+// redactCheck removes paths and commands from c, and its findings too if they could describe the machine.
 func redactCheck(c *api.Check) {
 	c.Title, c.Fix.Command = situation.WithoutPaths(c.Title), ""
 	switch c.ID {
@@ -52,7 +55,7 @@ func redactCheck(c *api.Check) {
 	}
 }
 
-// errorFor returns err as the caller of r may see it.
+// errorFor returns err as the caller of r may see it: without paths and internal details, unless it has RightRun.
 func (h *Handler) errorFor(r *http.Request, err error) error {
 	refusal := refusalOf(err)
 	internal := refusal == nil || !knownKind(refusal.Kind)
@@ -77,7 +80,7 @@ func (h *Handler) errorFor(r *http.Request, err error) error {
 	return &brief
 }
 
-// summary stands for a message about a member, which may be empty.
+// summary returns the generic description of a reason code, prefixed with member if that is not empty.
 func summary(member, reason string) string {
 	if reason == "" {
 		return ""
@@ -85,7 +88,7 @@ func summary(member, reason string) string {
 	return strings.TrimPrefix(member+": ", ": ") + situation.ReasonOf(reason).Summary
 }
 
-// redactFinalState returns the last line of a run that has ended for that reason.
+// redactFinalState returns a run's result text without paths. For a failure, it returns the summary of reason instead.
 func redactFinalState(text, result, member, reason string) string {
 	if reason == "" || reason == reasons.Cancelled {
 		return situation.WithoutPaths(text)
@@ -93,6 +96,7 @@ func redactFinalState(text, result, member, reason string) string {
 	return cmp.Or(result, tracking.EndFailed) + ": " + summary(member, reason)
 }
 
+// redactWaiting returns w, or a copy with a generic message if the original could quote an error.
 func redactWaiting(w *tracking.Waiting) *tracking.Waiting {
 	if w == nil || situation.QuotesNoError(w.Reason) {
 		return w
@@ -102,7 +106,8 @@ func redactWaiting(w *tracking.Waiting) *tracking.Waiting {
 	return &brief
 }
 
-// redactLine keeps the text only for those types of lines that never quote an error.
+// redactLine replaces the text of a transcript line with its event name, unless that type of line never quotes an
+// error.
 func redactLine(l *tracking.Line) {
 	switch kind, event, _ := strings.Cut(l.Type, "."); {
 	case kind == "run" && event != "failed", kind == "wave", kind == "fleet", kind == "leader", kind == "canary":
@@ -113,7 +118,7 @@ func redactLine(l *tracking.Line) {
 	}
 }
 
-// redactStatus returns s for a caller without the right run.
+// redactStatus returns a copy of s without paths, addresses and error texts, for callers without RightRun.
 func redactStatus(s api.Status) api.Status {
 	text := func(of *string) string { return *cmp.Or(of, new(string)) }
 	s.ProgramPath, s.Feed, s.Waiting = "", redactFeed(s.Feed), redactWaiting(s.Waiting)
@@ -160,7 +165,7 @@ func redactStatus(s api.Status) api.Status {
 	return s
 }
 
-// redactFeed is statusFor for the feed.
+// redactFeed returns a copy of f without the feed's address and error texts.
 func redactFeed(f *api.StatusFeed) *api.StatusFeed {
 	if f == nil {
 		return nil
@@ -174,7 +179,7 @@ func redactFeed(f *api.StatusFeed) *api.StatusFeed {
 	return &shown
 }
 
-// redactRun is statusFor for the parts of a run that its profile shows.
+// redactRun returns a copy of r without error texts in the fields that its profile shows.
 func redactRun(r tracking.Run) tracking.Run {
 	end, _ := r.Ending()
 	r.FinalState = redactFinalState(r.FinalState, end.Result, r.FailedMember, r.Reason)
@@ -186,12 +191,13 @@ func redactRun(r tracking.Run) tracking.Run {
 	return r
 }
 
-// redactEnding is statusFor for an entry of the history.
+// redactEnding removes paths and error texts from a history entry.
 func redactEnding(e *tracking.Ending) {
 	e.Text, e.Cut = redactFinalState(e.Text, e.Result, e.FailedMember, e.Reason), redactCutWork(e.Cut)
 	e.Data = tracking.DataOutcome{Run: e.Data.Run, Member: e.Data.Member, Outcome: e.Data.Outcome}
 }
 
+// redactCutWork returns a copy of c, the report of work that restarts interrupted, with its lines redacted.
 func redactCutWork(c *tracking.CutWork) *tracking.CutWork {
 	if c == nil {
 		return nil

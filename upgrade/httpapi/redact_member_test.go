@@ -23,7 +23,7 @@ func TestWhoLooksSeesNeitherPathNorOutputOfAMember(t *testing.T) {
 	}
 }
 
-// No pattern finds a path with spaces, or the address and the user of a database.
+// Pattern matching could not redact a path with spaces, or a database's address and user.
 func TestReadOnlyCallersSeeNoErrorText(t *testing.T) {
 	text, reason := "open /srv/pay roll/SECRET: connect to `user=SECRET host=db.SECRET`", "PutBack"
 	wait := &tracking.Waiting{Reason: "ReadyHookNotReady", Member: "m1", Message: text, Do: text}

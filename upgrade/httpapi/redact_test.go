@@ -15,8 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// Whoever may only look, or only stage, hears what is wrong on a server, and not where its
-// files lie, whose they are, or what runs there.
+// Callers without RightRun learn what is wrong on a server, but not its paths, file owners or processes.
 func TestOnlyWhoRunsSeesTheMachine(t *testing.T) {
 	check := upgrade.Check{ID: "dir-writable", Member: "m1", Result: upgrade.Fail, Title: "The server cannot create files beside its own program.",
 		Seen: "/opt/secret belongs to joe", Fix: upgrade.Fix{Text: "Move /opt/secret away.", Command: "mv /opt/secret /tmp", Where: "m1"}}
@@ -70,7 +69,7 @@ func TestOnlyWhoRunsSeesTheMachine(t *testing.T) {
 	}
 }
 
-// What is wrong with an archive hears whoever may look: it says nothing of the server.
+// Read-only callers see why an archive is refused, since that reveals nothing about the server.
 func TestWhoLooksSeesWhyAnArchiveIsRefused(t *testing.T) {
 	f := staged()
 	f.checks = []upgrade.Check{{ID: "archive-expiry", Member: "m1", Severity: upgrade.Blocker, Result: upgrade.Fail, Title: "This server does not take the archive.",
@@ -90,12 +89,13 @@ func TestWhoLooksSeesWhyAnArchiveIsRefused(t *testing.T) {
 	}
 }
 
-// The new program is started for a check only where who asks could start it anyway. What a member asks is about the one that it asks alone.
+// A check starts the new binary only for callers who could install it. A peer's check covers only the member that it
+// asks.
 func TestCheckProbes(t *testing.T) {
 	head := `{"Sums":""}`
 	for name, c := range map[string]struct {
 		method, path, body string
-		right              httpapi.Right // that the caller has besides
+		right              httpapi.Right // the caller's additional permission
 		want               upgrade.CheckOptions
 	}{
 		"who may run":       {"GET", "check?probe=1", "", httpapi.RightRun, upgrade.CheckOptions{Probe: true}},

@@ -58,8 +58,8 @@ func (h *Handler) cancelRestart(c *call) (reply, error) {
 	return emptyReply(http.StatusNoContent), nil
 }
 
-// Restart begins a rolling restart, and returns its ID. It ignores o.By and o.Note. The request is never repeated,
-// since that could restart the members twice: after a refusal of kind Unavailable, check the status.
+// Restart begins a rolling restart, and returns its ID. It ignores o.By and o.Note. The request is never retried, since
+// that could restart the members twice: after a refusal of kind Unavailable, check the status.
 func (c *Client) Restart(ctx context.Context, o api.RestartOptions) (string, error) {
 	if err := c.findLiveServer(ctx); err != nil {
 		return "", err

@@ -20,7 +20,7 @@ func (h *Handler) rollback(c *call) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
-	if o.Now { // that cancels
+	if o.Now { // this also cancels the upgrade in progress
 		if err := h.permit(c.r, endpoint{rights: []Right{RightAbort}}); err != nil {
 			return reply{}, err
 		}

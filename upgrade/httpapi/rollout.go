@@ -7,14 +7,14 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
-// No server may ignore a rollout: its limits were meant to hold a run back. A request that changes something has it in the
-// body, where an earlier version refuses what it does not know. The body of a check or plan is the head of an archive, so
-// they have it in the query, and the server confirms that it has read it.
+// A server must never ignore rollout options, because they limit a run. State-changing requests send them in the body,
+// where older library versions refuse unknown keys. Checks and plans use the body for the archive head, so they send
+// the options in the query, and the server acknowledges them.
 
-// headerRollout is that confirmation.
+// headerRollout acknowledges rollout options in the query.
 const headerRollout = "Upgrade-Rollout"
 
-// confirmRollout adds headerRollout to the reply to a check or plan that has one.
+// confirmRollout adds a header to rep that acknowledges the query's rollout options, if it has any.
 func confirmRollout(c *call, rep reply) reply {
 	for _, o := range new(rollout.Options).Table() {
 		if o.InRollout() && c.r.URL.Query().Has(o.Param) {
@@ -24,7 +24,7 @@ func confirmRollout(c *call, rep reply) reply {
 	return rep
 }
 
-// explainRollout replaces the refusal of an earlier version to read a body with a rollout.
+// explainRollout returns a clearer error if err is an older server's rejection of rollout options, and otherwise err.
 func explainRollout(err error) error {
 	if no := refusalOf(err); no != nil && situation.KnowsNoRollout(no) {
 		return rolloutUnsupported()

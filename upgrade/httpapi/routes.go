@@ -86,8 +86,7 @@ func (h *Handler) table() map[string]resource {
 	}
 }
 
-// resource returns what is at path. Where nothing is, it still says what errors
-// are about.
+// resource returns the resource at path. For an unknown path, it has no methods, but a model and key for the error.
 func (h *Handler) resource(path string) resource {
 	if res, ok := h.routes[path]; ok {
 		return res
@@ -116,6 +115,7 @@ func (h *Handler) resource(path string) resource {
 	return res
 }
 
+// allow returns the value of the Allow header for r.
 func (r resource) allow() string {
 	var names []string
 	for m := range r.methods {

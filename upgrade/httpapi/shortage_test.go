@@ -30,7 +30,7 @@ func (f *frozenRecord) Wait(ctx context.Context, since tracking.Revision) (track
 	return "7", ctx.Err()
 }
 
-// Whoever watches hears of a full disk, although that keeps the record from changing.
+// A watch reports a full disk, even though the record cannot change then.
 func TestWatchTellsAShortage(t *testing.T) { watchReports(t, api.ReasonOutOfResources) }
 
 func TestWatchReportsStalledEngine(t *testing.T) { watchReports(t, reasons.NotRunning) }

@@ -18,7 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// A cause says in a few words why no reply came. It wraps what the system said.
+// A cause wraps a network error, and replaces its text with a short explanation.
 type cause struct {
 	text string
 	err  error
@@ -27,7 +27,7 @@ type cause struct {
 func (c *cause) Error() string { return c.text }
 func (c *cause) Unwrap() error { return c.err }
 
-// proxyFor is the proxy that a request goes through, "" if none.
+// proxyFor returns the host of the proxy that r goes through, or "" if there is none.
 func (c *Client) proxyFor(r *http.Request) string {
 	t := certfile.Plain(c.http.Transport)
 	if t == nil || t.Proxy == nil {
@@ -40,7 +40,7 @@ func (c *Client) proxyFor(r *http.Request) string {
 	return u.Host
 }
 
-// transportError is the error for an exchange that brought no reply.
+// transportError returns the error for a request to the server at from that got no response. via is the proxy, if any.
 func transportError(ctx context.Context, from, via string, err error) error {
 	if ended := context.Cause(ctx); ended != nil {
 		if !errors.Is(ended, errNoAnswer) {
@@ -69,7 +69,7 @@ func transportError(ctx context.Context, from, via string, err error) error {
 	return refusal
 }
 
-// explainNetError says why nothing came back, and what to do.
+// explainNetError returns a plain description of a network error, and a remedy.
 func explainNetError(err error) (why, remedy string) {
 	const runs = "Check the address, and that the server runs."
 	var (
@@ -97,6 +97,7 @@ func explainNetError(err error) (why, remedy string) {
 	return err.Error(), runs
 }
 
+// certificateFault returns a plain description of a certificate verification error, and a remedy.
 func certificateFault(err error) (why, remedy string) {
 	var (
 		unknown x509.UnknownAuthorityError
@@ -119,14 +120,15 @@ func certificateFault(err error) (why, remedy string) {
 	return strings.TrimPrefix(err.Error(), "x509: "), "Give the server a certificate that is valid."
 }
 
-// otherScheme reports whether a server was asked by HTTPS that speaks HTTP.
+// otherScheme reports whether err shows that an HTTPS request reached a plain HTTP server, and returns the scheme to
+// use.
 func otherScheme(from string, err error) (scheme string, ok bool) {
 	var record tls.RecordHeaderError
 	other := errors.Is(err, http.ErrSchemeMismatch) || errors.As(err, &record)
 	return "http", other && strings.HasPrefix(from, "https://")
 }
 
-// wrongSchemeError is the error for an address that begins with the wrong scheme.
+// wrongSchemeError returns the error for the URL from, whose server expects scheme instead.
 func wrongSchemeError(from, scheme string, err error) error {
 	asked, host, _ := strings.Cut(from, "://")
 	return &api.Refusal{Kind: api.Unsupported, Reason: ReasonScheme, Err: err,

@@ -72,7 +72,7 @@ func TestUploadHeaders(t *testing.T) {
 	}
 }
 
-// unread fails the test if somebody reads it.
+// unread fails the test if it is read.
 type unread struct{ t *testing.T }
 
 func (u unread) Read([]byte) (int, error) {
@@ -146,7 +146,7 @@ func TestLimitOfUploads(t *testing.T) {
 	}
 }
 
-// bodies that end before their end, whatever is to blame.
+// A truncated body is reported, whatever the cause.
 func TestBodyEndsEarly(t *testing.T) {
 	cutting := func(reader func(http.ResponseWriter, io.ReadCloser) io.ReadCloser) func(http.Handler) http.Handler {
 		return func(h http.Handler) http.Handler {
@@ -172,7 +172,7 @@ func TestBodyEndsEarly(t *testing.T) {
 		{"MaxBytesReader", maxBytes, true, "the body ended early, after 65536 bytes of 100000, at a limit of 65536: a limit in front of this handler?"},
 		{"MaxBytesReader, chunked", maxBytes, false, "the body ended early, after 65536 bytes, at a limit of 65536: a limit in front of this handler?"},
 		{"silent", silent, true, "the body ended early, after 65536 bytes of 100000: a limit in front of this handler?"},
-		// Nothing but the archive tells here.
+		// Only the invalid archive reveals this truncation.
 		{"silent, chunked", silent, false, "The body ended after exactly 65536 bytes: a limit in front of this handler?"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -201,7 +201,7 @@ func TestBodyEndsEarly(t *testing.T) {
 	}
 }
 
-// The client goes away half-way: the upgrader sees an error, and nothing else.
+// If the client disconnects midway, the Upgrader just sees a read error.
 func TestClientGoneHalfWay(t *testing.T) {
 	for name, head := range map[string]string{
 		"length known": "Content-Length: 100\r\n\r\n0123456789",
@@ -235,8 +235,7 @@ func TestClientGoneHalfWay(t *testing.T) {
 	}
 }
 
-// An upload that stands still does not hold up the end of the server: whoever reads it
-// can give it up, also where the connection takes no deadlines.
+// A stalled upload does not delay shutdown: its reader can abort it, even if the connection has no deadlines.
 func TestUploadIsGivenUp(t *testing.T) {
 	for name, middleware := range map[string]func(http.Handler) http.Handler{
 		"deadlines": func(h http.Handler) http.Handler { return h },

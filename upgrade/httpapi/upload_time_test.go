@@ -73,13 +73,12 @@ func TestSlowUploads(t *testing.T) {
 	}
 }
 
-// The server may limit what a request takes from its head on: an upload that
-// moves, and work on it afterwards, may take longer.
+// An upload that makes progress, and its processing, may outlast the server's timeouts.
 func TestUploadOutlastsTheServersTimeouts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fake{stage: func(ctx context.Context, body io.Reader, _ upgrade.StageOptions) (upgrade.Staged, error) {
 			s, err := take(body)
-			select { // as long as the deadlines would need to do harm
+			select { // long enough for the deadlines to expire
 			case <-time.After(3200 * time.Millisecond):
 			case <-ctx.Done():
 				t.Error("the context ended while the upload was worked on")
@@ -135,7 +134,7 @@ func TestOneUploadAtATime(t *testing.T) {
 	}
 }
 
-// meter makes bytes, and knows how many of them nobody has consumed yet.
+// meter generates bytes, and tracks how many have not been consumed yet.
 type meter struct {
 	left, made, used, worst int64
 }
@@ -165,7 +164,7 @@ func (m *meter) consume(body io.Reader) (upgrade.Staged, error) {
 	}
 }
 
-// What lies between the client and the store is one buffer, whatever the size.
+// Only one buffer separates the client from the store, whatever the upload's size.
 func TestUploadsAreStreamed(t *testing.T) {
 	const size = 160 << 20
 	synctest.Test(t, func(t *testing.T) { // one goroutine at a time: the meter needs no lock

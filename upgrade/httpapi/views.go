@@ -19,14 +19,14 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
-// StatusMediaType in the header Accept asks for an api.Status in place of the profile.
+// StatusMediaType is the Accept header value that makes the status route return an upgrade.Status, rather than the
+// default format of Digital Rebar Provision.
 const StatusMediaType = "application/vnd.leaderlast.status+json"
 
-// A view reads the record and returns how it is shown at one path to a caller of the
-// group g, and its entity tag.
+// A view reads the record, and returns one route's response and ETag for a caller in the group g.
 type view func(ctx context.Context, g *readers) (doc reply, etag string, err error)
 
-// status shows the profile, as existing clients know it, or the document.
+// status serves GET status, as a Digital Rebar profile by default, or as an api.Status for view 2.
 func (h *Handler) status(c *call) (reply, error) {
 	show := h.profileView(func(p tracking.Profile) (any, error) { return p, nil })
 	switch asked := c.r.URL.Query().Get("view"); {
@@ -42,7 +42,8 @@ func (h *Handler) status(c *call) (reply, error) {
 	return rep, err
 }
 
-// statusView returns the status. Where things lie is for who may replace the program.
+// statusView returns a function that builds the status response and its ETag. The status is redacted for callers
+// without RightRun.
 func (h *Handler) statusView(r *http.Request) view {
 	var verbs []string
 	return func(ctx context.Context, g *readers) (reply, string, error) {
@@ -59,8 +60,8 @@ func (h *Handler) statusView(r *http.Request) view {
 		if err != nil {
 			return reply{}, "", err
 		}
-		// Weak: two documents of one revision differ in when they were made. The
-		// record is shared, so members give the same tag.
+		// The tag is weak, because documents of one revision differ in their timestamps. The record is shared, so all
+		// members return the same tag.
 		etag := fmt.Sprintf(`W/"status-%d"`, s.Revision)
 		doc := situation.Document{Status: s, Situation: situation.Of(s, s.ObservedAt)}
 		if s.Stale {
@@ -75,7 +76,8 @@ func (h *Handler) statusView(r *http.Request) view {
 	}
 }
 
-// localWait names a wait that begins and ends without a new revision of the record; "" if s has none.
+// localWait returns an ETag suffix if s is waiting for resources or for a stalled engine, and otherwise "". These
+// conditions change without a new revision of the record.
 func localWait(s *api.Status) string {
 	if s.Waiting == nil {
 		return ""
@@ -83,8 +85,8 @@ func localWait(s *api.Status) string {
 	return map[string]string{reasons.OutOfResources: "short", reasons.NotRunning: "stalled"}[s.Waiting.Reason]
 }
 
-// analysisTag changes with the evidence of a run in progress, which needs no new revision of the record. It ignores
-// measurements that are less than five seconds apart, so that a watch cannot spin.
+// analysisTag returns an ETag suffix that changes with the canary analysis of a run in progress, since new evidence
+// does not change the record's revision. It changes at most every five seconds, so that a watch cannot spin.
 func analysisTag(s *api.Status) string {
 	if s.Analysis == nil || !situation.Working(*s) {
 		return ""
@@ -92,8 +94,8 @@ func analysisTag(s *api.Status) string {
 	return fmt.Sprint("-", s.Analysis.Evidence.At.Unix()/5)
 }
 
-// readProfiles returns the profile of the record as g sees it, in a list that is empty if
-// there is none.
+// readProfiles returns the current run as a list of one Digital Rebar profile, or an empty list if there is none. It is
+// redacted if g is the read-only group.
 func (h *Handler) readProfiles(ctx context.Context, g *readers) ([]tracking.Profile, error) {
 	return g.profiles.do(ctx, func(ctx context.Context) ([]tracking.Profile, error) {
 		run, err := h.c.Upgrader.Record(ctx)
@@ -111,6 +113,7 @@ func (h *Handler) readProfiles(ctx context.Context, g *readers) ([]tracking.Prof
 	})
 }
 
+// profiles serves GET profiles, the list of status documents in Digital Rebar's format.
 func (h *Handler) profiles(c *call) (reply, error) {
 	return h.read(c, func(ctx context.Context, g *readers) (reply, string, error) {
 		list, err := h.readProfiles(ctx, g)
@@ -121,18 +124,21 @@ func (h *Handler) profiles(c *call) (reply, error) {
 	})
 }
 
+// profile serves GET profiles/NAME, the status in Digital Rebar's format.
 func (h *Handler) profile(c *call) (reply, error) {
 	return h.read(c, h.profileView(func(p tracking.Profile) (any, error) {
 		return p, checkProfileName(c, p)
 	}))
 }
 
+// params serves GET profiles/NAME/params, all parameters of the status profile.
 func (h *Handler) params(c *call) (reply, error) {
 	return h.read(c, h.profileView(func(p tracking.Profile) (any, error) {
 		return p.Params, checkProfileName(c, p)
 	}))
 }
 
+// param serves GET profiles/NAME/params/KEY, one parameter of the status profile.
 func (h *Handler) param(c *call) (reply, error) {
 	return h.read(c, h.profileView(func(p tracking.Profile) (any, error) {
 		if err := checkProfileName(c, p); err != nil {
@@ -149,7 +155,8 @@ func (h *Handler) param(c *call) (reply, error) {
 	}))
 }
 
-// checkProfileName refuses profiles other than p; those of the host are the host's to serve.
+// checkProfileName returns a NotFound refusal unless the request's path names p. The application serves its own
+// profiles.
 func checkProfileName(c *call, p tracking.Profile) error {
 	name, _, _ := strings.Cut(strings.TrimPrefix(c.path, "profiles/"), "/")
 	if name != p.Name {
@@ -158,12 +165,12 @@ func checkProfileName(c *call, p tracking.Profile) error {
 	return nil
 }
 
-// noProfile says what the reference product says.
+// noProfile returns the refusal for a missing profile, in Digital Rebar Provision's wording.
 func noProfile() *api.Refusal {
 	return &api.Refusal{Kind: api.NotFound, Reason: ReasonNoSuchProfile, Message: "Not Found"}
 }
 
-// profileView is the view of what show returns for the profile of the record.
+// profileView returns a view that responds with the part of the current profile that show selects.
 func (h *Handler) profileView(show func(tracking.Profile) (any, error)) view {
 	return func(ctx context.Context, g *readers) (reply, string, error) {
 		list, err := h.readProfiles(ctx, g)
@@ -181,16 +188,15 @@ func (h *Handler) profileView(show func(tracking.Profile) (any, error)) view {
 	}
 }
 
-// withETag returns v with a tag over its bytes: equal records, equal tags, also
-// after a restart.
+// withETag returns a JSON response for v and an ETag derived from its bytes, which is therefore stable across restarts.
 func withETag(v any) (reply, string, error) {
 	rep := jsonReply(http.StatusOK, v)
 	sum := sha256.Sum256(rep.body)
 	return rep, `"` + hex.EncodeToString(sum[:12]) + `"`, nil
 }
 
-// read answers with what show returns, or with 304 while the client has it. With
-// Prefer: wait it waits for a change first, or is refused if too many do so already.
+// read serves a conditional GET: it returns the response from show, or 304 if the client's ETag matches. With "Prefer:
+// wait" it first waits for a change, or refuses if too many requests are already waiting.
 func (h *Handler) read(c *call, show view) (reply, error) {
 	ctx, g := c.r.Context(), h.readersOf(c.r)
 	have := c.r.Header.Values("If-None-Match")
@@ -200,7 +206,7 @@ func (h *Handler) read(c *call, show view) (reply, error) {
 	held := waits && g.waiting.take()
 	if held {
 		defer g.waiting.release()
-		// The place comes before the look: a change in between wakes at once.
+		// Get the revision before reading, so that a change in between ends the wait immediately.
 		var err error
 		if revision, err = h.c.Upgrader.Wait(ctx, ""); err != nil {
 			return reply{}, err
@@ -208,8 +214,8 @@ func (h *Handler) read(c *call, show view) (reply, error) {
 		var cancel context.CancelFunc
 		ctx, cancel = h.untilDraining(ctx, wait)
 		defer cancel()
-		// The server's limits count from the head of the request and know nothing
-		// of waiting; net/http sets them again for the next request.
+		// The server's timeouts start at the request header, and do not allow for a long poll. net/http resets them for
+		// the next request.
 		rc := http.NewResponseController(c.w)
 		_ = errors.Join(rc.SetReadDeadline(time.Time{}), rc.SetWriteDeadline(time.Time{}))
 	}
@@ -247,6 +253,8 @@ func (h *Handler) read(c *call, show view) (reply, error) {
 	}
 }
 
+// untilDraining returns a context that is done after wait, or with the cause errDraining when the server is about to
+// restart.
 func (h *Handler) untilDraining(ctx context.Context, wait time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	if h.c.Draining == nil {
@@ -266,16 +274,15 @@ func (h *Handler) untilDraining(ctx context.Context, wait time.Duration) (contex
 	return ctx, cancel
 }
 
-// redirectToSelf is for a client that waits while the server stops or restarts. Most
-// take a 304 for the end of their time; this they follow by themselves, on a new
-// connection, which waits for the next program. Our own Client follows no
-// redirects, and asks again after a 304.
+// redirectToSelf returns a 307 to the same URL, which ends a long poll when the server stops or restarts. Most clients
+// treat a 304 as a timeout, but follow a redirect on a new connection, which waits for the new process. Client does not
+// need this: it follows no redirects, and polls again after a 304.
 func redirectToSelf(r *http.Request) reply {
-	// The query alone means the same path, whatever a proxy or a mux made of that.
+	// A query-only URL keeps the client's path, even if a proxy or mux has rewritten it.
 	return reply{status: http.StatusTemporaryRedirect, header: map[string]string{"Location": "?" + r.URL.RawQuery, "Connection": "close"}}
 }
 
-// withWait says which preference was heeded (RFC 7240, 3).
+// withWait adds the Preference-Applied header (RFC 7240, 3) to rep if the client asked to wait.
 func withWait(rep reply, wait time.Duration) reply {
 	if wait > 0 {
 		rep.header["Preference-Applied"] = "wait=" + strconv.Itoa(int(wait/time.Second))
@@ -283,7 +290,7 @@ func withWait(rep reply, wait time.Duration) reply {
 	return rep
 }
 
-// preferWait returns for how long the client likes to wait, 0 if it does not say.
+// preferWait returns the duration in a "Prefer: wait" header, limited to MaxWait, or 0 if there is none.
 func preferWait(header http.Header) time.Duration {
 	for pref := range strings.SplitSeq(strings.Join(header.Values("Prefer"), ","), ",") {
 		pref, _, _ = strings.Cut(pref, ";")
@@ -300,8 +307,8 @@ func preferWait(header http.Header) time.Duration {
 	return 0
 }
 
-// etagMatches reports whether one of the tags in If-None-Match is etag, in the weak
-// comparison (RFC 9110, 13.1.2). Quotes may be missing: people type these.
+// etagMatches reports whether the If-None-Match values in have include etag, by weak comparison (RFC 9110, 13.1.2). It
+// tolerates missing quotes, because people type these tags.
 func etagMatches(have []string, etag string) bool {
 	bare := func(tag string) string {
 		return strings.Trim(strings.TrimPrefix(strings.TrimSpace(tag), "W/"), `"`)
@@ -314,6 +321,7 @@ func etagMatches(have []string, etag string) bool {
 	return false
 }
 
+// accepts reports whether the Accept header of r explicitly lists the media type want.
 func accepts(r *http.Request, want string) bool {
 	for part := range strings.SplitSeq(strings.Join(r.Header.Values("Accept"), ","), ",") {
 		kind, params, err := mime.ParseMediaType(part)

@@ -15,66 +15,65 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// WatchOptions say which run to follow, and how.
+// WatchOptions are the options of [Client.Watch].
 type WatchOptions struct {
-	Run   string // id of the run; the one there is if ""
-	After int    // lines of the transcript up to this one are known already
+	Run   string // ID of the upgrade or rollback to follow; the current one if empty
+	After int    // skip the lines of the event log up to and including this sequence number
 
-	// Patience is how long no server may answer before the watch ends with an error. If
-	// zero, it is 61 minutes: one more than a member may take. Before the first answer
-	// ClientConfig.Retries decides.
+	// Patience is how long all servers may be unreachable before the watch fails. Zero means 61 minutes, one more than
+	// a member's upgrade may take. Until the first response, [ClientConfig.Retries] applies instead.
 	Patience time.Duration
 
-	// Wait is how long the server may hold one request; 5 seconds if zero. If a server
-	// hangs, that is noticed some seconds later.
+	// Wait is how long a server may hold each long poll; 5 seconds if zero. A hung server is detected a few seconds
+	// after that.
 	Wait time.Duration
 
-	Restart *api.Status // if set, its RollingRestart is followed instead of a run, and stale answers are ignored
+	// Restart, if not nil, makes the watch follow the rolling restart in this status instead of a run. Stale responses
+	// are then ignored.
+	Restart *api.Status
 }
 
-// An EventType says what an Event reports.
+// An EventType identifies what an [Event] reports.
 type EventType string
 
-// The types of Events, and what is set in each besides Status.
+// The types of [Event]. Each comment lists the fields that are set in addition to Run and Status.
 const (
-	EventLine   EventType = "line"   // Line: a line of the transcript, in order and once
-	EventGap    EventType = "gap"    // From, To: lines that the server no longer has
-	EventStatus EventType = "status" // the status has changed; after the lines of that change
-	EventLost   EventType = "lost"   // Server, Err, Planned: no answer any more
-	EventRetry  EventType = "retry"  // Server, Err, Attempt, Next: still none
-	EventBack   EventType = "back"   // Server, Away, Missed: answers again
-	EventEnd    EventType = "end"    // the run is over, or was removed; the last event
+	EventLine   EventType = "line"   // the next line of the run's event log (Line)
+	EventGap    EventType = "gap"    // the server has dropped lines before they were seen (From, To)
+	EventStatus EventType = "status" // the status has changed; follows the lines of that change
+	EventLost   EventType = "lost"   // the server has stopped responding (Server, Err, Planned)
+	EventRetry  EventType = "retry"  // still no server responds (Server, Err, Attempt, Next)
+	EventBack   EventType = "back"   // a server responds again (Server, Away, Missed)
+	EventEnd    EventType = "end"    // the run has ended or was removed; always the last event
 )
 
-// An Event is something that Watch has seen.
+// An Event is a change in an upgrade's progress or in the connection, as reported by [Client.Watch].
 type Event struct {
-	Type   EventType
-	Run    string      // that is followed; "" before there is one
-	Status *api.Status // the newest, nil before the first; not to be changed
+	Type   EventType   // determines which other fields are set
+	Run    string      // ID of the watched run; "" until there is one
+	Status *api.Status // the latest status, or nil before the first; must not be modified
 
-	Line     tracking.Line
-	From, To int
-	Server   string        // base URL
-	Err      error         // why there is no answer
-	Planned  bool          // a member was about to restart: as it should be
-	Attempt  int           // in this outage, from 1
-	Next     time.Duration // until the next attempt
-	Away     time.Duration // how long there was no answer
-	Missed   int           // lines that were written meanwhile, and follow
+	Line     tracking.Line // the new line of the run's event log
+	From, To int           // sequence numbers of the first and last missing log lines
+	Server   string        // base URL of the server that failed or responded
+	Err      error         // why the request failed
+	Planned  bool          // the outage is expected, because a member was about to restart
+	Attempt  int           // number of failed requests in this outage, starting at 1
+	Next     time.Duration // delay until the next attempt
+	Away     time.Duration // duration of the outage
+	Missed   int           // number of log lines written during the outage, which follow this event
 }
 
-// Watch follows a run until it is over. It changes nothing, and can be ended and begun
-// again at any time.
+// Watch returns an iterator over the events of an upgrade or rollback, until that run ends. It changes nothing, so it
+// can be stopped and restarted at any time.
 //
-// It goes on while servers restart. Each line of the transcript comes once and in order.
-// What it yields never goes back in time: older answers, such as those of a server that
-// has lost its cluster, are ignored. While none of ClientConfig.Servers answers, it asks
-// the other members, by the addresses in the status. While a server holds too many
-// requests (see MaxWaiting), it asks about once a second in place of waiting.
+// Watch continues across server restarts, and yields each line of the run's event log once and in order. It ignores
+// responses that are older than one it has seen, such as those of a server that is cut off from its cluster. While none
+// of [ClientConfig.Servers] responds, it tries the other members at the addresses in the status. If a server has too
+// many long polls (see [MaxWaiting]), Watch polls about once a second instead.
 //
-// If there is an error, it comes last, with a zero Event: ctx is done, a server has
-// refused, nobody has answered for WatchOptions.Patience, or the record now has another
-// run (ReasonRunReplaced).
+// An error is yielded last, with a zero Event. It means that ctx is done, a server refused the request, no server
+// responded for [WatchOptions.Patience], or another run has replaced this one ([ReasonRunReplaced]).
 func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		w := &watch{c: c, servers: c.newServers(), yield: yield, run: o.Run, next: o.After + 1,
@@ -88,9 +87,10 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions) iter.Seq2[Event, err
 	}
 }
 
-// errStop ends a watch without an error: it is over, or nobody listens.
+// errStop ends a watch without an error, because the run has ended or the caller has stopped iterating.
 var errStop = errors.New("stop")
 
+// A watch holds the state of one call of Client.Watch.
 type watch struct {
 	c        *Client
 	servers  servers
@@ -99,16 +99,17 @@ type watch struct {
 	wait     time.Duration
 
 	run     string
-	restart *tracking.Restart // that is followed instead
-	next    int               // number of the line to come
+	restart *tracking.Restart // if not nil, followed instead of run
+	next    int               // sequence number of the next transcript line
 	status  *api.Status
-	etag    string    // of status
-	tag     string    // of the answer that is looked at
-	since   time.Time // of the outage, zero if there is none
-	attempt int       // in the outage
-	quick   int       // answers in a row that came at once and told nothing
+	etag    string    // ETag of status
+	tag     string    // ETag of the response being processed
+	since   time.Time // start of the outage; zero if there is none
+	attempt int       // failed requests in this outage
+	quick   int       // consecutive responses that came immediately and had no change
 }
 
+// emit yields e with the current run and status. It returns errStop if the caller has stopped iterating.
 func (w *watch) emit(e Event) error {
 	e.Run, e.Status = w.run, w.status
 	if !w.yield(e, nil) {
@@ -117,6 +118,7 @@ func (w *watch) emit(e Event) error {
 	return nil
 }
 
+// follow polls the status and yields events until the watch ends. It returns errStop for a normal end.
 func (w *watch) follow(ctx context.Context) error {
 	for {
 		server, asked := w.servers.current, time.Now()
@@ -147,23 +149,23 @@ func (w *watch) follow(ctx context.Context) error {
 	}
 }
 
-// statusTime is ample for a status, also where the cluster does not answer.
+// statusTime is the timeout of a status request. It is ample even if the server cannot reach its cluster.
 const statusTime = 8 * time.Second
 
-// poll asks server for a change. A nil Status says that there was none. Each round of an
-// outage is more patient: a server may be slow, and not hang.
+// poll waits for a status change on server, and returns nil if there was none. The timeout doubles with each round of
+// an outage, in case the servers are merely slow.
 func (w *watch) poll(ctx context.Context, server string) (*api.Status, error) {
 	q := request{method: http.MethodGet, path: statusPath, query: statusQuery()}
 	q.timeout = min(w.c.timeout, statusTime<<min(w.servers.round, 8))
-	// After an outage the first answer has to come at once, for EventBack, and in
-	// full: the status that was seen last is that of the member that was lost.
+	// After an outage, request the full status without waiting: EventBack should come promptly, and the last status
+	// came from the member that was lost.
 	if w.etag != "" && w.since.IsZero() {
 		q.header = map[string]string{"If-None-Match": w.etag, "Prefer": "wait=" + strconv.Itoa(int(w.wait/time.Second))}
 		q.timeout = w.wait + statusTime
 	}
 	a, err := w.c.exchange(ctx, server, q)
 	if no := refusalOf(err); no != nil && no.Reason == ReasonTooManyWaiting {
-		// That is no outage: the server says so only if nothing has changed.
+		// This is not an outage: the server refuses only if nothing has changed.
 		return nil, wait.For(ctx, busyRetry+backoff(0))
 	}
 	if err != nil || a.status == http.StatusNotModified {
@@ -177,11 +179,11 @@ func (w *watch) poll(ctx context.Context, server string) (*api.Status, error) {
 	return s, nil
 }
 
-// handleFailure is for no answer, and for one that is of no use.
+// handleFailure handles a poll that failed with err. It yields the outage events and selects the next server, backing
+// off after each round. It returns an error if the watch must end.
 func (w *watch) handleFailure(ctx context.Context, server string, err error) error {
 	seen := w.status != nil
-	// A server that is starting, or a proxy before it, may answer with nearly
-	// anything. That we may not look stays true, though.
+	// A starting server or its proxy may return almost any error, so most are retried. A denied permission is final.
 	var r *api.Refusal
 	var failed *Error
 	switch refused := errors.As(err, &r); {
@@ -200,7 +202,7 @@ func (w *watch) handleFailure(ctx context.Context, server string, err error) err
 	}
 	w.attempt++
 	if w.servers.next() {
-		return nil // at once
+		return nil // try the next server immediately
 	}
 	round := w.servers.round
 	away := time.Since(w.since)
@@ -221,7 +223,8 @@ func (w *watch) handleFailure(ctx context.Context, server string, err error) err
 	return nil
 }
 
-// handleResponse is for an answer that came after took.
+// handleResponse yields the events for a successful poll that lasted took, and pauses if polls return too quickly. s is
+// nil if nothing has changed.
 func (w *watch) handleResponse(ctx context.Context, server string, s *api.Status, took time.Duration) error {
 	newer := s != nil && (w.status == nil || s.Revision > w.status.Revision ||
 		localWait(s) != localWait(w.status) || analysisTag(s) != analysisTag(w.status))
@@ -250,8 +253,7 @@ func (w *watch) handleResponse(ctx context.Context, server string, s *api.Status
 			return err
 		}
 	}
-	// A server that drains answers at once, and one behind a proxy may never hold
-	// a request.
+	// Avoid spinning: a draining server responds immediately, and long polls may not work through a proxy.
 	if newer || back || took > 500*time.Millisecond {
 		w.quick = 0
 		if d := pace(s); d > 0 {
@@ -267,7 +269,8 @@ func (w *watch) handleResponse(ctx context.Context, server string, s *api.Status
 	return nil
 }
 
-// emitChanges yields what is new in s, and errStop if that was the end.
+// emitChanges yields the new transcript lines of s, and a status event if newer is set. It returns errStop if the run
+// has ended.
 func (w *watch) emitChanges(s *api.Status, newer bool) error {
 	switch r := s.RollingRestart; {
 	case w.restart == nil:
@@ -314,7 +317,7 @@ func (w *watch) emitChanges(s *api.Status, newer bool) error {
 	return errStop
 }
 
-// emitGap yields the lines before seq that will never come.
+// emitGap yields an EventGap if transcript lines before seq were missed.
 func (w *watch) emitGap(seq int) error {
 	if seq <= w.next {
 		return nil

@@ -38,7 +38,7 @@ func (s *script) RoundTrip(r *http.Request) (*http.Response, error) {
 
 type step = func(*http.Request) (*http.Response, error)
 
-// statusStep is an answer with the lines from first to last, of total.
+// statusStep returns a step that responds with a status containing the lines first to last, out of total.
 func statusStep(rev uint64, status, run string, total, first, last int) step {
 	return func(r *http.Request) (*http.Response, error) {
 		var b strings.Builder
@@ -114,7 +114,7 @@ func TestWatchScripts(t *testing.T) {
 						got = append(got, describeEvent(e))
 					}
 				}
-				want, more := strings.CutSuffix(c.want, " ...") // how often it tries again is by chance
+				want, more := strings.CutSuffix(c.want, " ...") // the number of retries is random
 				if all := strings.Join(got, " "); all != want && (!more || !strings.HasPrefix(all, want)) {
 					t.Errorf("got  %s\nwant %s", strings.Join(got, " "), c.want)
 				}
@@ -145,7 +145,7 @@ func TestWatchAsksForChanges(t *testing.T) {
 	})
 }
 
-// A server that holds nothing back is not asked without pause.
+// A watch pauses between polls if the server responds immediately.
 func TestWatchOfAServerThatDrains(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := 0

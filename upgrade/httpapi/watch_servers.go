@@ -10,32 +10,31 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// servers are where a watch asks: those of the Client first, in turn, and then
-// the members of the cluster by the addresses that the status gives, the leader
-// first, those that are done next: they do not restart any more.
+// servers selects the server that a watch polls. It tries the Client's configured servers first, and then the addresses
+// learned from the status: the leader, then the members that are done and will not restart again, then the rest.
 type servers struct {
 	c       *Client
-	current string            // that is asked
-	queue   []string          // that come after it in this round
-	round   int               // of this outage
-	at      map[string]string // member that answered, by server
-	member  map[string]string // whose address was learned, by server
-	heard   map[string]bool   // learned ones that have answered
-	known   *api.Status       // the last one
+	current string            // the server being polled
+	queue   []string          // the remaining servers of this round
+	round   int               // rounds completed in this outage
+	at      map[string]string // ID of the member that responded, by server
+	member  map[string]string // ID of the expected member, by learned server
+	heard   map[string]bool   // servers that have responded
+	known   *api.Status       // the latest status
 }
 
-// unprovenRetryRounds is how often a learned address is passed over that has never
-// answered: it may not be meant for where this client is.
+// unprovenRetryRounds is the interval, in rounds, at which a learned address that has never responded is tried. It may
+// be unreachable from the client's network.
 const unprovenRetryRounds = 4
 
 func (c *Client) newServers() servers {
 	return servers{c: c, current: c.server(), at: map[string]string{}, member: map[string]string{}, heard: map[string]bool{}}
 }
 
-// learned reports whether server is none that the Client was given.
+// learned reports whether server's address came from a status, rather than from the Client's configuration.
 func (s *servers) learned(server string) bool { return !slices.Contains(s.c.servers, server) }
 
-// answered notes who answers at the present server.
+// answered records that the current server has responded with status, which may be nil, and ends the failover.
 func (s *servers) answered(status *api.Status) {
 	s.queue, s.round = nil, 0
 	s.heard[s.current] = true
@@ -49,8 +48,8 @@ func (s *servers) answered(status *api.Status) {
 	}
 }
 
-// checkIdentity says what is wrong with an answer from a learned address: another
-// cluster may have got it by now.
+// checkIdentity returns an error if a response from a learned address comes from an unexpected member or product. The
+// address may have been reassigned to another cluster.
 func (s *servers) checkIdentity(status, before *api.Status) error {
 	if status == nil || !s.learned(s.current) {
 		return nil
@@ -63,8 +62,7 @@ func (s *servers) checkIdentity(status, before *api.Status) error {
 	return nil
 }
 
-// lost makes a round of all others, if the present server is the first that was
-// lost.
+// lost records that the current server has failed. At the first failure of an outage, it queues all other servers.
 func (s *servers) lost(first bool) {
 	lost := s.current
 	s.c.moveOnFrom(lost)
@@ -74,7 +72,7 @@ func (s *servers) lost(first bool) {
 	}
 }
 
-// next goes on to another server, and is false if this round is over.
+// next advances to the next queued server, and reports whether there was one.
 func (s *servers) next() bool {
 	if len(s.queue) == 0 {
 		return false
@@ -83,13 +81,14 @@ func (s *servers) next() bool {
 	return true
 }
 
-// nextRound begins the next round.
+// nextRound starts another pass over all servers.
 func (s *servers) nextRound() {
 	s.round++
 	all := s.order()
 	s.current, s.queue = all[0], all[1:]
 }
 
+// order returns the servers to try in this round: the configured ones, followed by member addresses from the status.
 func (s *servers) order() []string {
 	all := s.c.serverOrder()
 	if s.known == nil || s.c.onlyServers {
@@ -97,7 +96,7 @@ func (s *servers) order() []string {
 	}
 	members := slices.Clone(s.known.Members)
 	slices.SortStableFunc(members, func(a, b api.StatusMember) int { return preference(a) - preference(b) })
-	if len(members) > maxLearned { // only some are asked, so those that may answer
+	if len(members) > maxLearned { // not all can be tried, so keep only healthy ones
 		members = slices.DeleteFunc(members, func(m api.StatusMember) bool { return !m.Healthy })
 		members = members[:min(len(members), maxLearned)]
 	}
@@ -115,11 +114,12 @@ func (s *servers) order() []string {
 	return all
 }
 
-// isConfigured reports whether a server that the Client was isConfigured is that member.
+// isConfigured reports whether member has responded at one of the Client's configured servers.
 func (s *servers) isConfigured(member string) bool {
 	return slices.ContainsFunc(s.c.servers, func(server string) bool { return s.at[server] == member })
 }
 
+// preference ranks m as a server to poll, lowest first: the leader, members that will not restart again, all others.
 func preference(m api.StatusMember) int {
 	switch {
 	case m.Role == "leader":
@@ -130,8 +130,8 @@ func preference(m api.StatusMember) int {
 	return 2
 }
 
-// memberURL returns the base of the API at the address of a member. Credentials are
-// not sent in the clear where the servers that were given are not asked so.
+// memberURL returns the API URL for a member's address, and whether it is usable. It rejects plain HTTP if any
+// configured server uses HTTPS, so that credentials are not exposed.
 func (c *Client) memberURL(addr string) (string, bool) {
 	u, err := url.Parse(addr)
 	if err != nil || u.Host == "" || u.RawQuery != "" || u.Fragment != "" || u.User != nil {
@@ -143,8 +143,7 @@ func (c *Client) memberURL(addr string) (string, bool) {
 	return strings.TrimRight(addr, "/") + c.prefix, true
 }
 
-// restarting reports whether a member was in the part of its turn where it is
-// away.
+// restarting reports whether any member in s is about to restart, restarting or rejoining.
 func restarting(s *api.Status) bool {
 	for _, m := range s.Members {
 		switch tracking.State(m.State) {

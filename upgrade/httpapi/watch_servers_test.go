@@ -19,14 +19,14 @@ import (
 // A fleet is three members behind one transport; m2 leads, m3 is done.
 type fleet struct {
 	mu      sync.Mutex
-	down    map[string]bool   // hosts
+	down    map[string]bool   // by host
 	members map[string]string // id by host
 	urls    map[string]string // by id
 	rev     int
 	status  string
 	product string // of m3
 	asked   []string
-	stop    func(host string) // told of each request, if not nil
+	stop    func(host string) // if not nil, called for each request
 }
 
 func (f *fleet) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -65,8 +65,7 @@ func newFleet() *fleet {
 		urls: map[string]string{"m1": "https://10.0.0.11:8092", "m2": "https://10.0.0.12:8092/", "m3": "https://10.0.0.13:8092"}}
 }
 
-// watch follows the fleet, and returns which servers were asked, in turn, until
-// it was lost for as long as that.
+// watch follows the fleet until the watch ends, and returns the servers that it asked, in order, and its error.
 func (f *fleet) watch(t *testing.T, c httpapi.ClientConfig, after func(httpapi.Event)) (asked []string, last error) {
 	c.HTTP, c.Auth = &http.Client{Transport: f}, httpapi.BearerAuth("s3cret")
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
@@ -87,8 +86,7 @@ func (f *fleet) watch(t *testing.T, c httpapi.ClientConfig, after func(httpapi.E
 	return asked, last
 }
 
-// Only one server was named; when that restarts, the watch goes on through the
-// others: the leader first, and then one that does not restart any more.
+// When the only configured server restarts, the watch fails over to the leader, and then to a member that is done.
 func TestWatchThroughServersOfTheStatus(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -163,8 +161,7 @@ func TestWatchThroughServersOfTheStatus(t *testing.T) {
 	}
 }
 
-// An address that cannot be reached from here is asked less often, and not given
-// up.
+// An unreachable address is tried less often, but never dropped.
 func TestWatchAsksDeafServersLess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet()
@@ -189,7 +186,7 @@ func TestWatchAsksDeafServersLess(t *testing.T) {
 	})
 }
 
-// Over real sockets, through the handler: m1 restarts while the watch hangs on it.
+// With real sockets and the real handler, m1 restarts during a long poll.
 func TestWatchThroughAMemberOfTheStatus(t *testing.T) {
 	f := staged()
 	f.members = []upgrade.StatusMember{}
@@ -234,7 +231,7 @@ func TestWatchThroughAMemberOfTheStatus(t *testing.T) {
 	}
 }
 
-// seenBy is the status as a member gives it.
+// seenBy reports the status as observed by one member.
 type seenBy struct {
 	*fake
 	id string

@@ -13,7 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// describeEvent writes down events, one word each, with what matters of them.
+// describeEvent formats an event and its relevant fields as one word.
 func describeEvent(e httpapi.Event) string {
 	switch e.Type {
 	case httpapi.EventLine:
@@ -32,7 +32,7 @@ func describeEvent(e httpapi.Event) string {
 	return string(e.Type)
 }
 
-// A machine is a real server that can go away and come back at its address.
+// A machine is a real server that can stop and restart at the same address.
 type machine struct {
 	t      *testing.T
 	h      http.Handler
@@ -107,7 +107,7 @@ func TestWatchThroughRestarts(t *testing.T) {
 	}
 }
 
-// Servers share the record: the next one continues where the first one went away.
+// Servers share the record, so the watch continues on the next one without a gap.
 func TestWatchThroughAnotherServer(t *testing.T) {
 	f := staged()
 	h := handler(t, config(f))
@@ -142,7 +142,7 @@ func TestWatchMayBeLeft(t *testing.T) {
 	for range c.Watch(t.Context(), httpapi.WatchOptions{}) {
 		break
 	}
-	// And begun again from where it was left.
+	// A new watch can resume at the same line.
 	for e, err := range c.Watch(t.Context(), httpapi.WatchOptions{Run: "r1", After: 1}) {
 		if err != nil || e.Type != httpapi.EventStatus {
 			t.Errorf("%s, %v", describeEvent(e), err)

@@ -1,12 +1,12 @@
-// The buttons, and what they ask of the server.
+// The buttons and their requests.
 
-let busy = false  // a button was pressed, and is not answered yet
+let busy = false  // a button's action is in progress
 let upload = null // { name, size, sent, began, abort } while one is under way
-let uploaded = '' // the run of this page's upload, until its plan was shown
+let uploaded = '' // run ID of this page's upload, until its plan is shown
 
 const withQuery = (path, pairs) => pairs.length ? path + '?' + new URLSearchParams(pairs) : path
 
-// post sends a request with the options of the open question. A body is sent only if it has something to say.
+// post sends a request with the options of the open dialog. An empty body is omitted.
 function post(path, query = [], body = {}) {
   const fields = Object.entries(body).filter(([, value]) => value && (typeof value !== 'object' || Object.keys(value).length))
   return request(withQuery(path, [...query, ...remedies()]), { method: 'POST', body: fields.length ? Object.fromEntries(fields) : undefined,
@@ -17,7 +17,7 @@ const previous = () => status.members.find(m => m.previous)?.previous
 const rollbackTarget = () => status.rollback?.to || status.run?.back_to || previous()
 const staying = () => status.members.filter(m => status.rollback?.cannot?.includes(m.id))
 
-// rollback asks before a rollback. That goes where the question says, and without the members that it names.
+// rollback asks for confirmation, and requests exactly the target version and exclusions that the dialog shows.
 function rollback(title, yes, means, query, waves) {
   const to = rollbackTarget(), stay = staying(), keys = [...new Set(status.members.flatMap(m => m.previous_revoked || []))]
   const withdrawn = status.feed?.withdrawn_releases?.[to]
@@ -30,7 +30,7 @@ function rollback(title, yes, means, query, waves) {
     send: () => post('rollback', [...query, ...exactly], { rollout: rollout() }) })
 }
 
-// start shows the plan. What is started is that plan and no other.
+// start shows the plan, and on confirmation starts exactly that plan.
 function start() {
   let plan
   return question({ title: 'Start the upgrade to ' + named(status.run.to) + '?', lines: ['Checking the members…'], yes: 'Start',
@@ -61,7 +61,7 @@ function planned(plan) {
     text('h3', 'What to expect'), make('ul', {}, ...effects.map(line => text('li', sentence(line))))].filter(Boolean)
 }
 
-// download asks before a release of the feed is staged. That request takes its options only in the body.
+// download asks for confirmation, and stages a release from the feed. That route accepts options only in the body.
 function download(version) {
   const chosen = name => remedies().filter(([n]) => n === name).map(([, value]) => value)
   return question({ title: 'Download ' + version + '?', yes: 'Download', outage: false,
@@ -75,7 +75,8 @@ const advisedSkips = () => ['failed-before', 'canary-analysis'].filter(id => ste
 const resume = () => request('resume', { method: 'POST' })
 const unstage = () => request('stage', { method: 'DELETE', headers: reasonHeader() })
 
-// cancel returns once the run is being cancelled. A member that has had no turn answers only when the turn of another has ended.
+// cancel returns once the run is being cancelled. The response may come later: a member that has had no turn waits
+// until another member's turn ends.
 async function cancel() {
   const answer = unstage()
   do {
@@ -83,7 +84,7 @@ async function cancel() {
   } while (status.phase !== 'cancelling')
 }
 
-// buttonActions are what buttons do, by verb. Those without a label have their button in the advice.
+// buttonActions maps each verb to its button. Entries without a label get their button from the advice.
 const buttonActions = {
   login: { label: 'Log in', run: () => logIn() },
   stage: { label: 'Upload a release', run: () => $('file').click() },
@@ -130,7 +131,7 @@ const buttonActions = {
 const canUpload = () => may('stage') && !upload && !downloading() && (status.status === 'none' || over()) && status.phase !== 'cancelling'
   && status.rolling_restart?.status !== 'working'
 
-// slots returns the verb of each of the four places. The first is the one that makes sense now.
+// slots returns the verbs for the four button positions. The first is the suggested next step.
 function slots() {
   if (wantsLogin !== null) return ['login']
   if (!status) return []
@@ -169,12 +170,12 @@ function drawActions(at) {
   if (focused && !$('actions').contains(document.activeElement)) focusTop()
 }
 
-// act does what the button of a verb does. Some send nothing by themselves.
+// act performs the action for a verb. Those that send no request directly do not lock the buttons.
 const act = (verb, argument) => ['stop', 'login', 'stage'].includes(verb) ? buttonActions[verb].run()
   : busy || exclusively(() => buttonActions[verb].run(argument))
 
-// exclusively keeps all buttons from being pressed while work goes on, and shows why that has failed. It lasts longer than a
-// double click, whose second half would meet Resume in the place of Pause.
+// exclusively disables the buttons while work runs, and shows its error. The lock outlasts a double click, whose second
+// click would hit Resume where Pause was.
 async function exclusively(work) {
   const doubleClick = sleep(700)
   busy = true
@@ -191,7 +192,7 @@ async function exclusively(work) {
   if (document.activeElement === document.body) focusTop()
 }
 
-// stage uploads a file. If a check refuses it that may be skipped, it asks, and sends the file again.
+// stage uploads a file. If a skippable check fails, it offers to skip the check and upload again.
 async function stage(file) {
   if (!file || busy || !status || !canUpload()) return
   await exclusively(async () => {
@@ -220,7 +221,7 @@ async function stage(file) {
   })
 }
 
-// transmit sends file with XMLHttpRequest, since fetch tells no progress.
+// transmit sends file with XMLHttpRequest, since fetch reports no upload progress.
 function transmit(file, options) {
   const xhr = new XMLHttpRequest()
   upload = { name: file.name, size: file.size, sent: 0, began: Date.now(), abort: () => xhr.abort() }
@@ -257,7 +258,7 @@ $('file').onchange = () => {
   $('file').value = ''
   stage(file)
 }
-// A file that is dropped anywhere is taken, or else ignored: the browser would leave the page to show it.
+// Handle drops anywhere, even if the file is ignored. Otherwise the browser would navigate to the file.
 document.ondragover = e => {
   if (!e.dataTransfer.types.includes('Files')) return
   e.preventDefault()

@@ -1,10 +1,10 @@
 // The release, the history and the transcript.
 
-let releases = [] // that the feed offers, or has offered while this page was open
+let releases = [] // all releases that the feed has offered while this page was open
 let runs = null   // the history; null until it is known
 const fetched = {}
 
-// fetchOnce asks for path when key has changed, or a while after that has failed.
+// fetchOnce requests path once for each value of key, and passes the result to take. A failure is retried later.
 async function fetchOnce(path, key, options, take) {
   if (fetched[path] === key || lostSince) return
   fetched[path] = key
@@ -13,7 +13,7 @@ async function fetchOnce(path, key, options, take) {
     if (fetched[path] === key) take(await answer.json())
     draw()
   } catch (e) {
-    if (e.status === 404 || e.status === 501) return // an earlier version, or an application that has none
+    if (e.status === 404 || e.status === 501) return // the server does not support this route
     await sleep(10000)
     if (fetched[path] === key) delete fetched[path]
   }
@@ -42,7 +42,7 @@ function drawRelease() {
   set($('drop'), 'ariaDisabled', String(busy))
 }
 
-// byWhom is the authenticated principal, and beside it what the caller has said.
+// byWhom formats the authenticated principal with the caller's audit note.
 const byWhom = (principal, note) => principal + (note?.local_user ? ' (local user ' + note.local_user + ')' : '')
   + (note?.reason ? ': “' + note.reason + '”' : '')
 

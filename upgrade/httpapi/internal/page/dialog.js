@@ -1,4 +1,4 @@
-// The question before a request. It stays open if the server refuses, and then offers the options that would help.
+// The confirmation dialog. It stays open if the server refuses, and then offers the options that would help.
 
 const form = $('form')
 
@@ -22,7 +22,7 @@ const refused = e => !e.status
   : e.checks.length ? [...e.heading ? [notice({ tone: 'bad', lines: [e.heading] })] : [], ...problems(e.checks)]
     : [notice({ tone: 'bad', lines: [e.heading, sentence(e.message), e.remedy && 'To do: ' + e.remedy] })]
 
-// offer adds an option of the query, unless it is there already.
+// offer adds a checkbox for a query parameter, unless it already exists.
 function offer(name, value, label) {
   if ([...$('remedies').querySelectorAll('input')].some(i => i.name === name && i.value === value)) return
   $('remedies').append(make('label', { className: 'choice' }, make('input', { type: 'checkbox', name, value }), label))
@@ -31,7 +31,7 @@ function offer(name, value, label) {
 const offerSkip = id => offer('skip', id, 'Skip the check ' + id
   + (id === 'failed-before' ? ': retry a binary that has already failed there' : ''))
 
-// suggest offers what is the remedy for failed checks, or for a refusal with that reason.
+// suggest offers the options that would overcome the failed checks, or a refusal with that reason.
 function suggest(checks, reason = '', outage = true) {
   const blockers = checks.filter(c => c.severity === 'blocker')
   const quorum = ['QuorumAtRisk', 'TwoVoters'].includes(reason)
@@ -44,7 +44,7 @@ function suggest(checks, reason = '', outage = true) {
 
 const remedies = () => [...$('remedies').querySelectorAll(':checked')].map(i => [i.name, i.value])
 
-// rollout returns what was entered as waves and limits. What is left empty is the default of the server.
+// rollout returns the waves and limits from the form. Empty fields are omitted, so the server's defaults apply.
 function rollout() {
   if ($('rollout').hidden) return {}
   const { waves, max_down, max_failures, by_zone } = form.elements
@@ -53,7 +53,7 @@ function rollout() {
   return Object.fromEntries(Object.entries(all).filter(([, value]) => value))
 }
 
-// reasonHeader is the reason as the server takes it.
+// reasonHeader returns the request header for the reason in the form.
 function reasonHeader() {
   const reason = $('why').hidden ? '' : $('reason').value.replace(/\s+/g, ' ').trim()
   return reason ? { 'Upgrade-Reason': encodeURIComponent(reason.toWellFormed()) } : {}
@@ -61,7 +61,8 @@ function reasonHeader() {
 
 const subject = () => status.run?.id + ' ' + status.status
 
-// withdrawQuestion closes a question whose run has gone on meanwhile: a yes would now mean something else.
+// withdrawQuestion closes the dialog if the run has changed since it opened, because confirming would now have a
+// different effect.
 function withdrawQuestion() {
   const { open, asked } = $('ask')
   if (!open || asked.about === subject() || asked.sending()) return
@@ -69,13 +70,13 @@ function withdrawQuestion() {
   $('answer').replaceChildren(notice({ tone: 'calm', lines: ['The run has changed while the dialog was open. Nothing was sent.'] }))
 }
 
-// question asks, and calls q.send until that succeeds or the operator goes back. q has:
+// question opens the dialog, and calls q.send on each confirmation until it succeeds or the operator cancels. q has:
 //
 //   title, lines, yes   the question, what it means, and the label of the button
-//   word                what has to be typed, for requests that cannot be undone at once
-//   reason, hold, waves which fields there are; waves has their first values
+//   word                the confirmation to type, for requests that cannot be undone at once
+//   reason, hold, waves which fields to show; waves holds their initial values
 //   prepare             is called once the dialog is empty
-//   preview             is called at first and when an option changes, and resolves to whether it is worth sending
+//   preview             is called at first and when an option changes, and resolves to whether the request can be sent
 //   outage              false if the request takes no allow-outage
 function question(q) {
   const dialog = $('ask')

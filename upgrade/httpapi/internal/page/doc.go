@@ -2,16 +2,16 @@
 //
 // There is no build step. [Document] puts page.css and the scripts into page.html, in this order:
 //
-//	dom.js        elements, times and lists as text
+//	dom.js        helpers to build elements, and to format times and lists
 //	situation.js  presents what package situation has decided, and judges lost contact
 //	members.js    the timeline and the grid
 //	cards.js      the release, the history and the transcript
 //	canary.js     the evidence of canary analysis
-//	dialog.js     the question before a request, with the options that a refusal suggests
+//	dialog.js     the confirmation dialog, with the options that a refusal suggests
 //	actions.js    the buttons, and the upload
 //	login.js      logging in, and keeping the login over a reload
-//	follow.js     asking for the status, at another member if need be
+//	follow.js     polling the status, with failover to other members
 //
-// Nothing but textContent takes what servers say, since versions, names and reasons are what users wrote. The policy
+// Server data is inserted only through textContent, since versions, names and reasons are user input. The policy
 // of the page enforces that with Trusted Types.
 package page

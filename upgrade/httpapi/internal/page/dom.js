@@ -1,4 +1,4 @@
-// Elements, and times and lists as text.
+// Helpers to build elements, and to format times and lists.
 
 const $ = id => document.getElementById(id)
 const make = (tag, props, ...children) => {
@@ -12,7 +12,7 @@ const write = (e, textContent) => set(e, 'textContent', textContent)
 
 const focusTop = () => $('title').focus({ preventScroll: true }) // the buttons come next
 
-// show draws what is in e anew only if that is about something else than before: people select and copy there.
+// show redraws e only if about has changed, which preserves the user's text selection.
 function show(e, about, draw) {
   const key = JSON.stringify(about)
   if (e.about === key) return
@@ -22,7 +22,7 @@ function show(e, about, draw) {
   if (focused) focusTop()
 }
 
-// keep gives parent one child for each item, in order, and reuses those that it has by their key.
+// keep gives parent one child for each item, in order, and reuses existing children by key.
 function keep(parent, items, keyOf, create, update) {
   const keys = new Set(items.map(keyOf)), have = new Map()
   for (const e of [...parent.children]) keys.has(e.key) ? have.set(e.key, e) : e.remove()
@@ -49,13 +49,13 @@ const clock = at => {
 }
 const bytes = n => n < 2 ** 20 ? Math.ceil(n / 1024) + ' KiB' : +(n / 2 ** 20).toFixed(1) + ' MiB'
 
-const most = 20 // members that a list or the timeline shows
+const most = 20 // maximum number of members in a list or the timeline
 const list = all => all.length > 5 ? all.slice(0, 3).join(', ') + ' and ' + (all.length - 3) + ' more'
   : all.length < 2 ? all.join('') : all.slice(0, -1).join(', ') + ' and ' + all.at(-1)
 const ids = members => list(members.map(m => m.id))
 const byName = new Intl.Collator(undefined, { numeric: true }).compare
 
-// sentence ends a fragment of a server with a full stop. It begins with a capital, unless its first word may be a name.
+// sentence adds a full stop to a server's message, and capitalizes it unless its first word may be a name.
 const sentence = s => !s ? '' : (/^[a-z]+[ :;,]/.test(s) && !isName(s.match(/^[a-z]+/)[0]) ? s[0].toUpperCase() + s.slice(1) : s)
   + (/[.!?:]$/.test(s) ? '' : '.')
 

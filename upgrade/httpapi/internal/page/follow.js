@@ -1,11 +1,11 @@
-// Asking for the status, at another member while this one is away, and drawing the page.
+// Polls the status, fails over to other members, and draws the page.
 
-let server = ''      // where we ask: '' is where this page came from
+let server = ''      // base URL for requests; '' for the server that this page came from
 let home = ''        // the ID of the member that this page came from
-let lostSince = 0    // when the last server was lost; 0 while one answers
+let lostSince = 0    // when the outage began; 0 while a server responds
 let whyLost = ''
-let refusing = false // it did answer, with an error
-let olderSince = 0   // since when answers are older than what was seen
+let refusing = false // the server did respond, but with an error
+let olderSince = 0   // since when responses have been older than the displayed status
 let polling = new AbortController()
 
 const secondsLost = () => lostSince ? Math.round((Date.now() - lostSince) / 1000) : 0
@@ -14,7 +14,7 @@ const refusal = (answer, e) => Object.assign(Error(e?.Messages?.[0] || 'the serv
   + (answer.status === 413 ? '; check the upload size limit of the proxy in front of it' : '')),
   { checks: e?.Checks || [], remedy: e?.Remedy, reason: e?.Reason, status: answer.status })
 
-// request asks the API, and throws what that refuses. body is sent as JSON.
+// request calls the API, and throws an error if it refuses. body is sent as JSON.
 async function request(path, { at = server, headers = {}, body, ...options } = {}) {
   const answer = await fetch(at + path, {
     cache: 'no-store', credentials: at ? 'include' : 'same-origin', body: body && JSON.stringify(body), ...options,
@@ -24,7 +24,7 @@ async function request(path, { at = server, headers = {}, body, ...options } = {
   return answer
 }
 
-// others are the pages of the other members, by the addresses in the status.
+// others returns the page URLs of the other members, from the addresses in the status.
 const others = () => (status?.members || []).filter(m => m.id !== home && /^https?:/.test(m.url) && URL.canParse(m.url))
   .filter(m => location.protocol === 'http:' || m.url.startsWith('https:'))
   .filter(m => m.healthy || status.members.length <= most).slice(0, most)
@@ -72,12 +72,12 @@ function draw() {
   showPlanOfUpload()
 }
 
-// poll returns the next status, or null if nothing has changed. The tag knows the record, and not who is healthy:
-// after a wait without news the status is read in full.
+// poll returns the next status and its ETag; the status is null if nothing has changed. The ETag does not cover the
+// members' health, so the status is read in full after a wait without changes.
 async function poll(tag) {
   polling = new AbortController()
   const wait = status && downloading() ? 1 : status?.status === 'working' || status?.status === 'staging' ? 5 : 15
-  // A member that restarts lets new connections wait. Another one can tell meanwhile.
+  // New connections to a restarting member block, so fail over sooner.
   const patience = status && self() && leaves(self()) ? 3 : 8
   try {
     const answer = await request('status?view=2', {
@@ -94,7 +94,7 @@ async function poll(tag) {
 // take makes s the status, and reports whether the record has changed.
 function take(s) {
   if (server && s.product !== status?.product) throw Error('another product answers there')
-  // A member that lags shows what is over. If nobody knows more for long, that is how it stands.
+  // Ignore the outdated status of a lagging member, unless nothing newer arrives for ten seconds.
   if (status && s.revision < status.revision && Date.now() - (olderSince ||= Date.now()) < 10000) return false
   const newer = !status || s.revision !== status.revision
   if (status && s.status !== status.status && ['working', 'finished'].includes(s.status) && !busy) $('answer').replaceChildren()
@@ -105,7 +105,7 @@ function take(s) {
   return newer
 }
 
-// returnHome goes back to the member that this page came from, once that answers again.
+// returnHome switches back to the member that this page came from, once it responds again.
 async function returnHome() {
   if (!server || document.hidden || !status.members.some(m => m.id === home && m.healthy && !away(m))) return
   const answer = await request('status?view=2', { at: '', method: 'HEAD', signal: AbortSignal.timeout(2000) }).catch(() => null)
@@ -138,7 +138,7 @@ async function follow() {
         continue
       }
       if (e.status === 403 && !server) wantsLogin = null
-      if (!lostSince || !server) { // what other members say to us is not why this one is away
+      if (!lostSince || !server) { // keep the original cause, not other members' errors
         refusing = !!e.status
         whyLost = e.status ? e.message : e.name === 'TimeoutError' ? 'the request timed out' : 'there is no connection'
       }
@@ -153,9 +153,9 @@ async function follow() {
     wantsLogin = null
     draw()
     depositOnce()
-    // A server that is about to restart answers at once, and waits for us to leave.
+    // A server that is about to restart responds immediately, and waits for clients to disconnect.
     if (!newer && Date.now() - asked < 500) await sleep(1000)
-    else if (status.members.length > 100) await sleep(status.members.length / 5) // each answer has them all
+    else if (status.members.length > 100) await sleep(status.members.length / 5) // responses are large
   }
 }
 

@@ -1,7 +1,7 @@
 // Logging in. The login lives in memory. To outlast a reload it is split into two shares: see Shares in shares.go.
 
 let login = ''        // the Authorization header, once somebody has logged in here
-let wantsLogin = null // why the server wants one; null if it does not
+let wantsLogin = null // the message for the login dialog; null if no login is required
 let loggedIn = () => {}
 let split = null      // { id, share } of the login
 let lapsed = false    // the server has lost its share
@@ -34,7 +34,7 @@ async function logIn() {
   loggedIn()
 }
 
-// deposit gives the server its share. That is repeated while the page is open, since the server forgets it.
+// deposit sends the server its share. It is repeated while the page is open, because shares expire.
 async function deposit() {
   if (!login || wantsLogin !== null) return
   try {
@@ -46,7 +46,7 @@ async function deposit() {
     }
     await askLogin('POST', split.id, { share: split.share })
   } catch {
-    // The browser stores nothing, or the server is away or of an earlier version. A reload then asks for the login.
+    // Storage is disabled, or the server is unreachable or too old. A reload then requires another login.
   }
 }
 
@@ -66,7 +66,7 @@ async function restoreLogin() {
     login = new TextDecoder().decode(xor(fromBase64(share), fromBase64(pad))).trimEnd()
     split = { id, share }
   } catch {
-    // Nothing was kept.
+    // No login was stored.
   }
 }
 

@@ -2,7 +2,7 @@
 
 let picked = '' // the member whose cell was clicked last
 
-// stateOf returns what a member does, and the tone of that.
+// stateOf returns the text and tone for a member's state.
 function stateOf(m) {
   const s = status
   if (late(m)) return ['no response for ' + span(silentFor(m)), 'waits']
@@ -31,7 +31,8 @@ function stateOf(m) {
     MemberBusy: 'busy' }[m.reason] || 'pending', 'dim']
 }
 
-// phasesOf returns the turn of a member as [phase, from, to], in ms. Its times are of several clocks, so they are put in order.
+// phasesOf returns a member's turn as a list of [phase, from, to], in ms. The times come from different clocks, so they
+// are clamped to be in order.
 function phasesOf(m) {
   const t = m.turn
   if (!t) return []

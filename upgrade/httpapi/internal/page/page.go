@@ -12,9 +12,9 @@ import (
 //go:embed page.html page.css *.js
 var files embed.FS
 
-// Document returns the page and its Content-Security-Policy, which lets it run its own script and style, and nothing else.
-// It may ask its own server and, if there are origins of other members, those: by scheme alone, because whoever has not
-// logged in is not told where they are.
+// Document returns the page and its Content-Security-Policy, which allows only the page's own script and style. The
+// page may connect to its own server and to origins. The policy lists only the schemes of origins, so that it reveals
+// no member's address to unauthenticated callers.
 func Document(origins []string) (html []byte, policy string) {
 	style := read("page.css")
 	script := "'use strict'\n" + read("dom.js", "situation.js", "members.js", "cards.js", "canary.js", "dialog.js",
@@ -32,7 +32,7 @@ func Document(origins []string) (html []byte, policy string) {
 	}, "; ")
 }
 
-// read joins files. Browsers hash them with LF as line end, whatever a checkout has made of it.
+// read concatenates embedded files. It converts CRLF from a checkout to LF, as browsers do before hashing.
 func read(names ...string) string {
 	var all strings.Builder
 	for _, name := range names {
@@ -45,6 +45,7 @@ func read(names ...string) string {
 	return all.String()
 }
 
+// hash returns the Content-Security-Policy source that allows the inline script or style text.
 func hash(text string) string {
 	sum := sha256.Sum256([]byte(text))
 	return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"

@@ -16,28 +16,28 @@ const (
 	maxPerSubject = 32
 )
 
-// Shares let a login outlast a reload without being stored. The page splits it into two shares: random bytes, which its tab
-// keeps, and the login XOR those bytes, which the server keeps here, in memory. Neither says anything of the login but its
-// length. The page gets the server's share back by a random ID.
+// Shares lets a login survive a page reload without storing the credentials. The page splits them into two shares:
+// random bytes, which the tab stores, and the credentials XOR those bytes, which the server keeps here in memory.
+// Neither share reveals anything but the length. The page retrieves the server's share with a random ID.
 //
-// A session would end with the restart of the server, and would not hold at the other members. With the login itself the page
-// goes on through both, and the application's Authorize judges each request as before.
+// A session would not survive a server restart, or be valid on other members. The original credentials work in both
+// cases, and the application's Authorize still checks every request.
 //
-// The zero value is ready, and safe for concurrent use.
+// The zero value is ready to use, and safe for concurrent use.
 type Shares struct {
 	mu  sync.Mutex
 	all []share // the oldest first
 }
 
 type share struct {
-	key     [sha256.Size]byte // of the ID, so that the time of a comparison tells nothing
+	key     [sha256.Size]byte // hash of the ID, so that comparison timing reveals nothing
 	subject string
 	value   []byte
 	until   time.Time
 }
 
-// Put keeps value under id for a caller that has logged in as subject. Past a limit the oldest share goes, of the same subject
-// if that has many.
+// Put stores value under id for the caller authenticated as subject. If subject has reached its limit, Put evicts that
+// subject's oldest share; if the store is full, it evicts the oldest of all.
 func (s *Shares) Put(id, subject string, value []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -75,13 +75,14 @@ func (s *Shares) Delete(id string) {
 	s.remove(id)
 }
 
-// remove drops id, and all that has expired.
+// remove deletes the share with id, and all expired shares. The caller holds s.mu.
 func (s *Shares) remove(id string) {
 	key := sha256.Sum256([]byte(id))
 	s.all = slices.DeleteFunc(s.all, func(e share) bool { return e.key == key || e.expired() })
 }
 
-// expired goes by the wall clock too, since the monotonic one may stand still while a machine is suspended.
+// expired reports whether e has expired by either the monotonic or the wall clock. The monotonic clock may stop while
+// the machine is suspended.
 func (e share) expired() bool {
 	now := time.Now()
 	return !now.Before(e.until) || !now.Round(0).Before(e.until.Round(0))

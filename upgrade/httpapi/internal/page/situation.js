@@ -1,12 +1,12 @@
 // Presents the situation that the server sends. The page itself judges only lost contact and its own uploads.
 
-let status = null // the newest answer
+let status = null // the latest status response
 
 const single = () => status.members.length < 2 && !status.fleet
 const who = m => single() ? 'The server' : m.id
 const isName = word => word === status?.product || !!status?.members.some(m => m.id === word)
 const may = verb => !status.may || status.may.includes(verb)
-// A rollback to a release that was left is not offered.
+// A rollback is not offered if its target is a release that was itself rolled back.
 const offered = verb => status.actions.includes(verb) && !(verb === 'rollback' && status.rollback?.forward)
 const working = () => status.status === 'working'
 const over = () => status.status === 'failed' || status.status === 'finished'
@@ -16,7 +16,8 @@ const called = () => rollingBack() ? 'rollback' : 'upgrade'
 const named = version => version || '?'
 const self = () => status.members.find(m => m.id === status.observed_by)
 
-// A server without situations may answer a page that was opened before a rollback.
+// sent returns the server's situation, or a fallback: after a rollback, an open page may reach an older server that
+// sends none.
 const sent = () => status.situation || { next: [], findings: [{ topic: 'run', headline: 'Status: ' + status.status,
   severity: status.status === 'failed' ? 'critical' : 'info',
   detail: sentence(status.waiting?.message || status.final_state) + ' This server is older than the page: reload it.' }] }
@@ -31,15 +32,16 @@ const inTurn = m => working() && (m.state === 'granted' || m.state === 'claimed'
 const excluded = m => (status.run?.forgotten || []).includes(m.id) && (!m.healthy || working())
 const answers = m => m.healthy && !(lostSince && m.id === status.observed_by)
 const silentFor = m => m.healthy ? secondsLost() : secondsSince(leaves(m) ? m.since : m.unhealthy_since)
-const lostAgain = m => leaves(m) && m.state === 'rejoining' && !m.healthy // it had come back
+const lostAgain = m => leaves(m) && m.state === 'rejoining' && !m.healthy // after its restart
 const away = m => inTurn(m) && (m.state === 'restarting' || leaves(m) && !answers(m) && !lostAgain(m))
-// Without contact, the page has to count for itself how long a restart takes.
+// Without a connection, the page has to time the restart itself.
 const late = m => has(m, 'overdue') || !!lostSince && leaves(m) && m === self()
   && Math.max(secondsLost(), m.state === 'restarting' ? secondsSince(m.since) : 0) >= (sent().start_ns || 15e9) / 1e9
 const down = m => !m.healthy && !excluded(m) && !leaves(m)
 const unready = m => has(m, 'unready')
 
-// command is what operators type on the machine of a member. Only who may run upgrades is told where programs lie.
+// command returns the command line to run on a member's machine. Only callers who may run upgrades get the binary's
+// path.
 function command(m, ...words) {
   const quoted = w => /^[\w@%+=:,./-]+$/.test(w) ? w : "'" + w.replaceAll("'", "'\\''") + "'"
   const own = status.program_path, path = m.program_path || (m.id === status.observed_by ? own : own?.split(/[/\\]/).at(-1))
@@ -50,7 +52,7 @@ const tones = { ok: 'good', info: 'calm', warning: 'waits', critical: 'bad' }
 const present = f => ({ tone: tones[f.severity], head: f.headline,
   detail: [f.detail, f.deadline && f.then + ' in ' + until(f.deadline)].filter(Boolean).map(sentence).join(' ') })
 
-// situation is the top of the page: { tone, head, detail, advice }. leads is set if that is the first finding.
+// situation returns the page's header: { tone, head, detail, advice }. leads is set if it shows the first finding.
 function situation() {
   if (wantsLogin !== null) return { tone: 'calm', head: 'Log in to see the upgrades of this server' }
   if (!status && lostSince) return { tone: 'bad', head: noAnswer(), detail: sentence(whyLost) }
@@ -69,7 +71,7 @@ function situation() {
     detail: [top.detail, serving, !working() && whatRuns(), calm].filter(Boolean).join(' ') }
 }
 
-// advice has the manual steps, and the commands for which the page has no button.
+// advice returns the manual steps, and the commands for which the page has no button.
 function advice() {
   const failed = failures().find(m => m.output?.length), retry = working() && steps().find(s => s.command?.[0] === 'retry')
   const typed = steps().filter(s => s.member || s.command?.includes('--schema-unchanged') || s.command?.includes('--restore-data'))
@@ -121,7 +123,7 @@ function whatRuns() {
 
 const failures = () => status.members.filter(m => m.state === 'failed')
 
-// notices returns the findings that are not at the top, and what the status has about data and bake time.
+// notices returns the findings that are not in the header, and notes about data and bake time.
 function notices(top) {
   const all = sent().findings.slice(top.leads ? 1 : 0).filter(f => f.severity !== 'ok' || f.topic === 'restart')
     .filter(f => f.topic !== 'run' || !alarmHolds()).map(present)
@@ -137,7 +139,7 @@ function notices(top) {
   return all
 }
 
-// progress is the bar, as shares of its length, and the text on both sides below it; null if there is none.
+// progress returns the bar's segments as fractions, and the two captions below it; null if there is no bar.
 function progress(at) {
   const s = status, d = s.feed?.download, p = s.progress
   const transfer = (sent, size) => ({ moving: sent / size, count: bytes(sent) + ' of ' + bytes(size) })
