@@ -208,7 +208,8 @@ func (h *Handler) checkOptions(c *call) (api.CheckOptions, error) {
 		return o, err
 	}
 	o.Replace = q.Get("replace")
-	if o.Probe, err = boolParam(q, "probe"); err != nil {
+	o.Probe, err = boolParam(q, "probe")
+	if err != nil {
 		return o, err
 	}
 	// A probe executes the new binary, so it is only for members and for callers who may start an upgrade.

@@ -155,7 +155,8 @@ func (c *Client) report(ctx context.Context, path string, o api.CheckOptions, in
 	}
 	if o.Head != nil {
 		var err error
-		if q.body, err = json.Marshal(o.Head); err != nil {
+		q.body, err = json.Marshal(o.Head)
+		if err != nil {
 			return fmt.Errorf("httpapi: encode the head of the archive: %w", err)
 		}
 		q.method = http.MethodPost

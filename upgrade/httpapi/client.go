@@ -228,7 +228,8 @@ func (c *Client) send(r *http.Request, query url.Values, header map[string]strin
 	}
 	defer resp.Body.Close()
 	a := response{status: resp.StatusCode, header: resp.Header}
-	if a.body, err = io.ReadAll(io.LimitReader(resp.Body, maxResponse+1)); err != nil {
+	a.body, err = io.ReadAll(io.LimitReader(resp.Body, maxResponse+1))
+	if err != nil {
 		return response{}, transportError(r.Context(), from, c.proxyFor(r), err)
 	}
 	kind, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type"))

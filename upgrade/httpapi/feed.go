@@ -138,7 +138,8 @@ func (c *Client) SetPolicy(ctx context.Context, p api.FeedPolicy) (set api.FeedP
 // that is too old for feeds.
 func (c *Client) askFeed(ctx context.Context, q request, body, into any) (err error) {
 	if body != nil {
-		if q.body, err = json.Marshal(body); err != nil {
+		q.body, err = json.Marshal(body)
+		if err != nil {
 			return fmt.Errorf("httpapi: encode the request: %w", err)
 		}
 	}

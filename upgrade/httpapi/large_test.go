@@ -116,7 +116,8 @@ func TestWatchOfALargeFleet(t *testing.T) {
 				if r.URL.Host != "m0" {
 					others = append(others, r.URL.Host)
 				}
-				if s.Revision++; s.Revision > 5 {
+				s.Revision++
+				if s.Revision > 5 {
 					return refused(r)
 				}
 				body, _ := json.Marshal(s)

@@ -26,7 +26,8 @@ const (
 
 // parseNote returns the audit note in a request's headers.
 func parseNote(h http.Header) (n tracking.Note, err error) {
-	if n.Reason, err = noteField(h, headerReason, maxReason); err != nil {
+	n.Reason, err = noteField(h, headerReason, maxReason)
+	if err != nil {
 		return n, err
 	}
 	n.LocalUser, err = noteField(h, headerLocalUser, maxLocalUser)
@@ -80,7 +81,8 @@ func addNote(h http.Header, n tracking.Note) {
 
 // serveWithNote parses the request's audit note, calls serve, and acknowledges the note in the response.
 func serveWithNote(c *call, serve func(*call) (reply, error)) (rep reply, err error) {
-	if c.note, err = parseNote(c.r.Header); err != nil {
+	c.note, err = parseNote(c.r.Header)
+	if err != nil {
 		return rep, err
 	}
 	if rep, err = serve(c); err == nil && c.note != (tracking.Note{}) {

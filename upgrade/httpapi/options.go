@@ -80,11 +80,13 @@ func (h *Handler) runOptions(c *call, route rollout.Scope) (all rollout.Options,
 			set, err = boolParam(q, o.Param)
 			*o.Bool = *o.Bool || set
 		case o.Count != nil:
-			if *o.Count, err = strconv.Atoi(text); err != nil {
+			*o.Count, err = strconv.Atoi(text)
+			if err != nil {
 				err = badRequest("%s is %q; expected a number of members", o.Param, text)
 			}
 		case o.Span != nil:
-			if *o.Span, err = time.ParseDuration(text); err != nil {
+			*o.Span, err = time.ParseDuration(text)
+			if err != nil {
 				err = badRequest("%s is %q; expected a duration such as 1h", o.Param, text)
 			}
 		case *o.Text == "":

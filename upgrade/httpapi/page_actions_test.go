@@ -79,7 +79,8 @@ func TestPageStartsWithOptions(t *testing.T) {
 	want := upgrade.StartOptions{Plan: "p1,25%", Skip: []string{"restart-policy"}, PauseAfter: 1,
 		Rollout: tracking.Rollout{Waves: "1,25%"}, Note: tracking.Note{Reason: "ticket 12, 5% über"}}
 	got := <-f.starts
-	if got.By = ""; !reflect.DeepEqual(got, want) {
+	got.By = ""
+	if !reflect.DeepEqual(got, want) {
 		t.Errorf("started with %+v, want %+v", got, want)
 	}
 	quiet(t, b)

@@ -162,7 +162,8 @@ func (s *sharedRead[T]) run(ctx context.Context, r, last *reading[T], read func(
 	}
 	s.mu.Lock()
 	s.next = nil
-	if r.err = ctx.Err(); r.err == nil {
+	r.err = ctx.Err()
+	if r.err == nil {
 		s.last, r.began = r, time.Now()
 	}
 	s.mu.Unlock()

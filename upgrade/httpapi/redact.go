@@ -49,7 +49,8 @@ func redactCheck(c *api.Check) {
 		api.CheckDistinct, api.CheckSkipped, api.CheckGate, "archive-platform":
 		c.Seen, c.Fix.Text = situation.WithoutPaths(c.Seen), situation.WithoutPaths(c.Fix.Text)
 	default:
-		if c.Seen = ""; c.Result == api.Fail || c.Fix.Text != "" {
+		c.Seen = ""
+		if c.Result == api.Fail || c.Fix.Text != "" {
 			c.Fix.Text = redactedNotice
 		}
 	}
@@ -134,7 +135,8 @@ func redactStatus(s api.Status) api.Status {
 	if s.RollingRestart != nil {
 		r := *s.RollingRestart
 		t := *cmp.Or(r.Turn, &tracking.Turn{})
-		if t.Addr, t.Text, t.Waiting = "", summary("", t.Reason), redactWaiting(t.Waiting); r.Turn != nil {
+		t.Addr, t.Text, t.Waiting = "", summary("", t.Reason), redactWaiting(t.Waiting)
+		if r.Turn != nil {
 			r.Turn = &t
 		}
 		r.Result, r.Do = cmp.Or(summary(t.Member, r.Reason), r.Result), "" // a cancellation may quote an error too
@@ -142,7 +144,8 @@ func redactStatus(s api.Status) api.Status {
 	}
 	if run := s.Run; run != nil && s.FinalState != nil {
 		final := redactFinalState(*s.FinalState, text(run.Result), text(run.FailedMember), text(run.Reason))
-		if s.FinalState = &final; run.Message != "" {
+		s.FinalState = &final
+		if run.Message != "" {
 			run.Message = summary(text(run.FailedMember), text(run.Reason))
 		}
 	}
