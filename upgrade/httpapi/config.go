@@ -205,10 +205,7 @@ func New(c Config) (*Handler, error) {
 	case c.MaxUpload < 0, c.UploadIdle < 0, c.UploadTotal < 0:
 		return nil, errors.New("httpapi: new handler: a limit is negative")
 	}
-	prefix := c.Prefix
-	if prefix == "" {
-		prefix = DefaultPrefix
-	}
+	prefix := cmp.Or(c.Prefix, DefaultPrefix)
 	if !strings.HasPrefix(prefix, "/") {
 		return nil, fmt.Errorf("httpapi: new handler: prefix %q does not begin with a slash", c.Prefix)
 	}

@@ -15,6 +15,11 @@ func (h *Handler) table() map[string]resource {
 	at := func(model, key string, methods map[string]endpoint) resource {
 		return resource{model: model, key: key, methods: methods}
 	}
+	get := func(e endpoint) resource { return at("system", "upgrade", map[string]endpoint{http.MethodGet: e}) }
+	post := func(e endpoint) resource { return at("system", "upgrade", map[string]endpoint{http.MethodPost: e}) }
+	action := func(serve func(*call) (reply, error), in *inputs, rights ...Right) resource {
+		return post(endpoint{rights: rights, serve: serve, inputs: in, changes: true})
+	}
 	bare := &inputs{}
 	with := func(scope rollout.Scope, query ...string) *inputs { return &inputs{scope, query, true} }
 	upload := with(rollout.Stage, "sha256", "replace")
@@ -29,54 +34,38 @@ func (h *Handler) table() map[string]resource {
 	latest.inputs, latest.changes = with(rollout.Latest), true
 	auto.inputs, auto.changes = with(rollout.Auto), true
 	return map[string]resource{
-		"system/upgrade": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightStage, RightRun}, serve: h.legacy, inputs: upload, changes: true}}),
+		"system/upgrade": action(h.legacy, upload, RightStage, RightRun),
 		"system/upgrade/stage": at("system", "upgrade", map[string]endpoint{
 			http.MethodPost:   {rights: []Right{RightStage}, serve: h.stage, inputs: upload, changes: true},
 			http.MethodDelete: {rights: []Right{RightAbort}, serve: h.unstage, inputs: bare, changes: true}}),
-		"system/upgrade/run": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightRun}, serve: h.run, inputs: run, changes: true}}),
-		"system/upgrade/exec": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightRun}, serve: h.exec, inputs: bare, changes: true}}),
-		"system/upgrade/pause": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightAbort}, serve: h.pause, inputs: bare, changes: true, altRight: RightRun}}),
-		"system/upgrade/resume": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightRun}, serve: h.resume, inputs: bare, changes: true}}),
-		"system/upgrade/retry": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightRun}, serve: h.retry, inputs: retry, changes: true}}),
-		"system/upgrade/rollback": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightRun}, serve: h.rollback, inputs: rollback, changes: true}}),
+		"system/upgrade/run":  action(h.run, run, RightRun),
+		"system/upgrade/exec": action(h.exec, bare, RightRun),
+		"system/upgrade/pause": post(endpoint{rights: []Right{RightAbort}, serve: h.pause, inputs: bare,
+			changes: true, altRight: RightRun}),
+		"system/upgrade/resume":   action(h.resume, bare, RightRun),
+		"system/upgrade/retry":    action(h.retry, retry, RightRun),
+		"system/upgrade/rollback": action(h.rollback, rollback, RightRun),
 		restartPath: at("system", "upgrade", map[string]endpoint{
 			http.MethodPost: {rights: []Right{RightRun}, serve: h.restart, inputs: with(0), changes: true},
 			http.MethodDelete: {rights: []Right{RightAbort}, serve: h.cancelRestart, changes: true,
 				inputs: &inputs{query: []string{"id"}}}}),
-		"system/upgrade/commit": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightRun}, serve: h.commit, inputs: bare, changes: true}}),
+		"system/upgrade/commit": action(h.commit, bare, RightRun),
 		"system/upgrade/schema-unchanged": at("system", "upgrade", map[string]endpoint{
 			http.MethodPost: {rights: []Right{RightAbort, RightRun}, serve: h.schemaUnchanged, changes: true,
 				inputs: &inputs{query: []string{"version"}}}}),
 		"system/upgrade/status": at("profiles", tracking.ProfileName, map[string]endpoint{
 			http.MethodGet: {rights: read, serve: h.status}}),
-		"system/upgrade/history": at("system", "upgrade", map[string]endpoint{
-			http.MethodGet: {rights: read, serve: h.history}}),
-		"system/upgrade/check": at("system", "upgrade", checkMethods(h.check)),
-		"system/upgrade/plan":  at("system", "upgrade", checkMethods(h.plan)),
-		"system/upgrade/available": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: h.subscribed(h.available, RightStatus)}),
-		"system/upgrade/latest": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: latest}),
-		"system/upgrade/auto": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: auto}),
-		"system/upgrade/openapi.yaml": at("system", "upgrade", map[string]endpoint{
-			http.MethodGet: {rights: read, serve: h.describe}}),
-		"system/upgrade/peer/report": at("system", "upgrade", map[string]endpoint{
-			http.MethodGet: {rights: []Right{RightPeer}, serve: h.peerReport}}),
-		"system/upgrade/peer/check": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightPeer}, serve: h.peerCheck}}),
-		"system/upgrade/peer/look": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightPeer}, serve: h.peerLook}}),
-		"system/upgrade/peer/question": at("system", "upgrade", map[string]endpoint{
-			http.MethodPost: {rights: []Right{RightPeer}, serve: h.peerQuestion}}),
+		"system/upgrade/history":       get(endpoint{rights: read, serve: h.history}),
+		"system/upgrade/check":         at("system", "upgrade", checkMethods(h.check)),
+		"system/upgrade/plan":          at("system", "upgrade", checkMethods(h.plan)),
+		"system/upgrade/available":     post(h.subscribed(h.available, RightStatus)),
+		"system/upgrade/latest":        post(latest),
+		"system/upgrade/auto":          post(auto),
+		"system/upgrade/openapi.yaml":  get(endpoint{rights: read, serve: h.describe}),
+		"system/upgrade/peer/report":   get(endpoint{rights: []Right{RightPeer}, serve: h.peerReport}),
+		"system/upgrade/peer/check":    post(endpoint{rights: []Right{RightPeer}, serve: h.peerCheck}),
+		"system/upgrade/peer/look":     post(endpoint{rights: []Right{RightPeer}, serve: h.peerLook}),
+		"system/upgrade/peer/question": post(endpoint{rights: []Right{RightPeer}, serve: h.peerQuestion}),
 		"system/upgrade/peer/feed": at("system", "upgrade", map[string]endpoint{
 			http.MethodGet: h.subscribed(peerFeed, RightPeer), http.MethodPost: h.subscribed(peerFeed, RightPeer)}),
 		"system/upgrade/peer/bake": at("system", "upgrade", map[string]endpoint{

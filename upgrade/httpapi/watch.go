@@ -311,10 +311,7 @@ func (w *watch) emitChanges(s *api.Status, newer bool) error {
 	if !over {
 		return nil
 	}
-	if err := w.emit(Event{Type: EventEnd}); err != nil {
-		return err
-	}
-	return errStop
+	return cmp.Or(w.emit(Event{Type: EventEnd}), errStop)
 }
 
 // emitGap yields an EventGap if transcript lines before seq were missed.
