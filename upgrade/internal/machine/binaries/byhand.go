@@ -29,7 +29,7 @@ func (s *Set) RunsByHand(j journal.Journal, running archive.Digest, t *tracking.
 // NoteDisplaced notes the file that the prepared binary will replace. byHand says that this is
 // neither the running binary nor the target of the turn. Call it after Prepare, which notices a
 // change while it works.
-func (s *Set) NoteDisplaced(ctx context.Context, target archive.Digest) (byHand bool, err error) {
+func (s *Set) NoteDisplaced(ctx context.Context, target archive.Digest) (manual bool, err error) {
 	now, err := binfile.At(s.started.Program.Path)
 	if err != nil {
 		return false, err
@@ -51,9 +51,9 @@ func (s *Set) NoteDisplaced(ctx context.Context, target archive.Digest) (byHand 
 	return onDisk != running && onDisk != target, err
 }
 
-// linking is called before the running file gets a second name, and done after it. A link moves the time of change as a
+// trackLink is called before the running file gets a second name, and done after it. A link moves the time of change as a
 // write does, and NoteDisplaced would read the whole file for that.
-func (s *Set) linking() (done func()) {
+func (s *Set) trackLink() (done func()) {
 	stamp := func() durable.Info {
 		info, _ := durable.OS{}.Lstat(s.started.Program.Path) // zero is no file's
 		return info

@@ -60,7 +60,7 @@ func (s *Set) KeepBoth(ctx context.Context, running archive.Digest) {
 		return
 	}
 	err := s.whileIdle(func() error {
-		defer s.linking()()
+		defer s.trackLink()()
 		var previous, current error
 		// A fleet may still roll back to a version between its limit and the running one. To accept that archive,
 		// the member needs an older binary as the lower bound, even one that cannot read the data.
@@ -96,7 +96,7 @@ func (s *Set) Prune(ctx context.Context, r tracking.Run) error {
 	running := s.started.Identity.Version
 	good := slices.DeleteFunc(slices.Clone(r.Ran), func(ran string) bool { return slices.Contains(r.Rejected, ran) })
 	if target := cmp.Or(decide.Before(good, running), decide.Before(r.Ran, running)); target != "" {
-		if err := s.recall(ctx, target); err != nil {
+		if err := s.makePrevious(ctx, target); err != nil {
 			return err
 		}
 	}
@@ -142,11 +142,11 @@ func (s *Set) deleteKept() error {
 // SelectTarget makes version the rollback target of the running binary, whose digest is running, if
 // this machine keeps it.
 func (s *Set) SelectTarget(ctx context.Context, version string, running archive.Digest) error {
-	return errors.Join(s.recall(ctx, version), s.adopt(version, running))
+	return errors.Join(s.makePrevious(ctx, version), s.adoptManualInstall(version, running))
 }
 
-// recall makes the binary of version the previous one, if it is kept under a name of its own.
-func (s *Set) recall(ctx context.Context, version string) error {
+// makePrevious makes the binary of version the previous one, if it is kept under a name of its own.
+func (s *Set) makePrevious(ctx context.Context, version string) error {
 	running, err := s.started.Program.Digest(ctx)
 	if err != nil {
 		return err
@@ -196,9 +196,9 @@ func (s *Set) isPrevious(v binfile.Version) bool {
 	return errors.Join(keptErr, previousErr) == nil && kept.Same(previous)
 }
 
-// adopt makes version the rollback target of a running binary that was installed by hand. Until
+// adoptManualInstall makes version the rollback target of a running binary that was installed by hand. Until
 // then the journal names the binary that this one has replaced.
-func (s *Set) adopt(version string, running archive.Digest) error {
+func (s *Set) adoptManualInstall(version string, running archive.Digest) error {
 	was := s.started.Ledger.Now().Target()
 	if was == nil || was.OldVersion != version || was.New == running {
 		return nil

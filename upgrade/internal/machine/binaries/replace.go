@@ -27,14 +27,14 @@ type Replacer interface {
 // Prepare puts the binary of rel beside the running one.
 func (s *Set) Prepare(ctx context.Context, rel archive.Verified) (swap.Prepared, error) {
 	defer s.Reserve()()
-	defer s.linking()()
+	defer s.trackLink()()
 	return s.replacer.Prepare(ctx, rel)
 }
 
 // PrepareRollback is Prepare with the previous binary.
 func (s *Set) PrepareRollback(ctx context.Context) (swap.Prepared, error) {
 	defer s.Reserve()()
-	defer s.linking()()
+	defer s.trackLink()()
 	return s.replacer.PrepareBack(ctx)
 }
 
@@ -52,7 +52,7 @@ func (s *Set) Advance(ctx context.Context) (rest *swap.HalfCommit, err error) {
 	if p := s.started.Program; s.builtin == nil || filepath.Dir(binfile.JournalPath(p)) != p.Dir() {
 		return nil, nil
 	}
-	err = s.replacer.locked(ctx, func(ctx context.Context) error {
+	err = s.replacer.call(ctx, func(ctx context.Context) error {
 		rest, err = swap.Advance(s.builtin, ctx)
 		return err
 	})
@@ -65,14 +65,14 @@ func (s *Set) Install(ctx context.Context, rest *swap.HalfCommit) error {
 	if rest == nil {
 		return s.replacer.Commit(ctx)
 	}
-	return s.replacer.locked(ctx, rest.Replace)
+	return s.replacer.call(ctx, rest.Replace)
 }
 
 // Restore undoes Install. If that was a rollback, its target is kept for another try; kept says so.
 func (s *Set) Restore(ctx context.Context, rollback bool) (kept bool, err error) {
-	kept, lost, err := restore(ctx, s.replacer, rollback)
-	if lost != nil {
-		s.log.Warn("cannot keep the rollback target", "error", lost)
+	kept, keepErr, err := restore(ctx, s.replacer, rollback)
+	if keepErr != nil {
+		s.log.Warn("cannot keep the rollback target", "error", keepErr)
 	}
 	return kept, err
 }
@@ -94,17 +94,17 @@ func RestoreBy(ctx context.Context, r Replacer, rollback bool) error {
 	return err
 }
 
-func restore(ctx context.Context, r Replacer, rollback bool) (kept bool, lost, err error) {
+func restore(ctx context.Context, r Replacer, rollback bool) (kept bool, keepErr, err error) {
 	ctx = cutoff.Rollback(ctx)
 	if rollback {
-		if _, lost = r.PrepareBack(ctx); lost == nil {
-			lost = r.Commit(ctx)
+		if _, keepErr = r.PrepareBack(ctx); keepErr == nil {
+			keepErr = r.Commit(ctx)
 		}
-		if lost == nil {
+		if keepErr == nil {
 			return true, nil, nil
 		}
 	}
-	return false, lost, r.Restore(ctx)
+	return false, keepErr, r.Restore(ctx)
 }
 
 // serial makes the calls of one process one after the other: the guard may restore the previous
@@ -129,7 +129,7 @@ func (s serial) PrepareBack(ctx context.Context) (swap.Prepared, error) {
 
 func (s serial) prepare(ctx context.Context, f func(context.Context) (swap.Prepared, error)) (swap.Prepared, error) {
 	var p swap.Prepared
-	if err := s.locked(ctx, func(ctx context.Context) (err error) {
+	if err := s.call(ctx, func(ctx context.Context) (err error) {
 		p, err = f(ctx)
 		return err
 	}); err != nil {
@@ -138,23 +138,23 @@ func (s serial) prepare(ctx context.Context, f func(context.Context) (swap.Prepa
 	return p, nil
 }
 
-func (s serial) Commit(ctx context.Context) error  { return s.locked(ctx, s.r.Commit) }
-func (s serial) Discard(ctx context.Context) error { return s.locked(ctx, s.r.Discard) }
-func (s serial) Restore(ctx context.Context) error { return s.locked(ctx, s.r.Restore) }
-func (s serial) Forget(ctx context.Context) error  { return s.locked(ctx, s.r.Forget) }
+func (s serial) Commit(ctx context.Context) error  { return s.call(ctx, s.r.Commit) }
+func (s serial) Discard(ctx context.Context) error { return s.call(ctx, s.r.Discard) }
+func (s serial) Restore(ctx context.Context) error { return s.call(ctx, s.r.Restore) }
+func (s serial) Forget(ctx context.Context) error  { return s.call(ctx, s.r.Forget) }
 
-func (s serial) locked(ctx context.Context, f func(context.Context) error) error {
+func (s serial) call(ctx context.Context, f func(context.Context) error) error {
 	if s.limit == 0 || !cutoff.InRollback(ctx) {
-		return s.holding(ctx, f)
+		return s.withLock(ctx, f)
 	}
-	err := cutoff.Call(ctx, s.limit, func(ctx context.Context) error { return s.holding(ctx, f) })
+	err := cutoff.Call(ctx, s.limit, func(ctx context.Context) error { return s.withLock(ctx, f) })
 	if errors.Is(err, cutoff.ErrAbandoned) {
 		return fmt.Errorf("the application's Replacer hangs: %w; restart the server", err)
 	}
 	return err
 }
 
-func (s serial) holding(ctx context.Context, f func(context.Context) error) error {
+func (s serial) withLock(ctx context.Context, f func(context.Context) error) error {
 	if err := s.lock.Hold(ctx); err != nil {
 		return err
 	}

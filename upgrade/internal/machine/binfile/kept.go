@@ -27,8 +27,8 @@ func VersionOf(name string, d archive.Digest) Version {
 }
 
 const (
-	sumDigits = 16
-	versions  = "kept."
+	sumDigits  = 16
+	keptPrefix = "kept."
 )
 
 // Is reports whether d may be the digest of v.
@@ -36,7 +36,7 @@ func (v Version) Is(d archive.Digest) bool { return v.sum != "" && v == VersionO
 
 // VersionPath is where v is kept beside p: the server, or a companion that goes with it.
 func VersionPath(p Program, v Version) string {
-	return beside(p, versions+url.PathEscape(v.Name)+"@"+v.sum)
+	return siblingPath(p, keptPrefix+url.PathEscape(v.Name)+"@"+v.sum)
 }
 
 // Versions returns what is kept so beside p.
@@ -44,13 +44,13 @@ func Versions(p Program) ([]Version, error) {
 	entries, err := os.ReadDir(p.Dir())
 	var all []Version
 	for _, e := range entries {
-		text, found := strings.CutPrefix(e.Name(), "."+p.Base()+"."+versions)
+		text, found := strings.CutPrefix(e.Name(), "."+p.Base()+"."+keptPrefix)
 		at := strings.LastIndexByte(text, '@')
 		if !found || at < 0 || !e.Type().IsRegular() {
 			continue
 		}
-		name, bad := url.PathUnescape(text[:at])
-		if _, odd := hex.DecodeString(text[at+1:]); bad == nil && odd == nil {
+		name, nameErr := url.PathUnescape(text[:at])
+		if _, sumErr := hex.DecodeString(text[at+1:]); nameErr == nil && sumErr == nil {
 			all = append(all, Version{name, text[at+1:]})
 		}
 	}

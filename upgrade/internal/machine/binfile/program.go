@@ -58,7 +58,7 @@ func At(path string) (Program, error) {
 		return Program{}, fmt.Errorf("upgrade: find the running binary: %w", err)
 	}
 	// The open file is the one that runs even after another took its name.
-	s := &programSum{file: f, size: info.Size(), busy: make(chan struct{}, 1)}
+	s := &lazyDigest{file: f, size: info.Size(), busy: make(chan struct{}, 1)}
 	return Program{Path: path, Info: info, Sum: s.get, file: f}, nil
 }
 
@@ -98,41 +98,41 @@ func Info(p Program) durable.Info {
 func (p Program) Dir() string  { return filepath.Dir(p.Path) }
 func (p Program) Base() string { return filepath.Base(p.Path) }
 
-// Names of the files that are kept beside the program. They follow from its
+// Names of the files that are kept siblingPath the program. They follow from its
 // path alone: Boot runs before any configuration, and a sudoers rule has to be
 // able to name the file it permits.
-func beside(p Program, what string) string {
-	return filepath.Join(p.Dir(), "."+p.Base()+"."+what)
+func siblingPath(p Program, suffix string) string {
+	return filepath.Join(p.Dir(), "."+p.Base()+"."+suffix)
 }
 
 // NextPath is where the new program is prepared, PreviousPath where the one it
 // displaced is kept.
-func (p Program) NextPath() string     { return beside(p, "upgrade") }
-func (p Program) PreviousPath() string { return beside(p, "previous") }
-func JournalPath(p Program) string     { return noted(p, "upgrade.json") }
-func SparePath(p Program) string       { return noted(p, "upgrade.json.spare") }
-func ProbePath(p Program) string       { return noted(p, "probe") }
-func OutputPath(p Program) string      { return noted(p, "output") }
-func StartLockPath(p Program) string   { return noted(p, "upgrade.lock") }
+func (p Program) NextPath() string     { return siblingPath(p, "upgrade") }
+func (p Program) PreviousPath() string { return siblingPath(p, "previous") }
+func JournalPath(p Program) string     { return statePath(p, "upgrade.json") }
+func SparePath(p Program) string       { return statePath(p, "upgrade.json.spare") }
+func ProbePath(p Program) string       { return statePath(p, "probe") }
+func OutputPath(p Program) string      { return statePath(p, "output") }
+func StartLockPath(p Program) string   { return statePath(p, "upgrade.lock") }
 
 // OldPath begins the names of the files in which the old processes of hand-overs describe themselves.
-func OldPath(p Program) string { return noted(p, "old.") }
+func OldPath(p Program) string { return statePath(p, "old.") }
 
 // DataPath begins the names of what tells of the data of p, and of their copies if those cannot lie
 // with them.
-func DataPath(p Program) string { return noted(p, "data") }
+func DataPath(p Program) string { return statePath(p, "data") }
 
 // Original returns the path of the program beside which a copy at path is kept, or path if
 // that is not the name of such a copy.
 func Original(path string) string {
 	dir, name := filepath.Split(path)
 	if hidden, is := strings.CutPrefix(name, "."); is {
-		for _, what := range []string{".previous", ".previous.next", ".upgrade", ".probe"} {
-			if name, is := strings.CutSuffix(hidden, what); is && name != "" {
+		for _, suffix := range []string{".previous", ".previous.next", ".upgrade", ".probe"} {
+			if name, is := strings.CutSuffix(hidden, suffix); is && name != "" {
 				return filepath.Join(dir, name)
 			}
 		}
-		if name, version, is := strings.Cut(hidden, "."+versions); is && name != "" && strings.Contains(version, "@") {
+		if name, version, is := strings.Cut(hidden, "."+keptPrefix); is && name != "" && strings.Contains(version, "@") {
 			return filepath.Join(dir, name)
 		}
 	}
@@ -142,29 +142,29 @@ func Original(path string) string {
 // NotesDir is where a server keeps what it writes itself, if somebody has made that
 // directory: one whose programs are put in place by a helper with more rights need not be
 // able to write where they lie.
-func NotesDir(p Program) string { return beside(p, "upgrade.d") }
+func NotesDir(p Program) string { return siblingPath(p, "upgrade.d") }
 
 // FirstJournalPath is where the journal lies without that directory.
-func FirstJournalPath(p Program) string { return beside(p, "upgrade.json") }
+func FirstJournalPath(p Program) string { return siblingPath(p, "upgrade.json") }
 
-// noted is the path of a file of ours that no Replacer touches.
-func noted(p Program, what string) string {
+// statePath is the path of a file of ours that no Replacer touches.
+func statePath(p Program, suffix string) string {
 	if dir := NotesDir(p); p.Path != "" {
 		if info, err := os.Lstat(dir); err == nil && info.IsDir() {
-			return filepath.Join(dir, what)
+			return filepath.Join(dir, suffix)
 		}
 	}
-	return beside(p, what)
+	return siblingPath(p, suffix)
 }
 
-type programSum struct {
+type lazyDigest struct {
 	busy chan struct{} // held while reading; a mutex would stop a test's clock
 	file *os.File
 	size int64
 	d    archive.Digest
 }
 
-func (s *programSum) get(ctx context.Context) (archive.Digest, error) {
+func (s *lazyDigest) get(ctx context.Context) (archive.Digest, error) {
 	select {
 	case s.busy <- struct{}{}:
 		defer func() { <-s.busy }()
@@ -184,15 +184,15 @@ func (s *programSum) get(ctx context.Context) (archive.Digest, error) {
 
 // KeptPath is where the program that Commit will displace waits to become the
 // previous one: until then Discard must find the older one untouched.
-func KeptPath(p Program) string { return beside(p, "previous.next") }
-func ListPath(p Program) string { return beside(p, "upgrade.list") }
+func KeptPath(p Program) string { return siblingPath(p, "previous.next") }
+func ListPath(p Program) string { return siblingPath(p, "upgrade.list") }
 
 // RetiredPath has a list that is being written, or whose files are being
 // removed: one that permits nothing.
-func RetiredPath(p Program) string { return beside(p, "upgrade.list.new") }
+func RetiredPath(p Program) string { return siblingPath(p, "upgrade.list.new") }
 
 // DamagePath is the file that marks the replica of the server p as damaged: see package integrity.
-func DamagePath(p Program) string { return noted(p, "damaged") }
+func DamagePath(p Program) string { return statePath(p, "damaged") }
 
 // ClearDamage removes that file, and reports whether there was one.
 func ClearDamage(p Program) (found bool, err error) {

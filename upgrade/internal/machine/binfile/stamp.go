@@ -49,8 +49,8 @@ func (s Stamp) Untouched(i durable.Info) bool {
 	return s.File(i) && !s.Changed.IsZero() && s.Changed.Equal(i.Changed)
 }
 
-// NotOurs is what is said of something that lies where one of our files is to go.
-func NotOurs(path string, mode fs.FileMode) error {
+// NotRegularError is what is said of something that lies where one of our files is to go.
+func NotRegularError(path string, mode fs.FileMode) error {
 	return fmt.Errorf("%s is not a regular file (%v), and blocks the upgrade; move it away: %w", path, mode, fs.ErrExist)
 }
 
@@ -59,7 +59,7 @@ func NotOurs(path string, mode fs.FileMode) error {
 func RemoveOwn(path string) error {
 	info, err := os.Lstat(path)
 	if err == nil && !info.Mode().IsRegular() {
-		return NotOurs(path, info.Mode())
+		return NotRegularError(path, info.Mode())
 	}
 	if err == nil {
 		err = os.Remove(path)
@@ -70,10 +70,10 @@ func RemoveOwn(path string) error {
 	return err
 }
 
-type hashing struct{ hash.Hash }
+type digester struct{ hash.Hash }
 
-func NewHash() hashing { return hashing{sha256.New()} }
+func NewHash() digester { return digester{sha256.New()} }
 
-func (h hashing) Digest() archive.Digest {
+func (h digester) Digest() archive.Digest {
 	return archive.Digest("sha256:" + hex.EncodeToString(h.Sum(nil)))
 }

@@ -55,8 +55,8 @@ func crashOutputFree() bool {
 	open, err := os.ReadDir("/proc/self/fd")
 	for _, entry := range open {
 		fd, _ := strconv.Atoi(entry.Name())
-		own, gone := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0)
-		if gone != nil || own&unix.FD_CLOEXEC == 0 {
+		flags, fdErr := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0)
+		if fdErr != nil || flags&unix.FD_CLOEXEC == 0 {
 			continue
 		}
 		// The runtime's epoll and eventfd have no file type.
@@ -76,8 +76,8 @@ func catchCrash(path string) {
 	}
 }
 
-// logged returns the lines between two marks: of standard error, or of standard output if that has none.
-func logged(ctx context.Context, from, to mark) []string {
+// linesBetween returns the lines between two marks: of standard error, or of standard output if that has none.
+func linesBetween(ctx context.Context, from, to mark) []string {
 	journal := false
 	for i, fd := range streams() {
 		text := fileBetween(fd, from.Files[i], to.Files[i])
@@ -115,8 +115,8 @@ func isJournal(fd int) bool {
 	return unix.Fstat(fd, &st) == nil && startup.Getenv("JOURNAL_STREAM") == fmt.Sprintf("%d:%d", st.Dev, st.Ino)
 }
 
-// journalTime is the time for journalctl. The report of the failure waits for it.
-const journalTime = 2 * time.Second
+// journalTimeout is the time for journalctl. The report of the failure waits for it.
+const journalTimeout = 2 * time.Second
 
 // journalBetween returns the end of what the unit of this process wrote in that time, if its user may read the journal.
 func journalBetween(ctx context.Context, from, to time.Time) []byte {
@@ -124,7 +124,7 @@ func journalBetween(ctx context.Context, from, to time.Time) []byte {
 	if unit == "" {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, journalTime)
+	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()
 	at := func(t time.Time) string { return fmt.Sprintf("@%d.%06d", t.Unix(), t.Nanosecond()/1000) }
 	cmd := exec.CommandContext(ctx, "journalctl", "--no-pager", "--quiet", "--all", "--output=cat",

@@ -95,7 +95,7 @@ func (t Trace) Read(ctx context.Context) []string {
 	if h.To.At.IsZero() {
 		h.To = now()
 	}
-	return logged(ctx, h.From, h.To)
+	return linesBetween(ctx, h.From, h.To)
 }
 
 // Remove removes the file, of whichever run it is.

@@ -9,7 +9,7 @@ import (
 
 // copyBytes copies the size bytes of in, and leaves its holes: the file of a database may
 // say that it is a thousand times of what it takes.
-func copyBytes(out, in *os.File, size int64, atWork func()) error {
+func copyBytes(out, in *os.File, size int64, progress func()) error {
 	for at := int64(0); at < size; {
 		data, err := in.Seek(at, unix.SEEK_DATA)
 		if errors.Is(err, unix.ENXIO) {
@@ -23,7 +23,7 @@ func copyBytes(out, in *os.File, size int64, atWork func()) error {
 			data, end = at, size
 		}
 		end = min(end, size)
-		if err := copyPieces(out, in, data, end-data, atWork); err != nil {
+		if err := copyChunks(out, in, data, end-data, progress); err != nil {
 			return err
 		}
 		at = end

@@ -4,6 +4,6 @@ package datafiles
 
 import "os"
 
-func copyBytes(out, in *os.File, size int64, atWork func()) error {
-	return copyPieces(out, in, 0, size, atWork)
+func copyBytes(out, in *os.File, size int64, progress func()) error {
+	return copyChunks(out, in, 0, size, progress)
 }

@@ -15,7 +15,7 @@ import (
 func (l layout) contents(root string) (map[string]fs.FileInfo, error) {
 	all := map[string]fs.FileInfo{}
 	return all, l.walk(root, func(rest string, info fs.FileInfo) error {
-		if !info.IsDir() && !strings.HasSuffix(rest, shared) && (info.Size() > 0 || !isLog(rest)) {
+		if !info.IsDir() && !strings.HasSuffix(rest, shmSuffix) && (info.Size() > 0 || !isLog(rest)) {
 			all[rest] = info
 		}
 		return nil
@@ -26,7 +26,7 @@ func (l layout) contents(root string) (map[string]fs.FileInfo, error) {
 type measure struct {
 	size    int64
 	written time.Time
-	of      fs.FileInfo // their file or directory
+	root    fs.FileInfo // their file or directory
 }
 
 func (l layout) measure(root string) (m measure) {
@@ -38,7 +38,7 @@ func (l layout) measure(root string) (m measure) {
 		}
 	}
 	if info, err := os.Lstat(root); err == nil {
-		if m.of = info; m.written.IsZero() {
+		if m.root = info; m.written.IsZero() {
 			m.written = info.ModTime().UTC()
 		}
 	}
@@ -47,13 +47,13 @@ func (l layout) measure(root string) (m measure) {
 
 // same reports whether the data at a and b are the same, byte for byte.
 func (l layout) same(a, b string) bool {
-	these, err := l.contents(a)
-	those, e := l.contents(b)
+	filesA, err := l.contents(a)
+	filesB, e := l.contents(b)
 	alike := func(x, y fs.FileInfo) bool { return x.Size() == y.Size() && x.Mode().Type() == y.Mode().Type() }
-	if err != nil || e != nil || exists(a) != exists(b) || !maps.EqualFunc(these, those, alike) {
+	if err != nil || e != nil || exists(a) != exists(b) || !maps.EqualFunc(filesA, filesB, alike) {
 		return false
 	}
-	for rest, info := range these {
+	for rest, info := range filesA {
 		if !l.sameEntry(a+rest, b+rest, info) {
 			return false
 		}
@@ -87,14 +87,14 @@ func (l layout) sameEntry(a, b string, info fs.FileInfo) bool {
 		if !bytes.Equal(pieces[0], pieces[1]) {
 			return false
 		}
-		l.atWork()
+		l.progress()
 	}
 	return true
 }
 
-// ask calls a hook of the host on the copy at path. The copy keeps its time, which tells the
+// preservingTimes calls a hook of the host on the copy at path. The copy keeps its time, which tells the
 // operator from when it is: a database that is opened may write its log back.
-func (l layout) ask(path string, hook func()) {
+func (l layout) preservingTimes(path string, hook func()) {
 	was := l.measure(path).written
 	hook()
 	all, _ := l.contents(path)

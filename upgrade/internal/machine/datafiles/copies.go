@@ -15,36 +15,36 @@ const (
 	copyInfix  = ".copy."
 	savedInfix = ".saved."
 	asideInfix = ".aside."
-	stamp      = "20060102T150405.000000000Z"
+	timeFormat = "20060102T150405.000000000Z"
 )
 
-// A kept is a copy, or data that were put aside.
-type kept struct {
+// A keptCopy is a copy, or data that were put aside.
+type keptCopy struct {
 	path    string
 	infix   string
 	version string    // as names have it; "" of what was put aside
 	at      time.Time // that the name has, if it has one
 }
 
-func nameOf(version string) string {
+func versionInName(version string) string {
 	return strings.ReplaceAll(version, string(filepath.Separator), "_")
 }
 
 // copyPath is where the data lie as version left them.
-func (l layout) copyPath(version string) string { return l.home + copyInfix + nameOf(version) }
+func (l layout) copyPath(version string) string { return l.home + copyInfix + versionInName(version) }
 
 // datedPath is a name that nothing has yet, for data that were written last at t.
 func datedPath(prefix string, t time.Time) string {
-	for exists(prefix+t.UTC().Format(stamp)) || hasLogs(prefix+t.UTC().Format(stamp)) {
+	for exists(prefix+t.UTC().Format(timeFormat)) || hasLogs(prefix+t.UTC().Format(timeFormat)) {
 		t = t.Add(time.Nanosecond)
 	}
-	return prefix + t.UTC().Format(stamp)
+	return prefix + t.UTC().Format(timeFormat)
 }
 
 func (l layout) asidePath() string { return datedPath(l.home+asideInfix, l.measure(l.path).written) }
 
-// names calls f with each path that begins with a home and an infix.
-func (l layout) names(f func(path, infix, rest string)) {
+// eachName calls f with each path that begins with a home and an infix.
+func (l layout) eachName(f func(path, infix, rest string)) {
 	for _, home := range l.homes {
 		dir, name := filepath.Split(home)
 		entries, _ := os.ReadDir(dir)
@@ -59,27 +59,27 @@ func (l layout) names(f func(path, infix, rest string)) {
 }
 
 func isLog(name string) bool {
-	return slices.ContainsFunc(logs(), func(log string) bool { return strings.HasSuffix(name, log) })
+	return slices.ContainsFunc(logSuffixes(), func(log string) bool { return strings.HasSuffix(name, log) })
 }
 
-// all returns what is kept and whole. Of the copies for one version the latest comes last.
-func (l layout) all() (all []kept) {
-	l.names(func(path, infix, rest string) {
-		k := kept{path: path, infix: infix, version: rest}
-		if isLog(rest) || strings.HasSuffix(rest, unfinished) || strings.HasSuffix(rest, leftBehind) {
+// keptCopies returns what is kept and whole. Of the copies for one version the latest comes last.
+func (l layout) keptCopies() (keptCopies []keptCopy) {
+	l.eachName(func(path, infix, rest string) {
+		k := keptCopy{path: path, infix: infix, version: rest}
+		if isLog(rest) || strings.HasSuffix(rest, unfinishedSuffix) || strings.HasSuffix(rest, reservedSuffix) {
 			return
 		}
 		if infix != copyInfix {
-			n := max(0, len(rest)-len(stamp))
-			at, err := time.Parse(stamp, rest[n:])
+			n := max(0, len(rest)-len(timeFormat))
+			at, err := time.Parse(timeFormat, rest[n:])
 			if err != nil {
 				return // the operator's own
 			}
 			k.version, k.at = strings.TrimSuffix(rest[:n], "."), at
 		}
-		all = append(all, k)
+		keptCopies = append(keptCopies, k)
 	})
-	rank := func(k kept) int {
+	rank := func(k keptCopy) int {
 		switch {
 		case k.infix != copyInfix:
 			return 0
@@ -88,23 +88,25 @@ func (l layout) all() (all []kept) {
 		}
 		return 2
 	}
-	slices.SortFunc(all, func(a, b kept) int { return cmp.Or(rank(a)-rank(b), a.at.Compare(b.at), cmp.Compare(a.path, b.path)) })
-	return all
+	slices.SortFunc(keptCopies, func(a, b keptCopy) int {
+		return cmp.Or(rank(a)-rank(b), a.at.Compare(b.at), cmp.Compare(a.path, b.path))
+	})
+	return keptCopies
 }
 
 // latest is the last copy that version has left.
-func (l layout) latest(version string) (k kept, found bool) {
-	for _, k := range slices.Backward(l.all()) {
-		if k.infix != asideInfix && k.version == nameOf(version) {
+func (l layout) latest(version string) (k keptCopy, found bool) {
+	for _, k := range slices.Backward(l.keptCopies()) {
+		if k.infix != asideInfix && k.version == versionInName(version) {
 			return k, true
 		}
 	}
-	return kept{}, false
+	return keptCopy{}, false
 }
 
-// date gives the copy k a name with its time. Then no trial takes it for its own, and no
+// addDate gives the copy k a name with its time. Then no trial takes it for its own, and no
 // program of an earlier version removes it.
-func (l layout) date(k kept) (string, error) {
+func (l layout) addDate(k keptCopy) (string, error) {
 	if k.infix != copyInfix {
 		return k.path, nil
 	}
@@ -113,9 +115,9 @@ func (l layout) date(k kept) (string, error) {
 	return path, rename(path, k.path)
 }
 
-// each calls f for the copies without a date whose version is chosen.
-func (l layout) each(chosen func(version string) bool, f func(kept) error) (err error) {
-	for _, k := range l.all() {
+// eachUndated calls f for the copies without a date whose version is chosen.
+func (l layout) eachUndated(chosen func(version string) bool, f func(keptCopy) error) (err error) {
+	for _, k := range l.keptCopies() {
 		if k.infix == copyInfix && chosen(k.version) {
 			err = errors.Join(err, f(k))
 		}
@@ -124,23 +126,23 @@ func (l layout) each(chosen func(version string) bool, f func(kept) error) (err 
 }
 
 func (l layout) dateAll(chosen func(version string) bool) error {
-	return l.each(chosen, func(k kept) error { _, err := l.date(k); return err })
+	return l.eachUndated(chosen, func(k keptCopy) error { _, err := l.addDate(k); return err })
 }
 
-func (l layout) removeAll(chosen func(version string) bool) error {
-	return l.each(chosen, func(k kept) error { return remove(k.path) })
+func (l layout) removeUndated(chosen func(version string) bool) error {
+	return l.eachUndated(chosen, func(k keptCopy) error { return remove(k.path) })
 }
 
 func only(version string) func(string) bool {
-	return func(name string) bool { return name == nameOf(version) }
+	return func(name string) bool { return name == versionInName(version) }
 }
 
 // sweep removes what crashes have left unfinished, and gives copies their names back.
 func (l layout) sweep() (err error) {
-	l.names(func(path, _, _ string) {
-		if name, left := strings.CutSuffix(path, leftBehind); left {
+	l.eachName(func(path, _, _ string) {
+		if name, left := strings.CutSuffix(path, reservedSuffix); left {
 			err = errors.Join(err, restoreName(name))
-		} else if strings.HasSuffix(path, unfinished) {
+		} else if strings.HasSuffix(path, unfinishedSuffix) {
 			err = errors.Join(err, removeAll(path))
 		}
 	})
@@ -158,25 +160,27 @@ func (s *Set) CopyFor(version string) (path string, found bool) {
 
 // Prune removes the copies of programs that are not kept any more. Those with a date stay: they
 // may be all that is left of what a failed release has destroyed.
-func (s *Set) Prune(programs []string) error {
-	programs = append(slices.Clip(programs), s.Version)
-	return s.layout().removeAll(func(name string) bool {
-		return !slices.ContainsFunc(programs, func(version string) bool { return nameOf(version) == name })
+func (s *Set) Prune(keptVersions []string) error {
+	keptVersions = append(slices.Clip(keptVersions), s.Version)
+	return s.layout().removeUndated(func(name string) bool {
+		return !slices.ContainsFunc(keptVersions, func(version string) bool { return versionInName(version) == name })
 	})
 }
 
 // ForgetCopies removes the copies without a date.
-func (s *Set) ForgetCopies() error { return s.layout().removeAll(func(string) bool { return true }) }
+func (s *Set) ForgetCopies() error {
+	return s.layout().removeUndated(func(string) bool { return true })
+}
 
 // Forget removes all copies, what was put aside, and what tells of them.
 func (s *Set) Forget() error {
 	l := s.layout()
-	l.freeRoom()
-	err := errors.Join(l.sweep(), l.write(note{}))
-	for _, k := range l.all() {
+	l.releaseSpace()
+	err := errors.Join(l.sweep(), l.writeNote(note{}))
+	for _, k := range l.keptCopies() {
 		err = errors.Join(err, remove(k.path))
 	}
-	if l.program != "" {
+	if l.binary != "" {
 		err = errors.Join(err, remove(l.file()))
 	}
 	if err == nil && l.home != l.path {

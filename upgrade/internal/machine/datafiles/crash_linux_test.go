@@ -16,7 +16,7 @@ import (
 )
 
 func in(dir, version string) *Set {
-	return New(Config{Path: "kv", Version: version, Check: check, Logger: silent{}}, dir)
+	return New(Config{Path: "kv", Version: version, Check: check, Logger: nopLogger{}}, dir)
 }
 
 // lay writes files durably, each with its text, and then the file "ready".

@@ -106,7 +106,7 @@ type site struct {
 
 func newSite(t *testing.T, form string) *site {
 	s := &site{T: t, form: form, Config: Config{
-		Path: filepath.Join(t.TempDir(), "a [1]", "kv"), Check: check, Logger: silent{},
+		Path: filepath.Join(t.TempDir(), "a [1]", "kv"), Check: check, Logger: nopLogger{},
 	}}
 	s.must(os.MkdirAll(filepath.Dir(s.Path), 0o700))
 	return s
@@ -155,8 +155,8 @@ func (s *site) kept() string {
 	s.Helper()
 	said := get(s.T, s.Path)
 	w := s.as("").location()
-	w.program = s.program
-	for _, k := range w.layout().all() {
+	w.binary = s.program
+	for _, k := range w.layout().keptCopies() {
 		said += fmt.Sprintf("; %s%s: %s", k.infix[1:], k.version, get(s.T, k.path))
 	}
 	return said

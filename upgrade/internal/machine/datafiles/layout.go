@@ -13,8 +13,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
-// inside is the directory among the data that has their copies, where those cannot lie beside them.
-const inside = ".leaderlast"
+// innerDir is the directory among the data that has their copies, where those cannot lie beside them.
+const innerDir = ".leaderlast"
 
 // A layout is where the data and their copies lie at one moment. The names of copies begin with
 // a home, which is the path of the data wherever that works.
@@ -25,19 +25,19 @@ type layout struct {
 	homes []string // of all copies, home first
 	skip  []string // without links
 
-	atWork func() // is called while a copy or a comparison makes progress
+	progress func() // is called while a copy or a comparison makes progress
 }
 
 func (w location) layout() layout {
-	l := layout{location: w, path: resolve(w.Path), atWork: func() {}}
-	within, spare := filepath.Join(l.path, inside, "data"), ""
-	if w.program != "" {
-		spare = filepath.Join(binfile.DataPath(binfile.Program{Path: w.program}), filepath.Base(l.path))
+	l := layout{location: w, path: resolve(w.Path), progress: func() {}}
+	within, spare := filepath.Join(l.path, innerDir, "data"), ""
+	if w.binary != "" {
+		spare = filepath.Join(binfile.DataPath(binfile.Program{Path: w.binary}), filepath.Base(l.path))
 	}
 	switch info, err := os.Stat(l.path); {
 	case exists(filepath.Dir(within)):
 		l.home = within
-	case roomBeside(l.path):
+	case canCreateBeside(l.path):
 		l.home = l.path
 	case err == nil && info.IsDir():
 		l.home = within
@@ -46,12 +46,12 @@ func (w location) layout() layout {
 	default:
 		l.home = l.path
 	}
-	for _, home := range []string{l.home, l.path, l.earlierHome(), spare} {
+	for _, home := range []string{l.home, l.path, l.legacyHome(), spare} {
 		if home != "" && !slices.Contains(l.homes, home) {
 			l.homes = append(l.homes, home)
 		}
 	}
-	for _, path := range slices.Concat(w.Skip, w.inherited, []string{w.program}) {
+	for _, path := range slices.Concat(w.Skip, w.inherited, []string{w.binary}) {
 		if path == "" {
 			continue
 		}
@@ -64,22 +64,22 @@ func (w location) layout() layout {
 	return l
 }
 
-// earlierHome is the home that programs of an earlier version know: they follow no link.
-func (l layout) earlierHome() string { return resolveDir(l.Path) }
+// legacyHome is the home that programs of an earlier version know: they follow no link.
+func (l layout) legacyHome() string { return resolveDir(l.Path) }
 
-// earlierCanCopy reports whether a program of an earlier version can make its copy, without
+// legacyCanCopy reports whether a program of an earlier version can make its copy, without
 // which it does not start on trial.
-func (l layout) earlierCanCopy() bool { return !l.Nameless && mayWrite(filepath.Dir(l.Path)) == nil }
+func (l layout) legacyCanCopy() bool { return !l.Nameless && mayWrite(filepath.Dir(l.Path)) == nil }
 
-// earlierCanRestore reports whether it could put a copy back. It renames the data as a whole.
-func (l layout) earlierCanRestore() bool {
-	return !l.Nameless && len(l.skip) == 0 && roomBeside(l.earlierHome()) && l.home == l.path
+// legacyCanRestore reports whether it could put a copy back. It renames the data as a whole.
+func (l layout) legacyCanRestore() bool {
+	return !l.Nameless && len(l.skip) == 0 && canCreateBeside(l.legacyHome()) && l.home == l.path
 }
 
 // skips reports whether path, which lies among the data, is none of them.
 func (l layout) skips(path string) bool {
 	dir, name := filepath.Split(path)
-	if filepath.Clean(dir) == l.path && (name == inside || name == "lost+found") {
+	if filepath.Clean(dir) == l.path && (name == innerDir || name == "lost+found") {
 		return true
 	}
 	return slices.ContainsFunc(l.skip, func(skip string) bool {
@@ -90,13 +90,13 @@ func (l layout) skips(path string) bool {
 	})
 }
 
-// logs end the names of the files that belong to an SQLite database. What is not written to its
+// logSuffixes end the names of the files that belong to an SQLite database. What is not written to its
 // file yet lies in a log. Half of it is lost without the log, and with the log of another
 // database all may be. So they are copied, put back and put aside together.
-func logs() []string { return []string{"-wal", "-journal", shared} }
+func logSuffixes() []string { return []string{"-wal", "-journal", shmSuffix} }
 
-// shared is the log that SQLite makes anew: it is moved with the others, and not copied.
-const shared = "-shm"
+// shmSuffix is the log that SQLite makes anew: it is moved with the others, and not copied.
+const shmSuffix = "-shm"
 
 // walk calls f for all that belongs to the data at root, which may be a copy: a directory
 // before what is in it. Root and rest together are the path. It opens no file: to close one
@@ -106,7 +106,7 @@ func (l layout) walk(root string, f func(rest string, info fs.FileInfo) error) e
 	if err == nil && info.IsDir() {
 		return l.walkDir(root, "", info, f)
 	}
-	for _, rest := range append(logs(), "") {
+	for _, rest := range append(logSuffixes(), "") {
 		info, err := os.Lstat(root + rest)
 		if err == nil {
 			err = f(rest, info)
@@ -149,8 +149,8 @@ func (l layout) walkDir(root, rest string, info fs.FileInfo, f func(string, fs.F
 	return nil
 }
 
-// roomBeside reports whether files can be made beside path, on its file system.
-func roomBeside(path string) bool {
+// canCreateBeside reports whether files can be made beside path, on its file system.
+func canCreateBeside(path string) bool {
 	parent := filepath.Dir(path)
 	err := mayWrite(parent)
 	return parent != path && (err == nil || errors.Is(err, fs.ErrNotExist)) && !mountPoint(path)

@@ -47,7 +47,7 @@ func (s *site) putBack() {
 		s.Errorf("%s is not on the volume of the data, and goes with the container", aside[0].Path)
 	}
 	s.must(d.Forget())
-	if left := d.Status("1"); len(left.Aside)+len(left.Copies) > 0 || exists(filepath.Join(s.Path, inside)) {
+	if left := d.Status("1"); len(left.Aside)+len(left.Copies) > 0 || exists(filepath.Join(s.Path, innerDir)) {
 		s.Errorf("after the commit: %+v", left)
 	}
 }

@@ -17,17 +17,17 @@ import (
 // Whoever finds it under that name alone, after a power cut, knows that it is whole: the
 // program that looks for it would not run otherwise.
 
-// leftBehind ends the name of such a copy until it has its own.
-const leftBehind = ".left"
+// reservedSuffix ends the name of such a copy until it has its own.
+const reservedSuffix = ".left"
 
 // Reserve makes the file for the copy, empty, with a name that no power cut takes away.
 // Without one the next program makes the copy.
 func (s *Set) Reserve() {
 	l := s.layout()
-	if s.NoCopy || !s.settled.Load() || !soonCopied(l.path) {
+	if s.NoCopy || !s.settled.Load() || !quickToCopy(l.path) {
 		return
 	}
-	path := l.copyPath(s.Version) + leftBehind
+	path := l.copyPath(s.Version) + reservedSuffix
 	if errors.Join(makeDir(filepath.Dir(path)), remove(path)) != nil {
 		return
 	}
@@ -45,7 +45,7 @@ func (s *Set) Reserve() {
 // Release gives the place up.
 func (s *Set) Release() {
 	if s.reserved.Swap(false) {
-		_ = remove(s.layout().copyPath(s.Version) + leftBehind)
+		_ = remove(s.layout().copyPath(s.Version) + reservedSuffix)
 	}
 }
 
@@ -55,13 +55,13 @@ func (s *Set) Leave() error {
 	if s.trial.Load() {
 		return nil
 	}
-	return s.clear(s.layout())
+	return s.clearOwnCopy(s.layout())
 }
 
-// clear takes an older copy for this version out of the way.
-func (s *Set) clear(l layout) error {
+// clearOwnCopy takes an older copy for this version out of the way.
+func (s *Set) clearOwnCopy(l layout) error {
 	if !s.reserved.Load() {
-		if err := remove(l.copyPath(s.Version) + leftBehind); err != nil {
+		if err := remove(l.copyPath(s.Version) + reservedSuffix); err != nil {
 			return err
 		}
 	}
@@ -71,27 +71,27 @@ func (s *Set) clear(l layout) error {
 // MakeWay is called in the turn of this member, while it still serves. What was said of the data
 // is no news any more. A next program of an earlier version would remove the copies of all
 // others.
-func (s *Set) MakeWay(earlier bool) error {
+func (s *Set) MakeWay(legacy bool) error {
 	l := s.layout()
-	n, err := l.read()
+	n, err := l.readNote()
 	if err == nil && s.trial.Load() { // a rollback ends the trial
-		n, err = s.accepted(l, n)
+		n, err = s.finishTrial(l, n)
 	}
 	var next note
 	if n.Outcome.State == tracking.DataUnchecked { // that holds on if the turn comes to nothing
 		next.Outcome = n.Outcome
 	}
 	if err == nil && n != next {
-		err = l.write(next)
+		err = l.writeNote(next)
 	}
 	if err == nil {
-		err = s.clear(l)
+		err = s.clearOwnCopy(l)
 	}
-	if err == nil && earlier {
+	if err == nil && legacy {
 		err = l.dateAll(func(string) bool { return true })
 	}
 	if err == nil && !s.NoCopy {
-		if err := l.keepRoom(); err != nil {
+		if err := l.reserveSpace(); err != nil {
 			s.Logger.Warn("cannot reserve space for restoring the data on a full disk", "error", err)
 		}
 	}
@@ -107,10 +107,10 @@ func (s *Set) LeaveCopy(ctx context.Context) {
 	path := l.copyPath(s.Version)
 	err := context.Cause(ctx)
 	if err == nil {
-		err = errors.Join(removeLogs(path), fill(path+leftBehind, l.path))
+		err = errors.Join(removeLogs(path), fill(path+reservedSuffix, l.path))
 	}
 	if err == nil {
-		err = os.Rename(path+leftBehind, path)
+		err = os.Rename(path+reservedSuffix, path)
 	}
 	if err == nil {
 		s.reserved.Store(false)
@@ -122,15 +122,15 @@ func (s *Set) LeaveCopy(ctx context.Context) {
 	}
 }
 
-// soonCopied reports whether the data at path are one file that takes no time to copy.
-func soonCopied(path string) bool {
+// quickToCopy reports whether the data at path are one file that takes no time to copy.
+func quickToCopy(path string) bool {
 	info, err := os.Stat(path)
-	return err == nil && info.Mode().IsRegular() && 0 < info.Size() && info.Size() <= piece && !hasLogs(path)
+	return err == nil && info.Mode().IsRegular() && 0 < info.Size() && info.Size() <= chunkSize && !hasLogs(path)
 }
 
 // fill copies the file from into the empty file at path, durably.
 func fill(path, from string) error {
-	if !soonCopied(from) {
+	if !quickToCopy(from) {
 		return fs.ErrInvalid
 	}
 	in, err := os.Open(from)
@@ -148,7 +148,7 @@ func fill(path, from string) error {
 	}
 	err = copyBytes(out, in, info.Size(), func() {})
 	if err == nil {
-		err = asBefore(path, info)
+		err = copyMetadata(path, info)
 	}
 	return errors.Join(err, out.Sync(), out.Close())
 }
@@ -156,16 +156,16 @@ func fill(path, from string) error {
 // restoreName gives the copy that belongs at path its name again, if a power cut took that away.
 // One that was not finished cannot be read yet: it is a place that was given up.
 func restoreName(path string) error {
-	info, err := os.Lstat(path + leftBehind)
+	info, err := os.Lstat(path + reservedSuffix)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case err != nil:
 		return err
 	case info.Size() == 0 || info.Mode()&0o400 == 0:
-		return remove(path + leftBehind)
+		return remove(path + reservedSuffix)
 	}
-	if err := os.Rename(path+leftBehind, path); err != nil {
+	if err := os.Rename(path+reservedSuffix, path); err != nil {
 		return err
 	}
 	return durable.SyncDir(filepath.Dir(path))

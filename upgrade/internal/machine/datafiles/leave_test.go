@@ -26,7 +26,7 @@ func TestLeaveCopy(t *testing.T) {
 		left, err := os.Stat(kept)
 		s.must(err)
 		if cut != "" {
-			s.must(os.Rename(kept, kept+leftBehind))
+			s.must(os.Rename(kept, kept+reservedSuffix))
 		}
 		start := Start{UpgradedFrom: "1"}
 		switch cut {
@@ -50,7 +50,7 @@ func TestLeaveNoCopy(t *testing.T) {
 		"clients are let in again": func(_ *site, d *Set) { d.Release() },
 		"killed":                   func(*site, *Set) {},
 		"killed while it copies": func(s *site, _ *Set) {
-			s.must(os.WriteFile(s.Path+".copy.1"+leftBehind, []byte("good n"), 0))
+			s.must(os.WriteFile(s.Path+".copy.1"+reservedSuffix, []byte("good n"), 0))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

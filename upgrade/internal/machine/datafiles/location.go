@@ -24,7 +24,7 @@ type location struct {
 	Nameless   bool     `json:"nameless,omitempty"` // the host calls it "." or ".."
 	Replicated bool     `json:"replicated_data,omitempty"`
 
-	program   string   // "" if it is not known
+	binary    string   // "" if it is not known
 	inherited []string // what the last program skipped
 }
 
@@ -35,7 +35,7 @@ const Mark = `json:"replicated_data`
 // KnownTo reports whether the program at path has the Mark.
 func KnownTo(path string) bool { return scan.File(path, Mark) }
 
-func (w location) file() string { return binfile.DataPath(binfile.Program{Path: w.program}) + ".json" }
+func (w location) file() string { return binfile.DataPath(binfile.Program{Path: w.binary}) + ".json" }
 
 // mapPaths returns w with each path replaced.
 func (w location) mapPaths(f func(string) string) location {
@@ -46,8 +46,8 @@ func (w location) mapPaths(f func(string) string) location {
 	return w
 }
 
-func readLocation(programPath string) (location, error) {
-	w := location{program: programPath}
+func readLocation(binaryPath string) (location, error) {
+	w := location{binary: binaryPath}
 	text, err := os.ReadFile(w.file())
 	if err != nil {
 		return w, err
@@ -55,21 +55,21 @@ func readLocation(programPath string) (location, error) {
 	if err := json.Unmarshal(text, &w); err != nil {
 		return w, fmt.Errorf("%s is damaged: %w; start the server, which rewrites it", w.file(), err)
 	}
-	if w = w.mapPaths(unescape); w.Of != programPath {
+	if w = w.mapPaths(unescape); w.Of != binaryPath {
 		return w, fmt.Errorf("%s belongs to the binary %s: %w", w.file(), w.Of, fs.ErrNotExist)
 	}
 	return w, nil
 }
 
 func (w location) write() error {
-	if w.Of = w.program; w.program == "" {
+	if w.Of = w.binary; w.binary == "" {
 		return nil
 	}
 	text, err := json.Marshal(w.mapPaths(escape))
 	if err != nil {
 		return err
 	}
-	if there, err := os.ReadFile(w.file()); err == nil && bytes.Equal(there, text) {
+	if stored, err := os.ReadFile(w.file()); err == nil && bytes.Equal(stored, text) {
 		return nil
 	}
 	return durable.WriteFile(w.file(), text, 0o644)
@@ -77,30 +77,30 @@ func (w location) write() error {
 
 // Of returns the data of the program at path, for a process that is not that program and has
 // none of its hooks. The error wraps fs.ErrNotExist if the program has kept no copies.
-func Of(programPath string) (*Set, error) {
-	w, err := readLocation(programPath)
+func Of(binaryPath string) (*Set, error) {
+	w, err := readLocation(binaryPath)
 	if err != nil {
 		return nil, err
 	}
-	return &Set{Config: Config{Path: w.Path, Logger: silent{}}, where: w}, nil
+	return &Set{Config: Config{Path: w.Path, Logger: nopLogger{}}, where: w}, nil
 }
 
-type silent struct{}
+type nopLogger struct{}
 
-func (silent) Warn(string, ...any) {}
+func (nopLogger) Warn(string, ...any) {}
 
-// locate adds what the last program has said of the same data, and reports whether it has.
-func (s *Set) locate(programPath string) bool {
+// loadLocation adds what the last program has said of the same data, and reports whether it has.
+func (s *Set) loadLocation(binaryPath string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.where.program = programPath; programPath == "" {
+	if s.where.binary = binaryPath; binaryPath == "" {
 		return false
 	}
-	said, err := readLocation(programPath)
-	if err != nil || said.Path != s.where.Path {
+	stored, err := readLocation(binaryPath)
+	if err != nil || stored.Path != s.where.Path {
 		return false
 	}
-	s.where.Replicated, s.where.inherited = said.Replicated, slices.Clone(said.Skip)
+	s.where.Replicated, s.where.inherited = stored.Replicated, slices.Clone(stored.Skip)
 	return true
 }
 

@@ -28,9 +28,9 @@ const (
 
 func (l layout) sparePath() string { return notePath(l.home) + ".spare" }
 
-// keepRoom takes the room on the disk that a move needs for its note and its directories: the
+// reserveSpace takes the room on the disk that a move needs for its note and its directories: the
 // program on trial may fill the disk.
-func (l layout) keepRoom() error {
+func (l layout) reserveSpace() error {
 	size := 32 << 10
 	err := l.walk(l.path, func(_ string, info fs.FileInfo) error {
 		if info.IsDir() {
@@ -38,7 +38,7 @@ func (l layout) keepRoom() error {
 		}
 		return nil
 	})
-	if l.freeRoom(); err != nil || !exists(l.path) {
+	if l.releaseSpace(); err != nil || !exists(l.path) {
 		return err
 	}
 	if err := makeDir(filepath.Dir(l.home)); err != nil {
@@ -47,11 +47,11 @@ func (l layout) keepRoom() error {
 	return durable.MakeSpare(l.sparePath(), size, 0o600)
 }
 
-// freeRoom gives that room back.
-func (l layout) freeRoom() { _ = os.Remove(l.sparePath()) }
+// releaseSpace gives that room back.
+func (l layout) releaseSpace() { _ = os.Remove(l.sparePath()) }
 
-// carryOut does what is left of the move of n, and returns the note after it.
-func (l layout) carryOut(n note) (note, error) {
+// completeMove does what is left of the move of n, and returns the note after it.
+func (l layout) completeMove(n note) (note, error) {
 	m := n.Move
 	var err error
 	if m.Step == "" {
@@ -59,12 +59,12 @@ func (l layout) carryOut(n note) (note, error) {
 			return n, fmt.Errorf("the data in %s were not replaced: %w", l.path, err)
 		}
 		n.Move.Step = stepOut
-		err = l.write(n)
+		err = l.writeNote(n)
 	}
 	if err == nil && n.Move.Step == stepOut {
 		if err = l.moveAll(m.Out, l.path, moveOut); err == nil {
 			n.Move.Step = stepIn
-			err = l.write(n)
+			err = l.writeNote(n)
 		}
 	}
 	if err == nil {
@@ -75,7 +75,7 @@ func (l layout) carryOut(n note) (note, error) {
 	}
 	if err == nil {
 		n.Move = move{}
-		err = l.write(n)
+		err = l.writeNote(n)
 	}
 	if err != nil {
 		return n, fmt.Errorf("restore %s over the data in %s, which move to %s: %w; "+
@@ -102,7 +102,7 @@ func (l layout) moveAll(to, from string, moveEntry func(to, from string, info fs
 		if err != nil {
 			break
 		}
-		_ = asBefore(to+d.rest, d.info) // a mount point may be somebody else's
+		_ = copyMetadata(to+d.rest, d.info) // a mount point may be somebody else's
 		if err = durable.SyncDir(to + d.rest); d.rest == "" || err != nil || os.Remove(from+d.rest) != nil {
 			err = errors.Join(err, durable.SyncDir(from+d.rest)) // it stays: the top, a mount point, or one with the program
 		}
@@ -122,7 +122,7 @@ func moveOut(to, from string, info fs.FileInfo) error {
 		if os.Rename(from, to) == nil {
 			return nil
 		}
-		if err := whole(to, func(next string) error { return copyEntry(next, from, info, func() {}) }); err != nil {
+		if err := createAtomically(to, func(next string) error { return copyEntry(next, from, info, func() {}) }); err != nil {
 			return err
 		}
 	}

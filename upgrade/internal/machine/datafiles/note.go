@@ -82,13 +82,13 @@ func (l layout) unchecked(version, other, copy string) outcome {
 		o.Text = fmt.Sprintf("the data may have been changed by %s, and were not checked; there is no copy", other)
 		return o
 	}
-	o.Text += l.uncopied(copy) + fmt.Sprintf("; the copy from %s is %s", clock(l.measure(copy).written), copy)
+	o.Text += l.uncopied(copy) + fmt.Sprintf("; the copy from %s is %s", formatUTC(l.measure(copy).written), copy)
 	return o
 }
 
 func (l layout) replaced(o outcome, m move) outcome {
 	o = outcome{For: o.For, By: o.By, State: tracking.DataReplaced,
-		Text: "the data were restored from the copy from " + clock(l.measure(m.In).written)}
+		Text: "the data were restored from the copy from " + formatUTC(l.measure(m.In).written)}
 	if exists(l.path) {
 		o.Path, o.Text = m.Out, o.Text+l.uncopied(m.In)+"; later writes are in "+m.Out
 	} else {
@@ -97,7 +97,7 @@ func (l layout) replaced(o outcome, m move) outcome {
 	return o
 }
 
-func clock(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }
+func formatUTC(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }
 
 // mapPaths replaces each path in n.
 func (n *note) mapPaths(f func(string) string) {
@@ -122,7 +122,7 @@ func notePath(home string) string {
 	return filepath.Join(filepath.Dir(home), "."+filepath.Base(home)+".copies.json")
 }
 
-func (l layout) read() (n note, err error) {
+func (l layout) readNote() (n note, err error) {
 	for _, home := range l.homes {
 		text, err := os.ReadFile(notePath(home))
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) && home != l.home {
@@ -141,8 +141,8 @@ func (l layout) read() (n note, err error) {
 	return n, nil
 }
 
-// write replaces the note durably. An empty one has no file.
-func (l layout) write(n note) error {
+// writeNote replaces the note durably. An empty one has no file.
+func (l layout) writeNote(n note) error {
 	if n != (note{}) {
 		n := n
 		n.mapPaths(func(path string) string {

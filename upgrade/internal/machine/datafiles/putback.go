@@ -12,8 +12,8 @@ import (
 // and where a program of an earlier version was put back, which notes nothing.
 func (s *Set) Returned() (version, outcome string) {
 	l := s.layout()
-	n, _ := l.read() // whoever goes on is told
-	for _, k := range l.all() {
+	n, _ := l.readNote() // whoever goes on is told
+	for _, k := range l.keptCopies() {
 		if k.path == n.Copy {
 			return k.version, tracking.DataUnchecked
 		}
@@ -27,7 +27,7 @@ func (s *Set) Returned() (version, outcome string) {
 // Source is what would replace the data for the program to; nil if there is nothing.
 func (s *Set) Source(to string) *api.DataFile {
 	l := s.layout()
-	n, _ := l.read() // PlanRestore tells
+	n, _ := l.readNote() // PlanRestore tells
 	k, found := l.source(n, to)
 	if !found {
 		return nil
@@ -39,7 +39,7 @@ func (s *Set) Source(to string) *api.DataFile {
 // Judged reports whether the start of version has looked at the data, and why it has refused
 // them, "" if it has not.
 func (s *Set) Judged(version string) (judged bool, refused string) {
-	n, err := s.layout().read()
+	n, err := s.layout().readNote()
 	if err != nil || n.Outcome.For != version {
 		return false, ""
 	}
@@ -50,7 +50,7 @@ func (s *Set) Judged(version string) (judged bool, refused string) {
 // restoring its copy unasked. A program of an earlier version would restore it or remove it.
 func (s *Set) Withhold(from, to string) error {
 	l := s.layout()
-	n, err := l.read()
+	n, err := l.readNote()
 	if err != nil || n.Move.Step != "" {
 		return err
 	}
@@ -58,5 +58,5 @@ func (s *Set) Withhold(from, to string) error {
 		return err
 	}
 	k, _ := l.latest(to)
-	return l.write(note{Unjudged: k.path, Outcome: l.unchecked(to, from, k.path)})
+	return l.writeNote(note{Unjudged: k.path, Outcome: l.unchecked(to, from, k.path)})
 }

@@ -17,17 +17,17 @@ import (
 func (s *Set) Status(version string) api.StatusData {
 	l := s.layout()
 	d := api.StatusData{Path: l.path, Replicated: l.Replicated, Copies: []api.DataFile{}, Aside: []api.DataFile{}}
-	if n, err := l.read(); err == nil && n.Outcome.For == version && (n.Outcome.Path == "" || exists(n.Outcome.Path)) {
+	if n, err := l.readNote(); err == nil && n.Outcome.For == version && (n.Outcome.Path == "" || exists(n.Outcome.Path)) {
 		d.Outcome, d.Text, d.Rest = n.Outcome.State, n.Outcome.Text, n.Outcome.Path
 	}
 	s.mu.Lock()
 	before, seen := s.seen, map[string]measure{}
 	s.mu.Unlock()
-	for _, k := range slices.Backward(l.all()) {
+	for _, k := range slices.Backward(l.keptCopies()) {
 		m := before[k.path]
 		if now, err := os.Lstat(k.path); err != nil {
 			continue
-		} else if m.of == nil || !os.SameFile(m.of, now) || !m.of.ModTime().Equal(now.ModTime()) {
+		} else if m.root == nil || !os.SameFile(m.root, now) || !m.root.ModTime().Equal(now.ModTime()) {
 			m = l.measure(k.path)
 		}
 		seen[k.path] = m
@@ -62,8 +62,8 @@ type Needs struct {
 // Needs looks at the data, which may be open.
 func (s *Set) Needs() Needs {
 	l := s.layout()
-	n := Needs{Path: l.path, Dir: filepath.Dir(l.home), EarlierCopies: l.earlierCanCopy(),
-		EarlierRestores: l.earlierCanRestore() && l.earlierHome() == l.path}
+	n := Needs{Path: l.path, Dir: filepath.Dir(l.home), EarlierCopies: l.legacyCanCopy(),
+		EarlierRestores: l.legacyCanRestore() && l.legacyHome() == l.path}
 	if !exists(n.Dir) {
 		n.Dir = filepath.Dir(n.Dir)
 	}
@@ -71,7 +71,7 @@ func (s *Set) Needs() Needs {
 		n.EarlierCopies, n.EarlierRestores = true, true
 		return n
 	}
-	n.Shares = func() bool { return shares(n.Dir, l.path) }
+	n.Shares = func() bool { return canShareBlocks(n.Dir, l.path) }
 	if n.Obstacle = mayWrite(n.Dir); n.Obstacle != nil {
 		return n
 	}
@@ -98,8 +98,8 @@ func (s *Set) Needs() Needs {
 
 var errNoFile = errors.New("neither a file nor a directory")
 
-// shares tries whether files in dir can share blocks with those at path.
-func shares(dir, path string) bool {
+// canShareBlocks tries whether files in dir can share blocks with those at path.
+func canShareBlocks(dir, path string) bool {
 	here, err := os.Stat(dir)
 	there, e := os.Stat(path)
 	if err != nil || e != nil || durable.InfoOf(here).Device != durable.InfoOf(there).Device {

@@ -26,8 +26,8 @@ func (l layout) untouched(u undo) bool {
 	return m.written.Equal(u.Written) && m.size == u.Size
 }
 
-// formatTime is how long Format may take on data that are open. It may wait for the server's own lock.
-const formatTime = 3 * time.Second
+// formatTimeout is how long Format may take on data that are open. It may wait for the server's own lock.
+const formatTimeout = 3 * time.Second
 
 // Readable says why version, which ran before, could not read the data, which are open. It is nil
 // if that is not known: Format is asked again once they are closed.
@@ -46,8 +46,8 @@ func (s *Set) Readable(ctx context.Context, version string) error {
 		return err
 	case <-ctx.Done():
 		return context.Cause(ctx)
-	case <-time.After(formatTime):
-		s.Logger.Warn("Format does not answer while the data are open, retrying after they are closed", "within", formatTime)
+	case <-time.After(formatTimeout):
+		s.Logger.Warn("Format does not answer while the data are open, retrying after they are closed", "within", formatTimeout)
 		return nil
 	}
 }
@@ -71,9 +71,9 @@ var ErrReplicated = errors.New("its data are replicated, and this member would l
 
 // source is what a restore gives the program to: its own data, if the last restore has put them
 // aside, and otherwise its latest copy.
-func (l layout) source(n note, to string) (kept, bool) {
+func (l layout) source(n note, to string) (keptCopy, bool) {
 	if o := n.Outcome; o.By == to && o.State == tracking.DataReplaced && n.Move == (move{}) && exists(o.Path) {
-		return kept{path: o.Path}, true
+		return keptCopy{path: o.Path}, true
 	}
 	return l.latest(to)
 }
@@ -83,11 +83,11 @@ func (l layout) source(n note, to string) (kept, bool) {
 // If both are the same version there is no trial, and nothing is ever undone.
 func (s *Set) PlanRestore(by, to string) error {
 	l := s.layout()
-	n, err := l.read()
+	n, err := l.readNote()
 	if err != nil || n.Move.Step != "" { // one that was cut off is completed
 		return err
 	}
-	l.freeRoom()
+	l.releaseSpace()
 	k, found := l.source(n, to)
 	switch {
 	case l.Replicated:
@@ -100,13 +100,13 @@ func (s *Set) PlanRestore(by, to string) error {
 		n.Outcome.By = by
 		n.Undo = undo{By: by, For: to, Copy: k.path, Written: m.written, Size: m.size}
 	}
-	return l.write(n)
+	return l.writeNote(n)
 }
 
 // Restore does what PlanRestore has noted. The data are closed.
 func (s *Set) Restore() error {
 	l := s.layout()
-	n, err := l.read()
+	n, err := l.readNote()
 	if err == nil && n.Move != (move{}) {
 		_, err = l.restore(n)
 	}
@@ -128,7 +128,7 @@ func (l layout) restore(n note) (note, error) {
 		}
 		n.Undo.Aside = n.Move.Out
 	}
-	return l.carryOut(n)
+	return l.completeMove(n)
 }
 
 // undoRestore gives this program its own data back, and the other one its copy.
@@ -145,19 +145,19 @@ func (s *Set) undoRestore(l layout, n note) error {
 		n.Outcome.Path = n.Move.Out
 		n.Outcome.Text = fmt.Sprintf("%s; the data written by %s are in %s", text, u.For, n.Move.Out)
 	}
-	err := l.each(only(s.Version), func(k kept) error { // the trial has made it, of the data that were restored
+	err := l.eachUndated(only(s.Version), func(k keptCopy) error { // the trial has made it, of the data that were restored
 		if fresh || exists(u.Copy) {
 			return remove(k.path)
 		}
-		return rename(k.path[:len(k.path)-len(k.version)]+nameOf(u.For), k.path)
+		return rename(k.path[:len(k.path)-len(k.version)]+versionInName(u.For), k.path)
 	})
 	if err != nil {
 		return err
 	}
 	if !exists(u.Aside) { // the operator has taken them
-		return l.write(note{})
+		return l.writeNote(note{})
 	}
-	if _, err = l.carryOut(n); err == nil {
+	if _, err = l.completeMove(n); err == nil {
 		s.Logger.Warn("the rollback failed, and the data of this version were restored", "which_means", n.Outcome.Text)
 	}
 	return err

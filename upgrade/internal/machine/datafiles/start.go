@@ -33,17 +33,17 @@ var ErrNoCopy = errors.New("the data could not be copied")
 func (s *Set) Prepare(start Start) error {
 	s.trial.Store(start.UpgradedFrom != "")
 	s.rebuilt.Store(start.UpgradedFrom == s.Version)
-	announced := s.locate(start.Program)
+	announced := s.loadLocation(start.Program)
 	if start.Beside {
 		return nil
 	}
 	l := s.layout()
-	l.atWork = start.AtWork
+	l.progress = start.AtWork
 	n, err := l.resume(s.Version, start.Rollback)
 	if err != nil {
 		return err
 	}
-	if !announced && !s.NoCopy && (start.UpgradedFrom != "" || len(l.all()) > 0) {
+	if !announced && !s.NoCopy && (start.UpgradedFrom != "" || len(l.keptCopies()) > 0) {
 		if err := l.location.write(); err != nil {
 			s.Logger.Warn("cannot record the data location, so put-back cannot restore the data", "error", err)
 		}
@@ -55,7 +55,7 @@ func (s *Set) Prepare(start Start) error {
 		}
 	}
 	if start.UpgradedFrom == "" {
-		return s.comeBack(l, n, start.PutBackFrom, start.PutBackFrom != "")
+		return s.reclaim(l, n, start.PutBackFrom, start.PutBackFrom != "")
 	}
 	was := n
 	switch {
@@ -71,14 +71,14 @@ func (s *Set) Prepare(start Start) error {
 		n = note{}
 	}
 	if !s.NoCopy && !n.Uncopied {
-		n, err = s.keep(l, n, start)
+		n, err = s.copyForPrevious(l, n, start)
 	}
 	if err != nil && start.Optional {
 		s.Logger.Warn("continuing without a copy of the data, because that check was skipped", "error", err)
 		n.Trial, n.Uncopied, err = start.Run, true, nil
 	}
 	if err == nil && n != was {
-		err = l.write(n)
+		err = l.writeNote(n)
 	}
 	if err != nil {
 		return fmt.Errorf("%w for version %s: %w", ErrNoCopy, start.UpgradedFrom, err)
@@ -89,13 +89,13 @@ func (s *Set) Prepare(start Start) error {
 // resume reads the note, and completes what the last process has left half done. A move that was
 // only planned is for the target of a rollback alone.
 func (l layout) resume(version string, rollback bool) (note, error) {
-	n, err := l.read()
+	n, err := l.readNote()
 	switch {
 	case err != nil:
 		return n, err
 	case n.Move == move{}:
 	case n.Move.Step == "" && !(rollback && n.Undo.For == version):
-		n, err = note{}, l.write(note{})
+		n, err = note{}, l.writeNote(note{})
 	default:
 		n, err = l.restore(n)
 	}
@@ -106,11 +106,11 @@ func (l layout) resume(version string, rollback bool) (note, error) {
 	return n, nil
 }
 
-// keep copies the data for the program before, once: a later start might copy what an earlier
+// copyForPrevious copies the data for the program before, once: a later start might copy what an earlier
 // one has spoilt. That program has seen to it that no older copy lies at the path.
-func (s *Set) keep(l layout, n note, start Start) (note, error) {
+func (s *Set) copyForPrevious(l layout, n note, start Start) (note, error) {
 	if start.Earlier {
-		return s.keepForEarlier(l, n, start)
+		return s.copyForLegacy(l, n, start)
 	}
 	path := l.copyPath(start.UpgradedFrom)
 	if err := restoreName(path); err != nil || exists(path) {
@@ -122,28 +122,28 @@ func (s *Set) keep(l layout, n note, start Start) (note, error) {
 	return n, l.copy(path, l.path)
 }
 
-// keepForEarlier is keep for a program that removes its copy when it is put back, whatever has
+// copyForLegacy is keep for a program that removes its copy when it is put back, whatever has
 // become of the data, and that looks for it in one place only. It gets a copy of its own there.
-func (s *Set) keepForEarlier(l layout, n note, start Start) (note, error) {
+func (s *Set) copyForLegacy(l layout, n note, start Start) (note, error) {
 	if n.Trial == start.Run {
 		return n, nil
 	}
 	version := start.UpgradedFrom
-	path := datedPath(l.home+savedInfix+nameOf(version)+".", l.measure(l.path).written)
-	theirs := l.earlierHome() + copyInfix + nameOf(version)
-	usable := l.earlierCanRestore()
-	if !usable || theirs != l.copyPath(version) { // what it has left there may lack a log, and what lies here is old
-		if err := errors.Join(remove(theirs), l.dateAll(only(version))); err != nil {
+	path := datedPath(l.home+savedInfix+versionInName(version)+".", l.measure(l.path).written)
+	legacyPath := l.legacyHome() + copyInfix + versionInName(version)
+	usable := l.legacyCanRestore()
+	if !usable || legacyPath != l.copyPath(version) { // what it has left there may lack a log, and what lies here is old
+		if err := errors.Join(remove(legacyPath), l.dateAll(only(version))); err != nil {
 			return n, err
 		}
 	}
-	if usable && !exists(theirs) {
-		if err := l.copy(theirs, l.path); err != nil {
+	if usable && !exists(legacyPath) {
+		if err := l.copy(legacyPath, l.path); err != nil {
 			return n, err
 		}
 	}
 	switch err := l.copy(path, l.path); {
-	case err != nil && (!usable || theirs != l.copyPath(version)):
+	case err != nil && (!usable || legacyPath != l.copyPath(version)):
 		return n, err
 	case err != nil:
 		s.Logger.Warn("cannot make a second data copy, the previous version removes the first after a rollback", "error", err)
@@ -175,7 +175,7 @@ func (s *Set) judgeRollback(l layout, n note, start Start) (note, error) {
 	case v.checked || v.sameFormat:
 		n.Outcome = checked(s.Version, start.UpgradedFrom)
 	default: // under the name that it keeps
-		if k.path, err = l.date(k); err != nil {
+		if k.path, err = l.addDate(k); err != nil {
 			return n, err
 		}
 		n.Outcome = l.unchecked(s.Version, start.UpgradedFrom, k.path)
@@ -193,25 +193,25 @@ func (s *Set) Confirmed() {
 		return
 	}
 	l := s.layout()
-	n, err := l.read()
+	n, err := l.readNote()
 	if err == nil {
-		_, err = s.accepted(l, n)
+		_, err = s.finishTrial(l, n)
 	}
 	if err != nil {
 		s.Logger.Warn("cannot clean up the copies of the data", "error", err)
 	}
 }
 
-// accepted lets go of what was for the trial alone.
-func (s *Set) accepted(l layout, n note) (note, error) {
-	l.freeRoom()
+// finishTrial lets go of what was for the trial alone.
+func (s *Set) finishTrial(l layout, n note) (note, error) {
+	l.releaseSpace()
 	was := n
-	for _, k := range l.all() {
+	for _, k := range l.keptCopies() {
 		if k.path != n.Copy {
 			continue
 		}
 		// One copy is enough now, under the usual name.
-		if err := l.removeAll(only(k.version)); err != nil {
+		if err := l.removeUndated(only(k.version)); err != nil {
 			return n, err
 		}
 		if err := rename(l.copyPath(k.version), k.path); err != nil {
@@ -219,7 +219,7 @@ func (s *Set) accepted(l layout, n note) (note, error) {
 		}
 	}
 	if n.Undo.For == s.Version { // what was copied for the other one are the data of this one
-		if err := l.removeAll(only(n.Undo.By)); err != nil {
+		if err := l.removeUndated(only(n.Undo.By)); err != nil {
 			return n, err
 		}
 	}
@@ -228,14 +228,16 @@ func (s *Set) accepted(l layout, n note) (note, error) {
 	switch {
 	case n.Outcome.For == s.Version && n.Outcome.State == tracking.DataUnchecked:
 		// It may spoil what the other version has written: then that one's copy is all there is of it.
-		err = l.dateAll(func(version string) bool { return version == nameOf(s.Version) || version == nameOf(n.Outcome.By) })
+		err = l.dateAll(func(version string) bool {
+			return version == versionInName(s.Version) || version == versionInName(n.Outcome.By)
+		})
 	case s.rebuilt.Load(): // the copy under its name is that of the other build
 		err = l.dateAll(only(s.Version))
 	default: // it has checked the data, or has come to them by an upgrade
-		err = l.removeAll(only(s.Version))
+		err = l.removeUndated(only(s.Version))
 	}
 	if n != was {
-		err = cmp.Or(err, l.write(n))
+		err = cmp.Or(err, l.writeNote(n))
 	}
 	return n, err
 }

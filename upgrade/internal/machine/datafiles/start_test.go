@@ -14,7 +14,7 @@ func TestPrepareCopiesOnce(t *testing.T) {
 		s, trial := newSite(t, form), Start{UpgradedFrom: "1"}
 		s.start("2", trial)
 		s.has("-")
-		put(t, s.Path+".copy.1"+unfinished, "go", file)
+		put(t, s.Path+".copy.1"+unfinishedSuffix, "go", file)
 		for _, now := range []string{"good", "spoilt"} {
 			s.put(now)
 			s.start("2", trial)

@@ -21,20 +21,20 @@ func (s *Set) TakeBack() error {
 	if err != nil {
 		return err
 	}
-	return s.comeBack(l, n, "", true)
+	return s.reclaim(l, n, "", true)
 }
 
-// comeBack sees to data that the program other may have had since this one left them. After a
+// reclaim sees to data that the program other may have had since this one left them. After a
 // trial of that one, the copy is restored if this version cannot read them.
-func (s *Set) comeBack(l layout, n note, other string, afterTrial bool) (err error) {
+func (s *Set) reclaim(l layout, n note, other string, afterTrial bool) (err error) {
 	other = cmp.Or(other, "another version")
-	l.freeRoom()
+	l.releaseSpace()
 	switch u := n.Undo; {
 	case u.By == s.Version && (afterTrial || l.untouched(u)):
 		return s.undoRestore(l, n)
 	case !afterTrial && (u.For == s.Version || n.Outcome.For == s.Version && n.Outcome.Run != "" || n.Trial != ""):
 		// It was confirmed, and the process came no further.
-		if n, err = s.accepted(l, n); err != nil {
+		if n, err = s.finishTrial(l, n); err != nil {
 			return err
 		}
 	}
@@ -47,22 +47,22 @@ func (s *Set) comeBack(l layout, n note, other string, afterTrial bool) (err err
 	k, found := l.latest(s.Version)
 	switch {
 	case found && (k.infix == copyInfix || k.path == was.Unjudged):
-		n, err = s.choose(l, k, other, afterTrial && k.path != was.Unjudged)
+		n, err = s.keepOrRestore(l, k, other, afterTrial && k.path != was.Unjudged)
 	case afterTrial:
-		n.Outcome, err = s.goOn(l, n.Outcome, k, other, s.NoCopy || was.Uncopied)
+		n.Outcome, err = s.checkWithoutCopy(l, n.Outcome, k, other, s.NoCopy || was.Uncopied)
 	}
 	if err != nil || n == was {
 		return err
 	}
-	if err := l.write(n); err != nil { // on a full disk: to serve comes first
+	if err := l.writeNote(n); err != nil { // on a full disk: to serve comes first
 		s.Logger.Warn("status will not report what happened to the data", "error", err)
 	}
 	return nil
 }
 
-// goOn checks data that this version has left no copy of for the last trial. o is what is known to have
+// checkWithoutCopy checks data that this version has left no copy of for the last trial. o is what is known to have
 // become of them, and older a copy from before, if there is one. With uncopied the trial had none.
-func (s *Set) goOn(l layout, o outcome, older kept, other string, uncopied bool) (outcome, error) {
+func (s *Set) checkWithoutCopy(l layout, o outcome, older keptCopy, other string, uncopied bool) (outcome, error) {
 	v, err := s.judge(l, "")
 	switch err = cmp.Or(err, v.bad); {
 	case v.bad != nil && o.Unreadable: // an earlier start has decided to go on
@@ -74,7 +74,7 @@ func (s *Set) goOn(l layout, o outcome, older kept, other string, uncopied bool)
 		return o, l.refuse(note{Outcome: o}, err,
 			"they are a copy that was restored; replace them with a backup, or with the previous data: "+o.Path)
 	case err != nil && older.path != "":
-		return o, l.refuseFor(note{Outcome: l.unchecked(s.Version, other, older.path), Unjudged: older.path}, err)
+		return o, l.refuseWithCopy(note{Outcome: l.unchecked(s.Version, other, older.path), Unjudged: older.path}, err)
 	case err != nil:
 		return o, l.refuse(note{Outcome: l.unchecked(s.Version, other, "")}, err,
 			"there is no copy of the data; restore a backup, or roll back to the version that wrote them: upgrade put-back --to VERSION")
@@ -92,26 +92,26 @@ func (s *Set) goOn(l layout, o outcome, older kept, other string, uncopied bool)
 func (l layout) refuse(n note, why error, remedy string) error {
 	err := fmt.Errorf("the data in %s: %w; %s", l.path, why, remedy)
 	n.Refused = err.Error()
-	_ = l.write(n) // the log has it too
+	_ = l.writeNote(n) // the log has it too
 	return err
 }
 
-// refuseFor is refuse where the copy that n names would help.
-func (l layout) refuseFor(n note, why error) error {
+// refuseWithCopy is refuse where the copy that n names would help.
+func (l layout) refuseWithCopy(n note, why error) error {
 	path := n.Outcome.Path
 	return l.refuse(n, why, fmt.Sprintf("the copy from %s is %s; to restore it and move the current data aside: upgrade put-back --restore-data",
-		clock(l.measure(path).written), path))
+		formatUTC(l.measure(path).written), path))
 }
 
-// choose decides between the data and their copy k.
-func (s *Set) choose(l layout, k kept, other string, mayRestore bool) (n note, err error) {
+// keepOrRestore decides between the data and their copy k.
+func (s *Set) keepOrRestore(l layout, k keptCopy, other string, mayRestore bool) (n note, err error) {
 	v, err := s.judge(l, k.path)
 	switch {
 	case err != nil, v.bad != nil && !mayRestore && !v.same:
 		if n.Outcome = l.unchecked(s.Version, other, k.path); !mayRestore {
 			n.Unjudged = k.path
 		}
-		return n, l.refuseFor(n, cmp.Or(err, v.bad))
+		return n, l.refuseWithCopy(n, cmp.Or(err, v.bad))
 	case v.same: // restoring the copy would change nothing
 		if n.Outcome = l.unchanged(s.Version, l.path, v); v.bad != nil {
 			s.Logger.Warn("starting with data that Check refuses", "result", n.Outcome.Text, "error", v.bad)
@@ -120,7 +120,7 @@ func (s *Set) choose(l layout, k kept, other string, mayRestore bool) (n note, e
 	case v.bad == nil && v.checked && !v.otherFormat: // clients were answered from them
 		return note{Outcome: checked(s.Version, other)}, remove(k.path)
 	case v.bad == nil:
-		path, err := l.date(k)
+		path, err := l.addDate(k)
 		if n.Outcome = l.unchecked(s.Version, other, path); v.checked {
 			n.Outcome = checked(s.Version, other)
 		} else if err == nil {
@@ -132,19 +132,19 @@ func (s *Set) choose(l layout, k kept, other string, mayRestore bool) (n note, e
 		return n, fmt.Errorf("the data in %s: %w; the copy is not restored: this member would lose acknowledged raft state; "+
 			"remove the member from the cluster, and let it join again with an empty directory", l.path, v.bad)
 	}
-	var worse error
+	var copyErr error
 	if s.Check != nil {
-		l.ask(k.path, func() { worse = s.Check(k.path) })
+		l.preservingTimes(k.path, func() { copyErr = s.Check(k.path) })
 	}
-	if worse != nil {
+	if copyErr != nil {
 		return n, fmt.Errorf("neither the data in %s nor the copy of them in %s can be read: "+
 			"%w; %w%s; restore a backup to %[1]s, move the copy away, and start the server again",
-			l.path, k.path, v.bad, worse, l.uncopied(k.path))
+			l.path, k.path, v.bad, copyErr, l.uncopied(k.path))
 	}
 	n.Move = move{Out: l.asidePath(), In: k.path}
 	n.Outcome = l.replaced(outcome{For: s.Version}, n.Move)
 	since := l.measure(k.path).written.Format(time.RFC3339)
-	if n, err = l.carryOut(n); err == nil {
+	if n, err = l.completeMove(n); err == nil {
 		s.Logger.Warn("restored the data as this version left them: later writes are only in that file",
 			"since", since, "because", v.bad, "file", cmp.Or(n.Outcome.Path, "none: the data were missing"))
 	}
@@ -202,7 +202,7 @@ func (s *Set) judge(l layout, copy string) (v verdict, err error) {
 }
 
 func (s *Set) formats(l layout, copy string) (then, now string, err error) {
-	if l.ask(copy, func() { then, err = s.Format(copy) }); err == nil {
+	if l.preservingTimes(copy, func() { then, err = s.Format(copy) }); err == nil {
 		now, err = s.Format(l.Path)
 	}
 	return then, now, err

@@ -42,7 +42,7 @@ func TestTakeBack(t *testing.T) {
 				}
 				s.put(c.data)
 				put(t, s.Path+".copy.1", c.copy, form)
-				put(t, s.Path+".copy.1"+unfinished, "goo", file)
+				put(t, s.Path+".copy.1"+unfinishedSuffix, "goo", file)
 				for range 2 { // every start is told, until one has come to serve
 					d, err := s.try("1", Start{PutBackFrom: "2"})
 					if (err != nil) != (c.says != "") || err != nil && !strings.Contains(err.Error(), c.says+s.Path) {
@@ -54,7 +54,7 @@ func TestTakeBack(t *testing.T) {
 				if form == database && c.want != "" && !hasLogs(s.Path) {
 					t.Error("the data have lost their log")
 				}
-				if exists(s.Path + ".copy.1" + unfinished) {
+				if exists(s.Path + ".copy.1" + unfinishedSuffix) {
 					t.Error("half a copy is left")
 				}
 			})

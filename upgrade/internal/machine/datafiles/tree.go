@@ -11,8 +11,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/durable"
 )
 
-// unfinished ends the name of what has yet to become whole.
-const unfinished = ".new"
+// unfinishedSuffix ends the name of what has yet to become whole.
+const unfinishedSuffix = ".new"
 
 // copy copies the data at from to path, where a crash leaves all of them or none. Nothing is
 // copied, and nothing wrong, if there are none yet.
@@ -28,13 +28,13 @@ func (l layout) copy(path, from string) error {
 		return err
 	}
 	if info.IsDir() {
-		return whole(path, func(next string) error { return l.copyDir(next, from) })
+		return createAtomically(path, func(next string) error { return l.copyDir(next, from) })
 	}
 	err = l.walk(from, func(rest string, info fs.FileInfo) error { // the file itself last: who finds it has all
-		if rest == shared {
+		if rest == shmSuffix {
 			return nil
 		}
-		return whole(path+rest, func(next string) error { return copyEntry(next, from+rest, info, l.atWork) })
+		return createAtomically(path+rest, func(next string) error { return copyEntry(next, from+rest, info, l.progress) })
 	})
 	if err != nil {
 		err = errors.Join(err, remove(path))
@@ -42,13 +42,13 @@ func (l layout) copy(path, from string) error {
 	return err
 }
 
-// whole has path made under another name, and gives it its own durably.
-func whole(path string, make func(next string) error) error {
-	next := path + unfinished
+// createAtomically has path made under another name, and gives it its own durably.
+func createAtomically(path string, create func(next string) error) error {
+	next := path + unfinishedSuffix
 	if err := removeAll(next); err != nil { // of a start that was cut off
 		return err
 	}
-	if err := make(next); err != nil {
+	if err := create(next); err != nil {
 		return errors.Join(err, removeAll(next)) // a full disk has the room again
 	}
 	if err := os.Rename(next, path); err != nil {
@@ -61,14 +61,14 @@ func (l layout) copyDir(to, from string) error {
 	var dirs []entry
 	err := l.walk(from, func(rest string, info fs.FileInfo) error {
 		if !info.IsDir() {
-			return copyEntry(to+rest, from+rest, info, l.atWork)
+			return copyEntry(to+rest, from+rest, info, l.progress)
 		}
 		dirs = append(dirs, entry{rest, info})
 		return os.Mkdir(to+rest, 0o700)
 	})
 	for _, d := range slices.Backward(dirs) {
 		if err == nil {
-			err = errors.Join(asBefore(to+d.rest, d.info), durable.SyncDir(to+d.rest))
+			err = errors.Join(copyMetadata(to+d.rest, d.info), durable.SyncDir(to+d.rest))
 		}
 	}
 	return err
@@ -81,7 +81,7 @@ type entry struct {
 }
 
 // copyEntry copies a file or a link, durably. A file that lies at to is written over.
-func copyEntry(to, from string, info fs.FileInfo, atWork func()) error {
+func copyEntry(to, from string, info fs.FileInfo, progress func()) error {
 	if info.Mode()&fs.ModeSymlink != 0 {
 		target, err := os.Readlink(from)
 		if err != nil {
@@ -103,17 +103,17 @@ func copyEntry(to, from string, info fs.FileInfo, atWork func()) error {
 	if err != nil {
 		return err
 	}
-	if err = copyBytes(out, in, info.Size(), atWork); err == nil {
-		if e := asBefore(to, info); !over { // else it may be somebody else's
+	if err = copyBytes(out, in, info.Size(), progress); err == nil {
+		if e := copyMetadata(to, info); !over { // else it may be somebody else's
 			err = e
 		}
 	}
-	atWork()
+	progress()
 	return errors.Join(err, out.Sync(), out.Close())
 }
 
-// asBefore gives the copy at path the owner, the rights and the time of what it is a copy of.
-func asBefore(path string, info fs.FileInfo) error {
+// copyMetadata gives the copy at path the owner, the rights and the time of what it is a copy of.
+func copyMetadata(path string, info fs.FileInfo) error {
 	if was := durable.InfoOf(info); was.UID >= 0 && os.Geteuid() == 0 {
 		if err := os.Lchown(path, was.UID, was.GID); err != nil {
 			return err
@@ -140,9 +140,9 @@ func rename(to, from string) error {
 	if err := removeLogs(to); err != nil {
 		return err
 	}
-	for _, log := range logs() {
+	for _, log := range logSuffixes() {
 		info, err := os.Lstat(from + log)
-		if err != nil || log == shared {
+		if err != nil || log == shmSuffix {
 			continue
 		}
 		if os.Link(from+log, to+log) != nil {
@@ -178,8 +178,8 @@ func remove(path string) error {
 			return err
 		}
 		return removeLogs(path)
-	case !strings.HasSuffix(path, unfinished):
-		next := path + unfinished
+	case !strings.HasSuffix(path, unfinishedSuffix):
+		next := path + unfinishedSuffix
 		if err := errors.Join(removeAll(next), os.Rename(path, next), durable.SyncDir(filepath.Dir(path))); err != nil {
 			return err
 		}
@@ -203,11 +203,11 @@ func removeAll(path string) error {
 }
 
 func hasLogs(path string) bool {
-	return slices.ContainsFunc(logs(), func(log string) bool { return exists(path + log) })
+	return slices.ContainsFunc(logSuffixes(), func(log string) bool { return exists(path + log) })
 }
 
 func removeLogs(path string) (err error) {
-	for _, log := range logs() {
+	for _, log := range logSuffixes() {
 		if exists(path + log) {
 			err = errors.Join(err, os.Remove(path+log))
 		}

@@ -42,7 +42,7 @@ func TestCopyIsLikeIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	worked := 0
-	if err := (layout{path: from, atWork: func() { worked++ }}).copy(to, from); err != nil {
+	if err := (layout{path: from, progress: func() { worked++ }}).copy(to, from); err != nil {
 		t.Fatal(err)
 	}
 	if worked == 0 {

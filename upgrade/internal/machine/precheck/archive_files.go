@@ -45,7 +45,7 @@ func (p Machine) unusedFiles() (names []string) {
 	if p.Release == nil || p.Own {
 		return nil
 	}
-	binary, ok := p.file()
+	binary, ok := p.releaseBinary()
 	if !ok {
 		return nil
 	}

@@ -18,7 +18,7 @@ func (p Machine) capabilityMethod(ctx context.Context) finding {
 	text, err := capabilities.Text(p.Program.Path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return unjudged("%s is missing, see binary-unchanged", p.Program.Path)
+		return notRun("%s is missing, see binary-unchanged", p.Program.Path)
 	case err != nil:
 		return fails("The file capabilities of the binary cannot be read.", err.Error(),
 			"Inspect them as root, and set capabilities on the binary that are valid on this system.",
@@ -39,21 +39,21 @@ func (p Machine) capabilityMethod(ctx context.Context) finding {
 		return passes("%s can be set", text)
 	case errors.Is(err, fs.ErrExist):
 		return fails(title, err.Error(), "Remove what an earlier upgrade left behind.", sysinfo.ShellLine("sudo", "rm", next))
-	case errors.Is(err, fs.ErrPermission) && !capabilityWord(err):
-		if mayWrite := tryWrite(p.Program.Dir(), p.tryPrefix()); mayWrite != nil {
-			return unjudged("no test file can be created, see dir-writable")
+	case errors.Is(err, fs.ErrPermission) && !isCapabilityError(err):
+		if writeErr := tryWrite(p.Program.Dir(), p.tryPrefix()); writeErr != nil {
+			return notRun("no test file can be created, see dir-writable")
 		}
 	case errors.Is(err, capabilities.ErrNoNewPrivileges):
 		return fails(title, "it requires sudo, which cannot work under no-new-privileges",
-			"Have the service manager grant "+text+" instead, and remove it from the file.", p.ambient(text))
+			"Have the service manager grant "+text+" instead, and remove it from the file.", p.ambientCommand(text))
 	}
 	return fails(title, text+": "+err.Error(),
-		"Allow "+sysinfo.WhoRuns()+" to run just that command without a password.", p.sudoersCommand())
+		"Allow "+sysinfo.CurrentUser()+" to run just that command without a password.", p.sudoersCommand())
 }
 
-// capabilityWord reports whether err comes from giving capabilities, and not
+// isCapabilityError reports whether err comes from giving capabilities, and not
 // from creating the file to try it on.
-func capabilityWord(err error) bool {
+func isCapabilityError(err error) bool {
 	var path *fs.PathError
 	return !errors.As(err, &path) || path.Op != "open"
 }
@@ -80,7 +80,7 @@ func (p Machine) sudoersCommand() string {
 func (p Machine) noNewPrivileges(context.Context) finding {
 	text, err := capabilities.Text(p.Program.Path)
 	if err != nil {
-		return unjudged("the file capabilities of %s cannot be read, see capability-method", p.Program.Path)
+		return notRun("the file capabilities of %s cannot be read, see capability-method", p.Program.Path)
 	}
 	if text == "" {
 		return passes("%s has no file capabilities", p.Program.Path).titled("The binary has no file capabilities to lose.")
@@ -88,7 +88,7 @@ func (p Machine) noNewPrivileges(context.Context) finding {
 	set, err := sysinfo.NoNewPrivs()
 	switch {
 	case err != nil:
-		return unjudged("%v", err)
+		return notRun("%v", err)
 	case !set:
 		if ignored, _ := sysinfo.IgnoresCapabilities(p.Program.Path); ignored {
 			return passes("%s is on a file system that is mounted nosuid", p.Program.Path).
@@ -99,12 +99,12 @@ func (p Machine) noNewPrivileges(context.Context) finding {
 	return fails("The binary has file capabilities, and the server runs under no-new-privileges.",
 		p.Program.Path+" has "+text,
 		"Have the service manager grant them instead (AmbientCapabilities= of systemd) and remove them from the file, or unset NoNewPrivileges=.",
-		p.ambient(text))
+		p.ambientCommand(text))
 }
 
-// ambient is the command that moves capabilities from the program to its
+// ambientCommand is the command that moves capabilities from the program to its
 // service.
-func (p Machine) ambient(text string) string {
+func (p Machine) ambientCommand(text string) string {
 	remove := sysinfo.ShellLine("sudo", "setcap", "-r", p.Program.Path)
 	unit := sysinfo.SystemdUnit(p.root)
 	if unit == "" {

@@ -38,11 +38,11 @@ func (p Machine) dataCopy(context.Context) finding {
 func (p Machine) canCopy(need datafiles.Needs) finding {
 	if need.Obstacle != nil {
 		return fails("The data cannot be copied, or cannot be restored.", need.Obstacle.Error(),
-			"Give "+sysinfo.WhoRuns()+" that permission, or list paths that hold no data in datacopy.Config.Skip.", "")
+			"Give "+sysinfo.CurrentUser()+" that permission, or list paths that hold no data in datacopy.Config.Skip.", "")
 	}
 	f := passes("there is nothing to copy")
 	if need.Files > 0 {
-		f = p.roomForData(need)
+		f = p.spaceForData(need)
 	}
 	if f.Result == api.Fail || need.EarlierCopies && need.EarlierRestores || p.Earlier == nil || !p.Earlier() {
 		return f
@@ -61,10 +61,10 @@ func (p Machine) canCopy(need datafiles.Needs) finding {
 	return f
 }
 
-func (p Machine) roomForData(need datafiles.Needs) finding {
+func (p Machine) spaceForData(need datafiles.Needs) finding {
 	var more, files int64
 	if space, err := sysinfo.SpaceAt(need.Dir); err == nil {
-		more, files = p.besidesOn(space.Dev)
+		more, files = p.binaryDirNeedsOn(space.Dev)
 	}
 	f := RoomFor(need.Bytes+more, need.Files+files, need.Dir)
 	if f.Result != api.Fail {

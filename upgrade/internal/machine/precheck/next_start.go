@@ -38,10 +38,10 @@ func (p Machine) nextStart(ctx context.Context) finding {
 	}
 	dropped := ""
 	if p.Rights != nil && (p.Method.InPlace || p.Method.Overlaps) { // else the supervisor starts the next program
-		dropped = rightsDropped(p.Rights, startup.CurrentRights())
+		dropped = droppedPrivileges(p.Rights, startup.CurrentRights())
 	}
 	if dropped == "" {
-		return unjudged("the server has no Startable hook to check whether its settings would load")
+		return notRun("the server has no Startable hook to check whether its settings would load")
 	}
 	then := "The supervisor then has to start the server again, with the privileges of its first start."
 	switch {
@@ -76,8 +76,8 @@ func (p Machine) askStartable(ctx context.Context) (err error) {
 	return p.Startable(ctx)
 }
 
-// rightsDropped says how the rights have changed, "" if they have not.
-func rightsDropped(was, now *startup.Rights) string {
+// droppedPrivileges says how the rights have changed, "" if they have not.
+func droppedPrivileges(was, now *startup.Rights) string {
 	var changes []string
 	note := func(changed bool, format string, args ...any) {
 		if changed {
@@ -98,15 +98,15 @@ func rightsDropped(was, now *startup.Rights) string {
 // restartEffects reports the warnings of the restart method.
 func (p Machine) restartEffects(ctx context.Context) finding {
 	if p.Method.Warnings == nil {
-		return unjudged("%s cannot determine this", p.Method.Name)
+		return notRun("%s cannot determine this", p.Method.Name)
 	}
 	var seen, todo []string
 	for _, err := range p.Method.Warnings(ctx) {
 		seen = append(seen, err.Error())
 		text := "Check whether that is a problem for this server."
-		var knows interface{ Fix() (text, command string) }
-		if errors.As(err, &knows) {
-			text, _ = knows.Fix()
+		var fixable interface{ Fix() (text, command string) }
+		if errors.As(err, &fixable) {
+			text, _ = fixable.Fix()
 		}
 		todo = append(todo, text)
 	}

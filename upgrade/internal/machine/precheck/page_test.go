@@ -18,7 +18,7 @@ func TestPageListsChecks(t *testing.T) {
 	}
 	_, text, _ := strings.Cut(string(page), "\n## Checks\n")
 	missing := map[string]bool{}
-	for _, k := range all() {
+	for _, k := range allChecks() {
 		missing[k.id] = true
 	}
 	effects := map[string]string{}

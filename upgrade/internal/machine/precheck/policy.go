@@ -14,18 +14,18 @@ import (
 // ends with. A program that ran here before is hardly one that dies, and may be the cure.
 func (p Machine) restartPolicy(ctx context.Context) finding {
 	if p.Method.Policy == nil {
-		return unjudged("%s cannot determine this", p.Method.Name)
+		return notRun("%s cannot determine this", p.Method.Name)
 	}
 	err := p.Method.Policy(supervisor.WithStarts(ctx, max(0, p.StartLimit+1)))
 	var policy *restart.PolicyError
-	var nobody interface{ Unsupervised() }
+	var unsupervised interface{ Unsupervised() }
 	switch {
 	case err == nil:
 		return passes("no setting that prevents it was detected")
-	case errors.As(err, &nobody):
+	case errors.As(err, &unsupervised):
 		return passes("%v", err).titled(p.withoutSupervisor())
 	case !errors.As(err, &policy):
-		return unjudged("%v", err)
+		return notRun("%v", err)
 	}
 	title, todo := "The server is not restarted if it crashes.", "If the new binary crashes, the service stays down."
 	switch {
@@ -37,7 +37,7 @@ func (p Machine) restartPolicy(ctx context.Context) finding {
 	f := fails(title, policy.Seen, policy.Todo, policy.Command)
 	if policy.Unit != "" {
 		f = fails(title, fmt.Sprintf("%s has Restart=%s", policy.Unit, policy.Restart),
-			todo+" Set Restart=always in the unit; that needs no restart.", setRestart(policy))
+			todo+" Set Restart=always in the unit; that needs no restart.", restartAlwaysCommand(policy))
 	}
 	f.Warns = policy.CleanOnly || policy.Doubtful || p.rollsBack()
 	return f
@@ -54,9 +54,9 @@ func (p Machine) withoutSupervisor() string {
 	return "No supervisor was detected, and no watchdog will restart the server if the new binary crashes."
 }
 
-func setRestart(policy *restart.PolicyError) (command string) {
+func restartAlwaysCommand(policy *restart.PolicyError) (command string) {
 	if policy.User {
 		return sysinfo.ShellLine("systemctl", "--user", "edit", policy.Unit)
 	}
-	return sysinfo.DropInAlone(policy.Unit, "restart", "Restart=always")
+	return sysinfo.DropInWithoutRestart(policy.Unit, "restart", "Restart=always")
 }

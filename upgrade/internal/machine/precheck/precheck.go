@@ -27,10 +27,10 @@ const FailedBefore = "failed-before"
 
 // Limit bounds a prerequisite that has no limit of its own: a dead network file system must
 // delay an answer, never withhold it, and a machine that is busy must not refuse an upgrade.
-// Once one has taken so long, the others have the time of haste.
+// Once one has taken so long, the others have the time of shortLimit.
 const (
-	Limit = 10 * time.Second
-	haste = time.Second
+	Limit      = 10 * time.Second
+	shortLimit = time.Second
 )
 
 // IDs of checks that other packages ask about.
@@ -85,14 +85,16 @@ type Machine struct {
 	// DeadEnd says why the binary that Probe has started could not be upgraded; "" if nothing shows that. It may be nil.
 	DeadEnd func(context.Context) string
 
-	hurry bool   // a prerequisite has missed Limit
-	root  string // where /proc, /run and /var are looked for; "" is the real one
+	timedOut bool   // a prerequisite has missed Limit
+	root     string // where /proc, /run and /var are looked for; "" is the real one
 }
 
 func (p Machine) names() []string { return append([]string{p.Program.Base()}, p.Names...) }
 
-// file is the program that the release has for this machine.
-func (p Machine) file() (archive.File, bool) { return p.Release.Program(p.Platform, p.names()...) }
+// releaseBinary is the program that the release has for this machine.
+func (p Machine) releaseBinary() (archive.File, bool) {
+	return p.Release.Program(p.Platform, p.names()...)
+}
 
 // A prereq is one of them. Its id, severity and sentences are fixed; what was
 // seen and what to do about it is in the finding.
@@ -103,7 +105,7 @@ type prereq struct {
 	limit     time.Duration // Limit if 0, none if negative: judge bounds itself
 	title     string        // when it holds
 	why       string        // it is asked for at all
-	judge     func(context.Context) finding
+	run       func(context.Context) finding
 	overdue   func(seen string) finding // if judge misses its limit; nil suspects the disks
 }
 
@@ -134,7 +136,7 @@ func (f finding) titled(title string) finding {
 	return f
 }
 
-func unjudged(format string, args ...any) finding {
+func notRun(format string, args ...any) finding {
 	return finding{Result: api.NotRun, Seen: fmt.Sprintf(format, args...)}
 }
 
@@ -149,61 +151,61 @@ func fails(title, seen, todo, command string) finding {
 func (p Machine) list() []prereq {
 	return []prereq{
 		{id: Enabled, severity: api.Blocker, title: "Upgrades are enabled.",
-			why: "a server may be configured to keep its version, or lack what an upgrade needs", judge: p.enabled},
+			why: "a server may be configured to keep its version, or lack what an upgrade needs", run: p.enabled},
 		{id: "binary-path", severity: api.Blocker, title: "The server can locate its own binary.",
-			why: "an upgrade replaces the file that is running", judge: p.binaryPath},
+			why: "an upgrade replaces the file that is running", run: p.binaryPath},
 		{id: Journal, severity: api.Blocker, title: "The journal next to the binary can be read.",
-			why: "it records the progress of an upgrade on this machine, and which releases are refused", judge: p.journal},
+			why: "it records the progress of an upgrade on this machine, and which releases are refused", run: p.journal},
 		{id: "binary-unchanged", severity: api.Blocker, title: "The running binary is the file on disk.",
-			why:   "a file installed by other means would be overwritten, and could not be restored",
-			judge: p.binaryUnchanged},
+			why: "a file installed by other means would be overwritten, and could not be restored",
+			run: p.binaryUnchanged},
 		{id: "file-system", severity: api.Blocker, title: "The file system of the binary is writable and allows execution.",
-			why: "the new binary is prepared and started in the directory of the old one", judge: p.fileSystem},
+			why: "the new binary is prepared and started in the directory of the old one", run: p.fileSystem},
 		{id: "dir-writable", severity: api.Blocker, title: "The server can create files next to its own binary.",
-			why: "the new binary is installed by a rename in that directory", judge: p.dirWritable},
+			why: "the new binary is installed by a rename in that directory", run: p.dirWritable},
 		{id: "file-writable", severity: api.Blocker, title: "The server can replace its own binary.",
-			why: "a rename replaces the old file, and write permission on the directory is not always enough for that", judge: p.fileWritable},
+			why: "a rename replaces the old file, and write permission on the directory is not always enough for that", run: p.fileWritable},
 		{id: "previous-kept", severity: api.Blocker, title: "The file names that an upgrade uses are available.",
-			why: "the new and the previous binary are stored under those names", judge: p.previousKept},
+			why: "the new and the previous binary are stored under those names", run: p.previousKept},
 		{id: "capability-method", severity: api.Blocker, limit: 10 * time.Second, title: "File capabilities can be copied to the new binary.",
-			why: "the new binary needs the same capabilities as the old one", judge: p.capabilityMethod},
+			why: "the new binary needs the same capabilities as the old one", run: p.capabilityMethod},
 		{id: "no-new-privileges", severity: api.Blocker, skippable: true, title: "File capabilities take effect here.",
-			why: "no-new-privileges keeps sudo from working and file capabilities from being granted", judge: p.noNewPrivileges},
+			why: "no-new-privileges keeps sudo from working and file capabilities from being granted", run: p.noNewPrivileges},
 		{id: "dir-space", severity: api.Blocker, skippable: true, title: "There is enough free space next to the binary.",
-			why: "the new binary and a copy of the old one are stored there at the same time", judge: p.dirSpace},
+			why: "the new binary and a copy of the old one are stored there at the same time", run: p.dirSpace},
 		{id: "store-space", severity: api.Blocker, skippable: true, title: "There is enough free space in the archive store.",
-			why: "the archive and its unpacked files are stored there", judge: p.storeSpace},
+			why: "the archive and its unpacked files are stored there", run: p.storeSpace},
 		{id: DataCopy, severity: api.Blocker, skippable: true, title: "The data can be copied.",
-			why: "the copy is restored for the current binary if the new one damages the data", judge: p.dataCopy},
+			why: "the copy is restored for the current binary if the new one damages the data", run: p.dataCopy},
 		{id: "archive-platform", severity: api.Blocker, title: "The archive has a binary for this machine.",
-			why: "nothing else can be installed here", judge: p.archivePlatform},
+			why: "nothing else can be installed here", run: p.archivePlatform},
 		{id: "archive-files", severity: api.Warning, skippable: true, title: "All files of the archive are installed.",
-			why: "a file that is left out keeps the content of an earlier release", judge: p.archiveFiles},
+			why: "a file that is left out keeps the content of an earlier release", run: p.archiveFiles},
 		{id: FailedBefore, severity: api.Blocker, skippable: true, title: "The new binary was not rolled back here before.",
-			why: "a binary that has failed on this machine is likely to fail again", judge: p.failedBefore},
+			why: "a binary that has failed on this machine is likely to fail again", run: p.failedBefore},
 		{id: Withdrawn, severity: api.Blocker, skippable: true, title: "The feed has not withdrawn the release.",
-			why: "a withdrawn release has a known defect", judge: p.withdrawn},
+			why: "a withdrawn release has a known defect", run: p.withdrawn},
 		{id: Container, severity: api.Blocker, skippable: true, title: "The binary does not belong to a container image.",
-			why: "a file replaced inside a container is lost when the container is recreated", judge: p.container},
+			why: "a file replaced inside a container is lost when the container is recreated", run: p.container},
 		{id: "binary-shared", severity: api.Blocker, skippable: true, title: "No other server runs from the same file.",
-			why: "that server would switch to the new binary at its next restart, outside the upgrade", judge: p.binaryShared},
+			why: "that server would switch to the new binary at its next restart, outside the upgrade", run: p.binaryShared},
 		{id: InPackage, severity: api.Warning, skippable: true, title: "The binary is not managed by dpkg or rpm.",
-			why: "the next package upgrade would overwrite the binary", judge: p.binaryInPackage},
+			why: "the next package upgrade would overwrite the binary", run: p.binaryInPackage},
 		{id: Restarts, severity: api.Blocker, skippable: true, title: "The server can be restarted.",
-			why: "the new binary runs only after a restart", judge: p.restartMethod},
+			why: "the new binary runs only after a restart", run: p.restartMethod},
 		{id: "restart-effects", severity: api.Warning, skippable: true, title: "No side effect of the restart was detected.",
-			why: "a restart cannot stop or pass on every child process, connection, socket and lock", judge: p.restartEffects},
+			why: "a restart cannot stop or pass on every child process, connection, socket and lock", run: p.restartEffects},
 		{id: api.CheckNextStart, severity: api.Blocker, skippable: true, title: "The server reports that it could restart.",
-			why: "whatever keeps the new binary from starting would also stop the old one after a rollback", judge: p.nextStart,
+			why: "whatever keeps the new binary from starting would also stop the old one after a rollback", run: p.nextStart,
 			overdue: p.nextStartOverdue},
 		{id: "restart-policy", severity: api.Blocker, skippable: true, title: "The server is restarted if it exits.",
-			why: "a new binary that crashes is rolled back at its next start", judge: p.restartPolicy},
+			why: "a new binary that crashes is rolled back at its next start", run: p.restartPolicy},
 		{id: ServerReady, severity: api.Blocker, skippable: true, limit: -1, title: "The server is ready.",
-			why: "an existing problem would be mistaken for a failure of the new binary", judge: p.serverReady},
+			why: "an existing problem would be mistaken for a failure of the new binary", run: p.serverReady},
 		{id: Starts, severity: api.Blocker, limit: -1, title: "The new binary starts on this machine.",
-			why: "a binary that does not start would leave the member down until it is rolled back", judge: p.newProgramStarts},
+			why: "a binary that does not start would leave the member down until it is rolled back", run: p.newProgramStarts},
 		{id: NextUpgrade, severity: api.Blocker, skippable: true, limit: -1, title: "The new binary can be upgraded.",
-			why: "a binary that cannot take the next release has to be replaced manually", judge: p.nextUpgrade},
+			why: "a binary that cannot take the next release has to be replaced manually", run: p.nextUpgrade},
 	}
 }
 
@@ -220,7 +222,7 @@ func (p Machine) Run(ctx context.Context) []api.Check {
 		if c := p.check(ctx, q); c.Result != omitted {
 			checks = append(checks, c)
 		}
-		p.hurry = p.hurry || q.limit == 0 && time.Since(began) >= Limit
+		p.timedOut = p.timedOut || q.limit == 0 && time.Since(began) >= Limit
 	}
 	return checks
 }
@@ -236,7 +238,7 @@ func (p Machine) check(ctx context.Context, q prereq) api.Check {
 		ID: q.id, Member: p.Member, Severity: q.severity, Skippable: q.skippable,
 		Why: q.why,
 	}
-	f := p.judge(ctx, q)
+	f := p.runWithTimeout(ctx, q)
 	c.Result, c.Seen, c.At = f.Result, f.Seen, time.Now()
 	if f.Warns {
 		c.Severity = api.Warning
@@ -256,23 +258,23 @@ func (p Machine) check(ctx context.Context, q prereq) api.Check {
 	return c
 }
 
-// judge bounds q. One that does not come back in time is left to itself and has
+// runWithTimeout bounds q. One that does not come back in time is left to itself and has
 // failed: an upgrade would wait there too.
-func (p Machine) judge(ctx context.Context, q prereq) finding {
-	if told := q.id == ServerReady || q.id == Journal && p.Journal != nil; p.Program.Path == "" && q.id != "binary-path" && !told {
-		return unjudged("the server's own binary was not found")
+func (p Machine) runWithTimeout(ctx context.Context, q prereq) finding {
+	if needsNoBinary := q.id == ServerReady || q.id == Journal && p.Journal != nil; p.Program.Path == "" && q.id != "binary-path" && !needsNoBinary {
+		return notRun("the server's own binary was not found")
 	}
 	if p.Own && slices.Contains([]string{"file-writable", "dir-space", "capability-method"}, q.id) {
-		return unjudged("this server uses a custom Replacer, which is responsible for that")
+		return notRun("this server uses a custom Replacer, which is responsible for that")
 	}
 	if ctx.Err() != nil {
-		return unjudged("not checked: %v", context.Cause(ctx))
+		return notRun("not checked: %v", context.Cause(ctx))
 	}
 	limit := q.limit
 	if limit == 0 {
 		limit = Limit
-		if p.hurry {
-			limit = haste
+		if p.timedOut {
+			limit = shortLimit
 		}
 	}
 	bounded := ctx
@@ -282,14 +284,14 @@ func (p Machine) judge(ctx context.Context, q prereq) finding {
 		defer cancel()
 	}
 	done := make(chan finding, 1)
-	go func() { done <- q.judge(bounded) }()
+	go func() { done <- q.run(bounded) }()
 	select {
 	case f := <-done:
 		return f
 	case <-bounded.Done():
 	}
 	if ctx.Err() != nil {
-		return unjudged("not checked: %v", context.Cause(ctx))
+		return notRun("not checked: %v", context.Cause(ctx))
 	}
 	seen := fmt.Sprintf("no answer within %v", limit)
 	if q.overdue != nil {
@@ -332,7 +334,7 @@ func Refuse(checks []api.Check) error {
 	}
 }
 
-// notHere reports whether err says that this operating system cannot tell.
-func notHere(err error) bool { return errors.Is(err, errors.ErrUnsupported) }
+// unsupported reports whether err says that this operating system cannot tell.
+func unsupported(err error) bool { return errors.Is(err, errors.ErrUnsupported) }
 
 func (p Machine) rollsBack() bool { return p.Rollback || p.Back != "" }

@@ -63,7 +63,7 @@ func soundPrereqs(t *testing.T) Machine {
 	}
 	lock, err := sysinfo.Hold(p.Program)
 	switch {
-	case notHere(err):
+	case unsupported(err):
 	case err != nil:
 		t.Fatal(err)
 	default:
@@ -270,23 +270,23 @@ func TestPrereqLimits(t *testing.T) {
 		hang := func(context.Context) finding { <-release; return passes("late") }
 
 		start := time.Now()
-		f := p.judge(t.Context(), prereq{judge: hang})
+		f := p.runWithTimeout(t.Context(), prereq{run: hang})
 		if f.Result != api.Fail || f.Fix.Text == "" || f.Fix.Command == "" || time.Since(start) != Limit {
 			t.Errorf("after %v: %+v", time.Since(start), f)
 		}
-		p.hurry = true
+		p.timedOut = true
 		start = time.Now()
-		if f := p.judge(t.Context(), prereq{judge: hang}); f.Result != api.Fail || time.Since(start) != haste {
+		if f := p.runWithTimeout(t.Context(), prereq{run: hang}); f.Result != api.Fail || time.Since(start) != shortLimit {
 			t.Errorf("behind another: after %v: %+v", time.Since(start), f)
 		}
 		// One without a limit ends with its caller.
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		start = time.Now()
-		if f := p.judge(ctx, prereq{limit: -1, judge: hang}); f.Result != api.NotRun || time.Since(start) != time.Hour {
+		if f := p.runWithTimeout(ctx, prereq{limit: -1, run: hang}); f.Result != api.NotRun || time.Since(start) != time.Hour {
 			t.Errorf("after %v: %+v", time.Since(start), f)
 		}
-		if f := p.judge(ctx, prereq{judge: hang}); f.Result != api.NotRun || !strings.Contains(f.Seen, "deadline") {
+		if f := p.runWithTimeout(ctx, prereq{run: hang}); f.Result != api.NotRun || !strings.Contains(f.Seen, "deadline") {
 			t.Errorf("begun after its end: %+v", f)
 		}
 	})

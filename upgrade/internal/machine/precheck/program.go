@@ -31,13 +31,13 @@ func (p Machine) journal(context.Context) finding {
 		}
 		return f
 	}
-	look := ""
+	command := ""
 	if p.Program.Path != "" { // else it is another member's
-		look = sysinfo.ShellLine("cat", binfile.JournalPath(p.Program))
+		command = sysinfo.ShellLine("cat", binfile.JournalPath(p.Program))
 	}
 	return fails("The journal next to the binary cannot be read.", p.Journal.Error(),
 		"Repair it or move it away, then restart the server. Without the journal the server no longer refuses releases older than the newest one installed here, or unsigned ones where those are allowed.",
-		look)
+		command)
 }
 
 // binaryPath: there is a file to replace, and it is known which.
@@ -69,12 +69,12 @@ func (p Machine) binaryUnchanged(context.Context) finding {
 	now, err := os.Lstat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return p.binaryGone()
+		return p.binaryMissing()
 	case err != nil:
 		return fails("The binary is no longer accessible.", err.Error(),
-			"Make its directory accessible to "+sysinfo.WhoRuns()+".", sysinfo.ShellLine("namei", "-l", path))
+			"Make its directory accessible to "+sysinfo.CurrentUser()+".", sysinfo.ShellLine("namei", "-l", path))
 	case now.Mode()&fs.ModeSymlink != 0:
-		return unjudged("%s is a symbolic link, see binary-path", path)
+		return notRun("%s is a symbolic link, see binary-path", path)
 	case os.SameFile(now, p.Program.Info):
 		if now.Size() != p.Program.Info.Size() {
 			return fails("The binary was overwritten since the server started.",
@@ -92,8 +92,8 @@ func (p Machine) binaryUnchanged(context.Context) finding {
 		"Restart the server, so that it runs the binary on disk, or restore the original file.", p.restartCommand())
 }
 
-// binaryGone finds out what became of a program that has lost its name.
-func (p Machine) binaryGone() finding {
+// binaryMissing finds out what became of a program that has lost its name.
+func (p Machine) binaryMissing() finding {
 	path := p.Program.Path
 	moved := ""
 	if link, same := sysinfo.RunningFile(p.Program.Info); same {
@@ -137,13 +137,13 @@ func (p Machine) restartCommand() string {
 // dirWritable: files can be made, renamed and removed beside the program. It is
 // tried, since modes say little about what a kernel will permit.
 func (p Machine) dirWritable(context.Context) finding {
-	dir := p.writes()
+	dir := p.writableDir()
 	const title = "The server cannot create files next to its own binary."
 	owned := p.describe(dir)
 	if immutable, appendOnly := sysinfo.FileFlags(dir); immutable || appendOnly {
 		// Not tried: in an append-only one the attempt could not be removed.
 		return fails(title, owned+"; "+flagNames(immutable, appendOnly),
-			"Remove the attribute from the directory.", unflag(dir, immutable, appendOnly))
+			"Remove the attribute from the directory.", chattrCommand(dir, immutable, appendOnly))
 	}
 	err := tryWrite(dir, p.tryPrefix())
 	switch {
@@ -152,31 +152,31 @@ func (p Machine) dirWritable(context.Context) finding {
 	case err == nil:
 		return passes("%s", owned)
 	case errors.Is(err, fs.ErrNotExist):
-		return unjudged("%s is missing, see binary-unchanged", dir)
+		return notRun("%s is missing, see binary-unchanged", dir)
 	case errors.Is(err, syscall.EROFS):
 		if m, merr := sysinfo.MountOf(dir); merr == nil && m.ReadOnly {
-			return unjudged("%s is read-only, see file-system", dir)
+			return notRun("%s is read-only, see file-system", dir)
 		}
 		return fails(title, err.Error(), "Make "+dir+" writable.", sysinfo.ShellLine("findmnt", "-T", dir))
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		return fails(title, err.Error(), "Free up inodes as well as space, or raise the quota.",
 			sysinfo.ShellLine("df", "-h", dir)+" && "+sysinfo.ShellLine("df", "-i", dir))
 	}
-	seen := fmt.Sprintf("%s; the server runs as %s", owned, sysinfo.WhoRuns())
+	seen := fmt.Sprintf("%s; the server runs as %s", owned, sysinfo.CurrentUser())
 	if notes := binfile.NotesDir(p.Program); p.Own && dir != notes {
 		return fails(title, seen, "Create a directory there for the server's upgrade journal, and restart the server: its custom Replacer installs the binaries.",
 			sysinfo.ShellLine("sudo", "install", "-d", "-m", "0700", "-o", fmt.Sprint(os.Geteuid()), "-g", fmt.Sprint(os.Getegid()), notes))
 	}
 	if systemDir(dir) {
 		return fails(title, seen, "Move the binary to a dedicated directory that the server's user can write to, and start it from there.",
-			p.moveAway())
+			p.moveCommand())
 	}
 	return fails(title, seen, "Make the server's user the owner of the directory.",
 		sysinfo.ShellLine("sudo", "chown", fmt.Sprintf("%d:%d", os.Geteuid(), os.Getegid()), dir))
 }
 
-// writes is the directory that the server itself has to write to.
-func (p Machine) writes() string {
+// writableDir is the directory that the server itself has to write to.
+func (p Machine) writableDir() string {
 	if p.Own {
 		return filepath.Dir(binfile.JournalPath(p.Program))
 	}
@@ -234,8 +234,8 @@ func systemDir(dir string) bool {
 		"/usr/local/sbin", "/usr/libexec", "/usr/lib", "/opt", "/srv", "/etc", "/tmp", "/var/tmp"}, dir)
 }
 
-// moveAway is the command that gives the program a directory of its own.
-func (p Machine) moveAway() string {
+// moveCommand is the command that gives the program a directory of its own.
+func (p Machine) moveCommand() string {
 	dir := filepath.Join("/opt", p.Program.Base())
 	if dir == p.Program.Path {
 		dir = filepath.Join("/srv", p.Program.Base())

@@ -9,7 +9,7 @@ const ServerReady = "server-ready"
 // mends what is wrong.
 func (p Machine) serverReady(ctx context.Context) finding {
 	if p.Ready == nil {
-		return unjudged("its readiness was not checked")
+		return notRun("its readiness was not checked")
 	}
 	if err := p.Ready(ctx); err != nil {
 		return fails("The server is not ready.", err.Error(),

@@ -38,14 +38,14 @@ func (p Machine) fileWritable(context.Context) finding {
 		err := sysinfo.MayReplace(path)
 		switch {
 		case err == nil:
-		case notHere(err):
-			return unjudged("this cannot be checked in advance on this operating system")
+		case unsupported(err):
+			return notRun("this cannot be checked in advance on this operating system")
 		case errors.Is(err, fs.ErrNotExist):
-			return unjudged("%s is missing, see binary-unchanged", path)
+			return notRun("%s is missing, see binary-unchanged", path)
 		case errors.Is(err, syscall.EROFS):
-			return unjudged("%s is read-only, see file-system", p.Program.Dir())
+			return notRun("%s is read-only, see file-system", p.Program.Dir())
 		case errors.Is(err, syscall.EACCES):
-			return unjudged("%s is not writable, see dir-writable", p.Program.Dir())
+			return notRun("%s is not writable, see dir-writable", p.Program.Dir())
 		default:
 			return p.irreplaceable(path, err)
 		}
@@ -71,7 +71,7 @@ func (p Machine) fallbacks(path string) string {
 		return ""
 	}
 	what := fmt.Sprintf("; %s can replace it, because the directory permits that, but cannot preserve its owner: that user will own the new file",
-		sysinfo.WhoRuns())
+		sysinfo.CurrentUser())
 	if sysinfo.LinkForbidden(path, uid) {
 		what += ", and the old one is kept as a copy"
 	}
@@ -85,13 +85,13 @@ func (p Machine) irreplaceable(path string, err error) finding {
 	dir := filepath.Dir(path)
 	if immutable, appendOnly := sysinfo.FileFlags(path); immutable || appendOnly {
 		return fails(title, path+" is "+flagNames(immutable, appendOnly),
-			"Remove the attribute from the file.", unflag(path, immutable, appendOnly))
+			"Remove the attribute from the file.", chattrCommand(path, immutable, appendOnly))
 	}
 	if immutable, appendOnly := sysinfo.FileFlags(dir); immutable || appendOnly {
-		return unjudged("%s is not writable, see dir-writable", dir)
+		return notRun("%s is not writable, see dir-writable", dir)
 	}
 	if info, serr := os.Lstat(dir); serr == nil && info.Mode()&fs.ModeSticky != 0 {
-		seen := fmt.Sprintf("%s, sticky; %s; the server runs as %s", p.describe(dir), p.describe(path), sysinfo.WhoRuns())
+		seen := fmt.Sprintf("%s, sticky; %s; the server runs as %s", p.describe(dir), p.describe(path), sysinfo.CurrentUser())
 		command := sysinfo.ShellLine("sudo", "chown", fmt.Sprintf("%d:%d", os.Geteuid(), os.Getegid()), path)
 		if text, cerr := capabilities.Text(path); cerr == nil && text != "" {
 			command += " && " + sysinfo.ShellLine("sudo", "setcap", text, path) // chown takes them away
@@ -100,7 +100,7 @@ func (p Machine) irreplaceable(path string, err error) finding {
 			"make the server's user the owner of the binary, or move it to a dedicated directory.", command)
 	}
 	return fails(title, err.Error(), "Move the binary to a dedicated directory that the server's user can write to, and start it from there.",
-		p.moveAway())
+		p.moveCommand())
 }
 
 // previousKept: nothing but files of ours lies where files of ours are to go.
@@ -134,7 +134,7 @@ func flagNames(immutable, appendOnly bool) string {
 	return strings.Join(names, " and ")
 }
 
-func unflag(path string, immutable, appendOnly bool) string {
+func chattrCommand(path string, immutable, appendOnly bool) string {
 	flags := "-"
 	if immutable {
 		flags += "i"

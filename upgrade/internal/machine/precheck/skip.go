@@ -9,15 +9,15 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// A known is a check that a report may name, and whether one can go on without it.
-type known struct {
+// A knownCheck is a check that a report may name, and whether one can go on without it.
+type knownCheck struct {
 	id        string
 	skippable bool
 }
 
-// elsewhere are the checks that are not about this machine: those of the archive, the run
+// otherChecks are the checks that are not about this machine: those of the archive, the run
 // and the cluster, which are made where these are known. What only warns may be skipped.
-var elsewhere = []known{
+var otherChecks = []knownCheck{
 	{api.CheckSignature, false}, {api.CheckCounter, false}, {api.CheckExpiry, false}, {api.CheckContents, false},
 	{api.CheckOlder, true}, {api.CheckIdle, false},
 	{api.CheckMembers, false}, {api.CheckLeader, false}, {api.CheckQuorum, false}, {api.CheckTwoVoters, false},
@@ -26,31 +26,31 @@ var elsewhere = []known{
 	{api.CheckDistinct, true}, {api.CheckBusy, true}, {api.CheckAlarm, true},
 }
 
-// all returns every check that there is.
-func all() []known {
-	var ids []known
+// allChecks returns every check that there is.
+func allChecks() []knownCheck {
+	var ids []knownCheck
 	for _, q := range (Machine{}).list() {
-		ids = append(ids, known{q.id, q.skippable})
+		ids = append(ids, knownCheck{q.id, q.skippable})
 	}
-	return append(ids, elsewhere...)
+	return append(ids, otherChecks...)
 }
 
 // ValidateSkip returns nil if every id may be skipped, and otherwise a *Refusal
 // that names those that may not.
 func ValidateSkip(ids []string) error {
-	var unknown, firm, skippable []string
-	checks := all()
+	var unknown, mandatory, skippable []string
+	checks := allChecks()
 	for _, k := range checks {
 		if k.skippable {
 			skippable = append(skippable, k.id)
 		}
 	}
 	for _, id := range ids {
-		switch i := slices.IndexFunc(checks, func(k known) bool { return k.id == id }); {
+		switch i := slices.IndexFunc(checks, func(k knownCheck) bool { return k.id == id }); {
 		case i < 0:
 			unknown = append(unknown, fmt.Sprintf("%q", id))
 		case !checks[i].skippable:
-			firm = append(firm, id)
+			mandatory = append(mandatory, id)
 		}
 	}
 	remedy := "These may be skipped: " + strings.Join(skippable, ", ") + "."
@@ -58,9 +58,9 @@ func ValidateSkip(ids []string) error {
 		return &api.Refusal{Kind: api.Invalid, Reason: reasons.CheckUnknown, Remedy: remedy,
 			Message: "there is no check called " + strings.Join(unknown, ", ")}
 	}
-	if len(firm) > 0 {
+	if len(mandatory) > 0 {
 		return &api.Refusal{Kind: api.Invalid, Reason: reasons.CheckNotSkippable, Remedy: remedy,
-			Message: strings.Join(firm, ", ") + " cannot be skipped"}
+			Message: strings.Join(mandatory, ", ") + " cannot be skipped"}
 	}
 	return nil
 }

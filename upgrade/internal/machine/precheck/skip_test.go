@@ -40,7 +40,7 @@ func TestEveryCheckIsKnown(t *testing.T) {
 		}
 		return true
 	})
-	for _, k := range elsewhere {
+	for _, k := range otherChecks {
 		listed = append(listed, k.id)
 	}
 	listed = append(listed, api.CheckNextStart) // of this machine, and declared for the commands
@@ -82,7 +82,7 @@ func TestEveryCheckIsKnown(t *testing.T) {
 
 // Every check can be named; one that only warns can be skipped, and is told as that then.
 func TestSkipWhatWarns(t *testing.T) {
-	for _, k := range all() {
+	for _, k := range allChecks() {
 		err := ValidateSkip([]string{k.id})
 		if unknown := err != nil && strings.Contains(err.Error(), "there is no check"); unknown || (err == nil) != k.skippable {
 			t.Errorf("%s: %v", k.id, err)

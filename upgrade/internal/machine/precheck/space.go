@@ -25,8 +25,8 @@ func margin(need, total int64) int64 {
 	return max(need/10, min(spaceMargin, total/20))
 }
 
-// besides returns the bytes that the program's directory will have to take.
-func (p Machine) besides() (need int64, files int) {
+// binaryDirNeeds returns the bytes that the program's directory will have to take.
+func (p Machine) binaryDirNeeds() (need int64, files int) {
 	if p.Own {
 		return 0, 0
 	}
@@ -41,7 +41,7 @@ func (p Machine) besides() (need int64, files int) {
 		for name, f := range p.Release.For(p.Platform) {
 			fresh[name] = f.Size
 		}
-		if f, ok := p.file(); ok {
+		if f, ok := p.releaseBinary(); ok {
 			next = f.Size
 		}
 	}
@@ -66,16 +66,16 @@ func (p Machine) besides() (need int64, files int) {
 }
 
 func (p Machine) dirSpace(context.Context) finding {
-	need, files := p.besides()
+	need, files := p.binaryDirNeeds()
 	return RoomFor(need, prereqInodes(files), p.Program.Dir())
 }
 
 func (p Machine) storeSpace(context.Context) finding {
 	switch {
 	case p.Store == "":
-		return unjudged("the archive store is not on a disk of this machine")
+		return notRun("the archive store is not on a disk of this machine")
 	case p.Release == nil:
-		return unjudged("there is no archive yet")
+		return notRun("there is no archive yet")
 	case p.Staged:
 		return passes("the archive is there already").titled("The archive needs no more space in the store.")
 	}
@@ -87,9 +87,9 @@ func (p Machine) storeSpace(context.Context) finding {
 func (p Machine) RoomInStore(need, files int64) finding {
 	store, err := sysinfo.SpaceAt(p.Store)
 	if err != nil {
-		return roomUnknown(p.Store, err)
+		return spaceUnknown(p.Store, err)
 	}
-	more, n := p.besidesOn(store.Dev)
+	more, n := p.binaryDirNeedsOn(store.Dev)
 	f := RoomFor(need+more, files+n, p.Store)
 	if f.Result == api.Fail && more > 0 {
 		f.Seen += "; the binary is on the same disk, so this includes what dir-space needs"
@@ -97,28 +97,28 @@ func (p Machine) RoomInStore(need, files int64) finding {
 	return f
 }
 
-// besidesOn returns what the program's directory will have to take if it lies on
+// binaryDirNeedsOn returns what the program's directory will have to take if it lies on
 // the disk dev: both take their share of that.
-func (p Machine) besidesOn(dev uint64) (need, files int64) {
+func (p Machine) binaryDirNeedsOn(dev uint64) (need, files int64) {
 	if p.Program.Path == "" {
 		return 0, 0
 	}
 	if dir, err := sysinfo.SpaceAt(p.Program.Dir()); err != nil || dir.Dev != dev {
 		return 0, 0
 	}
-	need, n := p.besides()
+	need, n := p.binaryDirNeeds()
 	return need, prereqInodes(n)
 }
 
 // StoreRoom returns how many bytes are free on the disk of the archive store, and the
 // most that fit by RoomInStore once given bytes of what lies there have made way.
-func (p Machine) StoreRoom(given int64) (free, most int64, err error) {
+func (p Machine) StoreRoom(reclaimable int64) (free, most int64, err error) {
 	have, err := sysinfo.SpaceAt(p.Store)
 	if err != nil {
 		return 0, 0, err
 	}
-	more, _ := p.besidesOn(have.Dev)
-	free = have.Free + given
+	more, _ := p.binaryDirNeedsOn(have.Dev)
+	free = have.Free + reclaimable
 	most = min(free-margin(0, have.Total), free/11*10) - more // the inverse of margin
 	return have.Free, max(0, most), nil
 }
@@ -129,30 +129,30 @@ func (p Machine) StoreRoom(given int64) (free, most int64, err error) {
 func Spare(dir string) (next int64, err error) {
 	have, err := sysinfo.SpaceAt(dir)
 	if err != nil {
-		return spareMost, nil // whoever writes will be told
+		return maxUncheckedWrite, nil // whoever writes will be told
 	}
 	reserve := margin(0, have.Total)
-	next = min(reserve/4, spareMost)
+	next = min(reserve/4, maxUncheckedWrite)
 	if have.Free < reserve+2*next {
 		return 0, fmt.Errorf("%s free in %s, and %s are reserved for the server", humanize.Bytes(have.Free), dir, humanize.Bytes(reserve))
 	}
 	return next, nil
 }
 
-const spareMost = 256 << 10
+const maxUncheckedWrite = 256 << 10
 
 // RoomFor judges whether that many bytes and files fit into dir.
 func RoomFor(need, files int64, dir string) finding {
 	have, err := sysinfo.SpaceAt(dir)
 	if err != nil {
-		return roomUnknown(dir, err)
+		return spaceUnknown(dir, err)
 	}
 	want := need + margin(need, have.Total)
-	look := sysinfo.ShellLine("df", "-h", dir) + " && " + sysinfo.ShellLine("sudo", "du", "-xh", "--max-depth=1", mountPoint(dir)) + " | sort -h"
+	command := sysinfo.ShellLine("df", "-h", dir) + " && " + sysinfo.ShellLine("sudo", "du", "-xh", "--max-depth=1", mountPoint(dir)) + " | sort -h"
 	if have.Free < want {
 		f := fails("There is not enough free space on the disk.",
 			dir+": "+fmt.Sprintf("%s free, %s needed (%s of that as a reserve)", humanize.Bytes(have.Free), humanize.Bytes(want), humanize.Bytes(want-need)),
-			fmt.Sprintf("Free at least %s there.", humanize.Bytes(want-have.Free)), look)
+			fmt.Sprintf("Free at least %s there.", humanize.Bytes(want-have.Free)), command)
 		f.Hopeless = have.Free < need // else only the reserve is missing
 		return f
 	}
@@ -165,9 +165,9 @@ func RoomFor(need, files int64, dir string) finding {
 	return passes("%s free, %s needed", humanize.Bytes(have.Free), humanize.Bytes(want))
 }
 
-func roomUnknown(dir string, err error) finding {
-	if notHere(err) {
-		return unjudged("free space is not checked on this operating system")
+func spaceUnknown(dir string, err error) finding {
+	if unsupported(err) {
+		return notRun("free space is not checked on this operating system")
 	}
 	return fails("The free disk space cannot be determined.", dir+": "+err.Error(),
 		"Check that the disk is mounted and responding.", sysinfo.ShellLine("df", "-h", dir))

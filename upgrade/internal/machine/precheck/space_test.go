@@ -52,14 +52,14 @@ func TestRoomBesideTheProgram(t *testing.T) {
 	}
 	release := p.Release
 	p.Release = nil
-	if need, files := p.besides(); need != 2*own+2200 || files != 3 {
+	if need, files := p.binaryDirNeeds(); need != 2*own+2200 || files != 3 {
 		t.Errorf("without a release %d bytes, %d files", need, files)
 	}
 	p.Release = release
 	p.Release.Files = append(p.Release.Files,
 		archive.File{Name: "bin/linux/amd64/ctl", Size: 7, Platform: p.Platform},
 		archive.File{Name: "bin/linux/amd64/missing", Size: 9, Platform: p.Platform})
-	if need, files := p.besides(); need != own+20+107 || files != 2 {
+	if need, files := p.binaryDirNeeds(); need != own+20+107 || files != 2 {
 		t.Errorf("with a release %d bytes, %d files", need, files)
 	}
 }
@@ -89,7 +89,7 @@ func TestStoreSpaceIsNotAskedForTwice(t *testing.T) {
 		{func(p *Machine) { p.Store = filepath.Join(p.Store, "not", "there", "yet"); p.Release.Size = 1 }, api.Pass},
 	} {
 		p := soundPrereqs(t)
-		if _, err := sysinfo.SpaceAt(p.Store); notHere(err) {
+		if _, err := sysinfo.SpaceAt(p.Store); unsupported(err) {
 			return
 		}
 		p.Release.Size = 1 << 60
@@ -118,7 +118,7 @@ func TestStoreRoom(t *testing.T) {
 	const slack = 16 << 20
 	for range 100_000 {
 		free, most, err := p.StoreRoom(0)
-		if notHere(err) {
+		if unsupported(err) {
 			return
 		}
 		if err != nil || most <= 0 || most >= free {

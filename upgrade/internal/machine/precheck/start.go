@@ -33,9 +33,9 @@ func (p Machine) enabled(context.Context) finding {
 // archivePlatform: the release has this program for this machine.
 func (p Machine) archivePlatform(context.Context) finding {
 	if p.Release == nil {
-		return unjudged("there is no archive yet")
+		return notRun("there is no archive yet")
 	}
-	if f, ok := p.file(); ok {
+	if f, ok := p.releaseBinary(); ok {
 		return passes("%s, %s", f.Name, humanize.Bytes(f.Size))
 	}
 	var has []string
@@ -60,11 +60,11 @@ func (p Machine) archivePlatform(context.Context) finding {
 // file without holding one are commands; they are only mentioned.
 func (p Machine) binaryShared(context.Context) finding {
 	if p.Lock == nil {
-		return unjudged("the binary is not locked: the server is not running, or its file system does not support locks")
+		return notRun("the binary is not locked: the server is not running, or its file system does not support locks")
 	}
 	shared, err := p.Lock.Shared()
 	if err != nil {
-		return unjudged("%v", err)
+		return notRun("%v", err)
 	}
 	servers, others, _ := sysinfo.OthersRunning(p.Program.Info)
 	if !shared {
@@ -104,18 +104,18 @@ func (p Machine) restartMethod(ctx context.Context) finding {
 			"Configure one: exec in place, exit for a supervisor, or a command.", "")
 	}
 	if p.Method.Check == nil {
-		return unjudged("%s cannot be checked in advance", p.Method.Name)
+		return notRun("%s cannot be checked in advance", p.Method.Name)
 	}
 	err := p.checkMethod(ctx, func(err error) bool { return err == nil })
 	if err == nil {
 		return passes("%s", p.Method.Name)
 	}
 	if _, missing := os.Lstat(p.Program.Path); errors.Is(err, fs.ErrNotExist) && errors.Is(missing, fs.ErrNotExist) {
-		return unjudged("%s is missing, see binary-unchanged", p.Program.Path)
+		return notRun("%s is missing, see binary-unchanged", p.Program.Path)
 	}
-	var knows interface{ Fix() (text, command string) }
-	if errors.As(err, &knows) {
-		text, command := knows.Fix()
+	var fixable interface{ Fix() (text, command string) }
+	if errors.As(err, &fixable) {
+		text, command := fixable.Fix()
 		return fails("The server cannot be restarted.", fmt.Sprintf("%s: %v", p.Method.Name, err), text, command)
 	}
 	return fails("The server cannot be restarted.", fmt.Sprintf("%s: %v", p.Method.Name, err),
@@ -145,9 +145,9 @@ func (p Machine) RestartFault(ctx context.Context) string {
 	if p.Method.Check == nil || slices.Contains(p.Skip, Restarts) {
 		return ""
 	}
-	f := p.judge(ctx, prereq{
+	f := p.runWithTimeout(ctx, prereq{
 		overdue: func(string) finding { return finding{} },
-		judge: func(ctx context.Context) finding {
+		run: func(ctx context.Context) finding {
 			err := p.checkMethod(ctx, func(err error) bool {
 				var anyBuild interface{ Unstartable() }
 				return err == nil || errors.Is(err, restart.ErrDraining) || durable.NoRoom(err) || errors.As(err, &anyBuild)
@@ -167,7 +167,7 @@ func (p Machine) RestartFault(ctx context.Context) string {
 // newProgramStarts: it was started once and answered.
 func (p Machine) newProgramStarts(ctx context.Context) finding {
 	if p.Probe == nil {
-		return unjudged("the new binary is only probed during a run")
+		return notRun("the new binary is only probed during a run")
 	}
 	err := p.Probe(ctx)
 	var other *OtherProgram
@@ -199,7 +199,7 @@ func (p Machine) nextUpgrade(ctx context.Context) finding {
 
 func (p Machine) withdrawn(context.Context) finding {
 	if p.Release == nil {
-		return unjudged("there is no archive yet")
+		return notRun("there is no archive yet")
 	}
 	if why := p.Withdrawn(p.Release.Manifest.Version); why != "" {
 		return fails("The maintainer has withdrawn this release.", why, "Install another release. To install this one anyway, skip this check.", "")
@@ -215,11 +215,11 @@ func (p Machine) failedBefore(context.Context) finding {
 	case next != "":
 		todo = "Install a release that works. If the binary did not cause the failure, skip this check."
 	case p.Release == nil:
-		return unjudged("there is no archive yet")
+		return notRun("there is no archive yet")
 	default:
-		f, ok := p.file()
+		f, ok := p.releaseBinary()
 		if !ok {
-			return unjudged("the archive has no binary for this machine")
+			return notRun("the archive has no binary for this machine")
 		}
 		next = f.Digest
 	}

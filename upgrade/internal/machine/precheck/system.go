@@ -18,13 +18,13 @@ import (
 
 // fileSystem: it can be written to, and starts programs.
 func (p Machine) fileSystem(context.Context) finding {
-	dir := p.writes()
+	dir := p.writableDir()
 	m, err := sysinfo.MountOf(dir)
 	switch {
-	case notHere(err):
-		return unjudged("mounts are not checked on this operating system")
+	case unsupported(err):
+		return notRun("mounts are not checked on this operating system")
 	case errors.Is(err, fs.ErrNotExist):
-		return unjudged("%s is missing, see binary-unchanged", dir)
+		return notRun("%s is missing, see binary-unchanged", dir)
 	case err != nil:
 		return fails("The file system of the binary cannot be inspected.", err.Error(),
 			"Check that the disk is responding.", sysinfo.ShellLine("findmnt", "-T", dir))
@@ -35,26 +35,26 @@ func (p Machine) fileSystem(context.Context) finding {
 	}
 	unit := sysinfo.SystemdUnit(p.root)
 	switch {
-	case m.ReadOnly && !m.Whole && unit != "":
+	case m.ReadOnly && !m.FSReadOnly && unit != "":
 		// Only this service sees it so: ProtectSystem= and the like.
 		return fails("The directory of the binary is read-only for the server.", where+" is mounted read-only for "+unit,
 			"Let the service write to that directory, or move the binary to its state directory.",
 			sysinfo.DropIn(unit, "upgrade", "ReadWritePaths="+dir))
 	case m.ReadOnly:
 		return fails("The file system of the binary is read-only.", where+" is mounted read-only",
-			"Mount it read-write, or install the binary on another file system.", remount("rw", m, dir))
+			"Mount it read-write, or install the binary on another file system.", remountCommand("rw", m, dir))
 	case m.NoExec:
 		return fails("The file system of the binary does not allow execution.", where+" is mounted noexec",
-			"Mount it without noexec, or install the binary on another file system.", remount("exec", m, dir))
+			"Mount it without noexec, or install the binary on another file system.", remountCommand("exec", m, dir))
 	}
 	return passes("%s on %s", dir, where)
 }
 
-func remount(option string, m sysinfo.HostMount, dir string) string {
+func remountCommand(option string, m sysinfo.Mount, dir string) string {
 	if m.Point == "" {
 		return sysinfo.ShellLine("findmnt", "-T", dir)
 	}
-	if option == "rw" && !m.Whole {
+	if option == "rw" && !m.FSReadOnly {
 		option = "bind,rw" // the file system is writable, this mount of it is not
 	}
 	return sysinfo.ShellLine("sudo", "mount", "-o", "remount,"+option, m.Point)
@@ -69,14 +69,14 @@ func (p Machine) container(context.Context) finding {
 	if err != nil {
 		m, err = sysinfo.MountOf(p.Program.Dir())
 	}
-	if err != nil && !notHere(err) {
-		return unjudged("%v", err)
+	if err != nil && !unsupported(err) {
+		return notRun("%v", err)
 	}
-	strong, weak := p.marks()
+	strong, weak := p.containerSigns()
 	return judgeContainer(m, p.Program.Path, strong, weak)
 }
 
-func judgeContainer(m sysinfo.HostMount, path string, strong, weak []string) finding {
+func judgeContainer(m sysinfo.Mount, path string, strong, weak []string) finding {
 	layered := m.Type == "overlay" || m.Type == "aufs" || m.Type == "fuse.fuse-overlayfs"
 	if layered {
 		weak = append([]string{m.Type + " file system under " + path}, weak...)
@@ -96,9 +96,9 @@ func judgeContainer(m sysinfo.HostMount, path string, strong, weak []string) fin
 	return passes("%s alone is not conclusive", seen).titled("No container image was detected.")
 }
 
-// marks returns what container managers leave to be seen. Managers of whole
+// containerSigns returns what container managers leave to be seen. Managers of whole
 // machines (LXC, nspawn), whose file systems last, are not among them.
-func (p Machine) marks() (strong, weak []string) {
+func (p Machine) containerSigns() (strong, weak []string) {
 	at := func(path string) string { return filepath.Join("/", p.root, path) }
 	if _, err := os.Lstat(at("run/.containerenv")); err == nil {
 		strong = append(strong, "/run/.containerenv")
@@ -119,7 +119,7 @@ func (p Machine) marks() (strong, weak []string) {
 		if err != nil {
 			continue
 		}
-		if word := cgroupMark(string(text)); word != "" {
+		if word := containerCgroup(string(text)); word != "" {
 			strong = append(strong, "/"+file+" ("+word+")")
 			break
 		}
@@ -159,9 +159,9 @@ func layerStore(mounts string) string {
 	return ""
 }
 
-// cgroupMark returns the element of a control group's path by which a container
+// containerCgroup returns the element of a control group's path by which a container
 // manager gives itself away. A manager's own service, docker.service, does not.
-func cgroupMark(text string) string {
+func containerCgroup(text string) string {
 	for line := range strings.Lines(text) {
 		f := strings.SplitN(strings.TrimSpace(line), ":", 3)
 		if len(f) != 3 {
@@ -195,7 +195,7 @@ func (p Machine) binaryInPackage(ctx context.Context) finding {
 		return fails(title, path+" belongs to the RPM package "+name, todo, sysinfo.ShellLine("sudo", "dnf", "versionlock", "add", name))
 	}
 	if ctx.Err() != nil {
-		return unjudged("the package databases did not answer in time")
+		return notRun("the package databases did not answer in time")
 	}
 	return passes("no package owns %s", path)
 }

@@ -11,24 +11,24 @@ import (
 )
 
 func TestContainer(t *testing.T) {
-	root := sysinfo.HostMount{Point: "/", Type: "ext4"}
-	volume := sysinfo.HostMount{Point: "/opt/provd", Type: "xfs"}
+	root := sysinfo.Mount{Point: "/", Type: "ext4"}
+	volume := sysinfo.Mount{Point: "/opt/provd", Type: "xfs"}
 	for name, test := range map[string]struct {
 		files map[string]string
 		kube  string
-		mount sysinfo.HostMount
+		mount sysinfo.Mount
 		want  api.Result
 		says  []string
 	}{
 		"a machine":                         {nil, "", root, api.Pass, []string{"no sign"}},
 		"a machine with a stray mark":       {map[string]string{".dockerenv": ""}, "", root, api.Pass, []string{"/.dockerenv alone"}},
 		"the manager itself":                {map[string]string{"proc/self/cgroup": "0::/system.slice/docker.service\n1:x:/docker-registry.service\n"}, "", root, api.Pass, []string{"no sign"}},
-		"overlay alone":                     {nil, "", sysinfo.HostMount{Point: "/", Type: "overlay"}, api.Pass, []string{"overlay file system under /opt/provd/provd alone"}},
-		"a live system":                     {map[string]string{"proc/self/mountinfo": "22 1 0:20 / / rw,noatime - overlay overlayroot rw,lowerdir=/media/root-ro,upperdir=/media/rw/overlay,workdir=/media/rw/work\n"}, "", sysinfo.HostMount{Point: "/", Type: "overlay"}, api.Pass, []string{"alone"}},
-		"docker by its layers":              {map[string]string{"proc/self/mountinfo": "22 1 0:20 / / rw - overlay overlay rw,lowerdir=/var/lib/docker/overlay2/l/AB:/var/lib/docker/overlay2/l/CD,upperdir=/var/lib/docker/overlay2/9/diff\n"}, "", sysinfo.HostMount{Point: "/", Type: "overlay"}, api.Fail, []string{"layers from /var/lib/docker,"}},
+		"overlay alone":                     {nil, "", sysinfo.Mount{Point: "/", Type: "overlay"}, api.Pass, []string{"overlay file system under /opt/provd/provd alone"}},
+		"a live system":                     {map[string]string{"proc/self/mountinfo": "22 1 0:20 / / rw,noatime - overlay overlayroot rw,lowerdir=/media/root-ro,upperdir=/media/rw/overlay,workdir=/media/rw/work\n"}, "", sysinfo.Mount{Point: "/", Type: "overlay"}, api.Pass, []string{"alone"}},
+		"docker by its layers":              {map[string]string{"proc/self/mountinfo": "22 1 0:20 / / rw - overlay overlay rw,lowerdir=/var/lib/docker/overlay2/l/AB:/var/lib/docker/overlay2/l/CD,upperdir=/var/lib/docker/overlay2/9/diff\n"}, "", sysinfo.Mount{Point: "/", Type: "overlay"}, api.Fail, []string{"layers from /var/lib/docker,"}},
 		"a volume in it":                    {map[string]string{"proc/self/mountinfo": "22 1 0:20 / / rw - overlay overlay rw,lowerdir=/var/lib/docker/overlay2/l/AB\n"}, "", volume, api.Pass, []string{"mounted at /opt/provd"}},
 		"a manager's disk on the machine":   {map[string]string{"proc/self/mountinfo": "22 1 8:1 / / rw - ext4 /dev/sda1 rw\n90 22 0:50 / /var/lib/docker/overlay2/9/merged rw - overlay overlay rw,lowerdir=/var/lib/docker/overlay2/l/AB\n"}, "", root, api.Pass, []string{"no sign"}},
-		"aufs and its mark":                 {map[string]string{".dockerenv": ""}, "", sysinfo.HostMount{Point: "/", Type: "aufs"}, api.Fail, []string{"aufs", "/.dockerenv"}},
+		"aufs and its mark":                 {map[string]string{".dockerenv": ""}, "", sysinfo.Mount{Point: "/", Type: "aufs"}, api.Fail, []string{"aufs", "/.dockerenv"}},
 		"podman on an ordinary file system": {map[string]string{"run/.containerenv": ""}, "", root, api.Fail, []string{"/run/.containerenv"}},
 		"docker by control group":           {map[string]string{"proc/self/cgroup": "4:pids:/docker/0123\n"}, "", root, api.Fail, []string{"/proc/self/cgroup (docker)"}},
 		"pod by control group":              {map[string]string{"proc/1/cgroup": "0::/kubepods.slice/x/cri-containerd-9.scope\n"}, "", root, api.Fail, []string{"/proc/1/cgroup (kubepods.slice)"}},
@@ -44,7 +44,7 @@ func TestContainer(t *testing.T) {
 			for name, text := range test.files {
 				hosttest.WriteFile(t, p.root, name, text)
 			}
-			strong, weak := p.marks()
+			strong, weak := p.containerSigns()
 			f := judgeContainer(test.mount, "/opt/provd/provd", strong, weak)
 			if f.Result != test.want || (f.Result == api.Fail) != (f.Fix.Text != "") {
 				t.Errorf("%+v", f)

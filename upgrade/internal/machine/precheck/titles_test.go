@@ -46,7 +46,7 @@ func TestTitles(t *testing.T) {
 		}
 	}
 	for _, weak := range [][]string{nil, {"/.dockerenv"}} {
-		if f := judgeContainer(sysinfo.HostMount{Point: "/"}, "/app", nil, weak); f.Result != api.Pass || f.Title == "" {
+		if f := judgeContainer(sysinfo.Mount{Point: "/"}, "/app", nil, weak); f.Result != api.Pass || f.Title == "" {
 			t.Errorf("%v is taken for proof that there is no container: %+v", weak, f)
 		}
 	}

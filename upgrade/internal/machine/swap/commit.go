@@ -18,35 +18,35 @@ func (s *swap) commit(ctx context.Context) error {
 		err = s.replace(p)
 	}
 	if err == nil {
-		err = s.settle(p.list)
+		err = s.finishCommit(p.list)
 	}
 	return err
 }
 
-// A pending is a Commit that has come to its last rename.
-type pending struct {
+// A pendingCommit is a Commit that has come to its last rename.
+type pendingCommit struct {
 	list   *List
 	server *listFile // still to be put in place; nil if it is
 }
 
 // advance does what comes before the program is replaced: the way back is durable, and
 // so are its companions. A power cut never leaves the server ahead of them.
-func (s *swap) advance(ctx context.Context) (pending, error) {
+func (s *swap) advance(ctx context.Context) (pendingCommit, error) {
 	if ctx.Err() != nil {
-		return pending{}, context.Cause(ctx)
+		return pendingCommit{}, context.Cause(ctx)
 	}
 	l, err := s.loadList()
 	if err != nil {
-		return pending{}, err
+		return pendingCommit{}, err
 	}
 	if l == nil || !l.Complete {
-		return pending{}, fmt.Errorf("nothing is prepared: %w", fs.ErrNotExist)
+		return pendingCommit{}, fmt.Errorf("nothing is prepared: %w", fs.ErrNotExist)
 	}
 	var todo []listFile
 	for _, f := range l.Files {
 		done, err := s.inspect(ctx, f)
 		if err != nil {
-			return pending{}, err
+			return pendingCommit{}, err
 		}
 		if !done {
 			todo = append(todo, f)
@@ -54,35 +54,35 @@ func (s *swap) advance(ctx context.Context) (pending, error) {
 	}
 	if !l.Back {
 		if err := s.rotate(l); err != nil {
-			return pending{}, err
+			return pendingCommit{}, err
 		}
 	}
-	p := pending{list: l}
-	if n := len(todo); n > 0 && todo[n-1].Name == s.program.Base() {
+	p := pendingCommit{list: l}
+	if n := len(todo); n > 0 && todo[n-1].Name == s.binary.Base() {
 		p.server, todo = &todo[n-1], todo[:n-1]
 	}
 	for _, f := range todo {
-		if err := s.putInPlace(f); err != nil {
-			return pending{}, err
+		if err := s.install(f); err != nil {
+			return pendingCommit{}, err
 		}
 	}
 	if len(todo) > 0 {
-		err = s.fs.SyncDir(s.program.Dir())
+		err = s.fs.SyncDir(s.binary.Dir())
 	}
 	return p, err
 }
 
 // replace puts the program in place. A power cut may undo it.
-func (s *swap) replace(p pending) error {
+func (s *swap) replace(p pendingCommit) error {
 	if p.server == nil {
 		return nil
 	}
-	return s.putInPlace(*p.server)
+	return s.install(*p.server)
 }
 
-// settle makes that durable, and lets go of what a Commit needs to be gone on with.
-func (s *swap) settle(l *List) error {
-	if err := s.fs.SyncDir(s.program.Dir()); err != nil {
+// finishCommit makes that durable, and lets go of what a Commit needs to be gone on with.
+func (s *swap) finishCommit(l *List) error {
+	if err := s.fs.SyncDir(s.binary.Dir()); err != nil {
 		return fmt.Errorf("the change may not survive a power failure: %w", err)
 	}
 	if l.Back {
@@ -90,16 +90,16 @@ func (s *swap) settle(l *List) error {
 			return err
 		}
 	}
-	return s.remove(binfile.ListPath(s.program))
+	return s.remove(binfile.ListPath(s.binary))
 }
 
-// putInPlace looks once more at what it displaces: the disk was waited for since, and
+// install looks once more at what it displaces: the disk was waited for since, and
 // somebody may have put another program there.
-func (s *swap) putInPlace(f listFile) error {
-	p := s.beside(f.Name)
+func (s *swap) install(f listFile) error {
+	p := s.sibling(f.Name)
 	now, err := s.fs.Lstat(p.Path)
 	if err == nil {
-		err = displaces(p, f, now)
+		err = checkUnchanged(p, f, now)
 	}
 	if err != nil {
 		return err
@@ -110,8 +110,8 @@ func (s *swap) putInPlace(f listFile) error {
 // inspect reports whether f is in place already. If not, what is to be put there
 // and what it displaces must be as Prepare left them.
 func (s *swap) inspect(ctx context.Context, f listFile) (done bool, err error) {
-	p := s.beside(f.Name)
-	next, there, err := s.lstat(p.NextPath())
+	p := s.sibling(f.Name)
+	next, exists, err := s.lstat(p.NextPath())
 	if err != nil {
 		return false, err
 	}
@@ -119,13 +119,13 @@ func (s *swap) inspect(ctx context.Context, f listFile) (done bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if !there {
+	if !exists {
 		if done, err = s.isNew(ctx, f, now); err == nil && !done {
 			err = fmt.Errorf("%s is gone: %w", p.NextPath(), ErrChanged)
 		}
 		return done, err
 	}
-	if err := displaces(p, f, now); err != nil {
+	if err := checkUnchanged(p, f, now); err != nil {
 		return false, err
 	}
 	if f.Next.Untouched(next) {
@@ -134,9 +134,9 @@ func (s *swap) inspect(ctx context.Context, f listFile) (done bool, err error) {
 	return false, s.recheck(ctx, p, f, now)
 }
 
-// displaces returns an error unless now, which lies at the path of p, is what Prepare has
+// checkUnchanged returns an error unless now, which lies at the path of p, is what Prepare has
 // seen there.
-func displaces(p binfile.Program, f listFile, now durable.Info) error {
+func checkUnchanged(p binfile.Program, f listFile, now durable.Info) error {
 	if !f.Old.File(now) {
 		return fmt.Errorf("%s was replaced externally: %w", p.Path, ErrChanged)
 	}
@@ -166,7 +166,7 @@ func (s *swap) recheck(ctx context.Context, p binfile.Program, f listFile, old d
 	if info.Mode != mode {
 		return fmt.Errorf("%s has mode %v instead of %v: %w", p.NextPath(), info.Mode, mode, ErrChanged)
 	}
-	digest, err := pump(ctx, io.Discard, h, info.Size)
+	digest, err := copyAndHash(ctx, io.Discard, h, info.Size)
 	if err != nil {
 		return err
 	}
@@ -197,7 +197,7 @@ func (s *swap) isNew(ctx context.Context, f listFile, now durable.Info) (bool, e
 	if now.Size != f.Size || !now.Mode.IsRegular() {
 		return false, nil
 	}
-	d, _, err := s.digest(ctx, s.beside(f.Name).Path)
+	d, _, err := s.digest(ctx, s.sibling(f.Name).Path)
 	return d == f.Digest, err
 }
 
@@ -205,21 +205,21 @@ func (s *swap) isNew(ctx context.Context, f listFile, now durable.Info) (bool, e
 func (s *swap) rotate(l *List) error {
 	changed := false
 	for _, f := range l.Files {
-		p := s.beside(f.Name)
-		kept, there, err := s.lstat(binfile.KeptPath(p))
+		p := s.sibling(f.Name)
+		kept, exists, err := s.lstat(binfile.KeptPath(p))
 		if err != nil {
 			return err
 		}
-		previous, was, err := s.lstat(p.PreviousPath())
+		previous, hasPrevious, err := s.lstat(p.PreviousPath())
 		if err != nil {
 			return err
 		}
 		switch {
-		case !f.Keep || !there && was:
+		case !f.Keep || !exists && hasPrevious:
 			continue
-		case !there:
+		case !exists:
 			return fmt.Errorf("%s, which holds the rollback target, is missing: %w", binfile.KeptPath(p), ErrChanged)
-		case was && kept.Same(previous): // rename would do nothing, and say that it had
+		case hasPrevious && kept.Same(previous): // rename would do nothing, and say that it had
 			err = s.fs.Remove(binfile.KeptPath(p))
 		default:
 			err = s.fs.Rename(binfile.KeptPath(p), p.PreviousPath())
@@ -230,10 +230,10 @@ func (s *swap) rotate(l *List) error {
 		changed = true
 	}
 	for _, name := range l.Drop {
-		path := s.beside(name).PreviousPath()
-		if _, there, err := s.lstat(path); err != nil {
+		path := s.sibling(name).PreviousPath()
+		if _, exists, err := s.lstat(path); err != nil {
 			return err
-		} else if !there {
+		} else if !exists {
 			continue
 		}
 		if err := s.fs.Remove(path); err != nil {
@@ -244,7 +244,7 @@ func (s *swap) rotate(l *List) error {
 	if !changed {
 		return nil
 	}
-	return s.fs.SyncDir(s.program.Dir())
+	return s.fs.SyncDir(s.binary.Dir())
 }
 
 // discard removes what is prepared. If a Commit stopped between two files, those
@@ -261,27 +261,27 @@ func (s *swap) discard(ctx context.Context) error {
 		if err := s.finishRotation(l); err != nil {
 			return err
 		}
-		waiting, err := s.waiting(l)
+		waiting, err := s.renamePending(l)
 		if err != nil {
 			return err
 		}
 		if !waiting { // all is in place, and nothing in the list is half a Commit
-			return s.clear(s.named(l))
+			return s.clear(s.listedFiles(l))
 		}
-		if err := s.undo(ctx, l); err != nil {
+		if err := s.undoCompanions(ctx, l); err != nil {
 			return err
 		}
 		// From here on it is no preparation any more, for no process: one that
 		// goes on after a crash must not take half of it for a Commit. A rename
 		// needs no room on a full disk.
-		if err := s.fs.Rename(binfile.ListPath(s.program), binfile.RetiredPath(s.program)); err != nil {
+		if err := s.fs.Rename(binfile.ListPath(s.binary), binfile.RetiredPath(s.binary)); err != nil {
 			return err
 		}
-		if err := s.fs.SyncDir(s.program.Dir()); err != nil {
+		if err := s.fs.SyncDir(s.binary.Dir()); err != nil {
 			return err
 		}
 	}
-	return s.clear(s.named(l))
+	return s.clear(s.listedFiles(l))
 }
 
 // finishRotation goes on with a rotation that was interrupted. The older way back
@@ -290,25 +290,25 @@ func (s *swap) discard(ctx context.Context) error {
 // it is due once the server is in place.
 func (s *swap) finishRotation(l *List) error {
 	if l.Back {
-		if waiting, err := s.waiting(l); err != nil || waiting {
+		if waiting, err := s.renamePending(l); err != nil || waiting {
 			return err
 		}
 		return s.rotate(l)
 	}
 	begun := false
 	for _, f := range l.Files {
-		_, there, err := s.lstat(binfile.KeptPath(s.beside(f.Name)))
+		_, exists, err := s.lstat(binfile.KeptPath(s.sibling(f.Name)))
 		if err != nil {
 			return err
 		}
-		begun = begun || f.Keep && !there
+		begun = begun || f.Keep && !exists
 	}
 	for _, name := range l.Drop {
-		_, there, err := s.lstat(s.beside(name).PreviousPath())
+		_, exists, err := s.lstat(s.sibling(name).PreviousPath())
 		if err != nil {
 			return err
 		}
-		begun = begun || !there
+		begun = begun || !exists
 	}
 	if !begun {
 		return nil
@@ -316,22 +316,22 @@ func (s *swap) finishRotation(l *List) error {
 	return s.rotate(l)
 }
 
-// waiting reports whether the server of l is still to be put in place.
-func (s *swap) waiting(l *List) (bool, error) {
-	_, there, err := s.lstat(s.beside(l.Files[len(l.Files)-1].Name).NextPath())
-	return there, err
+// renamePending reports whether the server of l is still to be put in place.
+func (s *swap) renamePending(l *List) (bool, error) {
+	_, exists, err := s.lstat(s.sibling(l.Files[len(l.Files)-1].Name).NextPath())
+	return exists, err
 }
 
-// undo puts back the companions of a server that was not replaced in the end.
-func (s *swap) undo(ctx context.Context, l *List) error {
+// undoCompanions puts back the companions of a server that was not replaced in the end.
+func (s *swap) undoCompanions(ctx context.Context, l *List) error {
 	changed := false
 	for _, f := range l.Files[:len(l.Files)-1] {
-		p := s.beside(f.Name)
-		now, there, err := s.lstat(p.Path)
+		p := s.sibling(f.Name)
+		now, exists, err := s.lstat(p.Path)
 		if err != nil {
 			return err
 		}
-		if !there || f.Old.File(now) {
+		if !exists || f.Old.File(now) {
 			continue
 		}
 		if in, err := s.isNew(ctx, f, now); err != nil {
@@ -343,14 +343,14 @@ func (s *swap) undo(ctx context.Context, l *List) error {
 		if l.Back && f.Keep {
 			from = binfile.KeptPath(p)
 		}
-		back, err := s.putBack(ctx, p, from)
+		restored, err := s.restoreFile(ctx, p, from)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("restore %s: %w", f.Name, err)
 		}
-		changed = changed || back
+		changed = changed || restored
 	}
 	if !changed {
 		return nil
 	}
-	return s.fs.SyncDir(s.program.Dir())
+	return s.fs.SyncDir(s.binary.Dir())
 }

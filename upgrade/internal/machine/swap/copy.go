@@ -24,9 +24,9 @@ type copyJob struct {
 	like string         // whose mode, owner, attributes and capabilities it gets
 }
 
-// make makes a file that is complete and durable, its name excepted. After an
+// createFile makes a file that is complete and durable, its name excepted. After an
 // error it is gone again.
-func (s *swap) make(ctx context.Context, j copyJob) (_ durable.Info, err error) {
+func (s *swap) createFile(ctx context.Context, j copyJob) (_ durable.Info, err error) {
 	like, err := s.fs.Open(j.like)
 	if err != nil {
 		return durable.Info{}, err
@@ -55,7 +55,7 @@ func (s *swap) make(ctx context.Context, j copyJob) (_ durable.Info, err error) 
 	if j.want != "" && digest != j.want {
 		return durable.Info{}, fmt.Errorf("%s instead of %s: %w", digest, j.want, archive.ErrDigest)
 	}
-	if err = s.dress(f, like, j.like); err != nil {
+	if err = s.copyMetadata(f, like, j.like); err != nil {
 		return durable.Info{}, err
 	}
 	// Last, because a change of owner or content would drop them.
@@ -80,12 +80,12 @@ func (s *swap) make(ctx context.Context, j copyJob) (_ durable.Info, err error) 
 // fill gives f its content, and returns the digest of what it has then.
 func fill(ctx context.Context, f durable.File, j copyJob) (archive.Digest, error) {
 	if j.file != nil && f.Share(j.file) == nil {
-		return pump(ctx, io.Discard, f, j.size)
+		return copyAndHash(ctx, io.Discard, f, j.size)
 	}
 	if err := f.Allocate(j.size); err != nil {
 		return "", err
 	}
-	return pump(ctx, f, j.from, j.size)
+	return copyAndHash(ctx, f, j.from, j.size)
 }
 
 // AwaitForks is called between closing a program that was written and starting
@@ -102,9 +102,9 @@ const (
 	chunks    = 4
 )
 
-// pump copies exactly size bytes and returns their digest. Hashing runs beside
+// copyAndHash copies exactly size bytes and returns their digest. Hashing runs beside
 // reading and writing, a few chunks behind.
-func pump(ctx context.Context, dst io.Writer, src io.Reader, size int64) (archive.Digest, error) {
+func copyAndHash(ctx context.Context, dst io.Writer, src io.Reader, size int64) (archive.Digest, error) {
 	src = sched.Yielding(src)
 	free := make(chan []byte, chunks)
 	for range chunks {
@@ -169,7 +169,7 @@ func (s *swap) digest(ctx context.Context, path string) (archive.Digest, durable
 	if err != nil {
 		return "", durable.Info{}, err
 	}
-	d, err := pump(ctx, io.Discard, f, info.Size)
+	d, err := copyAndHash(ctx, io.Discard, f, info.Size)
 	return d, info, err
 }
 

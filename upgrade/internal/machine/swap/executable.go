@@ -84,8 +84,8 @@ func (e *Executable) Restore(ctx context.Context) error {
 // RestoreSoon is Restore for a caller whose journal has it made again until it is
 // durable: a crash may undo the last rename. Where a rollback is undone (back), its
 // target is kept.
-func RestoreSoon(e *Executable, ctx context.Context, p Pair, back bool) error {
-	if back {
+func RestoreSoon(e *Executable, ctx context.Context, p Pair, undoRollback bool) error {
+	if undoRollback {
 		return Exchange(e, ctx, p)
 	}
 	s, err := e.Swap("restore")
@@ -117,7 +117,7 @@ func (e *Executable) platform() archive.Platform {
 type swap struct {
 	fs         durable.FS
 	copier     capabilities.Copier
-	program    binfile.Program
+	binary     binfile.Program
 	companions []binfile.Program
 	former     []string
 	op         string
@@ -125,7 +125,7 @@ type swap struct {
 }
 
 func (e *Executable) Swap(op string) (*swap, error) {
-	s := &swap{fs: e.fs, copier: e.Copier, program: e.Program, former: e.Former, op: op}
+	s := &swap{fs: e.fs, copier: e.Copier, binary: e.Program, former: e.Former, op: op}
 	if s.fs == nil {
 		s.fs = durable.OS{}
 	}
@@ -142,19 +142,19 @@ func (e *Executable) Swap(op string) (*swap, error) {
 		return nil, s.wrap(err)
 	}
 	for _, name := range e.Companions {
-		s.companions = append(s.companions, s.beside(name))
+		s.companions = append(s.companions, s.sibling(name))
 	}
 	return s, nil
 }
 
-// beside returns the file called name in the directory of the program.
-func (s *swap) beside(name string) binfile.Program {
-	return binfile.Program{Path: filepath.Join(s.program.Dir(), name)}
+// sibling returns the file called name in the directory of the program.
+func (s *swap) sibling(name string) binfile.Program {
+	return binfile.Program{Path: filepath.Join(s.binary.Dir(), name)}
 }
 
 func (s *swap) wrap(err error) error {
 	if err != nil {
-		return fmt.Errorf("upgrade: %s %s: %w", s.op, s.program.Path, err)
+		return fmt.Errorf("upgrade: %s %s: %w", s.op, s.binary.Path, err)
 	}
 	return nil
 }

@@ -13,7 +13,7 @@ import (
 // away during the first.
 type HalfCommit struct {
 	e       *Executable
-	pending pending
+	pending pendingCommit
 }
 
 // Advance makes the first half of Commit: everything but the rename of the program.
@@ -24,13 +24,13 @@ func Advance(e *Executable, ctx context.Context) (*HalfCommit, error) {
 	if err != nil {
 		return nil, err
 	}
-	before, _, err := s.lstat(s.program.NextPath())
+	before, _, err := s.lstat(s.binary.NextPath())
 	if err != nil {
 		return nil, s.wrap(err)
 	}
 	p, err := s.advance(ctx)
 	if err == nil && p.server != nil {
-		err = s.stamp(ctx, p.server, binfile.StampOf(before))
+		err = s.restamp(ctx, p.server, binfile.StampOf(before))
 	}
 	if err != nil {
 		return nil, s.wrap(err)
@@ -38,10 +38,10 @@ func Advance(e *Executable, ctx context.Context) (*HalfCommit, error) {
 	return &HalfCommit{e, p}, nil
 }
 
-// stamp notes what is to be put in place as it is now, so that the other half need not
+// restamp notes what is to be put in place as it is now, so that the other half need not
 // read it. It was read since it was as before.
-func (s *swap) stamp(ctx context.Context, f *listFile, before binfile.Stamp) error {
-	path := s.beside(f.Name).NextPath()
+func (s *swap) restamp(ctx context.Context, f *listFile, before binfile.Stamp) error {
+	path := s.sibling(f.Name).NextPath()
 	for try := 0; ; try++ {
 		next, err := s.fs.Lstat(path)
 		if err == nil && !before.File(next) {

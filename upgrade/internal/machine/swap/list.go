@@ -50,9 +50,9 @@ const (
 // torn, is no file, or a newer program wrote it. What such a list was about is swept. A list
 // that is retired is never Complete.
 func (s *swap) loadList() (*List, error) {
-	l, err := s.readList(binfile.ListPath(s.program))
+	l, err := s.readList(binfile.ListPath(s.binary))
 	if l == nil && err == nil {
-		if l, err = s.readList(binfile.RetiredPath(s.program)); l != nil {
+		if l, err = s.readList(binfile.RetiredPath(s.binary)); l != nil {
 			l.Complete = false
 		}
 	}
@@ -79,15 +79,15 @@ func (s *swap) readList(path string) (*List, error) {
 	if json.Unmarshal(data, &l) != nil || l.Format != listFormat || len(l.Files) == 0 {
 		return nil, nil
 	}
-	if server := &l.Files[len(l.Files)-1].Name; *server == string([]rune(s.program.Base())) {
-		*server = s.program.Base() // JSON has replaced the bytes that are not UTF-8
+	if server := &l.Files[len(l.Files)-1].Name; *server == string([]rune(s.binary.Base())) {
+		*server = s.binary.Base() // JSON has replaced the bytes that are not UTF-8
 	}
 	for _, name := range l.names() {
-		if name != s.program.Base() && !plainName(name) {
+		if name != s.binary.Base() && !plainName(name) {
 			return nil, nil
 		}
 	}
-	if l.Files[len(l.Files)-1].Name != s.program.Base() {
+	if l.Files[len(l.Files)-1].Name != s.binary.Base() {
 		return nil, nil
 	}
 	return &l, nil
@@ -113,8 +113,8 @@ func (s *swap) storeList(l *List) error {
 	if err != nil {
 		return err
 	}
-	path := binfile.ListPath(s.program)
-	temp := binfile.RetiredPath(s.program)
+	path := binfile.ListPath(s.binary)
+	temp := binfile.RetiredPath(s.binary)
 	if err := s.remove(temp); err != nil {
 		return err
 	}
@@ -135,7 +135,7 @@ func (s *swap) storeList(l *List) error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("write the list of prepared files: %w", err), s.remove(temp))
 	}
-	return s.fs.SyncDir(s.program.Dir())
+	return s.fs.SyncDir(s.binary.Dir())
 }
 
 // remove removes a name that may not be there. Something else under it, such as
@@ -145,7 +145,7 @@ func (s *swap) remove(paths ...string) error {
 	for _, path := range paths {
 		info, err := s.fs.Lstat(path)
 		if err == nil && !info.Mode.IsRegular() {
-			err = binfile.NotOurs(path, info.Mode)
+			err = binfile.NotRegularError(path, info.Mode)
 		}
 		if err == nil {
 			err = s.fs.Remove(path)

@@ -16,20 +16,20 @@ import (
 // modeBits are what chmod can set. An archive has no say in them.
 const modeBits = fs.ModePerm | fs.ModeSetuid | fs.ModeSetgid | fs.ModeSticky
 
-// dress gives f the owner, mode and extended attributes of like, in the order
+// copyMetadata gives f the owner, mode and extended attributes of like, in the order
 // in which one does not undo the other. Capabilities come later.
-func (s *swap) dress(f, like durable.File, name string) error {
+func (s *swap) copyMetadata(f, like durable.File, name string) error {
 	old, err := like.Stat()
 	if err != nil {
 		return err
 	}
-	if err := s.own(f, old, name); err != nil {
+	if err := s.copyOwner(f, old, name); err != nil {
 		return err
 	}
 	if err := f.Chmod(old.Mode & modeBits); err != nil {
 		return err
 	}
-	if err := s.attributes(f, like, name); err != nil {
+	if err := s.copyXattrs(f, like, name); err != nil {
 		return err
 	}
 	now, err := f.Stat()
@@ -42,7 +42,7 @@ func (s *swap) dress(f, like durable.File, name string) error {
 	return nil
 }
 
-func (s *swap) own(f durable.File, old durable.Info, name string) error {
+func (s *swap) copyOwner(f durable.File, old durable.Info, name string) error {
 	now, err := f.Stat()
 	if err != nil || now.UID == old.UID && now.GID == old.GID {
 		return err
@@ -77,9 +77,9 @@ const (
 	attrSELinux    = "security.selinux"    // the policy's
 )
 
-// attributes makes the extended attributes of f those of like: an inherited
+// copyXattrs makes the extended copyXattrs of f those of like: an inherited
 // access list would give rights that the old file did not give.
-func (s *swap) attributes(f, like durable.File, name string) error {
+func (s *swap) copyXattrs(f, like durable.File, name string) error {
 	want, err := like.Xattrs()
 	if err != nil {
 		return err

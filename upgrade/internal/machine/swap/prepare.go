@@ -56,30 +56,30 @@ func (s *swap) targets(ctx context.Context, p archive.Platform, files map[string
 	if ctx.Err() != nil {
 		return nil, nil, context.Cause(ctx)
 	}
-	server, ok := files[s.program.Base()]
+	server, ok := files[s.binary.Base()]
 	if !ok {
-		return nil, nil, fmt.Errorf("the release has no file bin/%s/%s: %w", p, s.program.Base(), fs.ErrNotExist)
+		return nil, nil, fmt.Errorf("the release has no file bin/%s/%s: %w", p, s.binary.Base(), fs.ErrNotExist)
 	}
-	info, err := s.fs.Lstat(s.program.Path)
+	info, err := s.fs.Lstat(s.binary.Path)
 	if err != nil {
 		return nil, nil, err
 	}
 	if !info.Mode.IsRegular() {
 		return nil, nil, fmt.Errorf("it is not a regular file but %v; resolve links before (FindProgram does): %w", info.Mode.Type(), fs.ErrInvalid)
 	}
-	same, err := s.sameAs(ctx, s.program.Path, info, server, open)
+	same, err := s.hasContent(ctx, s.binary.Path, info, server, open)
 	if err != nil {
 		return nil, nil, err
 	}
 	for _, c := range s.companions {
-		info, there, err := s.lstat(c.Path)
+		info, exists, err := s.lstat(c.Path)
 		if err != nil {
 			return nil, nil, err
 		}
 		file, ok := files[c.Base()]
 		switch {
 		case slices.Contains(s.former, c.Base()):
-		case !there:
+		case !exists:
 			s.note("companion %s is not installed next to the server; skipped.", c.Base())
 		case !info.Mode.IsRegular():
 			s.note("companion %s is not a regular file but %v; skipped.", c.Base(), info.Mode.Type())
@@ -97,16 +97,16 @@ func (s *swap) targets(ctx context.Context, p archive.Platform, files map[string
 	}
 	// A server replaced by itself displaces nothing: going back must still lead
 	// to the one before, companions included.
-	return append(ts, target{Program: s.program, file: server, old: info, keep: !same}), drop, nil
+	return append(ts, target{Program: s.binary, file: server, old: info, keep: !same}), drop, nil
 }
 
-// sameAs reports whether path has the content of file.
-func (s *swap) sameAs(ctx context.Context, path string, info durable.Info, file archive.File, open openFunc) (bool, error) {
+// hasContent reports whether path has the content of file.
+func (s *swap) hasContent(ctx context.Context, path string, info durable.Info, file archive.File, open openFunc) (bool, error) {
 	if info.Size != file.Size {
 		return false, nil
 	}
-	if binfile.StampOf(binfile.Info(s.program)).File(info) { // the running file, whose digest is taken once
-		if running, err := s.program.Digest(ctx); err == nil && running != file.Digest {
+	if binfile.StampOf(binfile.Info(s.binary)).File(info) { // the running file, whose digest is taken once
+		if running, err := s.binary.Digest(ctx); err == nil && running != file.Digest {
 			return false, nil
 		}
 	}
@@ -124,22 +124,22 @@ func (s *swap) sameAs(ctx context.Context, path string, info durable.Info, file 
 }
 
 // prepareAll prepares the targets as l has it; make makes the new file of one.
-func (s *swap) prepareAll(ctx context.Context, targets []target, l *List, make func(target) (durable.Info, error)) (Prepared, error) {
-	if err := s.prepareEach(ctx, targets, l, make); err != nil {
+func (s *swap) prepareAll(ctx context.Context, targets []target, l *List, create func(target) (durable.Info, error)) (Prepared, error) {
+	if err := s.prepareEach(ctx, targets, l, create); err != nil {
 		// What is half made goes, even if it is the context that ended this.
-		if derr := s.clear(s.all(targets)); derr != nil {
+		if derr := s.clear(s.targetFiles(targets)); derr != nil {
 			err = errors.Join(err, derr)
 		}
 		return Prepared{}, s.wrap(err)
 	}
-	return Prepared{Program: targets[len(targets)-1].file.Digest, Path: s.program.NextPath(), Notes: s.notes}, nil
+	return Prepared{Program: targets[len(targets)-1].file.Digest, Path: s.binary.NextPath(), Notes: s.notes}, nil
 }
 
 // slowToRead is the size from which it is cheaper to wait until the stamp of a new file has
 // settled than to have Commit read the file again.
 const slowToRead = 16 << 20
 
-func (s *swap) prepareEach(ctx context.Context, targets []target, l *List, make func(target) (durable.Info, error)) error {
+func (s *swap) prepareEach(ctx context.Context, targets []target, l *List, create func(target) (durable.Info, error)) error {
 	l.Format = listFormat
 	for _, t := range targets {
 		l.Files = append(l.Files, listFile{Name: t.Base(), Digest: t.file.Digest, Size: t.file.Size, Mode: t.mode})
@@ -157,7 +157,7 @@ func (s *swap) prepareEach(ctx context.Context, targets []target, l *List, make 
 		}
 	}
 	for i, t := range targets {
-		next, err := make(t)
+		next, err := create(t)
 		if err == nil && next.Size >= slowToRead {
 			err = wait.For(ctx, binfile.Settle-max(0, time.Since(next.Changed)))
 		}
@@ -174,7 +174,7 @@ func (s *swap) prepareEach(ctx context.Context, targets []target, l *List, make 
 		}
 		l.Files[i].Old = binfile.StampOf(old)
 	}
-	if err := s.fs.SyncDir(s.program.Dir()); err != nil {
+	if err := s.fs.SyncDir(s.binary.Dir()); err != nil {
 		return err
 	}
 	l.Complete = true
@@ -190,7 +190,7 @@ func (s *swap) copyNext(ctx context.Context, t target, r io.ReadSeeker) (durable
 	if r, ok := r.(interface{ Blocks() syscall.Conn }); ok { // of an archive.Dir
 		j.file = r.Blocks()
 	}
-	return s.make(ctx, j)
+	return s.createFile(ctx, j)
 }
 
 // unhashed returns a reader of all of r that leaves comparing the digest to the
@@ -213,11 +213,11 @@ func unhashed(r io.ReadSeeker) (io.Reader, error) {
 // keep gives what lies at p.Path a second name, or makes a copy of it where the
 // kernel refuses that. It reports false if the previous file is that already.
 func (s *swap) keep(ctx context.Context, p binfile.Program, old durable.Info) (bool, error) {
-	previous, there, err := s.lstat(p.PreviousPath())
+	previous, exists, err := s.lstat(p.PreviousPath())
 	if err != nil {
 		return false, err
 	}
-	if there && previous.Same(old) {
+	if exists && previous.Same(old) {
 		return false, nil
 	}
 	err = s.fs.Link(p.Path, binfile.KeptPath(p))
@@ -227,23 +227,23 @@ func (s *swap) keep(ctx context.Context, p binfile.Program, old durable.Info) (b
 	if !linkRefused(err) {
 		return false, err
 	}
-	if there {
-		same, err := s.sameFile(ctx, p.Path, p.PreviousPath())
+	if exists {
+		same, err := s.equalFiles(ctx, p.Path, p.PreviousPath())
 		if err != nil || same {
 			return false, err
 		}
 	}
-	why := err
-	if err := s.clone(ctx, p, p.Path, binfile.KeptPath(p)); err != nil {
+	linkErr := err
+	if err := s.copyFile(ctx, p, p.Path, binfile.KeptPath(p)); err != nil {
 		return false, err
 	}
-	s.note("the kernel does not let this process make a hard link to %s (%v); the previous binary is kept as a copy.", p.Base(), ErrnoOf(why))
+	s.note("the kernel does not let this process make a hard link to %s (%v); the previous binary is kept as a copy.", p.Base(), ErrnoOf(linkErr))
 	return true, nil
 }
 
-// clone copies from to a new file called to, with everything the file has. It is
+// copyFile copies from to a new file called to, with everything the file has. It is
 // made under the one name that capabilities may be given to.
-func (s *swap) clone(ctx context.Context, p binfile.Program, from, to string) error {
+func (s *swap) copyFile(ctx context.Context, p binfile.Program, from, to string) error {
 	f, err := s.fs.Open(from)
 	if err != nil {
 		return err
@@ -253,7 +253,7 @@ func (s *swap) clone(ctx context.Context, p binfile.Program, from, to string) er
 	if err != nil {
 		return err
 	}
-	if _, err := s.make(ctx, copyJob{to: p.NextPath(), from: f, size: info.Size, like: from}); err != nil {
+	if _, err := s.createFile(ctx, copyJob{to: p.NextPath(), from: f, size: info.Size, like: from}); err != nil {
 		return err
 	}
 	if to == p.NextPath() {
@@ -262,9 +262,9 @@ func (s *swap) clone(ctx context.Context, p binfile.Program, from, to string) er
 	return s.fs.Rename(p.NextPath(), to)
 }
 
-// sameFile reports whether two files have the same content, mode and
+// equalFiles reports whether two files have the same content, mode and
 // capabilities. Owners may differ: a copy exists where the owner could not be kept.
-func (s *swap) sameFile(ctx context.Context, a, b string) (bool, error) {
+func (s *swap) equalFiles(ctx context.Context, a, b string) (bool, error) {
 	fa, err := s.fs.Open(a)
 	if err != nil {
 		return false, err

@@ -35,20 +35,20 @@ func (s *swap) previous(ctx context.Context) (archive.Digest, error) {
 
 // previousPath is where the file lies that Restore would put back.
 func (s *swap) previousPath() (string, error) {
-	path := s.program.PreviousPath()
+	path := s.binary.PreviousPath()
 	l, err := s.loadList()
 	if err != nil {
 		return "", err
 	}
 	if l != nil && l.Complete && l.Back {
-		waiting, err := s.waiting(l)
+		waiting, err := s.renamePending(l)
 		if err != nil {
 			return "", err
 		}
-		if _, there, err := s.lstat(binfile.KeptPath(s.program)); err != nil {
+		if _, exists, err := s.lstat(binfile.KeptPath(s.binary)); err != nil {
 			return "", err
-		} else if there && !waiting { // a Commit that ended before its last step, which Restore makes first
-			path = binfile.KeptPath(s.program)
+		} else if exists && !waiting { // a Commit that ended before its last step, which Restore makes first
+			path = binfile.KeptPath(s.binary)
 		}
 	}
 	return path, nil
@@ -70,8 +70,8 @@ func OriginOfPrevious(e *Executable, ctx context.Context, p Pair) (Origin, error
 
 // origin says whose bytes lie at path, as p knows them.
 func (s *swap) origin(ctx context.Context, path string, p Pair) (Origin, error) {
-	info, there, err := s.lstat(path)
-	if err != nil || !there {
+	info, exists, err := s.lstat(path)
+	if err != nil || !exists {
 		return Missing, err
 	}
 	return p.Origin(info, func() (archive.Digest, error) {
@@ -92,30 +92,30 @@ func (e *Executable) PrepareBack(ctx context.Context) (Prepared, error) {
 		return Prepared{}, s.wrap(err)
 	}
 	var targets []target
-	for _, p := range slices.Concat(s.companions, []binfile.Program{s.program}) {
-		t, err := s.backTarget(ctx, p)
+	for _, p := range slices.Concat(s.companions, []binfile.Program{s.binary}) {
+		t, err := s.rollbackTarget(ctx, p)
 		switch {
 		case err == nil:
 			targets = append(targets, t)
-		case errors.Is(err, fs.ErrNotExist) && p.Path != s.program.Path:
+		case errors.Is(err, fs.ErrNotExist) && p.Path != s.binary.Path:
 		default:
 			return Prepared{}, s.wrap(err)
 		}
 	}
-	return s.prepareAll(ctx, targets, &List{Back: true}, func(t target) (durable.Info, error) { return s.secondName(ctx, t) })
+	return s.prepareAll(ctx, targets, &List{Back: true}, func(t target) (durable.Info, error) { return s.linkPrevious(ctx, t) })
 }
 
-// backTarget is p with its previous file as the new one.
-func (s *swap) backTarget(ctx context.Context, p binfile.Program) (target, error) {
+// rollbackTarget is p with its previous file as the new one.
+func (s *swap) rollbackTarget(ctx context.Context, p binfile.Program) (target, error) {
 	now, err := s.fs.Lstat(p.Path)
 	if err != nil {
 		return target{}, err
 	}
-	previous, there, err := s.lstat(p.PreviousPath())
+	previous, exists, err := s.lstat(p.PreviousPath())
 	switch {
 	case err != nil:
 		return target{}, err
-	case !there:
+	case !exists:
 		return target{}, fmt.Errorf("no previous binary is kept of %s: %w", p.Base(), fs.ErrNotExist)
 	case !now.Mode.IsRegular():
 		return target{}, fmt.Errorf("%s is not a regular file but %v: %w", p.Path, now.Mode.Type(), fs.ErrInvalid)
@@ -127,20 +127,20 @@ func (s *swap) backTarget(ctx context.Context, p binfile.Program) (target, error
 	if t.file.Digest, _, err = s.digest(ctx, p.PreviousPath()); err != nil {
 		return t, err
 	}
-	is, _, err := s.digest(ctx, p.Path)
-	t.keep = is != t.file.Digest // what is displaced by itself would be no way back
+	installed, _, err := s.digest(ctx, p.Path)
+	t.keep = installed != t.file.Digest // what is displaced by itself would be no way back
 	return t, err
 }
 
-// secondName gives the previous file of t the name that Commit puts in place.
-func (s *swap) secondName(ctx context.Context, t target) (durable.Info, error) {
+// linkPrevious gives the previous file of t the name that Commit puts in place.
+func (s *swap) linkPrevious(ctx context.Context, t target) (durable.Info, error) {
 	previous, err := s.fs.Lstat(t.PreviousPath())
 	if err != nil {
 		return durable.Info{}, err
 	}
 	switch {
 	case previous.Same(t.old): // a rename between two names of one file does nothing
-	case !s.runs(previous) && sysinfo.Locked(t.PreviousPath()): // the next process would be one beside that server
+	case !s.isRunning(previous) && sysinfo.Locked(t.PreviousPath()): // the next process would be one beside that server
 		s.note("another server still runs from the previous %s; a copy of it is put in place.", t.Base())
 	default:
 		err = s.fs.Link(t.PreviousPath(), t.NextPath())
@@ -157,12 +157,12 @@ func (s *swap) secondName(ctx context.Context, t target) (durable.Info, error) {
 		return durable.Info{}, err
 	}
 	defer f.Close()
-	return s.make(ctx, copyJob{to: t.NextPath(), from: f, size: t.file.Size, want: t.file.Digest, like: t.PreviousPath()})
+	return s.createFile(ctx, copyJob{to: t.NextPath(), from: f, size: t.file.Size, want: t.file.Digest, like: t.PreviousPath()})
 }
 
-// runs reports whether this very server was started from the file.
-func (s *swap) runs(file durable.Info) bool {
-	own := s.program.Info
+// isRunning reports whether this very server was started from the file.
+func (s *swap) isRunning(file durable.Info) bool {
+	own := s.binary.Info
 	return own != nil && file.Same(durable.InfoOf(own))
 }
 
@@ -185,7 +185,7 @@ func (s *swap) forget(ctx context.Context) error {
 		return err
 	}
 	if l != nil && l.Complete {
-		waiting, err := s.waiting(l)
+		waiting, err := s.renamePending(l)
 		if err == nil && waiting {
 			err = fmt.Errorf("a binary is prepared; commit or discard it first: %w", fs.ErrExist)
 		}
@@ -196,19 +196,19 @@ func (s *swap) forget(ctx context.Context) error {
 	if err := s.discard(ctx); err != nil {
 		return err
 	}
-	for _, ps := range [][]binfile.Program{{s.program}, s.companions} {
-		gone := false
+	for _, ps := range [][]binfile.Program{{s.binary}, s.companions} {
+		removed := false
 		for _, p := range ps {
-			_, there, err := s.lstat(p.PreviousPath())
-			if err == nil && there {
-				gone, err = true, s.remove(p.PreviousPath())
+			_, exists, err := s.lstat(p.PreviousPath())
+			if err == nil && exists {
+				removed, err = true, s.remove(p.PreviousPath())
 			}
 			if err != nil {
 				return err
 			}
 		}
-		if gone {
-			if err := s.fs.SyncDir(s.program.Dir()); err != nil {
+		if removed {
+			if err := s.fs.SyncDir(s.binary.Dir()); err != nil {
 				return err
 			}
 		}

@@ -14,65 +14,65 @@ import (
 // restore puts the previous files in place. They stay the previous ones, so that
 // it can be repeated, unless there is no room for that. Where it does not last, a
 // crash may undo that of the program.
-func (s *swap) restore(ctx context.Context, lasts bool) error {
+func (s *swap) restore(ctx context.Context, syncDir bool) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	previous, there, err := s.lstat(s.program.PreviousPath())
+	previous, exists, err := s.lstat(s.binary.PreviousPath())
 	if err != nil {
 		return err
 	}
-	if !there {
+	if !exists {
 		return fmt.Errorf("no previous binary is kept: %w", fs.ErrNotExist)
 	}
 	if !previous.Mode.IsRegular() {
-		return fmt.Errorf("%s is not a regular file but %v: %w", s.program.PreviousPath(), previous.Mode.Type(), fs.ErrInvalid)
+		return fmt.Errorf("%s is not a regular file but %v: %w", s.binary.PreviousPath(), previous.Mode.Type(), fs.ErrInvalid)
 	}
 	if err := s.discard(ctx); err != nil {
 		return err
 	}
-	return s.PutAllBack(ctx, lasts)
+	return s.PutAllBack(ctx, syncDir)
 }
 
 // PutAllBack puts the previous files in place, the server last.
-func (s *swap) PutAllBack(ctx context.Context, lasts bool) error {
+func (s *swap) PutAllBack(ctx context.Context, syncDir bool) error {
 	changed := false
 	for _, c := range s.companions {
-		if _, there, err := s.lstat(c.Path); err != nil {
+		if _, exists, err := s.lstat(c.Path); err != nil {
 			return err
-		} else if !there {
+		} else if !exists {
 			continue // taken away since; the server runs without
 		}
-		back, err := s.putBack(ctx, c, c.PreviousPath())
+		restored, err := s.restoreFile(ctx, c, c.PreviousPath())
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("companion %s: %w", c.Base(), err)
 		}
-		changed = changed || back
+		changed = changed || restored
 	}
 	if changed {
-		if err := s.fs.SyncDir(s.program.Dir()); err != nil {
+		if err := s.fs.SyncDir(s.binary.Dir()); err != nil {
 			return err
 		}
 	}
-	if _, err := s.putBack(ctx, s.program, s.program.PreviousPath()); err != nil || !lasts {
+	if _, err := s.restoreFile(ctx, s.binary, s.binary.PreviousPath()); err != nil || !syncDir {
 		return err
 	}
-	return s.fs.SyncDir(s.program.Dir())
+	return s.fs.SyncDir(s.binary.Dir())
 }
 
-// putBack gives the file at from the name of p, by one rename of a second name or
+// restoreFile gives the file at from the name of p, by one rename of a second name or
 // copy of it; of the file itself, where the disk has no room for either. It reports
 // false if it has that name already.
-func (s *swap) putBack(ctx context.Context, p binfile.Program, from string) (bool, error) {
+func (s *swap) restoreFile(ctx context.Context, p binfile.Program, from string) (bool, error) {
 	previous, err := s.fs.Lstat(from)
 	if err != nil {
 		return false, err
 	}
-	now, there, err := s.lstat(p.Path)
+	now, exists, err := s.lstat(p.Path)
 	if err != nil {
 		return false, err
 	}
-	if there && now.Same(previous) { // a rename between two names of one file does nothing
+	if exists && now.Same(previous) { // a rename between two names of one file does nothing
 		return false, nil
 	}
 	if err := s.remove(p.NextPath()); err != nil {
@@ -80,7 +80,7 @@ func (s *swap) putBack(ctx context.Context, p binfile.Program, from string) (boo
 	}
 	err = s.fs.Link(from, p.NextPath())
 	if linkRefused(err) {
-		err = s.clone(ctx, p, from, p.NextPath())
+		err = s.copyFile(ctx, p, from, p.NextPath())
 	}
 	second := p.NextPath()
 	if durable.NoRoom(err) {
@@ -105,44 +105,44 @@ func (s *swap) sweep(ctx context.Context) error {
 		return err
 	}
 	if l == nil || !l.Complete {
-		return s.clear(s.named(l))
+		return s.clear(s.listedFiles(l))
 	}
 	waiting := false
 	for _, f := range l.Files {
-		_, there, err := s.lstat(s.beside(f.Name).NextPath())
+		_, exists, err := s.lstat(s.sibling(f.Name).NextPath())
 		if err != nil {
 			return err
 		}
-		waiting = waiting || there
+		waiting = waiting || exists
 	}
 	if !waiting { // committed, or discarded: only the list was left to remove
 		if err := s.finishRotation(l); err != nil {
 			return err
 		}
-		return s.clear(s.named(l))
+		return s.clear(s.listedFiles(l))
 	}
 	listed := func(p binfile.Program) bool {
 		return slices.ContainsFunc(l.Files, func(f listFile) bool { return f.Name == p.Base() })
 	}
-	if err := s.remove(binfile.RetiredPath(s.program)); err != nil {
+	if err := s.remove(binfile.RetiredPath(s.binary)); err != nil {
 		return err
 	}
-	return s.removeAll(slices.DeleteFunc(s.named(nil), listed))
+	return s.removePrepared(slices.DeleteFunc(s.listedFiles(nil), listed))
 }
 
-// named returns the files that the list and the configuration name.
-func (s *swap) named(l *List) []binfile.Program {
-	ps := slices.Concat(s.companions, []binfile.Program{s.program})
+// listedFiles returns the files that the list and the configuration name.
+func (s *swap) listedFiles(l *List) []binfile.Program {
+	ps := slices.Concat(s.companions, []binfile.Program{s.binary})
 	if l != nil {
 		for _, f := range l.Files {
-			ps = append(ps, s.beside(f.Name))
+			ps = append(ps, s.sibling(f.Name))
 		}
 	}
 	return ps
 }
 
-func (s *swap) all(targets []target) []binfile.Program {
-	ps := s.named(nil)
+func (s *swap) targetFiles(targets []target) []binfile.Program {
+	ps := s.listedFiles(nil)
 	for _, t := range targets {
 		ps = append(ps, t.Program)
 	}
@@ -152,31 +152,31 @@ func (s *swap) all(targets []target) []binfile.Program {
 // clear removes everything prepared for ps and then, once that is durable, the
 // list, which until then says what has to go.
 func (s *swap) clear(ps []binfile.Program) error {
-	if err := s.removeAll(ps); err != nil {
+	if err := s.removePrepared(ps); err != nil {
 		return err
 	}
-	paths := []string{binfile.RetiredPath(s.program), binfile.ListPath(s.program)}
-	any := false
+	paths := []string{binfile.RetiredPath(s.binary), binfile.ListPath(s.binary)}
+	found := false
 	for _, path := range paths {
-		_, there, err := s.lstat(path)
+		_, exists, err := s.lstat(path)
 		if err != nil {
 			return err
 		}
-		any = any || there
+		found = found || exists
 	}
-	if !any {
+	if !found {
 		return nil
 	}
-	if err := s.fs.SyncDir(s.program.Dir()); err != nil {
+	if err := s.fs.SyncDir(s.binary.Dir()); err != nil {
 		return err
 	}
 	if err := s.remove(paths...); err != nil {
 		return err
 	}
-	return s.fs.SyncDir(s.program.Dir())
+	return s.fs.SyncDir(s.binary.Dir())
 }
 
-func (s *swap) removeAll(ps []binfile.Program) error {
+func (s *swap) removePrepared(ps []binfile.Program) error {
 	var errs []error
 	for _, p := range ps {
 		errs = append(errs, s.remove(p.NextPath(), binfile.KeptPath(p)))

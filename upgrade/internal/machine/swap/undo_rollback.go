@@ -22,12 +22,12 @@ func (s *swap) exchange(ctx context.Context, p Pair) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	is, err := s.origin(ctx, s.program.Path, p)
-	if err == nil && is == OldProgram {
+	installed, err := s.origin(ctx, s.binary.Path, p)
+	if err == nil && installed == OldProgram {
 		_, err = s.keepTarget(ctx, p)
 		return err
 	}
-	if _, there, err := s.lstat(s.program.PreviousPath()); err == nil && !there {
+	if _, exists, err := s.lstat(s.binary.PreviousPath()); err == nil && !exists {
 		return s.restore(ctx, true) // which says so
 	}
 	if err == nil {
@@ -36,7 +36,7 @@ func (s *swap) exchange(ctx context.Context, p Pair) error {
 	if err != nil {
 		// To serve again comes first. The file that says that all are aside goes
 		// before the others do.
-		if err := s.remove(binfile.KeptPath(s.program)); err != nil {
+		if err := s.remove(binfile.KeptPath(s.binary)); err != nil {
 			return err
 		}
 		return s.restore(ctx, true)
@@ -57,10 +57,10 @@ func (s *swap) SetAside(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if _, there, err := s.lstat(binfile.KeptPath(s.program)); err != nil {
+	if _, exists, err := s.lstat(binfile.KeptPath(s.binary)); err != nil {
 		return err
-	} else if there && l == nil {
-		if aside, err := s.same(ctx, s.program.Path, binfile.KeptPath(s.program)); err != nil || aside {
+	} else if exists && l == nil {
+		if aside, err := s.sameOrEqual(ctx, s.binary.Path, binfile.KeptPath(s.binary)); err != nil || aside {
 			return err
 		}
 	}
@@ -68,43 +68,43 @@ func (s *swap) SetAside(ctx context.Context) error {
 		return err
 	}
 	for _, p := range s.companions {
-		now, there, err := s.lstat(p.Path)
+		now, exists, err := s.lstat(p.Path)
 		if err != nil {
 			return err
 		}
-		_, was, err := s.lstat(p.PreviousPath())
+		_, hasPrevious, err := s.lstat(p.PreviousPath())
 		if err != nil {
 			return err
 		}
-		if !there || !was {
+		if !exists || !hasPrevious {
 			continue // it stays as it is
 		}
 		if _, err := s.keep(ctx, p, now); err != nil {
 			return err
 		}
 	}
-	if err := s.fs.SyncDir(s.program.Dir()); err != nil {
+	if err := s.fs.SyncDir(s.binary.Dir()); err != nil {
 		return err
 	}
-	now, err := s.fs.Lstat(s.program.Path)
+	now, err := s.fs.Lstat(s.binary.Path)
 	if err != nil {
 		return err
 	}
-	if _, err := s.keep(ctx, s.program, now); err != nil {
+	if _, err := s.keep(ctx, s.binary, now); err != nil {
 		return err
 	}
-	return s.fs.SyncDir(s.program.Dir())
+	return s.fs.SyncDir(s.binary.Dir())
 }
 
 // rotateAside makes what is aside the previous files, once what was put in their
 // place is durable; the server last, which says that there is something to do.
 func (s *swap) rotateAside() error {
-	for _, ps := range [][]binfile.Program{s.companions, {s.program}} {
+	for _, ps := range [][]binfile.Program{s.companions, {s.binary}} {
 		var l List
 		for _, p := range ps {
-			if _, there, err := s.lstat(binfile.KeptPath(p)); err != nil {
+			if _, exists, err := s.lstat(binfile.KeptPath(p)); err != nil {
 				return err
-			} else if there {
+			} else if exists {
 				l.Files = append(l.Files, listFile{Name: p.Base(), Keep: true})
 			}
 		}
@@ -136,21 +136,21 @@ func (s *swap) keepTarget(ctx context.Context, p Pair) (bool, error) {
 			return false, err
 		}
 	}
-	aside, err := s.origin(ctx, binfile.KeptPath(s.program), p)
+	aside, err := s.origin(ctx, binfile.KeptPath(s.binary), p)
 	if err == nil && aside == NewProgram {
-		if err = s.fs.SyncDir(s.program.Dir()); err == nil {
+		if err = s.fs.SyncDir(s.binary.Dir()); err == nil {
 			err = s.rotateAside()
 		}
 	}
 	if err != nil {
 		return false, err
 	}
-	kept, err := s.origin(ctx, s.program.PreviousPath(), p)
+	kept, err := s.origin(ctx, s.binary.PreviousPath(), p)
 	return kept == NewProgram, err
 }
 
-// same reports whether a and b are names of one file, or equal.
-func (s *swap) same(ctx context.Context, a, b string) (bool, error) {
+// sameOrEqual reports whether a and b are names of one file, or equal.
+func (s *swap) sameOrEqual(ctx context.Context, a, b string) (bool, error) {
 	ia, err := s.fs.Lstat(a)
 	if err != nil {
 		return false, err
@@ -159,5 +159,5 @@ func (s *swap) same(ctx context.Context, a, b string) (bool, error) {
 	if err != nil || ia.Same(ib) {
 		return err == nil, err
 	}
-	return s.sameFile(ctx, a, b)
+	return s.equalFiles(ctx, a, b)
 }

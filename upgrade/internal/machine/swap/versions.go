@@ -33,19 +33,19 @@ func (s *swap) keepVersion(ctx context.Context, v binfile.Version, previous bool
 			}
 		}
 	}()
-	if _, there, err := s.lstat(binfile.VersionPath(s.program, v)); err != nil || there {
+	if _, exists, err := s.lstat(binfile.VersionPath(s.binary, v)); err != nil || exists {
 		return err
 	}
-	for _, p := range slices.Concat(s.companions, []binfile.Program{s.program}) {
+	for _, p := range slices.Concat(s.companions, []binfile.Program{s.binary}) {
 		from, to := p.Path, binfile.VersionPath(p, v)
 		if previous {
 			from = p.PreviousPath()
 		}
-		info, there, err := s.lstat(from)
+		info, exists, err := s.lstat(from)
 		switch {
 		case err != nil:
 			return err
-		case (!there || !info.Mode.IsRegular()) && p.Path != s.program.Path:
+		case (!exists || !info.Mode.IsRegular()) && p.Path != s.binary.Path:
 			continue
 		}
 		if err := s.remove(to); err != nil { // of a call that was interrupted
@@ -54,13 +54,13 @@ func (s *swap) keepVersion(ctx context.Context, v binfile.Version, previous bool
 		made = append(made, to)
 		err = s.fs.Link(from, to)
 		if linkRefused(err) {
-			err = s.clone(ctx, p, from, to)
+			err = s.copyFile(ctx, p, from, to)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return s.fs.SyncDir(s.program.Dir())
+	return s.fs.SyncDir(s.binary.Dir())
 }
 
 // DigestOfVersion reads what is kept as v. If that is another program the error wraps
@@ -70,7 +70,7 @@ func DigestOfVersion(e *Executable, ctx context.Context, v binfile.Version) (arc
 	if err != nil {
 		return "", err
 	}
-	path := binfile.VersionPath(s.program, v)
+	path := binfile.VersionPath(s.binary, v)
 	d, _, err := s.digest(ctx, path)
 	if err == nil && !v.Is(d) {
 		err = fmt.Errorf("%s has %s: %w", path, d, ErrChanged)
@@ -89,24 +89,24 @@ func RecallVersion(e *Executable, ctx context.Context, v binfile.Version) error 
 }
 
 func (s *swap) recallVersion(ctx context.Context, v binfile.Version) error {
-	if _, err := s.fs.Lstat(binfile.VersionPath(s.program, v)); err != nil {
+	if _, err := s.fs.Lstat(binfile.VersionPath(s.binary, v)); err != nil {
 		return err
 	}
 	if err := s.discard(ctx); err != nil {
 		return err
 	}
-	for _, p := range slices.Concat(s.companions, []binfile.Program{s.program}) {
-		kept, there, err := s.lstat(binfile.VersionPath(p, v))
+	for _, p := range slices.Concat(s.companions, []binfile.Program{s.binary}) {
+		kept, exists, err := s.lstat(binfile.VersionPath(p, v))
 		if err != nil {
 			return err
 		}
-		if !there {
+		if !exists {
 			continue // it did not belong to that version
 		}
-		previous, was, err := s.lstat(p.PreviousPath())
+		previous, hasPrevious, err := s.lstat(p.PreviousPath())
 		switch {
 		case err != nil:
-		case was && kept.Same(previous): // rename would do nothing, and say that it had
+		case hasPrevious && kept.Same(previous): // rename would do nothing, and say that it had
 			err = s.fs.Remove(binfile.VersionPath(p, v))
 		default:
 			err = s.fs.Rename(binfile.VersionPath(p, v), p.PreviousPath())
@@ -115,7 +115,7 @@ func (s *swap) recallVersion(ctx context.Context, v binfile.Version) error {
 			return err
 		}
 	}
-	return s.fs.SyncDir(s.program.Dir())
+	return s.fs.SyncDir(s.binary.Dir())
 }
 
 // DropVersions removes what is kept by version, except for some.
@@ -125,22 +125,22 @@ func DropVersions(e *Executable, except func(binfile.Version) bool) error {
 		return err
 	}
 	var errs []error
-	gone := false
-	for _, p := range slices.Concat([]binfile.Program{s.program}, s.companions) {
+	removed := false
+	for _, p := range slices.Concat([]binfile.Program{s.binary}, s.companions) {
 		all, err := binfile.Versions(p)
 		errs = append(errs, err)
 		for _, v := range all {
 			if except(v) {
 				continue
 			}
-			gone = true
+			removed = true
 			if err := s.fs.Remove(binfile.VersionPath(p, v)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				errs = append(errs, err)
 			}
 		}
 	}
-	if gone {
-		errs = append(errs, s.fs.SyncDir(s.program.Dir()))
+	if removed {
+		errs = append(errs, s.fs.SyncDir(s.binary.Dir()))
 	}
 	return s.wrap(errors.Join(errs...))
 }

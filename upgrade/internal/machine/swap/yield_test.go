@@ -9,7 +9,7 @@ import (
 )
 
 func TestCopyLetsTheHostAnswer(t *testing.T) {
-	if _, err := pump(t.Context(), io.Discard, schedtest.NewHost(t), schedtest.Steps); err != nil {
+	if _, err := copyAndHash(t.Context(), io.Discard, schedtest.NewHost(t), schedtest.Steps); err != nil {
 		t.Fatal(err)
 	}
 }

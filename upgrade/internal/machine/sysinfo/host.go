@@ -12,17 +12,17 @@ import (
 	"github.com/kballard/go-shellquote"
 )
 
-// A HostMount is the mount that a file lies on.
-type HostMount struct {
-	Point    string // where it is mounted
-	Type     string // "ext4", "overlay"
-	ReadOnly bool
-	NoExec   bool
-	Whole    bool // if ReadOnly: the file system itself, not this view of it
+// A Mount is the mount that a file lies on.
+type Mount struct {
+	Point      string // where it is mounted
+	Type       string // "ext4", "overlay"
+	ReadOnly   bool
+	NoExec     bool
+	FSReadOnly bool // if ReadOnly: the file system itself, not this view of it
 }
 
-// A hostSpace is what a file system has left for the server.
-type hostSpace struct {
+// A diskSpace is what a file system has left for the server.
+type diskSpace struct {
 	Free   int64 // bytes
 	Total  int64
 	Inodes int64 // free ones; -1 if the file system does not count them
@@ -96,10 +96,10 @@ func unescapeMountinfo(s string) string {
 	return b.String()
 }
 
-// hostName returns the name that file, of the form of /etc/passwd and
+// lookupName returns the name that file, of the form of /etc/passwd and
 // /etc/group, has for id, or the number. A directory service is not asked: it
 // may not answer.
-func hostName(file string, id int) string {
+func lookupName(file string, id int) string {
 	number := strconv.Itoa(id)
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -113,11 +113,11 @@ func hostName(file string, id int) string {
 	return number
 }
 
-func UserName(id int) string  { return hostName("/etc/passwd", id) }
-func GroupName(id int) string { return hostName("/etc/group", id) }
+func UserName(id int) string  { return lookupName("/etc/passwd", id) }
+func GroupName(id int) string { return lookupName("/etc/group", id) }
 
-// WhoRuns names the user that the server runs as.
-func WhoRuns() string {
+// CurrentUser names the user that the server runs as.
+func CurrentUser() string {
 	uid := os.Geteuid()
 	return fmt.Sprintf("%s (uid %d)", UserName(uid), uid)
 }
@@ -146,11 +146,11 @@ func SystemdUnit(root string) string {
 
 // DropIn returns the command that adds setting to a unit and restarts it.
 func DropIn(unit, name, setting string) string {
-	return DropInAlone(unit, name, setting) + " && " + ShellLine("sudo", "systemctl", "restart", unit)
+	return DropInWithoutRestart(unit, name, setting) + " && " + ShellLine("sudo", "systemctl", "restart", unit)
 }
 
-// DropInAlone is DropIn of a setting that holds without a restart.
-func DropInAlone(unit, name, setting string) string {
+// DropInWithoutRestart is DropIn of a setting that holds without a restart.
+func DropInWithoutRestart(unit, name, setting string) string {
 	dir := "/etc/systemd/system/" + unit + ".d"
 	return ShellLine("sudo", "mkdir", "-p", dir) +
 		" && printf '[Service]\\n%s\\n' " + ShellLine(setting) +

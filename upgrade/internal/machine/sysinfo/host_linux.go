@@ -15,7 +15,7 @@ import (
 
 // SpaceAt returns the room there is for the server in the directory dir, or in
 // the nearest one above it that exists.
-func SpaceAt(dir string) (hostSpace, error) {
+func SpaceAt(dir string) (diskSpace, error) {
 	dir = filepath.Clean(dir)
 	for {
 		_, err := os.Stat(dir)
@@ -23,19 +23,19 @@ func SpaceAt(dir string) (hostSpace, error) {
 			break
 		}
 		if !errors.Is(err, fs.ErrNotExist) || dir == filepath.Dir(dir) {
-			return hostSpace{}, err
+			return diskSpace{}, err
 		}
 		dir = filepath.Dir(dir)
 	}
 	var s unix.Statfs_t
 	if err := unix.Statfs(dir, &s); err != nil {
-		return hostSpace{}, &fs.PathError{Op: "statfs", Path: dir, Err: err}
+		return diskSpace{}, &fs.PathError{Op: "statfs", Path: dir, Err: err}
 	}
 	var st unix.Stat_t
 	if err := unix.Stat(dir, &st); err != nil {
-		return hostSpace{}, &fs.PathError{Op: "stat", Path: dir, Err: err}
+		return diskSpace{}, &fs.PathError{Op: "stat", Path: dir, Err: err}
 	}
-	h := hostSpace{
+	h := diskSpace{
 		Free: int64(s.Bavail) * blockSize(s), Total: int64(s.Blocks) * blockSize(s),
 		Inodes: int64(s.Ffree), Dev: uint64(st.Dev),
 	}
@@ -67,12 +67,12 @@ func Allocated(path string) int64 {
 const aufsMagic = 0x61756673 // not in the kernel's own list: aufs lives outside its tree
 
 // MountOf returns the mount that path lies on.
-func MountOf(path string) (HostMount, error) {
+func MountOf(path string) (Mount, error) {
 	var s unix.Statfs_t
 	if err := unix.Statfs(path, &s); err != nil {
-		return HostMount{}, &fs.PathError{Op: "statfs", Path: path, Err: err}
+		return Mount{}, &fs.PathError{Op: "statfs", Path: path, Err: err}
 	}
-	m := HostMount{ReadOnly: s.Flags&unix.MS_RDONLY != 0, NoExec: s.Flags&unix.MS_NOEXEC != 0}
+	m := Mount{ReadOnly: s.Flags&unix.MS_RDONLY != 0, NoExec: s.Flags&unix.MS_NOEXEC != 0}
 	switch uint32(s.Type) {
 	case unix.OVERLAYFS_SUPER_MAGIC:
 		m.Type = "overlay"
@@ -91,7 +91,7 @@ func MountOf(path string) (HostMount, error) {
 	if l, ok := mountAt(parseMounts(text), id, path); ok {
 		m.Point, m.Type = l.point, l.typ
 		for _, o := range l.super {
-			m.Whole = m.Whole || m.ReadOnly && o == "ro"
+			m.FSReadOnly = m.FSReadOnly || m.ReadOnly && o == "ro"
 		}
 	}
 	return m, nil

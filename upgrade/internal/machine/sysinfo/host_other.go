@@ -10,9 +10,9 @@ import (
 // Elsewhere than on Linux these facts are not known; the checks that need them
 // say so.
 
-func SpaceAt(string) (hostSpace, error)                { return hostSpace{}, errors.ErrUnsupported }
+func SpaceAt(string) (diskSpace, error)                { return diskSpace{}, errors.ErrUnsupported }
 func Allocated(string) int64                           { return 0 }
-func MountOf(string) (HostMount, error)                { return HostMount{}, errors.ErrUnsupported }
+func MountOf(string) (Mount, error)                    { return Mount{}, errors.ErrUnsupported }
 func FileOwner(fs.FileInfo) (uid, gid int, ok bool)    { return 0, 0, false }
 func FileFlags(string) (immutable, appendOnly bool)    { return false, false }
 func MayReplace(string) error                          { return errors.ErrUnsupported }

@@ -64,11 +64,11 @@ func TestHostName(t *testing.T) {
 		t.Fatal(err)
 	}
 	for id, want := range map[int]string{0: "root", 997: "provd", 99: "99"} {
-		if got := hostName(file, id); got != want {
+		if got := lookupName(file, id); got != want {
 			t.Errorf("%d: %s, want %s", id, got, want)
 		}
 	}
-	if got := hostName(file+"x", 7); got != "7" {
+	if got := lookupName(file+"x", 7); got != "7" {
 		t.Error(got)
 	}
 }
