@@ -12,17 +12,17 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
-// A Config says whose binaries they are, and who replaces them.
+// Config configures a [Set].
 type Config struct {
 	Started    *guard.Started
 	Replacer   Replacer
-	Builtin    *swap.Executable // that Replacer; nil if it is the application's own
+	Builtin    *swap.Executable // the built-in Replacer; nil if the application has its own
 	Companions []string
 	Copier     capabilities.Copier
 	Log        Logger
 }
 
-// A Logger takes a message, and keys and values in turn.
+// A Logger logs a message with alternating keys and values.
 type Logger interface {
 	Warn(msg string, args ...any)
 }
@@ -34,7 +34,7 @@ type Set struct {
 	log      Logger
 	replacer serial
 	builtin  *swap.Executable // may be nil
-	files    *swap.Executable // the kept files, whoever replaces the binary
+	files    *swap.Executable // manages the kept files, even with a custom Replacer
 
 	// scratch is held while the path of the prepared binary is in use. Checks use it too, since
 	// it is the one path for which a sudoers rule grants capabilities.
@@ -49,7 +49,7 @@ type Set struct {
 	running   binfile.Stamp        // the running file, as it was at the start or after our own links to it
 	displaced binfile.Stamp        // the file at the path when the new binary was prepared
 	foreign   binfile.Stamp        // the last file at the path that was not the running one
-	differs   bool                 // its content was not that of the running one either
+	differs   bool                 // whether the content of foreign differs from the running binary
 }
 
 // New returns the Set of the process c.Started.
@@ -70,16 +70,18 @@ func New(c Config) *Set {
 	}
 }
 
-// Companions returns the companions that a rollback restores: those of the running binary and of earlier ones.
+// Companions returns the names of the extra files that a rollback restores with the binary, including files that only
+// earlier releases listed.
 func (s *Set) Companions() []string { return s.files.Companions }
 
-// Reserve waits until nothing else uses the path of the prepared binary, and keeps it so until release.
+// Reserve waits for exclusive use of the path at which binaries are prepared, and holds it until release is called.
 func (s *Set) Reserve() (release func()) {
 	s.scratch <- struct{}{}
 	return func() { <-s.scratch }
 }
 
-// Lock lets other servers that run from the same file know of this one, until unlock.
+// Lock takes a shared lock on the running binary until unlock is called, so that other servers that run the same file
+// can detect this one. A failure is only logged.
 func (s *Set) Lock() (unlock func()) {
 	if lock := s.started.Lock; lock != nil { // held for the life of the process
 		s.setLock(lock)
@@ -105,16 +107,15 @@ func (s *Set) setLock(lock *sysinfo.ProgramLock) {
 	s.lock = lock
 }
 
-// HeldLock returns what Lock has taken; nil if nothing.
+// HeldLock returns the lock taken by Lock, or nil if none is held.
 func (s *Set) HeldLock() *sysinfo.ProgramLock {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.lock
 }
 
-// RemoveLeftovers removes what a crashed process has left and nothing refers to: a half-written
-// journal, a binary that was probed. If another server runs from the same file, they may be in use,
-// and stay.
+// RemoveLeftovers removes temporary files left by a crashed process: a half-written journal or a probed binary. It does
+// nothing if another server runs the same binary, since the files may be in use.
 func (s *Set) RemoveLeftovers() {
 	lock := s.HeldLock()
 	if lock == nil {

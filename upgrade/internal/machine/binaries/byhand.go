@@ -13,8 +13,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// RunsByHand reports whether the running binary, whose digest is running, was installed by hand
-// while the run of j worked. t is the turn of this member; nil if it has none.
+// RunsByHand reports whether the running binary, whose digest is running, was installed manually during the run
+// recorded in j. t is this member's turn, or nil if it has none.
 func (s *Set) RunsByHand(j journal.Journal, running archive.Digest, t *tracking.Turn) bool {
 	return t != nil && j.ReplacedByHand(running, func() bool {
 		switch t.State {
@@ -26,9 +26,9 @@ func (s *Set) RunsByHand(j journal.Journal, running archive.Digest, t *tracking.
 	})
 }
 
-// NoteDisplaced notes the file that the prepared binary will replace. byHand says that this is
-// neither the running binary nor the target of the turn. Call it after Prepare, which notices a
-// change while it works.
+// NoteDisplaced remembers the file that the prepared binary will replace. It reports whether that file was installed
+// manually, meaning that it is neither the running binary nor target. Call it after Prepare, which detects changes made
+// during its own work.
 func (s *Set) NoteDisplaced(ctx context.Context, target archive.Digest) (manual bool, err error) {
 	now, err := binfile.At(s.started.Program.Path)
 	if err != nil {
@@ -51,11 +51,12 @@ func (s *Set) NoteDisplaced(ctx context.Context, target archive.Digest) (manual 
 	return onDisk != running && onDisk != target, err
 }
 
-// trackLink is called before the running file gets a second name, and done after it. A link moves the time of change as a
-// write does, and NoteDisplaced would read the whole file for that.
+// trackLink keeps s.running current when the library hard-links the running binary. Call it before making the link, and
+// call done afterwards. A link changes the ctime just as a write does, which would make NoteDisplaced read the whole
+// file.
 func (s *Set) trackLink() (done func()) {
 	stamp := func() durable.Info {
-		info, _ := durable.OS{}.Lstat(s.started.Program.Path) // zero is no file's
+		info, _ := durable.OS{}.Lstat(s.started.Program.Path) // the zero Info matches no file
 		return info
 	}
 	before := stamp()
@@ -79,7 +80,7 @@ func (s *Set) ChangedSincePrepare() bool {
 	return !was.File(now) && (err == nil || errors.Is(err, fs.ErrNotExist))
 }
 
-// Installed reports whether the file at the path has that digest.
+// Installed reports whether the file at the binary's path has the given digest.
 func (s *Set) Installed(ctx context.Context, digest archive.Digest) bool {
 	now, err := binfile.At(s.started.Program.Path)
 	if err != nil {
@@ -90,8 +91,9 @@ func (s *Set) Installed(ctx context.Context, digest archive.Digest) bool {
 	return err == nil && d == digest
 }
 
-// AtPath returns api.StatusMember.AtPath: what is at the path, if the next start would not run what
-// runs now. During a turn that is as it should be, and it returns "".
+// AtPath compares the installed file with the running binary, for api.StatusMember.AtPath. It returns api.AtPathNone if
+// the file is missing, api.AtPathOther if it differs, and otherwise "". During a turn a difference is expected, so it
+// returns "".
 func (s *Set) AtPath(ctx context.Context) string {
 	p := s.started.Program
 	if !s.started.Ledger.Now().Idle() || p.Path == "" {

@@ -17,7 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// PreviousVersion returns the version of the previous binary by the journal; "" if it knows of none.
+// PreviousVersion returns the version of the previous binary according to the journal, or "" if there is none.
 func (s *Set) PreviousVersion() string {
 	if target := s.started.Ledger.Now().Target(); target != nil {
 		return target.OldVersion
@@ -25,12 +25,12 @@ func (s *Set) PreviousVersion() string {
 	return ""
 }
 
-// PreviousDigest reads the previous binary. If there is none, the error wraps fs.ErrNotExist.
+// PreviousDigest computes the digest of the previous binary. If there is none, the error wraps fs.ErrNotExist.
 func (s *Set) PreviousDigest(ctx context.Context) (archive.Digest, error) {
 	return s.files.Previous(ctx)
 }
 
-// Kept returns the versions that are kept under names of their own.
+// Kept returns the versions of the binaries that are kept under versioned file names.
 func (s *Set) Kept() (versions []string) {
 	if s.started.Program.Path == "" {
 		return nil
@@ -51,9 +51,8 @@ func (s *Set) OnDisk() []string {
 	return slices.DeleteFunc(all, func(version string) bool { return version == "" })
 }
 
-// KeepBoth gives the running binary, whose digest is running, and the previous one names of their
-// own. Call it before this member's turn. A failure is logged and stops nothing: it only leaves one
-// rollback target less.
+// KeepBoth preserves the running binary, whose digest is running, and the previous binary under versioned file names.
+// Call it before this member's turn. A failure is only logged, since it merely costs a rollback target.
 func (s *Set) KeepBoth(ctx context.Context, running archive.Digest) {
 	j, p := s.started.Ledger.Now(), s.started.Program
 	if !j.Idle() || p.Path == "" {
@@ -67,7 +66,7 @@ func (s *Set) KeepBoth(ctx context.Context, running archive.Digest) {
 		needsBound := j.Fleet.Oldest != "" && j.Fleet.Oldest != s.started.Identity.Version
 		switch target := j.Target(); {
 		case target == nil || target.New != running:
-		case target.Shut && !needsBound: // it cannot read the data, and so nothing older can
+		case target.Shut && !needsBound: // the previous binary cannot read the data, so no older one can
 			previous = s.deleteKept()
 		default:
 			previous = swap.KeepVersion(s.files, ctx, binfile.VersionOf(target.OldVersion, target.Old), true)
@@ -83,8 +82,8 @@ func (s *Set) KeepBoth(ctx context.Context, running archive.Digest) {
 	}
 }
 
-// Prune makes the rollback target the previous binary once the run r has ended, and deletes the
-// binaries that no rollback can go to any more.
+// Prune makes the rollback target the previous binary once the run r has ended, and deletes the binaries that can no
+// longer be rollback targets.
 func (s *Set) Prune(ctx context.Context, r tracking.Run) error {
 	if r.Status == tracking.Working || !s.started.Ledger.Now().Idle() {
 		return nil
@@ -100,7 +99,7 @@ func (s *Set) Prune(ctx context.Context, r tracking.Run) error {
 			return err
 		}
 	}
-	last := "" // that ran on all members
+	last := "" // the last version that ran on all members
 	if n := len(r.Ran); n > 0 {
 		last = r.Ran[n-1]
 	}
@@ -145,7 +144,8 @@ func (s *Set) SelectTarget(ctx context.Context, version string, running archive.
 	return errors.Join(s.makePrevious(ctx, version), s.adoptManualInstall(version, running))
 }
 
-// makePrevious makes the binary of version the previous one, if it is kept under a name of its own.
+// makePrevious makes the kept binary of version the previous binary, and records it in the journal as the rollback
+// target. It does nothing if that version is not kept.
 func (s *Set) makePrevious(ctx context.Context, version string) error {
 	running, err := s.started.Program.Digest(ctx)
 	if err != nil {
@@ -164,7 +164,8 @@ func (s *Set) makePrevious(ctx context.Context, version string) error {
 		return nil // the previous binary is another build of that version
 	}
 	return s.whileIdle(func() error {
-		if was != nil && kept.Is(was.Old) && s.isPrevious(kept) { // only a name goes; a rollback reads the file
+		// This only removes a link, so the digest can wait until a rollback reads the file.
+		if was != nil && kept.Is(was.Old) && s.isPrevious(kept) {
 			return swap.RecallVersion(s.files, ctx, kept)
 		}
 		digest, err := swap.DigestOfVersion(s.files, ctx, kept)
@@ -181,7 +182,7 @@ func (s *Set) makePrevious(ctx context.Context, version string) error {
 				return err
 			}
 		}
-		// The journal first: after a crash the next call finds the file where it was, and goes on.
+		// Update the journal first: after a crash, the next call still finds the kept file and finishes the job.
 		if err := s.setTarget(target); err != nil {
 			return err
 		}
@@ -189,15 +190,15 @@ func (s *Set) makePrevious(ctx context.Context, version string) error {
 	})
 }
 
-// isPrevious reports whether what is kept as v is the previous binary by another name.
+// isPrevious reports whether the kept version v is a hard link to the previous binary.
 func (s *Set) isPrevious(v binfile.Version) bool {
 	kept, keptErr := durable.OS{}.Lstat(binfile.VersionPath(s.started.Program, v))
 	previous, previousErr := durable.OS{}.Lstat(s.started.Program.PreviousPath())
 	return errors.Join(keptErr, previousErr) == nil && kept.Same(previous)
 }
 
-// adoptManualInstall makes version the rollback target of a running binary that was installed by hand. Until
-// then the journal names the binary that this one has replaced.
+// adoptManualInstall makes version the rollback target of a manually installed binary with the digest running. Until
+// then, the journal associates that target with the binary that was overwritten.
 func (s *Set) adoptManualInstall(version string, running archive.Digest) error {
 	was := s.started.Ledger.Now().Target()
 	if was == nil || was.OldVersion != version || was.New == running {
@@ -212,7 +213,7 @@ func (s *Set) setTarget(target journal.RollbackTarget) error {
 	return s.started.Ledger.Edit(func(j *journal.Journal) { *j = j.Keeping(&target) })
 }
 
-// whileIdle calls f while nobody else changes the files, unless a turn has begun meanwhile.
+// whileIdle calls f with exclusive access to the binaries. It skips f and returns nil if a turn is in progress.
 func (s *Set) whileIdle(f func() error) error {
 	defer s.Reserve()()
 	s.started.Files.Hold(context.Background())

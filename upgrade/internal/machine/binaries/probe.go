@@ -12,8 +12,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
 )
 
-// PlaceProbe makes the blob src an executable file at program.ProbePath, and returns that path. It reads src to its end, which
-// compares the digest. The caller removes the file; after an error there is none.
+// PlaceProbe makes the binary in src executable at binfile.ProbePath, and returns that path. It reads src to the end,
+// which verifies the digest. On success, the caller must remove the file.
 func (s *Set) PlaceProbe(src io.Reader) (path string, err error) {
 	s.oldProbe.Do(func() {}) // RemoveLeftovers must leave the new probe alone
 	path = binfile.ProbePath(s.started.Program)
@@ -33,10 +33,11 @@ func (s *Set) PlaceProbe(src io.Reader) (path string, err error) {
 	return path, nil
 }
 
-// linkBlob gives the file that src reads the second name path, and lets its owner execute it. It reports false if that cannot
-// be done, or would not show whether a new file in that directory starts: a link keeps its security label and access list.
+// linkBlob hard-links the file behind src to path and makes it executable for its owner. It reports false if that
+// fails, or if the file has extended attributes: a link keeps its security label and ACL, so it would not show whether
+// a new file in that directory can start.
 func linkBlob(src io.Reader, path string) bool {
-	stored, ok := src.(interface{ Blocks() syscall.Conn }) // of an archive.Dir
+	stored, ok := src.(interface{ Blocks() syscall.Conn }) // implemented by readers from an archive.Dir
 	if !ok {
 		return false
 	}
@@ -49,7 +50,7 @@ func linkBlob(src io.Reader, path string) bool {
 	if errors.Join(openErr, linkedErr) == nil && os.SameFile(open, linked) && blob.Chmod(0o700) == nil {
 		return true
 	}
-	os.Remove(path) // if it stays, the copy fails and says why
+	os.Remove(path) // if this fails, the copy reports the problem
 	return false
 }
 

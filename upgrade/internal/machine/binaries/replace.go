@@ -14,7 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
 )
 
-// A Replacer is upgrade.Replacer, which has the contract.
+// Replacer mirrors upgrade.Replacer, which documents the contract.
 type Replacer interface {
 	Prepare(context.Context, archive.Verified) (swap.Prepared, error)
 	PrepareBack(context.Context) (swap.Prepared, error)
@@ -31,23 +31,25 @@ func (s *Set) Prepare(ctx context.Context, rel archive.Verified) (swap.Prepared,
 	return s.replacer.Prepare(ctx, rel)
 }
 
-// PrepareRollback is Prepare with the previous binary.
+// PrepareRollback prepares the previous binary for installation.
 func (s *Set) PrepareRollback(ctx context.Context) (swap.Prepared, error) {
 	defer s.Reserve()()
 	defer s.trackLink()()
 	return s.replacer.PrepareBack(ctx)
 }
 
-// Discard removes what is prepared.
+// Discard removes the prepared files.
 func (s *Set) Discard(ctx context.Context) error {
 	defer s.Reserve()()
 	return s.replacer.Discard(ctx)
 }
 
-// Advance does all of Install that can be done while the server still serves, and returns the rest.
-// It returns nil if all is still to do. That is so for the application's own Replacer, which has a
-// single Commit. It is also so if the journal is in another directory: the rest leaves the fsync of
-// the rename to the next start, which syncs the directory of the journal.
+// Advance performs the steps of Install that are safe while the server is serving, and returns the remainder for
+// Install.
+//
+// It does nothing and returns nil for a custom Replacer, whose Commit cannot be split, or if the journal is not in the
+// binary's directory. The remainder relies on the next start to make its rename durable, by syncing the journal's
+// directory.
 func (s *Set) Advance(ctx context.Context) (rest *swap.HalfCommit, err error) {
 	if p := s.started.Program; s.builtin == nil || filepath.Dir(binfile.JournalPath(p)) != p.Dir() {
 		return nil, nil
@@ -59,8 +61,8 @@ func (s *Set) Advance(ctx context.Context) (rest *swap.HalfCommit, err error) {
 	return rest, err
 }
 
-// Install renames the prepared binary into place. With the rest from Advance it does only what the
-// next process needs; with nil it does everything, durably.
+// Install renames the prepared binary into place. Given the result of Advance, it performs only the final rename. If
+// rest is nil, it performs a complete, durable Commit.
 func (s *Set) Install(ctx context.Context, rest *swap.HalfCommit) error {
 	if rest == nil {
 		return s.replacer.Commit(ctx)
@@ -68,7 +70,8 @@ func (s *Set) Install(ctx context.Context, rest *swap.HalfCommit) error {
 	return s.replacer.call(ctx, rest.Replace)
 }
 
-// Restore undoes Install. If that was a rollback, its target is kept for another try; kept says so.
+// Restore undoes Install. If Install was part of a rollback, Restore tries to keep the rollback target for another
+// attempt, and reports whether it did.
 func (s *Set) Restore(ctx context.Context, rollback bool) (kept bool, err error) {
 	kept, keepErr, err := restore(ctx, s.replacer, rollback)
 	if keepErr != nil {
@@ -77,8 +80,8 @@ func (s *Set) Restore(ctx context.Context, rollback bool) (kept bool, err error)
 	return kept, err
 }
 
-// ForGuard returns how the guard restores the previous binary with the application's own Replacer;
-// nil if there is none.
+// ForGuard returns the function with which package guard restores the previous binary through a custom Replacer. It
+// returns nil for the built-in Replacer.
 func (s *Set) ForGuard() guard.Back {
 	if s.builtin != nil {
 		return nil
@@ -88,12 +91,14 @@ func (s *Set) ForGuard() guard.Back {
 	}
 }
 
-// RestoreBy is Set.Restore for the guard, which holds the lock on the files itself.
+// RestoreBy restores the previous binary through r, like [Set.Restore], for a caller that already holds the file lock.
 func RestoreBy(ctx context.Context, r Replacer, rollback bool) error {
 	_, _, err := restore(ctx, r, rollback)
 	return err
 }
 
+// restore reinstalls the previous binary through r. To undo a rollback, it first tries to exchange the two binaries, so
+// that the rollback target is kept. If that fails with keepErr, it falls back to r.Restore.
 func restore(ctx context.Context, r Replacer, rollback bool) (kept bool, keepErr, err error) {
 	ctx = cutoff.Rollback(ctx)
 	if rollback {
@@ -107,16 +112,16 @@ func restore(ctx context.Context, r Replacer, rollback bool) (kept bool, keepErr
 	return false, keepErr, r.Restore(ctx)
 }
 
-// serial makes the calls of one process one after the other: the guard may restore the previous
-// binary while the loop discards.
+// serial is a Replacer that serializes the calls to r within a process. Otherwise the guard could restore the previous
+// binary while the control loop discards files.
 type serial struct {
 	r     Replacer
 	lock  guard.FileLock
-	limit time.Duration // of a call in a rollback; 0 is none
+	limit time.Duration // time limit for each call during a rollback; 0 means none
 }
 
-// Bounded returns the application's own Replacer r with a limit on each call in a rollback. Calls still never overlap:
-// those after an abandoned one wait for it, within their own limit.
+// Bounded wraps the custom Replacer r with a one-minute limit on each call during a rollback. Calls still never
+// overlap: a later call waits for an abandoned one, within its own limit.
 func Bounded(r Replacer) Replacer { return serial{r, guard.NewFileLock(), time.Minute} }
 
 func (s serial) Prepare(ctx context.Context, v archive.Verified) (swap.Prepared, error) {
@@ -127,6 +132,7 @@ func (s serial) PrepareBack(ctx context.Context) (swap.Prepared, error) {
 	return s.prepare(ctx, s.r.PrepareBack)
 }
 
+// prepare runs f, a Prepare or PrepareBack, under the lock and time limit of s.
 func (s serial) prepare(ctx context.Context, f func(context.Context) (swap.Prepared, error)) (swap.Prepared, error) {
 	var p swap.Prepared
 	if err := s.call(ctx, func(ctx context.Context) (err error) {
@@ -143,6 +149,7 @@ func (s serial) Discard(ctx context.Context) error { return s.call(ctx, s.r.Disc
 func (s serial) Restore(ctx context.Context) error { return s.call(ctx, s.r.Restore) }
 func (s serial) Forget(ctx context.Context) error  { return s.call(ctx, s.r.Forget) }
 
+// call runs f while holding the lock. During a rollback, it abandons f after s.limit, if that is set.
 func (s serial) call(ctx context.Context, f func(context.Context) error) error {
 	if s.limit == 0 || !cutoff.InRollback(ctx) {
 		return s.withLock(ctx, f)

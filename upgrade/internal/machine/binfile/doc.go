@@ -1,29 +1,30 @@
-// Package program is the file that runs: its digest, and the names of everything that is kept beside it. Those names
-// follow from its path alone, since a program has to find them before it has read any configuration.
+// Package binfile describes the running binary: its path, its digest, and the names of the files kept next to it. Those
+// names depend only on the path, because a process must find them before it has read any configuration.
 //
-// Start reading at [Program]. It imports archive, for the digest, and no other part of the engine.
+// Start reading at [Program]. The package imports archive, for the digest type, and no engine package.
 //
-// # Files beside the program
+// # Files next to the binary
 //
-//	name                       what it is                                      it stays until
-//	.NAME.upgrade              the new binary, prepared                        Commit or Discard
-//	.NAME.upgrade.list         what is prepared, for the next process          Commit or Discard
-//	.NAME.previous.next        what becomes the previous binary at Commit      Commit or Discard
+//	name                       content                                         kept until
+//	.NAME.upgrade              the prepared new binary                         Commit or Discard
+//	.NAME.upgrade.list         list of prepared files, for the next process    Commit or Discard
+//	.NAME.previous.next        the binary that becomes .previous at Commit     Commit or Discard
 //	.NAME.previous             the previous binary                             the next swap, or finalizing
-//	.NAME.kept.VERSION@DIGEST  another binary that a rollback may go to        another version has run on all
+//	.NAME.kept.VERSION@DIGEST  another possible rollback target                another version has run on all
 //	                                                                           members, or finalizing
-//	.NAME.probe                the new binary, while asked for its version     it has answered
+//	.NAME.probe                the new binary, during its probe                it has answered
 //	.NAME.upgrade.json         the journal                                     always
 //	.NAME.upgrade.json.spare   space for the journal on a full disk            the trial has ended
 //	..NAME.upgrade.json.tmp-0  the journal with the first start counted        that start
 //	.NAME.upgrade.lock         locked by put-back; a start waits for it        that command has changed the files
-//	.NAME.output               marks in the log; a panic of the new binary     the trial has ended
-//	.NAME.data.json            where the data are, for put-back and the start  finalizing
+//	.NAME.output               log positions; a panic of the new binary        the trial has ended
+//	.NAME.data.json            the data's location, for put-back and startup   finalizing
 //
-// Commit and Discard are those of the Replacer. Finalizing is the operator's command commit. The new binary shares its
-// blocks with the archive store where the file system can. The probe is a hard link to the store's file where both lie
-// on one mount and that file has no extended attributes, and else a copy.
+// Commit and Discard are methods of the Replacer. Finalizing is the operator's commit command. The new binary shares
+// its blocks with the archive store if the file system supports that. The probe is a hard link to the store's file if
+// both are on one mount and that file has no extended attributes, and otherwise a copy.
 //
-// If somebody has made the directory .NAME.upgrade.d, the files from .NAME.probe on are in there, without that prefix.
-// That is for a server which cannot write beside its program, because a helper with more rights installs binaries.
+// If the directory .NAME.upgrade.d exists, .NAME.probe and the files listed below it are stored there, without the
+// prefix. This supports servers that cannot write to the binary's directory because a privileged helper installs
+// binaries.
 package binfile

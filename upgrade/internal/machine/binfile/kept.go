@@ -10,17 +10,15 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 )
 
-// A Version names a program that is kept for longer than the next swap: by what it
-// calls itself, and by its first bytes of digest, since two builds may have one name.
-// Both stand in the name of its file. No other file says what is kept, so that none
-// can disagree, and programs of an earlier version, which know nothing of it, take
-// nothing away.
+// A Version identifies a binary that is kept beyond the next swap. It consists of the version name and a prefix of the
+// digest, since two builds may have the same name. Both are encoded in the file name. There is no separate index, which
+// could disagree with the files or lose entries under older library versions.
 type Version struct {
 	Name string
 	sum  string
 }
 
-// VersionOf names the program d, which calls itself name.
+// VersionOf returns the Version of the binary with the given version name and digest.
 func VersionOf(name string, d archive.Digest) Version {
 	_, sum, _ := strings.Cut(string(d), ":")
 	return Version{name, sum[:min(len(sum), sumDigits)]}
@@ -31,15 +29,15 @@ const (
 	keptPrefix = "kept."
 )
 
-// Is reports whether d may be the digest of v.
+// Is reports whether d matches the digest prefix of v.
 func (v Version) Is(d archive.Digest) bool { return v.sum != "" && v == VersionOf(v.Name, d) }
 
-// VersionPath is where v is kept beside p: the server, or a companion that goes with it.
+// VersionPath returns the path at which version v of p is kept. p is the server's binary or a companion.
 func VersionPath(p Program, v Version) string {
 	return siblingPath(p, keptPrefix+url.PathEscape(v.Name)+"@"+v.sum)
 }
 
-// Versions returns what is kept so beside p.
+// Versions lists the versions of p that are kept at a [VersionPath].
 func Versions(p Program) ([]Version, error) {
 	entries, err := os.ReadDir(p.Dir())
 	var all []Version

@@ -16,20 +16,19 @@ import (
 	"github.com/leaderlast/leaderlast/internal/sched"
 )
 
-// A Program is the executable of the running process, as it was when the
-// process started. Find it first thing: after a replacement the operating
-// system answers with another name.
+// A Program is the binary of the running process, as it was when the process started. Call [Find] early: once the file
+// has been replaced, the operating system reports a different path.
 type Program struct {
 	Path string      // absolute, symbolic links resolved
-	Info fs.FileInfo // of the file that runs; compare with os.SameFile
+	Info fs.FileInfo // describes the running file; compare with os.SameFile
 
 	Sum func(context.Context) (archive.Digest, error)
 
-	file *os.File // that Sum reads
+	file *os.File // the open binary, which Sum reads
 }
 
-// Find returns the Program of the running process. The error says why it
-// cannot be found: it was removed, or its file system does not tell.
+// Find returns the binary of the running process. It fails if the file was removed or the operating system cannot
+// report its path.
 func Find() (Program, error) {
 	path, err := os.Executable()
 	if err != nil {
@@ -41,8 +40,7 @@ func Find() (Program, error) {
 	return At(path)
 }
 
-// At returns the Program at path, for tests and for servers that are not
-// their own executable.
+// At opens the binary at path. Unlike [Find], it does not assume that this process runs that binary.
 func At(path string) (Program, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
@@ -57,27 +55,26 @@ func At(path string) (Program, error) {
 		f.Close()
 		return Program{}, fmt.Errorf("upgrade: find the running binary: %w", err)
 	}
-	// The open file is the one that runs even after another took its name.
+	// The descriptor keeps referring to this binary even after another file replaces it.
 	s := &lazyDigest{file: f, size: info.Size(), busy: make(chan struct{}, 1)}
 	return Program{Path: path, Info: info, Sum: s.get, file: f}, nil
 }
 
-// Close lets go of the file, of which no digest can be taken then. The program
-// that runs is open for as long as its process lives; whoever looks at a path in
-// passing closes what At returned.
+// Close closes the file, after which its digest can no longer be computed. The running binary stays open for the life
+// of the process; callers that only inspect a path close the result of [At].
 func (p Program) Close() {
 	if p.file != nil {
 		p.file.Close()
 	}
 }
 
-// WithDigest is p where the digest of its bytes is known: nobody reads them for it.
+// WithDigest returns a copy of p whose Digest method returns d without reading the file.
 func (p Program) WithDigest(d archive.Digest) Program {
 	p.Sum = func(context.Context) (archive.Digest, error) { return d, nil }
 	return p
 }
 
-// Digest returns the digest of the bytes that run. It reads them once.
+// Digest returns the digest of the binary. It reads the file once and caches the result.
 func (p Program) Digest(ctx context.Context) (archive.Digest, error) {
 	if p.Sum == nil {
 		return "", fmt.Errorf("upgrade: digest of the running binary: %w", fs.ErrInvalid)
@@ -85,8 +82,8 @@ func (p Program) Digest(ctx context.Context) (archive.Digest, error) {
 	return p.Sum(ctx)
 }
 
-// Info is what was told of the file that runs, before its digest was taken; zero
-// of a Program that was not found.
+// Info returns the metadata that p had when it was opened, before its digest was computed. It returns the zero Info if
+// the binary was not found.
 func Info(p Program) durable.Info {
 	if p.Info == nil {
 		return durable.Info{}
@@ -94,19 +91,18 @@ func Info(p Program) durable.Info {
 	return durable.InfoOf(p.Info)
 }
 
-// Dir is the directory of the program, and Base its name there.
+// Dir returns the directory of the binary, and Base its file name.
 func (p Program) Dir() string  { return filepath.Dir(p.Path) }
 func (p Program) Base() string { return filepath.Base(p.Path) }
 
-// Names of the files that are kept siblingPath the program. They follow from its
-// path alone: Boot runs before any configuration, and a sudoers rule has to be
-// able to name the file it permits.
+// siblingPath returns the path of the hidden file ".NAME.suffix" next to the binary p. Such names depend only on the
+// binary's path, because Boot runs before any configuration is read, and a sudoers rule must be able to name the file.
 func siblingPath(p Program, suffix string) string {
 	return filepath.Join(p.Dir(), "."+p.Base()+"."+suffix)
 }
 
-// NextPath is where the new program is prepared, PreviousPath where the one it
-// displaced is kept.
+// NextPath returns the path at which the new binary is prepared, and PreviousPath the path at which the replaced binary
+// is kept.
 func (p Program) NextPath() string     { return siblingPath(p, "upgrade") }
 func (p Program) PreviousPath() string { return siblingPath(p, "previous") }
 func JournalPath(p Program) string     { return statePath(p, "upgrade.json") }
@@ -115,15 +111,15 @@ func ProbePath(p Program) string       { return statePath(p, "probe") }
 func OutputPath(p Program) string      { return statePath(p, "output") }
 func StartLockPath(p Program) string   { return statePath(p, "upgrade.lock") }
 
-// OldPath begins the names of the files in which the old processes of hand-overs describe themselves.
+// OldPath returns the path prefix of the status files written by old processes that keep running after a hand-over.
 func OldPath(p Program) string { return statePath(p, "old.") }
 
-// DataPath begins the names of what tells of the data of p, and of their copies if those cannot lie
-// with them.
+// DataPath returns the path prefix of the file that records where the application's data is. It is also the directory
+// for data copies that cannot be stored with the data.
 func DataPath(p Program) string { return statePath(p, "data") }
 
-// Original returns the path of the program beside which a copy at path is kept, or path if
-// that is not the name of such a copy.
+// Original maps the path of a previous, kept, prepared or probed binary, such as ".NAME.previous", to the path of the
+// installed binary. It returns any other path unchanged.
 func Original(path string) string {
 	dir, name := filepath.Split(path)
 	if hidden, is := strings.CutPrefix(name, "."); is {
@@ -139,15 +135,15 @@ func Original(path string) string {
 	return path
 }
 
-// NotesDir is where a server keeps what it writes itself, if somebody has made that
-// directory: one whose programs are put in place by a helper with more rights need not be
-// able to write where they lie.
+// NotesDir returns the optional directory for the journal and other files that the server writes itself. An operator
+// creates it if a privileged helper installs binaries and the server cannot write to their directory.
 func NotesDir(p Program) string { return siblingPath(p, "upgrade.d") }
 
-// FirstJournalPath is where the journal lies without that directory.
+// FirstJournalPath returns the path that the journal has when [NotesDir] does not exist.
 func FirstJournalPath(p Program) string { return siblingPath(p, "upgrade.json") }
 
-// statePath is the path of a file of ours that no Replacer touches.
+// statePath returns the path of a file that the server, rather than the Replacer, writes. The file is in [NotesDir] if
+// that directory exists, and otherwise next to the binary.
 func statePath(p Program, suffix string) string {
 	if dir := NotesDir(p); p.Path != "" {
 		if info, err := os.Lstat(dir); err == nil && info.IsDir() {
@@ -157,6 +153,7 @@ func statePath(p Program, suffix string) string {
 	return siblingPath(p, suffix)
 }
 
+// A lazyDigest computes the digest of an open file on first use.
 type lazyDigest struct {
 	busy chan struct{} // held while reading; a mutex would stop a test's clock
 	file *os.File
@@ -164,6 +161,7 @@ type lazyDigest struct {
 	d    archive.Digest
 }
 
+// get returns the file's digest, reading the file only if no earlier call has succeeded.
 func (s *lazyDigest) get(ctx context.Context) (archive.Digest, error) {
 	select {
 	case s.busy <- struct{}{}:
@@ -182,19 +180,19 @@ func (s *lazyDigest) get(ctx context.Context) (archive.Digest, error) {
 	return s.d, nil
 }
 
-// KeptPath is where the program that Commit will displace waits to become the
-// previous one: until then Discard must find the older one untouched.
+// KeptPath returns the temporary second name of the installed binary, which Commit renames to PreviousPath. Until then
+// the older previous binary stays untouched, in case of a Discard.
 func KeptPath(p Program) string { return siblingPath(p, "previous.next") }
 func ListPath(p Program) string { return siblingPath(p, "upgrade.list") }
 
-// RetiredPath has a list that is being written, or whose files are being
-// removed: one that permits nothing.
+// RetiredPath returns the path of the list of prepared files while the list is being written or its files are being
+// removed. A list at this path never permits a Commit.
 func RetiredPath(p Program) string { return siblingPath(p, "upgrade.list.new") }
 
-// DamagePath is the file that marks the replica of the server p as damaged: see package integrity.
+// DamagePath returns the path of the file that marks the server's replica as damaged; see package integrity.
 func DamagePath(p Program) string { return statePath(p, "damaged") }
 
-// ClearDamage removes that file, and reports whether there was one.
+// ClearDamage removes the marker file at [DamagePath] and reports whether it existed.
 func ClearDamage(p Program) (found bool, err error) {
 	if err = os.Remove(DamagePath(p)); errors.Is(err, fs.ErrNotExist) {
 		return false, nil
@@ -202,8 +200,8 @@ func ClearDamage(p Program) (found bool, err error) {
 	return true, err
 }
 
-// Place tells apart installations with one host name, by the machine ID, the directory of p and the member ID that the
-// application has configured. It is a digest because systemd asks to keep the machine ID private.
+// Place returns a fingerprint that distinguishes installations with the same host name. It covers the machine ID, the
+// location of p and the configured member ID, and is hashed because systemd asks to keep the machine ID private.
 func Place(p Program, member string) string {
 	machine, _ := os.ReadFile("/etc/machine-id")
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", machine, JournalPath(p), member))

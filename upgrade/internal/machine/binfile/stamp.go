@@ -14,24 +14,23 @@ import (
 	"github.com/leaderlast/leaderlast/internal/durable"
 )
 
-// A Stamp tells whether a file was touched, without reading it.
+// A Stamp holds the metadata needed to detect a change to a file without reading it.
 type Stamp struct {
 	Inode   uint64    `json:"inode"`
 	Size    int64     `json:"size"`
 	Written time.Time `json:"written"`
-	Changed time.Time `json:"changed,omitzero"` // zero: read the file
+	Changed time.Time `json:"changed,omitzero"` // ctime; if zero, only reading the file shows that it is unchanged
 }
 
 func StampOf(i durable.Info) Stamp {
 	return Stamp{Inode: i.Inode, Size: i.Size, Written: i.Written.UTC(), Changed: i.Changed.UTC()}
 }
 
-// Settle is longer than the clock of any file system stands still. A file that
-// changed more recently than that could change again and show the same time.
+// Settle is longer than the timestamp granularity of any file system. A file that changed more recently could change
+// again and keep the same timestamp.
 const Settle = 20 * time.Millisecond
 
-// Settled returns the stamp without its time of change if that is too recent to
-// prove anything.
+// Settled returns s with its ctime cleared if that is so close to now that a further change could go undetected.
 func (s Stamp) Settled(now time.Time) Stamp {
 	if d := now.Sub(s.Changed); d < Settle {
 		s.Changed = time.Time{}
@@ -39,23 +38,23 @@ func (s Stamp) Settled(now time.Time) Stamp {
 	return s
 }
 
-// File reports whether i is the file stamped, with the content it had.
+// File reports whether i describes the stamped file, with the same size and modification time.
 func (s Stamp) File(i durable.Info) bool {
 	return s.Inode != 0 && s.Inode == i.Inode && s.Size == i.Size && s.Written.Equal(i.Written)
 }
 
-// Untouched reports whether nothing at all was done to it.
+// Untouched reports whether i describes the stamped file, with neither content nor metadata changed.
 func (s Stamp) Untouched(i durable.Info) bool {
 	return s.File(i) && !s.Changed.IsZero() && s.Changed.Equal(i.Changed)
 }
 
-// NotRegularError is what is said of something that lies where one of our files is to go.
+// NotRegularError returns the error for a directory, link or special file that occupies a path the upgrade needs.
 func NotRegularError(path string, mode fs.FileMode) error {
 	return fmt.Errorf("%s is not a regular file (%v), and blocks the upgrade; move it away: %w", path, mode, fs.ErrExist)
 }
 
-// RemoveOwn removes a file of ours that may not be there. What is no file is not
-// ours, and stays.
+// RemoveOwn removes the regular file at path, if it exists. Anything else was not created by the library, so it stays
+// and causes an error.
 func RemoveOwn(path string) error {
 	info, err := os.Lstat(path)
 	if err == nil && !info.Mode().IsRegular() {
@@ -72,6 +71,7 @@ func RemoveOwn(path string) error {
 
 type digester struct{ hash.Hash }
 
+// NewHash returns a SHA-256 hash whose Digest method formats the sum as an archive.Digest.
 func NewHash() digester { return digester{sha256.New()} }
 
 func (h digester) Digest() archive.Digest {

@@ -2,14 +2,14 @@ package crashlog
 
 import "sync"
 
-// Last holds the lines of the program that has failed on this member in one run. It is safe for concurrent use.
+// Last holds the final output of the binary that failed on this member in one run. It is safe for concurrent use.
 type Last struct {
 	mu    sync.Mutex
 	run   string
 	lines []string
 }
 
-// Set replaces what is held, unless there are no lines.
+// Set stores the output lines of the given run, replacing any others. It does nothing if lines is empty.
 func (l *Last) Set(run string, lines []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -18,14 +18,14 @@ func (l *Last) Set(run string, lines []string) {
 	}
 }
 
-// Get returns what is held, and the ID of its run.
+// Get returns the stored lines and the ID of their run.
 func (l *Last) Get() (run string, lines []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.run, l.lines
 }
 
-// Retain drops what is held unless it is of that run.
+// Retain discards the stored lines unless they belong to the given run.
 func (l *Last) Retain(run string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -20,10 +20,10 @@ const (
 	maxTotal = 4 << 10 // bytes
 )
 
-// crashLine begins what the Go runtime prints when it ends a program.
+// crashLine matches the first line of a crash report from the Go runtime.
 var crashLine = lazy.Regexp(`(?m)^(panic: |fatal error: |SIG[A-Z]+: )`)
 
-// watchdogLine is a line of package watchdog, which writes to the same log.
+// watchdogLine matches a message from the watchdog, which writes to the same log.
 var watchdogLine = lazy.Regexp(`(?m)^upgrade: the process \d+ that watched .*$`)
 
 // Lines returns the head of the first panic in text, or else its last lines; cleaned and bounded, and nil if there are none.
@@ -39,6 +39,7 @@ func Lines(text []byte) []string {
 	return last
 }
 
+// head returns the first lines of text, cleaned and limited by [Bounded].
 func head(text []byte) []string { return Bounded(strings.Split(string(text), "\n")) }
 
 // Bounded returns as many of the first lines as the limits allow, cleaned, and without the empty ones.
@@ -56,7 +57,7 @@ func Bounded(all []string) (lines []string) {
 	return lines
 }
 
-// clean returns line as valid UTF-8 of at most maxLine bytes, all of which shows.
+// clean returns line as printable, valid UTF-8 of at most maxLine bytes.
 func clean(line string) string {
 	line = plaintext.StripEscapes(line)
 	line = strings.ReplaceAll(strings.TrimRight(line, " \t\r\x00"), "\t", "    ")
@@ -72,7 +73,7 @@ func clean(line string) string {
 	return line
 }
 
-// Suffix returns lines as the end of what a check has seen; "" if there are none.
+// Suffix encodes output lines for appending to the Seen text of a check. It returns "" if there are none.
 func Suffix(lines []string) string {
 	if len(lines) == 0 {
 		return ""
@@ -80,7 +81,7 @@ func Suffix(lines []string) string {
 	return subprocess.LastWords + strconv.Quote(strings.Join(lines, "\n"))
 }
 
-// Cut takes a Suffix off seen.
+// Cut splits the Seen text of a check into the message and the output lines that [Suffix] encoded.
 func Cut(seen string) (rest string, lines []string) {
 	rest, quoted, _ := strings.Cut(seen, subprocess.LastWords)
 	text, _ := strconv.Unquote(quoted)

@@ -19,9 +19,10 @@ import (
 
 const supported = true
 
-// streams are the descriptors of mark.Files.
+// streams returns the descriptors of standard error and output, in the order of mark.Files.
 func streams() [2]int { return [2]int{unix.Stderr, unix.Stdout} }
 
+// now returns the current position in the log: the time and the sizes of standard error and output.
 func now() mark {
 	m := mark{At: time.Now().UTC()}
 	for i, fd := range streams() {
@@ -30,6 +31,7 @@ func now() mark {
 	return m
 }
 
+// extentOf returns the identity and size of the file open as fd, or zero if it is not a regular file.
 func extentOf(fd int) extent {
 	var st unix.Stat_t
 	if unix.Fstat(fd, &st) != nil || st.Mode&unix.S_IFMT != unix.S_IFREG {
@@ -42,7 +44,8 @@ func (e extent) sameFile(other extent) bool {
 	return e.Inode != 0 && e.Inode == other.Inode && e.Device == other.Device
 }
 
-// openOwn follows no link and waits for no pipe: a server may start as root in a directory of the user that it becomes.
+// openOwn opens a regular file without following a symbolic link or blocking on a FIFO. This matters because a server
+// may start as root in a directory owned by the user that it later becomes.
 func openOwn(path string, flag int) (*os.File, error) {
 	if info, err := os.Lstat(path); err != nil || !info.Mode().IsRegular() {
 		return nil, os.ErrNotExist
@@ -50,7 +53,8 @@ func openOwn(path string, flag int) (*os.File, error) {
 	return os.OpenFile(path, flag|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 }
 
-// crashOutputFree reports whether this process has opened nothing that could be its crash output.
+// crashOutputFree reports whether debug.SetCrashOutput is certainly unused, because the process has no writable
+// close-on-exec descriptor.
 func crashOutputFree() bool {
 	open, err := os.ReadDir("/proc/self/fd")
 	for _, entry := range open {
@@ -69,6 +73,7 @@ func crashOutputFree() bool {
 	return err == nil
 }
 
+// catchCrash makes the Go runtime append crash reports to the file at path.
 func catchCrash(path string) {
 	if f, err := openOwn(path, os.O_WRONLY|os.O_APPEND); err == nil {
 		_ = debug.SetCrashOutput(f, debug.CrashOptions{})
@@ -76,7 +81,8 @@ func catchCrash(path string) {
 	}
 }
 
-// linesBetween returns the lines between two marks: of standard error, or of standard output if that has none.
+// linesBetween returns the lines logged to standard error between two marks or, if there are none, those logged to
+// standard output.
 func linesBetween(ctx context.Context, from, to mark) []string {
 	journal := false
 	for i, fd := range streams() {
@@ -91,7 +97,8 @@ func linesBetween(ctx context.Context, from, to mark) []string {
 	return nil
 }
 
-// fileBetween returns the end of what was appended to the file of fd. That is open for writing only, so it is opened anew.
+// fileBetween returns the last MaxText bytes appended to the file fd between from and to. It reopens the file, since fd
+// is write-only.
 func fileBetween(fd int, from, to extent) []byte {
 	if !to.sameFile(extentOf(fd)) {
 		return nil
@@ -115,10 +122,11 @@ func isJournal(fd int) bool {
 	return unix.Fstat(fd, &st) == nil && startup.Getenv("JOURNAL_STREAM") == fmt.Sprintf("%d:%d", st.Dev, st.Ino)
 }
 
-// journalTimeout is the time for journalctl. The report of the failure waits for it.
+// journalTimeout limits journalctl, which delays the report of the failure.
 const journalTimeout = 2 * time.Second
 
-// journalBetween returns the end of what the unit of this process wrote in that time, if its user may read the journal.
+// journalBetween returns the tail of the output that this process's unit sent to the systemd journal between from and
+// to. The result is empty if the user may not read that journal.
 func journalBetween(ctx context.Context, from, to time.Time) []byte {
 	unit := sysinfo.SystemdUnit("")
 	if unit == "" {
@@ -131,7 +139,7 @@ func journalBetween(ctx context.Context, from, to time.Time) []byte {
 		"--since="+at(from), "--until="+at(to), "_SYSTEMD_UNIT="+unit, "_TRANSPORT=stdout")
 	text := &subprocess.Tail{Max: MaxText}
 	cmd.Env, cmd.Stdout, cmd.WaitDelay = []string{}, text, time.Second
-	if _ = cmd.Run(); ctx.Err() != nil { // what has come so far is not the end
+	if _ = cmd.Run(); ctx.Err() != nil { // partial output would lack the last lines
 		return nil
 	}
 	return []byte(text.String())

@@ -12,10 +12,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// A Trace is the file for one turn of a program.
+// A Trace manages the file that locates a new binary's log output during one turn.
 type Trace struct {
 	Program binfile.Program
-	Run     string // a file that is left from another one does not count
+	Run     string // ID of the run; a file left by another run is ignored
 }
 
 // headerSize is the space for the header, which is rewritten in place: the disk may be full by then.
@@ -24,9 +24,9 @@ const headerSize = 512
 // A header begins the file.
 type header struct {
 	Run     string `json:"output_of"`
-	Started bool   `json:"started,omitempty"` // the new program has come to Probe
+	Started bool   `json:"started,omitempty"` // the new binary has reached upgrade.Probe
 	From    mark   `json:"from"`
-	To      mark   `json:"to,omitzero"` // zero until the new program has ended
+	To      mark   `json:"to,omitzero"` // zero until the new binary has exited
 }
 
 // A mark is a point in the log.
@@ -35,14 +35,15 @@ type mark struct {
 	Files [2]extent `json:"files"` // standard error, standard output
 }
 
-// An extent is how long a regular file was; zero for anything else.
+// An extent is the identity and size of a regular file. It is zero for other kinds of files.
 type extent struct {
 	Device uint64 `json:"device"`
 	Inode  uint64 `json:"inode"`
 	Size   int64  `json:"size"`
 }
 
-// Create makes the file before the binary at next is installed. An earlier version gets none: it would never remove it.
+// Create creates the trace file before the binary at next is installed. It creates none for a binary with an older
+// library version, which would never remove it.
 func (t Trace) Create(next string) {
 	t.Remove()
 	if !supported || !scan.File(next, `json:"output_of"`) {
@@ -56,10 +57,11 @@ func (t Trace) Create(next string) {
 	header{Run: t.Run, From: now()}.write(f)
 }
 
-// Leave notes that the old program has written its last line.
+// Leave records the current log position as the end of the old binary's output.
 func (t Trace) Leave() { t.edit(func(h *header) { h.From = now() }) }
 
-// Start is called at each start of the new program, before it opens anything.
+// Start records where the new binary's output begins and, if possible, directs its crash reports to the trace file.
+// Call it at each start of the new binary, before any file is opened.
 func (t Trace) Start() {
 	free := crashOutputFree()
 	found := t.edit(func(h *header) {
@@ -72,7 +74,7 @@ func (t Trace) Start() {
 	}
 }
 
-// End notes that the new program has written its last line, unless that is noted already.
+// End records the current log position as the end of the new binary's output, unless an end is already recorded.
 func (t Trace) End() {
 	t.edit(func(h *header) {
 		if h.To.At.IsZero() {
@@ -81,7 +83,7 @@ func (t Trace) End() {
 	})
 }
 
-// Read returns the first panic of the new program, or else its last lines; nil if they cannot be had.
+// Read returns the first panic of the new binary, or else its last log lines. It returns nil if neither is available.
 func (t Trace) Read(ctx context.Context) []string {
 	f, h := t.open()
 	if f == nil {
@@ -98,10 +100,11 @@ func (t Trace) Read(ctx context.Context) []string {
 	return linesBetween(ctx, h.From, h.To)
 }
 
-// Remove removes the file, of whichever run it is.
+// Remove removes the trace file, even if it belongs to another run.
 func (t Trace) Remove() { _ = binfile.RemoveOwn(binfile.OutputPath(t.Program)) }
 
-// open returns the file, positioned after its header; nil if there is none of this run.
+// open returns the trace file, positioned after its header, and the header. The file is nil if there is none for this
+// run.
 func (t Trace) open() (*os.File, header) {
 	var h header
 	f, err := openOwn(binfile.OutputPath(t.Program), os.O_RDWR)
@@ -116,6 +119,7 @@ func (t Trace) open() (*os.File, header) {
 	return f, h
 }
 
+// edit applies change to the header of this run's trace file, and reports whether that file exists.
 func (t Trace) edit(change func(*header)) (found bool) {
 	f, h := t.open()
 	if f == nil {
@@ -127,6 +131,7 @@ func (t Trace) edit(change func(*header)) (found bool) {
 	return true
 }
 
+// write stores h at the start of f, padded to headerSize. It ignores errors.
 func (h header) write(f *os.File) {
 	if data, err := json.Marshal(h); err == nil && len(data) < headerSize {
 		data = append(data, bytes.Repeat([]byte{' '}, headerSize-1-len(data))...)

@@ -5,11 +5,11 @@ import (
 	"os"
 )
 
-// chunkSize is how much is copied before the engine hears that the start goes on.
+// chunkSize is the number of bytes copied between progress reports.
 const chunkSize = 64 << 20
 
-// copyChunks copies the n bytes at the offset at. io.CopyN has the kernel do it where that
-// can, which then shares blocks where the file system can.
+// copyChunks copies n bytes at offset at from in to out, calling progress after each chunk. Where possible, io.CopyN
+// copies inside the kernel, which shares blocks if the file system supports that.
 func copyChunks(out, in *os.File, at, n int64, progress func()) error {
 	for _, f := range []*os.File{out, in} {
 		if _, err := f.Seek(at, io.SeekStart); err != nil {

@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// copyBytes copies the size bytes of in, and leaves its holes: the file of a database may
-// say that it is a thousand times of what it takes.
+// copyBytes copies size bytes from in to out and preserves holes, since a sparse database file may be a thousand times
+// larger than its disk usage.
 func copyBytes(out, in *os.File, size int64, progress func()) error {
 	for at := int64(0); at < size; {
 		data, err := in.Seek(at, unix.SEEK_DATA)
@@ -19,7 +19,7 @@ func copyBytes(out, in *os.File, size int64, progress func()) error {
 		if err == nil {
 			end, err = in.Seek(data, unix.SEEK_HOLE)
 		}
-		if err != nil || end <= data { // a file system that does not know of holes
+		if err != nil || end <= data { // the file system cannot report holes
 			data, end = at, size
 		}
 		end = min(end, size)

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// contents are the files and links of the data at root that say something, by the rest of their
-// path. A program that only reads a database leaves empty logs.
+// contents returns the files and links of the data at root, keyed by their path suffix after root. It omits SQLite's
+// -shm file and empty logs, which even a reader of the database leaves behind.
 func (l layout) contents(root string) (map[string]fs.FileInfo, error) {
 	all := map[string]fs.FileInfo{}
 	return all, l.walk(root, func(rest string, info fs.FileInfo) error {
@@ -22,15 +22,16 @@ func (l layout) contents(root string) (map[string]fs.FileInfo, error) {
 	})
 }
 
-// A measure says how large data are, and when they were written last.
+// A measure is the total size and latest modification time of the data or a copy.
 type measure struct {
 	size    int64
 	written time.Time
-	root    fs.FileInfo // their file or directory
+	root    fs.FileInfo // the top-level file or directory
 }
 
+// measure returns the total size and latest modification time of the data at root.
 func (l layout) measure(root string) (m measure) {
-	all, _ := l.contents(root) // what cannot be read is told to whoever needs it
+	all, _ := l.contents(root) // operations that need the files report read errors
 	for _, info := range all {
 		m.size += info.Size()
 		if info.Mode().IsRegular() && info.ModTime().After(m.written) {
@@ -61,6 +62,8 @@ func (l layout) same(a, b string) bool {
 	return true
 }
 
+// sameEntry reports whether two files have the same content, or two links the same target. Both have the type and size
+// in info.
 func (l layout) sameEntry(a, b string, info fs.FileInfo) bool {
 	if !info.Mode().IsRegular() {
 		x, err := os.Readlink(a)
@@ -92,8 +95,8 @@ func (l layout) sameEntry(a, b string, info fs.FileInfo) bool {
 	return true
 }
 
-// preservingTimes calls a hook of the host on the copy at path. The copy keeps its time, which tells the
-// operator from when it is: a database that is opened may write its log back.
+// preservingTimes calls hook, which may open the copy at path, and then resets any newer modification times. Operators
+// see that time as the copy's date, and merely opening a database may checkpoint its log.
 func (l layout) preservingTimes(path string, hook func()) {
 	was := l.measure(path).written
 	hook()

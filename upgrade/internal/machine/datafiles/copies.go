@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// The names beside the data.
+// Parts of the file names of copies; see the package documentation.
 const (
 	copyInfix  = ".copy."
 	savedInfix = ".saved."
@@ -18,22 +18,23 @@ const (
 	timeFormat = "20060102T150405.000000000Z"
 )
 
-// A keptCopy is a copy, or data that were put aside.
+// A keptCopy is a copy of the data, or data that was set aside.
 type keptCopy struct {
 	path    string
 	infix   string
-	version string    // as names have it; "" of what was put aside
-	at      time.Time // that the name has, if it has one
+	version string    // as returned by versionInName; "" for data that was set aside
+	at      time.Time // the time in the file name, if any
 }
 
+// versionInName returns version in a form that is safe in a file name.
 func versionInName(version string) string {
 	return strings.ReplaceAll(version, string(filepath.Separator), "_")
 }
 
-// copyPath is where the data lie as version left them.
+// copyPath returns the path of the undated copy of the data as version left it.
 func (l layout) copyPath(version string) string { return l.home + copyInfix + versionInName(version) }
 
-// datedPath is a name that nothing has yet, for data that were written last at t.
+// datedPath returns an unused path that consists of prefix and the time t, advanced by nanoseconds if necessary.
 func datedPath(prefix string, t time.Time) string {
 	for exists(prefix+t.UTC().Format(timeFormat)) || hasLogs(prefix+t.UTC().Format(timeFormat)) {
 		t = t.Add(time.Nanosecond)
@@ -41,9 +42,11 @@ func datedPath(prefix string, t time.Time) string {
 	return prefix + t.UTC().Format(timeFormat)
 }
 
+// asidePath returns an unused, dated path to which the current data can be moved.
 func (l layout) asidePath() string { return datedPath(l.home+asideInfix, l.measure(l.path).written) }
 
-// eachName calls f with each path that begins with a home and an infix.
+// eachName calls f for every file that is named like a copy of the data, with its path, its infix and the rest of its
+// name.
 func (l layout) eachName(f func(path, infix, rest string)) {
 	for _, home := range l.homes {
 		dir, name := filepath.Split(home)
@@ -58,11 +61,13 @@ func (l layout) eachName(f func(path, infix, rest string)) {
 	}
 }
 
+// isLog reports whether name is that of an auxiliary SQLite file, such as a write-ahead log.
 func isLog(name string) bool {
 	return slices.ContainsFunc(logSuffixes(), func(log string) bool { return strings.HasSuffix(name, log) })
 }
 
-// keptCopies returns what is kept and whole. Of the copies for one version the latest comes last.
+// keptCopies returns all complete copies and all data that was set aside. The copies of each version are ordered oldest
+// first.
 func (l layout) keptCopies() (keptCopies []keptCopy) {
 	l.eachName(func(path, infix, rest string) {
 		k := keptCopy{path: path, infix: infix, version: rest}
@@ -73,7 +78,7 @@ func (l layout) keptCopies() (keptCopies []keptCopy) {
 			n := max(0, len(rest)-len(timeFormat))
 			at, err := time.Parse(timeFormat, rest[n:])
 			if err != nil {
-				return // the operator's own
+				return // not created by the library
 			}
 			k.version, k.at = strings.TrimSuffix(rest[:n], "."), at
 		}
@@ -94,7 +99,7 @@ func (l layout) keptCopies() (keptCopies []keptCopy) {
 	return keptCopies
 }
 
-// latest is the last copy that version has left.
+// latest returns the most recent copy of the data for version.
 func (l layout) latest(version string) (k keptCopy, found bool) {
 	for _, k := range slices.Backward(l.keptCopies()) {
 		if k.infix != asideInfix && k.version == versionInName(version) {
@@ -104,8 +109,8 @@ func (l layout) latest(version string) (k keptCopy, found bool) {
 	return keptCopy{}, false
 }
 
-// addDate gives the copy k a name with its time. Then no trial takes it for its own, and no
-// program of an earlier version removes it.
+// addDate renames the copy k to a dated name, unless it has one, and returns its path. A trial does not mistake a dated
+// copy for its own, and older library versions do not remove it.
 func (l layout) addDate(k keptCopy) (string, error) {
 	if k.infix != copyInfix {
 		return k.path, nil
@@ -115,7 +120,7 @@ func (l layout) addDate(k keptCopy) (string, error) {
 	return path, rename(path, k.path)
 }
 
-// eachUndated calls f for the copies without a date whose version is chosen.
+// eachUndated calls f for each undated copy for whose version chosen returns true, and joins the errors.
 func (l layout) eachUndated(chosen func(version string) bool, f func(keptCopy) error) (err error) {
 	for _, k := range l.keptCopies() {
 		if k.infix == copyInfix && chosen(k.version) {
@@ -125,6 +130,7 @@ func (l layout) eachUndated(chosen func(version string) bool, f func(keptCopy) e
 	return err
 }
 
+// dateAll renames the undated copies of the chosen versions to dated names, which protects them from reuse and removal.
 func (l layout) dateAll(chosen func(version string) bool) error {
 	return l.eachUndated(chosen, func(k keptCopy) error { _, err := l.addDate(k); return err })
 }
@@ -133,11 +139,12 @@ func (l layout) removeUndated(chosen func(version string) bool) error {
 	return l.eachUndated(chosen, func(k keptCopy) error { return remove(k.path) })
 }
 
+// only returns a filter that selects the copies of one version.
 func only(version string) func(string) bool {
 	return func(name string) bool { return name == versionInName(version) }
 }
 
-// sweep removes what crashes have left unfinished, and gives copies their names back.
+// sweep cleans up after crashes. It removes unfinished copies and gives finished ones their final names.
 func (l layout) sweep() (err error) {
 	l.eachName(func(path, _, _ string) {
 		if name, left := strings.CutSuffix(path, reservedSuffix); left {
@@ -149,7 +156,7 @@ func (l layout) sweep() (err error) {
 	return err
 }
 
-// CopyFor is where the latest copy for version lies, or where one would.
+// CopyFor returns the path of the latest copy for version and true, or the path that a new copy would get and false.
 func (s *Set) CopyFor(version string) (path string, found bool) {
 	l := s.layout()
 	if k, found := l.latest(version); found {
@@ -158,8 +165,8 @@ func (s *Set) CopyFor(version string) (path string, found bool) {
 	return l.copyPath(version), false
 }
 
-// Prune removes the copies of programs that are not kept any more. Those with a date stay: they
-// may be all that is left of what a failed release has destroyed.
+// Prune removes the undated copies of all versions except the running one and keptVersions. Dated copies stay, since
+// they may be all that remains of data that a failed release destroyed.
 func (s *Set) Prune(keptVersions []string) error {
 	keptVersions = append(slices.Clip(keptVersions), s.Version)
 	return s.layout().removeUndated(func(name string) bool {
@@ -172,7 +179,7 @@ func (s *Set) ForgetCopies() error {
 	return s.layout().removeUndated(func(string) bool { return true })
 }
 
-// Forget removes all copies, what was put aside, and what tells of them.
+// Forget removes all copies, all data that was set aside, and this package's state files.
 func (s *Set) Forget() error {
 	l := s.layout()
 	l.releaseSpace()
@@ -184,7 +191,7 @@ func (s *Set) Forget() error {
 		err = errors.Join(err, remove(l.file()))
 	}
 	if err == nil && l.home != l.path {
-		_ = os.Remove(filepath.Dir(l.home)) // unless somebody has put something there
+		_ = os.Remove(filepath.Dir(l.home)) // fails harmlessly if the directory holds other files
 	}
 	return err
 }

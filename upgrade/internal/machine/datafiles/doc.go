@@ -1,39 +1,41 @@
-// Package datafiles keeps copies of the application's data, and restores them. Package datacopy is what applications
-// see of it; the engine and the command put-back use it directly. docs/data.md says what operators see.
+// Package datafiles keeps copies of the application's data, and restores them. Applications use it through package
+// datacopy; the engine and the put-back command use it directly. docs/data.md describes it for operators.
 //
-// All that it knows is on the disk, in these names beside the data:
+// All state is on disk, in these files next to the data:
 //
-//	NAME.copy.VERSION        the data as VERSION left them for another program
-//	NAME.saved.VERSION.TIME  such a copy under a name that programs of an earlier version leave alone
-//	NAME.aside.TIME          data that a copy has replaced; only a commit removes them
-//	.NAME.copies.json        what became of the data, and a move that is under way
-//	.NAME.copies.json.spare  space for that during a trial
+//	NAME.copy.VERSION        the data as VERSION left it before another binary started
+//	NAME.saved.VERSION.TIME  such a copy under a dated name, which older library versions ignore
+//	NAME.aside.TIME          data that a copy has replaced; only a commit removes it
+//	.NAME.copies.json        the note: the outcome of the last rollback, and any move in progress
+//	.NAME.copies.json.spare  space reserved for the note during a trial
+//
+// In this package, a legacy binary is one built with an older library version, which lacks [Mark].
 //
 // # Making the copy
 //
-//   - The names say what is kept. While a version runs, no undated copy for it exists. So a copy that a trial finds is
-//     its own, and a second start does not copy what the first has damaged.
-//   - The old program copies a single file of up to 64 MiB without SQLite logs, before the rename of the binary: see
-//     leave.go. The new program copies anything else when it starts.
-//   - Hooks get closed data. So nothing is asked when a binary is accepted, and its predecessor's copy stays even if
-//     the format is the same. Only a rollback asks Format of open data. If that waits for a lock, it is asked again
-//     after Stop, and the restart is called off there.
-//   - A copy lacks the paths in Skip, and the targets of links that lead out of the data: see uncopied.go. With such a
-//     link, equal files or an equal Format prove nothing, so Check is always called.
-//   - A missing copy does not prove that the data are unchanged: the other version may not make copies.
+//   - File names are the only index. While a version runs, no undated copy for it exists. A copy that a trial finds
+//     therefore belongs to that trial, and a second start does not copy data that the first has damaged.
+//   - The old process copies a single file of up to 64 MiB without SQLite logs, before the binary is renamed; see
+//     leave.go. The new process copies anything else at startup.
+//   - Hooks are called on closed data. None is called when a binary is accepted, so its predecessor's copy stays even
+//     if the format is the same. Only a rollback calls Format on open data. If that call blocks on a lock, it is
+//     repeated after Stop, and can still cancel the restart.
+//   - A copy lacks the paths in Skip, and the targets of links that point outside the data; see uncopied.go. With such
+//     a link, equal files or an equal Format prove nothing, so Check is always called.
+//   - A missing copy does not prove that the data is unchanged, since the other version may not make copies.
 //
-// # Restoring it
+// # Restoring the copy
 //
-//   - Data change places file by file, and any start first completes a move that is under way: see move.go.
-//   - It works on a full disk: the program that leaves reserves the space for the note beforehand.
-//   - In a rollback the program that leaves restores the data, after Stop, because the kept one may be of an earlier
-//     version. That takes only renames, so it fits into the permission to restart. If the leaving program starts again
-//     instead, or comes back, it undoes that. After a restart by hand-over the data are closed too late, and the kept
-//     program does it at its start.
-//   - A copy is restored unasked only after a trial, when it is minutes old. put-back of an accepted binary gives the
-//     copy its dated name first, which also hides it from earlier versions.
-//   - No run restarts a binary into itself. So if only the data are to go back, put-back does it.
-//   - If the membership says that the data are replicated (cluster.Member.Replicated), the operator may restore
-//     nothing. After a trial a member's own data are still restored, unless a file among them is named like a store of
-//     raft (raft..., snapshots, or a segment of etcd's log).
+//   - Data is moved file by file, and every start first completes an interrupted move; see move.go.
+//   - Restoring works on a full disk, because the old process reserves space for the note beforehand.
+//   - In a rollback the outgoing process restores the data, after Stop, because the target may be a legacy binary. That
+//     takes only renames, so it fits into the time allowed for the restart. If the outgoing binary starts again
+//     instead, or is reinstalled, it undoes the restore. In a hand-over the data is closed too late, so the target
+//     restores it at startup.
+//   - A copy is restored automatically only after a trial, when it is minutes old. put-back of an accepted binary first
+//     gives the copy a dated name, which also hides it from legacy binaries.
+//   - No run restarts a binary into itself, so restoring only the data is left to put-back.
+//   - If the data is replicated (cluster.Member.Replicated), the operator cannot restore it. After a trial, a member's
+//     local data is still restored, unless one of its files is named like a raft store (raft..., snapshots, or a
+//     segment of etcd's log).
 package datafiles

@@ -13,21 +13,23 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
-// innerDir is the directory among the data that has their copies, where those cannot lie beside them.
+// innerDir is the subdirectory of the data that holds copies if they cannot be stored next to the data.
 const innerDir = ".leaderlast"
 
-// A layout is where the data and their copies lie at one moment. The names of copies begin with
-// a home, which is the path of the data wherever that works.
+// A layout is a snapshot of where the data and its copies are stored. A home is a path prefix for copies. Where
+// possible, it is the path of the data itself.
 type layout struct {
 	location
-	path  string   // of the data, without links
-	home  string   // of new copies
-	homes []string // of all copies, home first
-	skip  []string // without links
+	path  string   // path of the data, with links resolved
+	home  string   // path prefix of new copies
+	homes []string // all prefixes under which copies may exist, home first
+	skip  []string // excluded paths, with links resolved
 
-	progress func() // is called while a copy or a comparison makes progress
+	progress func() // called while a copy or comparison makes progress
 }
 
+// layout resolves the paths in w and chooses where to store copies: next to the data if possible, otherwise inside the
+// data directory or next to the binary.
 func (w location) layout() layout {
 	l := layout{location: w, path: resolve(w.Path), progress: func() {}}
 	within, spare := filepath.Join(l.path, innerDir, "data"), ""
@@ -64,19 +66,20 @@ func (w location) layout() layout {
 	return l
 }
 
-// legacyHome is the home that programs of an earlier version know: they follow no link.
+// legacyHome returns the path prefix of copies as older library versions compute it: they do not follow a final link.
 func (l layout) legacyHome() string { return resolveDir(l.Path) }
 
-// legacyCanCopy reports whether a program of an earlier version can make its copy, without
-// which it does not start on trial.
+// legacyCanCopy reports whether a binary with an older library version could copy the data. Otherwise it would refuse
+// to start its trial.
 func (l layout) legacyCanCopy() bool { return !l.Nameless && mayWrite(filepath.Dir(l.Path)) == nil }
 
-// legacyCanRestore reports whether it could put a copy back. It renames the data as a whole.
+// legacyCanRestore reports whether a binary with an older library version could restore a copy, which it does by
+// renaming the data as a whole.
 func (l layout) legacyCanRestore() bool {
 	return !l.Nameless && len(l.skip) == 0 && canCreateBeside(l.legacyHome()) && l.home == l.path
 }
 
-// skips reports whether path, which lies among the data, is none of them.
+// skips reports whether path, which is inside the data directory, is excluded from copying and restoring.
 func (l layout) skips(path string) bool {
 	dir, name := filepath.Split(path)
 	if filepath.Clean(dir) == l.path && (name == innerDir || name == "lost+found") {
@@ -84,23 +87,21 @@ func (l layout) skips(path string) bool {
 	}
 	return slices.ContainsFunc(l.skip, func(skip string) bool {
 		skipDir, base := filepath.Split(skip)
-		// The library's files beside a program or a record are named after it.
+		// The library names its auxiliary files after the binary or record file that they belong to.
 		hidden := strings.HasPrefix(name, ".") && strings.HasPrefix(strings.TrimLeft(name, "."), base+".")
 		return dir == skipDir && (name == base || name == base+".lock" || hidden)
 	})
 }
 
-// logSuffixes end the names of the files that belong to an SQLite database. What is not written to its
-// file yet lies in a log. Half of it is lost without the log, and with the log of another
-// database all may be. So they are copied, put back and put aside together.
+// logSuffixes returns the name suffixes of an SQLite database's auxiliary files. They are copied, restored and set
+// aside with the database: without its log it loses recent writes, and another database's log may corrupt it.
 func logSuffixes() []string { return []string{"-wal", "-journal", shmSuffix} }
 
-// shmSuffix is the log that SQLite makes anew: it is moved with the others, and not copied.
+// shmSuffix marks SQLite's shared-memory file. SQLite recreates it, so it is moved with the logs but never copied.
 const shmSuffix = "-shm"
 
-// walk calls f for all that belongs to the data at root, which may be a copy: a directory
-// before what is in it. Root and rest together are the path. It opens no file: to close one
-// would take this process's locks on it away.
+// walk calls f for each entry of the data or copy at root, with directories before their contents. The entry's path is
+// root+rest. walk opens no regular file, because closing one would drop this process's locks on it.
 func (l layout) walk(root string, f func(rest string, info fs.FileInfo) error) error {
 	info, err := os.Lstat(root)
 	if err == nil && info.IsDir() {
@@ -120,6 +121,7 @@ func (l layout) walk(root string, f func(rest string, info fs.FileInfo) error) e
 	return nil
 }
 
+// walkDir calls f for the directory root+rest and, recursively, for its entries that are not excluded.
 func (l layout) walkDir(root, rest string, info fs.FileInfo, f func(string, fs.FileInfo) error) error {
 	if err := f(rest, info); err != nil {
 		return err
@@ -134,12 +136,12 @@ func (l layout) walkDir(root, rest string, info fs.FileInfo, f func(string, fs.F
 			continue
 		}
 		switch info, e := e.Info(); {
-		case errors.Is(e, fs.ErrNotExist): // the server is at work
+		case errors.Is(e, fs.ErrNotExist): // the running server has just removed it
 		case e != nil:
 			return e
 		case info.IsDir():
 			err = l.walkDir(root, rest, info, f)
-		case info.Mode().IsRegular(), info.Mode()&fs.ModeSymlink != 0: // whoever listens makes sockets and pipes anew
+		case info.Mode().IsRegular(), info.Mode()&fs.ModeSymlink != 0: // the server recreates sockets and FIFOs
 			err = f(rest, info)
 		}
 		if err != nil {
@@ -149,13 +151,14 @@ func (l layout) walkDir(root, rest string, info fs.FileInfo, f func(string, fs.F
 	return nil
 }
 
-// canCreateBeside reports whether files can be made beside path, on its file system.
+// canCreateBeside reports whether files can be created next to path, on the same file system.
 func canCreateBeside(path string) bool {
 	parent := filepath.Dir(path)
 	err := mayWrite(parent)
 	return parent != path && (err == nil || errors.Is(err, fs.ErrNotExist)) && !mountPoint(path)
 }
 
+// mountPoint reports whether path is a mount point.
 func mountPoint(path string) bool {
 	info, err := os.Lstat(path)
 	if err != nil || info.Mode()&fs.ModeSymlink != 0 {
@@ -168,13 +171,14 @@ func mountPoint(path string) bool {
 	return err == nil && durable.InfoOf(parent).Device != durable.InfoOf(info).Device
 }
 
-// resolve is path without links, also if what it leads to is not there.
+// resolve returns path with symbolic links resolved, even if the target does not exist.
 func resolve(path string) string {
 	real, err := filepath.EvalSymlinks(path)
 	if err == nil {
 		return real
 	}
-	if !errors.Is(err, fs.ErrNotExist) || filepath.Dir(path) == path { // a loop, for example: the host will be told
+	// The application will see the error, such as a link loop, when it opens the data.
+	if !errors.Is(err, fs.ErrNotExist) || filepath.Dir(path) == path {
 		return path
 	}
 	dir := resolve(filepath.Dir(path))
@@ -184,7 +188,7 @@ func resolve(path string) string {
 	return filepath.Join(dir, filepath.Base(path))
 }
 
-// resolveDir is path with no link before its last element.
+// resolveDir resolves the symbolic links in path, except for its last element.
 func resolveDir(path string) string {
 	if dir, err := filepath.EvalSymlinks(filepath.Dir(path)); err == nil {
 		return filepath.Join(dir, filepath.Base(path))
@@ -192,7 +196,7 @@ func resolveDir(path string) string {
 	return path
 }
 
-// below reports whether path lies in dir, at any depth.
+// below reports whether path is inside dir, at any depth.
 func below(dir, path string) bool {
 	return path != dir && strings.HasPrefix(path, strings.TrimSuffix(dir, string(filepath.Separator))+string(filepath.Separator))
 }

@@ -11,17 +11,16 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// A program that is replaced leaves the copy for itself, if that is soon made: it is durable
-// before the next program lies at its path, and so that one, on trial, need not wait for the
-// disk before it opens the data. The name of the copy is durable before the clients leave.
-// Whoever finds it under that name alone, after a power cut, knows that it is whole: the
-// program that looks for it would not run otherwise.
+// If the data is quick to copy, the old process copies it before the new binary is installed, so that the new process
+// can open the data without waiting for the disk. The copy's temporary name is made durable before the drain, and its
+// content before the binary is renamed. If a power failure leaves the copy under that name, the new binary can still
+// rely on it: had the copy not been finished, that binary would not be running.
 
-// reservedSuffix ends the name of such a copy until it has its own.
+// reservedSuffix marks the temporary name of a copy made by the old process.
 const reservedSuffix = ".left"
 
-// Reserve makes the file for the copy, empty, with a name that no power cut takes away.
-// Without one the next program makes the copy.
+// Reserve durably creates the empty file into which LeaveCopy will copy the data. If the data is not quick to copy, or
+// Reserve fails, the next binary makes the copy instead.
 func (s *Set) Reserve() {
 	l := s.layout()
 	if s.NoCopy || !s.settled.Load() || !quickToCopy(l.path) {
@@ -31,7 +30,7 @@ func (s *Set) Reserve() {
 	if errors.Join(makeDir(filepath.Dir(path)), remove(path)) != nil {
 		return
 	}
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o200) // fill lets it be read, last of all
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o200) // fill makes it readable once it is complete
 	if err != nil {
 		return
 	}
@@ -42,15 +41,15 @@ func (s *Set) Reserve() {
 	s.reserved.Store(true)
 }
 
-// Release gives the place up.
+// Release removes the file created by Reserve, unless it has become a copy.
 func (s *Set) Release() {
 	if s.reserved.Swap(false) {
 		_ = remove(s.layout().copyPath(s.Version) + reservedSuffix)
 	}
 }
 
-// Leave is called before another program takes the data over, so that its trial has a fresh copy.
-// A program that is put back itself leaves all as it is.
+// Leave moves older copies for this version out of the way before another binary takes over the data, so that its trial
+// gets a fresh copy. It does nothing if this binary is itself on trial, and so is being rolled back.
 func (s *Set) Leave() error {
 	if s.trial.Load() {
 		return nil
@@ -58,7 +57,8 @@ func (s *Set) Leave() error {
 	return s.clearOwnCopy(s.layout())
 }
 
-// clearOwnCopy takes an older copy for this version out of the way.
+// clearOwnCopy frees the path for a new copy for this version, by dating an existing copy and removing a stale
+// reservation.
 func (s *Set) clearOwnCopy(l layout) error {
 	if !s.reserved.Load() {
 		if err := remove(l.copyPath(s.Version) + reservedSuffix); err != nil {
@@ -68,9 +68,9 @@ func (s *Set) clearOwnCopy(l layout) error {
 	return l.dateAll(only(s.Version))
 }
 
-// MakeWay is called in the turn of this member, while it still serves. What was said of the data
-// is no news any more. A next program of an earlier version would remove the copies of all
-// others.
+// MakeWay prepares for the replacement of the binary while the server is still serving. It clears the last rollback's
+// outcome, frees the path for a new copy, and reserves space for a restore. If the next binary has an older library
+// version (legacy), MakeWay also dates all copies, which that binary would otherwise remove.
 func (s *Set) MakeWay(legacy bool) error {
 	l := s.layout()
 	n, err := l.readNote()
@@ -78,7 +78,7 @@ func (s *Set) MakeWay(legacy bool) error {
 		n, err = s.finishTrial(l, n)
 	}
 	var next note
-	if n.Outcome.State == tracking.DataUnchecked { // that holds on if the turn comes to nothing
+	if n.Outcome.State == tracking.DataUnchecked { // the warning still applies if the turn is abandoned
 		next.Outcome = n.Outcome
 	}
 	if err == nil && n != next {
@@ -98,7 +98,8 @@ func (s *Set) MakeWay(legacy bool) error {
 	return err
 }
 
-// LeaveCopy copies the data, which the host has closed.
+// LeaveCopy copies the data, which the application has closed, into the file created by Reserve. If there is no such
+// file or the copy fails, the next binary makes the copy.
 func (s *Set) LeaveCopy(ctx context.Context) {
 	if !s.reserved.Load() {
 		return
@@ -115,14 +116,14 @@ func (s *Set) LeaveCopy(ctx context.Context) {
 	if err == nil {
 		s.reserved.Store(false)
 	} else {
-		// Nobody may take it for whole, also after a power cut.
+		// Remove the partial copy durably, so that it is never mistaken for a complete one.
 		s.Release()
 		_ = durable.SyncDir(filepath.Dir(path))
 		s.Logger.Warn("cannot leave a copy of the data, the next version makes it", "error", err)
 	}
 }
 
-// quickToCopy reports whether the data at path are one file that takes no time to copy.
+// quickToCopy reports whether the data at path is a single non-empty file of at most chunkSize, without SQLite logs.
 func quickToCopy(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.Mode().IsRegular() && 0 < info.Size() && info.Size() <= chunkSize && !hasLogs(path)
@@ -153,8 +154,8 @@ func fill(path, from string) error {
 	return errors.Join(err, out.Sync(), out.Close())
 }
 
-// restoreName gives the copy that belongs at path its name again, if a power cut took that away.
-// One that was not finished cannot be read yet: it is a place that was given up.
+// restoreName renames a finished copy from its temporary name to path, in case a power failure undid that rename. An
+// empty or unreadable file was never finished, and is removed.
 func restoreName(path string) error {
 	info, err := os.Lstat(path + reservedSuffix)
 	switch {

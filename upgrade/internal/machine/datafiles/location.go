@@ -13,31 +13,31 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// A location says where the data of a program lie. It is written beside the program, for the
-// command put-back, and for a start, which sees to the data before the host has told the
-// engine of its other files. The journal is no place for it: programs of an earlier version
-// drop what they do not know there.
+// A location records where the application's data is. It is stored next to the binary, for the put-back command and for
+// startup, which handles the data before the application has configured the engine's other files. It cannot be in the
+// journal, where older library versions drop unknown fields.
 type location struct {
-	Of         string   `json:"of"` // the program, in the file alone: that may have been copied with its directory
+	Of         string   `json:"of"` // in the stored file, the binary's path; detects a copied directory
 	Path       string   `json:"path"`
 	Skip       []string `json:"skip,omitempty"`
-	Nameless   bool     `json:"nameless,omitempty"` // the host calls it "." or ".."
+	Nameless   bool     `json:"nameless,omitempty"` // the configured path ends in "." or ".."
 	Replicated bool     `json:"replicated_data,omitempty"`
 
-	binary    string   // "" if it is not known
-	inherited []string // what the last program skipped
+	binary    string   // path of the binary; "" if unknown
+	inherited []string // paths that the last binary skipped
 }
 
-// Mark is in every program that has this package: it checks the data after a rollback, and leaves
-// the copies of other versions alone. A compressed program is taken not to.
+// Mark is a string found in every binary that includes this package. Such a binary checks the data after a rollback and
+// preserves the copies of other versions. A compressed binary is assumed not to.
 const Mark = `json:"replicated_data`
 
-// KnownTo reports whether the program at path has the Mark.
+// KnownTo reports whether the binary at path includes this package, by searching it for [Mark].
 func KnownTo(path string) bool { return scan.File(path, Mark) }
 
+// file returns the path of the JSON file in which w is stored.
 func (w location) file() string { return binfile.DataPath(binfile.Program{Path: w.binary}) + ".json" }
 
-// mapPaths returns w with each path replaced.
+// mapPaths returns a copy of w with f applied to each stored path.
 func (w location) mapPaths(f func(string) string) location {
 	w.Of, w.Path, w.Skip = f(w.Of), f(w.Path), slices.Clone(w.Skip)
 	for i, path := range w.Skip {
@@ -46,6 +46,8 @@ func (w location) mapPaths(f func(string) string) location {
 	return w
 }
 
+// readLocation reads the data location stored for the binary at binaryPath. The error wraps fs.ErrNotExist if there is
+// none, or it belongs to another binary.
 func readLocation(binaryPath string) (location, error) {
 	w := location{binary: binaryPath}
 	text, err := os.ReadFile(w.file())
@@ -61,6 +63,7 @@ func readLocation(binaryPath string) (location, error) {
 	return w, nil
 }
 
+// write durably stores w next to the binary, unless the binary is unknown or the file is up to date.
 func (w location) write() error {
 	if w.Of = w.binary; w.binary == "" {
 		return nil
@@ -75,8 +78,8 @@ func (w location) write() error {
 	return durable.WriteFile(w.file(), text, 0o644)
 }
 
-// Of returns the data of the program at path, for a process that is not that program and has
-// none of its hooks. The error wraps fs.ErrNotExist if the program has kept no copies.
+// Of returns the Set of the binary at binaryPath, without the application's hooks, for use by another process such as
+// put-back. The error wraps fs.ErrNotExist if that binary keeps no copies.
 func Of(binaryPath string) (*Set, error) {
 	w, err := readLocation(binaryPath)
 	if err != nil {
@@ -89,7 +92,8 @@ type nopLogger struct{}
 
 func (nopLogger) Warn(string, ...any) {}
 
-// loadLocation adds what the last program has said of the same data, and reports whether it has.
+// loadLocation sets the binary's path, and adopts the settings that the last binary stored for the same data. It
+// reports whether there were any.
 func (s *Set) loadLocation(binaryPath string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -104,8 +108,8 @@ func (s *Set) loadLocation(binaryPath string) bool {
 	return true
 }
 
-// Announce writes down where the data lie, before this program is replaced. Replicated says
-// that the server is a member of a cluster that replicates its data.
+// Announce stores the data's location next to the binary, before the binary is replaced. replicated is true if the
+// server's cluster replicates its data.
 func (s *Set) Announce(replicated bool) error {
 	s.mu.Lock()
 	s.where.Replicated, s.where.inherited = replicated, nil

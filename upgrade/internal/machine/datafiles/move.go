@@ -11,10 +11,9 @@ import (
 	"github.com/leaderlast/leaderlast/internal/durable"
 )
 
-// A move puts a copy in the place of the data: first they go to Out, then In comes to their path.
-// It goes file by file, and never renames the directory of the data. So that may be a mount
-// point or the working directory, and may hold the program. The note says how far it is, and
-// whoever finds it begun goes on before anything else.
+// A move replaces the data with a copy: first the data moves to Out, then In moves to the data's path. It proceeds file
+// by file and never renames the data directory, which may therefore be a mount point or the working directory, or
+// contain the binary. The note records the progress, and any process that finds an unfinished move completes it first.
 type move struct {
 	Out  string `json:"out"`
 	In   string `json:"in"`
@@ -26,10 +25,11 @@ const (
 	stepIn  = "in"
 )
 
+// sparePath returns the path of the file that reserves disk space for a restore.
 func (l layout) sparePath() string { return notePath(l.home) + ".spare" }
 
-// reserveSpace takes the room on the disk that a move needs for its note and its directories: the
-// program on trial may fill the disk.
+// reserveSpace reserves the disk space that restoring a copy needs for its note and directories, in case the binary on
+// trial fills the disk.
 func (l layout) reserveSpace() error {
 	size := 32 << 10
 	err := l.walk(l.path, func(_ string, info fs.FileInfo) error {
@@ -47,10 +47,11 @@ func (l layout) reserveSpace() error {
 	return durable.MakeSpare(l.sparePath(), size, 0o600)
 }
 
-// releaseSpace gives that room back.
+// releaseSpace frees the disk space taken by reserveSpace.
 func (l layout) releaseSpace() { _ = os.Remove(l.sparePath()) }
 
-// completeMove does what is left of the move of n, and returns the note after it.
+// completeMove performs the remaining steps of n.Move, which replaces the data with a copy. It persists its progress
+// after each step and returns the updated note.
 func (l layout) completeMove(n note) (note, error) {
 	m := n.Move
 	var err error
@@ -71,7 +72,7 @@ func (l layout) completeMove(n note) (note, error) {
 		err = l.moveAll(l.path, m.In, moveIn)
 	}
 	if err == nil {
-		err = errors.Join(remove(m.In), durable.SyncDir(filepath.Dir(m.In))) // what is left of it is no data
+		err = errors.Join(remove(m.In), durable.SyncDir(filepath.Dir(m.In))) // no data remains in m.In
 	}
 	if err == nil {
 		n.Move = move{}
@@ -84,8 +85,8 @@ func (l layout) completeMove(n note) (note, error) {
 	return n, nil
 }
 
-// moveAll moves what belongs to the data at from, durably. It may be called again wherever it
-// was cut off.
+// moveAll durably moves the data at from to the path to, calling moveEntry for each file and link. It can be repeated
+// after an interruption at any point.
 func (l layout) moveAll(to, from string, moveEntry func(to, from string, info fs.FileInfo) error) error {
 	var dirs []entry
 	err := l.walk(from, func(rest string, info fs.FileInfo) error {
@@ -93,7 +94,7 @@ func (l layout) moveAll(to, from string, moveEntry func(to, from string, info fs
 			return moveEntry(to+rest, from+rest, info)
 		}
 		dirs = append(dirs, entry{rest, info})
-		if info.Mode()&0o200 == 0 { // else nothing can be taken out of it
+		if info.Mode()&0o200 == 0 { // moving entries out needs write permission
 			_ = os.Chmod(from+rest, info.Mode().Perm()|0o700)
 		}
 		return makeDir(to + rest)
@@ -102,9 +103,10 @@ func (l layout) moveAll(to, from string, moveEntry func(to, from string, info fs
 		if err != nil {
 			break
 		}
-		_ = copyMetadata(to+d.rest, d.info) // a mount point may be somebody else's
+		_ = copyMetadata(to+d.rest, d.info) // another user may own a mount point
 		if err = durable.SyncDir(to + d.rest); d.rest == "" || err != nil || os.Remove(from+d.rest) != nil {
-			err = errors.Join(err, durable.SyncDir(from+d.rest)) // it stays: the top, a mount point, or one with the program
+			// The directory stays: it is the root or a mount point, or contains the binary.
+			err = errors.Join(err, durable.SyncDir(from+d.rest))
 		}
 	}
 	for _, path := range []string{to, from} {
@@ -115,8 +117,8 @@ func (l layout) moveAll(to, from string, moveEntry func(to, from string, info fs
 	return err
 }
 
-// moveOut takes a file of the data away. One that cannot be renamed is copied. If it cannot be
-// removed either, like a mount point, it is emptied: an old log must not meet the copy.
+// moveOut moves one file out of the data, copying it if a rename fails. A file that cannot be removed, such as a mount
+// point, is truncated, so that a stale log is never applied to the restored copy.
 func moveOut(to, from string, info fs.FileInfo) error {
 	if !exists(to) {
 		if os.Rename(from, to) == nil {
@@ -136,10 +138,10 @@ func moveOut(to, from string, info fs.FileInfo) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-// moveIn puts a file of the copy in place. Where it cannot be renamed, its bytes are written there.
+// moveIn moves one file of a copy into the data, copying its content if a rename fails.
 func moveIn(to, from string, info fs.FileInfo) error {
 	if there, err := os.Lstat(to); err == nil && there.IsDir() {
-		_ = os.Remove(to) // the other version has made a directory of the file
+		_ = os.Remove(to) // the other version has replaced the file with a directory
 	}
 	if os.Rename(from, to) == nil {
 		return nil

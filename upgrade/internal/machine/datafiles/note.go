@@ -14,35 +14,35 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// A note is what one process leaves for the next about the data. It lies with their copies.
-// Its file has relative paths: the directory may be mounted elsewhere next time, or be a copy.
+// A note is the state of the data that one process stores for the next, alongside the copies. Its file uses relative
+// paths, since the directory may be copied or mounted elsewhere.
 type note struct {
 	Outcome outcome `json:"outcome,omitzero"`
 	Move    move    `json:"move,omitzero"`
 	Undo    undo    `json:"undo,omitzero"`
 
-	// Unjudged is a copy of the version that the operator has put back after another one was
-	// accepted. It is too old to be restored without a word.
+	// Unjudged is the path of the copy for a version that put-back reinstalled after another one was accepted. That
+	// copy is too old to restore without the operator's consent.
 	Unjudged string `json:"unjudged,omitempty"`
 
-	// Refused is why the last start has not opened the data.
+	// Refused is the reason why the last start refused to open the data.
 	Refused string `json:"refused,omitempty"`
 
-	// Trial is the run of a trial that needs a note. Copy is what was copied in it for a program of
-	// an earlier version. Uncopied says that it goes on without a copy.
+	// Trial is the ID of the run to which Copy and Uncopied apply. Copy is the path of the extra copy made for a
+	// previous binary with an older library version. Uncopied is set if the trial proceeds without a copy.
 	Trial    string `json:"trial,omitempty"`
 	Copy     string `json:"copy,omitempty"`
 	Uncopied bool   `json:"uncopied,omitempty"`
 }
 
-// afterTrial is n without what counts only during a trial.
+// afterTrial returns n without the fields that apply only during a trial.
 func (n note) afterTrial() note { return note{Outcome: n.Outcome, Move: n.Move, Unjudged: n.Unjudged} }
 
-// An outcome is what became of the data when the program For came back to them.
+// An outcome describes what happened to the data in a rollback to the version For.
 type outcome struct {
 	For   string `json:"for"`
-	Run   string `json:"run,omitempty"` // of the rollback that has brought it
-	By    string `json:"by,omitempty"`  // the version that the operator has gone back from
+	Run   string `json:"run,omitempty"` // ID of the rollback run, if any
+	By    string `json:"by,omitempty"`  // the version that the operator rolled back from
 	State string `json:"state"`
 	Text  string `json:"text"`
 	Path  string `json:"path,omitempty"`
@@ -51,8 +51,8 @@ type outcome struct {
 	Unreadable bool `json:"unreadable,omitempty"`
 }
 
-// unchanged is the outcome for the data at root if everything that a copy covers is as version left it. v is the
-// verdict on them, which matters only for the data behind links.
+// unchanged returns the outcome of a rollback in which all copied files at root are as version left them. The verdict v
+// matters only for data behind symbolic links, which copies omit.
 func (l layout) unchanged(version, root string, v verdict) outcome {
 	o := outcome{For: version, State: tracking.DataKept, Text: "the data are as they were"}
 	if rest := l.uncopied(root); rest != "" {
@@ -70,11 +70,14 @@ func (l layout) unchanged(version, root string, v verdict) outcome {
 	return o
 }
 
+// checked returns the outcome of a rollback in which version can read the data that the version other left.
 func checked(version, other string) outcome {
 	return outcome{For: version, State: tracking.DataKept,
 		Text: fmt.Sprintf("the data are as %s left them, and were found readable by %s", other, version)}
 }
 
+// unchecked returns the outcome of a rollback in which version has not verified data that the version other may have
+// changed. copy is the path of the earlier copy, or "".
 func (l layout) unchecked(version, other, copy string) outcome {
 	o := outcome{For: version, State: tracking.DataUnchecked, Path: copy,
 		Text: fmt.Sprintf("the data were changed by %s, and not checked", other)}
@@ -86,6 +89,8 @@ func (l layout) unchecked(version, other, copy string) outcome {
 	return o
 }
 
+// replaced returns the outcome of a rollback in which m restores a copy. It takes the versions from o. Call it before
+// the move.
 func (l layout) replaced(o outcome, m move) outcome {
 	o = outcome{For: o.For, By: o.By, State: tracking.DataReplaced,
 		Text: "the data were restored from the copy from " + formatUTC(l.measure(m.In).written)}
@@ -99,7 +104,7 @@ func (l layout) replaced(o outcome, m move) outcome {
 
 func formatUTC(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }
 
-// mapPaths replaces each path in n.
+// mapPaths applies f to each non-empty path in n.
 func (n *note) mapPaths(f func(string) string) {
 	for _, path := range []*string{&n.Outcome.Path, &n.Move.Out, &n.Move.In, &n.Undo.Aside, &n.Undo.Copy, &n.Unjudged, &n.Copy} {
 		if *path != "" {
@@ -118,10 +123,12 @@ func unescape(text string) string {
 	return text
 }
 
+// notePath returns the path of the state file for the copies with the path prefix home.
 func notePath(home string) string {
 	return filepath.Join(filepath.Dir(home), "."+filepath.Base(home)+".copies.json")
 }
 
+// readNote reads the stored state of the data from the first home that has one. It returns the zero note if none does.
 func (l layout) readNote() (n note, err error) {
 	for _, home := range l.homes {
 		text, err := os.ReadFile(notePath(home))
@@ -141,7 +148,8 @@ func (l layout) readNote() (n note, err error) {
 	return n, nil
 }
 
-// writeNote replaces the note durably. An empty one has no file.
+// writeNote durably stores n as the state of the data, and removes notes in other homes. For the zero note it removes
+// the file.
 func (l layout) writeNote(n note) error {
 	if n != (note{}) {
 		n := n

@@ -5,14 +5,14 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// What the command put-back needs. It is another process than the server, and has no hooks.
+// This file supports the put-back command, which runs in a separate process, without the application's hooks.
 
-// Returned says which version has come back to the data last, "" if none has since the last
-// trial began, and what has become of them. They count as unchecked while a move is under way,
-// and where a program of an earlier version was put back, which notes nothing.
+// Returned returns the version that was last rolled back to and the state of its data, or empty strings if there has
+// been no rollback since the last trial began. The data counts as unchecked during a move, and after a rollback to an
+// older library version, which records nothing.
 func (s *Set) Returned() (version, outcome string) {
 	l := s.layout()
-	n, _ := l.readNote() // whoever goes on is told
+	n, _ := l.readNote() // any later change reports the error
 	for _, k := range l.keptCopies() {
 		if k.path == n.Copy {
 			return k.version, tracking.DataUnchecked
@@ -24,10 +24,10 @@ func (s *Set) Returned() (version, outcome string) {
 	return n.Outcome.For, n.Outcome.State
 }
 
-// Source is what would replace the data for the program to; nil if there is nothing.
+// Source describes the copy that would be restored for the version to. It returns nil if there is none.
 func (s *Set) Source(to string) *api.DataFile {
 	l := s.layout()
-	n, _ := l.readNote() // PlanRestore tells
+	n, _ := l.readNote() // PlanRestore reports the error
 	k, found := l.source(n, to)
 	if !found {
 		return nil
@@ -36,8 +36,7 @@ func (s *Set) Source(to string) *api.DataFile {
 	return &api.DataFile{Path: k.path, Version: to, Written: m.written, Size: m.size}
 }
 
-// Judged reports whether the start of version has looked at the data, and why it has refused
-// them, "" if it has not.
+// Judged reports whether version has checked the data at startup. If it rejected the data, refused is the reason.
 func (s *Set) Judged(version string) (judged bool, refused string) {
 	n, err := s.layout().readNote()
 	if err != nil || n.Outcome.For != version {
@@ -46,8 +45,9 @@ func (s *Set) Judged(version string) (judged bool, refused string) {
 	return n.Refused != "" || n.Unjudged == "" && n.Undo == undo{}, n.Refused
 }
 
-// Withhold keeps the program to, which the operator puts back long after the trial of from, from
-// restoring its copy unasked. A program of an earlier version would restore it or remove it.
+// Withhold prevents the version to from automatically restoring its outdated copy, when the operator rolls back to it
+// long after the trial of from. It also dates all copies, which older library versions would otherwise restore or
+// remove.
 func (s *Set) Withhold(from, to string) error {
 	l := s.layout()
 	n, err := l.readNote()

@@ -12,8 +12,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
-// Status says what has become of the data for the program version, and what is kept of them. An
-// operator who removes the file that an outcome names has settled it.
+// Status returns the outcome of the last rollback to version, and lists the copies and the data set aside. The outcome
+// is omitted once the operator has deleted the file that it names.
 func (s *Set) Status(version string) api.StatusData {
 	l := s.layout()
 	d := api.StatusData{Path: l.path, Replicated: l.Replicated, Copies: []api.DataFile{}, Aside: []api.DataFile{}}
@@ -44,22 +44,22 @@ func (s *Set) Status(version string) api.StatusData {
 	return d
 }
 
-// Needs says what a copy of the data takes, and what is in its way.
+// Needs describes the requirements for copying the data, and any obstacles.
 type Needs struct {
-	Path   string // of the data
-	Dir    string // that the copy is made in
-	Bytes  int64  // on the disk
+	Path   string // path of the data
+	Dir    string // directory in which the copy is made
+	Bytes  int64  // disk usage of the data
 	Files  int64
 	Shares func() bool // reports whether a copy would share its blocks with the data
 
 	Links    []string // symbolic links whose targets are outside the data, and are not copied
-	Obstacle error    // why the data cannot be copied, or not be put back
+	Obstacle error    // why the data cannot be copied or restored; nil if it can
 
-	// What a program of an earlier version can do with them.
+	// Whether a binary with an older library version could copy and restore the data.
 	EarlierCopies, EarlierRestores bool
 }
 
-// Needs looks at the data, which may be open.
+// Needs determines the space and permissions required to copy the data. It is safe to call while the data is open.
 func (s *Set) Needs() Needs {
 	l := s.layout()
 	n := Needs{Path: l.path, Dir: filepath.Dir(l.home), EarlierCopies: l.legacyCanCopy(),
@@ -83,7 +83,7 @@ func (s *Set) Needs() Needs {
 				n.Links = append(n.Links, l.path+rest)
 			}
 			return nil
-		case info.IsDir() && durable.InfoOf(info).UID != os.Geteuid(): // one's own can be opened up
+		case info.IsDir() && durable.InfoOf(info).UID != os.Geteuid(): // our own directories can be made writable
 			return mayWrite(l.path + rest)
 		case !info.IsDir() && !info.Mode().IsRegular():
 			return &fs.PathError{Op: "copy", Path: l.path + rest, Err: errNoFile}
@@ -98,7 +98,7 @@ func (s *Set) Needs() Needs {
 
 var errNoFile = errors.New("neither a file nor a directory")
 
-// canShareBlocks tries whether files in dir can share blocks with those at path.
+// canShareBlocks tests whether files in dir can share disk blocks (reflink) with those at path.
 func canShareBlocks(dir, path string) bool {
 	here, err := os.Stat(dir)
 	there, e := os.Stat(path)

@@ -9,28 +9,28 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// An undo says that the program By has restored the copy for the program For, on the operator's
-// word. If that one does not stay, By gets its own data back.
+// An undo records that the version By restored the copy for the version For, at the operator's request. If the rollback
+// fails, By uses it to reinstate its own data.
 type undo struct {
 	By      string    `json:"by"`
 	For     string    `json:"for"`
 	Aside   string    `json:"aside"`
-	Copy    string    `json:"copy"`    // the name that it had
-	Written time.Time `json:"written"` // of the copy
+	Copy    string    `json:"copy"`    // path of the copy before it was restored
+	Written time.Time `json:"written"` // modification time of the copy
 	Size    int64     `json:"size"`
 }
 
-// untouched reports whether the data are still the copy that was restored.
+// untouched reports whether the data still has the size and modification time of the copy that was restored.
 func (l layout) untouched(u undo) bool {
 	m := l.measure(l.path)
 	return m.written.Equal(u.Written) && m.size == u.Size
 }
 
-// formatTimeout is how long Format may take on data that are open. It may wait for the server's own lock.
+// formatTimeout limits a call of Format on open data, which may block on the server's own lock.
 const formatTimeout = 3 * time.Second
 
-// Readable says why version, which ran before, could not read the data, which are open. It is nil
-// if that is not known: Format is asked again once they are closed.
+// Readable returns an error if the Format hook shows that the earlier version could not read the open data. It returns
+// nil if the hook is missing or blocks; StillReadable checks again once the data is closed.
 func (s *Set) Readable(ctx context.Context, version string) error {
 	if s.Format == nil || s.asking.Swap(true) {
 		return nil
@@ -52,7 +52,8 @@ func (s *Set) Readable(ctx context.Context, version string) error {
 	}
 }
 
-// StillReadable is Readable of data that are closed.
+// StillReadable returns an error if the Format hook fails, or finds that the data and the copy for version differ in
+// format. It has no time limit, so the data should be closed.
 func (s *Set) StillReadable(version string) error {
 	l := s.layout()
 	k, found := l.latest(version)
@@ -66,11 +67,11 @@ func (s *Set) StillReadable(version string) error {
 	return err
 }
 
-// ErrReplicated is why the data of a member of a cluster over raft are not restored.
+// ErrReplicated is returned for an attempt to restore the data of a raft member.
 var ErrReplicated = errors.New("its data are replicated, and this member would lose acknowledged raft state")
 
-// source is what a restore gives the program to: its own data, if the last restore has put them
-// aside, and otherwise its latest copy.
+// source returns the copy to restore for the version to: its own data, if the last restore set that aside, and
+// otherwise its latest copy.
 func (l layout) source(n note, to string) (keptCopy, bool) {
 	if o := n.Outcome; o.By == to && o.State == tracking.DataReplaced && n.Move == (move{}) && exists(o.Path) {
 		return keptCopy{path: o.Path}, true
@@ -78,13 +79,13 @@ func (l layout) source(n note, to string) (keptCopy, bool) {
 	return l.latest(to)
 }
 
-// PlanRestore notes that the copy for the program to is to replace the data of the program by,
-// which leaves. Restore does that, or the start of that program if the two run side by side.
-// If both are the same version there is no trial, and nothing is ever undone.
+// PlanRestore records that the copy for the version to will replace the data of the outgoing version by. Restore
+// executes the plan or, in a hand-over, the new process does so at startup. If both versions are the same, there is no
+// trial and the restore is never undone.
 func (s *Set) PlanRestore(by, to string) error {
 	l := s.layout()
 	n, err := l.readNote()
-	if err != nil || n.Move.Step != "" { // one that was cut off is completed
+	if err != nil || n.Move.Step != "" { // an interrupted move takes precedence
 		return err
 	}
 	l.releaseSpace()
@@ -103,7 +104,7 @@ func (s *Set) PlanRestore(by, to string) error {
 	return l.writeNote(n)
 }
 
-// Restore does what PlanRestore has noted. The data are closed.
+// Restore executes the restore recorded by PlanRestore. The data must be closed.
 func (s *Set) Restore() error {
 	l := s.layout()
 	n, err := l.readNote()
@@ -113,16 +114,16 @@ func (s *Set) Restore() error {
 	return err
 }
 
-// restore carries the move of n out. One that was only planned gets the rest of what it needs,
-// now that nobody writes any more.
+// restore executes n.Move and returns the updated note. For a move that was only planned, it first fills in the details
+// that depend on the final, closed state of the data.
 func (l layout) restore(n note) (note, error) {
 	if n.Move.Out == "" {
 		n.Move.Out = l.asidePath()
 		n.Outcome = l.replaced(n.Outcome, n.Move)
 	}
 	if n.Move.Step == "" && n.Undo != (undo{}) {
-		// What the leaving program has copied for itself is put aside anyway. The trial copies what
-		// is restored, so that it is not lost.
+		// The outgoing version's copy is redundant, since its data is set aside. Removing it makes the trial copy the
+		// restored data, which would otherwise be unprotected.
 		if err := remove(l.copyPath(n.Undo.By)); err != nil {
 			return n, err
 		}
@@ -131,7 +132,8 @@ func (l layout) restore(n note) (note, error) {
 	return l.completeMove(n)
 }
 
-// undoRestore gives this program its own data back, and the other one its copy.
+// undoRestore reverses the data restore of a failed rollback. It reinstates this version's data, and keeps the restored
+// data as the other version's copy.
 func (s *Set) undoRestore(l layout, n note) error {
 	u := n.Undo
 	n = note{Move: move{Out: u.Copy, In: u.Aside}, Outcome: l.unchanged(s.Version, u.Aside, verdict{})}
@@ -145,7 +147,7 @@ func (s *Set) undoRestore(l layout, n note) error {
 		n.Outcome.Path = n.Move.Out
 		n.Outcome.Text = fmt.Sprintf("%s; the data written by %s are in %s", text, u.For, n.Move.Out)
 	}
-	err := l.eachUndated(only(s.Version), func(k keptCopy) error { // the trial has made it, of the data that were restored
+	err := l.eachUndated(only(s.Version), func(k keptCopy) error { // The trial made this copy from the restored data.
 		if fresh || exists(u.Copy) {
 			return remove(k.path)
 		}
@@ -154,7 +156,7 @@ func (s *Set) undoRestore(l layout, n note) error {
 	if err != nil {
 		return err
 	}
-	if !exists(u.Aside) { // the operator has taken them
+	if !exists(u.Aside) { // the operator has removed the data that was set aside
 		return l.writeNote(note{})
 	}
 	if _, err = l.completeMove(n); err == nil {

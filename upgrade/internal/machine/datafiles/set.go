@@ -11,7 +11,7 @@ import (
 // ErrUnreadable is datacopy.ErrUnreadable.
 var ErrUnreadable = errors.New("this version cannot read them")
 
-// A Config is datacopy.Config, which explains it.
+// Config mirrors datacopy.Config, which documents the fields.
 type Config struct {
 	Path    string
 	Version string
@@ -22,22 +22,22 @@ type Config struct {
 	Logger  interface{ Warn(msg string, args ...any) }
 }
 
-// A Set is the data of one server, and their copies.
+// A Set manages the data of one server and its copies.
 type Set struct {
 	Config
 
 	mu    sync.Mutex
 	where location
-	seen  map[string]measure // of copies, by path: to walk a directory takes long
+	seen  map[string]measure // cached sizes of copies by path, since walking a directory is slow
 
-	trial    atomic.Bool // this program is on trial
-	rebuilt  atomic.Bool // the program before it has the same version
-	settled  atomic.Bool // it is the one to start from now on
-	reserved atomic.Bool // its own copy has a place
+	trial    atomic.Bool // this binary is on trial
+	rebuilt  atomic.Bool // the previous binary has the same version
+	settled  atomic.Bool // this binary is confirmed
+	reserved atomic.Bool // Reserve has created the file for a copy
 	asking   atomic.Bool // a call of Format on the open data has not returned yet
 }
 
-// New returns the data of c. Relative paths count from dir. It does not look at the disk.
+// New returns the Set for c, resolving relative paths against dir. It does not access the disk.
 func New(c Config, dir string) *Set {
 	s := &Set{Config: c}
 	name := filepath.Base(filepath.Clean(c.Path))
@@ -55,17 +55,17 @@ func absolute(dir, path string) string {
 	return filepath.Join(dir, path)
 }
 
-// location is where the data lie, as far as it is known by now.
+// location returns the data's location as currently known.
 func (s *Set) location() location {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.where
 }
 
-// layout looks where the data and their copies lie now.
+// layout inspects the disk to determine where the data and its copies are stored.
 func (s *Set) layout() layout { return s.location().layout() }
 
-// Exclude names paths that are no data, even if they lie among them.
+// Exclude excludes paths from copying and restoring, even if they are inside the data directory.
 func (s *Set) Exclude(paths ...string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

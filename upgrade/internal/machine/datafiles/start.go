@@ -9,27 +9,28 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// A Start is what is known of the start of a program.
+// A Start describes the circumstances in which a process starts.
 type Start struct {
-	Program      string // path; "" if it is not known
-	UpgradedFrom string // version before, if this one is on trial
-	PutBackFrom  string // version that was no good, if this one was put back
+	Program      string // path of the binary; "" if unknown
+	UpgradedFrom string // the previous version, if this one is on trial
+	PutBackFrom  string // the failed version, if this one was restored by a local rollback
 
-	Run      string // of the trial
-	Rollback bool   // the trial is that of a rollback
-	Earlier  bool   // the program before is of an earlier version of the library
+	Run      string // ID of the trial's run
+	Rollback bool   // the trial belongs to a rollback
+	Earlier  bool   // the previous binary has an older library version
 	Optional bool   // the operator has agreed to a trial without a copy
-	Baked    bool   // PutBackFrom has failed its bake time: its data are not replaced by their copy
-	Beside   bool   // another process has the data
+	Baked    bool   // PutBackFrom failed in its bake time, so the copy must not be restored
+	Beside   bool   // another process is using the data
 
-	AtWork func() // is called while a copy makes progress
+	AtWork func() // called while a copy makes progress
 }
 
 // ErrNoCopy is wrapped by the error of Prepare if the data could not be copied.
 var ErrNoCopy = errors.New("the data could not be copied")
 
-// Prepare sees to the data before the host opens them. A start that was cut off is made good by
-// the next. On trial the error wraps ErrUnreadable or ErrNoCopy, if one of these is the cause.
+// Prepare runs at startup, before the application opens the data. It completes any interrupted work, copies the data
+// for a trial, and checks or restores it after a rollback. During a trial, the error wraps ErrUnreadable or ErrNoCopy
+// if that is the cause.
 func (s *Set) Prepare(start Start) error {
 	s.trial.Store(start.UpgradedFrom != "")
 	s.rebuilt.Store(start.UpgradedFrom == s.Version)
@@ -59,7 +60,7 @@ func (s *Set) Prepare(start Start) error {
 	}
 	was := n
 	switch {
-	case start.Rollback && n.Undo.For == s.Version: // the data are its own, but the copy may have been damaged
+	case start.Rollback && n.Undo.For == s.Version: // this version's copy was restored, but may be damaged
 		if v, err := s.judge(l, ""); err != nil || v.bad != nil {
 			return fmt.Errorf("the copy that was restored in %s: %w", l.path, cmp.Or(err, v.bad))
 		}
@@ -86,8 +87,8 @@ func (s *Set) Prepare(start Start) error {
 	return nil
 }
 
-// resume reads the note, and completes what the last process has left half done. A move that was
-// only planned is for the target of a rollback alone.
+// resume reads the note and completes a move that the last process left unfinished. A move that was only planned is
+// executed if version is starting as that rollback's target, and is dropped otherwise.
 func (l layout) resume(version string, rollback bool) (note, error) {
 	n, err := l.readNote()
 	switch {
@@ -102,12 +103,12 @@ func (l layout) resume(version string, rollback bool) (note, error) {
 	if err != nil {
 		return n, err
 	}
-	_ = l.sweep() // what stays is in nobody's way, or is named then
+	_ = l.sweep() // a leftover is either harmless or causes an error later
 	return n, nil
 }
 
-// copyForPrevious copies the data for the program before, once: a later start might copy what an earlier
-// one has spoilt. That program has seen to it that no older copy lies at the path.
+// copyForPrevious copies the data for a rollback to the previous version. It copies only once per trial, since an
+// earlier start may have damaged the data. The previous binary has ensured that no older copy is at the path.
 func (s *Set) copyForPrevious(l layout, n note, start Start) (note, error) {
 	if start.Earlier {
 		return s.copyForLegacy(l, n, start)
@@ -122,8 +123,8 @@ func (s *Set) copyForPrevious(l layout, n note, start Start) (note, error) {
 	return n, l.copy(path, l.path)
 }
 
-// copyForLegacy is keep for a program that removes its copy when it is put back, whatever has
-// become of the data, and that looks for it in one place only. It gets a copy of its own there.
+// copyForLegacy copies the data for a previous binary with an older library version. That binary looks for its copy in
+// only one place and always removes it after a rollback, so a second, dated copy is made as well.
 func (s *Set) copyForLegacy(l layout, n note, start Start) (note, error) {
 	if n.Trial == start.Run {
 		return n, nil
@@ -132,7 +133,8 @@ func (s *Set) copyForLegacy(l layout, n note, start Start) (note, error) {
 	path := datedPath(l.home+savedInfix+versionInName(version)+".", l.measure(l.path).written)
 	legacyPath := l.legacyHome() + copyInfix + versionInName(version)
 	usable := l.legacyCanRestore()
-	if !usable || legacyPath != l.copyPath(version) { // what it has left there may lack a log, and what lies here is old
+	// A copy at legacyPath may lack an SQLite log, and one at copyPath is outdated.
+	if !usable || legacyPath != l.copyPath(version) {
 		if err := errors.Join(remove(legacyPath), l.dateAll(only(version))); err != nil {
 			return n, err
 		}
@@ -156,10 +158,12 @@ func (s *Set) copyForLegacy(l layout, n note, start Start) (note, error) {
 	return n, nil
 }
 
-// judgeRollback decides whether the target of a rollback may open the data.
+// judgeRollback checks that this version, as the target of a rollback, may open the data, and returns a note with the
+// outcome.
 func (s *Set) judgeRollback(l layout, n note, start Start) (note, error) {
 	k, _ := l.latest(s.Version)
-	if n.Outcome.For == s.Version && n.Outcome.Run == start.Run { // by now it may have written to them itself
+	// An earlier start has checked the data, and may have written to it since.
+	if n.Outcome.For == s.Version && n.Outcome.Run == start.Run {
 		return n, nil
 	}
 	v, err := s.judge(l, k.path)
@@ -174,7 +178,7 @@ func (s *Set) judgeRollback(l layout, n note, start Start) (note, error) {
 		n.Outcome = l.unchanged(s.Version, l.path, v)
 	case v.checked || v.sameFormat:
 		n.Outcome = checked(s.Version, start.UpgradedFrom)
-	default: // under the name that it keeps
+	default: // date the copy first, so that the outcome has its permanent path
 		if k.path, err = l.addDate(k); err != nil {
 			return n, err
 		}
@@ -185,11 +189,11 @@ func (s *Set) judgeRollback(l layout, n note, start Start) (note, error) {
 	return n, nil
 }
 
-// Confirmed is called when this program is the one to start from now on. The data are open, so
-// it calls no hook.
+// Confirmed records that this binary is accepted, and cleans up after its trial. It calls no hook, because the data is
+// open.
 func (s *Set) Confirmed() {
 	s.settled.Store(true)
-	if !s.trial.Swap(false) { // else there may be a process beside this one that is
+	if !s.trial.Swap(false) { // the files may belong to the trial of another process
 		return
 	}
 	l := s.layout()
@@ -202,7 +206,7 @@ func (s *Set) Confirmed() {
 	}
 }
 
-// finishTrial lets go of what was for the trial alone.
+// finishTrial removes the copies and state that only the trial needed, and returns the updated note.
 func (s *Set) finishTrial(l layout, n note) (note, error) {
 	l.releaseSpace()
 	was := n
@@ -218,7 +222,7 @@ func (s *Set) finishTrial(l layout, n note) (note, error) {
 			return n, err
 		}
 	}
-	if n.Undo.For == s.Version { // what was copied for the other one are the data of this one
+	if n.Undo.For == s.Version { // the copy named after the other version holds this version's restored data
 		if err := l.removeUndated(only(n.Undo.By)); err != nil {
 			return n, err
 		}
@@ -227,13 +231,13 @@ func (s *Set) finishTrial(l layout, n note) (note, error) {
 	var err error
 	switch {
 	case n.Outcome.For == s.Version && n.Outcome.State == tracking.DataUnchecked:
-		// It may spoil what the other version has written: then that one's copy is all there is of it.
+		// This version may corrupt the other version's writes, so preserve the copies of both.
 		err = l.dateAll(func(version string) bool {
 			return version == versionInName(s.Version) || version == versionInName(n.Outcome.By)
 		})
-	case s.rebuilt.Load(): // the copy under its name is that of the other build
+	case s.rebuilt.Load(): // the copy with this version's name belongs to the previous build
 		err = l.dateAll(only(s.Version))
-	default: // it has checked the data, or has come to them by an upgrade
+	default: // this version has checked the data, or was installed by an upgrade
 		err = l.removeUndated(only(s.Version))
 	}
 	if n != was {

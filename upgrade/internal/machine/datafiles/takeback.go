@@ -13,8 +13,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// TakeBack makes sure that this version finds data that it can read, after a program that was
-// started beside it had them. It may be called again wherever it was cut off.
+// TakeBack ensures that this version can read the data after a failed hand-over, in which another binary used it. It
+// can be repeated after an interruption at any point.
 func (s *Set) TakeBack() error {
 	l := s.layout()
 	n, err := l.resume(s.Version, false)
@@ -24,8 +24,8 @@ func (s *Set) TakeBack() error {
 	return s.reclaim(l, n, "", true)
 }
 
-// reclaim sees to data that the program other may have had since this one left them. After a
-// trial of that one, the copy is restored if this version cannot read them.
+// reclaim checks data that the version other may have used since this version last ran, and records the outcome. If the
+// data is unreadable and other has just failed its trial (afterTrial), reclaim restores the copy.
 func (s *Set) reclaim(l layout, n note, other string, afterTrial bool) (err error) {
 	other = cmp.Or(other, "another version")
 	l.releaseSpace()
@@ -33,7 +33,7 @@ func (s *Set) reclaim(l layout, n note, other string, afterTrial bool) (err erro
 	case u.By == s.Version && (afterTrial || l.untouched(u)):
 		return s.undoRestore(l, n)
 	case !afterTrial && (u.For == s.Version || n.Outcome.For == s.Version && n.Outcome.Run != "" || n.Trial != ""):
-		// It was confirmed, and the process came no further.
+		// This binary was accepted, but its process exited before cleaning up.
 		if n, err = s.finishTrial(l, n); err != nil {
 			return err
 		}
@@ -54,18 +54,19 @@ func (s *Set) reclaim(l layout, n note, other string, afterTrial bool) (err erro
 	if err != nil || n == was {
 		return err
 	}
-	if err := l.writeNote(n); err != nil { // on a full disk: to serve comes first
+	if err := l.writeNote(n); err != nil { // a full disk must not keep the server from starting
 		s.Logger.Warn("status will not report what happened to the data", "error", err)
 	}
 	return nil
 }
 
-// checkWithoutCopy checks data that this version has left no copy of for the last trial. o is what is known to have
-// become of them, and older a copy from before, if there is one. With uncopied the trial had none.
+// checkWithoutCopy checks the data after a failed trial for which there is no copy, and returns the outcome. o is the
+// outcome recorded so far, and older is an earlier copy, if any. uncopied is set if the trial knowingly ran without a
+// copy.
 func (s *Set) checkWithoutCopy(l layout, o outcome, older keptCopy, other string, uncopied bool) (outcome, error) {
 	v, err := s.judge(l, "")
 	switch err = cmp.Or(err, v.bad); {
-	case v.bad != nil && o.Unreadable: // an earlier start has decided to go on
+	case v.bad != nil && o.Unreadable: // an earlier start has decided to proceed
 		return o, nil
 	case err != nil && o.State == tracking.DataReplaced && o.By != "":
 		return o, l.refuse(note{Outcome: o}, err, "they are a copy that was restored; to return to the data of "+o.By+" in "+o.Path+
@@ -82,28 +83,30 @@ func (s *Set) checkWithoutCopy(l layout, o outcome, older keptCopy, other string
 		return outcome{For: s.Version, State: tracking.DataKept, Text: "there are no data, and no copy was made"}, nil
 	case v.checked && (uncopied || o == outcome{} || o.State == tracking.DataUnchecked):
 		return checked(s.Version, other), nil
-	case uncopied || o == outcome{}: // the other version may have opened them without making a copy
+	case uncopied || o == outcome{}: // the other version may have opened the data without making a copy
 		return l.unchecked(s.Version, other, ""), nil
 	}
 	return o, nil
 }
 
-// refuse returns why this version does not start, and notes it for the command put-back.
+// refuse returns the error with which this version refuses to start on the data, and stores it in the note for the
+// put-back command.
 func (l layout) refuse(n note, why error, remedy string) error {
 	err := fmt.Errorf("the data in %s: %w; %s", l.path, why, remedy)
 	n.Refused = err.Error()
-	_ = l.writeNote(n) // the log has it too
+	_ = l.writeNote(n) // the error is also logged
 	return err
 }
 
-// refuseWithCopy is refuse where the copy that n names would help.
+// refuseWithCopy is like refuse, with advice to restore the copy named in n.Outcome.
 func (l layout) refuseWithCopy(n note, why error) error {
 	path := n.Outcome.Path
 	return l.refuse(n, why, fmt.Sprintf("the copy from %s is %s; to restore it and move the current data aside: upgrade put-back --restore-data",
 		formatUTC(l.measure(path).written), path))
 }
 
-// keepOrRestore decides between the data and their copy k.
+// keepOrRestore keeps the data if this version can read it or it equals the copy k. Otherwise it restores k, or returns
+// an error if that is unsafe or mayRestore is false. The returned note holds the outcome.
 func (s *Set) keepOrRestore(l layout, k keptCopy, other string, mayRestore bool) (n note, err error) {
 	v, err := s.judge(l, k.path)
 	switch {
@@ -117,7 +120,7 @@ func (s *Set) keepOrRestore(l layout, k keptCopy, other string, mayRestore bool)
 			s.Logger.Warn("starting with data that Check refuses", "result", n.Outcome.Text, "error", v.bad)
 		}
 		return n, remove(k.path)
-	case v.bad == nil && v.checked && !v.otherFormat: // clients were answered from them
+	case v.bad == nil && v.checked && !v.otherFormat: // the data may hold acknowledged writes
 		return note{Outcome: checked(s.Version, other)}, remove(k.path)
 	case v.bad == nil:
 		path, err := l.addDate(k)
@@ -151,19 +154,19 @@ func (s *Set) keepOrRestore(l layout, k keptCopy, other string, mayRestore bool)
 	return n, err
 }
 
-// A verdict is what this version makes of the data.
+// A verdict is the result of checking whether this version can use the data.
 type verdict struct {
-	same                    bool  // as their copy; the targets of links are not compared
-	checked                 bool  // Check has passed them
-	sameFormat, otherFormat bool  // than their copy, by Format
-	bad                     error // why they cannot be read; it wraps ErrUnreadable
+	same                    bool  // the data equals the copy; the targets of links are not compared
+	checked                 bool  // Check has accepted the data
+	sameFormat, otherFormat bool  // how the data's Format compares with the copy's, if known
+	bad                     error // why the data cannot be read; wraps ErrUnreadable
 }
 
-// judge looks at the data, which are closed, and at their copy if that is not "". An error says
-// nothing about them: the disk may not answer.
+// judge determines whether this version can read the closed data, using the application's hooks and the copy at the
+// given path, which may be "". An error means that the check itself failed, and implies nothing about the data.
 func (s *Set) judge(l layout, copy string) (v verdict, err error) {
 	v.same = copy != "" && l.same(l.path, copy)
-	linked := copy != "" && len(l.outwardLinks(copy)) > 0 // then the data and their copy share files
+	linked := copy != "" && len(l.outwardLinks(copy)) > 0 // the data and the copy then share files
 	switch {
 	case v.same && !linked:
 		return v, nil
@@ -178,7 +181,7 @@ func (s *Set) judge(l layout, copy string) (v verdict, err error) {
 		switch err := s.Check(l.Path); {
 		case errors.Is(err, ErrUnreadable):
 			return verdict{same: v.same, bad: err}, nil
-		case errors.Is(err, fs.ErrNotExist): // a file among them
+		case errors.Is(err, fs.ErrNotExist): // one of the data's files is missing
 			return verdict{same: v.same, bad: fmt.Errorf("%w: %w", ErrUnreadable, err)}, nil
 		case err != nil:
 			return v, fmt.Errorf("check them: %w", err)
@@ -189,7 +192,7 @@ func (s *Set) judge(l layout, copy string) (v verdict, err error) {
 		return v, nil
 	}
 	switch then, now, err := s.formats(l, copy); {
-	case err != nil: // then they count as not checked
+	case err != nil: // the format then counts as unknown
 		s.Logger.Warn("cannot determine the format of the data", "error", err)
 	case now == then:
 		v.sameFormat = !linked
@@ -201,6 +204,7 @@ func (s *Set) judge(l layout, copy string) (v verdict, err error) {
 	return v, nil
 }
 
+// formats returns the results of the Format hook for the copy (then) and the current data (now).
 func (s *Set) formats(l layout, copy string) (then, now string, err error) {
 	if l.preservingTimes(copy, func() { then, err = s.Format(copy) }); err == nil {
 		now, err = s.Format(l.Path)
@@ -208,8 +212,8 @@ func (s *Set) formats(l layout, copy string) (then, now string, err error) {
 	return then, now, err
 }
 
-// looksLikeRaft reports whether the data have a name that stores of raft use. A member of a
-// cluster may have data of its own too, and those are restored after a trial like any others.
+// looksLikeRaft reports whether any file of the data is named like a raft store. A cluster member may also have purely
+// local data, which is restored after a trial as usual.
 func (l layout) looksLikeRaft() (yes bool) {
 	_ = l.walk(l.path, func(rest string, _ fs.FileInfo) error {
 		words := strings.FieldsFunc(strings.ToLower(filepath.Base(l.path+rest)), func(r rune) bool { return r < 'a' || r > 'z' })

@@ -11,11 +11,11 @@ import (
 	"github.com/leaderlast/leaderlast/internal/durable"
 )
 
-// unfinishedSuffix ends the name of what has yet to become whole.
+// unfinishedSuffix marks a copy that is still being written or removed.
 const unfinishedSuffix = ".new"
 
-// copy copies the data at from to path, where a crash leaves all of them or none. Nothing is
-// copied, and nothing wrong, if there are none yet.
+// copy copies the data at from to path, such that a crash leaves a complete copy or none. It does nothing if from does
+// not exist.
 func (l layout) copy(path, from string) error {
 	info, err := os.Lstat(from)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -30,7 +30,8 @@ func (l layout) copy(path, from string) error {
 	if info.IsDir() {
 		return createAtomically(path, func(next string) error { return l.copyDir(next, from) })
 	}
-	err = l.walk(from, func(rest string, info fs.FileInfo) error { // the file itself last: who finds it has all
+	// The main file comes last, so its presence implies that the logs are complete.
+	err = l.walk(from, func(rest string, info fs.FileInfo) error {
 		if rest == shmSuffix {
 			return nil
 		}
@@ -42,14 +43,14 @@ func (l layout) copy(path, from string) error {
 	return err
 }
 
-// createAtomically has path made under another name, and gives it its own durably.
+// createAtomically calls create with a temporary path, and then durably renames the result to path.
 func createAtomically(path string, create func(next string) error) error {
 	next := path + unfinishedSuffix
-	if err := removeAll(next); err != nil { // of a start that was cut off
+	if err := removeAll(next); err != nil { // left by an interrupted start
 		return err
 	}
 	if err := create(next); err != nil {
-		return errors.Join(err, removeAll(next)) // a full disk has the room again
+		return errors.Join(err, removeAll(next)) // frees the space if the disk is full
 	}
 	if err := os.Rename(next, path); err != nil {
 		return err
@@ -74,13 +75,13 @@ func (l layout) copyDir(to, from string) error {
 	return err
 }
 
-// An entry is what walk has found.
+// An entry is a file or directory visited by walk.
 type entry struct {
 	rest string
 	info fs.FileInfo
 }
 
-// copyEntry copies a file or a link, durably. A file that lies at to is written over.
+// copyEntry durably copies a file or symbolic link, overwriting any file at to.
 func copyEntry(to, from string, info fs.FileInfo, progress func()) error {
 	if info.Mode()&fs.ModeSymlink != 0 {
 		target, err := os.Readlink(from)
@@ -96,7 +97,7 @@ func copyEntry(to, from string, info fs.FileInfo, progress func()) error {
 	}
 	defer in.Close()
 	if durable.IsSymlink(to) {
-		_ = os.Remove(to) // if it stays, it is refused
+		_ = os.Remove(to) // if the link stays, OpenFile refuses it
 	}
 	over := exists(to)
 	out, err := durable.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_TRUNC)
@@ -104,7 +105,7 @@ func copyEntry(to, from string, info fs.FileInfo, progress func()) error {
 		return err
 	}
 	if err = copyBytes(out, in, info.Size(), progress); err == nil {
-		if e := copyMetadata(to, info); !over { // else it may be somebody else's
+		if e := copyMetadata(to, info); !over { // another user may own an existing file
 			err = e
 		}
 	}
@@ -112,7 +113,7 @@ func copyEntry(to, from string, info fs.FileInfo, progress func()) error {
 	return errors.Join(err, out.Sync(), out.Close())
 }
 
-// copyMetadata gives the copy at path the owner, the rights and the time of what it is a copy of.
+// copyMetadata gives path the permissions and modification time in info and, if the process is root, the owner.
 func copyMetadata(path string, info fs.FileInfo) error {
 	if was := durable.InfoOf(info); was.UID >= 0 && os.Geteuid() == 0 {
 		if err := os.Lchown(path, was.UID, was.GID); err != nil {
@@ -122,7 +123,7 @@ func copyMetadata(path string, info fs.FileInfo) error {
 	return errors.Join(os.Chmod(path, info.Mode().Perm()), os.Chtimes(path, info.ModTime(), info.ModTime()))
 }
 
-// makeDir makes dir durably, unless it is there.
+// makeDir durably creates dir, unless it exists.
 func makeDir(dir string) error {
 	err := os.Mkdir(dir, 0o700)
 	if errors.Is(err, fs.ErrExist) || err != nil && exists(dir) {
@@ -134,8 +135,8 @@ func makeDir(dir string) error {
 	return durable.SyncDir(filepath.Dir(dir))
 }
 
-// rename gives the copy at from another name in its directory, durably. Under each name that it
-// has after a crash it is whole.
+// rename durably renames a copy and its SQLite logs within their directory. After a crash, the copy is complete under
+// whichever name it has.
 func rename(to, from string) error {
 	if err := removeLogs(to); err != nil {
 		return err
@@ -161,8 +162,8 @@ func rename(to, from string) error {
 	return removeLogs(from)
 }
 
-// remove removes a copy that need not be there. A crash leaves no part that passes for all of
-// it: a directory gets the name of an unfinished one first, and logs go last.
+// remove removes the copy at path, if it exists. A crash never leaves a partial copy that looks complete: a directory
+// is first marked as unfinished, and SQLite logs are removed last.
 func remove(path string) error {
 	info, err := os.Lstat(path)
 	switch {
@@ -188,7 +189,7 @@ func remove(path string) error {
 	return removeAll(path)
 }
 
-// removeAll is os.RemoveAll, also of directories that were copied without the right to write.
+// removeAll is like os.RemoveAll, but also removes directories that lack write permission.
 func removeAll(path string) error {
 	if os.RemoveAll(path) == nil {
 		return nil
@@ -202,10 +203,12 @@ func removeAll(path string) error {
 	return os.RemoveAll(path)
 }
 
+// hasLogs reports whether path has auxiliary SQLite files, such as a write-ahead log.
 func hasLogs(path string) bool {
 	return slices.ContainsFunc(logSuffixes(), func(log string) bool { return exists(path + log) })
 }
 
+// removeLogs removes the auxiliary SQLite files of path.
 func removeLogs(path string) (err error) {
 	for _, log := range logSuffixes() {
 		if exists(path + log) {

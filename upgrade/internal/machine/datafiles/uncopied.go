@@ -11,7 +11,7 @@ import (
 // outwardLinks returns the symbolic links in root whose targets are outside the data, and so in no copy. If root is
 // a copy, its links are named and resolved as if it were restored.
 func (l layout) outwardLinks(root string) (links []string) {
-	_ = l.walk(root, func(rest string, info fs.FileInfo) error { // copying reports what cannot be read
+	_ = l.walk(root, func(rest string, info fs.FileInfo) error { // copying reports any read error
 		if info.Mode()&fs.ModeSymlink != 0 && l.leadsOut(root, rest) {
 			links = append(links, l.path+rest)
 		}
@@ -20,6 +20,8 @@ func (l layout) outwardLinks(root string) (links []string) {
 	return links
 }
 
+// leadsOut reports whether the symbolic link root+rest points outside the data. A link in a copy is resolved as if the
+// copy were restored.
 func (l layout) leadsOut(root, rest string) bool {
 	target, err := os.Readlink(root + rest)
 	if !filepath.IsAbs(target) { // not filepath.Join, which would cancel a link against a ".." after it
@@ -41,7 +43,8 @@ func LinkTargets(links []string) string {
 	return fmt.Sprintf("the targets of the links %q, %q and %d more", links[0], links[1], len(links)-2)
 }
 
-// uncopied returns a clause for a result that names what a copy of root lacks; "" if it lacks nothing.
+// uncopied returns a message suffix that lists the link targets and skipped paths missing from a copy of root, or "" if
+// nothing is missing.
 func (l layout) uncopied(root string) string {
 	var parts []string
 	if links := l.outwardLinks(root); len(links) > 0 {

@@ -12,8 +12,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/filekind"
 )
 
-// archiveFiles names the files of the release that this machine does not install. It warns only of those under bin/:
-// the others are usually licenses and documentation.
+// archiveFiles checks for files in the release that this machine would not install. It warns only about files under
+// bin/, since the others are usually licenses and documentation.
 func (p Machine) archiveFiles(context.Context) finding {
 	unused := p.unusedFiles()
 	switch {
@@ -71,4 +71,5 @@ func (p Machine) unusedFiles() (names []string) {
 	return names
 }
 
+// firstNames formats names for a message, abbreviating a list of more than eight.
 func firstNames(names []string) string { return humanize.List(names, 8) }

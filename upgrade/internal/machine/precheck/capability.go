@@ -11,9 +11,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
-// capabilityMethod: what the program has of file capabilities can be given to
-// the file that will take its place. It is tried on a file of that name, because
-// a rule of sudo may permit that one alone.
+// capabilityMethod checks that the binary's file capabilities can be copied to its replacement. It tests this at the
+// replacement's exact path, because a sudoers rule may permit only that path.
 func (p Machine) capabilityMethod(ctx context.Context) finding {
 	text, err := capabilities.Text(p.Program.Path)
 	switch {
@@ -51,15 +50,14 @@ func (p Machine) capabilityMethod(ctx context.Context) finding {
 		"Allow "+sysinfo.CurrentUser()+" to run just that command without a password.", p.sudoersCommand())
 }
 
-// isCapabilityError reports whether err comes from giving capabilities, and not
-// from creating the file to try it on.
+// isCapabilityError reports whether err comes from setting capabilities rather than from creating the test file.
 func isCapabilityError(err error) bool {
 	var path *fs.PathError
 	return !errors.As(err, &path) || path.Op != "open"
 }
 
-// sudoersCommand installs the rule that the Copier of this library needs. Others
-// are not known here.
+// sudoersCommand returns a shell command that installs the sudoers rule needed by the built-in Copier. It returns ""
+// for a custom Copier.
 func (p Machine) sudoersCommand() string {
 	f, ok := p.Copier.(capabilities.File)
 	if !ok {
@@ -76,7 +74,7 @@ func (p Machine) sudoersCommand() string {
 		sysinfo.ShellLine("sudo", "install", "-m", "0440", "/dev/stdin", file)
 }
 
-// noNewPrivileges: nothing keeps file capabilities from taking effect.
+// noNewPrivileges checks that the no_new_privs flag does not disable the binary's file capabilities.
 func (p Machine) noNewPrivileges(context.Context) finding {
 	text, err := capabilities.Text(p.Program.Path)
 	if err != nil {
@@ -102,8 +100,8 @@ func (p Machine) noNewPrivileges(context.Context) finding {
 		p.ambientCommand(text))
 }
 
-// ambientCommand is the command that moves capabilities from the program to its
-// service.
+// ambientCommand returns a shell command that removes the capabilities in text from the binary and, where applicable,
+// grants them through its systemd unit instead.
 func (p Machine) ambientCommand(text string) string {
 	remove := sysinfo.ShellLine("sudo", "setcap", "-r", p.Program.Path)
 	unit := sysinfo.SystemdUnit(p.root)

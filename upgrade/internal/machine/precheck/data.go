@@ -10,10 +10,12 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
-// DataCopy is the id of the check whether the data of the server can be copied. It is made only
-// for servers whose data the library keeps.
+// DataCopy is the ID of the check that the application's data can be copied. It runs only if the library manages copies
+// of the data.
 const DataCopy = "data-copy"
 
+// dataCopy checks that the application's data can be copied, and warns about symbolic links whose targets a copy would
+// omit.
 func (p Machine) dataCopy(context.Context) finding {
 	if p.Data == nil {
 		return passes("the library keeps no copies of the data")
@@ -61,6 +63,8 @@ func (p Machine) canCopy(need datafiles.Needs) finding {
 	return f
 }
 
+// spaceForData checks that a copy of the data fits on its disk, together with the new binary if that is on the same
+// disk.
 func (p Machine) spaceForData(need datafiles.Needs) finding {
 	var more, files int64
 	if space, err := sysinfo.SpaceAt(need.Dir); err == nil {
@@ -73,7 +77,7 @@ func (p Machine) spaceForData(need datafiles.Needs) finding {
 	if need.Shares() {
 		return passes("a copy shares its blocks with the data")
 	}
-	f.Hopeless = false // without the check the trial goes on without a copy
+	f.Hopeless = false // if the check is skipped, the trial proceeds without a copy
 	f.Title = "There is not enough free space for a copy of the data."
 	f.Seen += " in " + need.Dir + "; the data take " + humanize.Bytes(need.Bytes)
 	f.Fix.Text += " The status command lists older copies, and a commit removes them."

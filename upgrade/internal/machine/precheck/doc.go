@@ -1,8 +1,8 @@
-// Package precheck is every prerequisite of an upgrade on one machine: what is checked, the sentence that tells the
-// result, and the remedy. docs/reasons.md lists the checks for operators. Those of the cluster are in package decide,
-// start.go, and package upgrade joins both.
+// Package precheck checks the prerequisites of an upgrade on one machine, and words each result and remedy.
+// docs/reasons.md lists the checks for operators. Cluster-wide checks are in package decide, and package upgrade
+// combines both kinds.
 //
-// Start reading at Machine.list, the table of all checks; a file has those of one subject. space.go also says how much
-// of a disk is always left free. The package changes nothing that outlives a check. It imports program and host, for
-// what the system says, journal, for what has failed here, and restart, for how a server starts again.
+// Start reading at Machine.list, the table of all checks. Each file holds the checks of one topic, and space.go also
+// defines how much of a disk is always left free. Checks leave no lasting changes. The package imports binfile and
+// sysinfo for facts about the system, journal for earlier failures, and restart for the restart method.
 package precheck

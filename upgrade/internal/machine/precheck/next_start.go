@@ -12,8 +12,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
-// Restartable judges once more whether the server can start again, right before it is stopped.
-// It returns nil, or a *api.Refusal.
+// Restartable repeats the checks that the server can start again, just before it is stopped. It returns nil or an
+// *api.Refusal.
 func (p Machine) Restartable(ctx context.Context) error {
 	var checks []api.Check
 	for _, id := range []string{Enabled, Restarts, api.CheckNextStart} {
@@ -24,8 +24,8 @@ func (p Machine) Restartable(ctx context.Context) error {
 	return Refuse(checks)
 }
 
-// nextStart asks the server whether it could start again. One that cannot say gets a warning
-// if it has dropped rights: its start may need them, though many do not.
+// nextStart checks, through the Startable hook, that the server could start again. Without that hook, it warns if the
+// process has dropped privileges, which a start might need.
 func (p Machine) nextStart(ctx context.Context) finding {
 	if p.Startable != nil {
 		if err := p.askStartable(ctx); err != nil && ctx.Err() != nil && p.rollsBack() {
@@ -37,7 +37,7 @@ func (p Machine) nextStart(ctx context.Context) finding {
 		return passes("its Startable hook succeeded")
 	}
 	dropped := ""
-	if p.Rights != nil && (p.Method.InPlace || p.Method.Overlaps) { // else the supervisor starts the next program
+	if p.Rights != nil && (p.Method.InPlace || p.Method.Overlaps) { // otherwise the supervisor starts the next binary
 		dropped = droppedPrivileges(p.Rights, startup.CurrentRights())
 	}
 	if dropped == "" {
@@ -57,7 +57,8 @@ func (p Machine) nextStart(ctx context.Context) finding {
 	return f
 }
 
-// nextStartOverdue only warns in a rollback: the hook may hang because of the fault that is being rolled back.
+// nextStartOverdue returns the finding for a Startable hook that timed out. In a rollback it is only a warning, since
+// the hook may hang because of the fault that is being rolled back.
 func (p Machine) nextStartOverdue(seen string) finding {
 	f := fails("The server has not reported in time whether it could start again.", seen,
 		"Check what its Startable hook waits for: the next start may wait for the same.", "")
@@ -65,8 +66,8 @@ func (p Machine) nextStartOverdue(seen string) finding {
 	return f
 }
 
-// askStartable calls the hook, and returns a panic as an error: bad settings must not end the
-// running server.
+// askStartable calls the Startable hook and converts a panic to an error, so that bad settings cannot crash the running
+// server.
 func (p Machine) askStartable(ctx context.Context) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
@@ -76,7 +77,7 @@ func (p Machine) askStartable(ctx context.Context) (err error) {
 	return p.Startable(ctx)
 }
 
-// droppedPrivileges says how the rights have changed, "" if they have not.
+// droppedPrivileges describes how the process's privileges differ between was and now. It returns "" if they do not.
 func droppedPrivileges(was, now *startup.Rights) string {
 	var changes []string
 	note := func(changed bool, format string, args ...any) {

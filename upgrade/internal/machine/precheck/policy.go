@@ -10,8 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// restartPolicy: the service manager starts the server again, whatever a new program
-// ends with. A program that ran here before is hardly one that dies, and may be the cure.
+// restartPolicy checks that the supervisor restarts the server however the new binary exits. In a rollback a failure is
+// only a warning: a binary that has run here before is unlikely to crash, and may be the fix.
 func (p Machine) restartPolicy(ctx context.Context) finding {
 	if p.Method.Policy == nil {
 		return notRun("%s cannot determine this", p.Method.Name)
@@ -43,7 +43,8 @@ func (p Machine) restartPolicy(ctx context.Context) finding {
 	return f
 }
 
-// withoutSupervisor says what stands between a new program that dies and the end of the service.
+// withoutSupervisor returns a sentence that explains how an unsupervised server is protected, if at all, from a crash
+// of the new binary.
 func (p Machine) withoutSupervisor() string {
 	switch {
 	case p.Method.Overlaps:

@@ -22,12 +22,11 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// FailedBefore is the ID of the check that a program was not put back on this machine.
+// FailedBefore is the ID of the check that the new binary has not already been rolled back on this machine.
 const FailedBefore = "failed-before"
 
-// Limit bounds a prerequisite that has no limit of its own: a dead network file system must
-// delay an answer, never withhold it, and a machine that is busy must not refuse an upgrade.
-// Once one has taken so long, the others have the time of shortLimit.
+// Limit is the default time limit of a check. It keeps a dead network file system from blocking the report, and is long
+// enough for a busy machine. After one check has reached it, the remaining ones get shortLimit.
 const (
 	Limit      = 10 * time.Second
 	shortLimit = time.Second
@@ -44,110 +43,110 @@ const (
 	Restarts    = "restart-method"
 )
 
-// A Machine judges whether an upgrade of the local member can succeed. Judging
-// changes nothing that outlives it, save for what probe does, and may be done
-// at any time, also while another does.
+// A Machine checks whether an upgrade of the local member can succeed. Apart from side effects of the probe, checks
+// leave no lasting changes. They may run at any time, including concurrently.
 type Machine struct {
 	Member     string
-	Program    binfile.Program // zero if it was not found
-	Names      []string        // that the program may have in an archive besides the name of its file
+	Program    binfile.Program // the running binary; zero if it was not found
+	Names      []string        // other names that the binary may have in an archive
 	Platform   archive.Platform
-	Companions []string // base names of files beside the program that are replaced with it
-	Own        bool     // a Replacer of the host's own puts programs in place: what the built-in one needs is not asked
+	Companions []string // base names of files next to the binary that are replaced with it
+	Own        bool     // a custom Replacer installs binaries, so checks for the built-in one do not apply
 	Copier     capabilities.Copier
 	Method     restart.Method
 	Store      string                  // directory of the archive store; "" if that is not on a local disk
-	Staged     bool                    // Release lies in the store already
-	Release    *archive.Release        // to be installed; nil if there is none yet
-	Skip       []string                // ids to go on without, accepted by ValidateSkip
-	Lock       *sysinfo.ProgramLock    // from sysinfo.Hold; nil if it could not be had
+	Staged     bool                    // Release is already in the store
+	Release    *archive.Release        // the release to install; nil if there is none yet
+	Skip       []string                // IDs of checks to skip, as accepted by ValidateSkip
+	Lock       *sysinfo.ProgramLock    // from sysinfo.Hold; nil if locking failed
 	Journal    error                   // why the journal could not be read when the server was started
 	Disabled   error                   // why the server refuses upgrades; nil if it does not
 	Rollback   bool                    // set for a rollback; Back implies it
-	Failed     []journal.FailedProgram // that were put back on this machine
-	Back       archive.Digest          // of the kept program, if that is to be put in place and no release
+	Failed     []journal.FailedProgram // binaries that were rolled back on this machine
+	Back       archive.Digest          // digest of the previous binary, if it is installed instead of a release
 
-	Startable func(context.Context) error // asks the server whether it could start again; nil if it cannot say
-	Rights    *startup.Rights             // of the process at its start; nil if they are not known
+	Startable func(context.Context) error // the application's hook that checks whether it could start again; may be nil
+	Rights    *startup.Rights             // the privileges of the process at startup; nil if unknown
 
-	Data    func() datafiles.Needs // looks at the data of the server; nil if the library keeps no copies of them
-	Earlier func() bool            // reports whether the next program has an earlier version of the library; may be nil
+	Data    func() datafiles.Needs // inspects the application's data; nil if the library does not copy it
+	Earlier func() bool            // reports whether the next binary has an older library version; may be nil
 
-	Withdrawn func(version string) string // says why the feed has withdrawn a release; nil if the server follows none
+	Withdrawn func(version string) string // returns why the feed withdrew a release, or ""; nil without a feed
 
 	StartLimit int         // as in upgrade.Config
-	Watched    func() bool // reports whether a watcher will stay beside a new program; nil: none will
-	NoHook     bool        // the host has no readiness check: Ready says only that the server runs
+	Watched    func() bool // reports whether a watchdog will monitor the new binary; nil means no
+	NoHook     bool        // the application has no readiness check, so Ready only shows that it runs
 
-	Ready func(context.Context) error // asks the server whether it is well; nil where that is not asked
-	Probe func(context.Context) error // starts the new program once; nil where nothing may be started
+	Ready func(context.Context) error // checks that the server is healthy; nil omits that check
+	Probe func(context.Context) error // briefly starts the new binary; nil if nothing may be started
 
-	// DeadEnd says why the binary that Probe has started could not be upgraded; "" if nothing shows that. It may be nil.
+	// DeadEnd returns why the probed binary could not be upgraded in turn, or "" if no reason is known. It may be nil.
 	DeadEnd func(context.Context) string
 
-	timedOut bool   // a prerequisite has missed Limit
-	root     string // where /proc, /run and /var are looked for; "" is the real one
+	timedOut bool   // an earlier check has reached Limit
+	root     string // prefix for /proc, /run and /var; "" except in tests
 }
 
+// names returns all file names that the server's binary may have in an archive.
 func (p Machine) names() []string { return append([]string{p.Program.Base()}, p.Names...) }
 
-// releaseBinary is the program that the release has for this machine.
+// releaseBinary returns the release's binary for this machine, and whether it has one.
 func (p Machine) releaseBinary() (archive.File, bool) {
 	return p.Release.Program(p.Platform, p.names()...)
 }
 
-// A prereq is one of them. Its id, severity and sentences are fixed; what was
-// seen and what to do about it is in the finding.
+// A prereq is the fixed definition of one check. Running it yields a finding.
 type prereq struct {
 	id        string
 	severity  api.Severity
 	skippable bool
-	limit     time.Duration // Limit if 0, none if negative: judge bounds itself
-	title     string        // when it holds
-	why       string        // it is asked for at all
+	limit     time.Duration // 0 means Limit; negative means that run enforces its own limit
+	title     string        // shown if the check passes
+	why       string        // explains why the check exists
 	run       func(context.Context) finding
-	overdue   func(seen string) finding // if judge misses its limit; nil suspects the disks
+	overdue   func(seen string) finding // the result after a timeout; if nil, the advice is to check the disks
 }
 
-// A finding is what judging a prereq came to. One that failed has a title of
-// its own, and a fix. One that passed has a title where that of the prereq would be untrue.
+// A finding is the result of running a prereq. A failed finding has its own title and a fix. A passed finding has a
+// title only if the prereq's title would be inaccurate.
 type finding struct {
 	Result api.Result
 	Title  string
 	Seen   string
 	Fix    api.Fix
-	Warns  bool // it is no blocker, as found
+	Warns  bool // downgrades a failure from blocker to warning
 
-	// Hopeless is a fault with which the upgrade cannot work. To skip the check is not
-	// offered, and still possible.
+	// Hopeless marks a failure with which the upgrade cannot succeed. Skipping the check is still possible, but is not
+	// suggested.
 	Hopeless bool
 }
 
 // omitted is the result of a check that is only reported if it has found something.
 const omitted api.Result = ""
 
+// passes returns the finding of a successful check, with a formatted observation.
 func passes(format string, args ...any) finding {
 	return finding{Result: api.Pass, Seen: fmt.Sprintf(format, args...)}
 }
 
-// titled returns f with a title of its own.
+// titled returns a copy of f with the given title.
 func (f finding) titled(title string) finding {
 	f.Title = title
 	return f
 }
 
+// notRun returns the finding of a check that could not be performed, with a formatted reason.
 func notRun(format string, args ...any) finding {
 	return finding{Result: api.NotRun, Seen: fmt.Sprintf(format, args...)}
 }
 
+// fails returns the finding of a failed check: its title, the observation, advice, and an optional shell command.
 func fails(title, seen, todo, command string) finding {
 	return finding{Result: api.Fail, Title: title, Seen: seen, Fix: api.Fix{Text: todo, Command: command}}
 }
 
-// list returns every prerequisite in the order they are judged and shown. A
-// check is skippable where a wrong judgement, or a failure after it, does no
-// harm that the upgrade does not undo by itself, or where only the operator can
-// know better.
+// list returns all checks in the order in which they are run and shown. A check is skippable if the upgrade
+// automatically undoes any harm from ignoring it, or if the operator may know better.
 func (p Machine) list() []prereq {
 	return []prereq{
 		{id: Enabled, severity: api.Blocker, title: "Upgrades are enabled.",
@@ -209,8 +208,8 @@ func (p Machine) list() []prereq {
 	}
 }
 
-// Run judges every prerequisite, never only those up to the first that fails,
-// and one after the other: some start processes that others would see.
+// Run runs all applicable checks, continuing after failures. It runs them sequentially, because some start processes
+// that others would detect.
 func (p Machine) Run(ctx context.Context) []api.Check {
 	var checks []api.Check
 	for _, q := range p.list() {
@@ -227,12 +226,13 @@ func (p Machine) Run(ctx context.Context) []api.Check {
 	return checks
 }
 
-// RunOne judges the prerequisite id alone.
+// RunOne runs only the check with the given ID, which must exist.
 func (p Machine) RunOne(ctx context.Context, id string) api.Check {
 	all := p.list()
 	return p.check(ctx, all[slices.IndexFunc(all, func(q prereq) bool { return q.id == id })])
 }
 
+// check runs q and converts its finding to an api.Check. A failure that p.Skip covers is marked as skipped.
 func (p Machine) check(ctx context.Context, q prereq) api.Check {
 	c := api.Check{
 		ID: q.id, Member: p.Member, Severity: q.severity, Skippable: q.skippable,
@@ -258,8 +258,8 @@ func (p Machine) check(ctx context.Context, q prereq) api.Check {
 	return c
 }
 
-// runWithTimeout bounds q. One that does not come back in time is left to itself and has
-// failed: an upgrade would wait there too.
+// runWithTimeout runs the check q, if it applies, within its time limit. A check that times out is abandoned and fails,
+// because an upgrade would hang at the same point.
 func (p Machine) runWithTimeout(ctx context.Context, q prereq) finding {
 	if needsNoBinary := q.id == ServerReady || q.id == Journal && p.Journal != nil; p.Program.Path == "" && q.id != "binary-path" && !needsNoBinary {
 		return notRun("the server's own binary was not found")
@@ -302,8 +302,8 @@ func (p Machine) runWithTimeout(ctx context.Context, q prereq) finding {
 		sysinfo.ShellLine("timeout", "5", "stat", "-f", p.Program.Dir()))
 }
 
-// Refuse returns nil, or the *Refusal that the failed blockers among checks
-// come to. It is about the first of them, and carries them all.
+// Refuse returns an *api.Refusal if any blocking check has failed, and otherwise nil. The refusal describes the first
+// failure and lists them all.
 func Refuse(checks []api.Check) error {
 	var failed []api.Check
 	for _, c := range checks {
@@ -316,7 +316,8 @@ func Refuse(checks []api.Check) error {
 	}
 	first := failed[0]
 	what := fmt.Sprintf("%s on %s: %s", first.ID, first.Member, strings.TrimSuffix(first.Title, "."))
-	if seen, _ := crashlog.Cut(first.Seen); seen != "" { // the message goes on record, and into logs and notices
+	// Omit the binary's output, because the message ends up in the record, logs and notifications.
+	if seen, _ := crashlog.Cut(first.Seen); seen != "" {
 		what += " (" + seen + ")"
 	}
 	if more := len(failed) - 1; more == 1 {
@@ -334,7 +335,7 @@ func Refuse(checks []api.Check) error {
 	}
 }
 
-// unsupported reports whether err says that this operating system cannot tell.
+// unsupported reports whether err means that this operating system does not support a query.
 func unsupported(err error) bool { return errors.Is(err, errors.ErrUnsupported) }
 
 func (p Machine) rollsBack() bool { return p.Rollback || p.Back != "" }

@@ -15,10 +15,11 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
-// Journal is the id of the check whether the journal beside the program can be read.
+// Journal is the ID of the check that the journal next to the binary can be read.
 const Journal = "journal"
 
-// journal: one that could not be read is not written over either.
+// journal checks that the journal was readable at startup. An unreadable journal is never overwritten, so it blocks
+// upgrades.
 func (p Machine) journal(context.Context) finding {
 	if p.Journal == nil {
 		path := binfile.JournalPath(p.Program)
@@ -32,7 +33,7 @@ func (p Machine) journal(context.Context) finding {
 		return f
 	}
 	command := ""
-	if p.Program.Path != "" { // else it is another member's
+	if p.Program.Path != "" { // the path is empty if the check describes another member
 		command = sysinfo.ShellLine("cat", binfile.JournalPath(p.Program))
 	}
 	return fails("The journal next to the binary cannot be read.", p.Journal.Error(),
@@ -40,7 +41,7 @@ func (p Machine) journal(context.Context) finding {
 		command)
 }
 
-// binaryPath: there is a file to replace, and it is known which.
+// binaryPath checks that the path of the running binary is known and refers to a regular file.
 func (p Machine) binaryPath(context.Context) finding {
 	path := p.Program.Path
 	const title = "The server cannot find its own binary."
@@ -63,7 +64,7 @@ func (p Machine) binaryPath(context.Context) finding {
 	return passes("running binary is %s", path)
 }
 
-// binaryUnchanged: the file at the path is still the one that runs.
+// binaryUnchanged checks that the installed file is still the running binary.
 func (p Machine) binaryUnchanged(context.Context) finding {
 	path := p.Program.Path
 	now, err := os.Lstat(path)
@@ -92,7 +93,8 @@ func (p Machine) binaryUnchanged(context.Context) finding {
 		"Restart the server, so that it runs the binary on disk, or restore the original file.", p.restartCommand())
 }
 
-// binaryMissing finds out what became of a program that has lost its name.
+// binaryMissing returns the finding for a running binary that is no longer at its path, distinguishing a move from a
+// deletion.
 func (p Machine) binaryMissing() finding {
 	path := p.Program.Path
 	moved := ""
@@ -115,7 +117,7 @@ func (p Machine) binaryMissing() finding {
 	}
 	command := ""
 	if _, same := sysinfo.RunningFile(p.Program.Info); same {
-		// The process keeps the file alive, without a name.
+		// The deleted file is still readable through /proc while the process runs.
 		exe := fmt.Sprintf("/proc/%d/exe", os.Getpid())
 		command = sysinfo.ShellLine("sudo", "cp", "--preserve=all", exe, path)
 		if restart := p.restartCommand(); restart != "" {
@@ -126,7 +128,7 @@ func (p Machine) binaryMissing() finding {
 		"Restore the binary and restart the server.", command)
 }
 
-// restartCommand starts the service over, "" if it is not known how.
+// restartCommand returns a shell command that restarts the server's systemd unit, or "" if there is no unit.
 func (p Machine) restartCommand() string {
 	if unit := sysinfo.SystemdUnit(p.root); unit != "" {
 		return sysinfo.ShellLine("sudo", "systemctl", "restart", unit)
@@ -134,14 +136,14 @@ func (p Machine) restartCommand() string {
 	return ""
 }
 
-// dirWritable: files can be made, renamed and removed beside the program. It is
-// tried, since modes say little about what a kernel will permit.
+// dirWritable checks that the server can create, rename and remove files next to its binary. It tries these operations,
+// since mode bits do not show everything that the kernel enforces.
 func (p Machine) dirWritable(context.Context) finding {
 	dir := p.writableDir()
 	const title = "The server cannot create files next to its own binary."
 	owned := p.describe(dir)
 	if immutable, appendOnly := sysinfo.FileFlags(dir); immutable || appendOnly {
-		// Not tried: in an append-only one the attempt could not be removed.
+		// Do not try: a test file could not be removed from an append-only directory.
 		return fails(title, owned+"; "+flagNames(immutable, appendOnly),
 			"Remove the attribute from the directory.", chattrCommand(dir, immutable, appendOnly))
 	}
@@ -175,7 +177,8 @@ func (p Machine) dirWritable(context.Context) finding {
 		sysinfo.ShellLine("sudo", "chown", fmt.Sprintf("%d:%d", os.Geteuid(), os.Getegid()), dir))
 }
 
-// writableDir is the directory that the server itself has to write to.
+// writableDir returns the directory that the server must be able to write: the binary's or, with a custom Replacer, the
+// journal's.
 func (p Machine) writableDir() string {
 	if p.Own {
 		return filepath.Dir(binfile.JournalPath(p.Program))
@@ -183,11 +186,11 @@ func (p Machine) writableDir() string {
 	return p.Program.Dir()
 }
 
-// tryPrefix begins the names of the files that are made to see whether they can be.
+// tryPrefix returns the name prefix of the test files that tryWrite creates.
 func (p Machine) tryPrefix() string { return "." + p.Program.Base() + ".check-" }
 
-// tryWrite makes a file in dir, renames it and removes it, and sweeps what an
-// attempt left behind that was killed half-way.
+// tryWrite tests write access to dir by creating, renaming and removing a file. It also removes test files left by
+// interrupted attempts.
 func tryWrite(dir, prefix string) (err error) {
 	left, _ := filepath.Glob(filepath.Join(dir, globQuote(prefix)+"*"))
 	for _, l := range left {
@@ -215,7 +218,7 @@ func tryWrite(dir, prefix string) (err error) {
 	return nil
 }
 
-// globQuote makes a pattern that matches s alone.
+// globQuote escapes s so that a glob pattern matches it literally.
 func globQuote(s string) string {
 	var b []rune
 	for _, r := range s {
@@ -227,14 +230,13 @@ func globQuote(s string) string {
 	return string(b)
 }
 
-// systemDir reports whether other programs live in dir, so that its owner is
-// not ours to change.
+// systemDir reports whether dir is a shared system directory, whose owner should not be changed.
 func systemDir(dir string) bool {
 	return slices.Contains([]string{"/", "/bin", "/sbin", "/usr/bin", "/usr/sbin", "/usr/local/bin",
 		"/usr/local/sbin", "/usr/libexec", "/usr/lib", "/opt", "/srv", "/etc", "/tmp", "/var/tmp"}, dir)
 }
 
-// moveCommand is the command that gives the program a directory of its own.
+// moveCommand returns a shell command that copies the binary to a dedicated directory owned by the server's user.
 func (p Machine) moveCommand() string {
 	dir := filepath.Join("/opt", p.Program.Base())
 	if dir == p.Program.Path {
@@ -244,7 +246,7 @@ func (p Machine) moveCommand() string {
 		" && " + sysinfo.ShellLine("sudo", "cp", "--preserve=all", p.Program.Path, dir+"/")
 }
 
-// describe tells owner and mode of path: "/opt/provd is root:root 0755".
+// describe returns the owner and mode of path as text, such as "/opt/provd is root:root 0755".
 func (p Machine) describe(path string) string {
 	info, err := os.Lstat(path)
 	if err != nil {

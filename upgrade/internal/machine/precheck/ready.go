@@ -2,11 +2,11 @@ package precheck
 
 import "context"
 
-// ServerReady is the id of the check whether the server is well before its upgrade.
+// ServerReady is the ID of the check that the server is healthy before its upgrade.
 const ServerReady = "server-ready"
 
-// serverReady: the host says so. Whoever goes on without it may have the release that
-// mends what is wrong.
+// serverReady checks that the application reports itself ready. Operators can skip it to install a release that fixes
+// the problem.
 func (p Machine) serverReady(ctx context.Context) finding {
 	if p.Ready == nil {
 		return notRun("its readiness was not checked")

@@ -17,10 +17,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
-// fileWritable: a rename may take the place of the program and its companions.
-// Being able to write into the file, which the reference asks for, is neither
-// needed nor of use: a running program refuses it. A file that belongs to
-// somebody else is no obstacle, only the new one will be ours.
+// fileWritable checks that a rename can replace the binary and its companions. Write permission on the file itself is
+// irrelevant, since a running binary cannot be written anyway. Another user may own the file, though the server's user
+// will own the new one.
 func (p Machine) fileWritable(context.Context) finding {
 	if err := swap.CheckCompanions(p.Program, p.Companions); err != nil && !p.rollsBack() {
 		return fails("The server's list of companions is invalid.", err.Error(),
@@ -59,8 +58,8 @@ func (p Machine) fileWritable(context.Context) finding {
 	return passes("%s", seen)
 }
 
-// fallbacks says what becomes of the owner of a file that is not ours, and how
-// it is kept.
+// fallbacks returns a message suffix for a file that another user owns: its replacement changes owner, and the old file
+// may be kept as a copy. It returns "" if neither applies.
 func (p Machine) fallbacks(path string) string {
 	info, err := os.Lstat(path)
 	if err != nil {
@@ -78,8 +77,8 @@ func (p Machine) fallbacks(path string) string {
 	return what
 }
 
-// irreplaceable says why the kernel does not let go of a file in a directory
-// that is writable.
+// irreplaceable returns a finding that explains why the kernel refuses to replace path although its directory is
+// writable.
 func (p Machine) irreplaceable(path string, err error) finding {
 	const title = "The server has no permission to replace its binary."
 	dir := filepath.Dir(path)
@@ -94,7 +93,7 @@ func (p Machine) irreplaceable(path string, err error) finding {
 		seen := fmt.Sprintf("%s, sticky; %s; the server runs as %s", p.describe(dir), p.describe(path), sysinfo.CurrentUser())
 		command := sysinfo.ShellLine("sudo", "chown", fmt.Sprintf("%d:%d", os.Geteuid(), os.Getegid()), path)
 		if text, cerr := capabilities.Text(path); cerr == nil && text != "" {
-			command += " && " + sysinfo.ShellLine("sudo", "setcap", text, path) // chown takes them away
+			command += " && " + sysinfo.ShellLine("sudo", "setcap", text, path) // chown drops capabilities
 		}
 		return fails(title, seen, "In a sticky directory only the owner can replace a file: "+
 			"make the server's user the owner of the binary, or move it to a dedicated directory.", command)
@@ -103,7 +102,7 @@ func (p Machine) irreplaceable(path string, err error) finding {
 		p.moveCommand())
 }
 
-// previousKept: nothing but files of ours lies where files of ours are to go.
+// previousKept checks that no directory, link or special file occupies a path that the upgrade needs.
 func (p Machine) previousKept(context.Context) finding {
 	paths := []string{binfile.ProbePath(p.Program), binfile.JournalPath(p.Program), binfile.SparePath(p.Program)}
 	if !p.Own {
@@ -123,6 +122,7 @@ func (p Machine) previousKept(context.Context) finding {
 	return passes("no previous binary is kept yet")
 }
 
+// flagNames names the given chattr attributes for a message.
 func flagNames(immutable, appendOnly bool) string {
 	var names []string
 	if immutable {
@@ -134,6 +134,7 @@ func flagNames(immutable, appendOnly bool) string {
 	return strings.Join(names, " and ")
 }
 
+// chattrCommand returns a shell command that removes the given attributes from path.
 func chattrCommand(path string, immutable, appendOnly bool) string {
 	flags := "-"
 	if immutable {

@@ -9,14 +9,14 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// A knownCheck is a check that a report may name, and whether one can go on without it.
+// A knownCheck is the ID of a check and whether it may be skipped.
 type knownCheck struct {
 	id        string
 	skippable bool
 }
 
-// otherChecks are the checks that are not about this machine: those of the archive, the run
-// and the cluster, which are made where these are known. What only warns may be skipped.
+// otherChecks lists the checks of the archive, the run and the cluster, which other packages perform. Checks that only
+// warn may be skipped.
 var otherChecks = []knownCheck{
 	{api.CheckSignature, false}, {api.CheckCounter, false}, {api.CheckExpiry, false}, {api.CheckContents, false},
 	{api.CheckOlder, true}, {api.CheckIdle, false},
@@ -26,7 +26,7 @@ var otherChecks = []knownCheck{
 	{api.CheckDistinct, true}, {api.CheckBusy, true}, {api.CheckAlarm, true},
 }
 
-// allChecks returns every check that there is.
+// allChecks returns the checks of this package followed by otherChecks.
 func allChecks() []knownCheck {
 	var ids []knownCheck
 	for _, q := range (Machine{}).list() {
@@ -65,7 +65,7 @@ func ValidateSkip(ids []string) error {
 	return nil
 }
 
-// Skip marks those of checks that have failed and that ids say to go on without.
+// Skip marks the failed, skippable checks whose IDs are in ids as skipped.
 func Skip(checks []api.Check, ids []string) {
 	for i := range checks {
 		if k := &checks[i]; k.Skippable && k.Result == api.Fail && slices.Contains(ids, k.ID) {
@@ -74,7 +74,7 @@ func Skip(checks []api.Check, ids []string) {
 	}
 }
 
-// Conclude is Skip, and reports whether no check blocks a run after that.
+// Conclude applies [Skip] to checks and reports whether no failed blocker remains.
 func Conclude(checks []api.Check, ids []string) (ready bool) {
 	Skip(checks, ids)
 	return !slices.ContainsFunc(checks, func(k api.Check) bool { return k.Result == api.Fail && k.Severity == api.Blocker })

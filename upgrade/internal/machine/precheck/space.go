@@ -11,27 +11,27 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
-// Room that is left to everybody else who writes to the file system meanwhile:
-// a tenth of what is needed, and at least spaceMargin or, on a small disk,
-// a twentieth of it.
+// spaceMargin is the minimum free space reserved for other writers, except on small disks; see margin.
 const spaceMargin = 64 << 20
 
-// prereqInodes is how many files an upgrade makes beside the program: for each
-// one replaced the new and the previous one and what they are renamed from, and
-// a few for its own notes.
+// prereqInodes returns how many inodes an upgrade needs in the binary's directory. Each replaced file needs four (the
+// new and previous files and their temporary names), and the library's state files need a few more.
 func prereqInodes(replaced int) int64 { return int64(4*replaced + 4) }
 
+// margin returns the free space to reserve for other writers when need bytes are written to a disk of total bytes. It
+// is a tenth of need, but at least spaceMargin or, on a small disk, a twentieth of the disk.
 func margin(need, total int64) int64 {
 	return max(need/10, min(spaceMargin, total/20))
 }
 
-// binaryDirNeeds returns the bytes that the program's directory will have to take.
+// binaryDirNeeds returns the bytes that the upgrade needs in the binary's directory, and the number of files that it
+// replaces.
 func (p Machine) binaryDirNeeds() (need int64, files int) {
 	if p.Own {
 		return 0, 0
 	}
 	current := p.Program.Info.Size()
-	next := current // as large as the one that runs, if nothing better is known
+	next := current // by default, assume the size of the running binary
 	if kept, err := os.Lstat(p.Program.PreviousPath()); p.Back != "" && err == nil {
 		next = kept.Size()
 	}
@@ -49,7 +49,7 @@ func (p Machine) binaryDirNeeds() (need int64, files int) {
 	for _, c := range p.Companions {
 		old, err := os.Lstat(filepath.Join(p.Program.Dir(), c))
 		if err != nil {
-			continue // not there: not replaced
+			continue // a missing companion is not replaced
 		}
 		size := old.Size()
 		if p.Release != nil {
@@ -61,15 +61,17 @@ func (p Machine) binaryDirNeeds() (need int64, files int) {
 		}
 		need, files = need+old.Size()+size, files+1
 	}
-	// What was prepared before makes way, or is already what is wanted.
+	// An already prepared file is either removed or reused.
 	return max(0, need-sysinfo.Allocated(p.Program.NextPath())), files
 }
 
+// dirSpace checks that the new binary and a copy of the old one fit into the binary's directory.
 func (p Machine) dirSpace(context.Context) finding {
 	need, files := p.binaryDirNeeds()
 	return RoomFor(need, prereqInodes(files), p.Program.Dir())
 }
 
+// storeSpace checks that the archive and its unpacked files fit into the archive store.
 func (p Machine) storeSpace(context.Context) finding {
 	switch {
 	case p.Store == "":
@@ -82,8 +84,8 @@ func (p Machine) storeSpace(context.Context) finding {
 	return p.RoomInStore(p.Release.Size+p.Release.Unpacked, int64(len(p.Release.Files)+2))
 }
 
-// RoomInStore judges whether that many bytes and files more fit into the archive
-// store, and leave room for the program itself where that lies on the same disk.
+// RoomInStore checks that the given numbers of bytes and files fit into the archive store. If the binary is on the same
+// disk, the space for replacing it must remain free too.
 func (p Machine) RoomInStore(need, files int64) finding {
 	store, err := sysinfo.SpaceAt(p.Store)
 	if err != nil {
@@ -97,8 +99,8 @@ func (p Machine) RoomInStore(need, files int64) finding {
 	return f
 }
 
-// binaryDirNeedsOn returns what the program's directory will have to take if it lies on
-// the disk dev: both take their share of that.
+// binaryDirNeedsOn returns the bytes and inodes that the upgrade needs in the binary's directory if that is on the
+// device dev, and otherwise zero.
 func (p Machine) binaryDirNeedsOn(dev uint64) (need, files int64) {
 	if p.Program.Path == "" {
 		return 0, 0
@@ -110,8 +112,8 @@ func (p Machine) binaryDirNeedsOn(dev uint64) (need, files int64) {
 	return need, prereqInodes(n)
 }
 
-// StoreRoom returns how many bytes are free on the disk of the archive store, and the
-// most that fit by RoomInStore once given bytes of what lies there have made way.
+// StoreRoom returns the free bytes on the archive store's disk, and the largest size that RoomInStore would accept
+// after reclaimable bytes have been deleted.
 func (p Machine) StoreRoom(reclaimable int64) (free, most int64, err error) {
 	have, err := sysinfo.SpaceAt(p.Store)
 	if err != nil {
@@ -123,13 +125,12 @@ func (p Machine) StoreRoom(reclaimable int64) (free, most int64, err error) {
 	return have.Free, max(0, most), nil
 }
 
-// Spare returns how many bytes may be written in dir before it has to be asked again, or
-// an error that says what is free once that is the reserve of the others who write there.
-// What is written has up to 256 KiB in buffers.
+// Spare returns how many bytes the caller may write in dir before calling Spare again. It returns an error once writing
+// would use the space reserved for other writers. It allows for up to 256 KiB that are still buffered.
 func Spare(dir string) (next int64, err error) {
 	have, err := sysinfo.SpaceAt(dir)
 	if err != nil {
-		return maxUncheckedWrite, nil // whoever writes will be told
+		return maxUncheckedWrite, nil // the write itself will report any problem
 	}
 	reserve := margin(0, have.Total)
 	next = min(reserve/4, maxUncheckedWrite)
@@ -141,7 +142,7 @@ func Spare(dir string) (next int64, err error) {
 
 const maxUncheckedWrite = 256 << 10
 
-// RoomFor judges whether that many bytes and files fit into dir.
+// RoomFor checks that the given numbers of bytes and files fit into dir, with a reserve for other writers.
 func RoomFor(need, files int64, dir string) finding {
 	have, err := sysinfo.SpaceAt(dir)
 	if err != nil {
@@ -165,6 +166,7 @@ func RoomFor(need, files int64, dir string) finding {
 	return passes("%s free, %s needed", humanize.Bytes(have.Free), humanize.Bytes(want))
 }
 
+// spaceUnknown returns the finding for a directory whose free space could not be determined.
 func spaceUnknown(dir string, err error) finding {
 	if unsupported(err) {
 		return notRun("free space is not checked on this operating system")
@@ -173,7 +175,7 @@ func spaceUnknown(dir string, err error) finding {
 		"Check that the disk is mounted and responding.", sysinfo.ShellLine("df", "-h", dir))
 }
 
-// mountPoint is where the file system of dir begins, or dir.
+// mountPoint returns the mount point that contains dir, or dir itself if that is unknown.
 func mountPoint(dir string) string {
 	if m, err := sysinfo.MountOf(dir); err == nil && m.Point != "" {
 		return m.Point

@@ -2,9 +2,8 @@ package precheck
 
 import "slices"
 
-// LeftToStart returns the ids to go on without while an archive is staged: those of
-// skip, and all that may be skipped at the start, for whoever starts it decides that.
-// But an archive that there is no room for is not read.
+// LeftToStart returns the IDs of the checks to skip while an archive is staged: skip, plus every skippable check, since
+// the operator decides on those when starting the run. The exception is store-space, which staging itself needs.
 func LeftToStart(skip []string) []string {
 	ids := slices.Clone(skip)
 	for _, q := range (Machine{}).list() {

@@ -22,6 +22,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
+// enabled checks that upgrades are not disabled on this server. Rollbacks are always allowed.
 func (p Machine) enabled(context.Context) finding {
 	if p.Disabled == nil || p.rollsBack() {
 		return finding{Result: omitted}
@@ -30,7 +31,7 @@ func (p Machine) enabled(context.Context) finding {
 		"Remove that cause, and restart the server.", "")
 }
 
-// archivePlatform: the release has this program for this machine.
+// archivePlatform checks that the release contains the server's binary for this platform.
 func (p Machine) archivePlatform(context.Context) finding {
 	if p.Release == nil {
 		return notRun("there is no archive yet")
@@ -56,8 +57,8 @@ func (p Machine) archivePlatform(context.Context) finding {
 		fmt.Sprintf("Upload an archive that has bin/%s/%s.", p.Platform, p.names()[len(p.names())-1]), "")
 }
 
-// binaryShared: no other server holds the lock. Processes that run the same
-// file without holding one are commands; they are only mentioned.
+// binaryShared checks that no other server has locked the same binary. Processes that run it without a lock are
+// subcommands, and are only mentioned.
 func (p Machine) binaryShared(context.Context) finding {
 	if p.Lock == nil {
 		return notRun("the binary is not locked: the server is not running, or its file system does not support locks")
@@ -82,6 +83,7 @@ func (p Machine) binaryShared(context.Context) finding {
 		"Give each server a copy of the binary in a directory of its own, or stop the other one.", command)
 }
 
+// pids formats process IDs as a comma-separated list.
 func pids(all []int) string {
 	var s []string
 	for _, n := range all {
@@ -90,14 +92,14 @@ func pids(all []int) string {
 	return strings.Join(s, ", ")
 }
 
-// A method may find fault with something that is about to pass, such as a previous program
-// that has not ended yet. Only a fault that lasts is one.
+// The Check of a restart method is retried because it may fail temporarily, for example while an old process is
+// exiting.
 const (
 	restartTries = 4
 	restartPause = 200 * time.Millisecond
 )
 
-// restartMethod: the method itself expects to work.
+// restartMethod checks that a restart method is configured and that its own Check passes.
 func (p Machine) restartMethod(ctx context.Context) finding {
 	if p.Method.Restart == nil {
 		return fails("The server cannot be restarted.", "no restart method is configured",
@@ -122,7 +124,8 @@ func (p Machine) restartMethod(ctx context.Context) finding {
 		"Fix the reported error, or configure another restart method.", "")
 }
 
-// checkMethod calls the Check of the restart method until its result is acceptable, or has lasted.
+// checkMethod calls the restart method's Check up to restartTries times. It returns nil as soon as a result is
+// acceptable, and otherwise the last error.
 func (p Machine) checkMethod(ctx context.Context, acceptable func(error) bool) error {
 	if p.rollsBack() {
 		ctx = cutoff.Rollback(ctx)
@@ -138,9 +141,9 @@ func (p Machine) checkMethod(ctx context.Context, acceptable func(error) bool) e
 	}
 }
 
-// RestartFault says why the restart method of this build cannot work, as the end of a sentence; "" if nothing shows
-// that. It ignores what passes, and what another build would meet too: a previous process that is still running, a
-// full disk, unreadable settings, and a Check that does not answer.
+// RestartFault returns why the restart method of this build cannot work, as the end of a sentence, or "" if no fault is
+// known. It ignores problems that are temporary or would affect any build: an old process that is still running, a full
+// disk, unreadable settings, and a Check that times out.
 func (p Machine) RestartFault(ctx context.Context) string {
 	if p.Method.Check == nil || slices.Contains(p.Skip, Restarts) {
 		return ""
@@ -164,7 +167,7 @@ func (p Machine) RestartFault(ctx context.Context) string {
 	return fmt.Sprintf("cannot be restarted (%s): %s", p.Method.Name, f.Seen)
 }
 
-// newProgramStarts: it was started once and answered.
+// newProgramStarts checks that the new binary starts and answers the probe.
 func (p Machine) newProgramStarts(ctx context.Context) finding {
 	if p.Probe == nil {
 		return notRun("the new binary is only probed during a run")
@@ -197,6 +200,7 @@ func (p Machine) nextUpgrade(ctx context.Context) finding {
 	return finding{Result: omitted}
 }
 
+// withdrawn checks that the update feed has not withdrawn the release.
 func (p Machine) withdrawn(context.Context) finding {
 	if p.Release == nil {
 		return notRun("there is no archive yet")
@@ -207,7 +211,7 @@ func (p Machine) withdrawn(context.Context) finding {
 	return passes("as of the last poll of the feed")
 }
 
-// failedBefore: the program of the release is not one that was put back here.
+// failedBefore checks that the binary to be installed has not already been rolled back on this machine.
 func (p Machine) failedBefore(context.Context) finding {
 	todo := "Build another release. If the binary did not cause the failure, skip this check."
 	next := p.Back
@@ -235,17 +239,17 @@ func (p Machine) failedBefore(context.Context) finding {
 	return passes("%s", next)
 }
 
-// OtherProgram is why a new program that starts and answers is not installed: it says
-// something else of itself than the archive that it came in.
+// OtherProgram is the error for a new binary whose answer to the probe does not match its archive.
 type OtherProgram struct {
 	Err              error
 	Says             api.Answer
-	Product, Version string // by the manifest
+	Product, Version string // as declared in the manifest
 }
 
 func (e *OtherProgram) Error() string { return e.Err.Error() }
 func (e *OtherProgram) Unwrap() error { return e.Err }
 
+// fix returns advice for the operator, depending on which property of the binary is wrong.
 func (e *OtherProgram) fix() string {
 	const again = " Then upgrade with the new archive."
 	switch {

@@ -16,7 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
-// fileSystem: it can be written to, and starts programs.
+// fileSystem checks that the binary's file system is mounted neither read-only nor noexec.
 func (p Machine) fileSystem(context.Context) finding {
 	dir := p.writableDir()
 	m, err := sysinfo.MountOf(dir)
@@ -36,7 +36,7 @@ func (p Machine) fileSystem(context.Context) finding {
 	unit := sysinfo.SystemdUnit(p.root)
 	switch {
 	case m.ReadOnly && !m.FSReadOnly && unit != "":
-		// Only this service sees it so: ProtectSystem= and the like.
+		// It is read-only just for this service, as with ProtectSystem=.
 		return fails("The directory of the binary is read-only for the server.", where+" is mounted read-only for "+unit,
 			"Let the service write to that directory, or move the binary to its state directory.",
 			sysinfo.DropIn(unit, "upgrade", "ReadWritePaths="+dir))
@@ -50,6 +50,8 @@ func (p Machine) fileSystem(context.Context) finding {
 	return passes("%s on %s", dir, where)
 }
 
+// remountCommand returns a shell command that remounts m with option or, if the mount point is unknown, shows the mount
+// of dir.
 func remountCommand(option string, m sysinfo.Mount, dir string) string {
 	if m.Point == "" {
 		return sysinfo.ShellLine("findmnt", "-T", dir)
@@ -60,10 +62,8 @@ func remountCommand(option string, m sysinfo.Mount, dir string) string {
 	return sysinfo.ShellLine("sudo", "mount", "-o", "remount,"+option, m.Point)
 }
 
-// container: the program lies in an image, whose next instance has the old one
-// again. A mark that is found on ordinary machines as well does not speak alone, nor
-// does a file system of layers: live systems and routers have one that lasts. On a
-// volume mounted into the container a new program lasts, too.
+// container checks that the binary is not part of a container image, where recreating the container would undo the
+// upgrade. A binary on a mounted volume passes.
 func (p Machine) container(context.Context) finding {
 	m, err := sysinfo.MountOf(p.Program.Path)
 	if err != nil {
@@ -76,6 +76,9 @@ func (p Machine) container(context.Context) finding {
 	return judgeContainer(m, p.Program.Path, strong, weak)
 }
 
+// judgeContainer decides whether the binary at path, on mount m, is part of a container image. That takes one strong
+// sign of a container or two weak ones. Weak signs also occur on ordinary machines: live systems and routers have a
+// persistent overlay file system, for example.
 func judgeContainer(m sysinfo.Mount, path string, strong, weak []string) finding {
 	layered := m.Type == "overlay" || m.Type == "aufs" || m.Type == "fuse.fuse-overlayfs"
 	if layered {
@@ -96,8 +99,8 @@ func judgeContainer(m sysinfo.Mount, path string, strong, weak []string) finding
 	return passes("%s alone is not conclusive", seen).titled("No container image was detected.")
 }
 
-// containerSigns returns what container managers leave to be seen. Managers of whole
-// machines (LXC, nspawn), whose file systems last, are not among them.
+// containerSigns returns the strong and weak evidence that this process runs in a container. It ignores system
+// containers (LXC, nspawn), whose file systems persist.
 func (p Machine) containerSigns() (strong, weak []string) {
 	at := func(path string) string { return filepath.Join("/", p.root, path) }
 	if _, err := os.Lstat(at("run/.containerenv")); err == nil {
@@ -133,9 +136,8 @@ func (p Machine) containerSigns() (strong, weak []string) {
 	return strong, weak
 }
 
-// layerStore returns the directory of a container manager that the layers of the root
-// file system lie in, "" if they lie in none. With control groups of its own a
-// container shows no other mark that it could not lack.
+// layerStore returns the container runtime's directory that holds the layers of the root file system according to
+// mountinfo, or "" if there is none. This is the only reliable sign of a container that has its own cgroup namespace.
 func layerStore(mounts string) string {
 	for line := range strings.Lines(mounts) {
 		f := strings.Fields(line)
@@ -159,8 +161,8 @@ func layerStore(mounts string) string {
 	return ""
 }
 
-// containerCgroup returns the element of a control group's path by which a container
-// manager gives itself away. A manager's own service, docker.service, does not.
+// containerCgroup returns the path element in text, the content of /proc/PID/cgroup, that indicates a container, or ""
+// if there is none. A runtime's own service, such as docker.service, does not count.
 func containerCgroup(text string) string {
 	for line := range strings.Lines(text) {
 		f := strings.SplitN(strings.TrimSpace(line), ":", 3)
@@ -181,7 +183,7 @@ func containerCgroup(text string) string {
 	return ""
 }
 
-// binaryInPackage asks the databases of dpkg and rpm.
+// binaryInPackage checks that neither dpkg nor rpm manages the binary.
 func (p Machine) binaryInPackage(ctx context.Context) finding {
 	path := p.Program.Path
 	const title, todo = "The binary is managed by a package manager.", "Upgrade it as a package, or keep the package manager from touching it."
@@ -200,8 +202,8 @@ func (p Machine) binaryInPackage(ctx context.Context) finding {
 	return passes("no package owns %s", path)
 }
 
-// temporary reports whether path lies where the system itself removes files. What a
-// package installs has to last; to read all its lists for that takes a tenth of a second.
+// temporary reports whether path is in a temporary directory. Packages install nothing there, so the caller can save
+// the tenth of a second that reading their file lists takes.
 func temporary(path string) bool {
 	return slices.ContainsFunc([]string{"/tmp/", "/var/tmp/", "/run/", "/dev/shm/"}, func(dir string) bool {
 		return strings.HasPrefix(path, dir)
@@ -233,8 +235,7 @@ func dpkgOwner(ctx context.Context, root, path string) string {
 	return ""
 }
 
-// rpmOwner asks rpm, whose database has a form of its own, if this machine
-// has one.
+// rpmOwner returns the RPM package that owns path, or "". It runs rpm only if the machine has an RPM database.
 func rpmOwner(ctx context.Context, root, path string) string {
 	found := false
 	for _, db := range []string{"var/lib/rpm", "usr/lib/sysimage/rpm"} {
@@ -249,7 +250,7 @@ func rpmOwner(ctx context.Context, root, path string) string {
 	cmd.WaitDelay = time.Second
 	out, err := cmd.Output()
 	if err != nil {
-		return "" // no package has it, or nobody knows: this is only a warning
+		return "" // not owned, or rpm failed; the check is only a warning
 	}
 	return strings.TrimSpace(string(out))
 }

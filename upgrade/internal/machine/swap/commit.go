@@ -11,7 +11,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// commit may follow one that was interrupted anywhere, in another process.
+// commit durably installs the prepared files. It can resume a commit that was interrupted at any point, even in another
+// process.
 func (s *swap) commit(ctx context.Context) error {
 	p, err := s.advance(ctx)
 	if err == nil {
@@ -23,14 +24,15 @@ func (s *swap) commit(ctx context.Context) error {
 	return err
 }
 
-// A pendingCommit is a Commit that has come to its last rename.
+// A pendingCommit is a Commit that has reached its last rename.
 type pendingCommit struct {
 	list   *List
-	server *listFile // still to be put in place; nil if it is
+	server *listFile // the server's binary; nil if it is already installed
 }
 
-// advance does what comes before the program is replaced: the way back is durable, and
-// so are its companions. A power cut never leaves the server ahead of them.
+// advance performs the steps of a Commit that precede the rename of the server's binary: it verifies the prepared
+// files, preserves the old ones and installs the companions. These steps are durable, so a power failure never leaves a
+// new binary without its companions or rollback target.
 func (s *swap) advance(ctx context.Context) (pendingCommit, error) {
 	if ctx.Err() != nil {
 		return pendingCommit{}, context.Cause(ctx)
@@ -72,7 +74,7 @@ func (s *swap) advance(ctx context.Context) (pendingCommit, error) {
 	return p, err
 }
 
-// replace puts the program in place. A power cut may undo it.
+// replace renames the server's new binary into place, unless it is already installed. It does not sync the directory.
 func (s *swap) replace(p pendingCommit) error {
 	if p.server == nil {
 		return nil
@@ -80,7 +82,8 @@ func (s *swap) replace(p pendingCommit) error {
 	return s.install(*p.server)
 }
 
-// finishCommit makes that durable, and lets go of what a Commit needs to be gone on with.
+// finishCommit makes the renames of a Commit durable and removes the list of prepared files. In a rollback, it also
+// makes the replaced files the previous ones.
 func (s *swap) finishCommit(l *List) error {
 	if err := s.fs.SyncDir(s.binary.Dir()); err != nil {
 		return fmt.Errorf("the change may not survive a power failure: %w", err)
@@ -93,8 +96,8 @@ func (s *swap) finishCommit(l *List) error {
 	return s.remove(binfile.ListPath(s.binary))
 }
 
-// install looks once more at what it displaces: the disk was waited for since, and
-// somebody may have put another program there.
+// install renames the prepared file f into place. It checks the old file once more, because that may have been replaced
+// externally during the preceding syncs.
 func (s *swap) install(f listFile) error {
 	p := s.sibling(f.Name)
 	now, err := s.fs.Lstat(p.Path)
@@ -107,8 +110,8 @@ func (s *swap) install(f listFile) error {
 	return s.fs.Rename(p.NextPath(), p.Path)
 }
 
-// inspect reports whether f is in place already. If not, what is to be put there
-// and what it displaces must be as Prepare left them.
+// inspect reports whether the prepared file f is already installed. If it is not, inspect returns an error unless both
+// f and the file to be replaced are unchanged since Prepare.
 func (s *swap) inspect(ctx context.Context, f listFile) (done bool, err error) {
 	p := s.sibling(f.Name)
 	next, exists, err := s.lstat(p.NextPath())
@@ -134,8 +137,7 @@ func (s *swap) inspect(ctx context.Context, f listFile) (done bool, err error) {
 	return false, s.recheck(ctx, p, f, now)
 }
 
-// checkUnchanged returns an error unless now, which lies at the path of p, is what Prepare has
-// seen there.
+// checkUnchanged returns an error unless now, the file currently at p.Path, is the one that Prepare found there.
 func checkUnchanged(p binfile.Program, f listFile, now durable.Info) error {
 	if !f.Old.File(now) {
 		return fmt.Errorf("%s was replaced externally: %w", p.Path, ErrChanged)
@@ -143,9 +145,8 @@ func checkUnchanged(p binfile.Program, f listFile, now durable.Info) error {
 	return nil
 }
 
-// recheck reads a prepared file whose stamp proves nothing, because it was made
-// a moment ago, something touched it, or the machine was started since and
-// numbers its files otherwise.
+// recheck verifies the size, mode and digest of a prepared file by reading it. That is necessary if its stamp is
+// inconclusive: the file is very recent or was touched, or a reboot has changed its inode number.
 func (s *swap) recheck(ctx context.Context, p binfile.Program, f listFile, old durable.Info) error {
 	h, err := s.fs.Open(p.NextPath())
 	if err != nil {
@@ -173,7 +174,7 @@ func (s *swap) recheck(ctx context.Context, p binfile.Program, f listFile, old d
 	if digest != f.Digest {
 		return fmt.Errorf("%s has %s instead of %s: %w", p.NextPath(), digest, f.Digest, ErrChanged)
 	}
-	if f.Mode == 0 { // else it has its own
+	if f.Mode == 0 { // a rollback target keeps its own capabilities
 		if err := s.copier.Copy(ctx, p.NextPath(), p.Path); err != nil {
 			return err
 		}
@@ -181,7 +182,7 @@ func (s *swap) recheck(ctx context.Context, p binfile.Program, f listFile, old d
 	if err := h.Sync(); err != nil {
 		return err
 	}
-	// Everything was read through one file; it must still be the one there.
+	// The path must still refer to the file that was verified.
 	now, err := s.fs.Lstat(p.NextPath())
 	if err == nil && !now.Same(info) {
 		err = fmt.Errorf("%s: %w", p.NextPath(), ErrChanged)
@@ -189,7 +190,7 @@ func (s *swap) recheck(ctx context.Context, p binfile.Program, f listFile, old d
 	return err
 }
 
-// isNew reports whether now, which lies at the path of f, is what f put there.
+// isNew reports whether now, the file currently installed under the name of f, has the content prepared for f.
 func (s *swap) isNew(ctx context.Context, f listFile, now durable.Info) (bool, error) {
 	if f.Next.File(now) {
 		return true, nil
@@ -201,7 +202,8 @@ func (s *swap) isNew(ctx context.Context, f listFile, now durable.Info) (bool, e
 	return d == f.Digest, err
 }
 
-// rotate makes what is about to be displaced the previous files.
+// rotate makes the files that l replaces the previous ones, by renaming each KeptPath to its PreviousPath. It also
+// removes the outdated previous files in l.Drop. It is idempotent.
 func (s *swap) rotate(l *List) error {
 	changed := false
 	for _, f := range l.Files {
@@ -219,7 +221,7 @@ func (s *swap) rotate(l *List) error {
 			continue
 		case !exists:
 			return fmt.Errorf("%s, which holds the rollback target, is missing: %w", binfile.KeptPath(p), ErrChanged)
-		case hasPrevious && kept.Same(previous): // rename would do nothing, and say that it had
+		case hasPrevious && kept.Same(previous): // a rename between links to one file would leave both
 			err = s.fs.Remove(binfile.KeptPath(p))
 		default:
 			err = s.fs.Rename(binfile.KeptPath(p), p.PreviousPath())
@@ -247,8 +249,8 @@ func (s *swap) rotate(l *List) error {
 	return s.fs.SyncDir(s.binary.Dir())
 }
 
-// discard removes what is prepared. If a Commit stopped between two files, those
-// it had put in place are put back: the server goes with its companions.
+// discard removes the prepared files. If a Commit was interrupted before it replaced the server's binary, discard
+// restores the companions that were already replaced, so that they match the binary.
 func (s *swap) discard(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -265,15 +267,14 @@ func (s *swap) discard(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if !waiting { // all is in place, and nothing in the list is half a Commit
+		if !waiting { // the Commit is complete, so there is nothing to undo
 			return s.clear(s.listedFiles(l))
 		}
 		if err := s.undoCompanions(ctx, l); err != nil {
 			return err
 		}
-		// From here on it is no preparation any more, for no process: one that
-		// goes on after a crash must not take half of it for a Commit. A rename
-		// needs no room on a full disk.
+		// Invalidate the list first, so that a process that resumes after a crash does not mistake half-removed files
+		// for a partial Commit. A rename works even on a full disk.
 		if err := s.fs.Rename(binfile.ListPath(s.binary), binfile.RetiredPath(s.binary)); err != nil {
 			return err
 		}
@@ -284,10 +285,9 @@ func (s *swap) discard(ctx context.Context) error {
 	return s.clear(s.listedFiles(l))
 }
 
-// finishRotation goes on with a rotation that was interrupted. The older way back
-// is lost for some files then; for the others it must be too, or Restore would
-// put together programs of two releases. On the way back the rotation comes last:
-// it is due once the server is in place.
+// finishRotation completes an interrupted rotate. Once some previous files have been overwritten, the others must
+// follow, or Restore would mix files of two releases. A rollback rotates last, so its rotation is due once the server's
+// binary is installed.
 func (s *swap) finishRotation(l *List) error {
 	if l.Back {
 		if waiting, err := s.renamePending(l); err != nil || waiting {
@@ -316,13 +316,13 @@ func (s *swap) finishRotation(l *List) error {
 	return s.rotate(l)
 }
 
-// renamePending reports whether the server of l is still to be put in place.
+// renamePending reports whether the server's binary in l is still waiting to be renamed into place.
 func (s *swap) renamePending(l *List) (bool, error) {
 	_, exists, err := s.lstat(s.sibling(l.Files[len(l.Files)-1].Name).NextPath())
 	return exists, err
 }
 
-// undoCompanions puts back the companions of a server that was not replaced in the end.
+// undoCompanions restores the companion files that an unfinished Commit of l has already replaced.
 func (s *swap) undoCompanions(ctx context.Context, l *List) error {
 	changed := false
 	for _, f := range l.Files[:len(l.Files)-1] {
@@ -337,7 +337,7 @@ func (s *swap) undoCompanions(ctx context.Context, l *List) error {
 		if in, err := s.isNew(ctx, f, now); err != nil {
 			return err
 		} else if !in {
-			continue // somebody else's
+			continue // replaced externally
 		}
 		from := p.PreviousPath()
 		if l.Back && f.Keep {

@@ -8,7 +8,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// CheckCompanions returns an error unless every name is valid for a companion of p.
+// CheckCompanions validates the names of the companions of p, the files that are replaced together with it. Each must
+// be a plain file name that differs from p and from the others.
 func CheckCompanions(p binfile.Program, names []string) error {
 	for i, name := range names {
 		switch {

@@ -14,18 +14,18 @@ import (
 	"github.com/leaderlast/leaderlast/internal/sched"
 )
 
-// A copyJob is one file to be made.
+// A copyJob describes a file to create.
 type copyJob struct {
-	to   string         // a name that is free
+	to   string         // path of the new file, which must not exist
 	from io.Reader      // the content
-	size int64          // bytes that must come from it
-	want archive.Digest // of them; any if ""
-	file syscall.Conn   // that holds the content, to share its blocks; nil if there is none
-	like string         // whose mode, owner, attributes and capabilities it gets
+	size int64          // exact length of the content
+	want archive.Digest // expected digest; "" accepts any
+	file syscall.Conn   // source file for sharing blocks (reflink); may be nil
+	like string         // path of the file whose mode, owner, attributes and capabilities are copied
 }
 
-// createFile makes a file that is complete and durable, its name excepted. After an
-// error it is gone again.
+// createFile creates, verifies and syncs the file described by j. It does not sync the directory. On error it removes
+// the file.
 func (s *swap) createFile(ctx context.Context, j copyJob) (_ durable.Info, err error) {
 	like, err := s.fs.Open(j.like)
 	if err != nil {
@@ -58,7 +58,7 @@ func (s *swap) createFile(ctx context.Context, j copyJob) (_ durable.Info, err e
 	if err = s.copyMetadata(f, like, j.like); err != nil {
 		return durable.Info{}, err
 	}
-	// Last, because a change of owner or content would drop them.
+	// Copy capabilities last, because a change of owner or content would drop them.
 	if err = s.copier.Copy(ctx, j.to, j.like); err != nil {
 		return durable.Info{}, err
 	}
@@ -77,7 +77,7 @@ func (s *swap) createFile(ctx context.Context, j copyJob) (_ durable.Info, err e
 	return info, nil
 }
 
-// fill gives f its content, and returns the digest of what it has then.
+// fill writes the content of j to f, sharing blocks with the source if possible, and returns its digest.
 func fill(ctx context.Context, f durable.File, j copyJob) (archive.Digest, error) {
 	if j.file != nil && f.Share(j.file) == nil {
 		return copyAndHash(ctx, io.Discard, f, j.size)
@@ -88,9 +88,9 @@ func fill(ctx context.Context, f durable.File, j copyJob) (archive.Digest, error
 	return copyAndHash(ctx, f, j.from, j.size)
 }
 
-// AwaitForks is called between closing a program that was written and starting
-// it. A child that was being forked has a copy of the descriptor until it execs,
-// and a file open for writing cannot be started (golang.org/issue/22315).
+// AwaitForks waits for forks in progress. Call it between closing a newly written binary and starting it. A forked
+// child holds a copy of the descriptor until it execs, and a file that is open for writing cannot be started
+// (golang.org/issue/22315).
 func AwaitForks() {
 	syscall.ForkLock.Lock()
 	//lint:ignore SA2001 waiting is all it is for
@@ -102,8 +102,8 @@ const (
 	chunks    = 4
 )
 
-// copyAndHash copies exactly size bytes and returns their digest. Hashing runs beside
-// reading and writing, a few chunks behind.
+// copyAndHash copies src, which must have exactly size bytes, to dst and returns the digest. Hashing runs concurrently
+// with the I/O, a few chunks behind.
 func copyAndHash(ctx context.Context, dst io.Writer, src io.Reader, size int64) (archive.Digest, error) {
 	src = sched.Yielding(src)
 	free := make(chan []byte, chunks)
@@ -173,8 +173,8 @@ func (s *swap) digest(ctx context.Context, path string) (archive.Digest, durable
 	return d, info, err
 }
 
-// sameBytes reports whether two readers yield the same. It stops at the first
-// difference, which for two builds of one program comes early.
+// sameBytes reports whether two readers yield the same bytes. It stops at the first difference, which comes early for
+// two builds of one application.
 func sameBytes(ctx context.Context, a, b io.Reader) (bool, error) {
 	a = sched.Yielding(a)
 	pa, pb := make([]byte, 64<<10), make([]byte, 64<<10)

@@ -1,56 +1,58 @@
-// Package swap installs a binary: the new file beside the old one, complete and durable, then one rename. It keeps the
-// previous binary, and can put it in place again. It knows no run and no journal, and writes through durable.FS, so
-// that tests can cut the power between any two steps. Package program lists the names of the files.
+// Package swap installs a binary by writing it durably next to the old one and then renaming it into place. It keeps
+// the previous binary and can restore it. Companions, which are other files in the binary's directory, are replaced
+// with it.
+//
+// The package knows nothing of runs or the journal. It writes through durable.FS, so that tests can simulate a power
+// failure between any two steps. Package binfile lists the file names.
 //
 // # One rename
 //
-// There is one rename over the path of the program, never two. So there is always a whole program at that path. Before
-// the rename everything is ready:
+// A single rename replaces the binary, so its path always holds a complete file. Before that rename:
 //
 //   - The new file is in the same directory, under the one name that a sudoers rule can permit.
 //   - Its bytes were compared with the signed digest while they were copied there, not when they were unpacked.
-//   - It has the owner, mode and extended attributes of the old binary. Capabilities come last, because chown and
-//     write drop them; chmod, rename and link keep them.
+//   - It has the owner, mode and extended attributes of the old binary. Capabilities come last, because chown and write
+//     drop them; chmod, rename and link keep them.
 //   - All of it was read back, compared and synced.
-//   - The old binary has a second name, so the rename does not lose it.
+//   - The old binary has a hard link, so the rename does not delete it.
 //
-// After the rename the directory is synced, or a power cut could undo an upgrade that was reported as done. In an
-// upgrade the new program usually does that, when it counts its start: see [HalfCommit].
+// After the rename the directory is synced, or a power failure could undo an upgrade that was reported as done. In an
+// upgrade, the new process usually does that when it counts its start; see [HalfCommit].
 //
-// The kernel may refuse a hard link to a file of another owner (fs.protected_hardlinks), and a chown to root. Both are
-// common: the program belongs to root, in a directory that the server's user may write. Then the previous binary is
-// kept as a copy, and the new one belongs to the server's user. The transcript says so.
+// The kernel may refuse a hard link to another user's file (fs.protected_hardlinks), and a chown to root. Both are
+// common when root owns the binary in a directory that the server's user can write. The previous binary is then kept as
+// a copy, the new one belongs to the server's user, and the transcript reports both.
 //
-// Only the library's own files are ever overwritten. If somebody else replaces the program at the last moment, Commit
-// refuses, and their program stays.
+// Only the library's own files are ever overwritten. If the binary is replaced externally at the last moment, Commit
+// fails and leaves that file in place.
 //
-// # Going back
+// # Rolling back
 //
-// To restore the previous binary needs no free space. If there is none for a second name, the kept file itself is
+// Restoring the previous binary needs no free space. If there is none for a hard link, the previous file itself is
 // renamed.
 //
-// In a rollback the kept binary is put in place by a hard link, so that it keeps its mode, owner and capabilities. The
-// binary that it replaces becomes the previous one, so one can go forward again. In an upgrade that step comes before
-// the rename. In a rollback it comes after: the target exists only once, and must not be lost if a Commit is
-// interrupted and discarded. Until then the replaced binary is .NAME.previous.next, where the guard knows to look.
+// A rollback installs the previous binary through a hard link, which preserves its mode, owner and capabilities. The
+// replaced binary becomes the previous one, so the rollback can be reversed. An upgrade performs this rotation before
+// the rename. A rollback performs it afterwards, because the only copy of its target must survive a Commit that is
+// interrupted and discarded. Until then the replaced binary is .NAME.previous.next, where the guard also looks.
 //
 // # A rollback whose target fails
 //
-// The target is kept even if its restart or its trial fails. Otherwise one kill from outside would destroy it, and the
-// floor may forbid to install that version again. The journal says that the binary came by a rollback, and so:
+// The target is kept even if its restart or trial fails. Otherwise a single external kill would destroy it, and the
+// floor may forbid reinstalling that version. If the journal shows that a rollback installed the failed binary:
 //
-//  1. It gets the name .NAME.previous.next before anything is renamed, its companions first.
-//  2. The other binary is put back, durably. It keeps its own name until then.
+//  1. The target is linked to .NAME.previous.next before anything is renamed, companions first.
+//  2. The other binary is restored durably. It remains .NAME.previous until then.
 //  3. The target becomes the previous binary.
 //
-// If a process dies in between, the next start goes on: the target repeats the exchange, or the other binary makes the
-// last step. The journal keeps the target only if the file there has its digest. The target is remembered as failed,
-// so rollback and retry take it only if the check failed-before is skipped. If it cannot get its name, for lack of
-// space for example, the other binary is put back all the same: serving comes first.
+// After a crash in between, the next start continues: the target repeats the exchange, or the other binary performs the
+// last step. The journal keeps the target only if the previous binary has its digest. The target is recorded as failed,
+// so rollback and retry accept it only if the failed-before check is skipped. If step 1 fails, for example on a full
+// disk, the other binary is restored anyway, because serving comes first.
 //
 // # Files
 //
-// Start reading at [Executable], then Prepare in prepare.go and Commit in commit.go. copy.go writes the new file and
-// gives it its capabilities, metadata.go its owner and mode. restore.go and previous.go go back, undo_rollback.go
-// takes a rollback back, and versions.go keeps binaries under their version.
+// Start reading at [Executable], then prepare.go and commit.go. copy.go writes the new file and sets its capabilities,
+// and metadata.go sets its owner and mode. restore.go and previous.go roll back, undo_rollback.go undoes a rollback,
+// and versions.go keeps binaries under versioned names.
 package swap

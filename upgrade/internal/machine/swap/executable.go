@@ -15,28 +15,28 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// An Executable replaces the program of the local server, as upgrade.Executable says.
+// An Executable replaces the binary of the local server. It implements upgrade.Executable, which documents the
+// behavior.
 type Executable struct {
-	Program    binfile.Program     // that is replaced
-	Names      []string            // that it may have in an archive besides the name of its file
-	Platform   archive.Platform    // whose files are taken from an archive; that of this build if zero
-	Companions []string            // base names of files beside the program, replaced with it where present
-	Former     []string            // those of Companions that only an earlier release has named; Prepare leaves them
+	Program    binfile.Program     // the binary to replace
+	Names      []string            // other names that the binary may have in an archive
+	Platform   archive.Platform    // selects the files of an archive; zero means this build's platform
+	Companions []string            // base names of files next to the binary, replaced with it if present
+	Former     []string            // the Companions that only an earlier release listed; Prepare skips them
 	Copier     capabilities.Copier // capabilities.File{} if nil
 
 	fs durable.FS // durable.OS{} if nil
 }
 
-// ErrChanged is returned, wrapped, when a file is not as Prepare left it:
-// somebody else has replaced the program, or touched what was prepared. Discard
-// and Prepare again, once it is known who.
+// ErrChanged is returned, wrapped, when the installed binary or a prepared file was changed externally after Prepare.
+// Find the cause, then call Discard and Prepare again.
 var ErrChanged = errors.New("changed since it was prepared")
 
-// Prepare implements Replacer. Where the kernel refuses to keep the owner or to
-// make a hard link, the new program belongs to the user of this process, and
-// the previous one is kept as a copy; Notes say so. They also name companions
-// that were left out. A setuid or setgid program whose owner cannot be kept is
-// refused.
+// Prepare writes the binary and companions of release v next to the installed files, for Commit to install.
+//
+// If the kernel refuses to preserve the owner, the new binary belongs to the user of this process; for a setuid or
+// setgid binary that is an error. If it refuses a hard link, the previous binary is kept as a copy. Prepared.Notes
+// reports these cases and any skipped companions.
 func (e *Executable) Prepare(ctx context.Context, v archive.Verified) (Prepared, error) {
 	if v.IsZero() {
 		return Prepared{}, fmt.Errorf("upgrade: prepare %s: the release was not checked: %w", e.Program.Path, fs.ErrInvalid)
@@ -50,8 +50,8 @@ func (e *Executable) Prepare(ctx context.Context, v archive.Verified) (Prepared,
 
 type openFunc func(ctx context.Context, name string) (io.ReadSeekCloser, int64, error)
 
-// Commit implements Replacer. What lies prepared is compared with what Prepare
-// left, and nothing is put in place unless all files are as they were.
+// Commit durably renames the prepared files into place. It installs nothing unless all files are unchanged since
+// Prepare.
 func (e *Executable) Commit(ctx context.Context) error {
 	s, err := e.Swap("commit")
 	if err != nil {
@@ -60,8 +60,8 @@ func (e *Executable) Commit(ctx context.Context) error {
 	return s.wrap(s.commit(ctx))
 }
 
-// Discard implements Replacer. After a Commit that stopped between two files it
-// puts those that were already in place back.
+// Discard removes the prepared files. After a Commit that stopped between two files, it also restores the files that
+// were already replaced.
 func (e *Executable) Discard(ctx context.Context) error {
 	s, err := e.Swap("discard the prepared files of")
 	if err != nil {
@@ -70,9 +70,8 @@ func (e *Executable) Discard(ctx context.Context) error {
 	return s.wrap(s.discard(ctx))
 }
 
-// Restore implements Replacer. What is prepared is discarded first. Companions
-// that were replaced together with the program are put back before it. On a disk
-// with no room for a second name, a file that was put back is kept no more.
+// Restore discards any prepared files and reinstalls the previous binary, after the companions that were replaced with
+// it. If the disk is too full for a hard link, a restored file is no longer kept as the previous one.
 func (e *Executable) Restore(ctx context.Context) error {
 	s, err := e.Swap("restore")
 	if err != nil {
@@ -81,9 +80,9 @@ func (e *Executable) Restore(ctx context.Context) error {
 	return s.wrap(s.restore(ctx, true))
 }
 
-// RestoreSoon is Restore for a caller whose journal has it made again until it is
-// durable: a crash may undo the last rename. Where a rollback is undone (back), its
-// target is kept.
+// RestoreSoon reinstalls the previous binary like Restore, but skips the final sync. A crash may undo the last rename,
+// so the caller's journal must ensure that the call is then repeated. With undoRollback it calls [Exchange] instead,
+// which keeps the rollback target.
 func RestoreSoon(e *Executable, ctx context.Context, p Pair, undoRollback bool) error {
 	if undoRollback {
 		return Exchange(e, ctx, p)
@@ -95,9 +94,8 @@ func RestoreSoon(e *Executable, ctx context.Context, p Pair, undoRollback bool) 
 	return s.wrap(s.restore(ctx, false))
 }
 
-// Sweep removes what an interrupted call left and nothing refers to any more.
-// What is prepared stays, and so does a Commit that can be gone on with. Call it
-// when no other call is under way, in this process or another.
+// Sweep removes orphaned files left by an interrupted call. It leaves a complete preparation and a resumable Commit
+// intact. No other call may be in progress, in this process or another.
 func (e *Executable) Sweep(ctx context.Context) error {
 	s, err := e.Swap("clean up next to")
 	if err != nil {
@@ -124,6 +122,7 @@ type swap struct {
 	notes      []string
 }
 
+// Swap validates e and returns the state for one operation on its files. op names the operation in errors.
 func (e *Executable) Swap(op string) (*swap, error) {
 	s := &swap{fs: e.fs, copier: e.Copier, binary: e.Program, former: e.Former, op: op}
 	if s.fs == nil {
@@ -147,11 +146,12 @@ func (e *Executable) Swap(op string) (*swap, error) {
 	return s, nil
 }
 
-// sibling returns the file called name in the directory of the program.
+// sibling returns the file called name in the binary's directory.
 func (s *swap) sibling(name string) binfile.Program {
 	return binfile.Program{Path: filepath.Join(s.binary.Dir(), name)}
 }
 
+// wrap adds the operation and the binary's path to a non-nil error.
 func (s *swap) wrap(err error) error {
 	if err != nil {
 		return fmt.Errorf("upgrade: %s %s: %w", s.op, s.binary.Path, err)
@@ -159,13 +159,14 @@ func (s *swap) wrap(err error) error {
 	return nil
 }
 
+// note adds a message for the operator to Prepared.Notes.
 func (s *swap) note(format string, args ...any) {
 	s.notes = append(s.notes, fmt.Sprintf(format, args...))
 }
 
-// Prepared is what a Prepare found and made.
+// Prepared is the result of Prepare.
 type Prepared struct {
-	Program archive.Digest // of the new program
-	Path    string         // where it lies until Commit: an executable file
-	Notes   []string       // what was done otherwise than usual, a sentence each
+	Program archive.Digest // digest of the new binary
+	Path    string         // path of the new, executable binary until Commit
+	Notes   []string       // deviations from the usual procedure, one sentence each
 }

@@ -9,16 +9,14 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// A HalfCommit is a Commit that is made in two halves, so that a server need not be
-// away during the first.
+// A HalfCommit is a Commit split into two halves, so that the server can keep serving during the first.
 type HalfCommit struct {
 	e       *Executable
 	pending pendingCommit
 }
 
-// Advance makes the first half of Commit: everything but the rename of the program.
-// Commit and Discard may follow it, in any process, as they may follow a Commit that was
-// interrupted.
+// Advance performs the first half of Commit: everything before the rename of the server's binary. Any process may
+// follow it with Commit or Discard, as after an interrupted Commit.
 func Advance(e *Executable, ctx context.Context) (*HalfCommit, error) {
 	s, err := e.Swap("commit")
 	if err != nil {
@@ -38,8 +36,9 @@ func Advance(e *Executable, ctx context.Context) (*HalfCommit, error) {
 	return &HalfCommit{e, p}, nil
 }
 
-// restamp notes what is to be put in place as it is now, so that the other half need not
-// read it. It was read since it was as before.
+// restamp refreshes the stamp of the prepared file f, so that Replace can trust the file without rereading it. before
+// is the stamp taken before the file was last verified, and must still match. If the ctime is too recent, restamp waits
+// once for it to settle.
 func (s *swap) restamp(ctx context.Context, f *listFile, before binfile.Stamp) error {
 	path := s.sibling(f.Name).NextPath()
 	for try := 0; ; try++ {
@@ -52,7 +51,8 @@ func (s *swap) restamp(ctx context.Context, f *listFile, before binfile.Stamp) e
 		}
 		now := time.Now()
 		f.Next = binfile.StampOf(next).Settled(now)
-		if !f.Next.Changed.IsZero() || try > 0 || now.Before(next.Changed) { // by a clock that is off nothing is proven
+		// Waiting does not help if the ctime is in the future.
+		if !f.Next.Changed.IsZero() || try > 0 || now.Before(next.Changed) {
 			return nil
 		}
 		if err := wait.For(ctx, binfile.Settle); err != nil {
@@ -61,9 +61,8 @@ func (s *swap) restamp(ctx context.Context, f *listFile, before binfile.Stamp) e
 	}
 }
 
-// Replace puts the program in place, unless it or what it displaces has changed since
-// Advance. It waits for no disk: a power cut may undo it until the directory of the
-// program is synced, or Commit was called.
+// Replace renames the prepared binary into place, unless it or the installed binary has changed since Advance. It does
+// not sync, so a power failure may undo the rename until the binary's directory is synced or Commit is called.
 func (h *HalfCommit) Replace(ctx context.Context) error {
 	s, err := h.e.Swap("commit")
 	if err != nil {

@@ -15,30 +15,29 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// A List says what is prepared. It is durable before the first of its files is
-// made, and goes after the last of them has gone, so that no crash leaves a
-// file that nobody knows of.
+// A List records the prepared files. It is stored durably before the first file is created and removed after the last
+// one, so a crash never leaves an untracked file.
 type List struct {
 	Format   int        `json:"format"`
-	Complete bool       `json:"complete"` // all files are; Commit may go on
+	Complete bool       `json:"complete"` // all files are prepared, so Commit may proceed
 	Files    []listFile `json:"files"`    // in the order of Commit: the server last
-	Drop     []string   `json:"drop"`     // files whose previous does not go with the server's any more
+	Drop     []string   `json:"drop"`     // companions whose previous file would not match the previous binary
 
-	// Back says that the files prepared are the previous ones. Their other name
-	// goes to what they displace when all of them are in place, and not before:
-	// until then somebody may still want to discard them.
+	// Back is set in a rollback, where the prepared files are the previous ones. The replaced files become the previous
+	// ones only after all renames, because until then the rollback may still be discarded.
 	Back bool `json:"back,omitempty"`
 }
 
+// A listFile describes one prepared file.
 type listFile struct {
-	Name   string         `json:"name"` // beside the program
+	Name   string         `json:"name"` // base name in the binary's directory
 	Digest archive.Digest `json:"digest"`
 	Size   int64          `json:"size"`
-	Keep   bool           `json:"keep"` // what it displaces becomes the previous one
-	Next   binfile.Stamp  `json:"next"` // the file prepared
-	Old    binfile.Stamp  `json:"old"`  // the file it displaces
+	Keep   bool           `json:"keep"` // the replaced file becomes the previous one
+	Next   binfile.Stamp  `json:"next"` // the prepared file
+	Old    binfile.Stamp  `json:"old"`  // the file to be replaced
 
-	Mode fs.FileMode `json:"mode,omitempty"` // of the file prepared, if it is not to be that of the one it displaces
+	Mode fs.FileMode `json:"mode,omitempty"` // mode of the prepared file; 0 means that of the replaced file
 }
 
 const (
@@ -46,9 +45,8 @@ const (
 	listLimit  = 1 << 20 // bytes
 )
 
-// loadList returns nil if there is no list, or none that can be used: it was
-// torn, is no file, or a newer program wrote it. What such a list was about is swept. A list
-// that is retired is never Complete.
+// loadList returns the list of prepared files. It returns nil if the list is missing, corrupt, not a regular file or in
+// a newer format; the prepared files then count as orphans. A list found at RetiredPath is never Complete.
 func (s *swap) loadList() (*List, error) {
 	l, err := s.readList(binfile.ListPath(s.binary))
 	if l == nil && err == nil {
@@ -59,6 +57,8 @@ func (s *swap) loadList() (*List, error) {
 	return l, err
 }
 
+// readList reads and validates the list of prepared files at path. It returns nil, nil if the list is missing or
+// unusable.
 func (s *swap) readList(path string) (*List, error) {
 	f, err := s.fs.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -93,7 +93,7 @@ func (s *swap) readList(path string) (*List, error) {
 	return &l, nil
 }
 
-// names returns every name in the list: none of them may lead elsewhere.
+// names returns every file name in l, so that the caller can check that none escapes the directory.
 func (l *List) names() []string {
 	names := slices.Clone(l.Drop)
 	for _, f := range l.Files {
@@ -102,12 +102,13 @@ func (l *List) names() []string {
 	return names
 }
 
-// plainName reports whether name is that of a companion: in the same directory,
-// and not one of the names that are made from others.
+// plainName reports whether name is valid for a companion: it has no directory part, and no leading dot as the
+// library's own files do.
 func plainName(name string) bool {
 	return name != "" && name == filepath.Base(name) && !strings.HasPrefix(name, ".")
 }
 
+// storeList atomically and durably writes the list of prepared files.
 func (s *swap) storeList(l *List) error {
 	data, err := json.MarshalIndent(l, "", "  ")
 	if err != nil {
@@ -138,8 +139,8 @@ func (s *swap) storeList(l *List) error {
 	return s.fs.SyncDir(s.binary.Dir())
 }
 
-// remove removes a name that may not be there. Something else under it, such as
-// a directory or a link, is not ours and stays.
+// remove removes the regular files at paths, ignoring missing ones. A directory or link was not created by the library,
+// so it stays and causes an error.
 func (s *swap) remove(paths ...string) error {
 	var errs []error
 	for _, path := range paths {
@@ -157,7 +158,7 @@ func (s *swap) remove(paths ...string) error {
 	return errors.Join(errs...)
 }
 
-// lstat returns a zero Info, and false, if there is no such file.
+// lstat returns the metadata of path and whether it exists. A missing file is not an error.
 func (s *swap) lstat(path string) (durable.Info, bool, error) {
 	info, err := s.fs.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) {

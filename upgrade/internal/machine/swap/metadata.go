@@ -13,11 +13,11 @@ import (
 	"github.com/leaderlast/leaderlast/internal/durable"
 )
 
-// modeBits are what chmod can set. An archive has no say in them.
+// modeBits are the bits that chmod can set. They are copied from the old file, never from an archive.
 const modeBits = fs.ModePerm | fs.ModeSetuid | fs.ModeSetgid | fs.ModeSticky
 
-// copyMetadata gives f the owner, mode and extended attributes of like, in the order
-// in which one does not undo the other. Capabilities come later.
+// copyMetadata gives f the owner, mode and extended attributes of like, in an order in which no step undoes another. It
+// does not copy capabilities. name is the path of like, for messages.
 func (s *swap) copyMetadata(f, like durable.File, name string) error {
 	old, err := like.Stat()
 	if err != nil {
@@ -42,6 +42,8 @@ func (s *swap) copyMetadata(f, like durable.File, name string) error {
 	return nil
 }
 
+// copyOwner gives f the owner and group of old, as far as the kernel permits. A refusal only adds a note, unless it
+// would change the effect of a setuid or setgid bit.
 func (s *swap) copyOwner(f durable.File, old durable.Info, name string) error {
 	now, err := f.Stat()
 	if err != nil || now.UID == old.UID && now.GID == old.GID {
@@ -49,7 +51,7 @@ func (s *swap) copyOwner(f durable.File, old durable.Info, name string) error {
 	}
 	err = f.Chown(old.UID, old.GID)
 	if refused(err) && now.GID != old.GID {
-		// An owner may still give a file to a group he belongs to.
+		// An unprivileged owner may still assign the file to one of their own groups.
 		if gerr := f.Chown(-1, old.GID); gerr != nil && !refused(gerr) {
 			return gerr
 		}
@@ -71,14 +73,14 @@ func (s *swap) copyOwner(f durable.File, old durable.Info, name string) error {
 }
 
 const (
-	attrIMA        = "security.ima" // these two sign the content, and the old one's at that
+	attrIMA        = "security.ima" // IMA and EVM signatures are valid only for the old content
 	attrEVM        = "security.evm"
-	attrCapability = "security.capability" // the Copier's
-	attrSELinux    = "security.selinux"    // the policy's
+	attrCapability = "security.capability" // set by the Copier
+	attrSELinux    = "security.selinux"    // set by the SELinux policy
 )
 
-// copyXattrs makes the extended copyXattrs of f those of like: an inherited
-// access list would give rights that the old file did not give.
+// copyXattrs makes the extended attributes of f match those of like, except for the security attributes above. It also
+// removes extra attributes, because an inherited ACL could grant permissions that the old file did not.
 func (s *swap) copyXattrs(f, like durable.File, name string) error {
 	want, err := like.Xattrs()
 	if err != nil {
@@ -115,8 +117,7 @@ func (s *swap) copyXattrs(f, like durable.File, name string) error {
 	return nil
 }
 
-// refused reports whether the kernel says that this may or can not be done, as
-// opposed to having failed at it.
+// refused reports whether err means that an operation is forbidden or unsupported, as opposed to an I/O failure.
 func refused(err error) bool {
 	return errors.Is(err, fs.ErrPermission) || errors.Is(err, errors.ErrUnsupported) ||
 		errors.Is(err, syscall.EINVAL) // an id that the user namespace does not know

@@ -6,13 +6,13 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// A Pair is the two programs of one replacement, and the files that held them.
+// A Pair identifies the old and new binaries of one replacement, by digest and by file stamp.
 type Pair struct {
 	Old, New         archive.Digest
 	OldFile, NewFile binfile.Stamp
 }
 
-// Origin says whose bytes a file holds, as a pair knows them.
+// An Origin classifies a file as the old or new binary of a [Pair], or neither.
 type Origin string
 
 const (
@@ -22,12 +22,11 @@ const (
 	Foreign    Origin = "other"
 )
 
-// Origin says whose bytes are those of the file info. They are read only if it is
-// none of the two files that the pair knows by inode, size and time: a digest
-// takes longer than the start of a server.
+// Origin determines whether the file described by info is the old binary, the new binary or neither. It calls digest
+// only if inode, size and time do not decide, because hashing takes longer than starting a server.
 func (p Pair) Origin(info durable.Info, digest func() (archive.Digest, error)) (Origin, error) {
 	switch {
-	case p.Old == p.New: // nothing to tell apart
+	case p.Old == p.New: // identical binaries always count as the new one
 	case p.NewFile.File(info):
 		return NewProgram, nil
 	case p.OldFile.File(info):

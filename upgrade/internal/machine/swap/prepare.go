@@ -21,18 +21,18 @@ import (
 type target struct {
 	binfile.Program
 	file archive.File
-	old  durable.Info // of what it displaces
-	keep bool         // which becomes the previous one
-	mode fs.FileMode  // its own, if it is the previous one that is put in place
+	old  durable.Info // the file to be replaced
+	keep bool         // whether old becomes the previous file
+	mode fs.FileMode  // in a rollback, the mode of the previous file; otherwise 0
 }
 
+// PrepareFiles is like Prepare, but takes the release's files by base name and a function that opens them.
 func (e *Executable) PrepareFiles(ctx context.Context, files map[string]archive.File, open openFunc) (Prepared, error) {
 	s, err := e.Swap("prepare")
 	if err != nil {
 		return Prepared{}, err
 	}
-	// First, because it puts companions back if a Commit ended half-way, and what
-	// is displaced is looked at after.
+	// Discard before inspecting the installed files, because it restores companions after an unfinished Commit.
 	if err := s.discard(ctx); err != nil {
 		return Prepared{}, s.wrap(err)
 	}
@@ -50,8 +50,8 @@ func (e *Executable) PrepareFiles(ctx context.Context, files map[string]archive.
 	})
 }
 
-// targets says what is to be replaced, the server last, and whose previous file
-// no longer belongs to the server's.
+// targets returns the files to replace, with the server's binary last. drop names the companions that are not replaced,
+// and whose previous file would therefore no longer match the previous binary.
 func (s *swap) targets(ctx context.Context, p archive.Platform, files map[string]archive.File, open openFunc) (ts []target, drop []string, err error) {
 	if ctx.Err() != nil {
 		return nil, nil, context.Cause(ctx)
@@ -95,8 +95,7 @@ func (s *swap) targets(ctx context.Context, p archive.Platform, files map[string
 			drop = append(drop, c.Base())
 		}
 	}
-	// A server replaced by itself displaces nothing: going back must still lead
-	// to the one before, companions included.
+	// Reinstalling an identical binary must leave the previous binary and its companions as the rollback target.
 	return append(ts, target{Program: s.binary, file: server, old: info, keep: !same}), drop, nil
 }
 
@@ -105,7 +104,7 @@ func (s *swap) hasContent(ctx context.Context, path string, info durable.Info, f
 	if info.Size != file.Size {
 		return false, nil
 	}
-	if binfile.StampOf(binfile.Info(s.binary)).File(info) { // the running file, whose digest is taken once
+	if binfile.StampOf(binfile.Info(s.binary)).File(info) { // the running binary, whose digest is cached
 		if running, err := s.binary.Digest(ctx); err == nil && running != file.Digest {
 			return false, nil
 		}
@@ -123,10 +122,11 @@ func (s *swap) hasContent(ctx context.Context, path string, info durable.Info, f
 	return sameBytes(ctx, f, r)
 }
 
-// prepareAll prepares the targets as l has it; make makes the new file of one.
+// prepareAll prepares the targets and records them in l, calling create to make each new file. On error it removes
+// everything that it has prepared.
 func (s *swap) prepareAll(ctx context.Context, targets []target, l *List, create func(target) (durable.Info, error)) (Prepared, error) {
 	if err := s.prepareEach(ctx, targets, l, create); err != nil {
-		// What is half made goes, even if it is the context that ended this.
+		// Clean up even if ctx was cancelled.
 		if derr := s.clear(s.targetFiles(targets)); derr != nil {
 			err = errors.Join(err, derr)
 		}
@@ -139,6 +139,7 @@ func (s *swap) prepareAll(ctx context.Context, targets []target, l *List, create
 // settled than to have Commit read the file again.
 const slowToRead = 16 << 20
 
+// prepareEach stores l, preserves the files to be replaced, creates their replacements, and then marks l as complete.
 func (s *swap) prepareEach(ctx context.Context, targets []target, l *List, create func(target) (durable.Info, error)) error {
 	l.Format = listFormat
 	for _, t := range targets {
@@ -181,21 +182,21 @@ func (s *swap) prepareEach(ctx context.Context, targets []target, l *List, creat
 	return s.storeList(l)
 }
 
+// copyNext writes the content of r to t.NextPath and verifies its digest.
 func (s *swap) copyNext(ctx context.Context, t target, r io.ReadSeeker) (durable.Info, error) {
 	src, err := unhashed(r)
 	if err != nil {
 		return durable.Info{}, err
 	}
 	j := copyJob{to: t.NextPath(), from: src, size: t.file.Size, want: t.file.Digest, like: t.Path}
-	if r, ok := r.(interface{ Blocks() syscall.Conn }); ok { // of an archive.Dir
+	if r, ok := r.(interface{ Blocks() syscall.Conn }); ok { // implemented by readers from an archive.Dir
 		j.file = r.Blocks()
 	}
 	return s.createFile(ctx, j)
 }
 
-// unhashed returns a reader of all of r that leaves comparing the digest to the
-// caller, as Opener says of a reader that was told to seek: pump computes it
-// beside the writing, and twice would cost a third of the time.
+// unhashed returns a reader for all of r with the digest check of r turned off, which archive.Opener specifies for a
+// reader after a seek. copyAndHash computes the digest anyway, and hashing twice would cost a third of the time.
 func unhashed(r io.ReadSeeker) (io.Reader, error) {
 	first := make([]byte, 1)
 	n, err := io.ReadFull(r, first)
@@ -210,8 +211,8 @@ func unhashed(r io.ReadSeeker) (io.Reader, error) {
 	return io.MultiReader(bytes.NewReader(first[:n]), r), nil
 }
 
-// keep gives what lies at p.Path a second name, or makes a copy of it where the
-// kernel refuses that. It reports false if the previous file is that already.
+// keep preserves the installed file p at its KeptPath, as a hard link or, if the kernel refuses that, as a copy. It
+// does nothing and reports false if the previous file is already identical.
 func (s *swap) keep(ctx context.Context, p binfile.Program, old durable.Info) (bool, error) {
 	previous, exists, err := s.lstat(p.PreviousPath())
 	if err != nil {
@@ -241,8 +242,8 @@ func (s *swap) keep(ctx context.Context, p binfile.Program, old durable.Info) (b
 	return true, nil
 }
 
-// copyFile copies from to a new file called to, with everything the file has. It is
-// made under the one name that capabilities may be given to.
+// copyFile copies the file from, with all its metadata, to the path to. It creates the copy at p.NextPath, the only
+// path on which a sudoers rule permits setting capabilities.
 func (s *swap) copyFile(ctx context.Context, p binfile.Program, from, to string) error {
 	f, err := s.fs.Open(from)
 	if err != nil {
@@ -294,12 +295,13 @@ func (s *swap) equalFiles(ctx context.Context, a, b string) (bool, error) {
 	return sameBytes(ctx, fa, fb)
 }
 
-// linkRefused reports whether a copy is the way out: fs.protected_hardlinks, a
-// file with as many names as the file system allows, or one that has no links.
+// linkRefused reports whether a failed hard link should fall back to a copy: because of fs.protected_hardlinks, the
+// limit on links, or a file system that does not support them.
 func linkRefused(err error) bool {
 	return refused(err) || errors.Is(err, syscall.EMLINK) || errors.Is(err, syscall.EXDEV)
 }
 
+// ErrnoOf returns the syscall.Errno that err wraps, or err itself if there is none.
 func ErrnoOf(err error) error {
 	var errno syscall.Errno
 	if errors.As(err, &errno) {

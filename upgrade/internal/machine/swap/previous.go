@@ -13,8 +13,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
-// Previous returns the digest of the program that Restore would put back. If
-// none is kept the error wraps fs.ErrNotExist. It reads the whole file.
+// Previous returns the digest of the previous binary, which Restore would install. It reads the whole file. If there is
+// none, the error wraps fs.ErrNotExist.
 func (e *Executable) Previous(ctx context.Context) (archive.Digest, error) {
 	s, err := e.Swap("read the previous binary of")
 	if err != nil {
@@ -24,6 +24,7 @@ func (e *Executable) Previous(ctx context.Context) (archive.Digest, error) {
 	return d, s.wrap(err)
 }
 
+// previous computes the digest of the previous binary.
 func (s *swap) previous(ctx context.Context) (archive.Digest, error) {
 	path, err := s.previousPath()
 	if err != nil {
@@ -33,7 +34,7 @@ func (s *swap) previous(ctx context.Context) (archive.Digest, error) {
 	return d, err
 }
 
-// previousPath is where the file lies that Restore would put back.
+// previousPath returns the current path of the binary that Restore would install.
 func (s *swap) previousPath() (string, error) {
 	path := s.binary.PreviousPath()
 	l, err := s.loadList()
@@ -47,14 +48,16 @@ func (s *swap) previousPath() (string, error) {
 		}
 		if _, exists, err := s.lstat(binfile.KeptPath(s.binary)); err != nil {
 			return "", err
-		} else if exists && !waiting { // a Commit that ended before its last step, which Restore makes first
+		} else if exists && !waiting {
+			// A Commit was interrupted before its rotation, which Restore would complete first.
 			path = binfile.KeptPath(s.binary)
 		}
 	}
 	return path, nil
 }
 
-// OriginOfPrevious says whose bytes Restore would put back, as p knows them.
+// OriginOfPrevious determines whether the binary that Restore would install is the old or new binary of p, another
+// file, or missing.
 func OriginOfPrevious(e *Executable, ctx context.Context, p Pair) (Origin, error) {
 	s, err := e.Swap("read the previous binary of")
 	if err != nil {
@@ -68,7 +71,7 @@ func OriginOfPrevious(e *Executable, ctx context.Context, p Pair) (Origin, error
 	return w, s.wrap(err)
 }
 
-// origin says whose bytes lie at path, as p knows them.
+// origin determines whether the file at path is the old or new binary of p, another file, or missing.
 func (s *swap) origin(ctx context.Context, path string, p Pair) (Origin, error) {
 	info, exists, err := s.lstat(path)
 	if err != nil || !exists {
@@ -80,9 +83,8 @@ func (s *swap) origin(ctx context.Context, path string, p Pair) (Origin, error) 
 	})
 }
 
-// PrepareBack implements Replacer. The file that is put in place is the previous
-// one, by a second name; where the kernel refuses that, a copy of it. Companions
-// whose previous files are kept go with the server, the others stay.
+// PrepareBack prepares a rollback: the next Commit installs the previous binary, through a hard link or, if the kernel
+// refuses that, a copy. Companions are included if they have a previous file.
 func (e *Executable) PrepareBack(ctx context.Context) (Prepared, error) {
 	s, err := e.Swap("prepare the rollback of")
 	if err != nil {
@@ -105,7 +107,7 @@ func (e *Executable) PrepareBack(ctx context.Context) (Prepared, error) {
 	return s.prepareAll(ctx, targets, &List{Back: true}, func(t target) (durable.Info, error) { return s.linkPrevious(ctx, t) })
 }
 
-// rollbackTarget is p with its previous file as the new one.
+// rollbackTarget returns the target that replaces p with its previous file.
 func (s *swap) rollbackTarget(ctx context.Context, p binfile.Program) (target, error) {
 	now, err := s.fs.Lstat(p.Path)
 	if err != nil {
@@ -128,11 +130,12 @@ func (s *swap) rollbackTarget(ctx context.Context, p binfile.Program) (target, e
 		return t, err
 	}
 	installed, _, err := s.digest(ctx, p.Path)
-	t.keep = installed != t.file.Digest // what is displaced by itself would be no way back
+	t.keep = installed != t.file.Digest // an identical file is useless as a rollback target
 	return t, err
 }
 
-// linkPrevious gives the previous file of t the name that Commit puts in place.
+// linkPrevious hard-links the previous file of t to t.NextPath, for Commit to install. It makes a copy if a link is
+// refused or unsuitable.
 func (s *swap) linkPrevious(ctx context.Context, t target) (durable.Info, error) {
 	previous, err := s.fs.Lstat(t.PreviousPath())
 	if err != nil {
@@ -140,7 +143,8 @@ func (s *swap) linkPrevious(ctx context.Context, t target) (durable.Info, error)
 	}
 	switch {
 	case previous.Same(t.old): // a rename between two names of one file does nothing
-	case !s.isRunning(previous) && sysinfo.Locked(t.PreviousPath()): // the next process would be one beside that server
+	case !s.isRunning(previous) && sysinfo.Locked(t.PreviousPath()):
+		// The next process would share its binary with another server.
 		s.note("another server still runs from the previous %s; a copy of it is put in place.", t.Base())
 	default:
 		err = s.fs.Link(t.PreviousPath(), t.NextPath())
@@ -160,14 +164,14 @@ func (s *swap) linkPrevious(ctx context.Context, t target) (durable.Info, error)
 	return s.createFile(ctx, copyJob{to: t.NextPath(), from: f, size: t.file.Size, want: t.file.Digest, like: t.PreviousPath()})
 }
 
-// isRunning reports whether this very server was started from the file.
+// isRunning reports whether this server was started from file.
 func (s *swap) isRunning(file durable.Info) bool {
 	own := s.binary.Info
 	return own != nil && file.Same(durable.InfoOf(own))
 }
 
-// Forget implements Replacer. The server's previous file goes first: without it
-// none of the others is put back either.
+// Forget deletes the previous binary and its companions. The binary is deleted first, because without it no companion
+// is ever restored.
 func (e *Executable) Forget(ctx context.Context) error {
 	s, err := e.Swap("remove the previous binary of")
 	if err != nil {
@@ -176,6 +180,7 @@ func (e *Executable) Forget(ctx context.Context) error {
 	return s.wrap(s.forget(ctx))
 }
 
+// forget durably deletes the previous binary and then its companions. It fails while a new binary is prepared.
 func (s *swap) forget(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)

@@ -11,9 +11,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// restore puts the previous files in place. They stay the previous ones, so that
-// it can be repeated, unless there is no room for that. Where it does not last, a
-// crash may undo that of the program.
+// restore discards any prepared files and reinstalls the previous ones. Unless the disk is full, they also remain the
+// previous files, so the call can be repeated. Without syncDir, a crash may undo the rename of the server's binary.
 func (s *swap) restore(ctx context.Context, syncDir bool) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -34,14 +33,15 @@ func (s *swap) restore(ctx context.Context, syncDir bool) error {
 	return s.PutAllBack(ctx, syncDir)
 }
 
-// PutAllBack puts the previous files in place, the server last.
+// PutAllBack reinstalls the previous companions and then the previous binary. The last rename is durable only if
+// syncDir is set.
 func (s *swap) PutAllBack(ctx context.Context, syncDir bool) error {
 	changed := false
 	for _, c := range s.companions {
 		if _, exists, err := s.lstat(c.Path); err != nil {
 			return err
 		} else if !exists {
-			continue // taken away since; the server runs without
+			continue // the companion has since been removed, so the server does not need it
 		}
 		restored, err := s.restoreFile(ctx, c, c.PreviousPath())
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -60,9 +60,8 @@ func (s *swap) PutAllBack(ctx context.Context, syncDir bool) error {
 	return s.fs.SyncDir(s.binary.Dir())
 }
 
-// restoreFile gives the file at from the name of p, by one rename of a second name or
-// copy of it; of the file itself, where the disk has no room for either. It reports
-// false if it has that name already.
+// restoreFile atomically installs the file from at p.Path, by renaming a hard link or copy of it. On a full disk it
+// renames the file itself. It reports false if the file is already installed.
 func (s *swap) restoreFile(ctx context.Context, p binfile.Program, from string) (bool, error) {
 	previous, err := s.fs.Lstat(from)
 	if err != nil {
@@ -95,7 +94,7 @@ func (s *swap) restoreFile(ctx context.Context, p binfile.Program, from string) 
 	return true, nil
 }
 
-// sweep removes what nothing refers to.
+// sweep removes temporary files that do not belong to a complete, pending preparation.
 func (s *swap) sweep(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -130,7 +129,7 @@ func (s *swap) sweep(ctx context.Context) error {
 	return s.removePrepared(slices.DeleteFunc(s.listedFiles(nil), listed))
 }
 
-// listedFiles returns the files that the list and the configuration name.
+// listedFiles returns the server's binary, the configured companions and the files in l, which may be nil.
 func (s *swap) listedFiles(l *List) []binfile.Program {
 	ps := slices.Concat(s.companions, []binfile.Program{s.binary})
 	if l != nil {
@@ -141,6 +140,7 @@ func (s *swap) listedFiles(l *List) []binfile.Program {
 	return ps
 }
 
+// targetFiles returns the server's binary, the configured companions and the files of targets.
 func (s *swap) targetFiles(targets []target) []binfile.Program {
 	ps := s.listedFiles(nil)
 	for _, t := range targets {
@@ -149,8 +149,7 @@ func (s *swap) targetFiles(targets []target) []binfile.Program {
 	return ps
 }
 
-// clear removes everything prepared for ps and then, once that is durable, the
-// list, which until then says what has to go.
+// clear durably removes the prepared files of ps, and only then the list, which is needed to find them after a crash.
 func (s *swap) clear(ps []binfile.Program) error {
 	if err := s.removePrepared(ps); err != nil {
 		return err

@@ -6,10 +6,11 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// Exchange is Restore for a rollback between the programs of p: what it displaces was kept
-// here alone, and is the previous program afterwards. Where that cannot be, for want
-// of room, say, it is Restore. It can be repeated, and goes on with what a crash has
-// left of it; so does keepTarget once the program is back.
+// Exchange undoes a rollback from p.Old to p.New. Like Restore, it reinstalls p.Old, but it also keeps p.New as the
+// previous binary, since there is no other copy. If that is impossible, for example on a full disk, it falls back to
+// Restore.
+//
+// Exchange can be repeated after a crash. Once p.Old is installed, [KeepTarget] can also finish the job.
 func Exchange(e *Executable, ctx context.Context, p Pair) error {
 	s, err := e.Swap("restore")
 	if err != nil {
@@ -18,6 +19,7 @@ func Exchange(e *Executable, ctx context.Context, p Pair) error {
 	return s.wrap(s.exchange(ctx, p))
 }
 
+// exchange undoes a rollback by swapping the installed and previous binaries; see [Exchange].
 func (s *swap) exchange(ctx context.Context, p Pair) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -28,14 +30,14 @@ func (s *swap) exchange(ctx context.Context, p Pair) error {
 		return err
 	}
 	if _, exists, err := s.lstat(s.binary.PreviousPath()); err == nil && !exists {
-		return s.restore(ctx, true) // which says so
+		return s.restore(ctx, true) // reports the missing binary
 	}
 	if err == nil {
 		err = s.SetAside(ctx)
 	}
 	if err != nil {
-		// To serve again comes first. The file that says that all are aside goes
-		// before the others do.
+		// Serving again matters more than keeping the target. Remove the binary's link first, because it signals that
+		// all files were set aside.
 		if err := s.remove(binfile.KeptPath(s.binary)); err != nil {
 			return err
 		}
@@ -44,14 +46,13 @@ func (s *swap) exchange(ctx context.Context, p Pair) error {
 	if err := s.PutAllBack(ctx, true); err != nil {
 		return err
 	}
-	// The program is back; what is left to do its next start does as well.
+	// The binary is restored. If the rotation fails, the next start completes it.
 	_ = s.rotateAside()
 	return nil
 }
 
-// SetAside gives what is to be displaced the names under which it waits to become
-// the previous files, the server last: once that has its own, all have, whatever
-// of them was displaced since.
+// SetAside preserves each installed file at its KeptPath, so that it can later become the previous file. The server's
+// binary comes last: once it is set aside, all files are, even those that have since been replaced.
 func (s *swap) SetAside(ctx context.Context) error {
 	l, err := s.loadList()
 	if err != nil {
@@ -96,8 +97,8 @@ func (s *swap) SetAside(ctx context.Context) error {
 	return s.fs.SyncDir(s.binary.Dir())
 }
 
-// rotateAside makes what is aside the previous files, once what was put in their
-// place is durable; the server last, which says that there is something to do.
+// rotateAside makes the files preserved by SetAside the previous ones. Their replacements must already be durable. The
+// server's binary comes last, because its link signals that the rotation is unfinished.
 func (s *swap) rotateAside() error {
 	for _, ps := range [][]binfile.Program{s.companions, {s.binary}} {
 		var l List
@@ -115,8 +116,8 @@ func (s *swap) rotateAside() error {
 	return nil
 }
 
-// KeepTarget goes on with an exchange that has put the old program of p back, and
-// reports whether the one that it displaced is kept.
+// KeepTarget finishes an [Exchange] that has already reinstalled p.Old. It reports whether p.New, the target of the
+// undone rollback, is now the previous binary.
 func KeepTarget(e *Executable, ctx context.Context, p Pair) (bool, error) {
 	s, err := e.Swap("keep the binary displaced by")
 	if err != nil {
@@ -126,6 +127,7 @@ func KeepTarget(e *Executable, ctx context.Context, p Pair) (bool, error) {
 	return kept, s.wrap(err)
 }
 
+// keepTarget finishes an interrupted exchange, and reports whether p.New is now the previous binary.
 func (s *swap) keepTarget(ctx context.Context, p Pair) (bool, error) {
 	l, err := s.loadList()
 	if err != nil {
@@ -149,7 +151,7 @@ func (s *swap) keepTarget(ctx context.Context, p Pair) (bool, error) {
 	return kept == NewProgram, err
 }
 
-// sameOrEqual reports whether a and b are names of one file, or equal.
+// sameOrEqual reports whether a and b are links to one file, or have equal content, mode and capabilities.
 func (s *swap) sameOrEqual(ctx context.Context, a, b string) (bool, error) {
 	ia, err := s.fs.Lstat(a)
 	if err != nil {

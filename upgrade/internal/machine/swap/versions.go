@@ -11,9 +11,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// KeepVersion gives the program that is installed, or the previous one, a name under
-// which later swaps leave it alone. Its companions come first: once the server has its
-// name, all have.
+// KeepVersion preserves the installed binary, or the previous one if previous is set, under the versioned name of v,
+// which later swaps do not touch. Companions come first, so if the binary is kept, they are too.
 func KeepVersion(e *Executable, ctx context.Context, v binfile.Version, previous bool) error {
 	s, err := e.Swap("keep " + v.Name + " next to")
 	if err != nil {
@@ -22,8 +21,8 @@ func KeepVersion(e *Executable, ctx context.Context, v binfile.Version, previous
 	return s.wrap(s.keepVersion(ctx, v, previous))
 }
 
-// keepVersion keeps all or nothing: a companion without the program is no version, and
-// nobody would look for it.
+// keepVersion links or copies the binary and its companions to the versioned names of v. On error it removes them all,
+// since companions are useless without their binary.
 func (s *swap) keepVersion(ctx context.Context, v binfile.Version, previous bool) (err error) {
 	var made []string
 	defer func() {
@@ -48,7 +47,7 @@ func (s *swap) keepVersion(ctx context.Context, v binfile.Version, previous bool
 		case (!exists || !info.Mode.IsRegular()) && p.Path != s.binary.Path:
 			continue
 		}
-		if err := s.remove(to); err != nil { // of a call that was interrupted
+		if err := s.remove(to); err != nil { // left by an interrupted call
 			return err
 		}
 		made = append(made, to)
@@ -63,8 +62,7 @@ func (s *swap) keepVersion(ctx context.Context, v binfile.Version, previous bool
 	return s.fs.SyncDir(s.binary.Dir())
 }
 
-// DigestOfVersion reads what is kept as v. If that is another program the error wraps
-// ErrChanged.
+// DigestOfVersion computes the digest of the binary kept as v. If it does not match v, the error wraps ErrChanged.
 func DigestOfVersion(e *Executable, ctx context.Context, v binfile.Version) (archive.Digest, error) {
 	s, err := e.Swap("read " + v.Name + " next to")
 	if err != nil {
@@ -78,8 +76,8 @@ func DigestOfVersion(e *Executable, ctx context.Context, v binfile.Version) (arc
 	return d, s.wrap(err)
 }
 
-// RecallVersion makes what is kept as v the previous program. The server comes last, so
-// that the call can be repeated after a crash. Nothing may be in flight.
+// RecallVersion makes the binary kept as v, with its companions, the previous one. The binary comes last, so that the
+// call can be repeated after a crash. No replacement may be in progress.
 func RecallVersion(e *Executable, ctx context.Context, v binfile.Version) error {
 	s, err := e.Swap("recall " + v.Name + " next to")
 	if err != nil {
@@ -88,6 +86,7 @@ func RecallVersion(e *Executable, ctx context.Context, v binfile.Version) error 
 	return s.wrap(s.recallVersion(ctx, v))
 }
 
+// recallVersion renames the files kept as version v to their previous paths.
 func (s *swap) recallVersion(ctx context.Context, v binfile.Version) error {
 	if _, err := s.fs.Lstat(binfile.VersionPath(s.binary, v)); err != nil {
 		return err
@@ -106,7 +105,7 @@ func (s *swap) recallVersion(ctx context.Context, v binfile.Version) error {
 		previous, hasPrevious, err := s.lstat(p.PreviousPath())
 		switch {
 		case err != nil:
-		case hasPrevious && kept.Same(previous): // rename would do nothing, and say that it had
+		case hasPrevious && kept.Same(previous): // a rename between links to one file would leave both
 			err = s.fs.Remove(binfile.VersionPath(p, v))
 		default:
 			err = s.fs.Rename(binfile.VersionPath(p, v), p.PreviousPath())
@@ -118,7 +117,8 @@ func (s *swap) recallVersion(ctx context.Context, v binfile.Version) error {
 	return s.fs.SyncDir(s.binary.Dir())
 }
 
-// DropVersions removes what is kept by version, except for some.
+// DropVersions removes the binaries and companions kept under versioned names, apart from versions for which except
+// returns true.
 func DropVersions(e *Executable, except func(binfile.Version) bool) error {
 	s, err := e.Swap("remove versions next to")
 	if err != nil {

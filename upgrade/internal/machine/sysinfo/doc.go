@@ -1,7 +1,5 @@
-// Package sysinfo is what the operating system says of this machine: mounts, free space,
-// owners, service units, and which other processes run the same file. It changes
-// nothing.
+// Package sysinfo queries the operating system about this machine: mounts, free space, file owners, systemd units, and
+// other processes that run the same binary. Apart from taking file locks, it changes nothing.
 //
-// Start reading in host.go, which has what all systems share. It imports program, and
-// no other part of the engine.
+// Start reading in sysinfo.go, which has the portable code. The only engine package that it imports is binfile.
 package sysinfo

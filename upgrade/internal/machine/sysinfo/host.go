@@ -12,20 +12,20 @@ import (
 	"github.com/kballard/go-shellquote"
 )
 
-// A Mount is the mount that a file lies on.
+// A Mount describes the mount that contains a file.
 type Mount struct {
-	Point      string // where it is mounted
+	Point      string // mount point
 	Type       string // "ext4", "overlay"
 	ReadOnly   bool
 	NoExec     bool
-	FSReadOnly bool // if ReadOnly: the file system itself, not this view of it
+	FSReadOnly bool // the file system itself is read-only, not just this mount of it
 }
 
-// A diskSpace is what a file system has left for the server.
+// diskSpace is the capacity of a file system, and the part that is available to the server.
 type diskSpace struct {
 	Free   int64 // bytes
 	Total  int64
-	Inodes int64 // free ones; -1 if the file system does not count them
+	Inodes int64 // free inodes; -1 if the file system does not count them
 	Dev    uint64
 }
 
@@ -33,10 +33,11 @@ type diskSpace struct {
 type mountLine struct {
 	id         uint64
 	point, typ string
-	options    []string // of this mount
-	super      []string // of the file system
+	options    []string // options of this mount
+	super      []string // options of the file system
 }
 
+// parseMounts parses the content of /proc/PID/mountinfo, skipping malformed lines.
 func parseMounts(text []byte) []mountLine {
 	var all []mountLine
 	lines := bufio.NewScanner(bytes.NewReader(text))
@@ -60,8 +61,8 @@ func parseMounts(text []byte) []mountLine {
 	return all
 }
 
-// mountAt returns the mount with that id or, if id is 0, the one that is
-// nearest to path. Of several at one place the last hides the others.
+// mountAt returns the mount with the given id or, if id is 0, the innermost mount that contains path. If several share
+// a mount point, the last one hides the others.
 func mountAt(all []mountLine, id uint64, path string) (mountLine, bool) {
 	var best mountLine
 	found := false
@@ -96,9 +97,8 @@ func unescapeMountinfo(s string) string {
 	return b.String()
 }
 
-// lookupName returns the name that file, of the form of /etc/passwd and
-// /etc/group, has for id, or the number. A directory service is not asked: it
-// may not answer.
+// lookupName returns the name of id in file, which has the format of /etc/passwd or /etc/group. If there is no entry,
+// it returns id in decimal. It never queries a directory service, which might hang.
 func lookupName(file string, id int) string {
 	number := strconv.Itoa(id)
 	text, err := os.ReadFile(file)
@@ -116,14 +116,14 @@ func lookupName(file string, id int) string {
 func UserName(id int) string  { return lookupName("/etc/passwd", id) }
 func GroupName(id int) string { return lookupName("/etc/group", id) }
 
-// CurrentUser names the user that the server runs as.
+// CurrentUser returns the name and ID of the effective user, for use in messages.
 func CurrentUser() string {
 	uid := os.Geteuid()
 	return fmt.Sprintf("%s (uid %d)", UserName(uid), uid)
 }
 
-// SystemdUnit returns the system service that the server runs in, "" if there
-// is none.
+// SystemdUnit returns the name of the systemd system service that this process runs in, or "" if there is none. It
+// looks for /proc under root, which is "" except in tests.
 func SystemdUnit(root string) string {
 	text, err := os.ReadFile(filepath.Join("/", root, "proc/self/cgroup"))
 	if err != nil {
@@ -144,12 +144,13 @@ func SystemdUnit(root string) string {
 	return ""
 }
 
-// DropIn returns the command that adds setting to a unit and restarts it.
+// DropIn returns a shell command that adds setting to a systemd unit, as the drop-in file name.conf, and restarts the
+// unit.
 func DropIn(unit, name, setting string) string {
 	return DropInWithoutRestart(unit, name, setting) + " && " + ShellLine("sudo", "systemctl", "restart", unit)
 }
 
-// DropInWithoutRestart is DropIn of a setting that holds without a restart.
+// DropInWithoutRestart is like [DropIn], for a setting that takes effect without restarting the unit.
 func DropInWithoutRestart(unit, name, setting string) string {
 	dir := "/etc/systemd/system/" + unit + ".d"
 	return ShellLine("sudo", "mkdir", "-p", dir) +
@@ -158,5 +159,5 @@ func DropInWithoutRestart(unit, name, setting string) string {
 		" && sudo systemctl daemon-reload"
 }
 
-// ShellLine joins words to a command that a shell splits into them again.
+// ShellLine quotes and joins words to form a shell command line.
 func ShellLine(words ...string) string { return shellquote.Join(words...) }

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// SpaceAt returns the room there is for the server in the directory dir, or in
-// the nearest one above it that exists.
+// SpaceAt returns the disk space available to the server in dir or, if dir does not exist, in its nearest existing
+// parent.
 func SpaceAt(dir string) (diskSpace, error) {
 	dir = filepath.Clean(dir)
 	for {
@@ -45,8 +45,8 @@ func SpaceAt(dir string) (diskSpace, error) {
 	return h, nil
 }
 
-// blockSize is what s counts in. Bsize is that to read by, which may be another where a
-// program makes the file system.
+// blockSize returns the unit of the block counts in s. Bsize is the preferred I/O size, which may differ from that unit
+// on FUSE file systems.
 func blockSize(s unix.Statfs_t) int64 {
 	if s.Frsize > 0 {
 		return int64(s.Frsize)
@@ -54,8 +54,7 @@ func blockSize(s unix.Statfs_t) int64 {
 	return int64(s.Bsize)
 }
 
-// Allocated returns the bytes that the file at path takes on disk, 0 if there
-// is none.
+// Allocated returns the number of bytes that the file at path occupies on disk, or 0 if it does not exist.
 func Allocated(path string) int64 {
 	var st unix.Stat_t
 	if unix.Lstat(path, &st) != nil {
@@ -64,9 +63,9 @@ func Allocated(path string) int64 {
 	return st.Blocks * 512
 }
 
-const aufsMagic = 0x61756673 // not in the kernel's own list: aufs lives outside its tree
+const aufsMagic = 0x61756673 // missing from the kernel's headers, since aufs is an out-of-tree module
 
-// MountOf returns the mount that path lies on.
+// MountOf returns the mount that contains path.
 func MountOf(path string) (Mount, error) {
 	var s unix.Statfs_t
 	if err := unix.Statfs(path, &s); err != nil {
@@ -81,7 +80,7 @@ func MountOf(path string) (Mount, error) {
 	}
 	text, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil {
-		return m, nil // what matters is known
+		return m, nil // statfs has supplied the essential fields
 	}
 	var id uint64
 	var x unix.Statx_t
@@ -106,8 +105,7 @@ func FileOwner(info fs.FileInfo) (uid, gid int, ok bool) {
 	return int(st.Uid), int(st.Gid), true
 }
 
-// FileFlags tells whether the attributes of ext4 and its like (chattr) forbid
-// to change path.
+// FileFlags reports whether path has the immutable or append-only attribute; see chattr(1).
 func FileFlags(path string) (immutable, appendOnly bool) {
 	var x unix.Statx_t
 	if unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW, 0, &x) != nil {
@@ -116,11 +114,9 @@ func FileFlags(path string) (immutable, appendOnly bool) {
 	return x.Attributes&unix.STATX_ATTR_IMMUTABLE != 0, x.Attributes&unix.STATX_ATTR_APPEND != 0
 }
 
-// MayReplace returns nil if the kernel would let a rename take the place of the
-// regular file at path, and otherwise its word. Asked to remove a directory, the
-// kernel looks first at whether the name may be taken away at all, with
-// everything that counts there (mode, sticky bit, attributes, capabilities,
-// read-only mounts), and only then at whether it is one.
+// MayReplace returns nil if the kernel would allow a rename over the regular file at path, and otherwise the kernel's
+// error. It finds out by calling rmdir on the file. The kernel first checks whether the name may be removed (mode,
+// sticky bit, attributes, capabilities, read-only mounts), and only then fails with ENOTDIR.
 func MayReplace(path string) error {
 	info, err := os.Lstat(path)
 	if err != nil {
@@ -135,8 +131,8 @@ func MayReplace(path string) error {
 	return nil
 }
 
-// LinkForbidden reports whether the kernel refuses a hard link to a file that
-// belongs to somebody else; see protected_hardlinks in proc_sys_fs(5).
+// LinkForbidden reports whether the kernel would refuse a hard link to path because another user, owner, owns the file;
+// see protected_hardlinks in proc_sys_fs(5).
 func LinkForbidden(path string, owner int) bool {
 	if owner == os.Geteuid() || os.Geteuid() == 0 {
 		return false
@@ -154,8 +150,8 @@ func NoNewPrivs() (bool, error) {
 	return n == 1, err
 }
 
-// IgnoresCapabilities reports whether those of the file at path take no effect,
-// since its file system is mounted nosuid.
+// IgnoresCapabilities reports whether file capabilities on path have no effect because its file system is mounted
+// nosuid.
 func IgnoresCapabilities(path string) (bool, error) {
 	var s unix.Statfs_t
 	if err := unix.Statfs(path, &s); err != nil {
@@ -164,8 +160,8 @@ func IgnoresCapabilities(path string) (bool, error) {
 	return s.Flags&unix.MS_NOSUID != 0, nil
 }
 
-// RunningFile returns where the kernel says that the file of this process lies
-// now, and whether that is the file of info.
+// RunningFile reports whether info describes the executable of this process, and if so returns its current path
+// according to /proc/self/exe.
 func RunningFile(info fs.FileInfo) (link string, same bool) {
 	const exe = "/proc/self/exe"
 	now, err := os.Stat(exe)
@@ -176,9 +172,8 @@ func RunningFile(info fs.FileInfo) (link string, same bool) {
 	return link, err == nil
 }
 
-// OthersRunning returns the processes, this one excepted, that run the file of
-// info as far as this user may see them: those that hold a ProgramLock on it,
-// and those that do not.
+// OthersRunning returns the IDs of the other processes, visible to this user, that run the binary described by info.
+// Processes that hold a ProgramLock on it are returned in servers, and the rest in others.
 func OthersRunning(info fs.FileInfo) (servers, others []int, err error) {
 	st, ok := info.Sys().(*syscall.Stat_t)
 	if !ok {
@@ -206,8 +201,7 @@ func OthersRunning(info fs.FileInfo) (servers, others []int, err error) {
 	return servers, others, nil
 }
 
-// HoldsLock reports whether an open file of the process has a lock as
-// ProgramLock takes it; see proc_pid_fdinfo(5).
+// HoldsLock reports whether process pid holds a ProgramLock on the file with the given inode; see proc_pid_fdinfo(5).
 func HoldsLock(pid int, inode uint64) bool {
 	infos, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fdinfo/*", pid))
 	for _, f := range infos {

@@ -7,8 +7,7 @@ import (
 	"io/fs"
 )
 
-// Elsewhere than on Linux these facts are not known; the checks that need them
-// say so.
+// These queries are implemented only on Linux. Checks that need them report that they were not run.
 
 func SpaceAt(string) (diskSpace, error)                { return diskSpace{}, errors.ErrUnsupported }
 func Allocated(string) int64                           { return 0 }

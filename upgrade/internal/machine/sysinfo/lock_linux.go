@@ -11,23 +11,20 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// A ProgramLock is how servers that run from one file know of each other. Each
-// holds a shared lock on that very file, not on a name beside it: nothing is
-// left behind, a new program is another file, and a process that merely runs a
-// command of the same program holds none.
+// A ProgramLock lets servers that run the same binary detect each other. Each holds a shared lock on the binary itself
+// rather than on a lock file, so nothing is left behind and a new binary starts out unlocked. A process that only runs
+// a subcommand holds no lock.
 //
-// It is an open file description lock, fcntl_locking(2): asking who else has
-// one disturbs nobody, it does not depend on the process, and it ends with the
-// descriptor, so that an exec in place lets go of it.
+// It is an open file description lock (see fcntl_locking(2)). It can be queried without side effects and belongs to the
+// descriptor rather than the process, so an exec releases it.
 type ProgramLock struct{ file *os.File }
 
-// Hold locks the running program until Close, or until the process is replaced
-// or ends. Servers do it for as long as they run; commands do not. The error
-// wraps errors.ErrUnsupported where there are no such locks.
+// Hold takes a shared lock on the running binary p, which lasts until Close, exec or exit. Servers hold it for as long
+// as they run; subcommands do not take it. The error wraps errors.ErrUnsupported on systems without such locks.
 func Hold(p binfile.Program) (*ProgramLock, error) {
 	path := p.Path
 	if _, same := RunningFile(p.Info); same {
-		path = "/proc/self/exe" // also if something else has the name by now
+		path = "/proc/self/exe" // works even if another file has replaced the binary
 	}
 	f, err := os.Open(path)
 	if err != nil {
@@ -47,7 +44,8 @@ func Hold(p binfile.Program) (*ProgramLock, error) {
 	return &ProgramLock{file: f}, nil
 }
 
-// Adopt takes over the lock on the running program that Probe holds as fd.
+// Adopt wraps fd, the descriptor with which upgrade.Probe locked the running binary p. It returns nil if fd does not
+// refer to that file.
 func Adopt(p binfile.Program, fd int) *ProgramLock {
 	var s unix.Stat_t
 	own, ok := p.Info.Sys().(*syscall.Stat_t)
@@ -57,7 +55,7 @@ func Adopt(p binfile.Program, fd int) *ProgramLock {
 	return &ProgramLock{file: os.NewFile(uintptr(fd), p.Path)}
 }
 
-// Fd is for adopt; -1 without a lock.
+// Fd returns the lock's file descriptor, for [Adopt]. It returns -1 if l is nil.
 func (l *ProgramLock) Fd() int {
 	if l == nil {
 		return -1
@@ -65,8 +63,8 @@ func (l *ProgramLock) Fd() int {
 	return int(l.file.Fd())
 }
 
-// Besides reports whether another server holds a lock on the same file, as far as
-// that can be told.
+// Besides reports whether another server is known to hold a lock on the same binary. It returns false if l is nil or
+// the query fails.
 func (l *ProgramLock) Besides() bool {
 	if l == nil {
 		return false
@@ -80,10 +78,10 @@ func (l *ProgramLock) Shared() (bool, error) {
 	return locked(l.file)
 }
 
-// locked reports whether somebody else forbids a lock for writing.
+// locked reports whether the file is locked through any open file description other than f.
 func locked(f *os.File) (bool, error) {
 	q := unix.Flock_t{Type: unix.F_WRLCK}
-	conn, err := f.SyscallConn() // unlike Fd, safe beside a Close
+	conn, err := f.SyscallConn() // unlike Fd, safe to call concurrently with Close
 	if err == nil {
 		closed := conn.Control(func(fd uintptr) { err = unix.FcntlFlock(fd, unix.F_OFD_GETLK, &q) })
 		err = errors.Join(err, closed)
@@ -105,7 +103,7 @@ func Locked(path string) bool {
 	return err == nil && is
 }
 
-// Close gives the lock up, if there is one.
+// Close releases the lock. It does nothing if l is nil.
 func (l *ProgramLock) Close() error {
 	if l == nil {
 		return nil

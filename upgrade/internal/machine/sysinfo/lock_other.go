@@ -9,15 +9,14 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// A ProgramLock is how servers that run from one file know of each other. There
-// are none on this operating system.
+// A ProgramLock lets servers that run the same binary detect each other. It is not supported on this operating system.
 type ProgramLock struct{}
 
 func Hold(p binfile.Program) (*ProgramLock, error) {
 	return nil, fmt.Errorf("upgrade: lock %s: %w", p.Path, errors.ErrUnsupported)
 }
 
-// Locked is always false: nobody has a lock.
+// Locked always returns false, since this operating system has no such locks.
 func Locked(string) bool { return false }
 
 func Adopt(binfile.Program, int) *ProgramLock { return nil }

@@ -10,8 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// LockStarts has every start of the server at p wait in AwaitStart, until unlock is called or
-// this process ends. The lock is on a file of its own, which only the user of the server can open.
+// LockStarts makes every start of the binary p block in [AwaitStart] until unlock is called or this process exits. It
+// uses a separate lock file, which only the server's user can open.
 func LockStarts(p binfile.Program) (unlock func(), err error) {
 	path := binfile.StartLockPath(p)
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|unix.O_NOFOLLOW, 0o600)
@@ -29,12 +29,12 @@ func LockStarts(p binfile.Program) (unlock func(), err error) {
 		return nil, fmt.Errorf("lock %s: %w", path, err)
 	}
 	return func() {
-		_ = os.Remove(path) // a file that nobody has locked holds up nobody
+		_ = os.Remove(path) // a leftover file is harmless once it is unlocked
 		f.Close()
 	}, nil
 }
 
-// AwaitStart returns once nobody holds the lock of LockStarts.
+// AwaitStart blocks while another process holds the lock taken by [LockStarts].
 func AwaitStart(p binfile.Program) {
 	f, err := os.OpenFile(binfile.StartLockPath(p), os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	if err != nil {

@@ -1,4 +1,4 @@
-// Package swaptest has releases for tests that install programs without an archive.
+// Package swaptest provides fake releases for tests that install binaries without an archive.
 package swaptest
 
 import (
@@ -11,10 +11,10 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 )
 
-// A Release has files by base name.
+// A Release maps the base names of files to their content.
 type Release map[string]string
 
-// Files are those of a platform, as archive.Release.For returns them.
+// Files describes the files of r in the form that archive.Release.For returns.
 func (r Release) Files() map[string]archive.File {
 	files := make(map[string]archive.File)
 	for name, content := range r {
