@@ -1,24 +1,20 @@
 package children
 
 import (
-	"bytes"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"github.com/leaderlast/leaderlast/internal/procstat"
 )
 
 // List returns the children of this process, as far as /proc shows them.
 func List() (list []Child) {
 	for _, pid := range candidates() {
-		stat, _ := os.ReadFile("/proc/" + pid + "/stat")
-		i, j := bytes.IndexByte(stat, '('), bytes.LastIndexByte(stat, ')')
-		if i < 0 || j < i {
-			continue // it is gone
-		}
-		f := strings.Fields(string(stat[j+1:])) // proc_pid_stat(5): state, parent
-		if n, err := strconv.Atoi(pid); err == nil && len(f) > 1 && f[1] == strconv.Itoa(os.Getpid()) {
-			list = append(list, Child{PID: n, Name: string(stat[i+1 : j]), Ended: f[0] == "Z" || f[0] == "X"})
+		n, _ := strconv.Atoi(pid)
+		if s := procstat.Of(n); s.Parent == os.Getpid() {
+			list = append(list, Child{PID: n, Name: s.Name, Ended: s.Exited()})
 		}
 	}
 	return list

@@ -1,13 +1,10 @@
 package pidfd
 
 import (
-	"bytes"
 	"errors"
-	"os"
-	"strconv"
-	"strings"
 	"unsafe"
 
+	"github.com/leaderlast/leaderlast/internal/procstat"
 	"golang.org/x/sys/unix"
 )
 
@@ -24,47 +21,27 @@ func Await(fd int) {
 	}
 }
 
-// Fields 3, 9 and 52 of proc_pid_stat(5). The first two end at the parenthesis.
-const state, flags, exitCode = 0, 9 - 3, 52 - 3
-
-// stat returns the fields from state on; nil if the process cannot be seen.
-func stat(pid int) []string {
-	b, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
-	if f := strings.Fields(string(b[bytes.LastIndexByte(b, ')')+1:])); len(f) > exitCode {
-		return f
-	}
-	return nil
-}
-
 // Exiting reports whether the process has begun to exit, or cannot be seen.
 func Exiting(pid int) bool {
 	const exiting = 0x4 // PF_EXITING in linux/sched.h
-	f := stat(pid)
-	if f == nil {
-		return true
-	}
-	bits, _ := strconv.ParseUint(f[flags], 10, 32)
-	return bits&exiting != 0
+	s := procstat.Of(pid)
+	return s.State == "" || s.Flags&exiting != 0
 }
 
 // Debugged reports whether a debugger has stopped the process. seen is false if that cannot be told.
 func Debugged(pid int) (stopped, seen bool) {
-	f := stat(pid)
-	return f != nil && f[state] == "t", f != nil
+	s := procstat.Of(pid)
+	return s.State == "t", s.State != ""
 }
 
 // Fate is how the process ended that had the number pid and that fd stands for, Unknown
 // if the kernel does not tell. Once its parent has asked, those before 6.15 do not.
 func Fate(pid, fd int) unix.WaitStatus {
-	f := stat(pid)
-	if f == nil || f[state] != "Z" {
+	s := procstat.Of(pid)
+	if s.State != "Z" || s.ExitCode < 0 {
 		return past(fd) // it was reaped, and another process may have the number
 	}
-	n, err := strconv.ParseUint(f[exitCode], 10, 32)
-	if err != nil {
-		return Unknown
-	}
-	return unix.WaitStatus(n)
+	return unix.WaitStatus(s.ExitCode)
 }
 
 // past is how a process ended that is gone altogether: the kernel keeps that for who

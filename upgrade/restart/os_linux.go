@@ -1,37 +1,22 @@
 package restart
 
 import (
-	"bytes"
-	"os"
 	"os/signal"
 	"runtime"
-	"strconv"
 	"strings"
 	"syscall"
 	"unsafe"
 
+	"github.com/leaderlast/leaderlast/internal/procstat"
 	"golang.org/x/sys/unix"
 )
 
 // processStart is startOf this process, in whatever name space.
-func processStart() string { return startedAt("self") }
+func processStart() string { return procstat.Read("/proc/self").StartTime }
 
 // startOf returns when process pid started, in ticks since the boot: with the PID
 // that names the process.
-func startOf(pid int) string { return startedAt(strconv.Itoa(pid)) }
-
-func startedAt(process string) string {
-	b, err := os.ReadFile("/proc/" + process + "/stat")
-	if err != nil {
-		return ""
-	}
-	const startTime = 22 - 2 // proc(5); the first two fields end at the parenthesis
-	f := strings.Fields(string(b[bytes.LastIndexByte(b, ')')+1:]))
-	if len(f) < startTime {
-		return ""
-	}
-	return f[startTime-1]
-}
+func startOf(pid int) string { return procstat.Of(pid).StartTime }
 
 // monotonic is in nanoseconds, on a clock that all programs of the machine share.
 func monotonic() int64 {

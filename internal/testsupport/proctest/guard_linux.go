@@ -1,7 +1,6 @@
 package proctest
 
 import (
-	"bytes"
 	"crypto/rand"
 	"fmt"
 	"io"
@@ -12,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/procstat"
 )
 
 // Variable is in the environment of everything that a guarded test binary starts.
@@ -140,12 +141,8 @@ func processes() (pids []int) {
 
 // parent is that of a process; 0 if it has ended.
 func parent(pid int) int {
-	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	// number (name) state parent ...; the name may have anything in it.
-	words := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
-	if len(words) < 2 || words[0] == "Z" {
-		return 0
+	if s := procstat.Of(pid); !s.Exited() {
+		return s.Parent
 	}
-	n, _ := strconv.Atoi(words[1])
-	return n
+	return 0
 }

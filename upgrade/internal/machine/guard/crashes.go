@@ -6,17 +6,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/procstat"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
 // processID names this process. It stays the same through an exec. Without /proc it is only the PID.
 func processID() string {
 	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	stat, _ := os.ReadFile("/proc/self/stat")
-	began := ""
-	if fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:])); len(fields) > 19 {
-		began = fields[19] // starttime in proc_pid_stat(5): a container has the same PID at each start
-	}
+	began := procstat.Read("/proc/self").StartTime // a container has the same PID at each start
 	return fmt.Sprint(os.Getpid(), " ", began, " ", strings.TrimSpace(string(boot)))
 }
 

@@ -1,7 +1,6 @@
 package putback
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/procstat"
 	"github.com/leaderlast/leaderlast/internal/supervisor"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
@@ -256,14 +256,9 @@ func (p *process) stop() error {
 
 // still reports whether all threads are stopped, or the process is dead.
 func (p *process) still() bool {
-	threads, _ := filepath.Glob(proc(p.pid, "task", "*", "stat"))
+	threads, _ := filepath.Glob(proc(p.pid, "task", "*"))
 	for _, t := range threads {
-		text, err := os.ReadFile(t)
-		if err != nil {
-			continue // it has ended
-		}
-		state := bytes.TrimSpace(text[bytes.LastIndexByte(text, ')')+1:])
-		if len(state) > 0 && !bytes.ContainsAny(state[:1], "TtZX") {
+		if s := procstat.Read(t); !s.Exited() && s.State != "T" && s.State != "t" {
 			return false
 		}
 	}
@@ -390,16 +385,10 @@ func (p *process) variable(name string) string {
 
 // parent is the process that has started this one; 0 if that is not known.
 func (p *process) parent() int {
-	text, err := os.ReadFile(proc(p.pid, "stat"))
-	if err != nil {
-		return 0
+	if s := procstat.Of(p.pid); !s.Exited() {
+		return s.Parent
 	}
-	f := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
-	if len(f) < 2 || f[0] == "Z" {
-		return 0
-	}
-	pid, _ := strconv.Atoi(f[1])
-	return pid
+	return 0
 }
 
 func proc(pid int, name ...string) string {
