@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -128,7 +129,7 @@ const firstAnswers = 250 * time.Millisecond
 // loop does one step after the other until ctx is done. It returns only a *turn.FatalError.
 func (o *Orchestrator) loop(ctx context.Context) error {
 	reader := o.record.NewReader()
-	backoff := time.Duration(0)
+	failures := 0
 	for ctx.Err() == nil {
 		if o.started.UpgradedFrom != "" && reader.Cold() {
 			_ = o.health.ReadyWithin(ctx, firstAnswers)
@@ -137,7 +138,7 @@ func (o *Orchestrator) loop(ctx context.Context) error {
 		o.bake.Wake()
 		timeout, err := o.step(ctx, reader)
 		if err == nil {
-			backoff = 0
+			failures = 0
 			o.noteShortage(nil)
 			reader.Await(ctx, timeout)
 			continue
@@ -161,12 +162,12 @@ func (o *Orchestrator) loop(ctx context.Context) error {
 			o.rolling.Interrupt()
 			o.trial.RecordUnreadable(ctx, err, o.snapshot.Load().Run)
 		}
-		repeated := backoff > 0
-		backoff = min(max(2*backoff, 50*time.Millisecond), 5*time.Second)
+		repeated, delay := failures > 0, backoff.Delay(failures, 50*time.Millisecond, 5*time.Second)
+		failures++
 		if !repeated || o.c.Disabled == nil { // that cause lasts until a restart
-			o.c.Logger.Warn("upgrade step failed, retrying", "after", backoff, "error", err)
+			o.c.Logger.Warn("upgrade step failed, retrying", "after", delay, "error", err)
 		}
-		wait.For(ctx, backoff)
+		wait.For(ctx, delay)
 	}
 	return nil
 }

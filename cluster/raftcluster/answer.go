@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -75,7 +76,7 @@ const maxHungUp = 3
 func (m *Member) onLeader(ctx context.Context, request []byte) ([]byte, error) {
 	var last error // that tells more than the end of ctx
 	hungUp := 0
-	for pause := 10 * time.Millisecond; ; pause = min(2*pause, 200*time.Millisecond) {
+	for attempt := 0; ; attempt++ {
 		changed := m.LeaderChanged()
 		result, err := m.attempt(ctx, request)
 		if hungUp++; !errors.Is(err, errHungUp) {
@@ -97,7 +98,7 @@ func (m *Member) onLeader(ctx context.Context, request []byte) ([]byte, error) {
 			return nil, err
 		}
 		m.c.Logger.Debug("the leader has not answered yet", "error", err)
-		t := time.NewTimer(pause)
+		t := time.NewTimer(backoff.Delay(attempt, 10*time.Millisecond, 200*time.Millisecond))
 		select {
 		case <-changed:
 		case <-t.C:

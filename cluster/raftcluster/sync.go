@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
@@ -51,11 +52,11 @@ func (m *Member) stores(ctx context.Context, index uint64) error {
 }
 
 func (m *Member) until(ctx context.Context, there func() bool) error {
-	for pause := time.Millisecond; !there(); pause = min(2*pause, 50*time.Millisecond) {
+	for attempt := 0; !there(); attempt++ {
 		if m.c.Raft.State() == raft.Shutdown {
 			return raft.ErrRaftShutdown
 		}
-		if wait.For(ctx, pause) != nil {
+		if wait.For(ctx, backoff.Delay(attempt, time.Millisecond, 50*time.Millisecond)) != nil {
 			return context.Cause(ctx)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
@@ -80,7 +81,7 @@ const electionTime = 5 * time.Second
 // transfer returns nil if s, or anybody else, leads now in place of the local
 // member.
 func (m *Member) transfer(ctx context.Context, s raft.Server) error {
-	for pause := 10 * time.Millisecond; ; pause = min(2*pause, 200*time.Millisecond) {
+	for attempt := 0; ; attempt++ {
 		err := m.wait(ctx, func() raft.Future { return m.c.Raft.LeadershipTransferToServer(s.ID, s.Address) })
 		switch {
 		case err == nil || errors.Is(err, raft.ErrNotLeader):
@@ -95,7 +96,7 @@ func (m *Member) transfer(ctx context.Context, s raft.Server) error {
 		if !m.leads() {
 			return m.succeeded(ctx)
 		}
-		if wait.For(ctx, pause) != nil {
+		if wait.For(ctx, backoff.Delay(attempt, 10*time.Millisecond, 200*time.Millisecond)) != nil {
 			return fmt.Errorf("to %s: %w, after: %w", s.ID, context.Cause(ctx), err)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
@@ -150,7 +151,7 @@ func (d *database) persist(ctx context.Context, s *statement) error {
 		case err == nil || ctx.Err() != nil:
 			return err
 		case code == serializationFailure || code == deadlock:
-			if wait.For(ctx, jitter(time.Millisecond<<min(try, 6))) != nil {
+			if wait.For(ctx, jitter(backoff.Delay(try, time.Millisecond, 64*time.Millisecond))) != nil {
 				return err
 			}
 		case errors.Is(err, sql.ErrNoRows) || errors.Is(err, errRaced) || code == noTable || code == noSchema,

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
@@ -108,7 +109,7 @@ func (f *Fleet) untilCurrent(ctx context.Context, text string, args ...any) erro
 		case "alone":
 			return fmt.Errorf("no other member is healthy: %w", errors.ErrUnsupported)
 		}
-		if err := wait.For(ctx, jitter(time.Millisecond<<min(try, 9))); err != nil {
+		if err := wait.For(ctx, jitter(backoff.Delay(try, time.Millisecond, 512*time.Millisecond))); err != nil {
 			return err
 		}
 	}

@@ -245,7 +245,7 @@ func (c *Client) upload(ctx context.Context, path string, from io.Reader, size i
 		if round >= c.retries {
 			return api.Staged{}, err
 		}
-		if cause := wait.For(ctx, backoff(round)); cause != nil {
+		if cause := wait.For(ctx, retryDelay(round)); cause != nil {
 			return api.Staged{}, fmt.Errorf("%w; given up: %w", err, cause)
 		}
 		round++

@@ -273,9 +273,9 @@ func unreachable(err error) bool {
 	return errors.As(err, &r) && r.Reason == ReasonUnreachable
 }
 
-// backoff is how long to wait after the attempt of this number, counted from 0;
+// retryDelay is how long to wait after the attempt of this number, counted from 0;
 // up to a fifth more or less, so that many clients do not come at once.
-func backoff(attempt int) time.Duration {
+func retryDelay(attempt int) time.Duration {
 	steps := [...]time.Duration{200, 500, 1000, 2000, 3000}
 	d := steps[min(attempt, len(steps)-1)] * time.Millisecond
 	return d*4/5 + rand.N(d*2/5)

@@ -108,7 +108,7 @@ func (a *failover) run() outcome {
 			}
 			return r
 		}
-		if r, ok := a.await(func() bool { return false }, backoff(round)); ok {
+		if r, ok := a.await(func() bool { return false }, retryDelay(round)); ok {
 			return r
 		}
 		a.before, a.last = cmp.Or(a.last, a.before), nil

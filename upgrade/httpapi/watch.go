@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -156,7 +157,7 @@ const statusTime = 8 * time.Second
 // an outage, in case the servers are merely slow.
 func (w *watch) poll(ctx context.Context, server string) (*api.Status, error) {
 	q := request{method: http.MethodGet, path: statusPath, query: statusQuery()}
-	q.timeout = min(w.c.timeout, statusTime<<min(w.servers.round, 8))
+	q.timeout = backoff.Delay(w.servers.round, statusTime, min(w.c.timeout, 256*statusTime))
 	// After an outage, request the full status without waiting: EventBack should come promptly, and the last status
 	// came from the member that was lost.
 	if w.etag != "" && w.since.IsZero() {
@@ -166,7 +167,7 @@ func (w *watch) poll(ctx context.Context, server string) (*api.Status, error) {
 	a, err := w.c.exchange(ctx, server, q)
 	if no := refusalOf(err); no != nil && no.Reason == ReasonTooManyWaiting {
 		// This is not an outage: the server refuses only if nothing has changed.
-		return nil, wait.For(ctx, busyRetry+backoff(0))
+		return nil, wait.For(ctx, busyRetry+retryDelay(0))
 	}
 	if err != nil || a.status == http.StatusNotModified {
 		return nil, err
@@ -212,7 +213,7 @@ func (w *watch) handleFailure(ctx context.Context, server string, err error) err
 	if away >= w.patience {
 		return fmt.Errorf("httpapi: watch: no usable server for %v: %w", away.Round(time.Second), err)
 	}
-	pause := min(backoff(round), w.patience-away)
+	pause := min(retryDelay(round), w.patience-away)
 	if stop := w.emit(Event{Type: EventRetry, Server: server, Err: err, Attempt: w.attempt, Next: pause}); stop != nil {
 		return stop
 	}
@@ -261,7 +262,7 @@ func (w *watch) handleResponse(ctx context.Context, server string, s *api.Status
 		}
 		return nil
 	}
-	pause := min(backoff(w.quick), time.Second)
+	pause := min(retryDelay(w.quick), time.Second)
 	w.quick++
 	if err := wait.For(ctx, pause); err != nil {
 		return fmt.Errorf("httpapi: watch: %w", err)

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/lameduck"
 )
@@ -197,8 +198,8 @@ func (s *Sockets) await(ctx context.Context, bound time.Time, done func() (bool,
 
 // poll reports whether done has become true before the end of ctx. Unlike await it is cheap enough to last for hours.
 func poll(ctx context.Context, done func() bool) bool {
-	for pause := lookAgain; !done(); pause = min(2*pause, 250*time.Millisecond) {
-		if pauseFor(ctx, pause) != nil {
+	for attempt := 0; !done(); attempt++ {
+		if pauseFor(ctx, backoff.Delay(attempt, lookAgain, 250*time.Millisecond)) != nil {
 			return false
 		}
 	}

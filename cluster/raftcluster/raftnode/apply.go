@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/leaderlast/leaderlast/internal/backoff"
 )
 
 // MaxCommand is the highest size in bytes of a command of the host, and of a reply of its
@@ -94,7 +95,8 @@ func (n *Node) applyOnce(ctx context.Context, entry []byte) (o outcome, unsure b
 // attempts; unsure says that an earlier one may have been done.
 func (n *Node) leader(ctx context.Context, kind byte, body []byte) (answer reply, unsure bool, err error) {
 	last := errors.New("there is no leader")
-	for pause := retryLeast; ; pause = min(2*pause, retryMost) {
+	for attempt := 0; ; attempt++ {
+		pause := backoff.Delay(attempt, retryLeast, retryMost)
 		if ctx.Err() != nil {
 			return reply{}, unsure, fmt.Errorf("%w; last attempt: %w", context.Cause(ctx), last)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+	"github.com/leaderlast/leaderlast/internal/backoff"
 )
 
 const (
@@ -91,11 +92,11 @@ func (p *port) start() {
 
 func (p *port) accept(config *tls.Config) {
 	const most = time.Second
-	wait := 5 * time.Millisecond
+	failures := 0
 	for p.accepting.Err() == nil {
 		c, err := p.listener.Accept()
 		if err == nil {
-			wait = 5 * time.Millisecond
+			failures = 0
 			p.greet(c, config)
 			continue
 		}
@@ -108,10 +109,10 @@ func (p *port) accept(config *tls.Config) {
 		}
 		p.log.Error("cannot accept a connection; trying again", "address", p.listener.Addr(), "error", err)
 		select {
-		case <-time.After(wait):
+		case <-time.After(backoff.Delay(failures, 5*time.Millisecond, most)):
 		case <-p.accepting.Done():
 		}
-		wait = min(2*wait, most)
+		failures++
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -27,7 +28,7 @@ type Notices struct {
 // An attempt is the last call for a notice that is not delivered yet.
 type attempt struct {
 	first, next time.Time
-	backoff     time.Duration
+	failures    int
 }
 
 // NoticeID returns the same ID on every member for the same parts.
@@ -70,8 +71,8 @@ func (s *Notices) Send(ctx context.Context, n api.Notice) bool {
 	if s.pending == nil {
 		s.pending = map[string]attempt{}
 	}
-	last.backoff = min(max(2*last.backoff, minBackoff), maxBackoff)
-	last.next = time.Now().Add(max(last.backoff, retryAfter(err)))
+	last.next = time.Now().Add(max(backoff.Delay(last.failures, minBackoff, maxBackoff), retryAfter(err)))
+	last.failures++
 	s.pending[n.ID] = last
 	return false
 }

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -131,7 +132,7 @@ func (n *Notifier) wake() {
 // Run delivers what is in the outbox while this member coordinates, until ctx is done.
 func (n *Notifier) Run(ctx context.Context) {
 	var retry <-chan time.Time
-	var backoff time.Duration
+	var failures int
 	var refused string // ID of the newest message of a round that has failed; only a newer one ends the backoff early
 	for n.c.Ended != nil || n.c.Notify != nil {
 		select {
@@ -158,13 +159,13 @@ func (n *Notifier) Run(ctx context.Context) {
 		}
 		switch {
 		case err != nil:
-			refused, backoff = newest, min(max(2*backoff, minBackoff), maxBackoff)
-			retry = time.After(backoff)
+			refused, retry = newest, time.After(backoff.Delay(failures, minBackoff, maxBackoff))
+			failures++
 			wait.For(ctx, retryAfter(err))
 		case n.pending.Load(): // they are another member's to deliver
-			refused, backoff, retry = "", 0, time.After(seen.poll)
+			refused, failures, retry = "", 0, time.After(seen.poll)
 		default:
-			refused, backoff, retry = "", 0, nil
+			refused, failures, retry = "", 0, nil
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -29,7 +30,7 @@ const (
 // FullPause is how long to wait with an archive after the disk was full although there
 // seemed to be room, fulls times before: to try is to fill it once more.
 func FullPause(fulls int) time.Duration {
-	return min(time.Minute<<min(fulls, 10), 16*time.Minute)
+	return backoff.Delay(fulls, time.Minute, 16*time.Minute)
 }
 
 // A Fetcher gets archives from other members into the store of this one.
@@ -144,7 +145,7 @@ func (p *puller) failed(id string, err error) bool {
 		h.after = no.Until.Add(p.some(pullPause))
 		return false
 	}
-	wait := min(pullPause<<min(h.fails, 10), pullPauseMax)
+	wait := backoff.Delay(h.fails, pullPause, pullPauseMax)
 	h.fails++
 	h.after = time.Now().Add(wait/2 + p.some(wait/2))
 	return true

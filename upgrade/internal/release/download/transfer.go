@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/sched"
@@ -102,7 +103,7 @@ func (t transfer) fetchWithRetries(ctx context.Context, f *os.File, have int64) 
 		if stalls++; have > furthest {
 			furthest, stalls = have, 0
 		}
-		pause := firstPause << stalls
+		pause := backoff.Delay(stalls, firstPause, maxPause)
 		var no *api.Refusal
 		var last *sourceError
 		switch {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -57,7 +58,7 @@ func (f *Follower) poll(ctx context.Context) {
 	}
 	problem := asWaiting(err)
 	// One hiccup must not cost a whole maintenance window.
-	f.nextPoll = now.Add(jitter(min(f.c.Interval, firstRetry<<min(f.own.Failures, 8))))
+	f.nextPoll = now.Add(jitter(backoff.Delay(f.own.Failures, firstRetry, min(f.c.Interval, 256*firstRetry))))
 	if problem.Until.After(f.nextPoll) {
 		f.nextPoll = problem.Until
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -81,7 +82,7 @@ func (f *Follower) work(ctx context.Context, j job) {
 	}
 	if j.Run = run; err != nil {
 		j.Failed = asWaiting(err)
-		if again := time.Now().Add(f.c.Interval << min(max(j.Tries, 0), 4)); again.After(j.Failed.Until) {
+		if again := time.Now().Add(backoff.Delay(j.Tries, f.c.Interval, 16*f.c.Interval)); again.After(j.Failed.Until) {
 			j.Failed.Until = again.UTC()
 		}
 		f.c.Log.Warn("cannot download and stage a release", "version", j.Version, "reason", j.Failed.Reason, "error", j.Failed.Message)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
@@ -179,7 +180,7 @@ func (m *Member) recordFailure(version string, err error) time.Duration {
 	defer m.Record.Wake()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	pause := min(firstPause<<min(m.catchUp.failures, 10), maxPause)
+	pause := backoff.Delay(m.catchUp.failures, firstPause, maxPause)
 	m.catchUp.failures++
 	m.catchUp.ready, m.catchUp.why = false, fmt.Sprintf("%.400s", err)
 	m.log.Warn("cannot catch up with the fleet, retrying", "to", version, "after", pause, "error", err)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/internal/wait"
@@ -20,8 +21,8 @@ import (
 // failures appear in this member's report.
 func (s *Stager) fetchShared(ctx context.Context, r tracking.Run) error {
 	began, fulls := time.Now(), 0
-	for pause := 100 * time.Millisecond; ; pause = min(2*pause, 10*time.Second) {
-		w, next := s.writerFor(r), pause
+	for attempt := 0; ; attempt++ {
+		w, next := s.writerFor(r), backoff.Delay(attempt, 100*time.Millisecond, 10*time.Second)
 		err := w.ensureSpace(ctx, nil, r.Archive.Size, 1, archive.Digest(r.Archive.Digest))
 		fits := err == nil
 		if fits {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
@@ -44,7 +45,7 @@ func (t *Turn) HandOver(ctx context.Context, v decide.View, to string) error {
 	t.mu.Lock()
 	h := &t.handOver
 	h.tries++
-	h.retryAt = time.Now().Add(min(100*time.Millisecond<<min(h.tries, 8), 30*time.Second))
+	h.retryAt = time.Now().Add(backoff.Delay(h.tries, 100*time.Millisecond, 25600*time.Millisecond))
 	h.unsupported, h.failure = errors.Is(err, errors.ErrUnsupported), ""
 	if err != nil && !h.unsupported {
 		h.failure = err.Error()

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -258,7 +259,7 @@ func (v View) prepared(t tracking.Turn) Step {
 	case v.MustHandOver(t):
 		return v.handOver(t)
 	case v.Local.Drained && v.unanswered(t) && v.Local.Asked >= v.patience():
-		return Step{Do: ActUndrain, Wait: min(answerWithin<<min(v.Local.Silences, 8), time.Minute)}
+		return Step{Do: ActUndrain, Wait: backoff.Delay(v.Local.Silences, answerWithin, time.Minute)}
 	case !v.Alone() && v.Run.Boot == v.Boot && !v.Leads():
 		// It let go, and nobody has taken over in the record yet. Should nobody do
 		// so, leadership falls back to it.
@@ -295,7 +296,9 @@ const answerWithin = 5 * time.Second
 
 // patience grows with the questions that were asked in vain, for a record may be
 // slow: an answer that came late is of no use, and the same would happen again.
-func (v View) patience() time.Duration { return answerWithin << min(v.Local.Silences, 2) }
+func (v View) patience() time.Duration {
+	return backoff.Delay(v.Local.Silences, answerWithin, 4*answerWithin)
+}
 
 // unanswered reports whether the question of this process stands in t.
 func (v View) unanswered(t tracking.Turn) bool {

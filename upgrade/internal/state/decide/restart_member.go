@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 )
@@ -40,7 +41,7 @@ func (v View) mustUndrain() bool {
 	if !r.InProgress() || r.Turn == nil || r.Turn.Asked != l.Nonce || r.Wish == tracking.Cancel {
 		return true
 	}
-	unanswered := r.Turn.State == tracking.Prepared && l.Asked >= answerWithin<<r.Turn.Attempt
+	unanswered := r.Turn.State == tracking.Prepared && l.Asked >= backoff.Delay(r.Turn.Attempt, answerWithin, time.Hour)
 	return unanswered || l.Asked >= r.Rules.RestartLease || v.mustTransfer(v.Self)
 }
 
