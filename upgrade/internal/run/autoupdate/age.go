@@ -30,9 +30,9 @@ func (x *facts) firstSeen(stored map[string]time.Time) map[string]time.Time {
 	return seen
 }
 
-// noteSeen starts, corrects and drops the times from which the minimum age counts. In a fleet only the leader does so,
+// updateFirstSeen starts, corrects and drops the times from which the minimum age counts. In a fleet only the leader does so,
 // because other members may have an outdated feed or another time.
-func (f *Follower) noteSeen(ctx context.Context, s *survey) {
+func (f *Follower) updateFirstSeen(ctx context.Context, s *survey) {
 	switch known := s.fleet; {
 	case s.feed == nil:
 	case !s.view.Fleet:
@@ -41,12 +41,12 @@ func (f *Follower) noteSeen(ctx context.Context, s *survey) {
 		if f.signed == nil || f.signed.Serial != s.feed.Serial { // the next round has the new feed
 			return
 		}
-		if seen := s.firstSeen(f.memory.Seen); !maps.EqualFunc(seen, f.memory.Seen, time.Time.Equal) {
-			f.memory.Seen = seen
-			f.stored = f.remember() == nil
+		if seen := s.firstSeen(f.local.Seen); !maps.EqualFunc(seen, f.local.Seen, time.Time.Equal) {
+			f.local.Seen = seen
+			f.stored = f.saveLocal() == nil
 		}
-	case s.view.Leads() && known.see(s):
-		f.editFleetMemory(ctx, func(m *fleetMemory) bool { return m.see(s) })
+	case s.view.Leads() && known.updateSeen(s):
+		f.editFleetState(ctx, func(m *fleetState) bool { return m.updateSeen(s) })
 	}
 }
 

@@ -37,7 +37,7 @@ func (f *Follower) Archive(ctx context.Context, d archive.Digest) (io.ReadCloser
 	if f.source == nil {
 		return nil, errNotInFeed
 	}
-	sh, err := f.load(ctx)
+	sh, err := f.loadShared(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -88,10 +88,10 @@ func (f *Follower) downloadQuickly(ctx context.Context, d archive.Digest) (io.Re
 // download gets the archive d from the source. It polls first if the known feed does not list d.
 func (f *Follower) download(ctx context.Context, d archive.Digest,
 	progress func(have, size int64)) (io.ReadCloser, error) {
-	a, found := f.find(d)
+	a, found := f.findArchive(d)
 	if !found && f.mayPollAgain() {
-		f.pollSoon(ctx)
-		a, found = f.find(d)
+		f.pollNow(ctx)
+		a, found = f.findArchive(d)
 	}
 	if !found {
 		return nil, errNotInFeed
@@ -107,7 +107,7 @@ func (f *Follower) download(ctx context.Context, d archive.Digest,
 		<-f.fetching
 	}
 	_ = os.Remove(path)
-	err := f.makeRoom(path, a, nil)
+	err := f.prepareDownloadDir(path, a, nil)
 	if err == nil {
 		err = f.source.Archive(ctx, a, path, func(have int64) { progress(have, a.Size) })
 	}
@@ -119,12 +119,12 @@ func (f *Follower) download(ctx context.Context, d archive.Digest,
 		end()
 		return nil, err
 	}
-	return downloaded{file, end}, nil
+	return tempFile{file, end}, nil
 }
 
-// find returns the archive d of the feed that this member knows.
-func (f *Follower) find(d archive.Digest) (feed.Archive, bool) {
-	if known, _ := f.known(); known != nil && f.source != nil {
+// findArchive returns the archive d of the feed that this member knows.
+func (f *Follower) findArchive(d archive.Digest) (feed.Archive, bool) {
+	if known, _ := f.currentFeed(); known != nil && f.source != nil {
 		for _, r := range known.Releases {
 			for _, a := range r.Archives {
 				if a.Digest() == d {
@@ -147,12 +147,12 @@ func (f *Follower) mayPollAgain() bool {
 	return time.Since(f.own.CheckedAt) >= time.Second
 }
 
-type downloaded struct {
+type tempFile struct {
 	*os.File
 	end func()
 }
 
-func (d downloaded) Close() error {
+func (d tempFile) Close() error {
 	defer d.end()
 	return d.File.Close()
 }

@@ -27,27 +27,27 @@ func (f *Follower) lead(ctx context.Context, s *survey) error {
 	if changed, err := f.stopRun(ctx, s.view, s.shared); changed || err != nil {
 		return err
 	}
-	if changed, err := f.tidy(ctx, s); changed || err != nil {
+	if changed, err := f.reconcile(ctx, s); changed || err != nil {
 		if err == nil {
 			f.wakeAll(ctx, s.view.Members)
 		}
 		return err
 	}
-	step, own := s.step(), s.answers[f.c.Self].Feed
+	step, own := s.nextStep(), s.answers[f.c.Self].Feed
 	var err error
 	switch {
 	case step.why != nil:
 	case step.blockedOn(own) && s.clock.Since(own.Obstacle.Since) < own.Obstacle.Until.Sub(own.Obstacle.Since):
 		return nil
 	case step.start:
-		err = f.start(ctx, s.shared.policy.Rollout, s.skips(step.release.Version))
+		err = f.start(ctx, s.shared.policy.Rollout, s.checksToSkip(step.release.Version))
 	default:
 		// The checks include the archive on record, whose faults are no reason to leave its successor alone.
 		if !s.staged() && (s.run.Status != tracking.Failed || s.run.Archive.Version == step.release.Version) {
-			_, err = f.cleared(ctx, s.shared.policy.Rollout, s.skips(step.release.Version))
+			_, err = f.checkUnattended(ctx, s.shared.policy.Rollout, s.checksToSkip(step.release.Version))
 		}
 		if err == nil {
-			_, err = f.request(ctx, s, *step.release, job{FeedDownload: api.FeedDownload{By: autoBy}})
+			_, err = f.requestDownload(ctx, s, *step.release, job{FeedDownload: api.FeedDownload{By: autoBy}})
 		}
 	}
 	f.mu.Lock()
@@ -66,14 +66,14 @@ func (s step) blockedOn(member *api.PeerFeed) bool {
 	return member.Obstacle != nil && s.release != nil && obstacleVersion(member) == s.release.Version
 }
 
-// tidy brings the record up to date, and reports whether it has changed that.
-func (f *Follower) tidy(ctx context.Context, s *survey) (changed bool, err error) {
+// reconcile brings the record up to date, and reports whether it has changed that.
+func (f *Follower) reconcile(ctx context.Context, s *survey) (changed bool, err error) {
 	j := s.shared.Download
 	if ours := j != nil && j.Run == s.run.ID || s.run.By == autoBy; ours && s.staged() && f.Withdrawn(s.run.Archive.Version) != "" {
 		if err := f.unstage(ctx, s.run.ID); err != nil {
 			return false, err
 		}
-		return true, f.edit(ctx, s, func(sh *shared) { // or else a person would seem to have unstaged it
+		return true, f.updateIfUnchanged(ctx, s, func(sh *sharedState) { // or else a person would seem to have unstaged it
 			if !sh.Download.running() {
 				sh.Download = nil
 			}
@@ -83,13 +83,13 @@ func (f *Follower) tidy(ctx context.Context, s *survey) (changed bool, err error
 		f.absentSince = time.Time{}
 	} else if f.absentSince.IsZero() {
 		f.absentSince = time.Now()
-	} else if time.Since(f.absentSince) >= takeoverAfter && s.reaches != "" && s.run.Status != tracking.Working {
-		return true, f.edit(ctx, s, func(sh *shared) { sh.Download.Member = s.reaches })
+	} else if time.Since(f.absentSince) >= takeoverAfter && s.downloader != "" && s.run.Status != tracking.Working {
+		return true, f.updateIfUnchanged(ctx, s, func(sh *sharedState) { sh.Download.Member = s.downloader })
 	}
 	// Only releases that could still be chosen are kept, so the value stays small.
 	tried := map[string]string{}
 	for version, why := range s.tried {
-		if r := s.feed.Find(version); r != nil && s.forward(*r) || s.feed == nil {
+		if r := s.feed.Find(version); r != nil && s.isUpgrade(*r) || s.feed == nil {
 			tried[version] = why
 		}
 	}
@@ -101,12 +101,12 @@ func (f *Follower) tidy(ctx context.Context, s *survey) (changed bool, err error
 	if s.run.Status == tracking.Working || s.unready != nil || same {
 		return false, nil
 	}
-	return true, f.edit(ctx, s, func(sh *shared) { sh.Tried, sh.Attempts = tried, kept })
+	return true, f.updateIfUnchanged(ctx, s, func(sh *sharedState) { sh.Tried, sh.Attempts = tried, kept })
 }
 
-// edit changes the shared value, unless somebody else has since s.
-func (f *Follower) edit(ctx context.Context, s *survey, change func(*shared)) error {
-	return f.update(ctx, func(sh *shared) (bool, error) {
+// updateIfUnchanged changes the shared value, unless somebody else has since s.
+func (f *Follower) updateIfUnchanged(ctx context.Context, s *survey, change func(*sharedState)) error {
+	return f.updateShared(ctx, func(sh *sharedState) (bool, error) {
 		if sh.rev != s.shared.rev {
 			return false, nil
 		}
@@ -127,8 +127,8 @@ func (f *Follower) unstage(ctx context.Context, run string) error {
 	})
 }
 
-// cleared checks every member, and returns a refusal for anything that a person would have to decide.
-func (f *Follower) cleared(ctx context.Context, waves tracking.Rollout, skip []string) (api.CheckReport, error) {
+// checkUnattended checks every member, and returns a refusal for anything that a person would have to decide.
+func (f *Follower) checkUnattended(ctx context.Context, waves tracking.Rollout, skip []string) (api.CheckReport, error) {
 	report, err := f.c.Engine.Check(ctx, api.CheckOptions{Probe: true, Rollout: waves, Skip: skip})
 	if err != nil {
 		return report, err
@@ -139,10 +139,10 @@ func (f *Follower) cleared(ctx context.Context, waves tracking.Rollout, skip []s
 		return skipped[k.Member] && k.Severity != api.Blocker || k.ID == api.CheckOwn && f.c.Peers.Relayed()
 	})
 	for i, k := range checks {
-		asks := k.ID == api.CheckNextStart || k.ID == api.CheckOlder || k.ID == api.CheckSignature || k.ID == precheck.DataCopy
+		needsConfirmation := k.ID == api.CheckNextStart || k.ID == api.CheckOlder || k.ID == api.CheckSignature || k.ID == precheck.DataCopy
 		// Whoever owns the program would put their own version back. To skip that check is not enough for a machine.
 		owned := k.ID == precheck.Container || k.ID == precheck.InPackage
-		if k.Result == api.Fail && (asks || owned) || k.Result == api.Skipped && owned || k.Result == api.NotRun && k.ID == api.CheckOwn {
+		if k.Result == api.Fail && (needsConfirmation || owned) || k.Result == api.Skipped && owned || k.Result == api.NotRun && k.ID == api.CheckOwn {
 			checks[i].Severity, checks[i].Result = api.Blocker, api.Fail
 		}
 		if k.Member == "" {
@@ -154,7 +154,7 @@ func (f *Follower) cleared(ctx context.Context, waves tracking.Rollout, skip []s
 
 // start begins the run of what is staged, if it is still the step to take after all checks and a fresh poll.
 func (f *Follower) start(ctx context.Context, waves tracking.Rollout, skip []string) error {
-	report, err := f.cleared(ctx, waves, skip)
+	report, err := f.checkUnattended(ctx, waves, skip)
 	if err != nil {
 		return err
 	}
@@ -168,7 +168,7 @@ func (f *Follower) start(ctx context.Context, waves tracking.Rollout, skip []str
 		return err
 	}
 	same := func(r *archive.Release) bool { return r != nil && string(r.Archive) == s.run.Archive.Digest }
-	if !s.step().start || !s.view.Leads() || !same(report.Archive) || !same(plan.Archive) || s.shared.policy.Rollout != waves {
+	if !s.nextStep().start || !s.view.Leads() || !same(report.Archive) || !same(plan.Archive) || s.shared.policy.Rollout != waves {
 		return errChanged
 	}
 	_, err = f.c.Engine.Start(ctx, api.StartOptions{

@@ -31,18 +31,18 @@ type facts struct {
 	feed    *feed.Feed           // nil before the first one is read
 	seen    map[string]time.Time // by seenKey
 	problem *tracking.Waiting    // with the source
-	shared  shared
+	shared  sharedState
 	machine string // of a standalone server, whose shared value may be a copy from an image
 
-	run       tracking.Run
-	lastAuto  time.Time         // when the last automatic run began whose release still runs, corrected
-	tried     map[string]string // what became of a version that was tried
-	attempts  map[string]attempts
-	versions  []string // that run, each once
-	platforms []string
-	floor     uint64
-	kept      bool              // a member keeps a binary to go back to
-	unready   *tracking.Waiting // why the members are not ready for an automatic run
+	run         tracking.Run
+	lastAuto    time.Time         // when the last automatic run began whose release still runs, corrected
+	tried       map[string]string // what became of a version that was tried
+	attempts    map[string]attempts
+	versions    []string // that run, each once
+	platforms   []string
+	floor       uint64
+	hasPrevious bool              // a member keeps a binary to go back to
+	unready     *tracking.Waiting // why the members are not ready for an automatic run
 }
 
 func waiting(reason, do, format string, args ...any) *tracking.Waiting {
@@ -55,11 +55,11 @@ func until(at time.Time, w *tracking.Waiting) *tracking.Waiting {
 }
 
 // compare says whether r is newer than the version that runs. The counters decide if the feed lists that too.
-func (x *facts) compare(r feed.Release, runs string) (order int, known bool) {
-	if own := x.feed.Find(runs); own != nil {
+func (x *facts) compare(r feed.Release, running string) (order int, known bool) {
+	if own := x.feed.Find(running); own != nil {
 		return cmp.Compare(r.Counter, own.Counter), true
 	}
-	return version.Compare(r.Version, runs)
+	return version.Compare(r.Version, running)
 }
 
 // newer returns the releases of the channel that would take a member forward and none back, the newest first.
@@ -68,36 +68,36 @@ func (x *facts) newer() (all []feed.Release) {
 		return nil
 	}
 	for _, r := range x.feed.Releases {
-		if r.In(x.shared.policy.Channel) && x.forward(r) {
+		if r.In(x.shared.policy.Channel) && x.isUpgrade(r) {
 			all = append(all, r)
 		}
 	}
 	return all
 }
 
-func (x *facts) forward(r feed.Release) (forward bool) {
-	for _, runs := range x.versions {
-		order, known := x.compare(r, runs)
+func (x *facts) isUpgrade(r feed.Release) (isUpgrade bool) {
+	for _, running := range x.versions {
+		order, known := x.compare(r, running)
 		if known && order < 0 {
 			return false
 		}
-		forward = forward || !known || order > 0
+		isUpgrade = isUpgrade || !known || order > 0
 	}
-	return forward
+	return isUpgrade
 }
 
-// withdrawn returns the release that runs although it was withdrawn; nil if there is none.
-func (x *facts) withdrawn() *feed.Release {
-	for _, runs := range x.versions {
-		if r := x.feed.Find(runs); r != nil && r.Withdrawn != "" {
+// runningWithdrawn returns the release that runs although it was runningWithdrawn; nil if there is none.
+func (x *facts) runningWithdrawn() *feed.Release {
+	for _, running := range x.versions {
+		if r := x.feed.Find(running); r != nil && r.Withdrawn != "" {
 			return r
 		}
 	}
 	return nil
 }
 
-// forbidden says why nobody gets r from the feed, even by name; nil if they do.
-func (x *facts) forbidden(r feed.Release) *tracking.Waiting {
+// whyNotInstallable says why nobody gets r from the feed, even by name; nil if they do.
+func (x *facts) whyNotInstallable(r feed.Release) *tracking.Waiting {
 	_, served := r.For(x.platforms)
 	switch {
 	case r.Withdrawn != "":
@@ -114,73 +114,73 @@ func (x *facts) forbidden(r feed.Release) *tracking.Waiting {
 	}
 	for _, step := range slices.Backward(x.newer()) {
 		if step.Required && step.Withdrawn == "" && step.Counter < r.Counter && step.Counter >= x.floor {
-			if why := x.barred(step.Version); why != "" {
+			if why := x.whyNotRetried(step.Version); why != "" {
 				return waiting(reasons.RequiredFirst,
-					"have the maintainer withdraw "+step.Version+", or try it again: "+tryAgain(step.Version),
+					"have the maintainer withdraw "+step.Version+", or try it again: "+retryCommand(step.Version),
 					"%s is blocked by the required release %s, which %s", r.Version, step.Version, why)
 			}
 			return waiting(reasons.RequiredFirst, "install that release", "%s has to be installed before %s", step.Version, r.Version)
 		}
 	}
-	for _, runs := range x.versions {
-		if own := x.feed.Find(runs); own != nil && own.Required && own.Commit && own.Withdrawn == "" && own.Counter < r.Counter && x.kept {
-			return waiting(reasons.AwaitsCommit, "if the release is healthy: commit", "%s has to be committed before %s is installed", runs, r.Version)
+	for _, running := range x.versions {
+		if own := x.feed.Find(running); own != nil && own.Required && own.Commit && own.Withdrawn == "" && own.Counter < r.Counter && x.hasPrevious {
+			return waiting(reasons.AwaitsCommit, "if the release is healthy: commit", "%s has to be committed before %s is installed", running, r.Version)
 		}
 	}
 	return nil
 }
 
-// unfit says why r is not what a person gets as the latest.
-func (x *facts) unfit(r feed.Release) *tracking.Waiting {
-	if why := x.barred(r.Version); why != "" && r.Withdrawn == "" && r.Counter >= x.floor {
-		return waiting(reasons.TriedBefore, "wait for the next release, or try this one again: "+tryAgain(r.Version),
+// whyNotLatest says why r is not what a person gets as the latest.
+func (x *facts) whyNotLatest(r feed.Release) *tracking.Waiting {
+	if why := x.whyNotRetried(r.Version); why != "" && r.Withdrawn == "" && r.Counter >= x.floor {
+		return waiting(reasons.TriedBefore, "wait for the next release, or try this one again: "+retryCommand(r.Version),
 			"%s %s, and is not tried again", r.Version, why)
 	}
-	return x.forbidden(r)
+	return x.whyNotInstallable(r)
 }
 
-// held says why r is not installed by itself now.
-func (x *facts) held(r feed.Release) *tracking.Waiting {
-	if why := x.unfit(r); why != nil {
+// whyNotAutomatic says why r is not installed by itself now.
+func (x *facts) whyNotAutomatic(r feed.Release) *tracking.Waiting {
+	if why := x.whyNotLatest(r); why != nil {
 		return why
 	}
 	if len(x.versions) > 1 && !slices.Contains(x.versions, r.Version) {
-		return x.mixed()
+		return x.mixedVersions()
 	}
-	const byHand = "to install it now: latest"
+	const installManually = "to install it now: latest"
 	p := x.shared.policy
-	for _, runs := range x.versions {
-		_, ordered := x.compare(r, runs)
-		switch allowed, measured := within(p.Only, runs, r.Version); {
+	for _, running := range x.versions {
+		_, ordered := x.compare(r, running)
+		switch allowed, measured := withinStepLimit(p.Only, running, r.Version); {
 		case !ordered || !measured:
-			return waiting(reasons.VersionUnknown, byHand, "the size of the step from %s to %s is unknown", runs, r.Version)
+			return waiting(reasons.VersionUnknown, installManually, "the size of the step from %s to %s is unknown", running, r.Version)
 		case !allowed:
-			return waiting(reasons.BeyondPolicy, byHand, "the step from %s to %s is larger than the policy allows", runs, r.Version)
+			return waiting(reasons.BeyondPolicy, installManually, "the step from %s to %s is larger than the policy allows", running, r.Version)
 		}
 	}
 	if why := x.lostVariant(r); why != nil {
 		return why
 	}
-	old, turn := x.now.Add(minAge(p)), x.turn(r)
+	oldEnough, inPhase := x.now.Add(minAge(p)), x.rolloutTime(r)
 	if seen, ok := x.seen[seenKey(r)]; ok {
-		old = x.clock.Correct(seen).Add(minAge(p))
+		oldEnough = x.clock.Correct(seen).Add(minAge(p))
 	}
 	switch {
-	case turn.After(x.now) && turn.After(old):
-		return until(turn, waiting(reasons.NotInPhase, byHand, "the rollout of %s has not reached this cluster yet", r.Version))
-	case old.After(x.now) && minAge(p) > 0:
-		return until(old, waiting(reasons.TooYoung, byHand, "%s was first seen less than the minimum age ago", r.Version))
+	case inPhase.After(x.now) && inPhase.After(oldEnough):
+		return until(inPhase, waiting(reasons.NotInPhase, installManually, "the rollout of %s has not reached this cluster yet", r.Version))
+	case oldEnough.After(x.now) && minAge(p) > 0:
+		return until(oldEnough, waiting(reasons.TooYoung, installManually, "%s was first seen less than the minimum age ago", r.Version))
 	}
 	return x.retryWait(r.Version)
 }
 
-func (x *facts) mixed() *tracking.Waiting {
+func (x *facts) mixedVersions() *tracking.Waiting {
 	return waiting(reasons.MixedVersions, "bring them to one version: retry, rollback or latest",
 		"the members run %s, so nothing is installed automatically", strings.Join(x.versions, " and "))
 }
 
-// within reports whether the step between two versions is at most only.
-func within(only, from, to string) (allowed, measured bool) {
+// withinStepLimit reports whether the step between two versions is at most only.
+func withinStepLimit(only, from, to string) (allowed, measured bool) {
 	a, aok := version.Numbers(from)
 	b, bok := version.Numbers(to)
 	if only == "patch" || only == "" && a[0] == 0 {
@@ -195,9 +195,9 @@ func isDate(v string) bool {
 	return comparable
 }
 
-// turn is when the phased roll-out of r reaches this cluster. One that runs a withdrawn release need not wait.
-func (x *facts) turn(r feed.Release) time.Time {
-	if r.Rollout() == 0 || x.withdrawn() != nil {
+// rolloutTime is when the phased roll-out of r reaches this cluster. One that runs a withdrawn release need not wait.
+func (x *facts) rolloutTime(r feed.Release) time.Time {
+	if r.Rollout() == 0 || x.runningWithdrawn() != nil {
 		return time.Time{}
 	}
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s%s %d", x.shared.Cluster, x.machine, r.Counter))
@@ -210,10 +210,10 @@ func (x *facts) turn(r feed.Release) time.Time {
 
 // pick returns the newest release that nothing is against. If there is none, it says what is against the one that
 // comes soonest.
-func (x *facts) pick(against func(feed.Release) *tracking.Waiting) (*feed.Release, *tracking.Waiting) {
+func (x *facts) pick(whyNot func(feed.Release) *tracking.Waiting) (*feed.Release, *tracking.Waiting) {
 	var best *tracking.Waiting
 	for _, r := range x.newer() {
-		switch why := against(r); {
+		switch why := whyNot(r); {
 		case why == nil:
 			return &r, nil
 		case best != nil && best.Reason == reasons.RequiredFirst &&
@@ -229,7 +229,7 @@ func (x *facts) pick(against func(feed.Release) *tracking.Waiting) (*feed.Releas
 // upToDate says that there is nothing newer. A channel that the feed lacks may be a typing error, or yet to come.
 func (x *facts) upToDate() *tracking.Waiting {
 	why := waiting(reasons.UpToDate, "", "the feed has nothing newer than %s", strings.Join(x.versions, " and "))
-	if r := x.withdrawn(); r != nil {
+	if r := x.runningWithdrawn(); r != nil {
 		why.Message += " (" + r.Version + " was withdrawn)"
 	}
 	channel := cmp.Or(x.shared.policy.Channel, feed.Stable)
@@ -241,8 +241,8 @@ func (x *facts) upToDate() *tracking.Waiting {
 	return why
 }
 
-// unusable says why nothing at all is installed from the feed.
-func (x *facts) unusable() *tracking.Waiting {
+// whyFeedUnusable says why nothing at all is installed from the feed.
+func (x *facts) whyFeedUnusable() *tracking.Waiting {
 	switch {
 	case x.problem != nil:
 		return x.problem
@@ -254,10 +254,10 @@ func (x *facts) unusable() *tracking.Waiting {
 
 // latest is what a person gets.
 func (x *facts) latest() (*feed.Release, *tracking.Waiting) {
-	if why := x.unusable(); why != nil {
+	if why := x.whyFeedUnusable(); why != nil {
 		return nil, why
 	}
-	return x.pick(x.unfit)
+	return x.pick(x.whyNotLatest)
 }
 
 // A step is what the policy asks for now: to stage release, or to start it. Otherwise why is set.
@@ -267,7 +267,7 @@ type step struct {
 	why     *tracking.Waiting
 }
 
-func (x *facts) step() step {
+func (x *facts) nextStep() step {
 	p, job := x.shared.policy, x.shared.Download
 	latest, why := x.latest()
 	switch {
@@ -285,15 +285,15 @@ func (x *facts) step() step {
 		why = waiting(reasons.AlreadyStaged, "start it, or unstage it", "%s was staged by an operator, so automatic updates leave it alone", x.run.Archive.Version)
 	case latest != nil && p.Mode == api.AutoNotify:
 		why = waiting(reasons.PolicyTells, "to install it: latest", "%s is available; the policy is to notify", latest.Version)
-	case p.Mode == api.AutoNotify, len(x.newer()) == 0, x.unusable() != nil:
+	case p.Mode == api.AutoNotify, len(x.newer()) == 0, x.whyFeedUnusable() != nil:
 	case x.run.Fleet.Halted != "": // the policy may be one that an operator has replaced
 		why = waiting(reasons.CommitsLost, "check the policy, and resume", "%s", x.run.Fleet.Halted)
 	case x.unready != nil:
 		why = x.unready
-	case len(x.versions) > 1 && !x.resumes():
-		why = x.mixed()
+	case len(x.versions) > 1 && !x.retryCompletesUpgrade():
+		why = x.mixedVersions()
 	default:
-		return x.automatic()
+		return x.automaticStep()
 	}
 	return step{why: why}
 }
@@ -302,25 +302,25 @@ func (x *facts) staged() bool {
 	return x.run.Status == tracking.Staging || x.run.Status == tracking.Staged
 }
 
-// automatic is step for a cluster that is at rest.
-func (x *facts) automatic() step {
-	r, why := x.pick(x.held)
+// automaticStep is step for a cluster that is at rest.
+func (x *facts) automaticStep() step {
+	r, why := x.pick(x.whyNotAutomatic)
 	if r == nil {
 		return step{why: why}
 	}
 	a, _ := r.For(x.platforms)
-	job, again := x.shared.Download, x.lastAuto.Add(autoGap)
+	job, dailyLimitEnd := x.shared.Download, x.lastAuto.Add(autoGap)
 	switch ours := x.staged() && x.run.Archive.Digest == string(a.Digest()); {
 	case ours && x.run.Status == tracking.Staging:
 		why = waiting(reasons.StillStaging, "", "the members are fetching %s", r.Version)
 	case ours && x.shared.policy.Mode == api.AutoDownload:
 		why = waiting(reasons.PolicyTells, "to install it: start", "%s is staged; the policy is to download", r.Version)
 	case ours:
-		if why = x.closed(r.Version); why == nil {
+		if why = x.whyOutsideWindow(r.Version); why == nil {
 			return step{release: r, start: true}
 		}
-	case again.After(x.now) && x.run.Committed.IsZero() && !x.staged():
-		why = until(again, waiting(reasons.DailyLimit, "if the release is healthy: commit; or, to install it now: latest",
+	case dailyLimitEnd.After(x.now) && x.run.Committed.IsZero() && !x.staged():
+		why = until(dailyLimitEnd, waiting(reasons.DailyLimit, "if the release is healthy: commit; or, to install it now: latest",
 			"%s waits: the last automatic upgrade began less than a day ago", r.Version))
 	case job != nil && job.Failed != nil && job.Digest == string(a.Digest()) && job.Failed.Until.After(x.now):
 		why = job.Failed
@@ -330,8 +330,8 @@ func (x *facts) automatic() step {
 	return step{why: why}
 }
 
-// closed says why no automatic run begins at this time of the week.
-func (x *facts) closed(staged string) *tracking.Waiting {
+// whyOutsideWindow says why no automatic run begins at this time of the week.
+func (x *facts) whyOutsideWindow(staged string) *tracking.Waiting {
 	text := x.shared.policy.Window
 	if text == "" {
 		return nil

@@ -22,7 +22,7 @@ func offering(runs string, p api.FeedPolicy, releases ...string) *facts {
 	p.Mode, p.MinAge = api.AutoInstall, 24*time.Hour
 	x := &facts{now: time.Date(2026, 12, 26, 0, 0, 0, 0, time.UTC), feed: &feed.Feed{}, seen: map[string]time.Time{},
 		tried:  map[string]string{},
-		shared: shared{policy: p}, versions: []string{runs}, platforms: []string{"linux/amd64"}}
+		shared: sharedState{policy: p}, versions: []string{runs}, platforms: []string{"linux/amd64"}}
 	for _, text := range releases {
 		v, _, _ := strings.Cut(text, ",")
 		is := func(mark string) bool { return strings.Contains(text, ","+mark) }
@@ -92,7 +92,7 @@ func TestChoice(t *testing.T) {
 		{"1.0.0", api.FeedPolicy{Wariness: &last}, "1.1.0,phased 1.0.0,withdrawn", "1.1.0"},
 		{"1.0.0", api.FeedPolicy{Wariness: &last}, "1.1.0,phased,young 1.0.0,withdrawn", "TooYoung"},
 	} {
-		if got := outcome(offering(c.runs, c.policy, strings.Fields(c.releases)...).step()); got != c.want {
+		if got := outcome(offering(c.runs, c.policy, strings.Fields(c.releases)...).nextStep()); got != c.want {
 			t.Errorf("%s with %+v and %s: %s, want %s", c.runs, c.policy, c.releases, got, c.want)
 		}
 	}
@@ -109,11 +109,11 @@ func TestLostVariant(t *testing.T) {
 		"1.1.0":                       "1.1.0",
 	} {
 		x := offering("1.0.0", api.FeedPolicy{}, strings.Fields(releases)...)
-		if got := outcome(x.step()); got == "NoPlatform" {
+		if got := outcome(x.nextStep()); got == "NoPlatform" {
 			t.Errorf("%s holds up a plain server", releases)
 		}
 		x.platforms = []string{"linux/amd64/fips"}
-		if got := outcome(x.step()); got != want {
+		if got := outcome(x.nextStep()); got != want {
 			t.Errorf("%s: %s, want %s", releases, got, want)
 		}
 	}
@@ -121,7 +121,7 @@ func TestLostVariant(t *testing.T) {
 
 func TestChannelThatTheFeedLacks(t *testing.T) {
 	for channel, named := range map[string]bool{"": false, "stable": false, "beta": false, "btea": true} {
-		why := offering("1.3.0", api.FeedPolicy{Channel: channel}, "1.2.0-rc.1,beta").step().why
+		why := offering("1.3.0", api.FeedPolicy{Channel: channel}, "1.2.0-rc.1,beta").nextStep().why
 		if why.Reason != "UpToDate" || strings.Contains(why.Message, "no release in the channel "+channel) != named {
 			t.Errorf("%q: %+v", channel, why)
 		}
@@ -141,7 +141,7 @@ func TestChoiceAtRandom(t *testing.T) {
 		}
 		runs := rng.IntN(6)
 		x := offering(fmt.Sprintf("1.%d.0", runs), api.FeedPolicy{}, releases...)
-		s := x.step()
+		s := x.nextStep()
 		if s.release == nil {
 			if s.why == nil || s.why.Message == "" {
 				t.Fatalf("%v: no reason", releases)
@@ -170,7 +170,7 @@ func TestRolloutSpreadsClusters(t *testing.T) {
 	var quarters [4]int
 	for cluster := range 1000 {
 		x.shared.Cluster = fmt.Sprint(cluster)
-		quarters[x.turn(x.feed.Releases[0]).Sub(x.now)/(12*time.Hour)]++
+		quarters[x.rolloutTime(x.feed.Releases[0]).Sub(x.now)/(12*time.Hour)]++
 	}
 	for _, n := range quarters {
 		if n < 200 || n > 300 {
@@ -198,7 +198,7 @@ func TestChecksThatStopAnAutomaticRun(t *testing.T) {
 		words := strings.Fields(text)
 		k := api.Check{ID: words[0], Severity: api.Severity(words[1]), Result: api.Result(words[2])}
 		f := New(Config{Engine: checked{check: k}, Peers: new(peer.Others)})
-		if _, err := f.cleared(t.Context(), tracking.Rollout{}, nil); (err != nil) != stops {
+		if _, err := f.checkUnattended(t.Context(), tracking.Rollout{}, nil); (err != nil) != stops {
 			t.Errorf("%s: %v", text, err)
 		}
 	}

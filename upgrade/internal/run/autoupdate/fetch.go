@@ -19,25 +19,25 @@ import (
 
 // Fetch implements api.Feed.
 func (f *Follower) Fetch(ctx context.Context, o api.FetchOptions) (api.FeedDownload, error) {
-	if err := cmp.Or(f.usable(), precheck.ValidateSkip(o.Skip)); err != nil {
+	if err := cmp.Or(f.checkEnabled(), precheck.ValidateSkip(o.Skip)); err != nil {
 		return api.FeedDownload{}, err
 	}
 	s, err := f.refresh(ctx)
 	if err != nil {
 		return api.FeedDownload{}, err
 	}
-	r, why := s.offer(o.Version)
+	r, why := s.resolve(o.Version)
 	if why != nil {
 		return api.FeedDownload{}, api.RefuseFeed(why)
 	}
-	j, err := f.request(ctx, s, *r, job{
+	j, err := f.requestDownload(ctx, s, *r, job{
 		FeedDownload: api.FeedDownload{By: o.By}, Skip: o.Skip, Forget: o.Forget, Note: o.Note,
 		FetchByWave: o.FetchByWave,
 	})
 	for err == nil && o.Wait && j.running() {
-		var now shared
+		var now sharedState
 		if err = wait.For(ctx, min(f.c.Interval, time.Second)); err == nil {
-			now, err = f.load(ctx)
+			now, err = f.loadShared(ctx)
 		}
 		switch {
 		case err != nil:
@@ -53,23 +53,23 @@ func (f *Follower) Fetch(ctx context.Context, o api.FetchOptions) (api.FeedDownl
 	return j.FeedDownload, err
 }
 
-// offer returns the release that a person gets by asking for version, or for the latest.
-func (x *facts) offer(version string) (*feed.Release, *tracking.Waiting) {
-	if version == "" || x.unusable() != nil {
+// resolve returns the release that a person gets by asking for version, or for the latest.
+func (x *facts) resolve(version string) (*feed.Release, *tracking.Waiting) {
+	if version == "" || x.whyFeedUnusable() != nil {
 		return x.latest()
 	}
 	switch r := x.feed.Find(version); {
 	case r == nil:
 		return nil, waiting(reasons.NoSuchRelease, "list its releases: available", "the feed has no release %.130q", version)
-	case !x.forward(*r):
+	case !x.isUpgrade(*r):
 		return nil, waiting(reasons.UpToDate, "to see where a rollback would go: status", "%s is not newer than the running version", r.Version)
 	default:
-		return r, x.forbidden(*r)
+		return r, x.whyNotInstallable(*r)
 	}
 }
 
-// inTheWay returns a refusal if the archive of j may not take the place of what is on record.
-func (s *survey) inTheWay(j job) error {
+// checkConflict returns a refusal if the archive of j may not take the place of what is on record.
+func (s *survey) checkConflict(j job) error {
 	switch r, digest := s.run, j.Digest; {
 	case r.Restart.InProgress():
 		return s.view.Restarting()
@@ -84,31 +84,31 @@ func (s *survey) inTheWay(j job) error {
 	return nil
 }
 
-// has reports whether the archive with that digest is staged, or being installed.
-func (x *facts) has(digest string) bool {
+// hasArchive reports whether the archive with that digest is staged, or being installed.
+func (x *facts) hasArchive(digest string) bool {
 	return x.run.Archive.Digest == digest && (x.run.Status == tracking.Staged || x.run.Status == tracking.Working)
 }
 
-// request puts the download of r on record, with By, Note and the options of j.
-func (f *Follower) request(ctx context.Context, s *survey, r feed.Release, j job) (job, error) {
+// requestDownload puts the download of r on record, with By, Note and the options of j.
+func (f *Follower) requestDownload(ctx context.Context, s *survey, r feed.Release, j job) (job, error) {
 	a, _ := r.For(s.platforms)
-	j.ID, j.Version, j.Digest, j.Size, j.Member = rand.Text(), r.Version, string(a.Digest()), a.Size, s.reaches
+	j.ID, j.Version, j.Digest, j.Size, j.Member = rand.Text(), r.Version, string(a.Digest()), a.Size, s.downloader
 	if s.view.Fleet && f.Report().Problem == nil { // the others have not seen the feed that this one has just read
 		j.Member = f.c.Self
 	}
 	if lost := s.lostVariant(r); lost != nil {
 		j.Warning = lost.Message
 	}
-	if s.has(j.Digest) {
+	if s.hasArchive(j.Digest) {
 		j.Run, j.Received = s.run.ID, j.Size
 		return j, nil
 	}
-	if err := cmp.Or(s.inTheWay(j), s.view.Forgettable(j.Forget)); err != nil {
+	if err := cmp.Or(s.checkConflict(j), s.view.Forgettable(j.Forget)); err != nil {
 		return j, err
 	}
-	if most := cmp.Or(f.c.Policy().MaxSize, archive.DefaultMaxSize); a.Size > most {
+	if limit := cmp.Or(f.c.Policy().MaxSize, archive.DefaultMaxSize); a.Size > limit {
 		return j, &api.Refusal{Kind: api.TooLarge, Reason: reasons.ArchiveTooLarge, Remedy: "raise Config.MaxArchive",
-			Message: fmt.Sprintf("the archive of %s has %d bytes, the limit is %d", r.Version, a.Size, most)}
+			Message: fmt.Sprintf("the archive of %s has %d bytes, the limit is %d", r.Version, a.Size, limit)}
 	}
 	need := a.Size
 	if skipsSpace(j.Skip) {
@@ -117,7 +117,7 @@ func (f *Follower) request(ctx context.Context, s *survey, r feed.Release, j job
 	if err := f.c.Peers.RequireAnswer(ctx, s.view.Without(j.Forget), need); err != nil {
 		return j, err
 	}
-	err := f.update(ctx, func(sh *shared) (bool, error) {
+	err := f.updateShared(ctx, func(sh *sharedState) (bool, error) {
 		switch last := sh.Download; {
 		case j.By == autoBy && sh.rev != s.shared.rev:
 			return false, errChanged
@@ -135,7 +135,7 @@ func (f *Follower) request(ctx context.Context, s *survey, r feed.Release, j job
 		return true, nil
 	})
 	if err == nil && j.By != autoBy && s.view.Fleet {
-		err = f.noteRequest(ctx)
+		err = f.updateRunAfterRequest(ctx)
 	}
 	if err == nil {
 		f.wakeAll(ctx, s.view.Members)

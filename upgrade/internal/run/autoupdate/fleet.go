@@ -22,9 +22,9 @@ const fleetKey = "feed-memory"
 // so it cannot drop all that it does not know.
 const maxUnlisted = 64
 
-// fleetMemory replaces the same fields of memory in a fleet, whose machines are short-lived and may be copies from
+// fleetState replaces the same fields of memory in a fleet, whose machines are short-lived and may be copies from
 // another fleet. Fields of later versions are kept.
-type fleetMemory struct {
+type fleetState struct {
 	Seen     map[string]time.Time `json:"seen"`
 	Notified []string             `json:"notified"`
 
@@ -32,23 +32,23 @@ type fleetMemory struct {
 	rev    tracking.Revision
 }
 
-// loadFleetMemory reads the value. The error is a refusal.
-func (f *Follower) loadFleetMemory(ctx context.Context) (m fleetMemory, err error) {
+// loadFleetState reads the value. The error is a refusal.
+func (f *Follower) loadFleetState(ctx context.Context) (m fleetState, err error) {
 	data, rev, err := f.c.Tracking.Load(ctx, fleetKey)
 	if err != nil {
 		return m, record.Unavailable(err)
 	}
 	if json.Unmarshal(data, &m.fields) != nil || json.Unmarshal(data, &m) != nil {
-		m = fleetMemory{} // to start over only delays a release, and repeats a notice
+		m = fleetState{} // to start over only delays a release, and repeats a notice
 	}
 	m.rev = rev
 	return m, nil
 }
 
-// editFleetMemory writes what edit makes of the value, if that reports a change. After a failure the next round finds
+// editFleetState writes what edit makes of the value, if that reports a change. After a failure the next round finds
 // the same change due.
-func (f *Follower) editFleetMemory(ctx context.Context, edit func(*fleetMemory) bool) {
-	m, err := f.loadFleetMemory(ctx)
+func (f *Follower) editFleetState(ctx context.Context, edit func(*fleetState) bool) {
+	m, err := f.loadFleetState(ctx)
 	if err == nil && edit(&m) {
 		data, _ := json.Marshal(m)
 		_ = json.Unmarshal(data, &m.fields)
@@ -56,14 +56,14 @@ func (f *Follower) editFleetMemory(ctx context.Context, edit func(*fleetMemory) 
 		_, err = f.c.Tracking.Swap(ctx, fleetKey, m.rev, data)
 	}
 	if errors.Is(err, tracking.ErrConflict) {
-		f.editFleetMemory(ctx, edit)
+		f.editFleetState(ctx, edit)
 	} else if err != nil && ctx.Err() == nil {
 		f.c.Log.Warn("cannot record the releases and notifications of the fleet, retrying", "error", err)
 	}
 }
 
-// see brings Seen up to date with the feed of s, and reports whether that has changed it.
-func (m *fleetMemory) see(s *survey) (changed bool) {
+// updateSeen brings Seen up to date with the feed of s, and reports whether that has changed it.
+func (m *fleetState) updateSeen(s *survey) (changed bool) {
 	seen, unlisted := s.firstSeen(m.Seen), maps.Clone(m.Seen)
 	maps.DeleteFunc(unlisted, func(key string, _ time.Time) bool {
 		version, _, _ := strings.Cut(key, " ")

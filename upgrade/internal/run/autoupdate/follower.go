@@ -86,9 +86,9 @@ type Follower struct {
 	absentSince time.Time // of the member that should download
 
 	mu       sync.Mutex
-	recalled bool // this machine's file was read
+	loaded   bool // this machine's file was read
 	stored   bool // and has signed
-	memory   memory
+	local    localState
 	signed   *feed.Signed
 	etag     string
 	nextPoll time.Time
@@ -115,7 +115,7 @@ func New(c Config) *Follower {
 // Follows reports whether this member has a feed.
 func (f *Follower) Follows() bool { return f.c.Location != "" }
 
-func (f *Follower) usable() error {
+func (f *Follower) checkEnabled() error {
 	if f.c.Disabled != nil {
 		return &api.Refusal{Kind: api.Unsupported, Reason: reasons.NoFeed, Member: f.c.Self,
 			Message: "this server follows no feed, because its upgrades are disabled: " + f.c.Disabled.Error(),
@@ -157,7 +157,7 @@ func (f *Follower) Run(ctx context.Context) {
 	// A server that starts has other work, and one that crashes again and again must not flood the source.
 	pause := min(f.c.Interval, roundPause)
 	f.mu.Lock()
-	f.recall()
+	f.loadLocal()
 	f.nextPoll = time.Now().Add(jitter(pause))
 	if due := f.own.CheckedAt.Add(f.c.Interval); due.After(f.nextPoll) && time.Until(due) <= f.c.Interval {
 		f.nextPoll = due
@@ -187,7 +187,7 @@ func jitter(d time.Duration) time.Duration { return d + rand.N(d/10+1) }
 func (f *Follower) round(loop context.Context) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(loop, roundTimeout)
 	defer cancel()
-	s, err := f.glance(ctx)
+	s, err := f.loopSurvey(ctx)
 	if err != nil {
 		return 0, err
 	}
@@ -195,25 +195,25 @@ func (f *Follower) round(loop context.Context) (time.Duration, error) {
 		limited, cancel := wait.Within(ctx, askTimeout)
 		f.poll(limited)
 		cancel()
-		if s, err = f.glance(ctx); err != nil {
+		if s, err = f.loopSurvey(ctx); err != nil {
 			return 0, err
 		}
 	}
-	f.tendWorker(loop, s.shared.Download)
-	polls := f.polls(s)
+	f.reconcileWorker(loop, s.shared.Download)
+	polls := f.shouldPoll(s)
 	if polls && f.pollDue() {
 		f.poll(ctx)
-		if s, err = f.glance(ctx); err != nil {
+		if s, err = f.loopSurvey(ctx); err != nil {
 			return 0, err
 		}
 	}
-	f.noteSeen(ctx, s)
+	f.updateFirstSeen(ctx, s)
 	status := f.status(s)
 	f.last.Store(&status)
 	if s.view.Leads() {
 		err = f.lead(ctx, s)
 	}
-	if s.view.Leads() || polls && s.leader() == nil {
+	if s.view.Leads() || polls && s.leaderFeed() == nil {
 		f.notify(ctx, s, status)
 	}
 	next := min(f.c.Interval, roundPause*time.Duration(max(1, len(s.view.Members)/10)))
@@ -223,9 +223,9 @@ func (f *Follower) round(loop context.Context) (time.Duration, error) {
 	return next, err
 }
 
-// polls reports whether it is this member's job to ask the source.
-func (f *Follower) polls(s *survey) bool {
-	switch leader := s.leader(); {
+// shouldPoll reports whether it is this member's job to ask the source.
+func (f *Follower) shouldPoll(s *survey) bool {
+	switch leader := s.leaderFeed(); {
 	case s.shared.policy.Mode == api.AutoOff:
 		return false
 	case s.view.Leads():

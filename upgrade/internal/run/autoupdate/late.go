@@ -13,7 +13,7 @@ import (
 // comes first, then those of the required releases in between, newest first. The feed only says where to look: the
 // member verifies each archive itself. The error says why the feed cannot be used.
 func (f *Follower) Detours(ctx context.Context, from, to, platform string) (archives []tracking.Archive, err error) {
-	switch sh, err := f.load(ctx); {
+	switch sh, err := f.loadShared(ctx); {
 	case err != nil:
 		return nil, err
 	case !f.Follows():
@@ -21,9 +21,9 @@ func (f *Follower) Detours(ctx context.Context, from, to, platform string) (arch
 	case sh.policy.Mode == api.AutoOff:
 		return nil, errors.New("the update policy is off")
 	case f.mayPollAgain():
-		f.pollSoon(ctx)
+		f.pollNow(ctx)
 	}
-	known, _ := f.known()
+	known, _ := f.currentFeed()
 	target, x := known.Find(to), facts{feed: known, versions: []string{from}}
 	if problem := f.Report().Problem; target == nil && problem != nil {
 		return nil, errors.New(problem.Message)
@@ -39,7 +39,7 @@ func (f *Follower) Detours(ctx context.Context, from, to, platform string) (arch
 	}
 	add(*target, to)
 	for _, r := range known.Releases {
-		if r.Required && r.Withdrawn == "" && r.Counter < target.Counter && x.forward(r) {
+		if r.Required && r.Withdrawn == "" && r.Counter < target.Counter && x.isUpgrade(r) {
 			add(r, r.Version)
 		}
 	}

@@ -15,9 +15,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
 )
 
-// memory is what this machine keeps of the feed. It is not in the journal: earlier versions drop there what they do
+// localState is what this machine keeps of the feed. It is not in the journal: earlier versions drop there what they do
 // not know, and a server in a container may not be able to write it.
-type memory struct {
+type localState struct {
 	File      []byte               `json:"file"`       // the newest feed that was seen
 	Seen      map[string]time.Time `json:"seen"`       // as firstSeen returns it
 	CheckedAt time.Time            `json:"checked_at"` // when the source last gave a good one
@@ -34,42 +34,42 @@ func seenKey(r feed.Release) string {
 	return fmt.Sprintf("%s %x", r.Version, h.Sum(nil)[:8])
 }
 
-func memoryPath(dir string) string { return filepath.Join(dir, "feed.json") }
+func statePath(dir string) string { return filepath.Join(dir, "feed.json") }
 
-// recall reads this machine's file, once, and forgets the feed if the operator has removed it. mu is held.
-func (f *Follower) recall() {
-	if _, err := os.Stat(memoryPath(f.c.Dir)); f.stored && errors.Is(err, fs.ErrNotExist) {
-		f.signed, f.memory.File, f.stored, f.etag = nil, nil, false, ""
+// loadLocal reads this machine's file, once, and forgets the feed if the operator has removed it. mu is held.
+func (f *Follower) loadLocal() {
+	if _, err := os.Stat(statePath(f.c.Dir)); f.stored && errors.Is(err, fs.ErrNotExist) {
+		f.signed, f.local.File, f.stored, f.etag = nil, nil, false, ""
 	}
-	if f.recalled || f.c.Dir == "" {
+	if f.loaded || f.c.Dir == "" {
 		return
 	}
-	f.recalled = true
-	data, err := os.ReadFile(memoryPath(f.c.Dir))
+	f.loaded = true
+	data, err := os.ReadFile(statePath(f.c.Dir))
 	if err == nil {
-		err = json.Unmarshal(data, &f.memory)
+		err = json.Unmarshal(data, &f.local)
 	}
-	if err == nil && len(f.memory.File) > 0 {
-		f.signed, err = feed.Open(f.memory.File, f.c.Product, f.c.Keys)
+	if err == nil && len(f.local.File) > 0 {
+		f.signed, err = feed.Open(f.local.File, f.c.Product, f.c.Keys)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		f.c.Log.Warn("cannot use the last seen feed, discarding its serial", "file", memoryPath(f.c.Dir), "error", err)
-		f.memory = memory{Notified: f.memory.Notified}
+		f.c.Log.Warn("cannot use the last seen feed, discarding its serial", "file", statePath(f.c.Dir), "error", err)
+		f.local = localState{Notified: f.local.Notified}
 	}
-	f.own.CheckedAt, f.stored = f.memory.CheckedAt, f.signed != nil
+	f.own.CheckedAt, f.stored = f.local.CheckedAt, f.signed != nil
 }
 
-// remember writes this machine's file. mu is held.
-func (f *Follower) remember() error {
+// saveLocal writes this machine's file. mu is held.
+func (f *Follower) saveLocal() error {
 	if f.c.Dir == "" {
 		return errNoDir
 	}
-	data, err := json.Marshal(f.memory)
+	data, err := json.Marshal(f.local)
 	if err == nil {
 		err = os.MkdirAll(f.c.Dir, 0o700)
 	}
 	if err == nil {
-		err = durable.WriteFile(memoryPath(f.c.Dir), data, 0o600)
+		err = durable.WriteFile(statePath(f.c.Dir), data, 0o600)
 	}
 	if err != nil {
 		f.c.Log.Warn("cannot store the feed, the next start forgets its serial", "error", err)
@@ -88,9 +88,9 @@ func (f *Follower) accept(file []byte, seen map[string]time.Time) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.recall()
+	f.loadLocal()
 	if f.signed != nil {
-		if err := s.Follows(f.signed, memoryPath(f.c.Dir)); err != nil {
+		if err := s.Follows(f.signed, statePath(f.c.Dir)); err != nil {
 			return err
 		}
 	}
@@ -98,37 +98,37 @@ func (f *Follower) accept(file []byte, seen map[string]time.Time) error {
 	for _, r := range s.Releases {
 		key := seenKey(r)
 		// The later time wins: one of the two members may have missed a pause, or have a library that counts it.
-		at := latestOf(f.memory.Seen[key], seen[key])
-		if f.signed != nil && f.signed.Serial != s.Serial && f.memory.Seen[key].IsZero() && !at.IsZero() {
+		at := latestOf(f.local.Seen[key], seen[key])
+		if f.signed != nil && f.signed.Serial != s.Serial && f.local.Seen[key].IsZero() && !at.IsZero() {
 			at = latestOf(at, s.Issued)
 		}
 		if !at.IsZero() && !r.Paused {
 			first[key] = at
 		}
 	}
-	if changed := f.signed == nil || f.signed.Serial != s.Serial || !maps.Equal(first, f.memory.Seen); changed || !f.stored {
-		f.signed, f.memory.File, f.memory.Seen = s, s.File, first
-		f.stored = f.remember() == nil
+	if changed := f.signed == nil || f.signed.Serial != s.Serial || !maps.Equal(first, f.local.Seen); changed || !f.stored {
+		f.signed, f.local.File, f.local.Seen = s, s.File, first
+		f.stored = f.saveLocal() == nil
 	}
 	return nil
 }
 
 // Withdrawn says why the maintainer has withdrawn a version; "" if that is not known to be so.
 func (f *Follower) Withdrawn(version string) string {
-	if list, _ := f.known(); list.Find(version) != nil {
+	if list, _ := f.currentFeed(); list.Find(version) != nil {
 		return list.Find(version).Withdrawn
 	}
 	return ""
 }
 
-// known returns the newest feed here, which may be nil, and when its releases were first seen. Neither is changed later.
-func (f *Follower) known() (*feed.Feed, map[string]time.Time) {
+// currentFeed returns the newest feed here, which may be nil, and when its releases were first seen. Neither is changed later.
+func (f *Follower) currentFeed() (*feed.Feed, map[string]time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.recall(); f.signed == nil {
+	if f.loadLocal(); f.signed == nil {
 		return nil, nil
 	}
-	return &f.signed.Feed, f.memory.Seen
+	return &f.signed.Feed, f.local.Seen
 }
 
 // Copy returns the address of the feed, without credentials, and the newest copy that this machine has verified.
@@ -139,14 +139,14 @@ func (f *Follower) Copy() (address string, verified *feed.Signed) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.recall()
+	f.loadLocal()
 	return f.source.String(), f.signed
 }
 
 // ReadCopy returns the feed that a Follower has stored in dir, without verifying it; nil if none can be read.
 func ReadCopy(dir string) []byte {
-	var m memory
-	data, err := os.ReadFile(memoryPath(dir))
+	var m localState
+	data, err := os.ReadFile(statePath(dir))
 	if err != nil || json.Unmarshal(data, &m) != nil || len(m.File) == 0 {
 		return nil
 	}

@@ -26,7 +26,7 @@ func (s *survey) notices(product string, status api.StatusFeed) (all []api.Notic
 	if status.Latest != "" {
 		add("release.available", status.Latest, "", "", status.Latest+" is available")
 	}
-	if r := s.withdrawn(); r != nil {
+	if r := s.runningWithdrawn(); r != nil {
 		add("release.withdrawn", r.Version, reasons.Withdrawn, "", status.Withdrawn+"; it runs here")
 	}
 	// A source that is down for a moment wakes nobody.
@@ -42,10 +42,10 @@ func (s *survey) notices(product string, status api.StatusFeed) (all []api.Notic
 	if w != nil && w.Reason == reasons.RequiredFirst && len(s.newer()) > 0 { // also in place of release.available
 		add("auto.stopped", s.newer()[0].Version, w.Reason, "", w.Message+". Next: "+w.Do)
 	} else if w != nil && w.Reason == reasons.TriedBefore {
-		if version := s.heldBack(); version != "" && acts(status.Policy) {
+		if version := s.newestAutoExcluded(); version != "" && autoDownloads(status.Policy) {
 			add("auto.stopped", version, w.Reason, "", w.Message+". Next: "+w.Do)
 		}
-	} else if w != nil && acts(status.Policy) && (situation.FeedBlocked(status) != nil ||
+	} else if w != nil && autoDownloads(status.Policy) && (situation.FeedBlocked(status) != nil ||
 		w == s.answers[s.view.Self].Feed.Obstacle || failed && w == s.shared.Download.Failed) {
 		add("auto.stopped", status.Latest, w.Reason, "", w.Message)
 	}
@@ -56,18 +56,18 @@ func (s *survey) notices(product string, status api.StatusFeed) (all []api.Notic
 func (f *Follower) notify(ctx context.Context, s *survey, status api.StatusFeed) {
 	for _, n := range s.notices(f.c.Product, status) {
 		f.mu.Lock()
-		told := slices.Contains(f.memory.Notified, n.ID)
+		sent := slices.Contains(f.local.Notified, n.ID)
 		if f.mu.Unlock(); s.view.Fleet {
-			told = slices.Contains(s.fleet.Notified, n.ID)
+			sent = slices.Contains(s.fleet.Notified, n.ID)
 		}
-		if told || !f.c.Notices.Send(ctx, n) {
+		if sent || !f.c.Notices.Send(ctx, n) {
 			continue
 		}
 		f.mu.Lock()
-		f.memory.Notified = withNotice(f.memory.Notified, n.ID)
-		_ = f.remember()
+		f.local.Notified = withNotice(f.local.Notified, n.ID)
+		_ = f.saveLocal()
 		if f.mu.Unlock(); s.view.Fleet {
-			f.editFleetMemory(ctx, func(m *fleetMemory) bool {
+			f.editFleetState(ctx, func(m *fleetState) bool {
 				m.Notified = withNotice(m.Notified, n.ID)
 				return true
 			})

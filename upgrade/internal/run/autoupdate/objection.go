@@ -21,7 +21,7 @@ const (
 //
 // The leader first polls the source, unless other members are waiting for it. A source that fails stops no run.
 func (f *Follower) Confirm(ctx context.Context, v decide.View) bool {
-	sh, err := f.load(ctx)
+	sh, err := f.loadShared(ctx)
 	if own := f.Report(); err == nil && v.Leads() && (len(v.Run.Turns) == 0 || v.Alone()) && own != nil &&
 		own.Problem == nil && time.Since(own.CheckedAt) >= confirmAge && sh.policy.Mode != api.AutoOff {
 		limited, cancel := wait.Within(ctx, confirmTimeout)
@@ -39,7 +39,7 @@ func (f *Follower) Confirm(ctx context.Context, v decide.View) bool {
 }
 
 // objection returns why the automatic run of v may no longer restart members; nil if nothing new is against it.
-func (f *Follower) objection(v decide.View, sh shared) *tracking.Waiting {
+func (f *Follower) objection(v decide.View, sh sharedState) *tracking.Waiting {
 	version := v.Run.Archive.Version
 	switch withdrawn := f.Withdrawn(version); {
 	case !v.Automatic():
@@ -52,7 +52,7 @@ func (f *Follower) objection(v decide.View, sh shared) *tracking.Waiting {
 }
 
 // stopRun cancels or pauses the run of v if there is an objection, and reports whether that run has changed.
-func (f *Follower) stopRun(ctx context.Context, v decide.View, sh shared) (changed bool, err error) {
+func (f *Follower) stopRun(ctx context.Context, v decide.View, sh sharedState) (changed bool, err error) {
 	why := f.objection(v, sh)
 	if why == nil {
 		return false, nil
@@ -70,10 +70,10 @@ func (f *Follower) stopRun(ctx context.Context, v decide.View, sh shared) (chang
 	return changed, err
 }
 
-// noteRequest writes the run after an operator has changed the shared value. That stops an automatic run which the
+// updateRunAfterRequest writes the run after an operator has changed the shared value. That stops an automatic run which the
 // policy no longer permits. In a fleet it also lets the members detect the loss of the change, which was written first.
-func (f *Follower) noteRequest(ctx context.Context) error {
-	sh, err := f.load(ctx)
+func (f *Follower) updateRunAfterRequest(ctx context.Context) error {
+	sh, err := f.loadShared(ctx)
 	if err != nil {
 		return err
 	}

@@ -25,8 +25,10 @@ const (
 
 func minAge(p api.FeedPolicy) time.Duration { return max(p.MinAge, 0) }
 
-// acts reports whether the cluster stages releases by itself.
-func acts(p api.FeedPolicy) bool { return p.Mode == api.AutoDownload || p.Mode == api.AutoInstall }
+// autoDownloads reports whether the cluster stages releases by itself.
+func autoDownloads(p api.FeedPolicy) bool {
+	return p.Mode == api.AutoDownload || p.Mode == api.AutoInstall
+}
 
 func checkPolicy(p api.FeedPolicy) (err error) {
 	switch {
@@ -42,7 +44,7 @@ func checkPolicy(p api.FeedPolicy) (err error) {
 		return errors.New("waves, zones and their limits apply to automatic runs, which require the mode install")
 	case p.Mode != api.AutoInstall && p.RetryRolledBack:
 		return errors.New("retrying rolled-back releases applies to automatic runs, which require the mode install")
-	case !acts(p) && (p.Only != "" || p.MinAge != 0 || p.Wariness != nil):
+	case !autoDownloads(p) && (p.Only != "" || p.MinAge != 0 || p.Wariness != nil):
 		return errors.New("largest step, minimum age and wariness apply only in the modes download and install")
 	case p.Channel != "":
 		return feed.CheckChannel(p.Channel)
@@ -52,7 +54,7 @@ func checkPolicy(p api.FeedPolicy) (err error) {
 
 // SetPolicy implements api.Feed.
 func (f *Follower) SetPolicy(ctx context.Context, p api.FeedPolicy) (api.FeedPolicy, error) {
-	if err := f.usable(); err != nil {
+	if err := f.checkEnabled(); err != nil {
 		return p, err
 	}
 	err := checkPolicy(p)
@@ -75,12 +77,12 @@ func (f *Follower) SetPolicy(ctx context.Context, p api.FeedPolicy) (api.FeedPol
 		return p, err
 	}
 	// To do less must be possible while a member is down. The record has this key by then.
-	if acts(p) || s.shared.rev == "" {
+	if autoDownloads(p) || s.shared.rev == "" {
 		if err := f.c.Peers.RequireFeed(ctx, s.view, p); err != nil {
 			return p, err
 		}
 	}
-	err = f.update(ctx, func(sh *shared) (bool, error) {
+	err = f.updateShared(ctx, func(sh *sharedState) (bool, error) {
 		stored := p
 		stored.RetryRolledBack, sh.RetryPolicy = false, nil
 		stored.Rollout.FetchByWave, sh.FetchPolicy = false, nil
@@ -91,7 +93,7 @@ func (f *Follower) SetPolicy(ctx context.Context, p api.FeedPolicy) (api.FeedPol
 			sh.FetchPolicy = sh.Policy
 		}
 		sh.Cluster = cmp.Or(sh.Cluster, rand.Text())
-		if job := sh.Download; job.running() && (p.Mode == api.AutoOff || job.By == autoBy && !acts(p)) {
+		if job := sh.Download; job.running() && (p.Mode == api.AutoOff || job.By == autoBy && !autoDownloads(p)) {
 			job.Failed = waiting(reasons.DownloadFailed, "request it again: latest", "the download was cancelled by the policy %s", p.Mode)
 		} else if job != nil && job.Failed != nil {
 			job.Failed.Until = time.Time{}
@@ -99,7 +101,7 @@ func (f *Follower) SetPolicy(ctx context.Context, p api.FeedPolicy) (api.FeedPol
 		return true, nil
 	})
 	if err == nil {
-		err = f.noteRequest(ctx)
+		err = f.updateRunAfterRequest(ctx)
 	}
 	if err != nil {
 		return p, err

@@ -37,7 +37,7 @@ func (f *Follower) poll(ctx context.Context) {
 		return
 	}
 	f.mu.Lock()
-	f.recall()
+	f.loadLocal()
 	etag := f.etag
 	f.mu.Unlock()
 	file, etag, err := f.source.Feed(ctx, etag)
@@ -52,8 +52,8 @@ func (f *Follower) poll(ctx context.Context) {
 	now, before := time.Now(), f.own.Problem
 	f.own.CheckedAt, f.nextPoll = now.UTC(), now.Add(jitter(f.c.Interval))
 	if f.own.CacheAge = f.source.CacheAge(); err == nil {
-		f.own.Problem, f.own.Failures, f.etag, f.memory.CheckedAt = nil, 0, etag, now.UTC()
-		f.stored = f.stored && f.remember() == nil
+		f.own.Problem, f.own.Failures, f.etag, f.local.CheckedAt = nil, 0, etag, now.UTC()
+		f.stored = f.stored && f.saveLocal() == nil
 		return
 	}
 	problem := asWaiting(err)
@@ -89,7 +89,7 @@ func (f *Follower) Report() *api.PeerFeed {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.recall()
+	f.loadLocal()
 	own := f.own
 	if own.Received = f.received.Load(); f.signed != nil {
 		own.Serial = f.signed.Serial
@@ -99,20 +99,20 @@ func (f *Follower) Report() *api.PeerFeed {
 
 // Signed implements api.Feed.
 func (f *Follower) Signed(ctx context.Context, fresh bool) (api.SignedFeed, error) {
-	if err := f.usable(); err != nil {
+	if err := f.checkEnabled(); err != nil {
 		return api.SignedFeed{}, err
 	}
 	if fresh {
-		f.pollSoon(ctx)
+		f.pollNow(ctx)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.recall()
-	return api.SignedFeed{File: f.memory.File, Seen: f.memory.Seen}, nil
+	f.loadLocal()
+	return api.SignedFeed{File: f.local.File, Seen: f.local.Seen}, nil
 }
 
-// pollSoon is poll for somebody who waits.
-func (f *Follower) pollSoon(ctx context.Context) {
+// pollNow is poll for somebody who waits.
+func (f *Follower) pollNow(ctx context.Context) {
 	ctx, cancel := wait.Within(ctx, askTimeout)
 	defer cancel()
 	f.poll(ctx)
@@ -125,18 +125,18 @@ func (f *Follower) refresh(ctx context.Context) (*survey, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !s.view.Leads() && s.leader() != nil && !f.c.Peers.Relayed() {
-		asked := f.take(ctx, s, s.leaderID(), true)
-		if s, err = f.survey(ctx); err != nil || asked && s.leader() != nil && s.leader().Problem == nil && s.feed != nil {
+	if !s.view.Leads() && s.leaderFeed() != nil && !f.c.Peers.Relayed() {
+		asked := f.fetchFromPeer(ctx, s, s.leaderID(), true)
+		if s, err = f.survey(ctx); err != nil || asked && s.leaderFeed() != nil && s.leaderFeed().Problem == nil && s.feed != nil {
 			return s, err
 		}
 	}
-	f.pollSoon(ctx)
+	f.pollNow(ctx)
 	return f.survey(ctx)
 }
 
-// take gets the feed of another member, and reports whether that is a good one.
-func (f *Follower) take(ctx context.Context, s *survey, id string, fresh bool) bool {
+// fetchFromPeer gets the feed of another member, and reports whether that is a good one.
+func (f *Follower) fetchFromPeer(ctx context.Context, s *survey, id string, fresh bool) bool {
 	limit := 2 * time.Second
 	if fresh {
 		limit += askTimeout
@@ -147,8 +147,8 @@ func (f *Follower) take(ctx context.Context, s *survey, id string, fresh bool) b
 	got, err := f.c.Peers.Feed(ctx, m, fresh)
 	if err == nil && len(got.File) > 0 {
 		if err = f.accept(got.File, got.Seen); err != nil {
-			s.distrust = asWaiting(err)
-			s.distrust.Message = "as " + id + " reports it, " + s.distrust.Message
+			s.peerFeedProblem = asWaiting(err)
+			s.peerFeedProblem.Message = "as " + id + " reports it, " + s.peerFeedProblem.Message
 		}
 	}
 	return err == nil
@@ -156,22 +156,22 @@ func (f *Follower) take(ctx context.Context, s *survey, id string, fresh bool) b
 
 // Available implements api.Feed.
 func (f *Follower) Available(ctx context.Context, fresh bool) (api.StatusFeed, error) {
-	if err := f.usable(); err != nil {
+	if err := f.checkEnabled(); err != nil {
 		return api.StatusFeed{}, err
 	}
-	look := f.survey
+	gather := f.survey
 	if fresh {
-		look = f.refresh
+		gather = f.refresh
 	}
-	s, err := look(ctx)
+	s, err := gather(ctx)
 	if err != nil {
 		return api.StatusFeed{}, err
 	}
 	status := f.status(s)
 	for _, r := range s.newer() {
-		why := cmp.Or(s.unfit(r), s.lostVariant(r))
-		if acts(s.shared.policy) {
-			why = s.held(r)
+		why := cmp.Or(s.whyNotLatest(r), s.lostVariant(r))
+		if autoDownloads(s.shared.policy) {
+			why = s.whyNotAutomatic(r)
 		}
 		status.Releases = append(status.Releases, api.FeedRelease{
 			Version: r.Version, Published: r.Published, Notes: r.Notes, Required: r.Required, Waiting: why,

@@ -35,8 +35,8 @@ func (a attempts) equal(b attempts) bool {
 	return slices.Equal(a.Runs, b.Runs) && a.Ended.Equal(b.Ended) && a.Cause == b.Cause
 }
 
-func (x *facts) noteAttempt(version string, c cause, ended time.Time) {
-	version = x.listed(version)
+func (x *facts) addAttempt(version string, c cause, ended time.Time) {
+	version = x.feedSpelling(version)
 	a := x.attempts[version]
 	a.corrected = latestOf(a.corrected, x.clock.Correct(ended))
 	if a.Cause = max(a.Cause, c); ended.After(a.Ended) {
@@ -48,11 +48,11 @@ func (x *facts) noteAttempt(version string, c cause, ended time.Time) {
 	x.attempts[version] = a
 }
 
-// noteRun counts a run that has ended. Runs are noted the oldest first.
-func (x *facts) noteRun(e tracking.Ending) {
+// addRun counts a run that has ended. Runs are noted the oldest first.
+func (x *facts) addRun(e tracking.Ending) {
 	if e.Kind == tracking.KindRollback {
-		if x.noteAttempt(e.From, rolledBack, e.Ended); !decide.IsAutomatic(e.By) || e.Result == tracking.EndCancelled {
-			x.noteAttempt(e.From, byOperator, e.Ended)
+		if x.addAttempt(e.From, rolledBack, e.Ended); !decide.IsAutomatic(e.By) || e.Result == tracking.EndCancelled {
+			x.addAttempt(e.From, byOperator, e.Ended)
 		}
 		return
 	}
@@ -66,53 +66,53 @@ func (x *facts) noteRun(e tracking.Ending) {
 	} else if e.Result != tracking.EndFinished {
 		c = runFailed
 	}
-	x.noteAttempt(e.To, c, e.Ended)
+	x.addAttempt(e.To, c, e.Ended)
 }
 
-// recallOutcomes adds the rollbacks that the members of a fleet remember. The history may have lost them.
-func (x *facts) recallOutcomes() {
+// addFleetRollbacks adds the rollbacks that the members of a fleet remember. The history may have lost them.
+func (x *facts) addFleetRollbacks() {
 	for _, o := range decide.Outcomes(x.run) {
-		if version := x.listed(o.Version); o.BackTo != "" {
+		if version := x.feedSpelling(o.Version); o.BackTo != "" {
 			x.tried[version] = cmp.Or(x.tried[version], "was rolled back")
-			if x.noteAttempt(version, rolledBack, o.At); !o.Automatic {
-				x.noteAttempt(version, byOperator, o.At)
+			if x.addAttempt(version, rolledBack, o.At); !o.Automatic {
+				x.addAttempt(version, byOperator, o.At)
 			}
 		}
 	}
 }
 
-// noteMember takes the local rollbacks of a member into account.
-func (x *facts) noteMember(r api.PeerReport) {
+// addLocalRollbacks takes the local rollbacks of a member into account.
+func (x *facts) addLocalRollbacks(r api.PeerReport) {
 	b := r.Setback
 	for _, version := range r.Failed {
 		if version != b.Version {
-			x.noteAttempt(version, byOperator, time.Time{})
+			x.addAttempt(version, byOperator, time.Time{})
 		}
 	}
 	if b.Excused {
-		x.noteAttempt(b.Version, excused, b.At)
+		x.addAttempt(b.Version, excused, b.At)
 	} else if b.Version != "" {
-		x.noteAttempt(b.Version, rolledBack, b.At)
+		x.addAttempt(b.Version, rolledBack, b.At)
 	}
 }
 
-// retries reports whether version was tried, and gets another automatic try.
-func (x *facts) retries(version string) bool {
+// mayRetry reports whether version was tried, and gets another automatic try.
+func (x *facts) mayRetry(version string) bool {
 	a := x.attempts[version]
 	allowed := a.Cause == excused || a.Cause == rolledBack && x.shared.policy.RetryRolledBack
 	return allowed && x.tried[version] != "" && len(a.Runs) < decide.MaxTries
 }
 
-// barred says why version is not tried again; "" if it may be tried.
-func (x *facts) barred(version string) string {
-	if x.retries(version) {
+// whyNotRetried says why version is not tried again; "" if it may be tried.
+func (x *facts) whyNotRetried(version string) string {
+	if x.mayRetry(version) {
 		return ""
 	}
 	return x.tried[version]
 }
 
-// tryAgain returns the command that installs a version that is barred.
-func tryAgain(version string) string {
+// retryCommand returns the command that installs a version that is barred.
+func retryCommand(version string) string {
 	return "latest --version " + version + " --skip-check " + precheck.FailedBefore
 }
 
@@ -120,7 +120,7 @@ func tryAgain(version string) string {
 func (x *facts) retryWait(version string) *tracking.Waiting {
 	a := x.attempts[version]
 	due := latestOf(a.corrected, x.clock.Correct(a.Ended)).Add(decide.RetryGap)
-	if !x.retries(version) || !due.After(x.now) {
+	if !x.mayRetry(version) || !due.After(x.now) {
 		return nil
 	}
 	because, do := "the previous binary failed in the same way", "to try it now: latest"
@@ -131,29 +131,29 @@ func (x *facts) retryWait(version string) *tracking.Waiting {
 		version, x.tried[version], len(a.Runs)+1, decide.MaxTries, because))
 }
 
-// skips returns the checks that an automatic run of version skips.
-func (x *facts) skips(version string) []string {
-	if x.retries(version) {
+// checksToSkip returns the checks that an automatic run of version checksToSkip.
+func (x *facts) checksToSkip(version string) []string {
+	if x.mayRetry(version) {
 		return []string{precheck.FailedBefore}
 	}
 	return nil
 }
 
-// resumes reports whether a retry would complete the upgrade that has left the members on two versions.
-func (x *facts) resumes() bool {
+// retryCompletesUpgrade reports whether a retry would complete the upgrade that has left the members on two versions.
+func (x *facts) retryCompletesUpgrade() bool {
 	for _, r := range x.newer() {
-		if len(x.versions) == 2 && slices.Contains(x.versions, r.Version) && x.retries(r.Version) {
-			why := x.held(r)
+		if len(x.versions) == 2 && slices.Contains(x.versions, r.Version) && x.mayRetry(r.Version) {
+			why := x.whyNotAutomatic(r)
 			return why == nil || !why.Until.IsZero()
 		}
 	}
 	return false
 }
 
-// heldBack returns the newest release that is barred although no operator has decided so; "" if there is none.
-func (s *survey) heldBack() string {
+// newestAutoExcluded returns the newest release that is barred although no operator has decided so; "" if there is none.
+func (s *survey) newestAutoExcluded() string {
 	for _, r := range s.newer() {
-		if why, c := s.unfit(r), s.attempts[r.Version].Cause; why != nil && why.Reason == reasons.TriedBefore {
+		if why, c := s.whyNotLatest(r), s.attempts[r.Version].Cause; why != nil && why.Reason == reasons.TriedBefore {
 			if c == 0 || c == byOperator {
 				return ""
 			}

@@ -17,8 +17,8 @@ import (
 // recordKey is that of shared in the record. Earlier versions leave it alone.
 const recordKey = "feed"
 
-// shared is what all members know. Fields of later versions are kept.
-type shared struct {
+// sharedState is what all members know. Fields of later versions are kept.
+type sharedState struct {
 	Format   int               `json:"format"`
 	Cluster  string            `json:"cluster"` // random; it gives the place in a roll-out, and never leaves the cluster
 	Policy   json.RawMessage   `json:"policy"`
@@ -53,7 +53,7 @@ type job struct {
 
 func (j *job) running() bool { return j != nil && j.Run == "" && j.Failed == nil }
 
-func decodeShared(data []byte) (s shared) {
+func decodeShared(data []byte) (s sharedState) {
 	s.policy.Mode = api.AutoNotify
 	if len(data) == 0 {
 		return s
@@ -78,7 +78,7 @@ func decodeShared(data []byte) (s shared) {
 	return s
 }
 
-func (s shared) encode() ([]byte, error) {
+func (s sharedState) encode() ([]byte, error) {
 	if s.Format > tracking.Format {
 		return nil, tracking.ErrFormat
 	}
@@ -94,21 +94,21 @@ func (s shared) encode() ([]byte, error) {
 	return json.Marshal(fields)
 }
 
-// load reads the shared value. The error is a refusal.
-func (f *Follower) load(ctx context.Context) (shared, error) {
+// loadShared reads the shared value. The error is a refusal.
+func (f *Follower) loadShared(ctx context.Context) (sharedState, error) {
 	data, rev, err := f.c.Tracking.Load(ctx, recordKey)
 	if err != nil {
-		return shared{}, record.Unavailable(err)
+		return sharedState{}, record.Unavailable(err)
 	}
 	s := decodeShared(data)
 	s.rev = rev
 	return s, nil
 }
 
-// update writes what edit makes of the shared value, if that reports a change. edit may be called many times.
-func (f *Follower) update(ctx context.Context, edit func(*shared) (changed bool, err error)) error {
+// updateShared writes what edit makes of the shared value, if that reports a change. edit may be called many times.
+func (f *Follower) updateShared(ctx context.Context, edit func(*sharedState) (changed bool, err error)) error {
 	for {
-		s, err := f.load(ctx)
+		s, err := f.loadShared(ctx)
 		if err != nil {
 			return err
 		}

@@ -18,11 +18,11 @@ import (
 // A survey is the facts, and where they come from.
 type survey struct {
 	facts
-	view     decide.View
-	answers  map[string]api.PeerReport // of the members that were asked, and of this one
-	reaches  string                    // the member that gets through to the source; "" if none does
-	distrust *tracking.Waiting         // why the newer feed of another member is not taken
-	fleet    fleetMemory               // zero in any other cluster
+	view            decide.View
+	answers         map[string]api.PeerReport // of the members that were asked, and of this one
+	downloader      string                    // the member that gets through to the source; "" if none does
+	peerFeedProblem *tracking.Waiting         // why the newer feed of another member is not taken
+	fleet           fleetState                // zero in any other cluster
 }
 
 func (s *survey) leaderID() string {
@@ -32,8 +32,8 @@ func (s *survey) leaderID() string {
 	return ""
 }
 
-// leader is what the leader knows of the feed; nil if it follows none, or has not answered.
-func (s *survey) leader() *api.PeerFeed { return s.answers[s.leaderID()].Feed }
+// leaderFeed is what the leaderFeed knows of the feed; nil if it follows none, or has not answered.
+func (s *survey) leaderFeed() *api.PeerFeed { return s.answers[s.leaderID()].Feed }
 
 // survey asks all members. The error is a refusal.
 func (f *Follower) survey(ctx context.Context) (*survey, error) {
@@ -41,12 +41,12 @@ func (f *Follower) survey(ctx context.Context) (*survey, error) {
 	if err != nil {
 		return nil, record.Unavailable(err)
 	}
-	return f.complete(ctx, v, f.c.Peers.Versions(ctx, v))
+	return f.buildSurvey(ctx, v, f.c.Peers.Versions(ctx, v))
 }
 
-// glance is survey for the loop. Any member but the leader asks only that one, so that the work of a large cluster
+// loopSurvey is survey for the loop. Any member but the leader asks only that one, so that the work of a large cluster
 // does not grow with the square of its size.
-func (f *Follower) glance(ctx context.Context) (*survey, error) {
+func (f *Follower) loopSurvey(ctx context.Context) (*survey, error) {
 	members, err := f.c.Cluster.Members(ctx)
 	if err != nil {
 		return nil, record.Unavailable(err)
@@ -58,13 +58,13 @@ func (f *Follower) glance(ctx context.Context) (*survey, error) {
 	if v.Run, err = f.c.Record.Run(ctx); err != nil {
 		return nil, err
 	}
-	return f.complete(ctx, v, nil)
+	return f.buildSurvey(ctx, v, nil)
 }
 
-// complete makes a survey of v and of the answers that other members have given.
-func (f *Follower) complete(ctx context.Context, v decide.View, answers map[string]api.PeerReport) (s *survey, err error) {
+// buildSurvey makes a survey of v and of the answers that other members have given.
+func (f *Follower) buildSurvey(ctx context.Context, v decide.View, answers map[string]api.PeerReport) (s *survey, err error) {
 	s = &survey{view: v, answers: map[string]api.PeerReport{}}
-	if s.shared, err = f.load(ctx); err != nil {
+	if s.shared, err = f.loadShared(ctx); err != nil {
 		return nil, err
 	}
 	history, err := f.c.Record.History(ctx)
@@ -78,10 +78,10 @@ func (f *Follower) complete(ctx context.Context, v decide.View, answers map[stri
 		return answered || !m.Healthy || v.Run.Status == tracking.Working || !m.Leader && (job == nil || job.Member != string(m.ID))
 	})))
 	s.answers[f.c.Self] = f.c.Report()
-	f.adopt(ctx, s)
+	f.adoptNewestFeed(ctx, s)
 	s.now, s.clock, s.run = f.c.Clock.Now(), f.c.Clock, v.Run
-	if s.feed, s.seen = f.known(); v.Fleet {
-		if s.fleet, err = f.loadFleetMemory(ctx); err != nil {
+	if s.feed, s.seen = f.currentFeed(); v.Fleet {
+		if s.fleet, err = f.loadFleetState(ctx); err != nil {
 			return nil, err
 		}
 		s.seen = s.fleet.Seen
@@ -90,14 +90,14 @@ func (f *Follower) complete(ctx context.Context, v decide.View, answers map[stri
 		s.machine = f.c.Machine
 	}
 	s.findSource(f.c.Interval)
-	s.countMembers()
-	s.recallRuns(history)
+	s.summarizeMembers()
+	s.collectAttempts(history)
 	s.correctTimes()
 	return s, nil
 }
 
-// adopt takes the feed of the member that has the newest.
-func (f *Follower) adopt(ctx context.Context, s *survey) {
+// adoptNewestFeed takes the feed of the member that has the newest.
+func (f *Follower) adoptNewestFeed(ctx context.Context, s *survey) {
 	newest := f.c.Self
 	for id, a := range s.answers {
 		if a.Feed != nil && a.Feed.Serial > s.answers[newest].Feed.Serial {
@@ -112,7 +112,7 @@ func (f *Follower) adopt(ctx context.Context, s *survey) {
 			f.Wake()
 		}
 	default:
-		f.take(ctx, s, newest, false)
+		f.fetchFromPeer(ctx, s, newest, false)
 	}
 }
 
@@ -120,20 +120,20 @@ func (f *Follower) adopt(ctx context.Context, s *survey) {
 // through since that began to fail.
 func (s *survey) findSource(interval time.Duration) {
 	first := s.leaderID()
-	if s.leader() == nil {
+	if s.leaderFeed() == nil {
 		first = s.view.Self
 	}
 	if s.problem = s.answers[first].Feed.Problem; s.problem == nil {
-		s.reaches = first
+		s.downloader = first
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.answers)) {
 		a := s.answers[id].Feed
 		if s.problem != nil && a != nil && a.Problem == nil && !a.CheckedAt.Before(s.problem.Since) && s.now.Sub(a.CheckedAt) < 2*interval {
-			s.problem, s.reaches = nil, id
+			s.problem, s.downloader = nil, id
 		}
 	}
 	if !s.view.Leads() { // the leader has the word of the source, and no member may stop it with a forged feed
-		s.problem = cmp.Or(s.problem, s.distrust)
+		s.problem = cmp.Or(s.problem, s.peerFeedProblem)
 	}
 	if s.feed == nil || s.problem != nil {
 		return
@@ -144,8 +144,8 @@ func (s *survey) findSource(interval time.Duration) {
 	}
 }
 
-// countMembers gathers what the members run, and whether they are at rest.
-func (s *survey) countMembers() {
+// summarizeMembers gathers what the members run, and whether they are at rest.
+func (s *survey) summarizeMembers() {
 	for _, m := range s.view.Members {
 		id := string(m.ID)
 		a, answered := s.answers[id]
@@ -154,9 +154,9 @@ func (s *survey) countMembers() {
 		}
 		// A member of a fleet that cannot catch up must not keep releases from all others.
 		if late := s.view.Fleet && s.view.Drift(id) != "" && s.view.AnyRuns(s.view.Drift(id)); a.Version != "" && !late {
-			s.versions, s.platforms = append(s.versions, s.listed(a.Version)), append(s.platforms, a.Platform)
+			s.versions, s.platforms = append(s.versions, s.feedSpelling(a.Version)), append(s.platforms, a.Platform)
 		}
-		s.floor, s.kept = max(s.floor, a.Floor), s.kept || a.Previous != ""
+		s.floor, s.hasPrevious = max(s.floor, a.Floor), s.hasPrevious || a.Previous != ""
 		switch {
 		case s.view.Fleet && a.Version == "": // it is passed over, or has only just joined
 		case !m.Healthy && !answered || s.view.Reports != nil && a.Version == "":
@@ -175,8 +175,8 @@ func (s *survey) countMembers() {
 	s.versions, s.platforms = slices.Compact(s.versions), slices.Compact(s.platforms)
 }
 
-// recallRuns gathers which versions were tried, from the record and from the journals of the members.
-func (s *survey) recallRuns(history []tracking.Ending) {
+// collectAttempts gathers which versions were tried, from the record and from the journals of the members.
+func (s *survey) collectAttempts(history []tracking.Ending) {
 	s.tried = map[string]string{}
 	maps.Copy(s.tried, s.shared.Tried)
 	s.attempts = map[string]attempts{}
@@ -189,8 +189,8 @@ func (s *survey) recallRuns(history []tracking.Ending) {
 		if e.CancelledBy == autoBy { // an objection has ended it before any member was changed
 			continue
 		}
-		if e.From, e.To = s.listed(e.From), s.listed(e.To); !e.Started.IsZero() {
-			s.noteRun(e)
+		if e.From, e.To = s.feedSpelling(e.From), s.feedSpelling(e.To); !e.Started.IsZero() {
+			s.addRun(e)
 		}
 		switch {
 		case e.Started.IsZero():
@@ -208,19 +208,19 @@ func (s *survey) recallRuns(history []tracking.Ending) {
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.answers)) {
-		s.noteMember(s.answers[id])
+		s.addLocalRollbacks(s.answers[id])
 		for _, version := range s.answers[id].Failed {
-			s.tried[s.listed(version)] = "was rolled back on " + id
+			s.tried[s.feedSpelling(version)] = "was rolled back on " + id
 		}
 	}
 	for _, r := range s.run.Fleet.Retracted {
-		s.tried[s.listed(r.Version)] = "has failed its migration"
-		s.noteAttempt(r.Version, byOperator, time.Time{})
+		s.tried[s.feedSpelling(r.Version)] = "has failed its migration"
+		s.addAttempt(r.Version, byOperator, time.Time{})
 	}
-	s.recallOutcomes()
+	s.addFleetRollbacks()
 	job, r := s.shared.Download, s.run
 	if r.Status == tracking.None && r.Reason != "" && r.CancelledBy == "" && r.Kind != tracking.KindRollback {
-		s.noteAttempt(r.Archive.Version, byOperator, time.Time{}) // an operator has unstaged the failed run
+		s.addAttempt(r.Archive.Version, byOperator, time.Time{}) // an operator has unstaged the failed run
 	}
 	if job == nil || r.Status != tracking.None || !r.Started.IsZero() || r.Archive.Version != job.Version ||
 		r.CancelledBy == decide.ByMemory {
@@ -228,12 +228,12 @@ func (s *survey) recallRuns(history []tracking.Ending) {
 	}
 	if job.Run == r.ID || job.Failed != nil && job.Failed.Reason != reasons.StoreFull { // the latter while the members fetched it
 		s.tried[job.Version] = "was unstaged by an operator"
-		s.noteAttempt(job.Version, byOperator, time.Time{})
+		s.addAttempt(job.Version, byOperator, time.Time{})
 	}
 }
 
-// listed returns a version as the feed spells it. Its binary, and so the record, may differ by a leading v.
-func (x *facts) listed(version string) string {
+// feedSpelling returns a version as the feed spells it. Its binary, and so the record, may differ by a leading v.
+func (x *facts) feedSpelling(version string) string {
 	if r := x.feed.Find(version); r != nil {
 		return r.Version
 	}
@@ -245,7 +245,7 @@ func (f *Follower) Status(ctx context.Context, v decide.View, answers map[string
 	if !f.Follows() {
 		return nil
 	}
-	s, err := f.complete(ctx, v, answers)
+	s, err := f.buildSurvey(ctx, v, answers)
 	if err != nil {
 		return &api.StatusFeed{Problem: asWaiting(err), Waiting: asWaiting(err)}
 	}
@@ -254,7 +254,7 @@ func (f *Follower) Status(ctx context.Context, v decide.View, answers map[string
 }
 
 func (f *Follower) status(s *survey) api.StatusFeed {
-	step := s.step()
+	step := s.nextStep()
 	status := api.StatusFeed{Policy: s.shared.policy, Problem: s.problem, Waiting: step.why}
 	if f.source != nil {
 		status.Source = f.source.String()
@@ -271,7 +271,7 @@ func (f *Follower) status(s *survey) api.StatusFeed {
 	if r, _ := s.latest(); r != nil {
 		status.Latest = r.Version
 	}
-	if r := s.withdrawn(); r != nil {
+	if r := s.runningWithdrawn(); r != nil {
 		status.Withdrawn = r.Version + " was withdrawn: " + r.Withdrawn
 	}
 	for _, a := range s.answers {
@@ -279,7 +279,7 @@ func (f *Follower) status(s *survey) api.StatusFeed {
 			status.CheckedAt, status.CacheAge = a.Feed.CheckedAt, a.Feed.CacheAge
 		}
 	}
-	if leader := s.leader(); status.Waiting == nil && leader != nil && step.blockedOn(leader) {
+	if leader := s.leaderFeed(); status.Waiting == nil && leader != nil && step.blockedOn(leader) {
 		status.Waiting = leader.Obstacle
 	}
 	if job := s.shared.Download; job != nil {

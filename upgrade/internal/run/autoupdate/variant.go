@@ -19,8 +19,8 @@ func (x *facts) lostVariant(r feed.Release) *tracking.Waiting {
 		}
 		lists := func(a feed.Archive) bool { return slices.Contains(a.Platforms, platform) }
 		has := func(r feed.Release) bool { return slices.ContainsFunc(r.Archives, lists) }
-		for _, runs := range x.versions {
-			if own := x.feed.Find(runs); own != nil && has(*own) || own == nil && slices.ContainsFunc(x.feed.Releases, has) {
+		for _, running := range x.versions {
+			if own := x.feed.Find(running); own != nil && has(*own) || own == nil && slices.ContainsFunc(x.feed.Releases, has) {
 				return waiting(reasons.NoPlatform, "ask the maintainer for that build; or, to accept the plain one: latest",
 					"%s has no build for %s, so the plain build would replace it, possibly for all later releases",
 					r.Version, platform)

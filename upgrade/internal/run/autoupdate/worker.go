@@ -26,8 +26,8 @@ type worker struct {
 	done   chan struct{}
 }
 
-// tendWorker sees to it that this member makes the download j if that is its job, and no other.
-func (f *Follower) tendWorker(ctx context.Context, j *job) {
+// reconcileWorker sees to it that this member makes the download j if that is its job, and no other.
+func (f *Follower) reconcileWorker(ctx context.Context, j *job) {
 	mine := j.running() && j.Member == f.c.Self
 	if w := f.worker; w != nil && mine && w.id == j.ID {
 		select {
@@ -37,7 +37,7 @@ func (f *Follower) tendWorker(ctx context.Context, j *job) {
 		}
 	}
 	f.stopWorker()
-	f.sweep(j)
+	f.removeStaleParts(j)
 	if !mine {
 		return
 	}
@@ -46,7 +46,7 @@ func (f *Follower) tendWorker(ctx context.Context, j *job) {
 	f.worker = w
 	go func() {
 		defer close(w.done)
-		f.work(ctx, *j)
+		f.runJob(ctx, *j)
 	}()
 }
 
@@ -62,8 +62,8 @@ func (f *Follower) partPath(digest string) string {
 	return filepath.Join(f.c.Dir, archive.Digest(digest).Hex()+".part")
 }
 
-// sweep deletes all downloads but that of j, as long as that may go on.
-func (f *Follower) sweep(j *job) {
+// removeStaleParts deletes all downloads but that of j, as long as that may go on.
+func (f *Follower) removeStaleParts(j *job) {
 	entries, _ := os.ReadDir(f.c.Dir)
 	for _, e := range entries {
 		path := filepath.Join(f.c.Dir, e.Name())
@@ -73,8 +73,8 @@ func (f *Follower) sweep(j *job) {
 	}
 }
 
-// work downloads and stages, and puts the result on record.
-func (f *Follower) work(ctx context.Context, j job) {
+// runJob downloads and stages, and puts the result on record.
+func (f *Follower) runJob(ctx context.Context, j job) {
 	f.c.Log.Info("feed.download", "version", j.Version, "bytes", j.Size, "by", j.By)
 	run, err := f.downloadAndStage(ctx, j)
 	if ctx.Err() != nil {
@@ -87,7 +87,7 @@ func (f *Follower) work(ctx context.Context, j job) {
 		}
 		f.c.Log.Warn("cannot download and stage a release", "version", j.Version, "reason", j.Failed.Reason, "error", j.Failed.Message)
 	}
-	err = f.update(ctx, func(sh *shared) (bool, error) {
+	err = f.updateShared(ctx, func(sh *sharedState) (bool, error) {
 		ours := sh.Download.running() && sh.Download.ID == j.ID && sh.Download.Member == f.c.Self
 		sh.Download = &j
 		return ours, nil
@@ -103,50 +103,50 @@ func (f *Follower) work(ctx context.Context, j job) {
 	f.Wake()
 }
 
-// wanted returns release and archive of j by the feed as it is now. The record is not trusted for either.
-func (f *Follower) wanted(ctx context.Context, j job) (s *survey, r *feed.Release, a feed.Archive, err error) {
+// validateJob returns release and archive of j by the feed as it is now. The record is not trusted for either.
+func (f *Follower) validateJob(ctx context.Context, j job) (s *survey, r *feed.Release, a feed.Archive, err error) {
 	// A change of leader makes the record unreadable for a moment. That must not end a download, nor must a restart.
 	for s, err = f.survey(ctx); err != nil || s.run.Restart.InProgress(); s, err = f.survey(ctx) {
 		if ended := wait.For(ctx, time.Second); ended != nil {
 			return nil, nil, a, errors.Join(err, ended)
 		}
 	}
-	r, why := s.offer(j.Version)
-	if barred := s.barred(j.Version); barred != "" && j.By == autoBy { // a restored record may revive an old download
-		why = waiting(reasons.TriedBefore, "to try it again: "+tryAgain(j.Version), "%s %s", j.Version, barred)
+	r, why := s.resolve(j.Version)
+	if outcome := s.whyNotRetried(j.Version); outcome != "" && j.By == autoBy { // a restored record may revive an old download
+		why = waiting(reasons.TriedBefore, "to try it again: "+retryCommand(j.Version), "%s %s", j.Version, outcome)
 	}
 	if why != nil {
 		return s, nil, a, api.RefuseFeed(why)
 	}
 	for _, a := range r.Archives {
 		if string(a.Digest()) == j.Digest {
-			return s, r, a, s.inTheWay(j)
+			return s, r, a, s.checkConflict(j)
 		}
 	}
 	return s, nil, a, mismatch("the feed's archives for %s have changed since the download was requested", j.Version)
 }
 
 func (f *Follower) downloadAndStage(ctx context.Context, j job) (run string, err error) {
-	s, _, a, err := f.wanted(ctx, j)
-	if s != nil && s.has(j.Digest) {
+	s, _, a, err := f.validateJob(ctx, j)
+	if s != nil && s.hasArchive(j.Digest) {
 		return s.run.ID, nil
 	}
 	if err != nil {
 		return "", err
 	}
 	path := f.partPath(j.Digest)
-	if err := f.makeRoom(path, a, j.Skip); err != nil {
+	if err := f.prepareDownloadDir(path, a, j.Skip); err != nil {
 		return "", err
 	}
 	if err := f.source.Archive(ctx, a, path, f.received.Store); err != nil {
 		return "", err
 	}
 	f.poll(ctx) // it may have been withdrawn meanwhile
-	for patience := time.Now().Add(time.Minute); ; {
+	for deadline := time.Now().Add(time.Minute); ; {
 		run, err = f.stage(ctx, j, path)
 		var no *api.Refusal
-		passing := errors.As(err, &no) && (no.Kind == api.Unavailable || no.Kind == api.Busy || no.Reason == reasons.MemberUnhealthy)
-		if !passing || time.Now().After(patience) || wait.For(ctx, 2*time.Second) != nil {
+		temporary := errors.As(err, &no) && (no.Kind == api.Unavailable || no.Kind == api.Busy || no.Reason == reasons.MemberUnhealthy)
+		if !temporary || time.Now().After(deadline) || wait.For(ctx, 2*time.Second) != nil {
 			return run, err
 		}
 	}
@@ -154,8 +154,8 @@ func (f *Follower) downloadAndStage(ctx context.Context, j job) (run string, err
 
 func skipsSpace(skip []string) bool { return slices.Contains(skip, "store-space") }
 
-// makeRoom returns a refusal unless the rest of a fits at path, and its copy in the archive store beside it.
-func (f *Follower) makeRoom(path string, a feed.Archive, skip []string) error {
+// prepareDownloadDir returns a refusal unless the rest of a fits at path, and its copy in the archive store beside it.
+func (f *Follower) prepareDownloadDir(path string, a feed.Archive, skip []string) error {
 	err := errNoDir
 	if f.c.Dir != "" {
 		err = os.MkdirAll(f.c.Dir, 0o700)
@@ -168,16 +168,16 @@ func (f *Follower) makeRoom(path string, a feed.Archive, skip []string) error {
 	if info, err := os.Stat(path); err == nil {
 		need -= min(info.Size(), a.Size)
 	}
-	if room := precheck.RoomFor(need, 2, f.c.Dir); room.Result == api.Fail && !skipsSpace(skip) {
+	if space := precheck.RoomFor(need, 2, f.c.Dir); space.Result == api.Fail && !skipsSpace(skip) {
 		return &api.Refusal{Kind: api.NoSpace, Reason: reasons.StoreFull, Member: f.c.Self,
-			Message: fmt.Sprintf("%s has too little free space for the download in %s: %s", f.c.Self, f.c.Dir, room.Seen), Remedy: room.Fix.Text}
+			Message: fmt.Sprintf("%s has too little free space for the download in %s: %s", f.c.Self, f.c.Dir, space.Seen), Remedy: space.Fix.Text}
 	}
 	return nil
 }
 
 // stage stages the file at path, if that is signed and is the release of j.
 func (f *Follower) stage(ctx context.Context, j job, path string) (run string, err error) {
-	s, r, a, err := f.wanted(ctx, j)
+	s, r, a, err := f.validateJob(ctx, j)
 	if err != nil {
 		return "", err
 	}

@@ -30,7 +30,7 @@ func (r *Restarter) Begin(ctx context.Context, id string, opt api.RestartOptions
 		Overrides: decide.Union(r.c.Skip, opt.Skip), Named: slices.Compact(slices.Sorted(slices.Values(opt.Members)))}
 	want.Rules.AllowOutage, want.Rules.RestartLease = opt.AllowOutage, min(want.Rules.RestartLease, maxLease)
 	err := r.c.Record.Update(ctx, r.c.Observe, func(v decide.View) (*tracking.Run, error) {
-		if repeats(v.Run.Restart, want) {
+		if isRepeatedRequest(v.Run.Restart, want) {
 			id = v.Run.Restart.ID
 			return nil, nil
 		}
@@ -47,11 +47,11 @@ func (r *Restarter) Begin(ctx context.Context, id string, opt api.RestartOptions
 	return id, nil
 }
 
-// repeats reports whether the restart on record fulfils the request want. It does not once a member has restarted,
+// isRepeatedRequest reports whether the restart on record fulfils the request want. It does not once a member has restarted,
 // because the settings may have changed again since.
-func repeats(on *tracking.Restart, want tracking.Restart) bool {
-	return on.InProgress() && on.Wish == tracking.Go && on.Done == 0 && !decide.Permitted(on.Turn) &&
-		on.Rules == want.Rules && slices.Equal(on.Named, want.Named) && slices.Equal(on.Overrides, want.Overrides)
+func isRepeatedRequest(current *tracking.Restart, want tracking.Restart) bool {
+	return current.InProgress() && current.Wish == tracking.Go && current.Done == 0 && !decide.Permitted(current.Turn) &&
+		current.Rules == want.Rules && slices.Equal(current.Named, want.Named) && slices.Equal(current.Overrides, want.Overrides)
 }
 
 // checkMembers asks all members, since any of them may come to lead, or be about to roll back. It moves those that are
@@ -66,7 +66,7 @@ func (r *Restarter) checkMembers(ctx context.Context, v decide.View, want *track
 	for _, report := range others {
 		unready[report.Member] = !report.Ready
 		report.OnTrial = report.OnTrial || v.Fleet && v.OnTrial(report.Member)
-		if err := refuse(report, restarts(report.Member)); err != nil {
+		if err := checkReport(report, restarts(report.Member)); err != nil {
 			return err
 		}
 	}
@@ -90,7 +90,7 @@ func (r *Restarter) checkSelf(ctx context.Context, restarts bool, skip []string)
 		return record.Unavailable(err)
 	}
 	own.OnTrial = r.c.Started.OnTrial()
-	if err := refuse(own, restarts); err != nil || !restarts {
+	if err := checkReport(own, restarts); err != nil || !restarts {
 		return err
 	}
 	err = r.c.Turn.Startable(ctx, skip)
@@ -100,8 +100,8 @@ func (r *Restarter) checkSelf(ctx context.Context, restarts bool, skip []string)
 	return err
 }
 
-// refuse returns what rules out a restart according to the report of a member. restarts says whether it gets a turn.
-func refuse(r api.PeerReport, restarts bool) error {
+// checkReport returns what rules out a restart according to the report of a member. restarts says whether it gets a turn.
+func checkReport(r api.PeerReport, restarts bool) error {
 	no := func(kind api.Kind, reason, text, remedy string) error {
 		return &api.Refusal{Kind: kind, Reason: reason, Member: r.Member, Message: r.Member + " " + text, Remedy: remedy}
 	}
@@ -126,8 +126,8 @@ func refuse(r api.PeerReport, restarts bool) error {
 // Cancel cancels the restart with the given ID, or any if that is "". It reports whether that was in progress.
 func (r *Restarter) Cancel(ctx context.Context, id, by string) (found bool, err error) {
 	err = r.c.Record.Update(ctx, r.c.Observe, func(v decide.View) (*tracking.Run, error) {
-		on := v.Run.Restart
-		if found = on.InProgress() && (id == "" || id == on.ID); !found || on.Wish == tracking.Cancel {
+		current := v.Run.Restart
+		if found = current.InProgress() && (id == "" || id == current.ID); !found || current.Wish == tracking.Cancel {
 			return nil, nil
 		}
 		s := v.CancelRestart(by)

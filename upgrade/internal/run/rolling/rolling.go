@@ -66,7 +66,7 @@ type attempt struct {
 	checkedAt, busyAt, busyEnd time.Time
 	busy, failure              *tracking.Waiting
 	overruled                  string // describes the work that has outlasted BusyTimeout
-	drains                     int    // that have failed
+	failedDrains               int    // that have failed
 }
 
 // New returns a Restarter that has observed nothing yet.
@@ -79,32 +79,32 @@ func New(c Config) *Restarter {
 // Observe sets v.Local.Restart, and calls the application's hooks if this member has the turn. It reports whether this
 // is a new process that must not release its predecessor yet.
 func (r *Restarter) Observe(ctx context.Context, v *decide.View) (unproven bool) {
-	on, l := cmp.Or(v.Run.Restart, &tracking.Restart{}), &v.Local.Restart
-	t := cmp.Or(on.Turn, &tracking.Turn{})
-	if on.ID != r.id {
-		r.attempt = attempt{id: on.ID}
+	current, l := cmp.Or(v.Run.Restart, &tracking.Restart{}), &v.Local.Restart
+	t := cmp.Or(current.Turn, &tracking.Turn{})
+	if current.ID != r.id {
+		r.attempt = attempt{id: current.ID}
 	}
 	busy := t.Waiting != nil && t.Waiting.Reason == reasons.MemberBusy
-	if stage := fmt.Sprint(on.ID, on.Done, decide.Permitted(t), busy); stage != r.stage {
+	if stage := fmt.Sprint(current.ID, current.Done, decide.Permitted(t), busy); stage != r.stage {
 		r.stage, r.stageSince = stage, time.Now()
 	}
 	l.Elapsed, l.Standby, l.BeforeStart = time.Since(r.stageSince), r.c.Old.StandsBy(), r.c.BeforeStart
-	own := t.Member == v.Self && on.InProgress() && !r.c.BeforeStart
+	own := t.Member == v.Self && current.InProgress() && !r.c.BeforeStart
 	isNew := t.Member == v.Self && decide.Permitted(t) && t.OldBoot != v.Boot
 	if isNew {
 		r.noteCut(ctx, r.c.Turn.TakeCut())
 	}
-	switch ctx := cutoff.Restart(ctx, on.ID); {
+	switch ctx := cutoff.Restart(ctx, current.ID); {
 	case own && isNew:
-		l.Obstacle = r.judge(ctx, on)
+		l.Obstacle = r.checkNewProcess(ctx, current)
 	case own && t.State == tracking.Granted && r.failure == nil:
-		r.check(ctx, on)
-		l.Obstacle, l.BusyLimit = r.askBusy(ctx, on), r.c.BusyTimeout
+		r.check(ctx, current)
+		l.Obstacle, l.BusyLimit = r.askBusy(ctx, current), r.c.BusyTimeout
 	}
 	l.Nonce, l.Asked, l.Failure, l.Confirmed = r.nonce, r.sinceAsked(), r.failure, r.confirmed
 	unproven = !r.confirmed && !r.c.BeforeStart && (l.Standby || own && isNew)
 	if unproven && l.Standby && (!own || v.GivesUpRestart() || time.Since(r.c.Started.At) >= t.Confirm) {
-		r.withdraw(cutoff.Restart(ctx, on.ID))
+		r.withdraw(cutoff.Restart(ctx, current.ID))
 	}
 	return unproven
 }
@@ -117,8 +117,8 @@ func (r *Restarter) sinceAsked() time.Duration {
 	return max(time.Since(r.askedAt), time.Since(r.askedAt.Round(0)))
 }
 
-// judge returns why the new process is not ready; nil if it is. It confirms the process after MinHealthy.
-func (r *Restarter) judge(ctx context.Context, on *tracking.Restart) *tracking.Waiting {
+// checkNewProcess returns why the new process is not ready; nil if it is. It confirms the process after MinHealthy.
+func (r *Restarter) checkNewProcess(ctx context.Context, current *tracking.Restart) *tracking.Waiting {
 	if r.confirmed {
 		return nil
 	}
@@ -130,38 +130,38 @@ func (r *Restarter) judge(ctx context.Context, on *tracking.Restart) *tracking.W
 	}
 	if err != nil {
 		r.readySince = time.Time{}
-		return r.describe(reason, "has a new process that "+state+": "+err.Error(), "look at the log of "+r.c.Self)
+		return r.waiting(reason, "has a new process that "+state+": "+err.Error(), "look at the log of "+r.c.Self)
 	}
-	least := on.Rules.MinHealthy
-	if on.Wish == tracking.Cancel {
-		least = min(least, decide.CancelGrace)
+	minHealthy := current.Rules.MinHealthy
+	if current.Wish == tracking.Cancel {
+		minHealthy = min(minHealthy, decide.CancelGrace)
 	}
 	r.readySince = cmp.Or(r.readySince, time.Now())
-	r.confirmed = time.Since(r.readySince) >= least && r.withdrawn.Err() == nil
+	r.confirmed = time.Since(r.readySince) >= minHealthy && r.withdrawn.Err() == nil
 	return nil
 }
 
 // check sets r.failure if this member must not be restarted. It is not repeated while the application is busy.
-func (r *Restarter) check(ctx context.Context, on *tracking.Restart) {
+func (r *Restarter) check(ctx context.Context, current *tracking.Restart) {
 	if r.busy != nil || time.Since(r.checkedAt) < turn.RecheckAfter {
 		return
 	}
 	r.c.Life.Expect(time.Minute) // each of the hooks has ten seconds
 	var no *api.Refusal
-	if errors.As(r.checkSelf(ctx, true, on.Overrides), &no) && ctx.Err() == nil {
-		r.failure = r.describe(no.Reason, "was not restarted, and keeps running: "+no.Message,
+	if errors.As(r.checkSelf(ctx, true, current.Overrides), &no) && ctx.Err() == nil {
+		r.failure = r.waiting(no.Reason, "was not restarted, and keeps running: "+no.Message,
 			"fix that on "+r.c.Self+"; then run restart again")
 	}
 	r.checkedAt = time.Now()
 }
 
 // askBusy returns the wait for a busy application; nil if it is not busy, or has used up BusyTimeout.
-func (r *Restarter) askBusy(ctx context.Context, on *tracking.Restart) *tracking.Waiting {
+func (r *Restarter) askBusy(ctx context.Context, current *tracking.Restart) *tracking.Waiting {
 	if r.busy != nil && time.Since(r.busyAt) < turn.BusyInterval {
 		return r.busy
 	}
 	r.busy, r.busyAt, r.overruled = nil, time.Now(), ""
-	if slices.Contains(on.Overrides, api.CheckBusy) {
+	if slices.Contains(current.Overrides, api.CheckBusy) {
 		return nil
 	}
 	reason, err := r.c.Turn.CallBusy(ctx)
@@ -169,7 +169,7 @@ func (r *Restarter) askBusy(ctx context.Context, on *tracking.Restart) *tracking
 		r.busyEnd = cmp.Or(r.busyEnd, time.Now().Add(r.c.BusyTimeout))
 	}
 	if reason != "" && time.Until(r.busyEnd) > 0 {
-		r.busy = r.describe(reasons.MemberBusy, "is busy: "+reason, "wait; or cancel, and restart with --skip-check busy")
+		r.busy = r.waiting(reasons.MemberBusy, "is busy: "+reason, "wait; or cancel, and restart with --skip-check busy")
 		r.busy.Until, r.busy.Owner = r.busyEnd.UTC(), "BusyTimeout"
 	} else if reason != "" {
 		r.overruled = fmt.Sprintf("it was still busy after BusyTimeout (%v): %s", r.c.BusyTimeout, reason)
@@ -179,8 +179,8 @@ func (r *Restarter) askBusy(ctx context.Context, on *tracking.Restart) *tracking
 	return r.busy
 }
 
-// describe returns a sentence about this member for the record. text may come from a hook, and is made printable.
-func (r *Restarter) describe(reason, text, remedy string) *tracking.Waiting {
+// waiting returns a sentence about this member for the record. text may come from a hook, and is made printable.
+func (r *Restarter) waiting(reason, text, remedy string) *tracking.Waiting {
 	var clean tracking.Run
 	clean.Add(time.Time{}, "", "", text)
 	return &tracking.Waiting{Reason: reason, Member: r.c.Self, Message: r.c.Self + " " + clean.Log[0].Text, Do: remedy}

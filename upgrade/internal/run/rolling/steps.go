@@ -35,15 +35,15 @@ func (r *Restarter) Do(ctx context.Context, v decide.View, s decide.Step) error 
 	if err := r.c.Record.Apply(ctx, v, s); err != nil {
 		return err
 	}
-	switch on := s.Run.Restart; {
-	case on.Status == tracking.Failed && on.Do != "":
-		go r.c.Notices.Deliver(ctx, api.Notice{ID: events.NoticeID(on.ID), Type: "restart.failed", Version: v.Local.Version,
-			Reason: on.Reason, Text: "the rolling restart has stopped: " + on.Result + ". Next: " + on.Do})
-	case !on.InProgress():
-		r.c.Log.Info("restart.ended", "restart", on.ID, "text", on.Result)
-	case on.Turn != nil && v.Run.Restart.Turn == nil && !v.Fleet: // a stalled replica notices no change
+	switch current := s.Run.Restart; {
+	case current.Status == tracking.Failed && current.Do != "":
+		go r.c.Notices.Deliver(ctx, api.Notice{ID: events.NoticeID(current.ID), Type: "restart.failed", Version: v.Local.Version,
+			Reason: current.Reason, Text: "the rolling restart has stopped: " + current.Result + ". Next: " + current.Do})
+	case !current.InProgress():
+		r.c.Log.Info("restart.ended", "restart", current.ID, "text", current.Result)
+	case current.Turn != nil && v.Run.Restart.Turn == nil && !v.Fleet: // a stalled replica notices no change
 		self, _ := v.MemberOf(v.Self)
-		granted, _ := v.MemberOf(on.Turn.Member)
+		granted, _ := v.MemberOf(current.Turn.Member)
 		r.c.Peers.Nudge(ctx, []cluster.Member{self, granted})
 	}
 	return nil
@@ -63,8 +63,8 @@ func (r *Restarter) ask(ctx context.Context, v decide.View) error {
 		return nil
 	}
 	if err := r.drain(ctx); err != nil {
-		if r.drains++; r.drains >= decide.MaxAttempts {
-			r.failure = r.describe(reasons.DrainFailed,
+		if r.failedDrains++; r.failedDrains >= decide.MaxAttempts {
+			r.failure = r.waiting(reasons.DrainFailed,
 				"keeps running, because it could not drain its clients: "+err.Error(),
 				"let the long requests finish, or raise DrainTimeout; then run restart again")
 		}
@@ -110,18 +110,18 @@ func ended(run tracking.Run) bool { return !run.Restart.InProgress() }
 
 // restart uses the permission. It returns if this process keeps running, or is to exit.
 func (r *Restarter) restart(ctx context.Context, v decide.View) error {
-	on := v.Run.Restart
-	if r.check(ctx, on); r.failure != nil || r.sinceAsked() >= on.Rules.RestartLease {
+	current := v.Run.Restart
+	if r.check(ctx, current); r.failure != nil || r.sinceAsked() >= current.Rules.RestartLease {
 		r.Undrain()
 		return nil
 	}
-	r.c.Log.Info("restart.member", "restart", on.ID, "member", v.Self, "method", r.c.App.Restart.Name)
+	r.c.Log.Info("restart.member", "restart", current.ID, "member", v.Self, "method", r.c.App.Restart.Name)
 	r.noteCut(ctx, r.overruled)
 	standby, giveUp := context.WithCancel(ctx)
 	defer giveUp()
-	began, limit := time.Now(), on.Turn.Confirm
+	began, limit := time.Now(), current.Turn.Confirm
 	if r.c.App.Restart.ConfirmTimeout > 0 { // this process stands by, and stops a successor that does not withdraw
-		defer time.AfterFunc(limit+on.Rules.RestartLease/2, func() {
+		defer time.AfterFunc(limit+current.Rules.RestartLease/2, func() {
 			select {
 			case <-r.c.Retired:
 			default:
@@ -140,14 +140,14 @@ func (r *Restarter) restart(ctx context.Context, v decide.View) error {
 		cause = fmt.Sprintf(": the new process did not stay ready within %v", limit)
 	}
 	if run, err := r.c.Record.Run(ctx); err == nil && run.Restart.InProgress() {
-		if w := cmp.Or(run.Restart.Turn, on.Turn).Waiting; w != nil {
+		if w := cmp.Or(run.Restart.Turn, current.Turn).Waiting; w != nil {
 			report = "; last report: " + w.Message
 		}
 		if run.Restart.Wish == tracking.Cancel && report != "" { // the new process has withdrawn
 			cause = ""
 		}
 	}
-	r.failure = r.describe(reasons.RestartFailed, "keeps its old process and settings"+cause,
+	r.failure = r.waiting(reasons.RestartFailed, "keeps its old process and settings"+cause,
 		"look at the log of "+v.Self+", and fix the cause before anything else restarts it; then run restart again")
 	r.failure.Message += report
 	return fmt.Errorf("upgrade: the new process may have written the record: %w", tracking.ErrConflict)

@@ -13,8 +13,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// beforeTimeout is the part of a timeout that a prolonged trial may use. The rest is for being accepted.
-func beforeTimeout(timeout time.Duration) time.Duration { return timeout - timeout/5 }
+// withMargin is the part of a timeout that a prolonged trial may use. The rest is for being accepted.
+func withMargin(timeout time.Duration) time.Duration { return timeout - timeout/5 }
 
 // nextAnalysis returns the canary analysis of the binary that this turn installs, with the baseline as it is now.
 func (t *Turn) nextAnalysis(v decide.View) journal.Analysis {
@@ -27,9 +27,9 @@ func (t *Turn) nextAnalysis(v decide.View) journal.Analysis {
 		ID: guard.NewID(4), Run: r.Chain(), Version: v.TargetVersion(t.Self), Automatic: r.By == decide.ByPolicy,
 		Old: archive.Digest(v.Local.Program), New: archive.Digest(r.Turn(t.Self).Digest),
 	}
-	next.Wait = beforeTimeout(min(limits.ConfirmTimeout, r.Rules.MemberTimeout))
+	next.Wait = withMargin(min(limits.ConfirmTimeout, r.Rules.MemberTimeout))
 	if handOver := t.c.App.Restart.ConfirmTimeout; handOver > 0 {
-		next.Wait = min(next.Wait, beforeTimeout(handOver))
+		next.Wait = min(next.Wait, withMargin(handOver))
 	}
 	if next.Automatic || !limits.KeepsTiming {
 		next.Limit = next.Wait
@@ -49,15 +49,15 @@ func (t *Turn) updateBaseline(v decide.View) {
 	}
 }
 
-// prolong returns until when, at most, canary analysis keeps the healthy binary on trial; zero if it does not. own is
+// extendForAnalysis returns until when, at most, canary analysis keeps the healthy binary on trial; zero if it does not. own is
 // nil for a trial without a turn. soaked says that the binary has been healthy for MinHealthy.
-func (t *Trial) prolong(ctx context.Context, v decide.View, own *tracking.Turn, soaked bool) time.Time {
+func (t *Trial) extendForAnalysis(ctx context.Context, v decide.View, own *tracking.Turn, soaked bool) time.Time {
 	var limit time.Time
 	switch {
 	case v.Fleet && t.journal().Migrated(): // the other members are out of service until they are upgraded
 		limit = t.Started.At
 	case own != nil:
-		limit = own.Began.Add(beforeTimeout(v.Run.Rules.MemberTimeout))
+		limit = own.Began.Add(withMargin(v.Run.Rules.MemberTimeout))
 	}
 	canary := own != nil && own.Canary
 	until := t.Canary.Hold(canary, limit)

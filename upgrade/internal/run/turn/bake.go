@@ -26,14 +26,14 @@ func (t *Trial) newBake(ctx context.Context, v decide.View) journal.Bake {
 	}
 	b := journal.Bake{Run: r.Chain(), Program: archive.Digest(v.Local.Program)}
 	b.Time, b.Left = r.Rules.BakeTime, r.Rules.BakeTime
-	return t.beginBake(ctx, b, health.Waives(r))
+	return t.completeBake(ctx, b, health.Waives(r))
 }
 
 // watches reports whether the run of v keeps an upgraded member under watch until it ends.
 func (t *Trial) watches(v decide.View) bool { return decide.Judges(v.Run) && !v.Alone() }
 
-// followWatch ends the watch of this member with its run. It begins one if an earlier run has upgraded the member.
-func (t *Trial) followWatch(ctx context.Context, v decide.View) {
+// updateWatch ends the watch of this member with its run. It begins one if an earlier run has upgraded the member.
+func (t *Trial) updateWatch(ctx context.Context, v decide.View) {
 	j, s := t.journal(), t.Started
 	var next journal.Bake
 	switch b, target := j.Bake, j.Target(); {
@@ -41,7 +41,7 @@ func (t *Trial) followWatch(ctx context.Context, v decide.View) {
 		return
 	case s.Baking() && b.IsWatch() && !decide.Continues(v.Run, b.Run):
 	case !s.Baking() && t.watches(v) && v.Finished(t.Self) && target != nil && string(target.New) == v.Local.Program:
-		next = t.beginBake(ctx, journal.Bake{Run: v.Run.Chain(), Program: target.New}, true)
+		next = t.completeBake(ctx, journal.Bake{Run: v.Run.Chain(), Program: target.New}, true)
 		if b.Program == next.Program {
 			next.Barred = b.Barred
 		}
@@ -63,11 +63,11 @@ func (t *Trial) sharedBake(ctx context.Context, v decide.View) journal.Bake {
 	if b.Run, b.Time, b.Left = v.SharedBake(); b.Left <= 0 {
 		return journal.Bake{}
 	}
-	return t.beginBake(ctx, b, v.TargetWaivesReadiness())
+	return t.completeBake(ctx, b, v.TargetWaivesReadiness())
 }
 
-// beginBake completes b. With waived, the run did not require readiness.
-func (t *Trial) beginBake(ctx context.Context, b journal.Bake, waived bool) journal.Bake {
+// completeBake completes b. With waived, the run did not require readiness.
+func (t *Trial) completeBake(ctx context.Context, b journal.Bake, waived bool) journal.Bake {
 	b.Version, b.Lapses = t.Started.Identity.Version, time.Now().Add(b.Left+bake.Grace).UTC()
 	b.Limit, b.ArgsSum = cmp.Or(max(t.c.Limits.StartLimit, 0), 3), journal.SumArgs(t.Started.Start.Args)
 	b.WasReady, b.Running, b.Process = t.journal().WasReady || !waived, true, t.Started.ProcessID
@@ -90,7 +90,7 @@ func (c *Checker) NoWayBack(ctx context.Context) (why string, known bool) {
 		why = target.OldVersion + " cannot read the data any more"
 	case len(revoked) > 0:
 		why = target.OldVersion + " was signed by " + strings.Join(revoked, " and ") + ", which is not trusted any more"
-	case c.Data.Copies() && c.Data.previousIsEarlier():
+	case c.Data.Copies() && c.Data.previousHasOlderLibrary():
 		why = target.OldVersion + " has an earlier version of the library, and might overwrite the data with the copy"
 	default:
 		return c.askReadable(ctx, target.OldVersion)
@@ -127,5 +127,5 @@ func (c *Checker) askReadable(ctx context.Context, version string) (why string, 
 // StagedIsEarlier reports whether the binary that r has staged is known to have an earlier version of the library.
 func (c *Checker) StagedIsEarlier(ctx context.Context, r tracking.Run) bool {
 	rel, err := c.Staging.Release(ctx, r)
-	return err == nil && hasEarlierLibrary(ctx, rel, c.Trust.ProgramIn(rel.Release()).Name)
+	return err == nil && hasOlderLibrary(ctx, rel, c.Trust.ProgramIn(rel.Release()).Name)
 }

@@ -64,7 +64,7 @@ func (c *Checker) machine(skip []string) precheck.Machine {
 	return m
 }
 
-func (c *Checker) run(ctx context.Context, m precheck.Machine) []api.Check {
+func (c *Checker) runChecks(ctx context.Context, m precheck.Machine) []api.Check {
 	defer c.Binaries.Reserve()()
 	return m.Run(ctx)
 }
@@ -87,7 +87,7 @@ func (c *Checker) machineFor(ctx context.Context, rel archive.Verified, skip []s
 	if !rel.IsZero() {
 		r := rel.Release()
 		m.Release, m.Staged = &r, true
-		m.Earlier = func() bool { return hasEarlierLibrary(ctx, rel, c.Trust.ProgramIn(r).Name) }
+		m.Earlier = func() bool { return hasOlderLibrary(ctx, rel, c.Trust.ProgramIn(r).Name) }
 	}
 	return m
 }
@@ -95,7 +95,7 @@ func (c *Checker) machineFor(ctx context.Context, rel archive.Verified, skip []s
 // ForUpload returns a refusal if this machine could never install an upload. Checks that may be
 // skipped are left to the start. rel is zero before the upload is read.
 func (c *Checker) ForUpload(ctx context.Context, rel archive.Verified, skip []string) error {
-	return precheck.Refuse(c.run(ctx, c.machineFor(ctx, rel, precheck.LeftToStart(skip))))
+	return precheck.Refuse(c.runChecks(ctx, c.machineFor(ctx, rel, precheck.LeftToStart(skip))))
 }
 
 // ForRun runs all checks for the run with that ID, and probes the binary of rel. The result has no
@@ -126,14 +126,14 @@ func (c *Checker) checkRelease(ctx context.Context, m precheck.Machine, run stri
 	if result.Target != "" {
 		c.addProbe(&m, &probed, func(context.Context) (archive.Verified, error) { return rel, nil })
 	}
-	checks := c.run(ctx, m)
+	checks := c.runChecks(ctx, m)
 	if answer := probed.Load(); answer != nil {
 		// The record spells a version as its binary does, since that is what members report.
 		declared := rel.Release().Manifest.Version
 		if declared == "" || declared != answer.Version && version.Same(declared, answer.Version) {
 			result.Version = answer.Version
 		}
-		result.Waves = knowsWaves(answer.Answer)
+		result.Waves = supportsWaves(answer.Answer)
 	}
 	return result, checks
 }
@@ -158,14 +158,14 @@ func (c *Checker) addProbe(m *precheck.Machine, probed *atomic.Pointer[guard.Ans
 	}
 }
 
-// upgrade checks this machine for the upgrade that works.
-func (c *Checker) upgrade(ctx context.Context, v decide.View) tracking.Checked {
+// checkUpgrade checks this machine for the checkUpgrade that works.
+func (c *Checker) checkUpgrade(ctx context.Context, v decide.View) tracking.Checked {
 	rel := c.Release()
 	result, checks := c.ForRun(ctx, v, v.Run.ID, rel, v.Run.Overrides)
 	c.keepProbeOutput(v.Run.ID, checks)
 	var no *api.Refusal
 	if errors.As(precheck.Refuse(checks), &no) {
-		result.Reason, result.Text, result.Check = no.Reason, no.Message, onlyCheck(no)
+		result.Reason, result.Text, result.Check = no.Reason, no.Message, soleFailedCheck(no)
 	}
 	if errors.As(c.Trust.Admit(v.Run, rel), &no) && result.Target != v.Local.Program {
 		result.Reason, result.Text, result.Check = no.Reason, staging.NotAccepted+no.Message, ""
@@ -173,16 +173,16 @@ func (c *Checker) upgrade(ctx context.Context, v decide.View) tracking.Checked {
 	return result
 }
 
-// onlyCheck returns the ID of the check that has failed; "" if none or several have.
-func onlyCheck(no *api.Refusal) string {
+// soleFailedCheck returns the ID of the check that has failed; "" if none or several have.
+func soleFailedCheck(no *api.Refusal) string {
 	if len(no.Checks) != 1 {
 		return ""
 	}
 	return no.Checks[0].ID
 }
 
-// knowsWaves reports whether the program that has given the answer can have its turn beside others.
-func knowsWaves(a api.Answer) bool {
+// supportsWaves reports whether the program that has given the answer can have its turn beside others.
+func supportsWaves(a api.Answer) bool {
 	return slices.Contains(strings.Fields(a.Features), decide.FeatureWaves)
 }
 

@@ -15,9 +15,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// fromArchive checks a member of a fleet for the rollback r, whose target it has to install from the archive a.
+// checkRollbackFromArchive checks a member of a fleet for the rollback r, whose target it has to install from the archive a.
 // Until it holds that archive it checks what it can, and the result is zero unless that fails.
-func (c *Checker) fromArchive(ctx context.Context, v decide.View, r tracking.Run, a tracking.Archive,
+func (c *Checker) checkRollbackFromArchive(ctx context.Context, v decide.View, r tracking.Run, a tracking.Archive,
 	skip []string) (tracking.Checked, *api.Refusal) {
 	result, rel := tracking.Checked{Run: r.ID, Target: v.Local.Program}, c.Release()
 	held := r.Status == tracking.Working && !rel.IsZero() && string(rel.Release().Sums) == a.Sums

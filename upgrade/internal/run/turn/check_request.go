@@ -51,7 +51,7 @@ func (c *Checker) ForRequest(ctx context.Context, v decide.View, opt api.CheckOp
 			return c.Staging.Release(ctx, v.Run)
 		})
 	}
-	report.Checks = slices.Concat(trust, c.run(ctx, m), portChecks(v))
+	report.Checks = slices.Concat(trust, c.runChecks(ctx, m), portChecks(v))
 	report.Ready = precheck.Conclude(report.Checks, skip)
 	return report, nil
 }

@@ -29,7 +29,7 @@ func (c *Checker) ForRollback(ctx context.Context, v decide.View, r tracking.Run
 	if c.trialBlocks(r) {
 		return tracking.Checked{}, nil
 	}
-	return c.rollback(ctx, v, r, skip)
+	return c.checkRollback(ctx, v, r, skip)
 }
 
 // answerRollback completes report for another member that is about to begin a rollback.
@@ -45,9 +45,9 @@ func (c *Checker) answerRollback(ctx context.Context, v decide.View, report api.
 	return report
 }
 
-// rollback makes the target of r the previous binary, and checks this machine for it. A refusal is in
+// checkRollback makes the target of r the previous binary, and checks this machine for it. A refusal is in
 // the result too. The result is zero if a member of a fleet has to fetch the archive first.
-func (c *Checker) rollback(ctx context.Context, v decide.View, r tracking.Run, skip []string) (tracking.Checked, *api.Refusal) {
+func (c *Checker) checkRollback(ctx context.Context, v decide.View, r tracking.Run, skip []string) (tracking.Checked, *api.Refusal) {
 	running, to := archive.Digest(v.Local.Program), r.Archive.Version
 	if v.Local.Version != to && c.journal().Idle() {
 		if err := c.Binaries.SelectTarget(ctx, to, running); err != nil {
@@ -70,10 +70,10 @@ func (c *Checker) rollback(ctx context.Context, v decide.View, r tracking.Run, s
 		no = c.refuse(reasons.NoPrevious, why, decide.ByHandOrForward(c.Self, to))
 	}
 	if a := decide.ArchiveOf(v.Run, to); no != nil && decide.LacksTarget(no.Reason) && c.c.InFleet && a.Digest != "" {
-		result, no = c.fromArchive(ctx, v, r, a, skip)
+		result, no = c.checkRollbackFromArchive(ctx, v, r, a, skip)
 	}
 	if no != nil {
-		result.Reason, result.Text, result.Check = no.Reason, no.Message, onlyCheck(no)
+		result.Reason, result.Text, result.Check = no.Reason, no.Message, soleFailedCheck(no)
 		if no.Err != nil { // the record has no field for a cause
 			result.Text += ": " + no.Err.Error()
 		}
@@ -104,27 +104,27 @@ func (c *Checker) refuse(reason, why, remedy string) *api.Refusal {
 	return &api.Refusal{Kind: api.NotReady, Reason: reason, Member: c.Self, Message: c.Self + " " + why, Remedy: remedy}
 }
 
-// forward is the remedy where no rollback is possible.
-const forward = "build a newer release instead, and install that"
+// rollForward is the remedy where no rollback is possible.
+const rollForward = "build a newer release instead, and install that"
 
 // checkTarget checks that the previous binary is target, and can read the data; with restore, their copy.
 func (c *Checker) checkTarget(ctx context.Context, v decide.View, target journal.RollbackTarget, restore bool) *api.Refusal {
 	to, path := target.OldVersion, c.Started.Program.PreviousPath()
 	switch d, err := c.Binaries.PreviousDigest(ctx); {
 	case errors.Is(err, fs.ErrNotExist):
-		return c.refuse(reasons.NoPrevious, "does not keep "+to+" any more", forward)
+		return c.refuse(reasons.NoPrevious, "does not keep "+to+" any more", rollForward)
 	case err != nil:
 		return c.refuse(reasons.PreviousChanged, "cannot read the previous binary: "+err.Error(), "check the file at "+path)
 	case string(d) == v.Local.Program:
-		return c.refuse(reasons.PreviousIsRunning, "keeps its running version, "+v.Local.Version+", and not "+to, forward)
+		return c.refuse(reasons.PreviousIsRunning, "keeps its running version, "+v.Local.Version+", and not "+to, rollForward)
 	case d != target.Old:
 		return c.refuse(reasons.PreviousChanged, fmt.Sprintf("keeps a binary that is not %s: %s has %s, not %s", to, path, d, target.Old),
-			"find out who changed it; "+forward)
+			"find out who changed it; "+rollForward)
 	case c.c.InFleet && !slices.Contains(c.journal().Fleet.Ran, target.Old):
-		return c.refuse(reasons.NoPrevious, "keeps "+to+", which has never been a member of the fleet", forward)
+		return c.refuse(reasons.NoPrevious, "keeps "+to+", which has never been a member of the fleet", rollForward)
 	case target.Shut:
 		return c.refuse(reasons.DataNotReadable, fmt.Sprintf("has data that %s cannot read any more, according to %s", to,
-			target.NewVersion), forward)
+			target.NewVersion), rollForward)
 	}
 	return c.checkData(ctx, v, to, restore)
 }
@@ -145,9 +145,9 @@ func (c *Checker) checkData(ctx context.Context, v decide.View, to string, resto
 	if err == nil {
 		return nil
 	}
-	no := c.refuse(reasons.DataNotReadable, fmt.Sprintf("has data that %s cannot read", to), forward)
+	no := c.refuse(reasons.DataNotReadable, fmt.Sprintf("has data that %s cannot read", to), rollForward)
 	if no.Err = err; c.Data.mayRestore(v, to, false) == nil {
-		no.Remedy = "roll back with the copy of the data, and move later writes aside: rollback --restore-data; or " + forward
+		no.Remedy = "roll back with the copy of the data, and move later writes aside: rollback --restore-data; or " + rollForward
 	}
 	return no
 }
@@ -159,20 +159,20 @@ func (c *Checker) checkMachine(ctx context.Context, target journal.RollbackTarge
 	m := c.machine(skip)
 	m.Back = target.Old
 	if c.Data != nil {
-		m.Earlier = c.Data.previousIsEarlier
+		m.Earlier = c.Data.previousHasOlderLibrary
 	}
 	if restore { // if it has failed here before, that may have been because of the data
 		m.Failed = nil
 	}
-	var knows atomic.Bool // a check that is overdue goes on in the background
+	var supported atomic.Bool // a check that is overdue goes on in the background
 	m.Probe = func(ctx context.Context) error {
 		a, err := guard.AskAsServer(ctx, c.Started.Start, c.Started.Program.PreviousPath(), c.c.ProbeTimeout)
 		if err != nil {
 			return err
 		}
-		knows.Store(knowsWaves(a.Answer))
+		supported.Store(supportsWaves(a.Answer))
 		return guard.Returns(a.Answer, c.Started.Identity.Product, target.OldVersion)
 	}
-	errors.As(precheck.Refuse(c.run(ctx, m)), &no)
-	return knows.Load(), no
+	errors.As(precheck.Refuse(c.runChecks(ctx, m)), &no)
+	return supported.Load(), no
 }

@@ -55,8 +55,8 @@ func (t *Turn) stopLimit() time.Duration {
 	return min(t.c.App.StopTimeout, max(left-installMargin, t.c.RestartLease/4))
 }
 
-// checkData is Data.beforeInstall. A check that hangs refuses the rollback. A restore is never abandoned.
-func (t *Turn) checkData(ctx context.Context, v decide.View, stopErr error) error {
+// prepareRollbackData is Data.beforeInstall. A check that hangs refuses the rollback. A restore is never abandoned.
+func (t *Turn) prepareRollbackData(ctx context.Context, v decide.View, stopErr error) error {
 	check := func(context.Context) error { return t.Data.beforeInstall(v, t.c.App.Restart.Overlaps, stopErr) }
 	if !cutoff.InRollback(ctx) || v.Run.Rules.RestoreData {
 		return check(ctx)
@@ -83,8 +83,8 @@ func (t *Turn) announceCut(ctx context.Context, v decide.View) {
 	}
 }
 
-// stopCut describes the work that a call of Stop has cut, given its start, time limit and error; "" if none.
-func (a *App) stopCut(began time.Time, limit time.Duration, err error) string {
+// describeStopCut describes the work that a call of Stop has cut, given its start, time limit and error; "" if none.
+func (a *App) describeStopCut(began time.Time, limit time.Duration, err error) string {
 	switch late := time.Since(began) >= limit; {
 	case late && limit < a.StopTimeout:
 		return fmt.Sprintf("the stop was cut off after %v: RestartLease limits it", limit.Round(time.Second))
@@ -106,7 +106,7 @@ func (t *Turn) ReportCuts(ctx context.Context) {
 		if !t.addLine(ctx, decide.View{Run: tracking.Run{ID: c.Run}}, decide.LineCut, c.Text) {
 			return
 		}
-		t.abort(func(j *journal.Journal) { j.Cuts = j.Cuts[min(1, len(j.Cuts)):] })
+		t.noteInJournal(func(j *journal.Journal) { j.Cuts = j.Cuts[min(1, len(j.Cuts)):] })
 	}
 }
 

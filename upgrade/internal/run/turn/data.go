@@ -25,9 +25,9 @@ type Data struct {
 	files   *datafiles.Set
 	started *guard.Started
 
-	mu      sync.Mutex
-	scanned archive.Digest // the previous binary that was scanned last
-	earlier bool           // it has an earlier version of the library
+	mu           sync.Mutex
+	scanned      archive.Digest // the previous binary that was scanned last
+	olderLibrary bool           // it has an earlier version of the library
 }
 
 // NewData returns the Data of files; nil if that is nil.
@@ -49,15 +49,15 @@ func (d *Data) Status() *api.StatusData {
 		return nil
 	}
 	s := d.files.Status(d.started.Identity.Version)
-	s.PreviousUnchecked = d.previousIsEarlier()
+	s.PreviousUnchecked = d.previousHasOlderLibrary()
 	return &s
 }
 
 // Copies reports whether the data are copied for a trial.
 func (d *Data) Copies() bool { return d != nil && !d.files.NoCopy }
 
-// previousIsEarlier reports whether there is a previous binary, with an earlier version of the library.
-func (d *Data) previousIsEarlier() bool {
+// previousHasOlderLibrary reports whether there is a previous binary, with an earlier version of the library.
+func (d *Data) previousHasOlderLibrary() bool {
 	target := d.started.Ledger.Now().Target()
 	if target == nil {
 		return false
@@ -65,19 +65,19 @@ func (d *Data) previousIsEarlier() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.scanned != target.Old {
-		d.scanned, d.earlier = target.Old, !datafiles.KnownTo(d.started.Program.PreviousPath())
+		d.scanned, d.olderLibrary = target.Old, !datafiles.KnownTo(d.started.Program.PreviousPath())
 	}
-	return d.earlier
+	return d.olderLibrary
 }
 
-// makeWay is called in the turn of this member, once the binary at next is prepared. It returns
+// prepareCopies is called in the turn of this member, once the binary at next is prepared. It returns
 // notes for the transcript.
-func (d *Data) makeWay(v decide.View, next string) (notes []string, err error) {
+func (d *Data) prepareCopies(v decide.View, next string) (notes []string, err error) {
 	if d == nil {
 		return nil, nil
 	}
-	earlier, to := !datafiles.KnownTo(next), v.TargetVersion(v.Self)
-	if err := errors.Join(d.files.Announce(replicated(v)), d.files.MakeWay(earlier)); err != nil {
+	olderLibrary, to := !datafiles.KnownTo(next), v.TargetVersion(v.Self)
+	if err := errors.Join(d.files.Announce(replicated(v)), d.files.MakeWay(olderLibrary)); err != nil {
 		return nil, fmt.Errorf("maintain the copies of the data: %w", err)
 	}
 	path, _ := d.files.CopyFor(to)
@@ -85,7 +85,7 @@ func (d *Data) makeWay(v decide.View, next string) (notes []string, err error) {
 	case v.Run.Kind != tracking.KindRollback:
 	case v.Run.Rules.RestoreData:
 		notes = append(notes, "the data will be moved aside, and restored from the copy "+path)
-	case earlier:
+	case olderLibrary:
 		notes = append(notes, to+" has an earlier version of the library, and does not check the data at its start")
 	}
 	return notes, nil
@@ -94,7 +94,7 @@ func (d *Data) makeWay(v decide.View, next string) (notes []string, err error) {
 // beforeInstall checks or restores the data in a rollback, right before the rename. stop is what the
 // application's Stop has returned. If the next process starts beside this one, the data are still
 // open, and that process does the rest.
-func (d *Data) beforeInstall(v decide.View, overlaps bool, stop error) error {
+func (d *Data) beforeInstall(v decide.View, overlaps bool, stopErr error) error {
 	to := v.TargetVersion(v.Self)
 	switch {
 	case d == nil || v.Run.Kind != tracking.KindRollback:
@@ -106,8 +106,8 @@ func (d *Data) beforeInstall(v decide.View, overlaps bool, stop error) error {
 			return fmt.Errorf("%s cannot read the data: %w", to, err)
 		}
 		return nil
-	case stop != nil:
-		return fmt.Errorf("the data were not restored, since they may still be open: %w", stop)
+	case stopErr != nil:
+		return fmt.Errorf("the data were not restored, since they may still be open: %w", stopErr)
 	}
 	err := d.files.PlanRestore(v.Local.Version, to)
 	if err == nil && !overlaps {
@@ -119,9 +119,9 @@ func (d *Data) beforeInstall(v decide.View, overlaps bool, stop error) error {
 	return nil
 }
 
-// note adds to r what has become of the data, if this is the step with which the local member
+// addOutcome adds to r what has become of the data, if this is the step with which the local member
 // says that it has rolled back.
-func (d *Data) note(v decide.View, r *tracking.Run) {
+func (d *Data) addOutcome(v decide.View, r *tracking.Run) {
 	was, is := v.Run.Turn(v.Self), r.Turn(v.Self)
 	if d == nil || was == nil || is == nil || was.State == is.State || r.ID != v.Run.ID {
 		return
@@ -162,7 +162,7 @@ func (d *Data) Describe(p api.PlanReport, answers map[string]api.PeerReport) []s
 		text[0] = d.files.Path + " is not copied"
 	}
 	const unchecked = "has an earlier version of the library, and does not check the data when a rollback starts it"
-	if target := d.started.Ledger.Now().Target(); target != nil && d.previousIsEarlier() {
+	if target := d.started.Ledger.Now().Target(); target != nil && d.previousHasOlderLibrary() {
 		text = append(text, target.OldVersion+", which is kept until this upgrade has finished, "+unchecked)
 	}
 	for _, step := range p.Steps {
@@ -190,8 +190,8 @@ func (d *Data) mayRestore(v decide.View, to string, overlaps bool) *api.Refusal 
 	return nil
 }
 
-// hasEarlierLibrary reports whether the binary name in rel has an earlier version of the library.
-func hasEarlierLibrary(ctx context.Context, rel archive.Verified, name string) bool {
+// hasOlderLibrary reports whether the binary name in rel has an earlier version of the library.
+func hasOlderLibrary(ctx context.Context, rel archive.Verified, name string) bool {
 	return lacksMark(ctx, rel, name, datafiles.Mark)
 }
 

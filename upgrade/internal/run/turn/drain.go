@@ -14,8 +14,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// request is the state of this member's request for its restart.
-type request struct {
+// restartRequest is the state of this member's restartRequest for its restart.
+type restartRequest struct {
 	checkedAt time.Time // when it was last checked that the server can start again
 	drained   bool      // clients have left; on a server that is alone, they will in Restart
 	undrain   func()    // nil until clients have left
@@ -34,7 +34,7 @@ type request struct {
 
 // expired reports whether the lease of the request is over, by the monotonic or the wall clock. The
 // first stands still while the machine sleeps, and the second jumps when it is set.
-func (q *request) expired(lease time.Duration) bool {
+func (q *restartRequest) expired(lease time.Duration) bool {
 	if q.nonce == "" {
 		return false
 	}
@@ -62,13 +62,13 @@ func (t *Turn) observeRequest(l *decide.Local, run string, own *tracking.Turn) {
 }
 
 // currentRequest returns a copy of the request.
-func (t *Turn) currentRequest() request {
+func (t *Turn) currentRequest() restartRequest {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.request
 }
 
-func (t *Turn) editRequest(edit func(*request)) {
+func (t *Turn) editRequest(edit func(*restartRequest)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	edit(&t.request)
@@ -88,9 +88,9 @@ func (t *Turn) Ask(ctx context.Context, v decide.View) error {
 		if errors.As(t.c.Checker.restartable(ctx, v.Run), &no) {
 			return t.fail(ctx, v, no.Reason, "was not restarted: "+no.Message)
 		}
-		t.editRequest(func(q *request) { q.checkedAt = time.Now() })
+		t.editRequest(func(q *restartRequest) { q.checkedAt = time.Now() })
 		if v.Alone() {
-			t.editRequest(func(q *request) { q.drained = true })
+			t.editRequest(func(q *restartRequest) { q.drained = true })
 		} else if ok, err := t.drain(ctx, v); !ok {
 			return err
 		}
@@ -111,7 +111,7 @@ func (t *Turn) Ask(ctx context.Context, v decide.View) error {
 	if err := t.Record.Swap(ctx, v, r); err != nil {
 		return err
 	}
-	t.editRequest(func(q *request) { q.nonce, q.sentAt = nonce, sentAt })
+	t.editRequest(func(q *restartRequest) { q.nonce, q.sentAt = nonce, sentAt })
 	return nil
 }
 
@@ -133,7 +133,7 @@ func (t *Turn) drain(ctx context.Context, v decide.View) (ok bool, err error) {
 		if undo == nil {
 			undo = func() {}
 		}
-		t.editRequest(func(q *request) { q.drained, q.undrain, q.overdue = true, undo, overdue })
+		t.editRequest(func(q *restartRequest) { q.drained, q.undrain, q.overdue = true, undo, overdue })
 		return true, nil
 	}
 	if ctx.Err() != nil {
@@ -165,13 +165,13 @@ func (t *Turn) Undrain() {
 	if undo := t.currentRequest().undrain; undo != nil {
 		undo()
 	}
-	t.editRequest(func(q *request) { q.undrain, q.drained, q.nonce = nil, false, "" })
+	t.editRequest(func(q *restartRequest) { q.undrain, q.drained, q.nonce = nil, false, "" })
 }
 
 // Postpone notes that the request for the restart got no answer. The next one waits for backoff.
 // Call it before Undrain.
 func (t *Turn) Postpone(backoff time.Duration) {
-	t.editRequest(func(q *request) {
+	t.editRequest(func(q *restartRequest) {
 		q.unanswered, q.unansweredNonce, q.retryAt = q.unanswered+1, q.nonce, time.Now().Add(backoff)
 	})
 	t.Log.Warn("restart request got no answer, accepting clients again",

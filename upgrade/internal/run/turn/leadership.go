@@ -11,19 +11,19 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// handOverTimeout is the time for one try to hand leadership over. A backend may refuse all writes
+// transferTimeout is the time for one try to hand leadership over. A backend may refuse all writes
 // for as long as it waits for a successor that is frozen.
-const handOverTimeout = 15 * time.Second
+const transferTimeout = 15 * time.Second
 
-// handOver is the state of this process's tries to hand leadership over.
-type handOver struct {
+// transferState is the state of this process's tries to hand leadership over.
+type transferState struct {
 	tries       int
 	unsupported bool      // by the backend
 	failure     string    // of the last try
 	retryAt     time.Time // of the next one
 }
 
-func (h *handOver) observe(l *decide.Local) {
+func (h *transferState) observe(l *decide.Local) {
 	l.Fixed, l.Handovers, l.Refused, l.Retry = h.unsupported, h.tries, h.failure, max(0, time.Until(h.retryAt))
 }
 
@@ -35,7 +35,7 @@ func (t *Turn) HandOver(ctx context.Context, v decide.View, to string) error {
 			ctx = cluster.Ignore(ctx, m.ID)
 		}
 	}
-	limit, cancel := context.WithTimeoutCause(ctx, handOverTimeout, fmt.Errorf("not done within %v", handOverTimeout))
+	limit, cancel := context.WithTimeoutCause(ctx, transferTimeout, fmt.Errorf("not done within %v", transferTimeout))
 	defer cancel()
 	begin := time.Now()
 	err := t.Cluster.TransferLeadership(limit, cluster.MemberID(to))
@@ -43,7 +43,7 @@ func (t *Turn) HandOver(ctx context.Context, v decide.View, to string) error {
 		return err
 	}
 	t.mu.Lock()
-	h := &t.handOver
+	h := &t.transfer
 	h.tries++
 	h.retryAt = time.Now().Add(backoff.Delay(h.tries, 100*time.Millisecond, 25600*time.Millisecond))
 	h.unsupported, h.failure = errors.Is(err, errors.ErrUnsupported), ""

@@ -6,9 +6,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// verifyNext runs what is due of the check next-upgrade, and has the guard roll back a binary that fails it. It
+// checkNextUpgrade runs what is due of the check next-upgrade, and has the guard roll back a binary that fails it. It
 // returns the failure while that rollback is under way; "" otherwise.
-func (t *Trial) verifyNext(ctx context.Context, healthy bool) string {
+func (t *Trial) checkNextUpgrade(ctx context.Context, healthy bool) string {
 	failure, warnings := t.NextUpgrade.Verify(ctx, healthy)
 	switch {
 	case failure == "":
@@ -38,6 +38,6 @@ func (t *Trial) reject(failure journal.Failure) {
 		t.Started.Reject(failure)
 		return
 	}
-	t.deadEnd = failure.Why + "; it cannot be rolled back automatically"
-	t.Log.Error("this binary has failed, and is left in place", "which", t.deadEnd)
+	t.stuck = failure.Why + "; it cannot be rolled back automatically"
+	t.Log.Error("this binary has failed, and is left in place", "which", t.stuck)
 }

@@ -28,19 +28,19 @@ func (t *Turn) announceWait() (end func()) {
 	return func() { startup.Unsetenv(guard.WaitsEnv) }
 }
 
-// resume is the automatic rollback after the next process has failed with cause while this one
+// recoverFromHandOver is the automatic rollback after the next process has failed with cause while this one
 // served on. It restores the running binary at its path, and notes that for the record.
-func (t *Turn) resume(ctx context.Context, cause error) error {
+func (t *Turn) recoverFromHandOver(ctx context.Context, cause error) error {
 	if ctx.Err() != nil {
 		return nil // the server shuts down: its next start finds the new binary on trial
 	}
-	if errors.Is(cause, cutoff.ErrNeedsExec) || t.retriesByExec() {
+	if errors.Is(cause, cutoff.ErrNeedsExec) || t.shouldRetryByExec() {
 		return t.rollBackByExec(ctx, cause)
 	}
 	t.trace().End()
 	t.Log.Error("the new process failed", "error", cause)
 	giveUp := func(err error) error {
-		t.abort(aborted(errors.Join(cause, err)))
+		t.noteInJournal(markAborted(errors.Join(cause, err)))
 		return nil
 	}
 	if err := t.Started.Ledger.Reload(); err != nil {
@@ -48,11 +48,11 @@ func (t *Turn) resume(ctx context.Context, cause error) error {
 	}
 	j, released := t.journal(), errors.Is(cause, restart.ErrNotReacquired)
 	if j.Confirmed || j.NoWayBack { // it was accepted, or has migrated the data: this binary must not serve
-		return t.restartAnyway(ctx, cause)
+		return t.restartByExec(ctx, cause)
 	}
 	if err := t.Started.Returnable(ctx); err != nil {
 		if err = fmt.Errorf("restore the previous binary: %w", err); released {
-			return t.restartAnyway(ctx, errors.Join(cause, err))
+			return t.restartByExec(ctx, errors.Join(cause, err))
 		}
 		return giveUp(err)
 	}
@@ -69,7 +69,7 @@ func (t *Turn) resume(ctx context.Context, cause error) error {
 	if released {
 		// This process did not get back what it had released for the next one. A new process of
 		// the same binary can, and finds in the journal what it has to report.
-		return t.restartAnyway(ctx, cause)
+		return t.restartByExec(ctx, cause)
 	}
 	if err := t.editJournal(func(j *journal.Journal) {
 		*j = j.Returned(targetKept)
@@ -80,9 +80,9 @@ func (t *Turn) resume(ctx context.Context, cause error) error {
 	return fmt.Errorf("upgrade: the new binary has written the record: %w", tracking.ErrConflict)
 }
 
-// retriesByExec reports whether a hand-over that has failed was that of a rollback, and its target may work without
+// shouldRetryByExec reports whether a hand-over that has failed was that of a rollback, and its target may work without
 // this process beside it. It does not if an operator has stopped it, or it has reported a fault of the machine.
-func (t *Turn) retriesByExec() bool {
+func (t *Turn) shouldRetryByExec() bool {
 	j := t.journal() // oldproc has reloaded it
 	return j.IsRollback() && t.c.App.Restart.Become != nil && !j.Confirmed && !j.Excused && !j.EndedByOperator()
 }
@@ -90,17 +90,17 @@ func (t *Turn) retriesByExec() bool {
 // rollBackByExec gives the rollback target, which is still installed, a new trial in place of this process.
 func (t *Turn) rollBackByExec(ctx context.Context, cause error) error {
 	t.Log.Warn("cannot hand over, restarting by exec", "error", cause)
-	t.abort(func(j *journal.Journal) { j.Waits, j.Failure, j.Starts, j.Ill = "", journal.Failure{}, 0, 0 })
+	t.noteInJournal(func(j *journal.Journal) { j.Waits, j.Failure, j.Starts, j.Ill = "", journal.Failure{}, 0, 0 })
 	t.addLine(ctx, decide.View{Run: tracking.Run{ID: t.journal().Run}}, decide.LineWarning,
 		fmt.Sprintf("restarts by exec, because the hand-over failed: %.300s", cause.Error()))
 	if _, err := t.startWatchdog(ctx); err != nil {
 		t.Log.Warn("nothing restarts this server if the rollback target crashes", "error", err)
 	}
-	return t.restartAnyway(ctx, cause)
+	return t.restartByExec(ctx, cause)
 }
 
-// restartAnyway starts the binary at the path in place of this process, which cannot serve on.
-func (t *Turn) restartAnyway(ctx context.Context, cause error) error {
+// restartByExec starts the binary at the path in place of this process, which cannot serve on.
+func (t *Turn) restartByExec(ctx context.Context, cause error) error {
 	if !errors.Is(cause, restart.ErrNotReacquired) { // or else the Method has drained already
 		t.c.Shutdown.drain(ctx)
 	}

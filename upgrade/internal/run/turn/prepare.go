@@ -50,10 +50,10 @@ func (t *Turn) Check(ctx context.Context, v decide.View) error {
 	switch {
 	case checker.result(v.Run.ID) != nil:
 	case v.Run.Kind == tracking.KindRollback:
-		if err := t.c.Trial.yieldTo(ctx, v); err != nil {
+		if err := t.c.Trial.endForRollback(ctx, v); err != nil {
 			return err
 		}
-		result, no := checker.rollback(ctx, v, v.Run, v.Run.Overrides)
+		result, no := checker.checkRollback(ctx, v, v.Run, v.Run.Overrides)
 		if no != nil {
 			checker.keepProbeOutput(v.Run.ID, no.Checks)
 		}
@@ -65,7 +65,7 @@ func (t *Turn) Check(ctx context.Context, v decide.View) error {
 		}
 		checker.SetResult(result)
 	default:
-		checker.SetResult(checker.upgrade(ctx, v))
+		checker.SetResult(checker.checkUpgrade(ctx, v))
 	}
 	return t.Report(ctx, v)
 }
@@ -74,8 +74,8 @@ func (t *Turn) Check(ctx context.Context, v decide.View) error {
 func (t *Turn) Prepare(ctx context.Context, v decide.View) error {
 	own, rel := *v.Run.Turn(t.Self), t.Release()
 	rollback, target := v.Run.Kind == tracking.KindRollback, archive.Digest(own.Digest)
-	kept := rollback && !t.c.Checker.usesArchive(v)
-	if j := t.journal(); !kept && !(j.Run == v.Run.ID && j.Admitted) {
+	usesPrevious := rollback && !t.c.Checker.usesArchive(v)
+	if j := t.journal(); !usesPrevious && !(j.Run == v.Run.ID && j.Admitted) {
 		var no *api.Refusal
 		if errors.As(t.Trust.Admit(v.Run, rel), &no) {
 			return t.fail(ctx, v, no.Reason, staging.NotAccepted+no.Message)
@@ -86,7 +86,7 @@ func (t *Turn) Prepare(ctx context.Context, v decide.View) error {
 		unready = t.Health.Ready(ctx)
 	}
 	// Not while the journal is locked: this asks the cluster, which may ask this member.
-	rules, skipped := t.c.Trial.nextRules(kept), t.c.Checker.skipped(v.Run.Overrides)
+	rules, skipped := t.c.Trial.nextRules(usesPrevious), t.c.Checker.skipped(v.Run.Overrides)
 	var predecessor journal.Predecessor
 	if !rollback {
 		predecessor = t.NextUpgrade.Result(rel.Release(), skipped)
@@ -101,31 +101,31 @@ func (t *Turn) Prepare(ctx context.Context, v decide.View) error {
 		j.Old, j.OldVersion = archive.Digest(v.Local.Program), v.Local.Version
 		j.OldFile = binfile.StampOf(binfile.Info(t.Started.Program))
 		j.New, j.NewVersion = target, v.TargetVersion(t.Self)
-		if !kept {
+		if !usesPrevious {
 			j.Counter, j.NewSigned = rel.Release().Manifest.Counter, !rel.Release().Unsigned
 			j.Install(j.New, rel.Release().SignedBy)
 		}
-		j.Admitted, j.FromArchive, j.Companions = !kept, rollback && !kept, t.Binaries.Companions()
+		j.Admitted, j.FromArchive, j.Companions = !usesPrevious, rollback && !usesPrevious, t.Binaries.Companions()
 		j.KeepsCopies, j.CopyOptional, j.Predecessor = true, slices.Contains(skipped, precheck.DataCopy), predecessor
-		j.Back, j.Guard, j.Trouble, j.WasReady = kept, rules, journal.ByHand, unready == nil
+		j.Back, j.Guard, j.Trouble, j.WasReady = usesPrevious, rules, journal.ByHand, unready == nil
 	})
 	var notes []string
 	if err == nil {
 		notes, err = t.prepareFiles(ctx, v, rel, rules)
 	}
-	byHand := false
+	replaced := false
 	changed := errors.Is(err, swap.ErrChanged) // the running binary was replaced meanwhile
 	if err == nil || changed {
-		var unread error
-		if byHand, unread = t.Binaries.NoteDisplaced(ctx, target); unread != nil {
-			err, changed = errors.Join(err, unread), false
+		var readErr error
+		if replaced, readErr = t.Binaries.NoteDisplaced(ctx, target); readErr != nil {
+			err, changed = errors.Join(err, readErr), false
 		}
 	}
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return err
-	case byHand:
-		return t.Apply(ctx, v, t.failByHand(v, own))
+	case replaced:
+		return t.Apply(ctx, v, t.failForManualInstall(v, own))
 	case changed:
 		return t.Apply(ctx, v, v.Again(own, "its binary was replaced manually while the new one was being prepared"))
 	case errors.Is(err, syscall.ENOSPC):
@@ -137,9 +137,9 @@ func (t *Turn) Prepare(ctx context.Context, v decide.View) error {
 		notes = append(notes, fmt.Sprintf("was already not ready: %v; the new binary need not be ready either", unready))
 	}
 	var warning string
-	if unused, warns := t.c.Checker.machineFor(ctx, rel, nil).Unused(); warns && !kept {
+	if unused, warns := t.c.Checker.machineFor(ctx, rel, nil).Unused(); warns && !usesPrevious {
 		warning = unused
-	} else if unused != "" && !kept {
+	} else if unused != "" && !usesPrevious {
 		notes = append(notes, unused)
 	}
 	return t.applyAfterWork(ctx, v, func(v decide.View) decide.Step {
@@ -180,13 +180,13 @@ func (t *Turn) prepareFiles(ctx context.Context, v decide.View, rel archive.Veri
 		t.trace().Create(p.Path)
 		t.traceRemoved = false
 	}
-	notes, err := t.Data.makeWay(v, p.Path)
+	notes, err := t.Data.prepareCopies(v, p.Path)
 	return append(p.Notes, notes...), err
 }
 
-// replacedByHand returns the step for a file that somebody has put at the path since Prepare: the
+// checkManualInstall returns the step for a file that somebody has put at the path since Prepare: the
 // turn fails, or begins again if that is the binary of this run. If there is none, the step is zero.
-func (t *Turn) replacedByHand(ctx context.Context, v decide.View) decide.Step {
+func (t *Turn) checkManualInstall(ctx context.Context, v decide.View) decide.Step {
 	if !t.Binaries.ChangedSincePrepare() {
 		return decide.Step{}
 	}
@@ -195,10 +195,10 @@ func (t *Turn) replacedByHand(ctx context.Context, v decide.View) decide.Step {
 		t.Undrain()
 		return v.Again(own, "the binary of this run was installed manually")
 	}
-	return t.failByHand(v, own)
+	return t.failForManualInstall(v, own)
 }
 
-func (t *Turn) failByHand(v decide.View, own tracking.Turn) decide.Step {
+func (t *Turn) failForManualInstall(v decide.View, own tracking.Turn) decide.Step {
 	return v.FailTurn(own, reasons.WrongDigest, fmt.Sprintf("still runs %s, and %s was replaced or removed externally "+
 		"during this run; the file on disk stays, and the next start runs it", v.Local.Version, t.Started.Program.Path))
 }

@@ -26,7 +26,7 @@ func (t *Turn) Relaunch(ctx, standby context.Context, cut func(text string)) err
 	stop := func() {
 		began := time.Now()
 		t.Life.Expect(app.StopTimeout)
-		cut(app.stopCut(began, app.StopTimeout, cutoff.Call(ctx, app.StopTimeout, app.stop)))
+		cut(app.describeStopCut(began, app.StopTimeout, cutoff.Call(ctx, app.StopTimeout, app.stop)))
 	}
 	stopped, release := app.Stop != nil && !app.Restart.Overlaps, func() {}
 	if stopped {

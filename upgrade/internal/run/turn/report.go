@@ -17,7 +17,7 @@ func (t *Turn) Report(ctx context.Context, v decide.View) error {
 	return t.Record.EditReport(ctx, func(r *tracking.Report) error {
 		own := v.Run.Turn(t.Self)
 		if v.AcceptedTurn() != nil {
-			if err := t.c.Trial.advance(ctx, *own, v); err != nil {
+			if err := t.c.Trial.recordProgress(ctx, *own, v); err != nil {
 				return err
 			}
 			r.Last = &tracking.LastWord{
@@ -27,7 +27,7 @@ func (t *Turn) Report(ctx context.Context, v decide.View) error {
 			}
 		}
 		r.Last = cmp.Or(v.LostBinary(), r.Last)
-		t.noteChecked(v, *r)
+		t.recordCheckedBinary(v, *r)
 		r.Member, r.Addr, r.Boot, r.Version, r.At = t.Self, v.Local.Addr, v.Boot, v.Local.Version, v.Now
 		r.Program, r.Platform, r.Zone = v.Local.Program, t.Started.Platform().String(), t.Zone
 		r.ProgramPath, r.FailedNextUpgrade = t.Started.Program.Path, t.journal().FailedWith(journal.CauseNextUpgrade)
@@ -67,10 +67,10 @@ func (t *Turn) downtime() time.Duration {
 	return 0
 }
 
-// noteChecked writes into the journal which binary ran when this machine was checked for the run:
+// recordCheckedBinary writes into the journal which binary ran when this machine was checked for the run:
 // the turn may replace no other. If the earlier report last has that check already, a process of an
 // earlier version made it, and noted nothing. A failure is only logged, as the turn works without.
-func (t *Turn) noteChecked(v decide.View, last tracking.Report) {
+func (t *Turn) recordCheckedBinary(v decide.View, last tracking.Report) {
 	if j := t.journal(); v.Run.Status != tracking.Working || j.Run == v.Run.ID || !j.Idle() {
 		return
 	}

@@ -41,7 +41,7 @@ func (t *Turn) Restart(ctx context.Context, v decide.View) error {
 	}
 	// The rename installs this file, or none if it is not what Prepare has left.
 	next, _ := durable.OS{}.Lstat(t.Started.Program.NextPath())
-	if s := t.replacedByHand(ctx, v); s.Do != decide.ActNothing {
+	if s := t.checkManualInstall(ctx, v); s.Do != decide.ActNothing {
 		return t.Apply(ctx, v, s)
 	}
 	analysis := t.nextAnalysis(v)
@@ -51,7 +51,7 @@ func (t *Turn) Restart(ctx context.Context, v decide.View) error {
 			j.Waits = t.Started.BootID
 		}
 	}); err != nil {
-		t.abort(aborted(err))
+		t.noteInJournal(markAborted(err))
 		return nil
 	}
 	if s, err := t.checkPermission(ctx, v); err != nil {
@@ -64,10 +64,10 @@ func (t *Turn) Restart(ctx context.Context, v decide.View) error {
 		return nil // the server shuts down, and its next start goes on
 	}
 	if err != nil {
-		t.abort(aborted(err))
+		t.noteInJournal(markAborted(err))
 		return nil
 	}
-	err = t.restartWatched(ctx, v, next, stopWatchdog)
+	err = t.installAndRestart(ctx, v, next, stopWatchdog)
 	// Not deferred: if the application's own code panics, the watchdog has to start the server again.
 	stopWatchdog()
 	return err
@@ -77,10 +77,10 @@ func (t *Turn) Restart(ctx context.Context, v decide.View) error {
 // After a short drain it is not repeated, since clients wait for it.
 const RecheckAfter = 2 * time.Second
 
-// restartWatched is the part of Restart in which the watchdog stands by, until stopWatchdog.
-func (t *Turn) restartWatched(ctx context.Context, v decide.View, next durable.Info, stopWatchdog func()) error {
+// installAndRestart is the part of Restart in which the watchdog stands by, until stopWatchdog.
+func (t *Turn) installAndRestart(ctx context.Context, v decide.View, next durable.Info, stopWatchdog func()) error {
 	overlaps := t.c.App.Restart.Overlaps
-	rest, err := t.advance(ctx)
+	rest, err := t.beginInstall(ctx)
 	stopped := false
 	if err == nil {
 		if t.currentRequest().undrain == nil {
@@ -95,7 +95,7 @@ func (t *Turn) restartWatched(ctx context.Context, v decide.View, next durable.I
 		if time.Since(t.currentRequest().checkedAt) > RecheckAfter {
 			if err := t.c.Checker.restartable(ctx, v.Run); err != nil {
 				t.Undrain()
-				t.abort(aborted(err))
+				t.noteInJournal(markAborted(err))
 				return nil
 			}
 		}
@@ -105,7 +105,7 @@ func (t *Turn) restartWatched(ctx context.Context, v decide.View, next durable.I
 		if stopped = t.c.App.Stop != nil && !overlaps; stopped {
 			stopErr = t.stop(ctx, v)
 		}
-		err = t.checkData(ctx, v, stopErr)
+		err = t.prepareRollbackData(ctx, v, stopErr)
 	}
 	if err == nil {
 		// Stop may have taken long, or this process may have been frozen, and the run may be over.
@@ -141,7 +141,7 @@ func (t *Turn) restartWatched(ctx context.Context, v decide.View, next durable.I
 		<-ctx.Done() // somebody else ends this process
 		return nil
 	} else if overlaps && (!errors.Is(err, linger.ErrNotStarted) || errors.Is(err, restart.ErrNotReacquired)) {
-		return t.resume(ctx, err)
+		return t.recoverFromHandOver(ctx, err)
 	} else if ctx.Err() != nil {
 		return nil
 	}
@@ -151,23 +151,23 @@ func (t *Turn) restartWatched(ctx context.Context, v decide.View, next durable.I
 	outcome, err := t.undoInstall(ctx, v, installed, err)
 	t.Log.Error("the restart failed", "error", err)
 	if !stopped {
-		t.abort(outcome)
+		t.noteInJournal(outcome)
 		return nil
 	}
-	if unsaved := t.editJournal(outcome); unsaved != nil {
-		err = errors.Join(err, unsaved)
+	if saveErr := t.editJournal(outcome); saveErr != nil {
+		err = errors.Join(err, saveErr)
 	}
 	stopWatchdog()
-	if again := t.exec(ctx); again != nil {
-		return &FatalError{fmt.Errorf("the application was stopped, and neither binary could be started: %w", errors.Join(err, again))}
+	if execErr := t.exec(ctx); execErr != nil {
+		return &FatalError{fmt.Errorf("the application was stopped, and neither binary could be started: %w", errors.Join(err, execErr))}
 	}
 	<-ctx.Done()
 	return nil
 }
 
-// advance does what it can of the installation while the server still serves, and returns the rest.
+// beginInstall does what it can of the installation while the server still serves, and returns the rest.
 // If the next process starts beside this one, no client waits, and nothing need be done early.
-func (t *Turn) advance(ctx context.Context) (rest *swap.HalfCommit, err error) {
+func (t *Turn) beginInstall(ctx context.Context) (rest *swap.HalfCommit, err error) {
 	if t.c.App.Restart.Overlaps {
 		return nil, nil
 	}
@@ -191,7 +191,7 @@ func (t *Turn) stop(ctx context.Context, v decide.View) (err error) {
 	if err != nil {
 		t.Log.Warn(stopFailed, "error", err)
 	}
-	t.Started.Ledger.NoteCut(app.stopCut(began, limit, err)) // Stop may have closed the record
+	t.Started.Ledger.NoteCut(app.describeStopCut(began, limit, err)) // Stop may have closed the record
 	return err
 }
 
@@ -231,7 +231,7 @@ func (t *Turn) undoInstall(ctx context.Context, v decide.View, installed bool, c
 		}
 	}
 	return func(j *journal.Journal) {
-		if aborted(cause)(j); !targetKept {
+		if markAborted(cause)(j); !targetKept {
 			j.Kept = nil
 		}
 	}, cause
@@ -271,9 +271,9 @@ func (t *Turn) setRestarting(restarting bool) {
 func (t *Turn) restartUnchanged(ctx context.Context) error {
 	t.Log.Warn("restart permission expired while the application was stopping, the new binary is not installed",
 		"lease", t.c.RestartLease)
-	unsaved := t.editJournal(func(j *journal.Journal) { j.Phase = journal.PhaseClaimed })
+	saveErr := t.editJournal(func(j *journal.Journal) { j.Phase = journal.PhaseClaimed })
 	if err := t.exec(ctx); err != nil {
-		return &FatalError{fmt.Errorf("the application was stopped, and its binary could not be started again: %w", errors.Join(err, unsaved))}
+		return &FatalError{fmt.Errorf("the application was stopped, and its binary could not be started again: %w", errors.Join(err, saveErr))}
 	}
 	<-ctx.Done()
 	return nil
@@ -307,20 +307,20 @@ func (t *Turn) renewPermission(ctx context.Context, v decide.View) error {
 	if v.Members, err = t.Record.Members(ctx, v.Run); err != nil {
 		return err
 	}
-	if rev != v.Rev || !v.Alone() || t.replacedByHand(ctx, v).Do != decide.ActNothing {
+	if rev != v.Rev || !v.Alone() || t.checkManualInstall(ctx, v).Do != decide.ActNothing {
 		return fmt.Errorf("upgrade: the state changed while clients were draining: %w", tracking.ErrConflict)
 	}
-	t.editRequest(func(q *request) { q.sentAt = now })
+	t.editRequest(func(q *restartRequest) { q.sentAt = now })
 	return nil
 }
 
-// aborted is the edit of the journal for a restart that was given up. The turn fails with why.
-func aborted(why error) func(*journal.Journal) {
+// markAborted is the edit of the journal for a restart that was given up. The turn fails with why.
+func markAborted(why error) func(*journal.Journal) {
 	return func(j *journal.Journal) { j.Phase, j.Trouble = journal.PhaseClaimed, why.Error() }
 }
 
-// abort makes such an edit. This process goes on, so it holds even if it cannot be written.
-func (t *Turn) abort(edit func(*journal.Journal)) {
+// noteInJournal makes such an edit. This process goes on, so it holds even if it cannot be written.
+func (t *Turn) noteInJournal(edit func(*journal.Journal)) {
 	if err := t.Started.Ledger.Note(edit); err != nil {
 		t.Log.Warn("cannot write the journal", "error", err)
 	}

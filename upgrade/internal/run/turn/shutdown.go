@@ -117,5 +117,5 @@ func (s *Shutdown) stop(ctx context.Context) {
 	if err != nil {
 		s.log.Warn(stopFailed, "error", err)
 	}
-	s.started.Ledger.NoteCut(s.app.stopCut(began, s.app.StopTimeout, err))
+	s.started.Ledger.NoteCut(s.app.describeStopCut(began, s.app.StopTimeout, err))
 }

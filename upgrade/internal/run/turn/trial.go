@@ -36,13 +36,13 @@ type Trial struct {
 	Parts
 	c TrialConfig
 
-	watchFailed time.Time // when the watchdog of the bake time last could not be started
-	healthyAt   time.Time // since when the binary is healthy in its turn; zero if it is not
-	bakeWatcher int       // the process whose end wakes the loop
+	watchdogFailedAt time.Time // when the watchdog of the bake time last could not be started
+	healthyAt        time.Time // since when the binary is healthy in its turn; zero if it is not
+	watchdogPID      int       // the process whose end wakes the loop
 
 	// The results of the check next-upgrade.
 	rejected string   // why the binary is being rolled back
-	deadEnd  string   // why it should be, but cannot
+	stuck    string   // why it should be, but cannot
 	warnings []string // that the transcript does not have yet
 }
 
@@ -56,7 +56,7 @@ func (t *Trial) RecordRead() {
 		select {
 		case <-trial.Over:
 		default:
-			t.ended(t.Started.Baking())
+			t.finish(t.Started.Baking())
 		}
 		return
 	}
@@ -76,15 +76,15 @@ func (t *Trial) RecordUnreadable(ctx context.Context, cause error, last tracking
 			t.Started.Trial.ShutOut(time.Now(), found.ShutOut)
 			return
 		}
-		t.judgeRemoved(ctx, last)
+		t.evaluateRemoved(ctx, last)
 		wait.For(ctx, health.MaxAge)
 	}
 }
 
 func (t *Trial) diagnose(ctx context.Context, cause error) peer.Isolation {
-	list, cancel := context.WithTimeout(ctx, health.Timeout)
+	limited, cancel := context.WithTimeout(ctx, health.Timeout)
 	defer cancel()
-	members, err := t.Cluster.Members(list)
+	members, err := t.Cluster.Members(limited)
 	if err != nil || len(members) == 0 {
 		return peer.Isolation{}
 	}
@@ -98,12 +98,12 @@ func (t *Trial) Observe(ctx context.Context, v *decide.View) (err error) {
 	t.Canary.Observe(canary.Facts{Program: v.Local.Program, Run: v.Run, Leads: v.Leads() && !v.Alone()})
 	t.Integrity.Observe(v)
 	if v.Local.Rejoin, err = t.observeRejoin(ctx, *v); err == nil {
-		v.Local.Trial, err = t.observeAlone(ctx, *v)
+		v.Local.Trial, err = t.observeWithoutTurn(ctx, *v)
 	}
 	v.Local.Analysis = t.Canary.Result()
-	t.followWatch(ctx, *v)
+	t.updateWatch(ctx, *v)
 	if v.Local.OnTrial {
-		v.Local.Stuck = cmp.Or(v.Local.Stuck, t.deadEnd)
+		v.Local.Stuck = cmp.Or(v.Local.Stuck, t.stuck)
 	}
 	if e := v.Local.Rejoin; e != nil && e.Soaking && e.AnalyzedUntil.IsZero() {
 		v.Local.Soak = max(time.Millisecond, v.Run.Rules.MinHealthy-time.Since(t.healthyAt))
@@ -122,7 +122,7 @@ func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rej
 	limit, cancel := wait.Within(ctx, 5*time.Second)
 	defer cancel()
 	var problem journal.Failure
-	switch err := t.advance(limit, *own, v); {
+	switch err := t.recordProgress(limit, *own, v); {
 	case errors.Is(err, journal.ErrReturning):
 		e.Reason = reasons.PuttingBack
 		problem = journal.CauseOther.Failure("is rolling back to the previous binary: %s %s",
@@ -136,7 +136,7 @@ func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rej
 		// An earlier version has not noted whether it was.
 		j := t.journal()
 		mustBeReady := !health.Waives(r) || j.Run == r.ID && j.WasReady
-		if e.Reason, problem, err = t.problem(ctx, true, mustBeReady); err != nil {
+		if e.Reason, problem, err = t.checkHealth(ctx, true, mustBeReady); err != nil {
 			return nil, err
 		}
 	}
@@ -153,17 +153,17 @@ func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rej
 	}
 	if e.Trouble == "" {
 		soaked := time.Since(t.healthyAt) >= r.Rules.MinHealthy
-		e.AnalyzedUntil = t.prolong(ctx, v, own, soaked).UTC().Truncate(time.Second)
+		e.AnalyzedUntil = t.extendForAnalysis(ctx, v, own, soaked).UTC().Truncate(time.Second)
 		e.Soaking = !soaked && (v.Fleet || !v.Alone()) || !e.AnalyzedUntil.IsZero()
 	}
 	e.PutBackAt = t.reportedDeadline(v.Reports[t.Self].Rejoin)
 	return &e, ctx.Err()
 }
 
-// problem says why the running binary is not healthy; f is zero if it is. It has to have caught up
+// checkHealth says why the running binary is not healthy; f is zero if it is. It has to have caught up
 // if it is a member, and to be ready if mustBeReady. Nothing counts against it while the record
 // cannot be read: that is an error.
-func (t *Trial) problem(ctx context.Context, member, mustBeReady bool) (reason string, f journal.Failure, err error) {
+func (t *Trial) checkHealth(ctx context.Context, member, mustBeReady bool) (reason string, f journal.Failure, err error) {
 	limit, cancel := wait.Within(ctx, health.Timeout)
 	defer cancel()
 	if member {
@@ -176,7 +176,7 @@ func (t *Trial) problem(ctx context.Context, member, mustBeReady bool) (reason s
 			reason, f = reasons.ReadyHookNotReady, journal.NotReady(err)
 		}
 	}
-	if failure := t.verifyNext(ctx, reason == ""); failure != "" {
+	if failure := t.checkNextUpgrade(ctx, reason == ""); failure != "" {
 		return reasons.PuttingBack, journal.CauseOther.Failure("%s", failure), ctx.Err()
 	}
 	if reason != "" && member { // the cached record may be from before an outage
@@ -203,9 +203,9 @@ func (t *Trial) reportedDeadline(last *tracking.Rejoin) time.Time {
 // deadline is the time of the automatic rollback, as it reads back from the record.
 func (t *Trial) deadline() time.Time { return t.Started.PutBackAt().UTC().Truncate(time.Second) }
 
-// advance notes in the journal how far the new binary is in the turn own of v: that it has joined the
+// recordProgress notes in the journal how far the new binary is in the turn own of v: that it has joined the
 // cluster, or that it was accepted. That ends the trial, and only then do floor and latch move.
-func (t *Trial) advance(ctx context.Context, own tracking.Turn, v decide.View) error {
+func (t *Trial) recordProgress(ctx context.Context, own tracking.Turn, v decide.View) error {
 	j, r, accepted := t.journal(), v.Run, own.State == tracking.Accepted
 	if j.Phase == journal.PhaseReturning {
 		return journal.ErrReturning
@@ -235,14 +235,14 @@ func (t *Trial) advance(ctx context.Context, own tracking.Turn, v decide.View) e
 	if err == nil && accepted {
 		t.Started.Life.Over()
 		t.WatchBake(ctx)
-		t.ended(true)
+		t.finish(true)
 	}
 	return err
 }
 
-// ended releases the guard, the watchdog and an old process that waits: the running binary stays.
+// finish releases the guard, the watchdog and an old process that waits: the running binary stays.
 // With baking, a watchdog is that of the bake time, and stays too.
-func (t *Trial) ended(baking bool) {
+func (t *Trial) finish(baking bool) {
 	t.Started.Trial.Settle()
 	t.Started.Trial.End()
 	if !baking {

@@ -12,22 +12,22 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// observeAlone judges a binary on trial that has lost its turn, because the run has ended or this
+// observeWithoutTurn judges a binary on trial that has lost its turn, because the run has ended or this
 // member was removed. The member then takes the place of the coordinator. In any other case it
 // returns nil.
-func (t *Trial) observeAlone(ctx context.Context, v decide.View) (*decide.Trial, error) {
+func (t *Trial) observeWithoutTurn(ctx context.Context, v decide.View) (*decide.Trial, error) {
 	if !v.Local.OnTrial || !v.LostTurn() {
 		return nil, nil
 	}
 	_, member := v.MemberOf(t.Self)
-	state, err := t.judge(ctx, v, member)
+	state, err := t.evaluate(ctx, v, member)
 	state.Checked = t.c.Checker.result(v.Run.ID)
 	return &state, err
 }
 
-// judge asks the application whether the binary is healthy, and the cluster too if this is a member
+// evaluate asks the application whether the binary is healthy, and the cluster too if this is a member
 // of it. v has the run on record, as far as that is known.
-func (t *Trial) judge(ctx context.Context, v decide.View, member bool) (decide.Trial, error) {
+func (t *Trial) evaluate(ctx context.Context, v decide.View, member bool) (decide.Trial, error) {
 	j, r := t.journal(), v.Run
 	if j.Phase == journal.PhaseReplacing { // no turn has noted that it runs
 		if err := t.editJournal(func(j *journal.Journal) { j.Phase = journal.PhaseRunning }); err != nil {
@@ -37,7 +37,7 @@ func (t *Trial) judge(ctx context.Context, v decide.View, member bool) (decide.T
 	// As in its turn, the binary need not be ready if the previous one was not. An outdated one may never be.
 	skipped := j.Run == r.ID && health.Waives(r) || j.Run != r.ID && v.TargetWaivesReadiness()
 	waived := !j.WasReady && (j.IsRollback() || skipped) || v.Outdated() != ""
-	_, problem, err := t.problem(ctx, member, !waived)
+	_, problem, err := t.checkHealth(ctx, member, !waived)
 	if err != nil {
 		return decide.Trial{}, err
 	}
@@ -49,14 +49,14 @@ func (t *Trial) judge(ctx context.Context, v decide.View, member bool) (decide.T
 	}
 	state := decide.Trial{PutBackAt: t.deadline()}
 	state.Passed, state.Stays = t.Started.Standing(rules)
-	state.Passed = state.Passed && t.prolong(ctx, v, nil, true).IsZero()
+	state.Passed = state.Passed && t.extendForAnalysis(ctx, v, nil, true).IsZero()
 	return state, nil
 }
 
-// judgeRemoved is one round of the trial on a member that was removed, and cannot read the record.
-func (t *Trial) judgeRemoved(ctx context.Context, last tracking.Run) {
+// evaluateRemoved is one round of the trial on a member that was removed, and cannot read the record.
+func (t *Trial) evaluateRemoved(ctx context.Context, last tracking.Run) {
 	t.Started.Trial.Reached(time.Now()) // there is no outage to wait out
-	state, err := t.judge(ctx, decide.View{Run: last}, false)
+	state, err := t.evaluate(ctx, decide.View{Run: last}, false)
 	if s := state.Verdict(); err == nil && s.Do != decide.ActNothing {
 		err = t.End(ctx, decide.View{}, s.Do == decide.ActAccept)
 	}
@@ -90,7 +90,7 @@ func (t *Trial) End(ctx context.Context, v decide.View, accepted bool) error {
 	}
 	t.Started.Life.Over()
 	t.WatchBake(ctx)
-	t.ended(true)
+	t.finish(true)
 	return nil
 }
 
@@ -102,8 +102,8 @@ func (p *Parts) trialBlocks(r tracking.Run) bool {
 	return s.OnTrial() && to != s.UpgradedFrom && to != s.Identity.Version && slices.Contains(p.Binaries.Kept(), to)
 }
 
-// yieldTo ends such a trial, once the rollback is on record.
-func (t *Trial) yieldTo(ctx context.Context, v decide.View) error {
+// endForRollback ends such a trial, once the rollback is on record.
+func (t *Trial) endForRollback(ctx context.Context, v decide.View) error {
 	if !t.trialBlocks(v.Run) {
 		return nil
 	}

@@ -48,8 +48,8 @@ type Turn struct {
 	finalized  string       // decide.ForgetKey of the commit that is completed here
 	fetchFor   string       // the rollback whose check has found that it needs the archive
 	restarting bool         // this process is being replaced, so its end is not that of the server
-	request    request
-	handOver   handOver
+	request    restartRequest
+	transfer   transferState
 }
 
 // New returns a Turn that has done nothing yet.
@@ -82,12 +82,12 @@ func (t *Turn) Observe(v *decide.View) {
 	l.Forgot = t.finalized == decide.ForgetKey(r)
 	l.NeedsCleanup = !t.cleanedUp || t.request.drained || unfinished
 	t.observeRequest(l, r.ID, own)
-	t.handOver.observe(l)
+	t.transfer.observe(l)
 }
 
 // Apply writes the step s, which was decided from v.
 func (t *Turn) Apply(ctx context.Context, v decide.View, s decide.Step) error {
-	t.Data.note(v, &s.Run)
+	t.Data.addOutcome(v, &s.Run)
 	return t.Record.Apply(ctx, v, s)
 }
 

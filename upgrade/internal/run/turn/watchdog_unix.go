@@ -40,10 +40,10 @@ func (t *Trial) WatchBake(ctx context.Context) {
 	if !s.Baking() || !t.journal().Idle() || s.Ending() {
 		return
 	}
-	if !s.Life.Watched() && t.c.Watched() && time.Since(t.watchFailed) >= time.Minute {
+	if !s.Life.Watched() && t.c.Watched() && time.Since(t.watchdogFailedAt) >= time.Minute {
 		w, err := watchdog.Start(ctx, s, watchdog.Config{Bake: true, Confirm: t.bakeTimeout()})
 		if err != nil {
-			t.watchFailed = time.Now()
+			t.watchdogFailedAt = time.Now()
 			time.AfterFunc(time.Minute, t.Record.Wake)
 			t.Log.Warn("cannot start the watchdog for the accepted binary, nothing restarts this server if it crashes",
 				"error", err)
@@ -58,8 +58,8 @@ func (t *Trial) WatchBake(ctx context.Context) {
 		}
 		t.Log.Info("a watchdog process monitors this binary "+period, "pid", w.Watcher)
 	}
-	if k := s.Life.Get(); k != nil && k.Watcher != t.bakeWatcher {
-		t.bakeWatcher = k.Watcher
+	if k := s.Life.Get(); k != nil && k.Watcher != t.watchdogPID {
+		t.watchdogPID = k.Watcher
 		go func() { <-k.Ended; t.Record.Wake() }() // an idle loop would not replace it
 	}
 	s.Life.StartHeartbeats()
