@@ -9,8 +9,8 @@ import (
 
 func latestOf(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
 
-// firstSeen returns since when each release has been offered without a break, by seenKey. stored is an earlier result.
-// Its times are corrected for steps of the clock, but never to before the feed was issued.
+// firstSeen returns the time since which each release has been continuously offered, keyed by seenKey. stored is an
+// earlier result. Its times are corrected for steps of the wall clock, but never to before the feed was issued.
 func (x *facts) firstSeen(stored map[string]time.Time) map[string]time.Time {
 	seen := map[string]time.Time{}
 	for _, r := range x.feed.Releases {
@@ -30,8 +30,8 @@ func (x *facts) firstSeen(stored map[string]time.Time) map[string]time.Time {
 	return seen
 }
 
-// updateFirstSeen starts, corrects and drops the times from which the minimum age counts. In a fleet only the leader does so,
-// because other members may have an outdated feed or another time.
+// updateFirstSeen stores when each offered release was first seen, which is when its minimum age begins. In a fleet
+// only the leader does so, because other members may have an outdated feed or a different clock.
 func (f *Follower) updateFirstSeen(ctx context.Context, s *survey) {
 	switch known := s.fleet; {
 	case s.feed == nil:
@@ -50,8 +50,9 @@ func (f *Follower) updateFirstSeen(ctx context.Context, s *survey) {
 	}
 }
 
-// correctTimes has the clock learn the age of the timestamps that only some choices use, before a step can falsify it.
-// It also corrects the time of the next download.
+// correctTimes passes the timestamps of newer releases to the steady clock, which fixes the age of a timestamp when it
+// first sees it. A later step of the wall clock then cannot distort them. It also corrects the retry time of a failed
+// download.
 func (s *survey) correctTimes() {
 	for _, r := range s.newer() {
 		s.clock.Correct(r.Published)

@@ -18,8 +18,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// A host has stepTime for each stepSize bytes of an archive that the database has too, or for each quarter of a small
-// one. The first step includes the poll. After a failure, such archives come from the database for hostPause.
+// These limits apply to an archive that the fleet's database has too. The feed's host gets stepTime for each stepSize
+// bytes, or for each quarter of a small archive. The first step includes polling the feed. After a failure, such
+// archives come from the database for hostPause.
 const (
 	stepTime  = 4 * time.Second
 	stepSize  = 8 << 20
@@ -31,8 +32,8 @@ var (
 	errSlowHost  = errors.New("the host of the feed does not respond, or is too slow")
 )
 
-// Archive downloads the archive d, for a member of a fleet. The error wraps fs.ErrNotExist if the feed
-// does not have it, or is not to be asked. Closing the result removes the download.
+// Archive downloads the archive d from the feed's host, for a fleet member. The error wraps fs.ErrNotExist if the feed
+// does not list the archive, or should not be used now. Closing the result deletes the downloaded file.
 func (f *Follower) Archive(ctx context.Context, d archive.Digest) (io.ReadCloser, error) {
 	if f.source == nil {
 		return nil, errNotInFeed
@@ -57,7 +58,8 @@ func (f *Follower) Archive(ctx context.Context, d archive.Digest) (io.ReadCloser
 	return f.downloadQuickly(ctx, d)
 }
 
-// downloadQuickly is download, but gives up on a host that is slow or has just failed.
+// downloadQuickly downloads the archive d, but fails early if the host is slow or has failed recently, so that the
+// caller can use the fleet's database instead.
 func (f *Follower) downloadQuickly(ctx context.Context, d archive.Digest) (io.ReadCloser, error) {
 	if at := f.hostFailed.Load(); at != nil && time.Since(*at) < hostPause {
 		return nil, errNotInFeed
@@ -96,7 +98,7 @@ func (f *Follower) download(ctx context.Context, d archive.Digest,
 	if !found {
 		return nil, errNotInFeed
 	}
-	path := filepath.Join(f.c.Dir, "archive.fetching") // one name, so that a crash leaves no more than one
+	path := filepath.Join(f.c.Dir, "archive.fetching") // a fixed name, so crashes leave at most one file
 	select {
 	case f.fetching <- struct{}{}:
 	case <-ctx.Done():
@@ -122,7 +124,7 @@ func (f *Follower) download(ctx context.Context, d archive.Digest,
 	return tempFile{file, end}, nil
 }
 
-// findArchive returns the archive d of the feed that this member knows.
+// findArchive looks up the archive with the digest d in this member's copy of the feed.
 func (f *Follower) findArchive(d archive.Digest) (feed.Archive, bool) {
 	if known, _ := f.currentFeed(); known != nil && f.source != nil {
 		for _, r := range known.Releases {
@@ -136,8 +138,8 @@ func (f *Follower) findArchive(d archive.Digest) (feed.Archive, bool) {
 	return feed.Archive{}, false
 }
 
-// mayPollAgain reports whether a member of a fleet may ask the source out of turn, which it does in
-// place of asking another member.
+// mayPollAgain rate-limits the unscheduled polls of fleet members, which cannot get the feed from each other. It allows
+// one per second, or after a failure, one at the next retry time.
 func (f *Follower) mayPollAgain() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -147,6 +149,7 @@ func (f *Follower) mayPollAgain() bool {
 	return time.Since(f.own.CheckedAt) >= time.Second
 }
 
+// A tempFile is a downloaded archive that is deleted on Close.
 type tempFile struct {
 	*os.File
 	end func()

@@ -15,11 +15,13 @@ import (
 )
 
 const (
-	takeoverAfter = 2 * time.Minute // for which the member that downloads may be away
-	obstaclePause = 5 * time.Minute // before a step is tried again that a check has stopped
+	takeoverAfter = 2 * time.Minute // how long the downloading member may be unreachable
+	obstaclePause = 5 * time.Minute // delay before retrying a step that a check has blocked
 )
 
-// lead does the steps that are the leader's. It writes nothing unless a person has had the key written before.
+// lead takes the leader's next step of an automatic update: it stops a run that is no longer permitted, cleans up the
+// record, requests a download, or starts a run. A failure to download or start is kept as an obstacle for the status.
+// lead writes nothing until an operator's request has created the shared state.
 func (f *Follower) lead(ctx context.Context, s *survey) error {
 	if s.shared.rev == "" || s.shared.unreadable != nil {
 		return nil
@@ -42,7 +44,7 @@ func (f *Follower) lead(ctx context.Context, s *survey) error {
 	case step.start:
 		err = f.start(ctx, s.shared.policy.Rollout, s.checksToSkip(step.release.Version))
 	default:
-		// The checks include the archive on record, whose faults are no reason to leave its successor alone.
+		// The checks cover the archive in the record, whose faults must not block the release that replaces it.
 		if !s.staged() && (s.run.Status != tracking.Failed || s.run.Archive.Version == step.release.Version) {
 			_, err = f.checkUnattended(ctx, s.shared.policy.Rollout, s.checksToSkip(step.release.Version))
 		}
@@ -61,19 +63,21 @@ func (f *Follower) lead(ctx context.Context, s *survey) error {
 	return nil
 }
 
-// blockedOn reports whether a member's last attempt to install the release of this step has met an obstacle.
+// blockedOn reports whether the member's last attempt to install the release of this step was blocked.
 func (s step) blockedOn(member *api.PeerFeed) bool {
 	return member.Obstacle != nil && s.release != nil && obstacleVersion(member) == s.release.Version
 }
 
-// reconcile brings the record up to date, and reports whether it has changed that.
+// reconcile does one housekeeping task on the record, and reports whether one was due. It unstages a withdrawn release,
+// reassigns the download of an unreachable member, or stores which releases have been tried.
 func (f *Follower) reconcile(ctx context.Context, s *survey) (changed bool, err error) {
 	j := s.shared.Download
 	if ours := j != nil && j.Run == s.run.ID || s.run.By == autoBy; ours && s.staged() && f.Withdrawn(s.run.Archive.Version) != "" {
 		if err := f.unstage(ctx, s.run.ID); err != nil {
 			return false, err
 		}
-		return true, f.updateIfUnchanged(ctx, s, func(sh *sharedState) { // or else a person would seem to have unstaged it
+		// Otherwise an operator would seem to have unstaged it.
+		return true, f.updateIfUnchanged(ctx, s, func(sh *sharedState) {
 			if !sh.Download.running() {
 				sh.Download = nil
 			}
@@ -94,7 +98,7 @@ func (f *Follower) reconcile(ctx context.Context, s *survey) (changed bool, err 
 		}
 	}
 	kept := maps.Clone(s.attempts)
-	maps.DeleteFunc(kept, func(version string, a attempts) bool { // a retry that runs may yet fail in its bake time
+	maps.DeleteFunc(kept, func(version string, a attempts) bool { // an installed retry may still fail in its bake time
 		return tried[version] == "" && (a.Cause == 0 || !slices.Contains(s.versions, version))
 	})
 	same := maps.Equal(tried, s.shared.Tried) && maps.EqualFunc(kept, s.shared.Attempts, attempts.equal)
@@ -104,7 +108,8 @@ func (f *Follower) reconcile(ctx context.Context, s *survey) (changed bool, err 
 	return true, f.updateIfUnchanged(ctx, s, func(sh *sharedState) { sh.Tried, sh.Attempts = tried, kept })
 }
 
-// updateIfUnchanged changes the shared value, unless somebody else has since s.
+// updateIfUnchanged applies change to the shared state in the record. It does nothing if that state has changed since s
+// was gathered.
 func (f *Follower) updateIfUnchanged(ctx context.Context, s *survey, change func(*sharedState)) error {
 	return f.updateShared(ctx, func(sh *sharedState) (bool, error) {
 		if sh.rev != s.shared.rev {
@@ -127,7 +132,8 @@ func (f *Follower) unstage(ctx context.Context, run string) error {
 	})
 }
 
-// checkUnattended checks every member, and returns a refusal for anything that a person would have to decide.
+// checkUnattended runs the pre-upgrade checks on all members, for an automatic update. It returns a refusal for failed
+// checks, and also for warnings that an operator would have to confirm.
 func (f *Follower) checkUnattended(ctx context.Context, waves tracking.Rollout, skip []string) (api.CheckReport, error) {
 	report, err := f.c.Engine.Check(ctx, api.CheckOptions{Probe: true, Rollout: waves, Skip: skip})
 	if err != nil {
@@ -140,7 +146,8 @@ func (f *Follower) checkUnattended(ctx context.Context, waves tracking.Rollout, 
 	})
 	for i, k := range checks {
 		needsConfirmation := k.ID == api.CheckNextStart || k.ID == api.CheckOlder || k.ID == api.CheckSignature || k.ID == precheck.DataCopy
-		// Whoever owns the program would put their own version back. To skip that check is not enough for a machine.
+		// A container image or package manager would restore its own version. That blocks automatic updates even if the
+		// check is skipped.
 		owned := k.ID == precheck.Container || k.ID == precheck.InPackage
 		if k.Result == api.Fail && (needsConfirmation || owned) || k.Result == api.Skipped && owned || k.Result == api.NotRun && k.ID == api.CheckOwn {
 			checks[i].Severity, checks[i].Result = api.Blocker, api.Fail
@@ -152,7 +159,8 @@ func (f *Follower) checkUnattended(ctx context.Context, waves tracking.Rollout, 
 	return report, precheck.Refuse(checks)
 }
 
-// start begins the run of what is staged, if it is still the step to take after all checks and a fresh poll.
+// start runs all checks and polls the feed once more, and then starts the upgrade to the staged release. It returns
+// errChanged if the policy no longer calls for that.
 func (f *Follower) start(ctx context.Context, waves tracking.Rollout, skip []string) error {
 	report, err := f.checkUnattended(ctx, waves, skip)
 	if err != nil {

@@ -21,40 +21,46 @@ import (
 
 const autoBy = decide.ByPolicy
 
-// autoGap is the least time between two automatic runs: only one way back is kept.
+// autoGap is the minimum time between automatic runs, because each run replaces the only rollback target.
 const autoGap = 24 * time.Hour
 
-// facts are all that a choice rests on.
+// facts are the inputs for choosing the next release and step.
+//
+// Three methods explain why a release is not installed, and each includes the one before: whyNotInstallable applies to
+// every request, whyNotLatest to the choice of the latest release, and whyNotAutomatic to automatic updates.
 type facts struct {
 	now     time.Time
 	clock   *steady.Clock        // corrects stored times for steps of the wall clock
 	feed    *feed.Feed           // nil before the first one is read
-	seen    map[string]time.Time // by seenKey
-	problem *tracking.Waiting    // with the source
+	seen    map[string]time.Time // when each release was first seen, by seenKey
+	problem *tracking.Waiting    // what is wrong with the feed or its source; nil if nothing
 	shared  sharedState
-	machine string // of a standalone server, whose shared value may be a copy from an image
+	machine string // identifies a standalone server, whose shared state may be a copy from an image
 
 	run         tracking.Run
-	lastAuto    time.Time         // when the last automatic run began whose release still runs, corrected
-	tried       map[string]string // what became of a version that was tried
+	lastAuto    time.Time         // corrected start time of the last automatic run whose release still runs
+	tried       map[string]string // the outcome of each version that was tried, as a phrase
 	attempts    map[string]attempts
-	versions    []string // that run, each once
+	versions    []string // the distinct versions that members run
 	platforms   []string
 	floor       uint64
-	hasPrevious bool              // a member keeps a binary to go back to
+	hasPrevious bool              // a member has a previous binary to roll back to
 	unready     *tracking.Waiting // why the members are not ready for an automatic run
 }
 
+// waiting returns a status entry that explains why nothing is installed. do is advice for the operator.
 func waiting(reason, do, format string, args ...any) *tracking.Waiting {
 	return &tracking.Waiting{Reason: reason, Message: fmt.Sprintf(format, args...), Do: do}
 }
 
+// until sets the time at which the wait w ends, and returns w.
 func until(at time.Time, w *tracking.Waiting) *tracking.Waiting {
 	w.Until = at.UTC()
 	return w
 }
 
-// compare says whether r is newer than the version that runs. The counters decide if the feed lists that too.
+// compare orders r against the running version; order is positive if r is newer. It compares release counters if the
+// feed lists the running version, and otherwise version strings.
 func (x *facts) compare(r feed.Release, running string) (order int, known bool) {
 	if own := x.feed.Find(running); own != nil {
 		return cmp.Compare(r.Counter, own.Counter), true
@@ -62,7 +68,7 @@ func (x *facts) compare(r feed.Release, running string) (order int, known bool) 
 	return version.Compare(r.Version, running)
 }
 
-// newer returns the releases of the channel that would take a member forward and none back, the newest first.
+// newer returns the releases in the policy's channel that would upgrade a member and downgrade none, newest first.
 func (x *facts) newer() (all []feed.Release) {
 	if x.feed == nil {
 		return nil
@@ -75,6 +81,8 @@ func (x *facts) newer() (all []feed.Release) {
 	return all
 }
 
+// isUpgrade reports whether r would upgrade at least one member and downgrade none. r counts as newer than a version
+// with which it cannot be compared.
 func (x *facts) isUpgrade(r feed.Release) (isUpgrade bool) {
 	for _, running := range x.versions {
 		order, known := x.compare(r, running)
@@ -86,7 +94,7 @@ func (x *facts) isUpgrade(r feed.Release) (isUpgrade bool) {
 	return isUpgrade
 }
 
-// runningWithdrawn returns the release that runs although it was runningWithdrawn; nil if there is none.
+// runningWithdrawn returns a withdrawn release that a member is running, or nil.
 func (x *facts) runningWithdrawn() *feed.Release {
 	for _, running := range x.versions {
 		if r := x.feed.Find(running); r != nil && r.Withdrawn != "" {
@@ -96,7 +104,8 @@ func (x *facts) runningWithdrawn() *feed.Release {
 	return nil
 }
 
-// whyNotInstallable says why nobody gets r from the feed, even by name; nil if they do.
+// whyNotInstallable returns why r cannot be installed from the feed even if an operator names its version, or nil if it
+// can.
 func (x *facts) whyNotInstallable(r feed.Release) *tracking.Waiting {
 	_, served := r.For(x.platforms)
 	switch {
@@ -130,7 +139,8 @@ func (x *facts) whyNotInstallable(r feed.Release) *tracking.Waiting {
 	return nil
 }
 
-// whyNotLatest says why r is not what a person gets as the latest.
+// whyNotLatest returns why r cannot be chosen as the latest release, or nil if it can. In addition to
+// whyNotInstallable, it excludes releases that were tried before and get no retry.
 func (x *facts) whyNotLatest(r feed.Release) *tracking.Waiting {
 	if why := x.whyNotRetried(r.Version); why != "" && r.Withdrawn == "" && r.Counter >= x.floor {
 		return waiting(reasons.TriedBefore, "wait for the next release, or try this one again: "+retryCommand(r.Version),
@@ -139,7 +149,9 @@ func (x *facts) whyNotLatest(r feed.Release) *tracking.Waiting {
 	return x.whyNotInstallable(r)
 }
 
-// whyNotAutomatic says why r is not installed by itself now.
+// whyNotAutomatic returns why r must not be installed automatically now, or nil if it may be. In addition to
+// whyNotLatest, it applies the update policy: the size of the version step, the minimum age, the phased rollout and the
+// retry delay. It also refuses to add to a mix of versions, or to lose a build variant.
 func (x *facts) whyNotAutomatic(r feed.Release) *tracking.Waiting {
 	if why := x.whyNotLatest(r); why != nil {
 		return why
@@ -174,12 +186,15 @@ func (x *facts) whyNotAutomatic(r feed.Release) *tracking.Waiting {
 	return x.retryWait(r.Version)
 }
 
+// mixedVersions returns the status entry for members that run different versions.
 func (x *facts) mixedVersions() *tracking.Waiting {
 	return waiting(reasons.MixedVersions, "bring them to one version: retry, rollback or latest",
 		"the members run %s, so nothing is installed automatically", strings.Join(x.versions, " and "))
 }
 
-// withinStepLimit reports whether the step between two versions is at most only.
+// withinStepLimit reports whether the change between two versions is at most only, which is "patch", "minor" or
+// "major". The default is minor, or patch before 1.0. measured is false if the answer depends on a version that cannot
+// be parsed.
 func withinStepLimit(only, from, to string) (allowed, measured bool) {
 	a, aok := version.Numbers(from)
 	b, bok := version.Numbers(to)
@@ -195,7 +210,9 @@ func isDate(v string) bool {
 	return comparable
 }
 
-// rolloutTime is when the phased roll-out of r reaches this cluster. One that runs a withdrawn release need not wait.
+// rolloutTime returns when the phased rollout of r reaches this cluster. The cluster's position is the policy's
+// Wariness, or else a hash of the cluster and the release. The result is zero if r has no phased rollout, or a member
+// runs a withdrawn release.
 func (x *facts) rolloutTime(r feed.Release) time.Time {
 	if r.Rollout() == 0 || x.runningWithdrawn() != nil {
 		return time.Time{}
@@ -208,8 +225,8 @@ func (x *facts) rolloutTime(r feed.Release) time.Time {
 	return x.clock.Correct(r.Published).Add(time.Duration(share * float64(r.Rollout()))).Truncate(time.Second)
 }
 
-// pick returns the newest release that nothing is against. If there is none, it says what is against the one that
-// comes soonest.
+// pick returns the newest release for which whyNot returns nil. If there is none, it returns the most useful reason,
+// usually that of the release that becomes eligible first.
 func (x *facts) pick(whyNot func(feed.Release) *tracking.Waiting) (*feed.Release, *tracking.Waiting) {
 	var best *tracking.Waiting
 	for _, r := range x.newer() {
@@ -226,7 +243,8 @@ func (x *facts) pick(whyNot func(feed.Release) *tracking.Waiting) (*feed.Release
 	return nil, cmp.Or(best, x.upToDate())
 }
 
-// upToDate says that there is nothing newer. A channel that the feed lacks may be a typing error, or yet to come.
+// upToDate returns the status entry for a feed that has nothing newer. It mentions if the policy's channel has no
+// release, because the name may be misspelled.
 func (x *facts) upToDate() *tracking.Waiting {
 	why := waiting(reasons.UpToDate, "", "the feed has nothing newer than %s", strings.Join(x.versions, " and "))
 	if r := x.runningWithdrawn(); r != nil {
@@ -241,7 +259,7 @@ func (x *facts) upToDate() *tracking.Waiting {
 	return why
 }
 
-// whyFeedUnusable says why nothing at all is installed from the feed.
+// whyFeedUnusable returns why nothing at all can be installed from the feed, or nil if the feed is usable.
 func (x *facts) whyFeedUnusable() *tracking.Waiting {
 	switch {
 	case x.problem != nil:
@@ -252,7 +270,7 @@ func (x *facts) whyFeedUnusable() *tracking.Waiting {
 	return nil
 }
 
-// latest is what a person gets.
+// latest returns the release that the "latest" command would install, or the reason why there is none.
 func (x *facts) latest() (*feed.Release, *tracking.Waiting) {
 	if why := x.whyFeedUnusable(); why != nil {
 		return nil, why
@@ -260,13 +278,15 @@ func (x *facts) latest() (*feed.Release, *tracking.Waiting) {
 	return x.pick(x.whyNotLatest)
 }
 
-// A step is what the policy asks for now: to stage release, or to start it. Otherwise why is set.
+// A step is the action that the update policy calls for: staging release or, if start is set, starting its run. If
+// there is nothing to do, why gives the reason.
 type step struct {
 	release *feed.Release
 	start   bool
 	why     *tracking.Waiting
 }
 
+// nextStep returns the action that the update policy calls for now, or the reason why there is none.
 func (x *facts) nextStep() step {
 	p, job := x.shared.policy, x.shared.Download
 	latest, why := x.latest()
@@ -286,7 +306,7 @@ func (x *facts) nextStep() step {
 	case latest != nil && p.Mode == api.AutoNotify:
 		why = waiting(reasons.PolicyTells, "to install it: latest", "%s is available; the policy is to notify", latest.Version)
 	case p.Mode == api.AutoNotify, len(x.newer()) == 0, x.whyFeedUnusable() != nil:
-	case x.run.Fleet.Halted != "": // the policy may be one that an operator has replaced
+	case x.run.Fleet.Halted != "": // the database may have lost a change of the policy
 		why = waiting(reasons.CommitsLost, "check the policy, and resume", "%s", x.run.Fleet.Halted)
 	case x.unready != nil:
 		why = x.unready
@@ -298,11 +318,13 @@ func (x *facts) nextStep() step {
 	return step{why: why}
 }
 
+// staged reports whether an archive is staged, or being staged, for a run that has not started.
 func (x *facts) staged() bool {
 	return x.run.Status == tracking.Staging || x.run.Status == tracking.Staged
 }
 
-// automaticStep is step for a cluster that is at rest.
+// automaticStep picks a release, and decides whether to download it, start its run, or wait. The caller has checked
+// that the policy is download or install, and that the cluster is idle and ready.
 func (x *facts) automaticStep() step {
 	r, why := x.pick(x.whyNotAutomatic)
 	if r == nil {
@@ -330,7 +352,8 @@ func (x *facts) automaticStep() step {
 	return step{why: why}
 }
 
-// whyOutsideWindow says why no automatic run begins at this time of the week.
+// whyOutsideWindow returns why the maintenance window keeps the staged version from being installed now. It returns nil
+// if the window is open, or the policy has none.
 func (x *facts) whyOutsideWindow(staged string) *tracking.Waiting {
 	text := x.shared.policy.Window
 	if text == "" {

@@ -1,21 +1,23 @@
-// Package follow follows the feed of the product: it polls, tells, downloads and starts runs, as far as the policy
-// says. It asks the engine for each of these as an operator would. docs/feed.md has the rules for users.
+// Package autoupdate implements automatic updates from the product's feed. As far as the update policy allows, it polls
+// the feed, sends notifications, downloads releases and starts runs. It uses the same engine operations as an operator.
+// docs/feed.md is the manual.
 //
-// # Who does what
+// # Responsibilities
 //
-//   - The leader polls. If it has failed three times, or follows no feed, the first three other members do too.
-//   - Members take the signed feed from each other, and each verifies it for itself. It is never on record: it is
-//     large, and telling must write nothing there, since a member without this library could not read raft's log.
-//   - Each machine keeps the newest feed that it has seen in a file, and with it the highest serial. The file is verified
-//     when it is read, so the serial is forgotten once its key is not trusted any more.
-//   - The record has the policy, the releases that are not tried again, and the last download. That key is first
-//     written for a person's request, and only once every member has answered. It never holds an address.
-//   - A fleet replaces its machines, so its record also has when each release was first seen and which notices were
-//     sent, under a key of their own. The machine's file does not count for either there.
-//   - The member that the download names finishes it, whoever leads, and also after a restart. The leader takes it over
-//     if that member stays away.
-//   - Only the leader stages and starts by itself. It starts only what it has staged, by the ID of its plan, after the
-//     source has been asked once more.
+//   - The leader polls. If it has failed three times, or follows no feed, the first three other members poll too.
+//   - Members fetch the signed feed from each other, and each verifies it. The feed is never stored in the record: it
+//     is large, and the notify mode must write nothing there, since a member without this library could not read the
+//     raft log.
+//   - Each machine stores the newest feed that it has seen in a file, and thereby the highest serial. The file is
+//     verified when it is read, so the serial is discarded once its key is no longer trusted.
+//   - The record holds the policy, the releases that are not tried again, and the last download. That key is first
+//     written on an operator's request, and only once every member has answered. It never holds an address.
+//   - A fleet replaces its machines, so its record also holds, under a separate key, when each release was first seen
+//     and which notifications were sent. The local file is used for neither.
+//   - The member assigned to a download finishes it, even after a restart or a leader change. The leader takes over if
+//     that member stays unreachable.
+//   - Only the leader stages and starts runs automatically. It starts only automatically staged releases, by the ID of
+//     the plan, and after polling the source once more.
 //
 // # Safety times
 //
@@ -25,28 +27,33 @@
 //
 // # Retries
 //
-// A release that was tried is barred, unless a member has excused it, or it was rolled back automatically and the
-// policy allows retries. Anything that an operator did against it overrides both, and so does a local rollback that its
-// member does not report as automatic. The leader stores the runs and the cause before it begins another try, because
-// the history forgets and members are replaced. A retry is the only automatic run that skips a check: failed-before.
+// A release is normally tried once. It is retried if a member has excused it, because the previous binary failed in the
+// same way, or if it was rolled back automatically and the policy allows retries. Any action of an operator against the
+// release prevents retries, as does a local rollback that its member does not report as automatic. The leader stores
+// the runs and the cause before it retries, because the history is bounded and members get replaced. A retry is the
+// only automatic run that skips a check: failed-before.
 //
-// Nothing here can fail the server: every error becomes a part of the status.
+// No error in this package stops the server. Errors appear in the status instead.
 //
 // # Files
 //
-//	choose.go    which release comes next, and why nothing happens: no I/O; start here
-//	retry.go     which releases get another try, and when
-//	age.go       since when each release has been offered
-//	variant.go   releases that lack the build of a member's variant
-//	follower.go  the loop
-//	poll.go      the source, and the feeds of other members; memory.go has this machine's file
-//	survey.go    gathering the facts; the status
-//	shared.go    the value on record; policy.go sets the policy
-//	fleet.go     what a fleet remembers in place of its machines
-//	fetch.go     asking for a download; worker.go makes it
-//	archive.go   a download for a member of a fleet, which each makes for itself
-//	late.go      the archives by which a late member can reach its fleet's target
-//	auto.go      the steps of the leader
-//	objection.go stopping an automatic run that the policy or the feed no longer permits
-//	notices.go   telling the application
+//	choose.go     which release comes next, or why none does; no I/O; start here
+//	retry.go      which releases are retried, and when
+//	age.go        since when each release has been offered
+//	variant.go    releases that lack the build of a member's variant
+//	follower.go   the loop
+//	poll.go       getting the feed from the source or from other members
+//	local.go      this machine's state file
+//	survey.go     gathering the facts; the status
+//	shared.go     the state in the record
+//	policy.go     validating and setting the policy
+//	fleet.go      the state that a fleet keeps in the record instead of local files
+//	fetch.go      requesting a download
+//	worker.go     performing that download
+//	archive.go    a fleet member's own download of an archive
+//	catchup.go    the archives with which a fleet member can catch up
+//	auto.go       the leader's steps
+//	objection.go  stopping an automatic run that the policy or the feed no longer permits
+//	notices.go    notifying the application
+//	legacy.go     reading the reports of older library versions
 package autoupdate

@@ -17,7 +17,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
 )
 
-// Fetch implements api.Feed.
+// Fetch refreshes the feed, and has one member download and stage the requested release. With o.Wait, it waits for the
+// result. It implements api.Feed.
 func (f *Follower) Fetch(ctx context.Context, o api.FetchOptions) (api.FeedDownload, error) {
 	if err := cmp.Or(f.checkEnabled(), precheck.ValidateSkip(o.Skip)); err != nil {
 		return api.FeedDownload{}, err
@@ -53,7 +54,8 @@ func (f *Follower) Fetch(ctx context.Context, o api.FetchOptions) (api.FeedDownl
 	return j.FeedDownload, err
 }
 
-// resolve returns the release that a person gets by asking for version, or for the latest.
+// resolve returns the release for an operator who requests version, or the latest release if version is "". A non-nil
+// second result is the reason why it cannot be installed.
 func (x *facts) resolve(version string) (*feed.Release, *tracking.Waiting) {
 	if version == "" || x.whyFeedUnusable() != nil {
 		return x.latest()
@@ -68,7 +70,8 @@ func (x *facts) resolve(version string) (*feed.Release, *tracking.Waiting) {
 	}
 }
 
-// checkConflict returns a refusal if the archive of j may not take the place of what is on record.
+// checkConflict returns a refusal if staging the archive of j would conflict with a run, a rolling restart, or an
+// archive that is already staged.
 func (s *survey) checkConflict(j job) error {
 	switch r, digest := s.run, j.Digest; {
 	case r.Restart.InProgress():
@@ -89,7 +92,9 @@ func (x *facts) hasArchive(digest string) bool {
 	return x.run.Archive.Digest == digest && (x.run.Status == tracking.Staged || x.run.Status == tracking.Working)
 }
 
-// requestDownload puts the download of r on record, with By, Note and the options of j.
+// requestDownload writes a job to the record that assigns the download of r to a member, and returns that job. j
+// supplies the requester, the note and the options. If the archive is already staged, it returns a completed job and
+// writes nothing.
 func (f *Follower) requestDownload(ctx context.Context, s *survey, r feed.Release, j job) (job, error) {
 	a, _ := r.For(s.platforms)
 	j.ID, j.Version, j.Digest, j.Size, j.Member = rand.Text(), r.Version, string(a.Digest()), a.Size, s.downloader
@@ -124,7 +129,7 @@ func (f *Follower) requestDownload(ctx context.Context, s *survey, r feed.Releas
 		case last.running() && last.Digest == j.Digest && last.By == j.By:
 			j = *last
 			return false, nil
-		case last.running() && last.Digest == j.Digest: // a person takes it over, with what has arrived
+		case last.running() && last.Digest == j.Digest: // an operator takes over the job, and its partial download
 			if m, ok := s.view.MemberOf(last.Member); ok && m.Healthy {
 				j.Member = last.Member
 			}

@@ -14,16 +14,16 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 )
 
-// fleetKey is that of fleetMemory in the record. It is separate from recordKey, whose existence means that an operator
-// has made a request.
+// fleetKey is the key of fleetState in the record. It is separate from recordKey, whose existence means that an
+// operator has made a request.
 const fleetKey = "feed-memory"
 
 // maxUnlisted is how many releases a fleet remembers besides those in the feed. The writer may have an outdated feed,
 // so it cannot drop all that it does not know.
 const maxUnlisted = 64
 
-// fleetState replaces the same fields of memory in a fleet, whose machines are short-lived and may be copies from
-// another fleet. Fields of later versions are kept.
+// fleetState replaces the same fields of localState in a fleet, whose machines are short-lived and may be copies from
+// another fleet. Unknown fields are preserved.
 type fleetState struct {
 	Seen     map[string]time.Time `json:"seen"`
 	Notified []string             `json:"notified"`
@@ -32,21 +32,22 @@ type fleetState struct {
 	rev    tracking.Revision
 }
 
-// loadFleetState reads the value. The error is a refusal.
+// loadFleetState reads from the record when releases were first seen, and which notifications were sent. A corrupt
+// value counts as empty. The error is an *api.Refusal.
 func (f *Follower) loadFleetState(ctx context.Context) (m fleetState, err error) {
 	data, rev, err := f.c.Tracking.Load(ctx, fleetKey)
 	if err != nil {
 		return m, record.Unavailable(err)
 	}
 	if json.Unmarshal(data, &m.fields) != nil || json.Unmarshal(data, &m) != nil {
-		m = fleetState{} // to start over only delays a release, and repeats a notice
+		m = fleetState{} // starting over only delays a release and repeats a notification
 	}
 	m.rev = rev
 	return m, nil
 }
 
-// editFleetState writes what edit makes of the value, if that reports a change. After a failure the next round finds
-// the same change due.
+// editFleetState applies edit to the fleetState in the record, and writes the result if edit reports a change. It
+// retries on conflicts. Other errors are only logged, because the next round makes the same change.
 func (f *Follower) editFleetState(ctx context.Context, edit func(*fleetState) bool) {
 	m, err := f.loadFleetState(ctx)
 	if err == nil && edit(&m) {
@@ -62,7 +63,8 @@ func (f *Follower) editFleetState(ctx context.Context, edit func(*fleetState) bo
 	}
 }
 
-// updateSeen brings Seen up to date with the feed of s, and reports whether that has changed it.
+// updateSeen updates the times at which releases were first seen from the feed of s, and reports whether they changed.
+// Of the releases that this feed does not list, it keeps the latest maxUnlisted.
 func (m *fleetState) updateSeen(s *survey) (changed bool) {
 	seen, unlisted := s.firstSeen(m.Seen), maps.Clone(m.Seen)
 	maps.DeleteFunc(unlisted, func(key string, _ time.Time) bool {

@@ -28,11 +28,11 @@ import (
 
 const (
 	defaultInterval = time.Hour
-	roundPause      = time.Minute // between two rounds of the loop, for each ten members
+	roundPause      = time.Minute // time between rounds of the loop, per ten members
 	roundTimeout    = 5 * time.Minute
 )
 
-// An Engine is the verbs of the operator that a Follower uses.
+// An Engine provides the operator's operations that a Follower uses.
 type Engine interface {
 	Check(context.Context, api.CheckOptions) (api.CheckReport, error)
 	Plan(context.Context, api.CheckOptions) (api.PlanReport, error)
@@ -40,24 +40,24 @@ type Engine interface {
 	Start(context.Context, api.StartOptions) (string, error)
 }
 
-// A Config says which feed a member follows, and with which parts.
+// A Config specifies the feed that a member follows, and the engine components to use.
 type Config struct {
 	Self, Product string
-	Machine       string // differs between copies of a disk
+	Machine       string // identifies the machine; differs between copies of a disk
 
-	Location string // of the feed; "" if it follows none
-	Variable string // of the environment that names it
+	Location string // URL or path of the feed; "" if there is none
+	Variable string // the environment variable that sets Location
 	Disabled error  // why this member refuses upgrades, and so has no Location; nil if it does not
 	Download download.Options
-	Dir      string              // for this machine's file and the download; may be ""
-	Keys     []archive.PublicKey // that may sign the feed
-	Interval time.Duration       // between two polls; an hour if zero
+	Dir      string              // directory for the state file and downloads; may be ""
+	Keys     []archive.PublicKey // keys that may sign the feed
+	Interval time.Duration       // time between polls; an hour if zero
 	BakeTime time.Duration       // as in upgrade.Config
 	Notices  *events.Notices
 
 	Engine   Engine
 	Observe  func(context.Context) (decide.View, error)
-	Report   func() api.PeerReport // of this member, as far as that needs no I/O
+	Report   func() api.PeerReport // returns the part of this member's report that needs no I/O
 	Policy   func() archive.Policy // which archives this machine accepts
 	Record   *record.Record
 	Tracking tracking.Store
@@ -68,26 +68,26 @@ type Config struct {
 	Log      record.Logger
 }
 
-// A Follower is one member's part in following the feed. It is safe for concurrent use.
+// A Follower follows the feed on one member, and applies the update policy. It is safe for concurrent use.
 type Follower struct {
 	c        Config
 	source   *download.Source // nil if there is none, or its location is not valid
 	wakeup   chan struct{}
 	polling  chan struct{}                  // held during a poll
-	fetching chan struct{}                  // held while a download of Archive exists
-	last     atomic.Pointer[api.StatusFeed] // as the loop saw it last
-	received atomic.Int64                   // of the download that this member makes
+	fetching chan struct{}                  // held while a file downloaded by Archive exists
+	last     atomic.Pointer[api.StatusFeed] // the status at the last round
+	received atomic.Int64                   // bytes received in this member's download
 
 	hostFailed atomic.Pointer[time.Time] // when downloadQuickly last failed; nil if it never has
-	behind     atomic.Bool               // another member of the fleet has a newer feed, so the loop is to poll
+	behind     atomic.Bool               // another fleet member has a newer feed, so the loop should poll
 
 	// Only the loop uses these.
 	worker      *worker
-	absentSince time.Time // of the member that should download
+	absentSince time.Time // since when the downloading member has been unreachable
 
 	mu       sync.Mutex
-	loaded   bool // this machine's file was read
-	stored   bool // and has signed
+	loaded   bool // the state file has been read
+	stored   bool // the state file contains the feed in signed
 	local    localState
 	signed   *feed.Signed
 	etag     string
@@ -95,7 +95,7 @@ type Follower struct {
 	own      api.PeerFeed
 }
 
-// New returns a Follower that has read nothing yet. What is wrong with c.Location shows in its status.
+// New returns a Follower that has read nothing yet. An invalid c.Location is reported in its status.
 func New(c Config) *Follower {
 	if c.Interval <= 0 {
 		c.Interval = defaultInterval
@@ -115,6 +115,7 @@ func New(c Config) *Follower {
 // Follows reports whether this member has a feed.
 func (f *Follower) Follows() bool { return f.c.Location != "" }
 
+// checkEnabled returns a refusal unless this member follows a feed and its engine is running.
 func (f *Follower) checkEnabled() error {
 	if f.c.Disabled != nil {
 		return &api.Refusal{Kind: api.Unsupported, Reason: reasons.NoFeed, Member: f.c.Self,
@@ -137,6 +138,8 @@ func (f *Follower) Wake() {
 	}
 }
 
+// wakeAll starts a new round on this member and the others. It clears the last obstacle, so that a blocked step is
+// retried at once.
 func (f *Follower) wakeAll(ctx context.Context, members []cluster.Member) {
 	f.mu.Lock()
 	f.own.Obstacle, f.own.ObstacleVersion = nil, ""
@@ -154,7 +157,7 @@ func (f *Follower) Run(ctx context.Context) {
 		return
 	}
 	defer f.stopWorker()
-	// A server that starts has other work, and one that crashes again and again must not flood the source.
+	// Delay the first poll: a starting server has other work, and one in a crash loop must not flood the source.
 	pause := min(f.c.Interval, roundPause)
 	f.mu.Lock()
 	f.loadLocal()
@@ -183,7 +186,9 @@ func (f *Follower) Run(ctx context.Context) {
 // jitter returns up to a tenth more than d, so that clusters do not poll at the same moment.
 func jitter(d time.Duration) time.Duration { return d + rand.N(d/10+1) }
 
-// round does what is due, and returns how long it is until the next round.
+// round runs one iteration of the loop. It polls the feed if that is due, manages this member's download, and updates
+// the status. On the leader it also applies the policy and sends notifications. It returns the delay until the next
+// round.
 func (f *Follower) round(loop context.Context) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(loop, roundTimeout)
 	defer cancel()
@@ -223,7 +228,8 @@ func (f *Follower) round(loop context.Context) (time.Duration, error) {
 	return next, err
 }
 
-// shouldPoll reports whether it is this member's job to ask the source.
+// shouldPoll reports whether this member is responsible for polling the feed's source. The leader is. The first three
+// healthy followers stand in if the leader has no feed or keeps failing.
 func (f *Follower) shouldPoll(s *survey) bool {
 	switch leader := s.leaderFeed(); {
 	case s.shared.policy.Mode == api.AutoOff:

@@ -9,9 +9,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
 )
 
-// Detours returns the archives for platform that a member of a fleet needs between two versions. The target's archive
-// comes first, then those of the required releases in between, newest first. The feed only says where to look: the
-// member verifies each archive itself. The error says why the feed cannot be used.
+// Detours returns the feed's archives for platform that a fleet member may need to get from one version to another. The
+// archive of to comes first, then those of the required releases in between, newest first. The caller must still verify
+// each archive. An error explains why the feed cannot be used.
 func (f *Follower) Detours(ctx context.Context, from, to, platform string) (archives []tracking.Archive, err error) {
 	switch sh, err := f.loadShared(ctx); {
 	case err != nil:

@@ -15,16 +15,17 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
 )
 
-// localState is what this machine keeps of the feed. It is not in the journal: earlier versions drop there what they do
-// not know, and a server in a container may not be able to write it.
+// localState is the content of this machine's state file. It is not in the journal, because older library versions drop
+// unknown journal fields, and a server in a container may be unable to write the journal.
 type localState struct {
 	File      []byte               `json:"file"`       // the newest feed that was seen
 	Seen      map[string]time.Time `json:"seen"`       // as firstSeen returns it
-	CheckedAt time.Time            `json:"checked_at"` // when the source last gave a good one
+	CheckedAt time.Time            `json:"checked_at"` // when the source last returned a valid feed
 	Notified  []string             `json:"notified"`   // IDs of the latest notices
 }
 
-// seenKey names a release with its archives and channels. So one that was changed or promoted is young again.
+// seenKey identifies a release together with its archives and channels, so that the minimum age starts again when a
+// release is changed or promoted.
 func seenKey(r feed.Release) string {
 	h := sha256.New()
 	for _, a := range r.Archives {
@@ -36,7 +37,8 @@ func seenKey(r feed.Release) string {
 
 func statePath(dir string) string { return filepath.Join(dir, "feed.json") }
 
-// loadLocal reads this machine's file, once, and forgets the feed if the operator has removed it. mu is held.
+// loadLocal reads this machine's state file on the first call. Later calls discard the cached feed if an operator has
+// deleted the file. The caller holds f.mu.
 func (f *Follower) loadLocal() {
 	if _, err := os.Stat(statePath(f.c.Dir)); f.stored && errors.Is(err, fs.ErrNotExist) {
 		f.signed, f.local.File, f.stored, f.etag = nil, nil, false, ""
@@ -59,7 +61,7 @@ func (f *Follower) loadLocal() {
 	f.own.CheckedAt, f.stored = f.local.CheckedAt, f.signed != nil
 }
 
-// saveLocal writes this machine's file. mu is held.
+// saveLocal writes this machine's state file. The caller holds f.mu.
 func (f *Follower) saveLocal() error {
 	if f.c.Dir == "" {
 		return errNoDir
@@ -79,8 +81,9 @@ func (f *Follower) saveLocal() error {
 
 var errNoDir = errors.New("there is no directory for it: set FeedOptions.Dir")
 
-// accept verifies a feed from the source or another member, and keeps it unless it is older than the one here. seen
-// is when that member first saw each release; noteSeen adds the other releases. The error is a refusal.
+// accept verifies a feed from the source or from another member, and stores it unless it is older than the current one.
+// seen holds the times at which that member first saw each release; updateFirstSeen adds the other releases. The error
+// is an *api.Refusal.
 func (f *Follower) accept(file []byte, seen map[string]time.Time) error {
 	s, err := feed.Open(file, f.c.Product, f.c.Keys)
 	if err != nil {
@@ -113,7 +116,7 @@ func (f *Follower) accept(file []byte, seen map[string]time.Time) error {
 	return nil
 }
 
-// Withdrawn says why the maintainer has withdrawn a version; "" if that is not known to be so.
+// Withdrawn returns the maintainer's reason for withdrawing version, or "" if it is not known to be withdrawn.
 func (f *Follower) Withdrawn(version string) string {
 	if list, _ := f.currentFeed(); list.Find(version) != nil {
 		return list.Find(version).Withdrawn
@@ -121,7 +124,8 @@ func (f *Follower) Withdrawn(version string) string {
 	return ""
 }
 
-// currentFeed returns the newest feed here, which may be nil, and when its releases were first seen. Neither is changed later.
+// currentFeed returns the newest feed that this member has, or nil, and the times at which its releases were first
+// seen. Neither result is modified later.
 func (f *Follower) currentFeed() (*feed.Feed, map[string]time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

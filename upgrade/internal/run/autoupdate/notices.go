@@ -14,7 +14,7 @@ import (
 // maxNotified is how many notices a machine or a fleet remembers having sent.
 const maxNotified = 64
 
-// notices returns what there is to tell now.
+// notices returns the notifications that apply to the current status, including any that were already sent.
 func (s *survey) notices(product string, status api.StatusFeed) (all []api.Notice) {
 	add := func(kind, version, reason, when, text string) {
 		all = append(all, api.Notice{ID: events.NoticeID(product, kind, version, reason, when), Type: kind, Version: version, Reason: reason,
@@ -29,7 +29,7 @@ func (s *survey) notices(product string, status api.StatusFeed) (all []api.Notic
 	if r := s.runningWithdrawn(); r != nil {
 		add("release.withdrawn", r.Version, reasons.Withdrawn, "", status.Withdrawn+"; it runs here")
 	}
-	// A source that is down for a moment wakes nobody.
+	// A brief outage of the source causes no notification.
 	if p := s.problem; p != nil && (p.Reason != reasons.FeedUnreachable || s.answers[s.view.Self].Feed.Failures >= maxFailures) {
 		add("feed.failing", "", p.Reason, p.Since.Format(time.DateOnly), p.Message)
 	}
@@ -52,7 +52,8 @@ func (s *survey) notices(product string, status api.StatusFeed) (all []api.Notic
 	return all
 }
 
-// notify tells the application and the log what they have not heard yet. After an error the next round tries again.
+// notify sends the notifications that have not been sent yet to the application and the log, and records their IDs.
+// After an error, the next round tries again.
 func (f *Follower) notify(ctx context.Context, s *survey, status api.StatusFeed) {
 	for _, n := range s.notices(f.c.Product, status) {
 		f.mu.Lock()
@@ -75,6 +76,7 @@ func (f *Follower) notify(ctx context.Context, s *survey, status api.StatusFeed)
 	}
 }
 
+// withNotice returns a copy of ids with id appended, limited to the last maxNotified entries.
 func withNotice(ids []string, id string) []string {
 	return append(slices.Clone(ids[max(0, len(ids)-maxNotified+1):]), id)
 }

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	confirmAge     = 10 * time.Second // of the last poll, from which the leader polls again before a turn
-	confirmTimeout = 10 * time.Second // for that poll
+	confirmAge     = 10 * time.Second // before a turn, the leader polls if its last poll is this old
+	confirmTimeout = 10 * time.Second // time limit of that poll
 )
 
 // Confirm reports whether the automatic run of v may take its next step toward a restart. If the policy or the feed no
@@ -38,7 +38,8 @@ func (f *Follower) Confirm(ctx context.Context, v decide.View) bool {
 	return err == nil && !stopped
 }
 
-// objection returns why the automatic run of v may no longer restart members; nil if nothing new is against it.
+// objection returns why the automatic run of v must stop: its release was withdrawn, or the policy is no longer
+// install. It returns nil if neither applies, or an operator has overruled the cause.
 func (f *Follower) objection(v decide.View, sh sharedState) *tracking.Waiting {
 	version := v.Run.Archive.Version
 	switch withdrawn := f.Withdrawn(version); {
@@ -51,7 +52,8 @@ func (f *Follower) objection(v decide.View, sh sharedState) *tracking.Waiting {
 	return nil
 }
 
-// stopRun cancels or pauses the run of v if there is an objection, and reports whether that run has changed.
+// stopRun cancels or pauses the automatic run of v if the policy or the feed no longer permits it. It reports whether
+// the run has changed since v.
 func (f *Follower) stopRun(ctx context.Context, v decide.View, sh sharedState) (changed bool, err error) {
 	why := f.objection(v, sh)
 	if why == nil {
@@ -70,8 +72,9 @@ func (f *Follower) stopRun(ctx context.Context, v decide.View, sh sharedState) (
 	return changed, err
 }
 
-// updateRunAfterRequest writes the run after an operator has changed the shared value. That stops an automatic run which the
-// policy no longer permits. In a fleet it also lets the members detect the loss of the change, which was written first.
+// updateRunAfterRequest is called after an operator has set the policy or requested a download. It stops an automatic
+// run that the policy no longer permits. In a fleet it always writes the run, so that members can detect if the
+// database loses the preceding write.
 func (f *Follower) updateRunAfterRequest(ctx context.Context) error {
 	sh, err := f.loadShared(ctx)
 	if err != nil {

@@ -25,11 +25,12 @@ const (
 
 func minAge(p api.FeedPolicy) time.Duration { return max(p.MinAge, 0) }
 
-// autoDownloads reports whether the cluster stages releases by itself.
+// autoDownloads reports whether p downloads and stages releases automatically.
 func autoDownloads(p api.FeedPolicy) bool {
 	return p.Mode == api.AutoDownload || p.Mode == api.AutoInstall
 }
 
+// checkPolicy returns an error if p has an invalid value, or an option that does not apply to its mode.
 func checkPolicy(p api.FeedPolicy) (err error) {
 	switch {
 	case !slices.Contains([]string{api.AutoOff, api.AutoNotify, api.AutoDownload, api.AutoInstall}, p.Mode):
@@ -52,7 +53,8 @@ func checkPolicy(p api.FeedPolicy) (err error) {
 	return nil
 }
 
-// SetPolicy implements api.Feed.
+// SetPolicy validates p, fills in its defaults, and stores it as the update policy of the cluster. It stops any
+// download or automatic run that p no longer permits. It implements api.Feed.
 func (f *Follower) SetPolicy(ctx context.Context, p api.FeedPolicy) (api.FeedPolicy, error) {
 	if err := f.checkEnabled(); err != nil {
 		return p, err
@@ -76,7 +78,7 @@ func (f *Follower) SetPolicy(ctx context.Context, p api.FeedPolicy) (api.FeedPol
 	if err != nil {
 		return p, err
 	}
-	// To do less must be possible while a member is down. The record has this key by then.
+	// Turning automatic updates off must work while a member is down. The key already exists in that case.
 	if autoDownloads(p) || s.shared.rev == "" {
 		if err := f.c.Peers.RequireFeed(ctx, s.view, p); err != nil {
 			return p, err

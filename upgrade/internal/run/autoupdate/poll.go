@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	maxFailures = 3                // of the leader's polls in a row, after which other members poll too
-	firstRetry  = 5 * time.Minute  // after a poll that has failed; it doubles up to the interval
-	askTimeout  = 20 * time.Second // for a poll that a person waits for
+	maxFailures = 3                // consecutive failed polls of the leader before others poll too
+	firstRetry  = 5 * time.Minute  // delay after a failed poll; doubles up to the interval
+	askTimeout  = 20 * time.Second // time limit of a poll that a caller waits for
 )
 
 func (f *Follower) pollDue() bool {
@@ -25,7 +25,8 @@ func (f *Follower) pollDue() bool {
 	return !time.Now().Before(f.nextPoll)
 }
 
-// poll asks the source, and notes what came of it.
+// poll fetches the feed from its source, verifies and stores it, and schedules the next poll. A failure is kept for the
+// status.
 func (f *Follower) poll(ctx context.Context) {
 	if f.source == nil {
 		return
@@ -41,7 +42,7 @@ func (f *Follower) poll(ctx context.Context) {
 	etag := f.etag
 	f.mu.Unlock()
 	file, etag, err := f.source.Feed(ctx, etag)
-	if errors.Is(ctx.Err(), context.Canceled) { // that says nothing about the source
+	if errors.Is(ctx.Err(), context.Canceled) { // not a failure of the source
 		return
 	}
 	if err == nil && file != nil {
@@ -57,7 +58,7 @@ func (f *Follower) poll(ctx context.Context) {
 		return
 	}
 	problem := asWaiting(err)
-	// One hiccup must not cost a whole maintenance window.
+	// Retry early, so that one failure does not cost a whole maintenance window.
 	f.nextPoll = now.Add(jitter(backoff.Delay(f.own.Failures, firstRetry, min(f.c.Interval, 256*firstRetry))))
 	if problem.Until.After(f.nextPoll) {
 		f.nextPoll = problem.Until
@@ -69,7 +70,7 @@ func (f *Follower) poll(ctx context.Context) {
 	f.c.Log.Warn("cannot use the feed", "reason", problem.Reason, "error", problem.Message)
 }
 
-// asWaiting returns err as a part of the status.
+// asWaiting converts err to a status entry, with the reason and remedy of an *api.Refusal if err has one.
 func asWaiting(err error) *tracking.Waiting {
 	w := &tracking.Waiting{Reason: reasons.Internal, Message: err.Error(), Do: "look at the log of the server", Since: time.Now().UTC()}
 	var no *api.Refusal
@@ -82,7 +83,7 @@ func asWaiting(err error) *tracking.Waiting {
 	return w
 }
 
-// Report is what this member tells others of the feed; nil if it follows none.
+// Report returns the state of this member's feed, for other members. It returns nil if no feed is configured.
 func (f *Follower) Report() *api.PeerFeed {
 	if !f.Follows() {
 		return nil
@@ -97,7 +98,7 @@ func (f *Follower) Report() *api.PeerFeed {
 	return &own
 }
 
-// Signed implements api.Feed.
+// Signed returns this member's copy of the feed file, after a poll if fresh is set. It implements api.Feed.
 func (f *Follower) Signed(ctx context.Context, fresh bool) (api.SignedFeed, error) {
 	if err := f.checkEnabled(); err != nil {
 		return api.SignedFeed{}, err
@@ -111,7 +112,7 @@ func (f *Follower) Signed(ctx context.Context, fresh bool) (api.SignedFeed, erro
 	return api.SignedFeed{File: f.local.File, Seen: f.local.Seen}, nil
 }
 
-// pollNow is poll for somebody who waits.
+// pollNow polls the feed for a waiting caller, for at most askTimeout, and then wakes the loop.
 func (f *Follower) pollNow(ctx context.Context) {
 	ctx, cancel := wait.Within(ctx, askTimeout)
 	defer cancel()
@@ -119,7 +120,8 @@ func (f *Follower) pollNow(ctx context.Context) {
 	f.Wake()
 }
 
-// refresh has the source asked now: by the leader, and by this member if that does not get through.
+// refresh has the leader poll the feed now, and returns a new survey. In a fleet, or if the leader fails, this member
+// polls instead.
 func (f *Follower) refresh(ctx context.Context) (*survey, error) {
 	s, err := f.survey(ctx)
 	if err != nil {
@@ -135,7 +137,8 @@ func (f *Follower) refresh(ctx context.Context) (*survey, error) {
 	return f.survey(ctx)
 }
 
-// fetchFromPeer gets the feed of another member, and reports whether that is a good one.
+// fetchFromPeer fetches, verifies and stores the feed of the member id, and reports whether that succeeded. With fresh,
+// that member polls the source first.
 func (f *Follower) fetchFromPeer(ctx context.Context, s *survey, id string, fresh bool) bool {
 	limit := 2 * time.Second
 	if fresh {
@@ -154,7 +157,8 @@ func (f *Follower) fetchFromPeer(ctx context.Context, s *survey, id string, fres
 	return err == nil
 }
 
-// Available implements api.Feed.
+// Available returns the status of the feed, with all newer releases and what blocks each. With fresh, it polls first.
+// It implements api.Feed.
 func (f *Follower) Available(ctx context.Context, fresh bool) (api.StatusFeed, error) {
 	if err := f.checkEnabled(); err != nil {
 		return api.StatusFeed{}, err

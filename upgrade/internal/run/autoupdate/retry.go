@@ -12,17 +12,18 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// A cause is why a release that was tried does not run. The highest one ever seen counts. The values are stored.
+// A cause is the reason why a release that was tried is not running. The highest cause ever seen counts. The values are
+// stored in the record.
 type cause int
 
 const (
 	runFailed  cause = 1
-	rolledBack cause = 2 // automatically
-	excused    cause = 3 // and the previous binary failed in the same way
-	byOperator cause = 4 // or a member cannot tell who rolled back
+	rolledBack cause = 2 // rolled back automatically
+	excused    cause = 3 // rolled back, but the previous binary failed in the same way
+	byOperator cause = 4 // an operator intervened, or the origin of a rollback is unknown
 )
 
-// attempts is what has become of the tries of one release. Seeing an event again changes nothing.
+// attempts summarizes the attempts to install one release. Adding the same event again changes nothing.
 type attempts struct {
 	Runs  []string  `json:"runs"` // the first run, and the automatic ones after it
 	Ended time.Time `json:"ended"`
@@ -35,6 +36,8 @@ func (a attempts) equal(b attempts) bool {
 	return slices.Equal(a.Runs, b.Runs) && a.Ended.Equal(b.Ended) && a.Cause == b.Cause
 }
 
+// addAttempt merges the outcome of one attempt to install version into x.attempts, keeping the highest cause and the
+// latest end.
 func (x *facts) addAttempt(version string, c cause, ended time.Time) {
 	version = x.feedSpelling(version)
 	a := x.attempts[version]
@@ -48,7 +51,7 @@ func (x *facts) addAttempt(version string, c cause, ended time.Time) {
 	x.attempts[version] = a
 }
 
-// addRun counts a run that has ended. Runs are noted the oldest first.
+// addRun adds a run that has ended to x.attempts. Runs must be added oldest first.
 func (x *facts) addRun(e tracking.Ending) {
 	if e.Kind == tracking.KindRollback {
 		if x.addAttempt(e.From, rolledBack, e.Ended); !decide.IsAutomatic(e.By) || e.Result == tracking.EndCancelled {
@@ -69,7 +72,8 @@ func (x *facts) addRun(e tracking.Ending) {
 	x.addAttempt(e.To, c, e.Ended)
 }
 
-// addFleetRollbacks adds the rollbacks that the members of a fleet remember. The history may have lost them.
+// addFleetRollbacks adds the rollbacks that a fleet's members remember to x.tried and x.attempts, because the history
+// may have lost them.
 func (x *facts) addFleetRollbacks() {
 	for _, o := range decide.Outcomes(x.run) {
 		if version := x.feedSpelling(o.Version); o.BackTo != "" {
@@ -81,7 +85,8 @@ func (x *facts) addFleetRollbacks() {
 	}
 }
 
-// addLocalRollbacks takes the local rollbacks of a member into account.
+// addLocalRollbacks adds the local rollbacks in a member's report to x.attempts. Only the one in r.Setback is known to
+// be automatic, so the others count as an operator's.
 func (x *facts) addLocalRollbacks(r api.PeerReport) {
 	b := r.Setback
 	for _, version := range r.Failed {
@@ -103,7 +108,8 @@ func (x *facts) mayRetry(version string) bool {
 	return allowed && x.tried[version] != "" && len(a.Runs) < decide.MaxTries
 }
 
-// whyNotRetried says why version is not tried again; "" if it may be tried.
+// whyNotRetried returns the earlier outcome that excludes version, such as "was rolled back". It returns "" if version
+// was never tried, or gets a retry.
 func (x *facts) whyNotRetried(version string) string {
 	if x.mayRetry(version) {
 		return ""
@@ -111,12 +117,13 @@ func (x *facts) whyNotRetried(version string) string {
 	return x.tried[version]
 }
 
-// retryCommand returns the command that installs a version that is barred.
+// retryCommand returns the command with which an operator installs a version that has failed before.
 func retryCommand(version string) string {
 	return "latest --version " + version + " --skip-check " + precheck.FailedBefore
 }
 
-// retryWait says why the next try of version is not due; nil if it is, or if this would be the first.
+// retryWait returns the wait until version may be retried automatically. It returns nil if the retry is due, or none is
+// planned.
 func (x *facts) retryWait(version string) *tracking.Waiting {
 	a := x.attempts[version]
 	due := latestOf(a.corrected, x.clock.Correct(a.Ended)).Add(decide.RetryGap)
@@ -131,7 +138,7 @@ func (x *facts) retryWait(version string) *tracking.Waiting {
 		version, x.tried[version], len(a.Runs)+1, decide.MaxTries, because))
 }
 
-// checksToSkip returns the checks that an automatic run of version checksToSkip.
+// checksToSkip returns the checks that an automatic run of version skips.
 func (x *facts) checksToSkip(version string) []string {
 	if x.mayRetry(version) {
 		return []string{precheck.FailedBefore}
@@ -150,7 +157,8 @@ func (x *facts) retryCompletesUpgrade() bool {
 	return false
 }
 
-// newestAutoExcluded returns the newest release that is barred although no operator has decided so; "" if there is none.
+// newestAutoExcluded returns the newest release that is excluded because it was tried before, provided that a failure
+// caused this and not an operator. Otherwise it returns "".
 func (s *survey) newestAutoExcluded() string {
 	for _, r := range s.newer() {
 		if why, c := s.whyNotLatest(r), s.attempts[r.Version].Cause; why != nil && why.Reason == reasons.TriedBefore {

@@ -14,45 +14,49 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 )
 
-// recordKey is that of shared in the record. Earlier versions leave it alone.
+// recordKey is the key of sharedState in the record. Older library versions ignore it.
 const recordKey = "feed"
 
-// sharedState is what all members know. Fields of later versions are kept.
+// sharedState is the state of automatic updates in the record. Unknown fields are preserved.
 type sharedState struct {
 	Format   int               `json:"format"`
-	Cluster  string            `json:"cluster"` // random; it gives the place in a roll-out, and never leaves the cluster
+	Cluster  string            `json:"cluster"` // random; sets the position in a rollout; never leaves the cluster
 	Policy   json.RawMessage   `json:"policy"`
-	Tried    map[string]string `json:"tried"` // as in facts: the history forgets
+	Tried    map[string]string `json:"tried"` // facts.tried, stored because the history is bounded
 	Download *job              `json:"download"`
 
-	Attempts map[string]attempts `json:"attempts"` // by version; earlier versions go by Tried alone
+	Attempts map[string]attempts `json:"attempts"` // by version; older library versions use only Tried
 
-	// RetryPolicy equals Policy if that has RetryRolledBack. Inside Policy, the option would turn automatic updates off
-	// after a rollback to an earlier version, which cannot read it. A policy that such a version sets cancels it.
+	// RetryPolicy equals Policy if RetryRolledBack is set. The option is not stored inside Policy, because an older
+	// library version could not read that after a rollback, and would turn automatic updates off. If such a version
+	// sets a different policy, the option is thereby cleared.
 	RetryPolicy json.RawMessage `json:"retry_policy"`
 	FetchPolicy json.RawMessage `json:"fetch_policy"` // the same for Rollout.FetchByWave
 
-	policy     api.FeedPolicy    // off, if it cannot be read
-	unreadable *tracking.Waiting // why it cannot
+	policy     api.FeedPolicy    // the decoded Policy; off if it cannot be read
+	unreadable *tracking.Waiting // why Policy cannot be read
 	fields     map[string]json.RawMessage
 	rev        tracking.Revision
 }
 
-// A job is a download, and what is to be done with it.
+// A job is a download that is assigned to one member, with the options for staging the archive.
 type job struct {
 	api.FeedDownload
 	ID     string   `json:"id"`
-	Tries  int      `json:"tries,omitempty"` // that have failed before
+	Tries  int      `json:"tries,omitempty"` // earlier failed attempts
 	Skip   []string `json:"skip,omitempty"`
 	Forget []string `json:"forget,omitempty"`
 
-	Note tracking.Note `json:"note,omitzero"` // of By
+	Note tracking.Note `json:"note,omitzero"` // the requester's note
 
 	FetchByWave bool `json:"fetch_by_wave,omitempty"`
 }
 
+// running reports whether j exists, and has neither completed nor failed.
 func (j *job) running() bool { return j != nil && j.Run == "" && j.Failed == nil }
 
+// decodeShared parses the stored state. Without a stored policy, the mode is notify. If this binary cannot read the
+// state, the mode is off and s.unreadable gives the reason.
 func decodeShared(data []byte) (s sharedState) {
 	s.policy.Mode = api.AutoNotify
 	if len(data) == 0 {
@@ -64,7 +68,7 @@ func decodeShared(data []byte) (s sharedState) {
 	}
 	if err == nil && len(s.Policy) > 0 {
 		d := json.NewDecoder(bytes.NewReader(s.Policy))
-		d.DisallowUnknownFields() // a rule of a later version must not be passed over
+		d.DisallowUnknownFields() // a restriction from a newer version must not be ignored
 		if err = d.Decode(&s.policy); err == nil {
 			s.policy.RetryRolledBack = s.policy.Mode == api.AutoInstall && bytes.Equal(s.Policy, s.RetryPolicy)
 			s.policy.Rollout.FetchByWave = s.policy.Mode == api.AutoInstall && bytes.Equal(s.Policy, s.FetchPolicy)
@@ -78,6 +82,7 @@ func decodeShared(data []byte) (s sharedState) {
 	return s
 }
 
+// encode returns s as JSON, including the unknown fields that it was read with. It refuses a state in a newer format.
 func (s sharedState) encode() ([]byte, error) {
 	if s.Format > tracking.Format {
 		return nil, tracking.ErrFormat
@@ -94,7 +99,7 @@ func (s sharedState) encode() ([]byte, error) {
 	return json.Marshal(fields)
 }
 
-// loadShared reads the shared value. The error is a refusal.
+// loadShared reads the state of automatic updates from the record. The error is an *api.Refusal.
 func (f *Follower) loadShared(ctx context.Context) (sharedState, error) {
 	data, rev, err := f.c.Tracking.Load(ctx, recordKey)
 	if err != nil {
@@ -105,7 +110,8 @@ func (f *Follower) loadShared(ctx context.Context) (sharedState, error) {
 	return s, nil
 }
 
-// updateShared writes what edit makes of the shared value, if that reports a change. edit may be called many times.
+// updateShared applies edit to the state in the record, and writes the result if edit reports a change. It retries on
+// conflicts, so edit may be called several times.
 func (f *Follower) updateShared(ctx context.Context, edit func(*sharedState) (changed bool, err error)) error {
 	for {
 		s, err := f.loadShared(ctx)

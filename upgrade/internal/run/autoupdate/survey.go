@@ -15,14 +15,14 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// A survey is the facts, and where they come from.
+// A survey is a snapshot of the cluster and the feed: the facts, and the data that they were derived from.
 type survey struct {
 	facts
 	view            decide.View
-	answers         map[string]api.PeerReport // of the members that were asked, and of this one
-	downloader      string                    // the member that gets through to the source; "" if none does
-	peerFeedProblem *tracking.Waiting         // why the newer feed of another member is not taken
-	fleet           fleetState                // zero in any other cluster
+	answers         map[string]api.PeerReport // reports of the members that were asked, and of this one
+	downloader      string                    // a member that can reach the source; "" if none can
+	peerFeedProblem *tracking.Waiting         // why another member's newer feed was rejected
+	fleet           fleetState                // zero outside a fleet
 }
 
 func (s *survey) leaderID() string {
@@ -32,10 +32,11 @@ func (s *survey) leaderID() string {
 	return ""
 }
 
-// leaderFeed is what the leaderFeed knows of the feed; nil if it follows none, or has not answered.
+// leaderFeed returns the leader's report on the feed, or nil if the leader has no feed or has not answered.
 func (s *survey) leaderFeed() *api.PeerFeed { return s.answers[s.leaderID()].Feed }
 
-// survey asks all members. The error is a refusal.
+// survey reads the record and queries all members, to gather the facts for choosing an update. The error is an
+// *api.Refusal.
 func (f *Follower) survey(ctx context.Context) (*survey, error) {
 	v, err := f.c.Observe(ctx)
 	if err != nil {
@@ -44,8 +45,8 @@ func (f *Follower) survey(ctx context.Context) (*survey, error) {
 	return f.buildSurvey(ctx, v, f.c.Peers.Versions(ctx, v))
 }
 
-// loopSurvey is survey for the loop. Any member but the leader asks only that one, so that the work of a large cluster
-// does not grow with the square of its size.
+// loopSurvey gathers the facts for a round of the loop. Only the leader queries all members. A follower queries the
+// leader and the downloading member, so that the load does not grow with the square of the cluster's size.
 func (f *Follower) loopSurvey(ctx context.Context) (*survey, error) {
 	members, err := f.c.Cluster.Members(ctx)
 	if err != nil {
@@ -61,7 +62,8 @@ func (f *Follower) loopSurvey(ctx context.Context) (*survey, error) {
 	return f.buildSurvey(ctx, v, nil)
 }
 
-// buildSurvey makes a survey of v and of the answers that other members have given.
+// buildSurvey gathers the facts for choosing an update from v, the record and the members' reports in answers. It
+// queries the leader and the downloading member if their reports are missing.
 func (f *Follower) buildSurvey(ctx context.Context, v decide.View, answers map[string]api.PeerReport) (s *survey, err error) {
 	s = &survey{view: v, answers: map[string]api.PeerReport{}}
 	if s.shared, err = f.loadShared(ctx); err != nil {
@@ -96,7 +98,8 @@ func (f *Follower) buildSurvey(ctx context.Context, v decide.View, answers map[s
 	return s, nil
 }
 
-// adoptNewestFeed takes the feed of the member that has the newest.
+// adoptNewestFeed updates this member's feed if another member reports a newer one. It fetches the feed from that
+// member, or in a fleet schedules a poll of the source.
 func (f *Follower) adoptNewestFeed(ctx context.Context, s *survey) {
 	newest := f.c.Self
 	for id, a := range s.answers {
@@ -116,8 +119,9 @@ func (f *Follower) adoptNewestFeed(ctx context.Context, s *survey) {
 	}
 }
 
-// findSource says whether the feed is up to date. The word of the leader counts, unless another member has got
-// through since that began to fail.
+// findSource sets s.downloader to a member that can reach the feed's source, and s.problem if the feed is unreachable,
+// invalid or expired. The leader's result counts, unless another member has polled successfully since the leader began
+// to fail.
 func (s *survey) findSource(interval time.Duration) {
 	first := s.leaderID()
 	if s.leaderFeed() == nil {
@@ -132,7 +136,7 @@ func (s *survey) findSource(interval time.Duration) {
 			s.problem, s.downloader = nil, id
 		}
 	}
-	if !s.view.Leads() { // the leader has the word of the source, and no member may stop it with a forged feed
+	if !s.view.Leads() { // the leader polls the source, and a member's forged feed must not block it
 		s.problem = cmp.Or(s.problem, s.peerFeedProblem)
 	}
 	if s.feed == nil || s.problem != nil {
@@ -144,7 +148,8 @@ func (s *survey) findSource(interval time.Duration) {
 	}
 }
 
-// summarizeMembers gathers what the members run, and whether they are at rest.
+// summarizeMembers collects the members' versions, platforms and highest release counter in s. It sets s.unready if a
+// member's state blocks automatic updates.
 func (s *survey) summarizeMembers() {
 	for _, m := range s.view.Members {
 		id := string(m.ID)
@@ -158,7 +163,7 @@ func (s *survey) summarizeMembers() {
 		}
 		s.floor, s.hasPrevious = max(s.floor, a.Floor), s.hasPrevious || a.Previous != ""
 		switch {
-		case s.view.Fleet && a.Version == "": // it is passed over, or has only just joined
+		case s.view.Fleet && a.Version == "": // skipped, or has only just joined
 		case !m.Healthy && !answered || s.view.Reports != nil && a.Version == "":
 			s.unready = waiting(reasons.MemberUnhealthy, "bring it back, or remove it from the cluster", "%s does not answer", id)
 		case m.Leader && answered && a.Feed == nil:
@@ -175,7 +180,8 @@ func (s *survey) summarizeMembers() {
 	s.versions, s.platforms = slices.Compact(s.versions), slices.Compact(s.platforms)
 }
 
-// collectAttempts gathers which versions were tried, from the record and from the journals of the members.
+// collectAttempts fills s.tried and s.attempts with the versions that were tried before and their outcomes, from the
+// record and the members' reports. It also sets s.lastAuto.
 func (s *survey) collectAttempts(history []tracking.Ending) {
 	s.tried = map[string]string{}
 	maps.Copy(s.tried, s.shared.Tried)
@@ -226,7 +232,8 @@ func (s *survey) collectAttempts(history []tracking.Ending) {
 		r.CancelledBy == decide.ByMemory {
 		return
 	}
-	if job.Run == r.ID || job.Failed != nil && job.Failed.Reason != reasons.StoreFull { // the latter while the members fetched it
+	// A job fails if it is unstaged while the members fetch the archive.
+	if job.Run == r.ID || job.Failed != nil && job.Failed.Reason != reasons.StoreFull {
 		s.tried[job.Version] = "was unstaged by an operator"
 		s.addAttempt(job.Version, byOperator, time.Time{})
 	}
@@ -240,7 +247,8 @@ func (x *facts) feedSpelling(version string) string {
 	return version
 }
 
-// Status is the part of the feed in the status; nil if this member follows none. answers are those of the other members.
+// Status returns the feed's section of the status, or nil if this member follows no feed. answers are the reports of
+// the other members.
 func (f *Follower) Status(ctx context.Context, v decide.View, answers map[string]api.PeerReport) *api.StatusFeed {
 	if !f.Follows() {
 		return nil
@@ -253,6 +261,7 @@ func (f *Follower) Status(ctx context.Context, v decide.View, answers map[string
 	return &status
 }
 
+// status builds the feed's section of the status from s.
 func (f *Follower) status(s *survey) api.StatusFeed {
 	step := s.nextStep()
 	status := api.StatusFeed{Policy: s.shared.policy, Problem: s.problem, Waiting: step.why}

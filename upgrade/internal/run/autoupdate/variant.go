@@ -9,8 +9,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
 )
 
-// lostVariant says that r would replace the build of a member's variant by the plain one; nil if it would not. If the
-// feed does not list a running release, any release with the variant shows that it has a build of its own.
+// lostVariant returns a warning if r lacks the build variant, such as fips, that a member runs, so that the plain build
+// would replace it. Otherwise it returns nil. If the feed does not list the running release, the member is assumed to
+// run a variant build if any release has one.
 func (x *facts) lostVariant(r feed.Release) *tracking.Waiting {
 	next, _ := r.For(x.platforms)
 	for _, platform := range x.platforms {

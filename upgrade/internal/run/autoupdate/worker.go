@@ -19,19 +19,20 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
 )
 
-// A worker makes one download.
+// A worker is the goroutine that performs one download job.
 type worker struct {
 	id     string
 	cancel context.CancelFunc
 	done   chan struct{}
 }
 
-// reconcileWorker sees to it that this member makes the download j if that is its job, and no other.
+// reconcileWorker starts a worker for the download j if that is assigned to this member, and stops any other worker. j
+// may be nil.
 func (f *Follower) reconcileWorker(ctx context.Context, j *job) {
 	mine := j.running() && j.Member == f.c.Self
 	if w := f.worker; w != nil && mine && w.id == j.ID {
 		select {
-		case <-w.done: // it could not put its result on record
+		case <-w.done: // the worker could not record its result, so start again
 		default:
 			return
 		}
@@ -58,11 +59,12 @@ func (f *Follower) stopWorker() {
 	}
 }
 
+// partPath returns the file into which the archive with that digest is downloaded.
 func (f *Follower) partPath(digest string) string {
 	return filepath.Join(f.c.Dir, archive.Digest(digest).Hex()+".part")
 }
 
-// removeStaleParts deletes all downloads but that of j, as long as that may go on.
+// removeStaleParts deletes the downloaded files, except that of j while it can still be resumed. j may be nil.
 func (f *Follower) removeStaleParts(j *job) {
 	entries, _ := os.ReadDir(f.c.Dir)
 	for _, e := range entries {
@@ -73,7 +75,7 @@ func (f *Follower) removeStaleParts(j *job) {
 	}
 }
 
-// runJob downloads and stages, and puts the result on record.
+// runJob downloads and stages the release of j, and writes the result to the record, with a retry time after a failure.
 func (f *Follower) runJob(ctx context.Context, j job) {
 	f.c.Log.Info("feed.download", "version", j.Version, "bytes", j.Size, "by", j.By)
 	run, err := f.downloadAndStage(ctx, j)
@@ -103,9 +105,10 @@ func (f *Follower) runJob(ctx context.Context, j job) {
 	f.Wake()
 }
 
-// validateJob returns release and archive of j by the feed as it is now. The record is not trusted for either.
+// validateJob looks up the release and archive of j in the current signed feed, because the record is not trusted for
+// either. It returns an error if the release may no longer be staged.
 func (f *Follower) validateJob(ctx context.Context, j job) (s *survey, r *feed.Release, a feed.Archive, err error) {
-	// A change of leader makes the record unreadable for a moment. That must not end a download, nor must a restart.
+	// Wait out a leader change, which makes the record briefly unreadable, and a rolling restart.
 	for s, err = f.survey(ctx); err != nil || s.run.Restart.InProgress(); s, err = f.survey(ctx) {
 		if ended := wait.For(ctx, time.Second); ended != nil {
 			return nil, nil, a, errors.Join(err, ended)
@@ -126,6 +129,8 @@ func (f *Follower) validateJob(ctx context.Context, j job) (s *survey, r *feed.R
 	return s, nil, a, mismatch("the feed's archives for %s have changed since the download was requested", j.Version)
 }
 
+// downloadAndStage downloads the archive of j, stages it, and returns the ID of the run. It retries temporary staging
+// failures for a minute.
 func (f *Follower) downloadAndStage(ctx context.Context, j job) (run string, err error) {
 	s, _, a, err := f.validateJob(ctx, j)
 	if s != nil && s.hasArchive(j.Digest) {
@@ -154,7 +159,8 @@ func (f *Follower) downloadAndStage(ctx context.Context, j job) (run string, err
 
 func skipsSpace(skip []string) bool { return slices.Contains(skip, "store-space") }
 
-// prepareDownloadDir returns a refusal unless the rest of a fits at path, and its copy in the archive store beside it.
+// prepareDownloadDir creates the download directory. It returns a refusal unless there is free space for the rest of a
+// at path, and for a second copy in the archive store.
 func (f *Follower) prepareDownloadDir(path string, a feed.Archive, skip []string) error {
 	err := errNoDir
 	if f.c.Dir != "" {
@@ -175,7 +181,8 @@ func (f *Follower) prepareDownloadDir(path string, a feed.Archive, skip []string
 	return nil
 }
 
-// stage stages the file at path, if that is signed and is the release of j.
+// stage verifies that the file at path is signed and is the release of j, and then stages it. It returns the ID of the
+// run.
 func (f *Follower) stage(ctx context.Context, j job, path string) (run string, err error) {
 	s, r, a, err := f.validateJob(ctx, j)
 	if err != nil {

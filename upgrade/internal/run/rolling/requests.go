@@ -19,7 +19,8 @@ import (
 // maxLease limits RestartLease, which grows with StopTimeout. In a restart the lease only has to last until Stop begins.
 const maxLease = 30 * time.Second
 
-// Begin puts a restart with the given ID on record, and returns the ID of the restart that is then in progress.
+// Begin checks the members, and starts a rolling restart with the given ID. It returns that ID, or the ID of an
+// equivalent restart that is already in progress.
 func (r *Restarter) Begin(ctx context.Context, id string, opt api.RestartOptions) (string, error) {
 	if err := cmp.Or(precheck.ValidateSkip(opt.Skip), r.c.Life.AwaitRunning()); err != nil {
 		return "", err
@@ -47,15 +48,16 @@ func (r *Restarter) Begin(ctx context.Context, id string, opt api.RestartOptions
 	return id, nil
 }
 
-// isRepeatedRequest reports whether the restart on record fulfils the request want. It does not once a member has restarted,
-// because the settings may have changed again since.
+// isRepeatedRequest reports whether the current rolling restart already fulfils the request want. It does not once a
+// member has restarted, because the settings may have changed again since.
 func isRepeatedRequest(current *tracking.Restart, want tracking.Restart) bool {
 	return current.InProgress() && current.Wish == tracking.Go && current.Done == 0 && !decide.Permitted(current.Turn) &&
 		current.Rules == want.Rules && slices.Equal(current.Named, want.Named) && slices.Equal(current.Overrides, want.Overrides)
 }
 
-// checkMembers asks all members, since any of them may come to lead, or be about to roll back. It moves those that are
-// not ready to the front of want.Pending, so that a repeated attempt with a bad setting harms no further member.
+// checkMembers returns a refusal if any member rules out the rolling restart. It queries them all, since any of them
+// may become the leader, or be about to roll back. It also moves members that are not ready to the front of
+// want.Pending, so that a repeated attempt with a bad setting harms no further member.
 func (r *Restarter) checkMembers(ctx context.Context, v decide.View, want *tracking.Restart) error {
 	others, err := r.c.Peers.RequireReports(ctx, v)
 	if err != nil {
@@ -83,7 +85,8 @@ func (r *Restarter) checkMembers(ctx context.Context, v decide.View, want *track
 	return r.checkSelf(ctx, restarts(v.Self), want.Overrides)
 }
 
-// checkSelf returns a refusal if this member rules out a restart. If it gets a turn, it must be able to start again.
+// checkSelf returns a refusal if this member rules out a rolling restart. If restarts is set, the member will be
+// restarted, and must also be able to start again.
 func (r *Restarter) checkSelf(ctx context.Context, restarts bool, skip []string) error {
 	own, err := r.c.Report(ctx)
 	if err != nil {
@@ -94,13 +97,15 @@ func (r *Restarter) checkSelf(ctx context.Context, restarts bool, skip []string)
 		return err
 	}
 	err = r.c.Turn.Startable(ctx, skip)
-	if no := new(api.Refusal); errors.As(err, &no) && no.Checks[0].ID == api.CheckNextStart { // it speaks of upgrades
+	// That check's text is about upgrades.
+	if no := new(api.Refusal); errors.As(err, &no) && no.Checks[0].ID == api.CheckNextStart {
 		no.Checks, no.Remedy = nil, "fix that on "+r.c.Self+", which keeps running meanwhile; then run restart again"
 	}
 	return err
 }
 
-// checkReport returns what rules out a restart according to the report of a member. restarts says whether it gets a turn.
+// checkReport returns a refusal if a member's report rules out a rolling restart. restarts is whether that member would
+// be restarted.
 func checkReport(r api.PeerReport, restarts bool) error {
 	no := func(kind api.Kind, reason, text, remedy string) error {
 		return &api.Refusal{Kind: kind, Reason: reason, Member: r.Member, Message: r.Member + " " + text, Remedy: remedy}

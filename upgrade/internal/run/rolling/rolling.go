@@ -1,5 +1,5 @@
-// Package rolling does one member's part in a rolling restart, in which no binary changes. Package decide chooses the
-// steps. All shared state is in tracking.Run.Restart, and nothing is in the journal: a new process learns from the
+// Package rolling implements one member's part in a rolling restart, in which no binary changes. Package decide chooses
+// the steps. All shared state is in tracking.Run.Restart, and none is in the journal: a new process learns from the
 // record that it has a turn, and from the files of package oldproc that its predecessor stands by.
 package rolling
 
@@ -28,10 +28,10 @@ type Config struct {
 	App     turn.App
 	Turn    *turn.Turn
 	Old     *oldproc.Others
-	Retired <-chan struct{} // closed once this process has handed over for good
+	Retired <-chan struct{} // closed once this process has handed over permanently
 
 	Observe func(context.Context) (decide.View, error)
-	Report  func(context.Context) (api.PeerReport, error) // of this member
+	Report  func(context.Context) (api.PeerReport, error) // returns this member's report
 
 	Rules                  tracking.Rules
 	Skip                   []string
@@ -66,7 +66,7 @@ type attempt struct {
 	checkedAt, busyAt, busyEnd time.Time
 	busy, failure              *tracking.Waiting
 	overruled                  string // describes the work that has outlasted BusyTimeout
-	failedDrains               int    // that have failed
+	failedDrains               int
 }
 
 // New returns a Restarter that has observed nothing yet.
@@ -109,15 +109,17 @@ func (r *Restarter) Observe(ctx context.Context, v *decide.View) (unproven bool)
 	return unproven
 }
 
-// Interrupt notes that the record could not be read. Time limits then begin again, since no member could make a step.
+// Interrupt is called when the record cannot be read. It restarts the time limits, since no member could make progress.
 func (r *Restarter) Interrupt() { r.stage, r.readySince = "", time.Time{} }
 
-// sinceAsked uses both clocks, because the monotonic one stops while the machine sleeps.
+// sinceAsked returns the time since this member requested permission to restart. It takes the larger of monotonic and
+// wall-clock time, because the monotonic clock stops while the machine sleeps.
 func (r *Restarter) sinceAsked() time.Duration {
 	return max(time.Since(r.askedAt), time.Since(r.askedAt.Round(0)))
 }
 
-// checkNewProcess returns why the new process is not ready; nil if it is. It confirms the process after MinHealthy.
+// checkNewProcess returns why this newly restarted process is not ready, or nil if it is. It sets r.confirmed once the
+// process has been ready for MinHealthy.
 func (r *Restarter) checkNewProcess(ctx context.Context, current *tracking.Restart) *tracking.Waiting {
 	if r.confirmed {
 		return nil
@@ -155,7 +157,8 @@ func (r *Restarter) check(ctx context.Context, current *tracking.Restart) {
 	r.checkedAt = time.Now()
 }
 
-// askBusy returns the wait for a busy application; nil if it is not busy, or has used up BusyTimeout.
+// askBusy calls the application's Busy hook, and returns why the restart must wait. It returns nil if the application
+// is not busy, or has used up BusyTimeout.
 func (r *Restarter) askBusy(ctx context.Context, current *tracking.Restart) *tracking.Waiting {
 	if r.busy != nil && time.Since(r.busyAt) < turn.BusyInterval {
 		return r.busy
@@ -179,7 +182,7 @@ func (r *Restarter) askBusy(ctx context.Context, current *tracking.Restart) *tra
 	return r.busy
 }
 
-// waiting returns a sentence about this member for the record. text may come from a hook, and is made printable.
+// waiting returns a status entry about this member for the record. text may come from a hook, and is made printable.
 func (r *Restarter) waiting(reason, text, remedy string) *tracking.Waiting {
 	var clean tracking.Run
 	clean.Add(time.Time{}, "", "", text)

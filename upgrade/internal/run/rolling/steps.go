@@ -108,7 +108,8 @@ func (r *Restarter) drain(ctx context.Context) error {
 
 func ended(run tracking.Run) bool { return !run.Restart.InProgress() }
 
-// restart uses the permission. It returns if this process keeps running, or is to exit.
+// restart restarts this member after the coordinator has permitted it, unless a check fails or the permission has
+// expired. If the restart fails and this process can keep serving, it sets r.failure.
 func (r *Restarter) restart(ctx context.Context, v decide.View) error {
 	current := v.Run.Restart
 	if r.check(ctx, current); r.failure != nil || r.sinceAsked() >= current.Rules.RestartLease {
@@ -164,7 +165,7 @@ func (r *Restarter) withdraw(ctx context.Context) {
 		err = cutoff.Call(ctx, decide.CancelGrace, func(ctx context.Context) error { _, err := drain(ctx); return err })
 	}
 	r.c.Log.Warn("this process has not stayed ready; exiting, so that the old one takes over", "drain_error", err)
-	_ = self.Signal(syscall.SIGTERM) // or else the predecessor stops it
+	_ = self.Signal(syscall.SIGTERM) // on error, the predecessor stops this process
 }
 
 // noteCut reports work that the restart has aborted, unless text is empty. Stop may have closed the record.

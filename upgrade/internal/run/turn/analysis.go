@@ -13,10 +13,12 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// withMargin is the part of a timeout that a prolonged trial may use. The rest is for being accepted.
+// withMargin returns the part of timeout that an extended trial may use. The last fifth is reserved for accepting the
+// binary.
 func withMargin(timeout time.Duration) time.Duration { return timeout - timeout/5 }
 
-// nextAnalysis returns the canary analysis of the binary that this turn installs, with the baseline as it is now.
+// nextAnalysis returns the journal entry from which the next binary runs its canary analysis: the time limits, and the
+// current traffic as the baseline. It is zero for a rollback, for catching up, and if the analysis is skipped.
 func (t *Turn) nextAnalysis(v decide.View) journal.Analysis {
 	r, limits := v.Run, t.c.Trial.c.Limits
 	catchesUp := t.c.permitted != nil
@@ -49,8 +51,9 @@ func (t *Turn) updateBaseline(v decide.View) {
 	}
 }
 
-// extendForAnalysis returns until when, at most, canary analysis keeps the healthy binary on trial; zero if it does not. own is
-// nil for a trial without a turn. soaked says that the binary has been healthy for MinHealthy.
+// extendForAnalysis extends the trial of a healthy binary while canary analysis or the replica check still waits for
+// evidence. It returns the latest end of that wait, or zero if there is none. own is this member's turn, or nil for a
+// trial without one. soaked means that the binary has been healthy for MinHealthy.
 func (t *Trial) extendForAnalysis(ctx context.Context, v decide.View, own *tracking.Turn, soaked bool) time.Time {
 	var limit time.Time
 	switch {
@@ -66,7 +69,7 @@ func (t *Trial) extendForAnalysis(ctx context.Context, v decide.View, own *track
 		if until, warning = t.Integrity.Verify(ctx, canary || own == nil); warning != "" {
 			t.addLine(ctx, v, decide.LineWarning, warning)
 		}
-		if until.IsZero() { // the replica may have failed it just now
+		if until.IsZero() { // the replica check may just have failed the analysis
 			until = t.Canary.Hold(canary, limit)
 		}
 	}

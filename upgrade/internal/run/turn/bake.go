@@ -17,8 +17,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// newBake returns the bake time of the running binary, which is being accepted in the run of v. Without a bake time it
-// is a watch, if the run has one; otherwise it is zero.
+// newBake returns the journal entry for monitoring the running binary after the run of v accepts it. If the run has no
+// bake time, the entry is a watch, which counts crashes until the run ends. It is zero if neither applies.
 func (t *Trial) newBake(ctx context.Context, v decide.View) journal.Bake {
 	r := v.Run
 	if r.Kind == tracking.KindRollback || r.Rules.BakeTime <= 0 && !t.watches(v) {
@@ -29,10 +29,12 @@ func (t *Trial) newBake(ctx context.Context, v decide.View) journal.Bake {
 	return t.completeBake(ctx, b, health.Waives(r))
 }
 
-// watches reports whether the run of v keeps an upgraded member under watch until it ends.
+// watches reports whether upgraded members keep counting their crashes until the run of v ends.
 func (t *Trial) watches(v decide.View) bool { return decide.Judges(v.Run) && !v.Alone() }
 
-// updateWatch ends the watch of this member with its run. It begins one if an earlier run has upgraded the member.
+// updateWatch starts or stops this member's watch, the period in which crashes of its new binary still cause a
+// rollback. It stops the watch when the run has ended, and starts one if an earlier run has already upgraded the
+// member.
 func (t *Trial) updateWatch(ctx context.Context, v decide.View) {
 	j, s := t.journal(), t.Started
 	var next journal.Bake
@@ -57,7 +59,8 @@ func (t *Trial) updateWatch(ctx context.Context, v decide.View) {
 	t.WatchBake(ctx)
 }
 
-// sharedBake is newBake for a member of a fleet that is accepted after the run: it gets the rest of the bake time.
+// sharedBake returns the journal entry that gives a fleet member the rest of the fleet's bake time, when its binary is
+// accepted after the run. It is zero if no time is left.
 func (t *Trial) sharedBake(ctx context.Context, v decide.View) journal.Bake {
 	b := journal.Bake{Program: archive.Digest(v.Local.Program)}
 	if b.Run, b.Time, b.Left = v.SharedBake(); b.Left <= 0 {
@@ -66,7 +69,8 @@ func (t *Trial) sharedBake(ctx context.Context, v decide.View) journal.Bake {
 	return t.completeBake(ctx, b, v.TargetWaivesReadiness())
 }
 
-// completeBake completes b. With waived, the run did not require readiness.
+// completeBake fills in the rest of b, the journal entry for monitoring an accepted binary: its limits, this process,
+// and whether a rollback is possible. waived means that the run did not require readiness.
 func (t *Trial) completeBake(ctx context.Context, b journal.Bake, waived bool) journal.Bake {
 	b.Version, b.Lapses = t.Started.Identity.Version, time.Now().Add(b.Left+bake.Grace).UTC()
 	b.Limit, b.ArgsSum = cmp.Or(max(t.c.Limits.StartLimit, 0), 3), journal.SumArgs(t.Started.Start.Args)
@@ -77,8 +81,8 @@ func (t *Trial) completeBake(ctx context.Context, b journal.Bake, waived bool) j
 	return b
 }
 
-// NoWayBack says why this machine may not go back to the previous binary unless a person decides so; "" if it may.
-// known is false if the Readable hook has not answered.
+// NoWayBack returns why this machine must not roll back to the previous binary automatically, or "" if it may. known is
+// false if the Readable hook gave no usable answer.
 func (c *Checker) NoWayBack(ctx context.Context) (why string, known bool) {
 	target := c.journal().Target()
 	switch revoked := c.Trust.Revoked(); {
@@ -98,8 +102,9 @@ func (c *Checker) NoWayBack(ctx context.Context) (why string, known bool) {
 	return why, true
 }
 
-// Unreadable says why the previous binary could not start in place of the one on trial; "" if it could. known is as for
-// NoWayBack. Where the data were copied for the trial, the previous binary starts with that copy if it has to.
+// Unreadable returns why the previous binary could not read the data if the binary on trial were rolled back, or "" if
+// it could. known is false if that could not be determined. If the data were copied before the trial, the previous
+// binary can always start with that copy.
 func (c *Checker) Unreadable(ctx context.Context) (why string, known bool) {
 	if c.Data.Copies() {
 		members, err := c.Cluster.Members(ctx)
@@ -110,12 +115,15 @@ func (c *Checker) Unreadable(ctx context.Context) (why string, known bool) {
 	return c.askReadable(ctx, c.journal().OldVersion)
 }
 
+// askReadable asks the application's Readable hook whether version can read the current data, and returns why not, or
+// "". known is false if the hook timed out, or the process is out of file descriptors.
 func (c *Checker) askReadable(ctx context.Context, version string) (why string, known bool) {
 	if c.c.Readable == nil {
 		return "", true
 	}
 	err := c.readable(ctx, version)
-	if j := c.journal(); err != nil && c.Started.OutOfDescriptors() { // the hook could not look, so its last answer stands
+	// The hook could not open the data, so its last answer stands.
+	if j := c.journal(); err != nil && c.Started.OutOfDescriptors() {
 		return cmp.Or(j.Unreadable, j.Bake.NoWay), false
 	}
 	if err != nil {
@@ -124,7 +132,8 @@ func (c *Checker) askReadable(ctx context.Context, version string) (why string, 
 	return why, ctx.Err() == nil && !errors.Is(err, cutoff.ErrAbandoned) && !errors.Is(err, context.DeadlineExceeded)
 }
 
-// StagedIsEarlier reports whether the binary that r has staged is known to have an earlier version of the library.
+// StagedIsEarlier reports whether the binary staged for r is known to have an older library version, which does not
+// manage copies of the data.
 func (c *Checker) StagedIsEarlier(ctx context.Context, r tracking.Run) bool {
 	rel, err := c.Staging.Release(ctx, r)
 	return err == nil && hasOlderLibrary(ctx, rel, c.Trust.ProgramIn(rel.Release()).Name)

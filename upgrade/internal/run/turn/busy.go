@@ -15,18 +15,19 @@ import (
 )
 
 const (
-	busyCallTimeout = 2 * time.Second // for one call of the Busy hook; the loop waits for some of them
-	BusyInterval    = 5 * time.Second // between two calls while the application is busy
+	busyCallTimeout = 2 * time.Second // limit for one call of the Busy hook, which can block the loop
+	BusyInterval    = 5 * time.Second // time between calls while the application is busy
 )
 
-// postponement is how long the application may still put off one run. Only the loop uses it.
+// A postponement tracks how long the application may still delay its restart in one run. Only the loop uses it.
 type postponement struct {
 	run    string
 	end    time.Time // zero until the application is first busy
 	warned bool
 }
 
-// ObserveBusy sets v.Local.Busy. Only the loop calls it.
+// ObserveBusy copies the last result of the Busy hook to v.Local.Busy, and resets it for a new run. Only the loop calls
+// it.
 func (t *Turn) ObserveBusy(v *decide.View) {
 	if run := v.Postponable(); run != t.postponed.run {
 		t.postponed = postponement{run: run}
@@ -37,7 +38,9 @@ func (t *Turn) ObserveBusy(v *decide.View) {
 	}
 }
 
-// AskBusy calls the Busy hook after ObserveBusy, and reports whether the restart is put off. It then sets v.Local.Busy.
+// AskBusy calls the application's Busy hook, and reports whether the restart must wait. If so, it sets v.Local.Busy and
+// polls the hook in the background. After BusyTimeout, or if the hook fails, it records a warning and returns false.
+// ObserveBusy must be called first.
 func (t *Turn) AskBusy(ctx context.Context, v *decide.View) bool {
 	p := &t.postponed
 	if t.c.Busy == nil || p.run == "" || slices.Contains(t.c.Checker.skipped(nil), api.CheckBusy) {
@@ -62,8 +65,8 @@ func (t *Turn) AskBusy(ctx context.Context, v *decide.View) bool {
 	return true
 }
 
-// pollBusy ends b once the application is no longer busy, or at end. It updates the reason only once a minute, since
-// each change is a write to the record.
+// pollBusy calls the Busy hook periodically, and clears the busy state b when the application is no longer busy, or at
+// end. It updates the reason at most once a minute, since each change is a write to the record.
 func (t *Turn) pollBusy(ctx context.Context, b *tracking.Busy, end time.Time) {
 	for written := time.Now(); wait.For(ctx, min(BusyInterval, time.Until(end))) == nil && t.busy.Load() == b; {
 		copied := *b
@@ -81,7 +84,8 @@ func (t *Turn) pollBusy(ctx context.Context, b *tracking.Busy, end time.Time) {
 	}
 }
 
-// CallBusy returns the reason of the Busy hook as one short line. It is "" if the hook hangs or panics.
+// CallBusy calls the application's Busy hook, and returns its reason as one short printable line, or "" if the
+// application is not busy. It returns "" and an error if the hook hangs or panics.
 func (t *Turn) CallBusy(ctx context.Context) (string, error) {
 	if t.c.Busy == nil {
 		return "", nil

@@ -23,7 +23,7 @@ import (
 
 // A CheckConfig has the settings of a Checker: see upgrade.Config.
 type CheckConfig struct {
-	Machine      precheck.Machine // with the fields that never change
+	Machine      precheck.Machine // only the fields that never change are set
 	ProbeTimeout time.Duration
 	InFleet      bool
 	Readable     func(ctx context.Context, version string) error // may be nil
@@ -40,10 +40,10 @@ type Checker struct {
 // NewChecker returns a Checker that has no result yet.
 func NewChecker(p Parts, c CheckConfig) *Checker { return &Checker{Parts: p, c: c} }
 
-// SetResult keeps result for this member's report, in place of that for any other run.
+// SetResult stores result for this member's report, replacing any earlier result.
 func (c *Checker) SetResult(result tracking.Checked) { c.last.Store(&result) }
 
-// result returns what was found for run; nil if this process has not checked for it.
+// result returns the result of the checks for run, or nil if this process has not run them.
 func (c *Checker) result(run string) *tracking.Checked {
 	if r := c.last.Load(); r != nil && r.Run == run {
 		return r
@@ -54,7 +54,7 @@ func (c *Checker) result(run string) *tracking.Checked {
 // skipped returns skip, and the checks that the application always skips.
 func (c *Checker) skipped(skip []string) []string { return decide.Union(skip, c.c.Machine.Skip) }
 
-// machine returns this machine as it is now.
+// machine returns a current description of this machine for the pre-upgrade checks. skip lists the checks to skip.
 func (c *Checker) machine(skip []string) precheck.Machine {
 	m, j := c.c.Machine, c.journal()
 	m.Skip, m.Journal, m.Failed, m.Lock = c.skipped(skip), j.Broken, j.Blamed(), c.Binaries.HeldLock()
@@ -64,6 +64,7 @@ func (c *Checker) machine(skip []string) precheck.Machine {
 	return m
 }
 
+// runChecks runs the checks of m, while holding the reservation of the files next to the binary.
 func (c *Checker) runChecks(ctx context.Context, m precheck.Machine) []api.Check {
 	defer c.Binaries.Reserve()()
 	return m.Run(ctx)
@@ -81,7 +82,8 @@ func (c *Checker) readable(ctx context.Context, version string) error {
 	return cutoff.Call(ctx, hookTimeout, func(ctx context.Context) error { return c.c.Readable(ctx, version) })
 }
 
-// machineFor is machine for the release rel, which is in the store; or for none, if rel is zero.
+// machineFor returns a description of this machine for checking whether it can install rel, which is in the store. rel
+// may be zero.
 func (c *Checker) machineFor(ctx context.Context, rel archive.Verified, skip []string) precheck.Machine {
 	m := c.machine(skip)
 	if !rel.IsZero() {
@@ -92,14 +94,14 @@ func (c *Checker) machineFor(ctx context.Context, rel archive.Verified, skip []s
 	return m
 }
 
-// ForUpload returns a refusal if this machine could never install an upload. Checks that may be
-// skipped are left to the start. rel is zero before the upload is read.
+// ForUpload returns a refusal if this machine could never install an upload. Skippable checks are deferred to the start
+// of the run. rel is zero before the upload is read.
 func (c *Checker) ForUpload(ctx context.Context, rel archive.Verified, skip []string) error {
 	return precheck.Refuse(c.runChecks(ctx, c.machineFor(ctx, rel, precheck.LeftToStart(skip))))
 }
 
-// ForRun runs all checks for the run with that ID, and probes the binary of rel. The result has no
-// failure in it: that is in the checks.
+// ForRun runs all checks for the run with that ID, and probes the binary of rel. Failures appear only in the returned
+// checks, not in the tracking.Checked.
 func (c *Checker) ForRun(ctx context.Context, v decide.View, run string, rel archive.Verified,
 	skip []string) (tracking.Checked, []api.Check) {
 	m := c.machineFor(ctx, rel, waiveIfOutdated(v, skip))
@@ -107,7 +109,8 @@ func (c *Checker) ForRun(ctx context.Context, v decide.View, run string, rel arc
 	return c.checkRelease(ctx, m, run, rel)
 }
 
-// waiveIfOutdated adds the readiness check to skip on a member that may never get ready with the shared data.
+// waiveIfOutdated adds the readiness check to skip if this binary is too old for the fleet's shared data, because it
+// may then never become ready.
 func waiveIfOutdated(v decide.View, skip []string) []string {
 	if v.Outdated() == "" {
 		return skip
@@ -115,7 +118,8 @@ func waiveIfOutdated(v decide.View, skip []string) []string {
 	return decide.Union(skip, []string{precheck.ServerReady})
 }
 
-// checkRelease is ForRun with the checks of m.
+// checkRelease runs the checks of m, including a probe of the binary in rel. It returns the facts about that binary for
+// this member's report, and the individual checks.
 func (c *Checker) checkRelease(ctx context.Context, m precheck.Machine, run string,
 	rel archive.Verified) (tracking.Checked, []api.Check) {
 	result := tracking.Checked{Run: run, Traffic: c.Canary.HasTraffic()}
@@ -138,8 +142,8 @@ func (c *Checker) checkRelease(ctx context.Context, m precheck.Machine, run stri
 	return result, checks
 }
 
-// addProbe makes the checks of m probe the binary of a release, and store its answer in probed. That is atomic,
-// because a check that is overdue goes on in the background.
+// addProbe configures the checks of m to start the release's binary briefly, and to store its answer in probed. The
+// pointer is atomic because a check that times out continues in the background.
 func (c *Checker) addProbe(m *precheck.Machine, probed *atomic.Pointer[guard.Answer],
 	release func(context.Context) (archive.Verified, error)) {
 	m.Probe = func(ctx context.Context) error {
@@ -158,7 +162,8 @@ func (c *Checker) addProbe(m *precheck.Machine, probed *atomic.Pointer[guard.Ans
 	}
 }
 
-// checkUpgrade checks this machine for the checkUpgrade that works.
+// checkUpgrade checks this machine and the release for the upgrade in progress. It returns the result for this member's
+// report, including any failure.
 func (c *Checker) checkUpgrade(ctx context.Context, v decide.View) tracking.Checked {
 	rel := c.Release()
 	result, checks := c.ForRun(ctx, v, v.Run.ID, rel, v.Run.Overrides)
@@ -181,19 +186,21 @@ func soleFailedCheck(no *api.Refusal) string {
 	return no.Checks[0].ID
 }
 
-// supportsWaves reports whether the program that has given the answer can have its turn beside others.
+// supportsWaves reports whether the binary that gave the probe answer a can take its turn concurrently with other
+// members.
 func supportsWaves(a api.Answer) bool {
 	return slices.Contains(strings.Fields(a.Features), decide.FeatureWaves)
 }
 
-// StagedLacks reports whether the binary of the run r is known not to have the mark of a feature. It is not started.
+// StagedLacks reports whether the binary staged for r is known to lack mark, the string that indicates a library
+// feature. It searches the file without running it.
 func (c *Checker) StagedLacks(ctx context.Context, r tracking.Run, mark string) bool {
 	rel, err := c.Staging.Release(ctx, r)
 	return err == nil && lacksMark(ctx, rel, c.Trust.ProgramIn(rel.Release()).Name, mark)
 }
 
-// probe starts the binary of rel once, and returns its answer. It starts it
-// beside the running binary, since the store may be on a file system that executes nothing.
+// probe briefly starts the binary of rel, and verifies the product, version and variant that it reports. It runs a copy
+// next to the installed binary, since the archive store may be mounted noexec.
 func (c *Checker) probe(ctx context.Context, rel archive.Verified) (a guard.Answer, err error) {
 	r, product := rel.Release(), c.Started.Identity.Product
 	file := c.Trust.ProgramIn(r)

@@ -15,8 +15,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// checkRollbackFromArchive checks a member of a fleet for the rollback r, whose target it has to install from the archive a.
-// Until it holds that archive it checks what it can, and the result is zero unless that fails.
+// checkRollbackFromArchive checks a fleet member for the rollback r when it lacks the target binary, and must install
+// it from the archive a. Until the archive is fetched, only some checks are possible, and the result is zero if they
+// pass.
 func (c *Checker) checkRollbackFromArchive(ctx context.Context, v decide.View, r tracking.Run, a tracking.Archive,
 	skip []string) (tracking.Checked, *api.Refusal) {
 	result, rel := tracking.Checked{Run: r.ID, Target: v.Local.Program}, c.Release()
@@ -24,7 +25,7 @@ func (c *Checker) checkRollbackFromArchive(ctx context.Context, v decide.View, r
 	var err error
 	if held {
 		err = c.Trust.Admit(r, rel)
-	} else { // a forecast, by what the record claims
+	} else { // predict the result from the record's unverified description
 		claimed := archive.Manifest{Version: a.Version, Counter: a.Counter}
 		err = c.Trust.AdmitOlder(archive.Release{Manifest: claimed, Unsigned: a.Unsigned})
 	}
@@ -42,7 +43,7 @@ func (c *Checker) checkRollbackFromArchive(ctx context.Context, v decide.View, r
 		return tracking.Checked{}, nil
 	}
 	m := c.machineFor(ctx, rel, skip)
-	m.Withdrawn, m.Rollback = nil, true // as for a kept binary
+	m.Withdrawn, m.Rollback = nil, true // as for a rollback to the previous binary
 	result, checks := c.checkRelease(ctx, m, r.ID, rel)
 	result.FromArchive, result.Version = true, cmp.Or(result.Version, a.Version)
 	var no *api.Refusal
@@ -52,7 +53,8 @@ func (c *Checker) checkRollbackFromArchive(ctx context.Context, v decide.View, r
 	return result, no
 }
 
-// usesArchive reports whether this member has checked itself for the rollback of v with the archive of its target.
+// usesArchive reports whether this fleet member has reported that it installs the rollback target of v from an archive,
+// rather than from its previous binary.
 func (c *Checker) usesArchive(v decide.View) bool {
 	checked := v.Reports[c.Self].Checked
 	return c.c.InFleet && checked != nil && checked.Run == v.Run.ID && checked.FromArchive

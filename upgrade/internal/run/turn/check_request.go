@@ -18,17 +18,17 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// Skipped returns the checks that a run of the archive of opt would go on without.
+// Skipped returns the IDs of the checks that a run with the options opt would skip.
 func (c *Checker) Skipped(v decide.View, opt api.CheckOptions) []string {
 	skip := c.skipped(opt.Skip)
-	if v.Run.Status == tracking.Staged && opt.Head == nil { // what was skipped for the upload stays skipped
+	if v.Run.Status == tracking.Staged && opt.Head == nil { // checks that the upload skipped stay skipped
 		skip = decide.Union(skip, v.Run.Overrides)
 	}
 	return skip
 }
 
-// ForRequest checks this machine for an operator or another member, and keeps no result. The IDs to
-// skip are not validated: they may be those of another version.
+// ForRequest checks this machine at the request of an operator or another member, and does not store the result. The
+// IDs in opt.Skip are not validated, because they may come from another library version.
 func (c *Checker) ForRequest(ctx context.Context, v decide.View, opt api.CheckOptions) (api.CheckReport, error) {
 	report := c.emptyReport(v)
 	if opt.Rollback != "" {
@@ -63,8 +63,8 @@ func (c *Checker) emptyReport(v decide.View) api.CheckReport {
 	}
 }
 
-// ForSupply returns the whole result of a check whose archive the fleet would only store. For any other check the
-// result is not Ready.
+// ForSupply answers a check request for an old archive that the fleet would only store for later, without starting a
+// run. For any other request, report.Ready is false.
 func (c *Checker) ForSupply(v decide.View, opt api.CheckOptions) (report api.CheckReport, err error) {
 	if report = c.emptyReport(v); opt.Head != nil {
 		report.Archive, err = c.Trust.Supplies(v, *opt.Head)
@@ -80,7 +80,8 @@ func (c *Checker) ForSupply(v decide.View, opt api.CheckOptions) (report api.Che
 	return report, err
 }
 
-// candidate returns the release that opt is about, and a check whether this machine accepts it.
+// candidate returns the release to check, which is that of opt.Head or else the staged one, and a check result that
+// shows whether this machine trusts it. The release is nil if there is none or it is rejected.
 func (c *Checker) candidate(ctx context.Context, v decide.View, opt api.CheckOptions) (*archive.Release, []api.Check, error) {
 	var rel archive.Release
 	var err error
@@ -128,8 +129,8 @@ func archiveCheck(no *api.Refusal) string {
 	return api.CheckContents
 }
 
-// portChecks warns if the membership knows that this member's port lets strangers in. There is no
-// check that passes: not every membership can tell.
+// portChecks returns a warning if this member's cluster port is known to accept unauthenticated connections. It never
+// returns a passing check, because not every backend can detect this.
 func portChecks(v decide.View) []api.Check {
 	m, _ := v.MemberOf(v.Self)
 	if m.OpenPort == "" {

@@ -19,11 +19,11 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// ForRollback checks this machine for the rollback r, before that is on record. The rollback may
-// still be refused, so this ends no trial. If one is in the way, the result is zero, and the member
-// checks itself later.
+// ForRollback checks this machine for the rollback r, before r is written to the record. The rollback may still be
+// refused, so this ends no trial. If a trial prevents the check, the result is zero, and the member runs the check
+// later.
 func (c *Checker) ForRollback(ctx context.Context, v decide.View, r tracking.Run, skip []string) (tracking.Checked, *api.Refusal) {
-	if no, _ := c.Life.Stalled(); no != nil && !c.c.InFleet { // a fleet can go on without this member
+	if no, _ := c.Life.Stalled(); no != nil && !c.c.InFleet { // a fleet can continue without this member
 		return tracking.Checked{Run: r.ID, Reason: no.Reason, Text: no.Message}, no
 	}
 	if c.trialBlocks(r) {
@@ -32,7 +32,8 @@ func (c *Checker) ForRollback(ctx context.Context, v decide.View, r tracking.Run
 	return c.checkRollback(ctx, v, r, skip)
 }
 
-// answerRollback completes report for another member that is about to begin a rollback.
+// answerRollback checks this machine for a rollback that another member is about to start, and adds the result to
+// report.
 func (c *Checker) answerRollback(ctx context.Context, v decide.View, report api.CheckReport, opt api.CheckOptions) api.CheckReport {
 	r := tracking.Run{Kind: tracking.KindRollback, Archive: tracking.Archive{Version: opt.Rollback}}
 	r.Rules.RestoreData = opt.RestoreData
@@ -45,8 +46,8 @@ func (c *Checker) answerRollback(ctx context.Context, v decide.View, report api.
 	return report
 }
 
-// checkRollback makes the target of r the previous binary, and checks this machine for it. A refusal is in
-// the result too. The result is zero if a member of a fleet has to fetch the archive first.
+// checkRollback selects the target version of r as the previous binary, and checks that this machine can roll back to
+// it. A refusal is also copied into the result. The result is zero if a fleet member has to fetch the archive first.
 func (c *Checker) checkRollback(ctx context.Context, v decide.View, r tracking.Run, skip []string) (tracking.Checked, *api.Refusal) {
 	running, to := archive.Digest(v.Local.Program), r.Archive.Version
 	if v.Local.Version != to && c.journal().Idle() {
@@ -81,8 +82,9 @@ func (c *Checker) checkRollback(ctx context.Context, v decide.View, r tracking.R
 	return result, no
 }
 
-// rollbackTarget returns where a member goes in the rollback r. It has the journal j, and runs the
-// binary running, of version. If the target is nil, why says why it cannot go; "" if it is there already.
+// rollbackTarget returns the previous binary that the rollback r would restore on a member with the journal j. running
+// and version identify the member's current binary. If target is nil, why explains why the member cannot roll back, or
+// is "" if it already runs the target version.
 func rollbackTarget(j journal.Journal, r tracking.Run, running archive.Digest,
 	version string) (target *journal.RollbackTarget, why string) {
 	target, to := j.Target(), r.Archive.Version
@@ -107,7 +109,8 @@ func (c *Checker) refuse(reason, why, remedy string) *api.Refusal {
 // rollForward is the remedy where no rollback is possible.
 const rollForward = "build a newer release instead, and install that"
 
-// checkTarget checks that the previous binary is target, and can read the data; with restore, their copy.
+// checkTarget verifies that the previous binary on disk matches target and can read the data. With restore, it verifies
+// instead that the copy of the data can be restored.
 func (c *Checker) checkTarget(ctx context.Context, v decide.View, target journal.RollbackTarget, restore bool) *api.Refusal {
 	to, path := target.OldVersion, c.Started.Program.PreviousPath()
 	switch d, err := c.Binaries.PreviousDigest(ctx); {
@@ -129,7 +132,8 @@ func (c *Checker) checkTarget(ctx context.Context, v decide.View, target journal
 	return c.checkData(ctx, v, to, restore)
 }
 
-// checkData checks that the version to can read the data; with restore, their copy.
+// checkData asks the Readable hook whether the version to can read the current data. With restore, it checks instead
+// that the pre-upgrade copy can be restored.
 func (c *Checker) checkData(ctx context.Context, v decide.View, to string, restore bool) *api.Refusal {
 	switch {
 	case restore:
@@ -152,8 +156,8 @@ func (c *Checker) checkData(ctx context.Context, v decide.View, to string, resto
 	return no
 }
 
-// checkMachine runs the checks of package precheck for a rollback to target, and probes that binary.
-// waves says that it knows them.
+// checkMachine runs the checks of package precheck for a rollback to target, and probes that binary. waves reports
+// whether the binary supports upgrades in waves.
 func (c *Checker) checkMachine(ctx context.Context, target journal.RollbackTarget, skip []string,
 	restore bool) (waves bool, no *api.Refusal) {
 	m := c.machine(skip)
@@ -161,10 +165,10 @@ func (c *Checker) checkMachine(ctx context.Context, target journal.RollbackTarge
 	if c.Data != nil {
 		m.Earlier = c.Data.previousHasOlderLibrary
 	}
-	if restore { // if it has failed here before, that may have been because of the data
+	if restore { // an earlier failure of the target may have been caused by the data
 		m.Failed = nil
 	}
-	var supported atomic.Bool // a check that is overdue goes on in the background
+	var supported atomic.Bool // a check that times out continues in the background
 	m.Probe = func(ctx context.Context) error {
 		a, err := guard.AskAsServer(ctx, c.Started.Start, c.Started.Program.PreviousPath(), c.c.ProbeTimeout)
 		if err != nil {

@@ -12,19 +12,20 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// CleanUp lets clients in again and discards what was prepared. This member has no turn in flight.
+// CleanUp undoes an abandoned turn: it accepts clients again, deletes the prepared files, and closes the turn in the
+// journal. This member must have no active turn.
 func (t *Turn) CleanUp(ctx context.Context) error {
 	t.Undrain()
 	phase := t.journal().Phase
 	unfinished := phase == journal.PhaseClaimed || phase == journal.PhaseReplacing || phase == journal.PhaseReturning
-	unfinished = unfinished && !t.Started.OnTrial() // to close the journal would end the trial
+	unfinished = unfinished && !t.Started.OnTrial() // closing the journal would end the trial
 	t.mu.Lock()
 	t.cleanedUp = true
 	t.mu.Unlock()
 	err := t.Binaries.Discard(ctx)
 	switch {
 	case err != nil && ctx.Err() == nil && !unfinished:
-		// What is in the way is not from a turn of ours. The checks will name it.
+		// The files are not from a turn of this member. The checks will report them.
 		t.Log.Warn("cannot remove leftover files next to the binary", "error", err)
 		return nil
 	case err != nil:
@@ -35,14 +36,14 @@ func (t *Turn) CleanUp(ctx context.Context) error {
 	return t.editJournal(func(j *journal.Journal) { *j = j.Closed() })
 }
 
-// hookTimeout is the time for a call of the hooks Committed and Readable.
+// hookTimeout limits each call of the Committed and Readable hooks.
 const hookTimeout = 10 * time.Second
 
-// Finalize is this member's part in a commit: it deletes the kept binaries, and notifies the
-// application. The journal comes after the files, since it says what may still be on disk.
+// Finalize carries out an operator's commit on this member: it deletes the previous binaries, and notifies the
+// application. The journal is updated after the deletion, because it must list every file that may still be on disk.
 func (t *Turn) Finalize(ctx context.Context, v decide.View) error {
 	key := decide.ForgetKey(v.Run)
-	if j := t.journal(); !j.HasEnded(key) { // or else the commit has come back with a backup of the record
+	if j := t.journal(); !j.HasEnded(key) { // otherwise a restored backup has brought back an old commit
 		if !j.Idle() {
 			return fmt.Errorf("upgrade: the previous binary cannot be removed while the journal is in phase %q", j.Phase)
 		}
@@ -56,6 +57,7 @@ func (t *Turn) Finalize(ctx context.Context, v decide.View) error {
 	return nil
 }
 
+// finalize deletes the previous binaries, records the commit key in the journal, and calls the Committed hook.
 func (t *Turn) finalize(ctx context.Context, key string) error {
 	if err := t.Binaries.DeleteAll(ctx); err != nil {
 		return fmt.Errorf("upgrade: remove the rollback target: %w", err)
@@ -75,8 +77,8 @@ func (t *Turn) finalize(ctx context.Context, key string) error {
 	return nil
 }
 
-// NoteEnded writes into the journal which runs are over, by the run r on record. A restored backup
-// takes the record back in time and not the journal, so a run that comes back is recognised.
+// NoteEnded records in the journal which runs have ended, given the current run r. Restoring a backup rewinds the
+// record but not the journal, so the member can recognize an old run that reappears.
 func (t *Turn) NoteEnded(r tracking.Run) {
 	j := t.journal()
 	var ended []string
@@ -98,8 +100,8 @@ func (t *Turn) NoteEnded(r tracking.Run) {
 	}
 }
 
-// Pruner returns the function for staging.Config.Prune. It deletes the binaries and the copies of
-// the data that no rollback can go to any more.
+// Pruner returns the function for staging.Config.Prune, which deletes the old binaries and data copies that no rollback
+// can use any more.
 func Pruner(set *binaries.Set, data *Data, log Logger) func(context.Context, tracking.Run) {
 	return func(ctx context.Context, r tracking.Run) {
 		if err := set.Prune(ctx, r); err != nil && ctx.Err() == nil {

@@ -16,12 +16,13 @@ import (
 
 const (
 	undoTimeout    = 5 * time.Second
-	installMargin  = 3 * time.Second // of the lease, for what follows the deadline of Stop
+	installMargin  = 3 * time.Second // part of the lease that is reserved for the steps after Stop
 	restartTimeout = 2 * time.Minute // longer than restart.Command waits
 )
 
-// forceDrain is the drain of a rollback or a stalled member, which cannot fail. overdue says what was not drained; ""
-// if all was. undo also undoes a Drain that succeeds after it was abandoned.
+// forceDrain drains clients for a rollback or on a stalled member, where a failing or hanging Drain hook must not
+// prevent the restart. overdue describes the requests that the restart will abort, or is "" if the drain completed.
+// undo also undoes a Drain that succeeds after it was abandoned.
 func (a *App) forceDrain(ctx context.Context, log Logger) (undo func(), overdue string) {
 	ctx, undos := cutoff.Rollback(ctx), make(chan func(), 1)
 	err := cutoff.Call(ctx, a.DrainTimeout, func(ctx context.Context) error {
@@ -49,13 +50,15 @@ func (a *App) forceDrain(ctx context.Context, log Logger) (undo func(), overdue 
 	}, overdue
 }
 
-// stopLimit is the time for Stop in a rollback. If Stop used up the lease, the failing binary would be started again.
+// stopLimit returns the time limit for the Stop hook in a rollback. It leaves a margin before the permission to restart
+// expires, because after that the failing binary would be started again.
 func (t *Turn) stopLimit() time.Duration {
 	left := t.c.RestartLease - time.Since(t.currentRequest().sentAt)
 	return min(t.c.App.StopTimeout, max(left-installMargin, t.c.RestartLease/4))
 }
 
-// prepareRollbackData is Data.beforeInstall. A check that hangs refuses the rollback. A restore is never abandoned.
+// prepareRollbackData checks or restores the application's data just before a rollback target is installed (see
+// Data.beforeInstall). A check that hangs fails the rollback after RestartLease. A restore has no time limit.
 func (t *Turn) prepareRollbackData(ctx context.Context, v decide.View, stopErr error) error {
 	check := func(context.Context) error { return t.Data.beforeInstall(v, t.c.App.Restart.Overlaps, stopErr) }
 	if !cutoff.InRollback(ctx) || v.Run.Rules.RestoreData {
@@ -69,21 +72,23 @@ func (t *Turn) prepareRollbackData(ctx context.Context, v decide.View, stopErr e
 	return err
 }
 
-// forceRestart starts the installed rollback target by exec, if the restart method has not ended this process.
+// forceRestart starts the installed rollback target by exec. It is the fallback if the restart method has not stopped
+// this process in time.
 func (t *Turn) forceRestart() {
 	t.Log.Warn("the restart method has not stopped this process, restarting by exec", "after", restartTimeout)
 	t.Log.Error("cannot start the rollback target; restart the server", "error", t.Started.StartOver())
 }
 
-// announceCut writes what the drain has left into the transcript. The next process may not know: not every restart
-// method passes counts on, and an earlier version does not report them.
+// announceCut writes to the run's transcript which requests outlasted the drain and will be aborted. The next process
+// cannot always do so: not every restart method passes the counts on, and older library versions do not report them.
 func (t *Turn) announceCut(ctx context.Context, v decide.View) {
 	if text := t.currentRequest().overdue; text != "" {
 		t.addLine(ctx, v, decide.LineCut, text)
 	}
 }
 
-// describeStopCut describes the work that a call of Stop has cut, given its start, time limit and error; "" if none.
+// describeStopCut describes the work that a late or failed call of Stop has aborted, given its start, time limit and
+// error. It returns "" if Stop succeeded in time.
 func (a *App) describeStopCut(began time.Time, limit time.Duration, err error) string {
 	switch late := time.Since(began) >= limit; {
 	case late && limit < a.StopTimeout:
@@ -96,8 +101,8 @@ func (a *App) describeStopCut(began time.Time, limit time.Duration, err error) s
 	return ""
 }
 
-// ReportCuts writes to the record what the restart that began this process has cut. The loop calls it before each
-// step, so the lines precede the end of the turn.
+// ReportCuts moves the notes about work that the last restart aborted from the journal to the run's transcript. The
+// loop calls it before each step, so the lines precede the end of the turn.
 func (t *Turn) ReportCuts(ctx context.Context) {
 	if text := t.TakeCut(); t.journal().Run != "" {
 		t.Started.Ledger.NoteCut(text)
@@ -110,7 +115,8 @@ func (t *Turn) ReportCuts(ctx context.Context) {
 	}
 }
 
-// TakeCut describes the connections that the restart into this process has closed. Later calls return "".
+// TakeCut describes the connections that were forcibly closed by the restart that started this process. It returns ""
+// if there were none, and on every later call.
 func (t *Turn) TakeCut() (text string) {
 	if last := t.c.App.Restart.Last; !t.cutsCounted && last != nil {
 		if c := last(); c.Cut+c.Hijacked > 0 {

@@ -19,15 +19,15 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// Data is the engine's part in the copies of the application's data. It is nil if the library keeps
-// none, and its methods do nothing then.
+// Data manages the pre-upgrade copies of the application's data during turns. A nil *Data means that the library keeps
+// no copies, and its methods then do nothing.
 type Data struct {
 	files   *datafiles.Set
 	started *guard.Started
 
 	mu           sync.Mutex
 	scanned      archive.Digest // the previous binary that was scanned last
-	olderLibrary bool           // it has an earlier version of the library
+	olderLibrary bool           // the scanned binary has an older library version
 }
 
 // NewData returns the Data of files; nil if that is nil.
@@ -43,7 +43,7 @@ func replicated(v decide.View) bool {
 	return slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return string(m.ID) == v.Self && m.Replicated })
 }
 
-// Status says what has become of the data, and what is kept of them.
+// Status returns the state of the application's data and its copies, or nil if d is nil.
 func (d *Data) Status() *api.StatusData {
 	if d == nil {
 		return nil
@@ -56,7 +56,8 @@ func (d *Data) Status() *api.StatusData {
 // Copies reports whether the data are copied for a trial.
 func (d *Data) Copies() bool { return d != nil && !d.files.NoCopy }
 
-// previousHasOlderLibrary reports whether there is a previous binary, with an earlier version of the library.
+// previousHasOlderLibrary reports whether there is a previous binary whose library version is too old to check or
+// restore the data at startup. The result is cached.
 func (d *Data) previousHasOlderLibrary() bool {
 	target := d.started.Ledger.Now().Target()
 	if target == nil {
@@ -70,8 +71,8 @@ func (d *Data) previousHasOlderLibrary() bool {
 	return d.olderLibrary
 }
 
-// prepareCopies is called in the turn of this member, once the binary at next is prepared. It returns
-// notes for the transcript.
+// prepareCopies prepares the data copies for the start of the binary at the path next, during this member's turn. It
+// returns notes for the run's transcript.
 func (d *Data) prepareCopies(v decide.View, next string) (notes []string, err error) {
 	if d == nil {
 		return nil, nil
@@ -91,9 +92,9 @@ func (d *Data) prepareCopies(v decide.View, next string) (notes []string, err er
 	return notes, nil
 }
 
-// beforeInstall checks or restores the data in a rollback, right before the rename. stop is what the
-// application's Stop has returned. If the next process starts beside this one, the data are still
-// open, and that process does the rest.
+// beforeInstall checks or restores the data in a rollback, just before the binary is renamed into place. stopErr is the
+// result of the application's Stop hook. If overlaps is set, the next process starts while this one still has the data
+// open, so that process completes the work.
 func (d *Data) beforeInstall(v decide.View, overlaps bool, stopErr error) error {
 	to := v.TargetVersion(v.Self)
 	switch {
@@ -119,8 +120,8 @@ func (d *Data) beforeInstall(v decide.View, overlaps bool, stopErr error) error 
 	return nil
 }
 
-// addOutcome adds to r what has become of the data, if this is the step with which the local member
-// says that it has rolled back.
+// addOutcome adds to r, the next state of v.Run, what a rollback did with this member's data. It acts only in the step
+// in which the member reports that it has rolled back.
 func (d *Data) addOutcome(v decide.View, r *tracking.Run) {
 	was, is := v.Run.Turn(v.Self), r.Turn(v.Self)
 	if d == nil || was == nil || is == nil || was.State == is.State || r.ID != v.Run.ID {
@@ -152,7 +153,8 @@ func (d *Data) prune(r tracking.Run) error {
 	return d.files.Prune(kept)
 }
 
-// Describe says what the run of p would do with the data. answers are those of the other members.
+// Describe returns the lines of the plan p that explain what the run would do with the data. answers are the reports of
+// the other members.
 func (d *Data) Describe(p api.PlanReport, answers map[string]api.PeerReport) []string {
 	if d == nil {
 		return []string{}
@@ -190,7 +192,7 @@ func (d *Data) mayRestore(v decide.View, to string, overlaps bool) *api.Refusal 
 	return nil
 }
 
-// hasOlderLibrary reports whether the binary name in rel has an earlier version of the library.
+// hasOlderLibrary reports whether the binary name in rel has a library version that does not manage copies of the data.
 func hasOlderLibrary(ctx context.Context, rel archive.Verified, name string) bool {
 	return lacksMark(ctx, rel, name, datafiles.Mark)
 }
@@ -199,7 +201,7 @@ func hasOlderLibrary(ctx context.Context, rel archive.Verified, name string) boo
 func lacksMark(ctx context.Context, rel archive.Verified, name, mark string) bool {
 	f, _, err := rel.Open(ctx, name)
 	if err != nil {
-		return false // another check says so
+		return false // another check reports the error
 	}
 	defer f.Close()
 	known, err := scan.Contains(f, mark)

@@ -14,26 +14,26 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// restartRequest is the state of this member's restartRequest for its restart.
+// A restartRequest is the state of this member's request for permission to restart.
 type restartRequest struct {
-	checkedAt time.Time // when it was last checked that the server can start again
-	drained   bool      // clients have left; on a server that is alone, they will in Restart
-	undrain   func()    // nil until clients have left
-	overdue   string    // what the drain of a rollback has left in flight
+	checkedAt time.Time // time of the last check that the server can start again
+	drained   bool      // clients are drained, or will be in Restart on a standalone server
+	undrain   func()    // nil until clients are drained
+	overdue   string    // describes the requests that outlasted the drain of a rollback
 
-	nonce  string    // of the request in flight; "" if there is none
+	nonce  string    // identifies the pending request; "" if there is none
 	sentAt time.Time // taken before the request; its lease counts from here
 
-	unanswered      int       // requests in a row that got no answer in time
-	unansweredNonce string    // of the last of those
-	retryAt         time.Time // of the next request after one of those
+	unanswered      int       // consecutive requests that got no answer in time
+	unansweredNonce string    // nonce of the last unanswered request
+	retryAt         time.Time // earliest time to repeat an unanswered request
 
 	graceFor string // the run and attempt that graceEnd is for
 	graceEnd time.Time
 }
 
-// expired reports whether the lease of the request is over, by the monotonic or the wall clock. The
-// first stands still while the machine sleeps, and the second jumps when it is set.
+// expired reports whether the request is older than lease by either the monotonic or the wall clock. Both are needed:
+// the monotonic clock stops while the machine sleeps, and the wall clock can be stepped.
 func (q *restartRequest) expired(lease time.Duration) bool {
 	if q.nonce == "" {
 		return false
@@ -42,7 +42,8 @@ func (q *restartRequest) expired(lease time.Duration) bool {
 	return max(monotonic, wall) >= lease || wall < 0
 }
 
-// observeRequest is the part of Observe that is about the request. The caller holds t.mu.
+// observeRequest copies the state of the restart request into l. For an application without a Drain hook, it also
+// starts the grace time once the binary is prepared. own is this member's turn, or nil. The caller holds t.mu.
 func (t *Turn) observeRequest(l *decide.Local, run string, own *tracking.Turn) {
 	q, app := &t.request, &t.c.App
 	if own == nil {
@@ -74,13 +75,14 @@ func (t *Turn) editRequest(edit func(*restartRequest)) {
 	edit(&t.request)
 }
 
+// leaseExpired reports whether the current restart request, and any permission granted for it, has expired.
 func (t *Turn) leaseExpired() bool {
 	q := t.currentRequest()
 	return q.expired(t.c.RestartLease)
 }
 
-// Ask drains this member, and asks the coordinator for its restart. A server that is alone grants
-// that itself, so it drains later, in Restart, when all else is done.
+// Ask drains this member's clients, and asks the coordinator for permission to restart. A standalone server grants its
+// own permission, so it drains as late as possible, in Restart.
 func (t *Turn) Ask(ctx context.Context, v decide.View) error {
 	if !v.Local.Drained {
 		// The checks of the run may be hours old, and nothing is stopped yet.
@@ -95,7 +97,7 @@ func (t *Turn) Ask(ctx context.Context, v decide.View) error {
 			return err
 		}
 	}
-	if v.InWaves() { // others have swapped the run meanwhile
+	if v.InWaves() { // other members have probably changed the run meanwhile
 		var err error
 		if v, err = t.Record.Reread(ctx, v); err != nil {
 			return err
@@ -115,7 +117,9 @@ func (t *Turn) Ask(ctx context.Context, v decide.View) error {
 	return nil
 }
 
-// drain makes the clients leave. If they do not, ok is false, and the turn tries again or has failed.
+// drain calls the application's Drain hook to finish open requests. If the hook fails, ok is false, and drain records
+// another attempt in the turn, or fails the turn after decide.MaxAttempts. In a rollback, a failure of the hook does
+// not stop the turn.
 func (t *Turn) drain(ctx context.Context, v decide.View) (ok bool, err error) {
 	var undo func()
 	var overdue string
@@ -168,8 +172,8 @@ func (t *Turn) Undrain() {
 	t.editRequest(func(q *restartRequest) { q.undrain, q.drained, q.nonce = nil, false, "" })
 }
 
-// Postpone notes that the request for the restart got no answer. The next one waits for backoff.
-// Call it before Undrain.
+// Postpone records that the restart request got no answer, and delays the next request by backoff. Call it before
+// Undrain.
 func (t *Turn) Postpone(backoff time.Duration) {
 	t.editRequest(func(q *restartRequest) {
 		q.unanswered, q.unansweredNonce, q.retryAt = q.unanswered+1, q.nonce, time.Now().Add(backoff)

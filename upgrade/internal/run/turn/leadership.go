@@ -11,24 +11,25 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// transferTimeout is the time for one try to hand leadership over. A backend may refuse all writes
-// for as long as it waits for a successor that is frozen.
+// transferTimeout limits one attempt to transfer leadership. A backend may refuse all writes while it waits for a
+// frozen successor.
 const transferTimeout = 15 * time.Second
 
-// transferState is the state of this process's tries to hand leadership over.
+// transferState tracks this process's attempts to transfer leadership.
 type transferState struct {
 	tries       int
-	unsupported bool      // by the backend
-	failure     string    // of the last try
-	retryAt     time.Time // of the next one
+	unsupported bool      // the backend cannot transfer leadership
+	failure     string    // the error of the last attempt
+	retryAt     time.Time // the earliest time of the next attempt
 }
 
+// observe copies the state of the leadership transfer into l.
 func (h *transferState) observe(l *decide.Local) {
 	l.Fixed, l.Handovers, l.Refused, l.Retry = h.unsupported, h.tries, h.failure, max(0, time.Until(h.retryAt))
 }
 
-// HandOver asks the backend to make the member to the leader. It does not trust the answer: the
-// next observation shows who leads.
+// HandOver asks the backend to transfer leadership to the member named to, and records the attempt for backoff. It does
+// not rely on the result, because the next observation shows which member leads.
 func (t *Turn) HandOver(ctx context.Context, v decide.View, to string) error {
 	for _, m := range v.Members {
 		if id := string(m.ID); id != t.Self && v.UnfitToLead(id) { // a backend may fall back to any healthy voter

@@ -6,8 +6,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// checkNextUpgrade runs what is due of the check next-upgrade, and has the guard roll back a binary that fails it. It
-// returns the failure while that rollback is under way; "" otherwise.
+// checkNextUpgrade checks that the binary on trial could itself be upgraded later, and starts an automatic rollback if
+// not. It returns the failure while that rollback is in progress, and otherwise "".
 func (t *Trial) checkNextUpgrade(ctx context.Context, healthy bool) string {
 	failure, warnings := t.NextUpgrade.Verify(ctx, healthy)
 	switch {
@@ -24,14 +24,17 @@ func (t *Trial) checkNextUpgrade(ctx context.Context, healthy bool) string {
 	return t.rejected
 }
 
-// RejectDisabled fails the trial, if there is one, of a binary that cannot be upgraded because of cause. A rollback
-// target stays. It is called before the loop, which may be unable to write the record.
+// RejectDisabled fails the trial, if there is one, of a binary whose upgrades are disabled because of cause. A binary
+// installed by a rollback is exempt. RejectDisabled is called before the loop starts, because the loop may be unable to
+// write the record.
 func (t *Trial) RejectDisabled(cause error) {
 	if cause != nil && t.Started.OnTrial() && !t.journal().IsRollback() {
 		t.reject(journal.CauseOther.Failure("could not be upgraded again: %v", cause))
 	}
 }
 
+// reject starts the automatic rollback of the binary on trial. If none is possible, it keeps the failure so that the
+// turn reports it.
 func (t *Trial) reject(failure journal.Failure) {
 	if t.Started.MayReject() {
 		t.rejected = failure.Why

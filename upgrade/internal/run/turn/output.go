@@ -9,13 +9,13 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// trace is the file that marks the output of the new program in the turn that the journal is about.
+// trace returns the marker file that locates the new binary's output, for the run in the journal.
 func (p *Parts) trace() crashlog.Trace {
 	return crashlog.Trace{Program: p.Started.Program, Run: p.journal().Run}
 }
 
-// CollectOutput reads what the new program wrote, if it has failed, and removes the trace of a turn that is over.
-// The loop calls it before each step, so the lines are there before the turn fails on record.
+// CollectOutput saves the last output of the new binary if it has failed, and removes the marker file once the turn is
+// over. The loop calls it before each step, so the output is available before the failure is recorded.
 func (t *Turn) CollectOutput(ctx context.Context, v decide.View) {
 	j, own := t.journal(), v.Run.Turn(t.Self)
 	if v.Run.Status == tracking.None {
@@ -36,7 +36,7 @@ func (t *Turn) CollectOutput(ctx context.Context, v decide.View) {
 	}
 }
 
-// keepProbeOutput keeps the last words of a probe that has failed one of the checks for run.
+// keepProbeOutput saves, for run, the last output of a binary whose probe has failed in checks.
 func (c *Checker) keepProbeOutput(run string, checks []api.Check) {
 	for _, check := range checks {
 		_, lines := crashlog.Cut(check.Seen)

@@ -17,8 +17,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// announceWait tells the next process, by its environment, that this one waits for it. The journal
-// says so too, because processes that nobody waits for inherit the environment as well.
+// announceWait sets an environment variable from which the next process learns that this one stands by during a
+// hand-over. end unsets it. The journal records the wait too, because unrelated processes also inherit the environment.
 func (t *Turn) announceWait() (end func()) {
 	parent := os.Getpid()
 	if next := t.c.App.Restart.NextParent; next != nil {
@@ -28,11 +28,13 @@ func (t *Turn) announceWait() (end func()) {
 	return func() { startup.Unsetenv(guard.WaitsEnv) }
 }
 
-// recoverFromHandOver is the automatic rollback after the next process has failed with cause while this one
-// served on. It restores the running binary at its path, and notes that for the record.
+// recoverFromHandOver rolls back after the new process of a hand-over has failed with cause, while this process was
+// still serving. It restores the running binary at its path, and records the failure in the journal. If this process
+// cannot keep serving, it restarts by exec. On success it returns tracking.ErrConflict, so that the loop rereads the
+// record.
 func (t *Turn) recoverFromHandOver(ctx context.Context, cause error) error {
 	if ctx.Err() != nil {
-		return nil // the server shuts down: its next start finds the new binary on trial
+		return nil // shutting down; the next start finds the new binary on trial
 	}
 	if errors.Is(cause, cutoff.ErrNeedsExec) || t.shouldRetryByExec() {
 		return t.rollBackByExec(ctx, cause)
@@ -47,7 +49,7 @@ func (t *Turn) recoverFromHandOver(ctx context.Context, cause error) error {
 		return giveUp(err)
 	}
 	j, released := t.journal(), errors.Is(cause, restart.ErrNotReacquired)
-	if j.Confirmed || j.NoWayBack { // it was accepted, or has migrated the data: this binary must not serve
+	if j.Confirmed || j.NoWayBack { // the new binary was accepted or has migrated the data, so this one must not serve
 		return t.restartByExec(ctx, cause)
 	}
 	if err := t.Started.Returnable(ctx); err != nil {
@@ -67,27 +69,29 @@ func (t *Turn) recoverFromHandOver(ctx context.Context, cause error) error {
 		return giveUp(fmt.Errorf("restore the previous binary: %w", err))
 	}
 	if released {
-		// This process did not get back what it had released for the next one. A new process of
-		// the same binary can, and finds in the journal what it has to report.
+		// This process could not reacquire what it had released for the next one. A new process of the same binary can,
+		// and reports the failure from the journal.
 		return t.restartByExec(ctx, cause)
 	}
 	if err := t.editJournal(func(j *journal.Journal) {
 		*j = j.Returned(targetKept)
-		j.Tell = nil // the application has served on with its data, and need not be notified
+		j.Tell = nil // the application kept serving with its data, so it needs no notification
 	}); err != nil {
 		return err
 	}
 	return fmt.Errorf("upgrade: the new binary has written the record: %w", tracking.ErrConflict)
 }
 
-// shouldRetryByExec reports whether a hand-over that has failed was that of a rollback, and its target may work without
-// this process beside it. It does not if an operator has stopped it, or it has reported a fault of the machine.
+// shouldRetryByExec reports whether a rollback whose hand-over has failed should be retried by exec, because the target
+// may work once this process is gone. It should not if an operator stopped the new process, or that process reported a
+// fault of the machine.
 func (t *Turn) shouldRetryByExec() bool {
 	j := t.journal() // oldproc has reloaded it
 	return j.IsRollback() && t.c.App.Restart.Become != nil && !j.Confirmed && !j.Excused && !j.EndedByOperator()
 }
 
-// rollBackByExec gives the rollback target, which is still installed, a new trial in place of this process.
+// rollBackByExec retries a rollback after a failed hand-over. It resets the trial of the target, which is still
+// installed, and replaces this process with it.
 func (t *Turn) rollBackByExec(ctx context.Context, cause error) error {
 	t.Log.Warn("cannot hand over, restarting by exec", "error", cause)
 	t.noteInJournal(func(j *journal.Journal) { j.Waits, j.Failure, j.Starts, j.Ill = "", journal.Failure{}, 0, 0 })
@@ -99,16 +103,17 @@ func (t *Turn) rollBackByExec(ctx context.Context, cause error) error {
 	return t.restartByExec(ctx, cause)
 }
 
-// restartByExec starts the binary at the path in place of this process, which cannot serve on.
+// restartByExec drains and stops the application, and replaces this process with the installed binary. It is the last
+// resort after a failed hand-over, and returns only on shutdown or with a *FatalError.
 func (t *Turn) restartByExec(ctx context.Context, cause error) error {
-	if !errors.Is(cause, restart.ErrNotReacquired) { // or else the Method has drained already
+	if !errors.Is(cause, restart.ErrNotReacquired) { // otherwise the restart method has already drained
 		t.c.Shutdown.drain(ctx)
 	}
 	if ctx.Err() == nil {
 		t.c.Shutdown.stop(ctx)
 	}
 	if ctx.Err() != nil {
-		return nil // the server shuts down, and its next start goes on
+		return nil // shutting down; the next start continues
 	}
 	err := t.Started.StartOver()
 	return &FatalError{fmt.Errorf("the new binary failed, and this one can "+

@@ -26,10 +26,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// Parts are the lower parts of the engine, on which Checker, Trial and Turn are built.
+// Parts are the engine components that Checker, Trial and Turn use.
 type Parts struct {
 	Self    string // ID of this member
-	Zone    string // of this member
+	Zone    string // zone of this member
 	Started *guard.Started
 	Cluster cluster.Membership
 	Log     Logger
@@ -39,7 +39,7 @@ type Parts struct {
 	Peers    *peer.Others
 	Health   *health.Monitor
 	Staging  *staging.Stager
-	Release  func() archive.Verified // that is to be installed; zero if there is none
+	Release  func() archive.Verified // returns the release to install; zero if there is none
 	Trust    staging.Trust
 	Binaries *binaries.Set
 	Data     *Data // may be nil
@@ -52,7 +52,7 @@ type Parts struct {
 	NextUpgrade *nextupgrade.Check
 }
 
-// A Logger takes a message, and keys and values in turn.
+// A Logger logs a message with alternating keys and values.
 type Logger interface {
 	Info(msg string, args ...any)
 	Warn(msg string, args ...any)
@@ -64,12 +64,12 @@ func (p *Parts) journal() journal.Journal { return p.Started.Ledger.Now() }
 // editJournal changes the journal durably, or not at all.
 func (p *Parts) editJournal(edit func(*journal.Journal)) error { return p.Started.Ledger.Edit(edit) }
 
-// lineTimeout is for a line of the transcript, while clients may wait.
+// lineTimeout limits the write of a transcript line. It is short because clients may be waiting.
 const lineTimeout = 2 * time.Second
 
-// addLine writes a line to the transcript of v.Run outside a step, and reports whether it could. A failure is only
-// logged. The run may have ended: a decide.LineCut then reaches its entry in the history, even after later runs.
-// If the run is on no record, as that of a Solo, such a line goes to the Notify hook.
+// addLine appends a line to the transcript (event log) of v.Run, and reports whether it succeeded. A failure is only
+// logged. If the run has ended, a decide.LineCut is added to its entry in the history, even after later runs. If the
+// run is not in the record at all, as with a Solo, such a line is sent to the Notify hook.
 func (p *Parts) addLine(ctx context.Context, v decide.View, kind, text string) bool {
 	limited, cancel := wait.Within(ctx, lineTimeout)
 	defer cancel()
@@ -86,7 +86,7 @@ func (p *Parts) addLine(ctx context.Context, v decide.View, kind, text string) b
 	return err == nil
 }
 
-// An App is how the application is drained, stopped and restarted: see upgrade.Config.
+// An App holds the hooks that drain, stop and restart the application. See upgrade.Config.
 type App struct {
 	Restart restart.Method
 	Drain   func(context.Context) (undo func(), err error) // may be nil
@@ -95,7 +95,7 @@ type App struct {
 	DrainTimeout, StopTimeout time.Duration
 }
 
-// stop calls Stop, which may close sockets that the next program is to get.
+// stop calls the Stop hook. It first preserves the sockets for the next process, because Stop may close them.
 func (a *App) stop(ctx context.Context) error {
 	if a.Restart.KeepSockets != nil {
 		a.Restart.KeepSockets()

@@ -21,8 +21,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// Hold does the next step towards holding the release of the run. If this member never will, that
-// ends its turn, or the run.
+// Hold takes the next step toward having a verified copy of the run's release on this member. If the member rejects the
+// release or has lost it, that fails its turn, its checks or the run.
 func (t *Turn) Hold(ctx context.Context, v decide.View) error {
 	why, err := t.Staging.Hold(ctx, v)
 	switch {
@@ -32,8 +32,8 @@ func (t *Turn) Hold(ctx context.Context, v decide.View) error {
 		return t.fail(ctx, v, why.Reason, why.Text)
 	case v.Alone():
 		return t.Apply(ctx, v, v.FailRun(v.Draft(), t.Self, why.Reason, t.Self+" "+why.Text))
-	case t.Staging.Reject(ctx, v, *why): // the failed check ends a run that works
-		if v.Run.Kind == tracking.KindRollback { // which goes on without this member
+	case t.Staging.Reject(ctx, v, *why): // the failed check ends a run in progress
+		if v.Run.Kind == tracking.KindRollback { // a rollback continues without this member
 			why.Reason = reasons.NoPrevious
 		}
 		t.c.Checker.SetResult(tracking.Checked{Run: v.Run.ID, Reason: why.Reason, Text: why.Text})
@@ -70,7 +70,8 @@ func (t *Turn) Check(ctx context.Context, v decide.View) error {
 	return t.Report(ctx, v)
 }
 
-// Prepare writes the journal, and puts the new binary beside the running one.
+// Prepare records the turn in the journal, and writes the new binary next to the running one. It then marks the turn as
+// prepared in the record, or as failed.
 func (t *Turn) Prepare(ctx context.Context, v decide.View) error {
 	own, rel := *v.Run.Turn(t.Self), t.Release()
 	rollback, target := v.Run.Kind == tracking.KindRollback, archive.Digest(own.Digest)
@@ -82,10 +83,10 @@ func (t *Turn) Prepare(ctx context.Context, v decide.View) error {
 		}
 	}
 	var unready error
-	if health.Waives(v.Run) { // in any other run the loop has just asked
+	if health.Waives(v.Run) { // in any other run, the loop has just checked readiness
 		unready = t.Health.Ready(ctx)
 	}
-	// Not while the journal is locked: this asks the cluster, which may ask this member.
+	// Do this before locking the journal: it queries the cluster, which may query this member.
 	rules, skipped := t.c.Trial.nextRules(usesPrevious), t.c.Checker.skipped(v.Run.Overrides)
 	var predecessor journal.Predecessor
 	if !rollback {
@@ -169,7 +170,7 @@ func (t *Turn) prepareFiles(ctx context.Context, v decide.View, rel archive.Veri
 	if want := v.Run.Turn(t.Self).Digest; string(p.Program) != want {
 		return nil, fmt.Errorf("prepared %s, but this run installs %s", p.Program, want)
 	}
-	if rules != nil && !guard.KnowsSum(p.Path) { // an earlier version needs the arguments in the clear
+	if rules != nil && !guard.KnowsSum(p.Path) { // older library versions need the arguments, not their hash
 		withArgs := *rules
 		withArgs.Args = t.Started.Start.Args
 		if err := t.editJournal(func(j *journal.Journal) { j.Guard = &withArgs }); err != nil {
@@ -184,8 +185,9 @@ func (t *Turn) prepareFiles(ctx context.Context, v decide.View, rel archive.Veri
 	return append(p.Notes, notes...), err
 }
 
-// checkManualInstall returns the step for a file that somebody has put at the path since Prepare: the
-// turn fails, or begins again if that is the binary of this run. If there is none, the step is zero.
+// checkManualInstall detects whether the installed binary was replaced manually since Prepare. If so, it returns a step
+// that fails the turn, or that begins it again if the file is the binary of this run. Otherwise it returns the zero
+// step.
 func (t *Turn) checkManualInstall(ctx context.Context, v decide.View) decide.Step {
 	if !t.Binaries.ChangedSincePrepare() {
 		return decide.Step{}
@@ -198,6 +200,8 @@ func (t *Turn) checkManualInstall(ctx context.Context, v decide.View) decide.Ste
 	return t.failForManualInstall(v, own)
 }
 
+// failForManualInstall returns the step that fails the turn own because the installed binary was replaced or removed
+// externally.
 func (t *Turn) failForManualInstall(v decide.View, own tracking.Turn) decide.Step {
 	return v.FailTurn(own, reasons.WrongDigest, fmt.Sprintf("still runs %s, and %s was replaced or removed externally "+
 		"during this run; the file on disk stays, and the next start runs it", v.Local.Version, t.Started.Program.Path))

@@ -18,9 +18,9 @@ func (t *Turn) Startable(ctx context.Context, skip []string) error {
 	return m.Restartable(ctx)
 }
 
-// Relaunch stops the drained application, and starts the running binary again. The restart method gets the context
-// standby, and cut receives what Stop has aborted. The result is nil once ctx is done; after any error but a
-// *FatalError, this process can keep serving.
+// Relaunch stops the drained application, and starts the same binary again, for a rolling restart. The restart method
+// is called with the context standby, and cut receives a description of any work that Stop aborted. Relaunch returns
+// nil once ctx is done. After any error except a *FatalError, this process can keep serving.
 func (t *Turn) Relaunch(ctx, standby context.Context, cut func(text string)) error {
 	app := &t.c.App
 	stop := func() {

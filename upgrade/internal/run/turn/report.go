@@ -11,8 +11,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// Report writes this member's report. If that says that the new binary was accepted, the journal and
-// the trust of this machine are brought up to date first.
+// Report writes this member's current state to its report in the record. If the new binary has been accepted, Report
+// first records that in the journal, which ends the trial.
 func (t *Turn) Report(ctx context.Context, v decide.View) error {
 	return t.Record.EditReport(ctx, func(r *tracking.Report) error {
 		own := v.Run.Turn(t.Self)
@@ -59,7 +59,7 @@ func (t *Turn) Report(ctx context.Context, v decide.View) error {
 	})
 }
 
-// downtime is how long clients could not reach this member during its restart.
+// downtime returns how long clients could not reach this member during its last restart, or 0 if unknown.
 func (t *Turn) downtime() time.Duration {
 	if last := t.c.App.Restart.Last; last != nil {
 		return last().Paused
@@ -67,9 +67,10 @@ func (t *Turn) downtime() time.Duration {
 	return 0
 }
 
-// recordCheckedBinary writes into the journal which binary ran when this machine was checked for the run:
-// the turn may replace no other. If the earlier report last has that check already, a process of an
-// earlier version made it, and noted nothing. A failure is only logged, as the turn works without.
+// recordCheckedBinary records in the journal which binary was running when this machine was checked for the run,
+// because the turn may replace only that binary. If last, the previous report, already has the check, a process with an
+// older library version ran it without recording this. A failure is only logged, since the turn can proceed without the
+// entry.
 func (t *Turn) recordCheckedBinary(v decide.View, last tracking.Report) {
 	if j := t.journal(); v.Run.Status != tracking.Working || j.Run == v.Run.ID || !j.Idle() {
 		return

@@ -21,25 +21,24 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// A FatalError is one after which the server cannot go on: the application is stopped, and no
-// binary could be started.
+// A FatalError means that the server must exit: the application is stopped, and no binary could be started.
 type FatalError struct{ err error }
 
 func (e *FatalError) Error() string { return e.err.Error() }
 func (e *FatalError) Unwrap() error { return e.err }
 
-// Restart stops the application, installs the new binary and starts it, once the coordinator has
-// permitted that. Whatever can be written earlier comes first: a server that is alone serves until
-// then. The order of the steps decides what a crash leaves: see package journal.
+// Restart stops the application, installs the new binary and starts it, after the coordinator has given permission. All
+// writes that can be done early come first, because a standalone server still serves during them. The order of the
+// steps determines what a crash leaves behind; see package journal.
 func (t *Turn) Restart(ctx context.Context, v decide.View) error {
-	if v.Alone() && v.Run.Wish == tracking.Cancel { // its clients have not left yet
+	if v.Alone() && v.Run.Wish == tracking.Cancel { // its clients have not been drained yet
 		const text = "did not use its permission to restart: the run was cancelled"
 		return t.Apply(ctx, v, v.TurnStep(t.Self, tracking.Prepared, text, func(own *tracking.Turn) { own.Asked, own.Answer = "", "" }))
 	}
 	if err := t.permitted(ctx); err != nil {
 		return err
 	}
-	// The rename installs this file, or none if it is not what Prepare has left.
+	// The rename installs exactly this file, or nothing if it has changed since Prepare.
 	next, _ := durable.OS{}.Lstat(t.Started.Program.NextPath())
 	if s := t.checkManualInstall(ctx, v); s.Do != decide.ActNothing {
 		return t.Apply(ctx, v, s)
@@ -61,7 +60,7 @@ func (t *Turn) Restart(ctx context.Context, v decide.View) error {
 	}
 	stopWatchdog, err := t.startWatchdog(ctx)
 	if err != nil && ctx.Err() != nil {
-		return nil // the server shuts down, and its next start goes on
+		return nil // shutting down; the next start continues
 	}
 	if err != nil {
 		t.noteInJournal(markAborted(err))
@@ -73,11 +72,13 @@ func (t *Turn) Restart(ctx context.Context, v decide.View) error {
 	return err
 }
 
-// RecheckAfter is how old the check that the server can start again may be when it is stopped.
-// After a short drain it is not repeated, since clients wait for it.
+// RecheckAfter is the maximum age of the check that the server can start again, at the moment when it is stopped. The
+// check is not repeated after a shorter drain, since clients would wait for it.
 const RecheckAfter = 2 * time.Second
 
-// installAndRestart is the part of Restart in which the watchdog stands by, until stopWatchdog.
+// installAndRestart drains and stops the application, renames the new binary into place, and starts it. After a failure
+// it restores the running binary, and restarts that if the application was already stopped. next describes the prepared
+// file. The caller has started the watchdog, if one is needed.
 func (t *Turn) installAndRestart(ctx context.Context, v decide.View, next durable.Info, stopWatchdog func()) error {
 	overlaps := t.c.App.Restart.Overlaps
 	rest, err := t.beginInstall(ctx)
@@ -116,7 +117,7 @@ func (t *Turn) installAndRestart(ctx context.Context, v decide.View, next durabl
 			v.Local.Stale = true
 			return t.Apply(ctx, v, v.Lapse(*v.Run.Turn(t.Self)))
 		}
-		// A shutdown from here on is like a crash: the next start finds out how far this came.
+		// From here on, a shutdown is handled like a crash: the next start determines how far the turn got.
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -138,14 +139,14 @@ func (t *Turn) installAndRestart(ctx context.Context, v decide.View, next durabl
 	if err != nil {
 		err = fmt.Errorf("install the new binary: %w", err)
 	} else if err = t.startNext(ctx); err == nil {
-		<-ctx.Done() // somebody else ends this process
+		<-ctx.Done() // something else, such as a supervisor, stops this process
 		return nil
 	} else if overlaps && (!errors.Is(err, linger.ErrNotStarted) || errors.Is(err, restart.ErrNotReacquired)) {
 		return t.recoverFromHandOver(ctx, err)
 	} else if ctx.Err() != nil {
 		return nil
 	}
-	if installed && rest != nil { // Restore needs the whole of it done
+	if installed && rest != nil { // Restore requires a completed installation
 		err = errors.Join(err, t.Binaries.Install(ctx, nil))
 	}
 	outcome, err := t.undoInstall(ctx, v, installed, err)
@@ -165,8 +166,8 @@ func (t *Turn) installAndRestart(ctx context.Context, v decide.View, next durabl
 	return nil
 }
 
-// beginInstall does what it can of the installation while the server still serves, and returns the rest.
-// If the next process starts beside this one, no client waits, and nothing need be done early.
+// beginInstall does the part of the installation that is possible while the server still serves, to shorten the pause
+// for clients, and returns the rest. It does nothing before a hand-over, in which clients do not wait.
 func (t *Turn) beginInstall(ctx context.Context) (rest *swap.HalfCommit, err error) {
 	if t.c.App.Restart.Overlaps {
 		return nil, nil
@@ -177,6 +178,8 @@ func (t *Turn) beginInstall(ctx context.Context) (rest *swap.HalfCommit, err err
 	return rest, err
 }
 
+// stop calls the application's Stop hook with a time limit, and records any aborted work in the journal. In a rollback,
+// it abandons a hook that hangs.
 func (t *Turn) stop(ctx context.Context, v decide.View) (err error) {
 	app, began, limit := &t.c.App, time.Now(), t.c.App.StopTimeout
 	ctx, cancel := context.WithTimeoutCause(ctx, app.StopTimeout, fmt.Errorf("not done within %v", app.StopTimeout))
@@ -195,8 +198,8 @@ func (t *Turn) stop(ctx context.Context, v decide.View) (err error) {
 	return err
 }
 
-// announceStop keeps in the turn that this member waits for its Stop, until ctx is done. A quick Stop writes nothing.
-// Failures are ignored: Stop may have closed the record.
+// announceStop periodically records in this member's turn that its Stop hook is still running, until ctx is done. A
+// quick Stop causes no write. Failures are ignored, because Stop may have closed the record.
 func (t *Turn) announceStop(ctx context.Context, v decide.View) {
 	now := time.Now().UTC()
 	w := &tracking.Waiting{Reason: reasons.Stopping, Member: t.Self, Message: t.Self + " waits for its stop",
@@ -216,14 +219,14 @@ func (t *Turn) announceStop(ctx context.Context, v decide.View) {
 	}
 }
 
-// undoInstall restores the running binary after the restart has failed with cause. It returns what
-// the journal is to say, and cause with any further error.
+// undoInstall restores the running binary at its path after the restart has failed with cause. It returns the journal
+// edit that records the failure, and cause joined with any further error.
 func (t *Turn) undoInstall(ctx context.Context, v decide.View, installed bool, cause error) (func(*journal.Journal), error) {
 	targetKept := true
-	// Install may fail after its rename. A file that somebody else has put there stays.
+	// Install may fail after its rename. A manually installed file is left in place.
 	target := archive.Digest(v.Run.Turn(t.Self).Digest)
 	if installed || !errors.Is(cause, swap.ErrChanged) && t.Binaries.Installed(ctx, target) {
-		// Without this a crash would make the restored binary look as if it was installed by hand.
+		// Without this, a crash would make the restored binary look manually installed.
 		_ = t.editJournal(func(j *journal.Journal) { j.Trouble = cause.Error() })
 		var err error
 		if targetKept, err = t.Binaries.Restore(ctx, t.journal().Back); err != nil {
@@ -250,7 +253,7 @@ func (t *Turn) startNext(ctx context.Context) error {
 	return nil
 }
 
-// exec replaces this process by whatever binary is at the path, by the application's restart method.
+// exec starts the installed binary in place of this process, using the application's restart method.
 func (t *Turn) exec(ctx context.Context) error {
 	t.setRestarting(true)
 	err := t.c.App.Restart.Restart(ctx, t.Started.Program.Path)
@@ -266,8 +269,8 @@ func (t *Turn) setRestarting(restarting bool) {
 	t.restarting = restarting
 }
 
-// restartUnchanged starts the running binary again: the application is stopped, and the permission
-// to install the new one has expired. The next process finds in the record what becomes of its turn.
+// restartUnchanged starts the current binary again, when the application is already stopped but the permission to
+// install the new binary has expired. The next process continues the turn from the record.
 func (t *Turn) restartUnchanged(ctx context.Context) error {
 	t.Log.Warn("restart permission expired while the application was stopping, the new binary is not installed",
 		"lease", t.c.RestartLease)
@@ -279,8 +282,8 @@ func (t *Turn) restartUnchanged(ctx context.Context) error {
 	return nil
 }
 
-// checkPermission returns the step that gives the permission to restart back, if that has expired or
-// this member has come to lead since. Otherwise the step is zero.
+// checkPermission returns a step that relinquishes the permission to restart, if it has expired or this member has
+// since become the leader. Otherwise it returns the zero step.
 func (t *Turn) checkPermission(ctx context.Context, v decide.View) (decide.Step, error) {
 	var err error
 	if v.Members, err = t.Record.Members(ctx, v.Run); err != nil {
@@ -293,8 +296,9 @@ func (t *Turn) checkPermission(ctx context.Context, v decide.View) (decide.Step,
 	return decide.Step{}, nil
 }
 
-// renewPermission is for a server that is alone, after its drain, which may have taken a while. If
-// nothing has changed, its lease counts from now: it would ask nobody but itself.
+// renewPermission restarts the lease on a standalone server's permission to restart, after a drain that may have been
+// long. No other member has to agree. It returns tracking.ErrConflict if the run, the membership or the installed
+// binary has changed meanwhile.
 func (t *Turn) renewPermission(ctx context.Context, v decide.View) error {
 	now := time.Now()
 	if err := t.permitted(ctx); err != nil {
@@ -314,12 +318,13 @@ func (t *Turn) renewPermission(ctx context.Context, v decide.View) error {
 	return nil
 }
 
-// markAborted is the edit of the journal for a restart that was given up. The turn fails with why.
+// markAborted returns the journal edit for an aborted restart, which makes the turn fail with why.
 func markAborted(why error) func(*journal.Journal) {
 	return func(j *journal.Journal) { j.Phase, j.Trouble = journal.PhaseClaimed, why.Error() }
 }
 
-// noteInJournal makes such an edit. This process goes on, so it holds even if it cannot be written.
+// noteInJournal applies edit to the journal. If the write fails, it logs a warning, and the change still holds for this
+// process.
 func (t *Turn) noteInJournal(edit func(*journal.Journal)) {
 	if err := t.Started.Ledger.Note(edit); err != nil {
 		t.Log.Warn("cannot write the journal", "error", err)

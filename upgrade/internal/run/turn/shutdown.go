@@ -9,15 +9,14 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
 )
 
-// parkTimeout is ample for the loop to end the step that it is at.
+// parkTimeout is how long the loop gets to finish its current step.
 const parkTimeout = 5 * time.Second
 
-// stopFailed is logged if the application's Stop returns an error. The restart goes on.
+// stopFailed is logged if the application's Stop hook returns an error. The restart continues.
 const stopFailed = "cannot stop the application before the restart"
 
-// A Shutdown is how the guard ends this server for an automatic rollback. It parks the loop, and
-// then drains and stops the application. It waits for none of them without a limit: the binary on
-// trial may hang anywhere.
+// A Shutdown lets package guard stop this server for an automatic rollback. It parks the control loop, and then drains
+// and stops the application. Each of these has a time limit, because the binary on trial may hang anywhere.
 type Shutdown struct {
 	app  App
 	log  Logger
@@ -38,8 +37,8 @@ func NewShutdown(app App, life *lifecycle.State, log Logger) *Shutdown {
 	}
 }
 
-// Register makes the guard of started use s. back restores the previous binary with the
-// application's own Replacer; it is nil if there is none.
+// Register installs s as the means by which automatic rollbacks stop the server. back restores the previous binary with
+// the application's custom Replacer, and is nil if there is none.
 func (s *Shutdown) Register(started *guard.Started, back guard.Back) {
 	s.started = started
 	become := s.app.Restart.Become
@@ -53,7 +52,7 @@ func (s *Shutdown) Register(started *guard.Started, back guard.Back) {
 	})
 }
 
-// Requested is closed when the loop has to end its step and call Park.
+// Requested returns a channel that is closed when the loop must finish its step and call Park.
 func (s *Shutdown) Requested() <-chan struct{} { return s.request }
 
 func (s *Shutdown) requested() bool {
@@ -65,8 +64,8 @@ func (s *Shutdown) requested() bool {
 	}
 }
 
-// Park is the last thing that the loop does. If a shutdown was requested, it waits until ctx is done,
-// or returns why the process has to end.
+// Park is the control loop's last call. If an automatic rollback has requested a shutdown, Park signals that the loop
+// has stopped, and blocks until ctx is done or the rollback fails fatally. Otherwise it returns nil at once.
 func (s *Shutdown) Park(ctx context.Context) error {
 	if !s.requested() {
 		return nil
@@ -94,7 +93,8 @@ func (s *Shutdown) awaitParked() bool {
 	return true
 }
 
-// drain makes the clients leave, if the application has said how. undo is never nil.
+// drain calls the application's Drain hook, if it has one, and records any aborted requests in the journal. undo is
+// never nil.
 func (s *Shutdown) drain(ctx context.Context) (undo func()) {
 	if s.app.Drain == nil {
 		return func() {}
@@ -107,7 +107,7 @@ func (s *Shutdown) drain(ctx context.Context) (undo func()) {
 	return undo
 }
 
-// stop stops the application, if that has said how.
+// stop calls the application's Stop hook, if it has one, and records any aborted work in the journal.
 func (s *Shutdown) stop(ctx context.Context) {
 	if s.app.Stop == nil {
 		return

@@ -12,17 +12,18 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// A Solo is a run of this member alone, which is on no record: how a member of a fleet catches up.
+// A Solo is a run of only this member, outside the shared record. A fleet member uses one to catch up.
 type Solo struct {
-	Run     tracking.Run     // that works
-	Release archive.Verified // zero for a rollback to a kept binary
-	// Permitted is asked before the restart, also after the drain. An error calls the restart off.
+	Run     tracking.Run     // must have the status Working
+	Release archive.Verified // zero for a rollback to the previous binary
+	// Permitted is called before the restart, and again after the drain. An error cancels the restart.
 	Permitted func(context.Context) error
 }
 
-// Solo does all that a server does which is alone, up to the restart. The next process finds no turn,
-// and so finishes its trial by itself. Solo returns nil only if the server is ending or busy; otherwise it
-// returns why this process still serves. Only the loop calls it, with the view that it has decided from.
+// Solo upgrades this member like a standalone server, with a private in-memory record, up to the restart. The next
+// process finds no turn, and finishes its trial independently. Solo returns nil only if the server is shutting down or
+// the application is busy, and otherwise the reason why it has not restarted. Only the loop calls it; shared is the
+// loop's view of the shared record.
 func (t *Turn) Solo(ctx context.Context, shared decide.View, s Solo) error {
 	parts, c := t.Parts, t.c
 	parts.Record, parts.Release = t.Record.Private(), func() archive.Verified { return s.Release }
@@ -54,7 +55,7 @@ func (t *Turn) Solo(ctx context.Context, shared decide.View, s Solo) error {
 		} else if v.Local.Grace > 0 {
 			_ = wait.For(ctx, v.Local.Grace)
 		} else {
-			err = errors.New("its turn is making no progress") // nobody else could move it
+			err = errors.New("its turn is making no progress") // no other member could advance it
 		}
 	}
 	if ctx.Err() != nil && !errors.As(err, new(*FatalError)) {
@@ -63,7 +64,7 @@ func (t *Turn) Solo(ctx context.Context, shared decide.View, s Solo) error {
 	return err
 }
 
-// ConfirmTimeout returns that of the binary on trial, or else that of the next one.
+// ConfirmTimeout returns how long the binary on trial, or otherwise the next binary, has to become healthy.
 func (t *Turn) ConfirmTimeout() time.Duration {
 	if rules := t.journal().Guard; rules != nil && t.Started.OnTrial() {
 		return rules.Confirm
@@ -71,14 +72,14 @@ func (t *Turn) ConfirmTimeout() time.Duration {
 	return t.c.Trial.c.Limits.confirmTimeout(t.Health.StartTook())
 }
 
-// Restarting reports whether this process is being replaced, so that its end is not that of the server.
+// Restarting reports whether this process is being replaced by another, rather than shutting down permanently.
 func (t *Turn) Restarting() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.restarting || t.c.Shutdown.requested()
 }
 
-// permitted returns an error if the restart of a Solo is called off.
+// permitted calls Solo.Permitted, whose error cancels the restart. In an ordinary run it returns nil.
 func (t *Turn) permitted(ctx context.Context) error {
 	if t.c.permitted == nil {
 		return nil

@@ -9,7 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// stepLimit is how long the step s may take before the loop is overdue.
+// stepLimit returns how long the step s may take before the control loop counts as overdue.
 func (t *Turn) stepLimit(s decide.Step) time.Duration {
 	switch s.Do {
 	case decide.ActAsk, decide.ActLeave:
@@ -25,7 +25,7 @@ func (t *Turn) stepLimit(s decide.Step) time.Duration {
 // filesLimit is ample for a step that verifies, probes or copies a large binary.
 const filesLimit = 2 * time.Minute
 
-// Do does the step s, which was decided from v, if it is one of a turn or of the record.
+// Do performs the step s, which package decide chose from v. It ignores steps that belong to other packages.
 func (t *Turn) Do(ctx context.Context, v decide.View, s decide.Step) error {
 	if v.Run.Kind == tracking.KindRollback || v.Local.Standing.Stalled { // the application may hang anywhere
 		ctx = cutoff.Rollback(ctx)

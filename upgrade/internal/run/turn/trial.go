@@ -26,33 +26,33 @@ type TrialConfig struct {
 	Watched func() bool // reports whether a watchdog is to watch the next process
 	Confirm func()      // restart.Method.Confirm; may be nil
 
-	Lend func(pid, first int, give func(variable string, descriptors []int) error) error // of restart.Method
+	Lend func(pid, first int, give func(variable string, descriptors []int) error) error // restart.Method.Lend
 }
 
-// A Trial judges the running binary while that is on trial, and ends the trial. The automatic
-// rollback is left to package guard, to which it passes what it finds. Its state is in the journal
-// and in the guard.
+// A Trial evaluates the health of a newly installed binary, and ends its trial. It reports its findings to package
+// guard, which performs any automatic rollback. The trial's state is in the journal and in the guard.
 type Trial struct {
 	Parts
 	c TrialConfig
 
-	watchdogFailedAt time.Time // when the watchdog of the bake time last could not be started
-	healthyAt        time.Time // since when the binary is healthy in its turn; zero if it is not
-	watchdogPID      int       // the process whose end wakes the loop
+	watchdogFailedAt time.Time // when the watchdog for the bake time last failed to start
+	healthyAt        time.Time // since when the binary has been healthy in its turn; zero if unhealthy
+	watchdogPID      int       // the watchdog whose exit wakes the loop
 
 	// The results of the check next-upgrade.
 	rejected string   // why the binary is being rolled back
-	stuck    string   // why it should be, but cannot
-	warnings []string // that the transcript does not have yet
+	stuck    string   // why the binary has failed, if it cannot be rolled back
+	warnings []string // not yet written to the transcript
 }
 
 // NewTrial returns the Trial of the process p.Started.
 func NewTrial(p Parts, c TrialConfig) *Trial { return &Trial{Parts: p, c: c} }
 
-// RecordRead tells the guard that the loop has read the record.
+// RecordRead notifies the guard that the loop has read the record. If this binary is not on trial, RecordRead releases
+// any process that waits for it.
 func (t *Trial) RecordRead() {
 	trial := t.Started.Trial
-	if t.Started.UpgradedFrom == "" { // not on trial: nobody need wait for this process
+	if t.Started.UpgradedFrom == "" { // not on trial
 		select {
 		case <-trial.Over:
 		default:
@@ -66,9 +66,9 @@ func (t *Trial) RecordRead() {
 	}
 }
 
-// RecordUnreadable tells the guard that the loop could not read the record. An outage is no reason
-// to roll back. But if the cluster works without this process, the new binary is at fault. If this
-// member was removed, it finishes its trial here; last is the run that it has seen last.
+// RecordUnreadable notifies the guard that the loop could not read the record. An outage is no reason to roll back, but
+// if the cluster works without this process, the new binary is at fault. If this member was removed from the cluster,
+// RecordUnreadable blocks until it has finished the trial. last is the last run that the member has seen.
 func (t *Trial) RecordUnreadable(ctx context.Context, cause error, last tracking.Run) {
 	for t.Started.OnTrial() && ctx.Err() == nil {
 		found := t.diagnose(ctx, cause)
@@ -81,6 +81,8 @@ func (t *Trial) RecordUnreadable(ctx context.Context, cause error, last tracking
 	}
 }
 
+// diagnose asks the other members in order to find out why this one cannot read the record. The result is zero if the
+// members are unknown.
 func (t *Trial) diagnose(ctx context.Context, cause error) peer.Isolation {
 	limited, cancel := context.WithTimeout(ctx, health.Timeout)
 	defer cancel()
@@ -91,9 +93,9 @@ func (t *Trial) diagnose(ctx context.Context, cause error) peer.Isolation {
 	return t.Peers.Diagnose(ctx, members, cause, t.Started.Trial.EverReached)
 }
 
-// Observe sets Analysis of v.Local, and Rejoin and Trial if the running binary has to show that it is healthy.
-// Only the loop calls it: it writes the journal, and calls the application. An error says that the
-// record cannot be read, or that ctx is done.
+// Observe adds the result of canary analysis and the health of a binary on trial to v.Local. Only the loop calls it,
+// because it writes the journal and calls the application. It returns an error if the record cannot be read, or ctx is
+// done.
 func (t *Trial) Observe(ctx context.Context, v *decide.View) (err error) {
 	t.Canary.Observe(canary.Facts{Program: v.Local.Program, Run: v.Run, Leads: v.Leads() && !v.Alone()})
 	t.Integrity.Observe(v)
@@ -111,7 +113,8 @@ func (t *Trial) Observe(ctx context.Context, v *decide.View) (err error) {
 	return err
 }
 
-// observeRejoin returns this process's evidence for the health gate; nil unless that waits for it.
+// observeRejoin checks the health of this newly restarted process, and returns the evidence on which the coordinator
+// accepts the binary (the health gate). It returns nil unless this member's turn is waiting for that evidence.
 func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rejoin, error) {
 	r, boot := v.Run, t.Started.BootID
 	own := r.Turn(t.Self)
@@ -132,8 +135,8 @@ func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rej
 		problem = journal.CauseOther.Failure("cannot write its journal %s: %v",
 			binfile.JournalPath(t.Started.Program), swap.ErrnoOf(err))
 	default:
-		// If the run went on with a server that was not ready, the new binary need not be either.
-		// An earlier version has not noted whether it was.
+		// If the run waived readiness and the old binary was not ready, the new one need not be either. Older library
+		// versions do not set WasReady.
 		j := t.journal()
 		mustBeReady := !health.Waives(r) || j.Run == r.ID && j.WasReady
 		if e.Reason, problem, err = t.checkHealth(ctx, true, mustBeReady); err != nil {
@@ -160,9 +163,9 @@ func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rej
 	return &e, ctx.Err()
 }
 
-// checkHealth says why the running binary is not healthy; f is zero if it is. It has to have caught up
-// if it is a member, and to be ready if mustBeReady. Nothing counts against it while the record
-// cannot be read: that is an error.
+// checkHealth returns why the running binary is unhealthy; f is zero if it is healthy. The binary must have caught up
+// with the cluster if member is set, pass the Ready hook if mustBeReady is set, and be upgradable again. If the record
+// is unreadable, checkHealth returns an error instead, so that an outage does not count against the binary.
 func (t *Trial) checkHealth(ctx context.Context, member, mustBeReady bool) (reason string, f journal.Failure, err error) {
 	limit, cancel := wait.Within(ctx, health.Timeout)
 	defer cancel()
@@ -191,7 +194,8 @@ func (t *Trial) checkHealth(ctx context.Context, member, mustBeReady bool) (reas
 // again. An application that is still starting may move it all the time.
 const deadlineSlack = time.Minute
 
-// reportedDeadline is the time of the automatic rollback, for the report. last is what that has now.
+// reportedDeadline returns the time of the automatic rollback for this member's report. It keeps the value of last, the
+// current report, while the difference is below deadlineSlack.
 func (t *Trial) reportedDeadline(last *tracking.Rejoin) time.Time {
 	at := t.deadline()
 	if last != nil && last.Boot == t.Started.BootID && at.Sub(last.PutBackAt).Abs() < deadlineSlack {
@@ -200,11 +204,12 @@ func (t *Trial) reportedDeadline(last *tracking.Rejoin) time.Time {
 	return at
 }
 
-// deadline is the time of the automatic rollback, as it reads back from the record.
+// deadline returns when the binary on trial will be rolled back unless it is accepted. It uses whole seconds in UTC, so
+// the value is unchanged when read back from the record.
 func (t *Trial) deadline() time.Time { return t.Started.PutBackAt().UTC().Truncate(time.Second) }
 
-// recordProgress notes in the journal how far the new binary is in the turn own of v: that it has joined the
-// cluster, or that it was accepted. That ends the trial, and only then do floor and latch move.
+// recordProgress records in the journal that the new binary has joined the cluster, or has been accepted, according to
+// its turn own. Acceptance ends the trial, raises the machine's downgrade protection, and starts any bake time.
 func (t *Trial) recordProgress(ctx context.Context, own tracking.Turn, v decide.View) error {
 	j, r, accepted := t.journal(), v.Run, own.State == tracking.Accepted
 	if j.Phase == journal.PhaseReturning {
@@ -214,7 +219,7 @@ func (t *Trial) recordProgress(ctx context.Context, own tracking.Turn, v decide.
 		return nil
 	}
 	if !accepted {
-		// The installation was cut short after its rename, so that clients need not wait.
+		// The old process skipped this cleanup after the rename, so that clients need not wait.
 		if err := t.Binaries.Discard(ctx); err != nil {
 			t.Log.Warn("cannot remove leftover installation files", "error", err)
 		}
@@ -240,8 +245,9 @@ func (t *Trial) recordProgress(ctx context.Context, own tracking.Turn, v decide.
 	return err
 }
 
-// finish releases the guard, the watchdog and an old process that waits: the running binary stays.
-// With baking, a watchdog is that of the bake time, and stays too.
+// finish signals that the running binary stays installed: it disarms the trial's automatic rollback, and releases an
+// old process that stands by. It also stops the watchdog, unless baking is set, in which case the watchdog belongs to
+// the bake time.
 func (t *Trial) finish(baking bool) {
 	t.Started.Trial.Settle()
 	t.Started.Trial.End()

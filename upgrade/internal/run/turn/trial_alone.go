@@ -12,9 +12,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// observeWithoutTurn judges a binary on trial that has lost its turn, because the run has ended or this
-// member was removed. The member then takes the place of the coordinator. In any other case it
-// returns nil.
+// observeWithoutTurn evaluates a binary that is still on trial but has no turn, because the run has ended or this
+// member was removed. The member then decides in place of the coordinator. In any other case it returns nil.
 func (t *Trial) observeWithoutTurn(ctx context.Context, v decide.View) (*decide.Trial, error) {
 	if !v.Local.OnTrial || !v.LostTurn() {
 		return nil, nil
@@ -25,11 +24,11 @@ func (t *Trial) observeWithoutTurn(ctx context.Context, v decide.View) (*decide.
 	return &state, err
 }
 
-// evaluate asks the application whether the binary is healthy, and the cluster too if this is a member
-// of it. v has the run on record, as far as that is known.
+// evaluate checks the health of a binary that is on trial without a turn, and returns the state of that trial. If
+// member is set, the binary must also have caught up with the cluster. v holds the last known run.
 func (t *Trial) evaluate(ctx context.Context, v decide.View, member bool) (decide.Trial, error) {
 	j, r := t.journal(), v.Run
-	if j.Phase == journal.PhaseReplacing { // no turn has noted that it runs
+	if j.Phase == journal.PhaseReplacing { // no turn has recorded that the new binary runs
 		if err := t.editJournal(func(j *journal.Journal) { j.Phase = journal.PhaseRunning }); err != nil {
 			t.Log.Warn("cannot write the journal", "error", err)
 		}
@@ -53,7 +52,8 @@ func (t *Trial) evaluate(ctx context.Context, v decide.View, member bool) (decid
 	return state, nil
 }
 
-// evaluateRemoved is one round of the trial on a member that was removed, and cannot read the record.
+// evaluateRemoved runs one health check for the trial of a member that was removed from the cluster, and so cannot read
+// the record. It ends the trial once there is a verdict.
 func (t *Trial) evaluateRemoved(ctx context.Context, last tracking.Run) {
 	t.Started.Trial.Reached(time.Now()) // there is no outage to wait out
 	state, err := t.evaluate(ctx, decide.View{Run: last}, false)
@@ -65,8 +65,8 @@ func (t *Trial) evaluateRemoved(ctx context.Context, last tracking.Run) {
 	}
 }
 
-// End ends a trial without a turn: there is no automatic rollback after it. Floor and latch move
-// only if the binary is accepted. v is zero if the record is not known.
+// End ends a trial that has no turn, and with it the trial's automatic rollback. The machine's downgrade protection is
+// raised only if accepted is set. v is zero if the record is unknown.
 func (t *Trial) End(ctx context.Context, v decide.View, accepted bool) error {
 	var bake journal.Bake
 	if accepted {
@@ -94,15 +94,15 @@ func (t *Trial) End(ctx context.Context, v decide.View, accepted bool) error {
 	return nil
 }
 
-// trialBlocks reports whether a trial keeps this member from checking itself for the rollback r. That
-// is so if r goes further back than to the previous binary: the check would make its target the
-// previous binary, which the trial may still need.
+// trialBlocks reports whether a trial prevents this member from running its checks for the rollback r. That happens if
+// r targets a version before the previous binary: the checks would replace the previous binary, which the trial may
+// still need.
 func (p *Parts) trialBlocks(r tracking.Run) bool {
 	s, to := p.Started, r.Archive.Version
 	return s.OnTrial() && to != s.UpgradedFrom && to != s.Identity.Version && slices.Contains(p.Binaries.Kept(), to)
 }
 
-// endForRollback ends such a trial, once the rollback is on record.
+// endForRollback ends the current trial without accepting the binary, if that trial blocks the rollback in v.Run.
 func (t *Trial) endForRollback(ctx context.Context, v decide.View) error {
 	if !t.trialBlocks(v.Run) {
 		return nil

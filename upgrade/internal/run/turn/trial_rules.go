@@ -7,18 +7,20 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// Limits are what the next binary has to keep to in its trial: see upgrade.Config.
+// Limits are the conditions that the next binary must meet in its trial. See upgrade.Config.
 type Limits struct {
 	StartLimit     int // negative: no automatic rollback
 	StartTime      time.Duration
 	MinHealthy     time.Duration
 	ConfirmTimeout time.Duration
 	Adaptive       bool // ConfirmTimeout is only the upper limit
-	KeepsTiming    bool // the application has set MinHealthy, so only silence, doubt or an automatic run prolongs a trial
+	// KeepsTiming means that the application has set MinHealthy. Only missing traffic, a doubtful result or an
+	// automatic run then extends a trial.
+	KeepsTiming bool
 }
 
-// confirmTimeout is the ConfirmTimeout of the next binary. took is how long the running one took
-// from its start until it was healthy; 0 if that is not known.
+// confirmTimeout returns how long the next binary has to become healthy. took is the time that the running binary
+// needed, or 0 if unknown.
 func (l Limits) confirmTimeout(took time.Duration) time.Duration {
 	if !l.Adaptive || took == 0 {
 		return l.ConfirmTimeout

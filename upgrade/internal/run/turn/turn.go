@@ -27,27 +27,27 @@ type Config struct {
 	Trial    *Trial
 	Shutdown *Shutdown
 
-	permitted func(context.Context) error // Solo.Permitted; nil in a run on record
+	permitted func(context.Context) error // Solo.Permitted; nil in an ordinary run
 }
 
-// A Turn does the steps that package decide asks of this member. Only the loop calls its methods,
-// except for Observe, which requests call too.
+// A Turn performs the steps that package decide chooses for this member. Only the loop calls its methods, except for
+// Observe, which request handlers call too.
 type Turn struct {
 	Parts
 	c Config
 
-	traceRemoved bool // there is no file of package output; only the loop uses this
-	cutsCounted  bool // TakeCut has read Restart.Last; likewise
+	traceRemoved bool // no crashlog.Trace file exists; only the loop uses this
+	cutsCounted  bool // TakeCut has read Restart.Last; only the loop uses this
 
 	postponed postponement
 	busy      atomic.Pointer[tracking.Busy] // nil unless the application is busy now
 
 	mu         sync.Mutex
-	lastSeen   tracking.Run // by Observe
-	cleanedUp  bool         // what earlier processes have prepared is removed
+	lastSeen   tracking.Run // the run at the last Observe
+	cleanedUp  bool         // the files that earlier processes prepared have been removed
 	finalized  string       // decide.ForgetKey of the commit that is completed here
-	fetchFor   string       // the rollback whose check has found that it needs the archive
-	restarting bool         // this process is being replaced, so its end is not that of the server
+	fetchFor   string       // ID of the rollback for which the archive must be fetched
+	restarting bool         // this process is being replaced by another
 	request    restartRequest
 	transfer   transferState
 }
@@ -85,14 +85,15 @@ func (t *Turn) Observe(v *decide.View) {
 	t.transfer.observe(l)
 }
 
-// Apply writes the step s, which was decided from v.
+// Apply writes the step s, which was chosen from v, to the record.
 func (t *Turn) Apply(ctx context.Context, v decide.View, s decide.Step) error {
 	t.Data.addOutcome(v, &s.Run)
 	return t.Record.Apply(ctx, v, s)
 }
 
-// applyAfterWork writes the step of this member's turn that follows on work which began at v. Swaps of others
-// meanwhile do not undo that work: as long as the turn is unchanged, step is applied to the run as it is now.
+// applyAfterWork records the result of slow work in this member's turn, which began with the view v. Other members may
+// have changed the run meanwhile, so it rereads the run and reapplies step on conflicts, as long as this member's turn
+// is unchanged.
 func (t *Turn) applyAfterWork(ctx context.Context, v decide.View, step func(decide.View) decide.Step) (err error) {
 	for stale := v.InWaves(); ; stale = true {
 		if stale {
@@ -106,13 +107,13 @@ func (t *Turn) applyAfterWork(ctx context.Context, v decide.View, step func(deci
 	}
 }
 
-// fail ends the turn of this member.
+// fail marks this member's turn as failed in the record.
 func (t *Turn) fail(ctx context.Context, v decide.View, reason, text string) error {
 	return t.applyAfterWork(ctx, v, func(v decide.View) decide.Step { return v.FailTurn(*v.Run.Turn(t.Self), reason, text) })
 }
 
-// LogInterrupted logs that the server shuts down in the middle of its turn, if it does. The other
-// members see only that it does not answer, and send the operator to its log.
+// LogInterrupted logs a warning if the server is shutting down in the middle of its turn. The other members see only
+// that it is unreachable, and refer the operator to its log.
 func (t *Turn) LogInterrupted() {
 	t.mu.Lock()
 	r, restarting := t.lastSeen, t.restarting
@@ -122,7 +123,7 @@ func (t *Turn) LogInterrupted() {
 	}
 	own := r.Turn(t.Self)
 	if own == nil || own.State == tracking.Granted || r.Status != tracking.Working || restarting {
-		return // with a mere grant it has begun nothing
+		return // a turn that is only granted has changed nothing
 	}
 	if t.c.Shutdown.requested() { // the guard logs the automatic rollback
 		return

@@ -6,5 +6,5 @@ import "context"
 
 func (t *Turn) startWatchdog(context.Context) (stop func(), err error) { return func() {}, nil }
 
-// WatchBake does nothing: there is no watchdog here.
+// WatchBake does nothing, because this platform has no watchdog.
 func (t *Trial) WatchBake(context.Context) {}

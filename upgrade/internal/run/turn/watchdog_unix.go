@@ -12,11 +12,11 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/watchdog"
 )
 
-// startWatchdog starts a process that watches the next one, if there is to be one, and returns when
-// it is ready. stop ends it, and may be called repeatedly.
+// startWatchdog starts the watchdog process for the next binary, if one is needed, and waits until it is ready. stop
+// stops the watchdog, and may be called repeatedly.
 func (t *Turn) startWatchdog(ctx context.Context) (stop func(), err error) {
-	t.Started.Life.Over() // there is one at most, and that of a bake time knows no trial
-	// In a hand-over, this process watches.
+	t.Started.Life.Over() // stop the watchdog of a bake time, which cannot monitor a trial
+	// In a hand-over, this process acts as the watchdog.
 	if t.journal().Waits != "" || !t.c.Trial.c.Watched() {
 		return func() {}, nil
 	}
@@ -33,8 +33,8 @@ func (t *Turn) startWatchdog(ctx context.Context) (stop func(), err error) {
 	return s.Life.Over, nil
 }
 
-// WatchBake sees to it that a watchdog stays through the bake time, if there is to be one. Only the loop calls it, so
-// it cannot get in the way of the watchdog of a turn. The watchdog ends by itself.
+// WatchBake keeps a watchdog process running during the bake time, if one is needed. Only the loop calls it, so it
+// cannot race with the watchdog of a turn. The watchdog exits on its own.
 func (t *Trial) WatchBake(ctx context.Context) {
 	s := t.Started
 	if !s.Baking() || !t.journal().Idle() || s.Ending() {
@@ -51,7 +51,7 @@ func (t *Trial) WatchBake(ctx context.Context) {
 		}
 		s.Life.Over()
 		s.Life.Set(w)
-		_ = t.editJournal(func(j *journal.Journal) { j.Bake.Watcher = w.Watcher }) // for the command put-back to name
+		_ = t.editJournal(func(j *journal.Journal) { j.Bake.Watcher = w.Watcher }) // shown by the put-back command
 		period := "during its bake time"
 		if t.journal().Bake.IsWatch() {
 			period = "until all members are upgraded"
@@ -68,7 +68,7 @@ func (t *Trial) WatchBake(ctx context.Context) {
 	}
 }
 
-// bakeTimeout is how long the server may be frozen in its bake time.
+// bakeTimeout returns how long the server may be frozen in its bake time before the watchdog restarts it.
 func (t *Trial) bakeTimeout() time.Duration {
 	return cmp.Or(t.journal().ConfirmTimeout(), t.c.Limits.ConfirmTimeout)
 }
