@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/http"
 	"sync/atomic"
+
+	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
 // A call is an HTTP request that is being served. It is the only allocation that the Meter adds to a request: the
@@ -124,6 +126,7 @@ func (c *call) beginStream() {
 			c.cohorts[i] = route.beginStream(latency)
 		}
 	}
+	wait.Signal(c.meter.active)
 }
 
 // finish counts the request when its handler has ended.

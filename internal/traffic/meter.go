@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
 // A Meter counts requests. It is safe for concurrent use, and a request takes no lock. A nil Meter counts nothing.
@@ -21,6 +23,7 @@ type Meter struct {
 	writer      atomic.Pointer[knownWriter]
 	connections *atomic.Int64
 	jobs        *atomic.Int64 // calls of Request that are not done
+	active      chan struct{} // holds a value if something was counted since the last Take
 	tickets     sync.Pool     // of *atomic.Uint64, for Request
 
 	served, dropped              atomic.Uint32 // of Protocol
@@ -32,7 +35,7 @@ type Meter struct {
 // New returns a Meter without routes.
 func New() *Meter {
 	m := &Meter{epoch: time.Now(), unjudged: newRoute(), misses: &misses{seed: maphash.MakeSeed()}}
-	m.connections, m.jobs = new(atomic.Int64), new(atomic.Int64)
+	m.connections, m.jobs, m.active = new(atomic.Int64), new(atomic.Int64), make(chan struct{}, 1)
 	m.tables[0].Store(newTable(map[string]*route{}, newRoute()))
 	m.tickets.New = func() any { return new(atomic.Uint64) }
 	return m
@@ -47,6 +50,10 @@ func (m *Meter) Take() Sample {
 	}
 	m.reader.Lock()
 	defer m.reader.Unlock()
+	select {
+	case <-m.active:
+	default:
+	}
 	own := m.tables[0].Load()
 	s := Sample{
 		Routes:      own.take(),
@@ -63,6 +70,15 @@ func (m *Meter) Take() Sample {
 	}
 	s.Reached = m.unjudged.take().Begun > 0 || len(s.Routes) > 0
 	return s
+}
+
+// Active returns a channel that is ready once something has been counted since the last Take, so that the caller of
+// Take can sleep while the server is idle.
+func (m *Meter) Active() <-chan struct{} {
+	if m == nil {
+		return nil
+	}
+	return m.active
 }
 
 // edit replaces the Meter's own table by a copy that change has edited.
@@ -171,6 +187,7 @@ func (m *Meter) AddConnections(n int64) {
 func (m *Meter) Drop(p Protocol) {
 	if !m.off() {
 		setBits(&m.dropped, uint32(p))
+		wait.Signal(m.active)
 	}
 }
 
@@ -178,6 +195,7 @@ func (m *Meter) Drop(p Protocol) {
 func (m *Meter) Reach() {
 	if !m.off() {
 		m.unjudged.begun.Add(1)
+		wait.Signal(m.active)
 	}
 }
 

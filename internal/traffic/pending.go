@@ -4,6 +4,8 @@ import (
 	"hash/maphash"
 	"sync/atomic"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
 // A pending request has been counted as begun, on one route of each table.
@@ -22,6 +24,7 @@ func (m *Meter) begin(method, path string) pending {
 			p.routes[i].begun.Add(1)
 		}
 	}
+	wait.Signal(m.active)
 	return p
 }
 
@@ -39,6 +42,7 @@ func (p *pending) end(r, byStatus result, pattern string, latency time.Duration)
 			route.end(r, latency)
 		}
 	}
+	wait.Signal(p.meter.active)
 }
 
 // withdraw undoes begin.

@@ -1,4 +1,4 @@
-// Package wait has a pause that heeds a context, and a timeout that says what it was for.
+// Package wait has helpers to sleep, to time out, and to wake a goroutine.
 package wait
 
 import (
@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// For returns nil once d is over, or the cause of the end of ctx if that comes first.
+// For sleeps for d and returns nil. If ctx is done earlier, it returns the cause at once.
 func For(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -19,7 +19,16 @@ func For(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// Within returns a context that ends after d, with the cause that no answer came.
+// Within returns a context that times out after d, with the cause "no answer within d".
 func Within(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	return context.WithTimeoutCause(ctx, d, fmt.Errorf("no answer within %v", d))
+}
+
+// Signal wakes the goroutine that receives from c, without blocking. With a buffer of one, signals that arrive while
+// that goroutine is busy are merged, and none is lost.
+func Signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
 }

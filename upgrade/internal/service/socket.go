@@ -27,7 +27,7 @@ const socketName = "socket"
 const maxSocket = 103
 
 // socketCheck is how often the server checks that its socket is still there.
-const socketCheck = time.Second
+const socketCheck = 5 * time.Second
 
 // A commandSocket serves the commands of operators at this machine. Trouble with it is
 // logged, and never ends the server.

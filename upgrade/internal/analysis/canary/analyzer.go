@@ -4,11 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/traffic"
+	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
@@ -43,8 +43,9 @@ type Facts struct {
 // An Analyzer measures one process. It is safe for concurrent use.
 type Analyzer struct {
 	c           Config
-	hadRequests atomic.Bool  // since followLeader last looked
-	usage       usageSampler // only Run uses it
+	hadRequests chan struct{} // wakes followLeader
+	observed    chan struct{} // ends sleepWhileIdle
+	usage       usageSampler  // only Run uses it
 
 	mu      sync.Mutex
 	facts   Facts
@@ -57,7 +58,7 @@ type Analyzer struct {
 
 // New returns an Analyzer that has measured nothing yet.
 func New(c Config) *Analyzer {
-	a := &Analyzer{c: c}
+	a := &Analyzer{c: c, hadRequests: make(chan struct{}, 1), observed: make(chan struct{}, 1)}
 	base, found := rule.Decode(c.Started.Ledger.Now().Analysis.Baseline)
 	c.Meter.Watch(traffic.PreviousBinary, base.Watched()) // from the first request on, which may be a stream
 	if found && c.Started.PutBackFrom != "" {
@@ -77,28 +78,51 @@ func (a *Analyzer) Run(ctx context.Context) {
 	if a.c.Cluster != nil {
 		go a.followLeader(ctx)
 	}
-	ticker := time.NewTicker(time.Second)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
+	for last := time.Now(); wait.For(ctx, time.Second-time.Since(last)) == nil; {
+		last = last.Add(time.Since(last).Truncate(time.Second)) // like a ticker, drop the seconds of a freeze
+		s := a.c.Meter.Take()
+		a.addSecond(s)
+		for range a.sleepWhileIdle(ctx, s, last) {
+			last = last.Add(time.Second)
+			a.addSecond(s)
 		}
-		if act := a.tick(); act != nil {
-			act()
-			a.c.Wake()
-		}
-		a.logRoute()
 	}
+}
+
+// sleepWhileIdle saves wake-ups on a server without traffic and without a binary to judge. If s, the sample that was
+// taken at last, is empty, it sleeps until traffic arrives, the control loop runs, or the resource usage has to be
+// read. It returns the number of seconds that it has skipped, all of which were as empty as s.
+func (a *Analyzer) sleepWhileIdle(ctx context.Context, s traffic.Sample, last time.Time) (skipped int) {
+	a.mu.Lock()
+	judging := a.current != nil && a.current.judge != nil || a.facts.Run.Status == tracking.Working
+	a.mu.Unlock()
+	if s.Reached || s.Dropped != 0 || judging || a.c.Started.Baking() || !a.c.Ready() {
+		return 0
+	}
+	untilUsage := rule.ResourceInterval - a.usage.seconds
+	select {
+	case <-time.After(time.Duration(untilUsage)*time.Second - time.Since(last)):
+	case <-a.c.Meter.Active():
+	case <-a.observed:
+	case <-ctx.Done():
+	}
+	return min(int(time.Since(last)/time.Second), untilUsage-1)
+}
+
+// addSecond analyzes one second of traffic, and acts on the result.
+func (a *Analyzer) addSecond(s traffic.Sample) {
+	if act := a.tick(s); act != nil {
+		act()
+		a.c.Wake()
+	}
+	a.logRoute()
 }
 
 // tick takes the next second. If the result has changed, it returns what remains to be done without the lock, which
 // may wait for the disk or the logger.
-func (a *Analyzer) tick() (act func()) {
-	s := a.c.Meter.Take()
+func (a *Analyzer) tick(s traffic.Sample) (act func()) {
 	if len(s.Routes) > 0 {
-		a.hadRequests.Store(true)
+		wait.Signal(a.hadRequests)
 	}
 	resources := a.usage.next(a.c.Usage, s)
 	if a.c.Sampled != nil {
@@ -125,6 +149,7 @@ func (a *Analyzer) Observe(f Facts) {
 	a.setLeads(f.Leads)
 	a.facts = f
 	a.assumeRole(j)
+	wait.Signal(a.observed)
 }
 
 // Result returns the latest result; nil if there is none. The caller must not change it.

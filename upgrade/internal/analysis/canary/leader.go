@@ -53,8 +53,10 @@ func (a *Analyzer) LeaderTraffic() (baseline json.RawMessage, before tracking.Tr
 // followLeader asks who leads while there is traffic, because an idle loop does not notice a change.
 func (a *Analyzer) followLeader(ctx context.Context) {
 	for wait.For(ctx, leaderInterval) == nil {
-		if !a.hadRequests.Swap(false) {
-			continue
+		select {
+		case <-a.hadRequests:
+		case <-ctx.Done():
+			return
 		}
 		asking, cancel := wait.Within(ctx, leaderInterval)
 		members, err := a.c.Cluster.Members(asking)
