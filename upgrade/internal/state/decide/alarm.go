@@ -15,8 +15,8 @@ import (
 // LineAlarmEnded is the type of the line that says why an alarm has ended.
 const LineAlarmEnded = "canary.cleared"
 
-// alarms reports whether the leader or enough members are degraded. In a large fleet, some member nearly always is.
-func (t verdictCount) alarms() bool {
+// warrantsAlarm reports whether the leader or enough members are degraded. In a large fleet, some member nearly always is.
+func (t verdictCount) warrantsAlarm() bool {
 	return t.leader || len(t.degraded) > 0 && 4*len(t.degraded) >= t.judged
 }
 
@@ -28,9 +28,9 @@ func (t verdictCount) alarmText() string {
 	return text
 }
 
-// followAnalysis returns the swap that brings the evidence and the alarm of the run up to date, also after its end.
+// updateAnalysis returns the swap that brings the evidence and the alarm of the run up to date, also after its end.
 // The step is zero if nothing has changed.
-func (v View) followAnalysis() Step {
+func (v View) updateAnalysis() Step {
 	if v.Run.Kind == tracking.KindRollback || v.Run.Started.IsZero() || !v.Leads() {
 		return Step{}
 	}
@@ -39,7 +39,7 @@ func (v View) followAnalysis() Step {
 	if was.Evidence != nil {
 		latest = v.analysisOf(was.Evidence.Member)
 	}
-	raises, ends := was.Alarm == "" && t.alarms(), v.whyAlarmEnds(t)
+	raises, ends := was.Alarm == "" && t.warrantsAlarm(), v.whyAlarmEnds(t)
 	next := was
 	if raises { // the resume of a run does not overrule an alarm after its end
 		next.Degraded, next.Held = nil, was.Held && v.Run.Status == tracking.Working
@@ -50,11 +50,11 @@ func (v View) followAnalysis() Step {
 		}
 	}
 	switch {
-	case raises, t.first != nil && moreTelling(t.first, was.Evidence):
-		next.Evidence = summary(t.first)
+	case raises, t.first != nil && betterEvidence(t.first, was.Evidence):
+		next.Evidence = withoutSeries(t.first)
 	case latest != nil && supersedes(latest.Verdict, was.Evidence.Verdict) &&
 		(was.Alarm == "" || ends != "" || latest.Verdict == tracking.VerdictFailed):
-		next.Evidence = summary(latest)
+		next.Evidence = withoutSeries(latest)
 	case ends == "" && len(next.Degraded) == len(was.Degraded):
 		return Step{}
 	}
@@ -67,13 +67,13 @@ func (v View) followAnalysis() Step {
 	case ends != "":
 		next.Alarm, next.AlarmAt, next.Degraded, next.Held = "", time.Time{}, nil, was.Held && r.Wish != tracking.Pause
 		r.Add(v.Now, "", LineAlarmEnded, alarmEnded+ends)
-		if v.held() {
+		if v.pausedForAlarm() {
 			r.Wish, r.PausedBy, r.PausedAt = tracking.Go, "", time.Time{}
 			r.Add(v.Now, "", "run.resumed", "resumed"+By(ByAnalysis))
 		}
 	}
 	r.Analysis = next
-	return commit(r)
+	return writeRun(r)
 }
 
 const alarmEnded = "the alarm of the canary analysis has ended: "
@@ -83,7 +83,7 @@ const alarmEnded = "the alarm of the canary analysis has ended: "
 // leader ends only when a member has passed as the leader.
 func (v View) whyAlarmEnds(t verdictCount) string {
 	a, over := v.Run.Analyzed(), v.Run.Status != tracking.Working
-	if a.Alarm == "" || t.alarms() || a.Evidence == nil {
+	if a.Alarm == "" || t.warrantsAlarm() || a.Evidence == nil {
 		return ""
 	}
 	degraded := a.Degraded
@@ -102,11 +102,11 @@ func (v View) whyAlarmEnds(t verdictCount) string {
 	switch {
 	case !v.Run.Committed.IsZero():
 		return version + " was committed"
-	case over && v.overruled():
+	case over && v.alarmOverruled():
 		return "an operator has overruled it"
 	case over && !v.inUse(version):
 		return "no member runs " + version + " any more"
-	case t.alarms(), unknown:
+	case t.warrantsAlarm(), unknown:
 		return ""
 	}
 	return version + " has recovered"
@@ -115,7 +115,7 @@ func (v View) whyAlarmEnds(t verdictCount) string {
 // inUse reports whether a member runs version, or new members of a fleet would install it.
 func (v View) inUse(version string) bool {
 	return v.Fleet && v.Run.Fleet.Target.Version == version || slices.ContainsFunc(v.Members, func(m cluster.Member) bool {
-		return v.runs(string(m.ID)) == version
+		return v.runningVersion(string(m.ID)) == version
 	})
 }
 
@@ -152,19 +152,19 @@ func supersedes(verdict, old string) bool {
 		(verdict != tracking.VerdictNotJudged || old != tracking.VerdictPassed)
 }
 
-// held reports whether the run is paused for an alarm, and by nobody else.
-func (v View) held() bool {
+// pausedForAlarm reports whether the run is paused for an alarm, and by nobody else.
+func (v View) pausedForAlarm() bool {
 	return v.Run.Status == tracking.Working && v.Run.Wish == tracking.Pause && v.Run.PausedBy == ByAnalysis
 }
 
 // alarmHolds reports whether no further member may restart. A fleet is not held after NoWayBack, because the members
 // that are due would stay out of service.
 func (v View) alarmHolds() bool {
-	return v.Run.Analyzed().Alarm != "" && !v.overruled() && !v.tooOld(v.Run.From)
+	return v.Run.Analyzed().Alarm != "" && !v.alarmOverruled() && !v.tooOld(v.Run.From)
 }
 
-// overruled reports whether an operator has resumed the run in spite of an alarm. Cancelling a held run does not count.
-func (v View) overruled() bool { return v.Run.Analyzed().Held && v.Run.PausedBy != ByAnalysis }
+// alarmOverruled reports whether an operator has resumed the run in spite of an alarm. Cancelling a held run does not count.
+func (v View) alarmOverruled() bool { return v.Run.Analyzed().Held && v.Run.PausedBy != ByAnalysis }
 
 // holdForAlarm pauses the run in place of the next grant; the step is zero if that may go ahead.
 func (v View) holdForAlarm() Step {
@@ -175,7 +175,7 @@ func (v View) holdForAlarm() Step {
 	a.Held = true
 	r.Analysis, r.Wish, r.PausedBy, r.PausedAt = a, tracking.Pause, ByAnalysis, v.Now
 	r.Add(v.Now, "", "run.paused", "paused"+By(ByAnalysis)+": "+a.Alarm)
-	return commit(r)
+	return writeRun(r)
 }
 
 // CheckAlarm returns a warning if the run has an alarm.

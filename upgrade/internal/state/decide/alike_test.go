@@ -46,7 +46,7 @@ func TestMinAvailable(t *testing.T) {
 		}
 		// While the other one is down nobody restarts, whatever is enough.
 		v.Members[0].Healthy, v.Self = false, "m2"
-		if v.gateA("m2") == nil {
+		if v.admissionGate("m2") == nil {
 			t.Errorf("%+v: m2 gets a turn while m1 is down", c)
 		}
 	}

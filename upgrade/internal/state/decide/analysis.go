@@ -52,10 +52,10 @@ func (v View) ReportAnalysis(r *tracking.Report) {
 	case own == nil || own.Run != v.Run.Chain():
 		r.Analysis, r.AnalysisOf = nil, ""
 	case v.Local.OnTrial, own.Verdict == tracking.VerdictDegraded, own.Verdict == tracking.VerdictFailed,
-		moreTelling(own, shown), shown.Member == v.Self:
+		betterEvidence(own, shown), shown.Member == v.Self:
 		r.Analysis, r.AnalysisOf = own, v.Boot
 	default:
-		r.Analysis, r.AnalysisOf = summary(own), v.Boot
+		r.Analysis, r.AnalysisOf = withoutSeries(own), v.Boot
 	}
 }
 
@@ -94,20 +94,20 @@ func (v View) countVerdicts() (t verdictCount) {
 		case a.Verdict == tracking.VerdictPassed:
 			t.judged++
 		}
-		if moreTelling(a, t.first) && v.LastWord(id) != nil {
+		if betterEvidence(a, t.first) && v.LastWord(id) != nil {
 			t.first = a
 		}
 	}
 	return t
 }
 
-// moreTelling reports whether a is better evidence than that of another member, which may be nil.
-func moreTelling(a, other *tracking.Analysis) bool {
+// betterEvidence reports whether a is better evidence than that of another member, which may be nil.
+func betterEvidence(a, other *tracking.Analysis) bool {
 	return other == nil || other.Verdict == tracking.VerdictNotJudged && a.Verdict == tracking.VerdictPassed
 }
 
-// summary returns a without its series, for the run.
-func summary(a *tracking.Analysis) *tracking.Analysis {
+// withoutSeries returns a without its series, for the run.
+func withoutSeries(a *tracking.Analysis) *tracking.Analysis {
 	s := *a
 	s.Before.Series, s.After.Series = nil, nil
 	return &s
@@ -144,7 +144,7 @@ func (v View) nextCanary(due []string) (ordered []string, extends bool) {
 		v.Run.Analyzed().Evidence == nil || v.judgedByClients() {
 		return due, false
 	}
-	i := slices.IndexFunc(due, func(id string) bool { return v.checked(id).Traffic && !v.isLeader(id) })
+	i := slices.IndexFunc(due, func(id string) bool { return v.checkResult(id).Traffic && !v.isLeader(id) })
 	if i < 0 {
 		return due, false
 	}
@@ -155,7 +155,7 @@ func (v View) nextCanary(due []string) (ordered []string, extends bool) {
 func (v View) noteVerdict(r *tracking.Run) {
 	if own := v.Local.Analysis; own != nil && own.Verdict == tracking.VerdictFailed && own.Run == r.Chain() {
 		r.Analysis = r.Analyzed()
-		r.Analysis.Evidence, r.Turn(v.Self).Verdict = summary(own), own.Verdict
+		r.Analysis.Evidence, r.Turn(v.Self).Verdict = withoutSeries(own), own.Verdict
 	}
 }
 
@@ -191,8 +191,8 @@ func (v View) deferredLast(due []string) []string {
 	return due
 }
 
-// prolonged is the wait for a trial that canary analysis keeps going.
-func prolonged(t tracking.Turn, e *tracking.Rejoin) *tracking.Waiting {
+// analysisWait is the wait for a trial that canary analysis keeps going.
+func analysisWait(t tracking.Turn, e *tracking.Rejoin) *tracking.Waiting {
 	return &tracking.Waiting{
 		Gate: "C", Reason: reasons.Soaking, Member: t.Member,
 		Message: t.Member + " is healthy; canary analysis is comparing it with the previous binary",
@@ -207,7 +207,7 @@ func (v View) StatusAnalysis() *api.StatusAnalysis {
 		return nil
 	}
 	a, t := v.Run.Analyzed(), v.countVerdicts()
-	if a.Alarm != "" && t.alarms() { // the run has the figures of its beginning
+	if a.Alarm != "" && t.warrantsAlarm() { // the run has the figures of its beginning
 		a.Alarm = t.alarmText()
 	}
 	evidence := a.Evidence
@@ -230,7 +230,7 @@ func (v View) StatusAnalysis() *api.StatusAnalysis {
 		return nil
 	}
 	return &api.StatusAnalysis{
-		Evidence: *evidence, Alarm: a.Alarm, Held: v.held(), Degraded: t.degraded[:min(len(t.degraded), maxListed)],
+		Evidence: *evidence, Alarm: a.Alarm, Held: v.pausedForAlarm(), Degraded: t.degraded[:min(len(t.degraded), maxListed)],
 		Deferred: slices.DeleteFunc(slices.Clone(a.Deferred), func(id string) bool {
 			return v.Run.Status != tracking.Working || v.Finished(id) || v.failure(id) != nil
 		}),

@@ -47,15 +47,15 @@ func (v View) busyWait(id string) *tracking.Waiting {
 	}
 }
 
-// putOff is the step of a busy member in its turn t. It gives the turn back, so that others go first. A released
+// postponeTurn is the step of a busy member in its turn t. It gives the turn back, so that others go first. A released
 // leader would grant it again at once, so the member then keeps the turn, and adds the wait to its time.
-func (v View) putOff(t tracking.Turn) Step {
+func (v View) postponeTurn(t tracking.Turn) Step {
 	b, w := v.Local.Busy, v.busyWait(v.Self)
 	if t.Yields || w == nil {
 		return v.dropTurn(v.Self, LineBusy,
 			fmt.Sprintf("puts off its turn, until %s at the latest: %s", b.Until.Format(time.RFC3339), b.Reason))
 	}
-	s := v.waiting(w)
+	s := v.recordWait(w)
 	if s.Do == ActSwap && t.Budget > 0 {
 		s.Run.Turn(v.Self).Budget = v.Run.Rules.MemberTimeout + b.Limit
 	}

@@ -12,8 +12,8 @@ import (
 // that the next coordinator knows it.
 const budgetRewrite = time.Minute
 
-// notBackAfter is how long a member may be away before the record says so.
-const notBackAfter = 3 * time.Second
+// unreachableAfter is how long a member may be away before the record says so.
+const unreachableAfter = 3 * time.Second
 
 // Coordinate decides what the leader does. Only it grants, answers, accepts and
 // ends; whoever leads may do so, from the record alone.
@@ -26,13 +26,13 @@ func (v View) Coordinate() Step {
 	case tracking.Failed:
 		switch {
 		case v.Run.GoesBack():
-			return v.goBack()
+			return v.startQueuedRollback()
 		case v.Run.Wish == tracking.Cancel:
 			return v.Tombstone(v.Run.CancelledBy) // the last thing that a cancellation wants
 		}
-		return v.followAnalysis()
+		return v.updateAnalysis()
 	default:
-		return v.followAnalysis()
+		return v.updateAnalysis()
 	}
 	if v.Run.Boot != v.Boot {
 		r := v.Draft()
@@ -41,28 +41,28 @@ func (v View) Coordinate() Step {
 		}
 		r.Leader, r.Boot = v.Self, v.Boot
 		v.carryLeaderTrial(&r)
-		return commit(r)
+		return writeRun(r)
 	}
 	if v.Run.Status == tracking.Staging {
-		return v.staging()
+		return v.coordinateStaging()
 	}
 	if v.Plan.Run == "" {
 		return Step{Do: ActFreeze}
 	}
-	if s := v.followAnalysis(); s.Do != ActNothing {
+	if s := v.updateAnalysis(); s.Do != ActNothing {
 		return s
 	}
 	if s := v.resumeMigrated(); s.Do != ActNothing {
 		return s
 	}
-	v.census = &outage{}
-	if s := v.membership(); s.Do != ActNothing {
+	v.outageCache = &outage{}
+	if s := v.trackMembership(); s.Do != ActNothing {
 		return s
 	}
 	if s := v.noteLateFailure(); s.Do != ActNothing {
 		return s
 	}
-	if s := v.eachTurn(View.turnOf); s.Do != ActNothing {
+	if s := v.eachTurn(View.coordinateTurn); s.Do != ActNothing {
 		return s
 	}
 	if v.Run.Wish == tracking.Cancel && len(v.Run.Turns) == 0 {
@@ -78,12 +78,12 @@ func (v View) Coordinate() Step {
 	if v.Run.Restart.InProgress() { // a released binary has started this run while a member restarts
 		return Step{}
 	}
-	if v.Run.Wish == tracking.Go && v.Run.Fleet.Halted == "" && (len(v.Run.Turns) == 0 || v.room() > 0) {
+	if v.Run.Wish == tracking.Go && v.Run.Fleet.Halted == "" && (len(v.Run.Turns) == 0 || v.waveCapacity() > 0) {
 		if s := v.grant(); s.Do != ActNothing || len(v.Run.Turns) == 0 {
 			return s
 		}
 	}
-	return Step{Wait: v.look()}
+	return Step{Wait: v.nextTurnDeadline()}
 }
 
 // maxLinesPerSwap ends a swap that has many steps before its first lines would drop out of the transcript, unlogged.
@@ -103,55 +103,55 @@ func (v View) eachTurn(judge func(View, tracking.Turn) Step) (all Step) {
 	return all
 }
 
-// backWithin is how long the coordinator waits for a member that came back with the
+// reasonGrace is how long the coordinator waits for a member that came back with the
 // wrong program to report why. Without it the run would fail with a less useful
 // reason.
-const backWithin = 3 * time.Second
+const reasonGrace = 3 * time.Second
 
-// justBack is how long the coordinator waits for the member of t, 0 if not at all.
-func (v View) justBack(t tracking.Turn) time.Duration {
+// reasonGraceLeft is how long the coordinator waits for the member of t, 0 if not at all.
+func (v View) reasonGraceLeft(t tracking.Turn) time.Duration {
 	since, back := v.Local.Back[t.Member]
 	if !back {
 		return 0
 	}
-	return max(0, backWithin-since)
+	return max(0, reasonGrace-since)
 }
 
-// missing says that the member of t does not answer in the middle of its turn;
+// unreachableWait says that the member of t does not answer in the middle of its turn;
 // nil if it does, or has been away for a moment only, as while it restarts, or
 // if the grant can be taken back.
-func (v View) missing(t tracking.Turn) *tracking.Waiting {
-	if t.State == tracking.Granted || v.evidence(t) || v.asks(t) || v.stopping(t) || !v.silent(t) {
+func (v View) unreachableWait(t tracking.Turn) *tracking.Waiting {
+	if t.State == tracking.Granted || v.hasRejoinReport(t) || v.recentlyRequested(t) || v.stopping(t) || !v.unreachableInTurn(t) {
 		return nil
 	}
 	return &tracking.Waiting{
 		Reason: reasons.NotBackYet, Member: t.Member,
-		Message: fmt.Sprintf("%s is %s, and does not answer", t.Member, doing(t.State)),
+		Message: fmt.Sprintf("%s is %s, and does not answer", t.Member, describeState(t.State)),
 		Do:      "look at the log of " + t.Member,
 	}
 }
 
-// silent reports whether the member of t has not answered for more than a moment. One that has stalled may fail its
+// unreachableInTurn reports whether the member of t has not answered for more than a moment. One that has stalled may fail its
 // health probes, and still take its turn.
-func (v View) silent(t tracking.Turn) bool {
-	return !v.Healthy(t.Member) && v.Local.Stands[t.Member] > notBackAfter && (!v.stalled(t.Member) || restarts(t))
+func (v View) unreachableInTurn(t tracking.Turn) bool {
+	return !v.Healthy(t.Member) && v.Local.Stands[t.Member] > unreachableAfter && (!v.stalled(t.Member) || isRestarting(t))
 }
 
-// asks reports whether the member of t has asked for its restart a moment ago: it
+// recentlyRequested reports whether the member of t has asked for its restart a moment ago: it
 // was heard of then. That it answers nobody may be its own doing, where members ask
 // each other on the port that Drain closes.
-func (v View) asks(t tracking.Turn) bool {
+func (v View) recentlyRequested(t tracking.Turn) bool {
 	return t.State == tracking.Prepared && t.Asked != "" && t.Asked != t.Answer && v.Local.Questions[t.Member] < v.Plan.Rules.RestartLease
 }
 
-// mayStillLeave reports whether the member of t may hold a permission to restart
+// mayStillRestart reports whether the member of t may hold a permission to restart
 // that is still fresh.
-func (v View) mayStillLeave(t tracking.Turn) bool {
+func (v View) mayStillRestart(t tracking.Turn) bool {
 	return t.State == tracking.Restarting && v.Local.Stands[t.Member] < v.Plan.Rules.RestartLease
 }
 
-// look is when the coordinator has to look again at the turn in flight.
-func (v View) look() time.Duration {
+// nextTurnDeadline is when the coordinator has to nextTurnDeadline again at the turn in flight.
+func (v View) nextTurnDeadline() time.Duration {
 	var d time.Duration
 	for _, t := range v.Run.Turns {
 		spent := v.Local.Spent[t.Member]
@@ -165,8 +165,8 @@ func (v View) look() time.Duration {
 	return d
 }
 
-// staging waits until every member holds the release.
-func (v View) staging() Step {
+// coordinateStaging waits until every member holds the release.
+func (v View) coordinateStaging() Step {
 	for _, m := range v.Participants() {
 		r := v.Reports[string(m.ID)]
 		if l := r.Lacks; l != nil && l.Run == v.Run.ID && l.Refused && !v.Fleet {
@@ -184,10 +184,10 @@ func (v View) staging() Step {
 	}
 	onlyCopy := holding == 1 && v.Local.Unshared
 	switch from := v.Uploader(); {
-	case onlyCopy && v.Local.Waits[""] < sharePatience:
+	case onlyCopy && v.Local.Waits[""] < sharedStoreTimeout:
 		return Step{}
 	case holding == len(v.Participants()), v.Fleet && v.stagedInFleet():
-	case holding == 0 && v.lostAt(from) && (!v.Fleet || v.Local.Waits[""] >= Patience): // a fleet may have its copy
+	case holding == 0 && v.uploaderLostArchive(from) && (!v.Fleet || v.Local.Waits[""] >= Patience): // a fleet may have its copy
 		return v.FailRun(v.Draft(), from, reasons.ArchiveLost,
 			"no member has the archive any more: "+from+", which received it, has lost it or left the cluster")
 	default:
@@ -195,10 +195,10 @@ func (v View) staging() Step {
 	}
 	r := v.Draft()
 	r.Status, r.Phase, r.Staged = tracking.Staged, "", v.Now
-	on := counted(names(v.Members))
+	on := namesOrCount(memberIDs(v.Members))
 	if v.Fleet {
-		on = counted(those(v.Members, func(id string) bool { return v.Holds(v.Reports[id]) }))
-		if lacking := those(v.Members, func(id string) bool { return !v.Holds(v.Reports[id]) }); len(lacking) > 0 {
+		on = namesOrCount(memberIDsWhere(v.Members, func(id string) bool { return v.Holds(v.Reports[id]) }))
+		if lacking := memberIDsWhere(v.Members, func(id string) bool { return !v.Holds(v.Reports[id]) }); len(lacking) > 0 {
 			on += ", not yet on " + list(lacking, " ")
 		}
 		if onlyCopy {
@@ -206,7 +206,7 @@ func (v View) staging() Step {
 		}
 	}
 	r.Add(v.Now, "", "run.staged", fmt.Sprintf("staged %s on %s; %s", Title(r.Archive), on, signedBy(r.Archive)))
-	return commit(r)
+	return writeRun(r)
 }
 
 // Uploader is the member that took the archive in, "" if that is not known.
@@ -219,46 +219,46 @@ func (v View) Uploader() string {
 	return ""
 }
 
-// lostAt reports whether the member that took the archive in cannot give it to
+// uploaderLostArchive reports whether the member that took the archive in cannot give it to
 // anybody any more.
-func (v View) lostAt(uploader string) bool {
+func (v View) uploaderLostArchive(uploader string) bool {
 	_, found := v.MemberOf(uploader)
 	l := v.Reports[uploader].Lacks
 	return uploader != "" && (!found || l != nil && l.Run == v.Run.ID)
 }
 
-// turnOf judges one turn in flight.
-func (v View) turnOf(t tracking.Turn) Step {
+// coordinateTurn judges one turn in flight.
+func (v View) coordinateTurn(t tracking.Turn) Step {
 	spent := v.Local.Spent[t.Member]
 	switch {
-	case t.State == tracking.TurnFailed && !v.Healthy(t.Member) && v.justBack(t) > 0:
-		return Step{Wait: v.justBack(t)}
+	case t.State == tracking.TurnFailed && !v.Healthy(t.Member) && v.reasonGraceLeft(t) > 0:
+		return Step{Wait: v.reasonGraceLeft(t)}
 	case t.State == tracking.TurnFailed:
-		return v.turnFailed(t, t.Reason, t.Member+" "+t.Text)
-	case !restarts(t) && t.State != tracking.Accepted && v.doomed():
+		return v.handleFailedTurn(t, t.Reason, t.Member+" "+t.Text)
+	case !isRestarting(t) && t.State != tracking.Accepted && v.hasFatalFailure():
 		return v.dropTurn(t.Member, "member.revoked", "turn revoked: another member has failed")
-	case !restarts(t) && t.State != tracking.Accepted && v.alarmHolds(): // a turn has a timeout, and a hold has none
+	case !isRestarting(t) && t.State != tracking.Accepted && v.alarmHolds(): // a turn has a timeout, and a hold has none
 		return v.dropTurn(t.Member, "member.revoked", "turn revoked: canary analysis has raised the alarm")
-	case t.Budget <= spent && v.mayStillLeave(t):
+	case t.Budget <= spent && v.mayStillRestart(t):
 		// Whoever is told that the run has failed must not restart after it.
 		return Step{Wait: v.Plan.Rules.RestartLease}
-	case t.Budget <= spent && v.justBack(t) > 0:
-		return Step{Wait: v.justBack(t)}
+	case t.Budget <= spent && v.reasonGraceLeft(t) > 0:
+		return Step{Wait: v.reasonGraceLeft(t)}
 	case t.Budget == 0: // by EndTurns
-		return v.turnFailed(t, reasons.MemberTimeout,
-			fmt.Sprintf("%s was %s when it was excluded", t.Member, doing(t.State)))
+		return v.handleFailedTurn(t, reasons.MemberTimeout,
+			fmt.Sprintf("%s was %s when it was excluded", t.Member, describeState(t.State)))
 	case t.Budget <= spent:
-		return v.turnFailed(t, reasons.MemberTimeout,
-			fmt.Sprintf("%s was %s when its timeout of %v expired%s", t.Member, doing(t.State),
-				v.Plan.Rules.MemberTimeout, because(v.waitOf(t.Member))))
+		return v.handleFailedTurn(t, reasons.MemberTimeout,
+			fmt.Sprintf("%s was %s when its timeout of %v expired%s", t.Member, describeState(t.State),
+				v.Plan.Rules.MemberTimeout, waitSuffix(v.waitOf(t.Member))))
 	case spent >= budgetRewrite:
 		r := v.Draft()
 		r.Waiting = v.Run.Waiting
 		r.Turn(t.Member).Budget -= spent
-		return commit(r)
+		return writeRun(r)
 	}
-	if w := v.missing(t); w != nil {
-		return v.waiting(w)
+	if w := v.unreachableWait(t); w != nil {
+		return v.recordWait(w)
 	}
 	if v.AwaitsLeader(t) {
 		if s, ok := v.judgeLeader(t); ok {
@@ -270,35 +270,35 @@ func (v View) turnOf(t tracking.Turn) Step {
 		if v.Run.Wish == tracking.Cancel {
 			return v.dropTurn(t.Member, "member.revoked", "turn revoked")
 		}
-		if v.silent(t) { // it has begun nothing, and can be given up without its turn
+		if v.unreachableInTurn(t) { // it has begun nothing, and can be given up without its turn
 			return v.dropTurn(t.Member, "member.revoked", "turn revoked: it does not answer")
 		}
 	case tracking.Prepared:
 		if t.Asked != "" && t.Asked != t.Answer {
-			return v.gateB(t)
+			return v.preRestartGate(t)
 		}
 	case tracking.Rejoining:
-		if e := v.Reports[t.Member].Rejoin; v.Run.Wish == tracking.Cancel && v.evidence(t) && e.Trouble != "" {
+		if e := v.Reports[t.Member].Rejoin; v.Run.Wish == tracking.Cancel && v.hasRejoinReport(t) && e.Trouble != "" {
 			// Nothing is gained by waiting for what may never get well.
 			return v.dropTurn(t.Member, "member.abandoned", fmt.Sprintf("runs %s, and %s; no longer waited for", v.TargetVersion(t.Member), e.Trouble))
 		}
-		analyzing := v.evidence(t) && !v.Reports[t.Member].Rejoin.AnalyzedUntil.IsZero()
+		analyzing := v.hasRejoinReport(t) && !v.Reports[t.Member].Rejoin.AnalyzedUntil.IsZero()
 		if v.Run.Wish == tracking.Cancel && !v.Run.GoesBack() && analyzing {
 			return v.dropTurn(t.Member, "member.abandoned",
 				"runs "+v.TargetVersion(t.Member)+"; its canary analysis is no longer waited for")
 		}
-		if v.Run.GoesBack() && v.evidence(t) {
+		if v.Run.GoesBack() && v.hasRejoinReport(t) {
 			return v.dropTurn(t.Member, "member.abandoned", "runs "+v.TargetVersion(t.Member)+"; not waited for, because all members are rolling back")
 		}
-		return v.gateC(t)
+		return v.healthGate(t)
 	case tracking.Accepted:
 		w := v.LastWord(t.Member)
 		if w == nil || w.Attempt != t.Attempt {
 			return Step{}
 		}
-		text := fmt.Sprintf("%s in %s", w.Version, seconds(w.Took))
+		text := fmt.Sprintf("%s in %s", w.Version, formatDuration(w.Took))
 		if w.Away > 0 {
-			text += ", not reachable for " + seconds(w.Away)
+			text += ", not reachable for " + formatDuration(w.Away)
 		}
 		return v.dropTurn(t.Member, "member.done", text)
 	}
@@ -328,14 +328,14 @@ func By(who string) string {
 	return " by " + who
 }
 
-func because(w *tracking.Waiting) string {
+func waitSuffix(w *tracking.Waiting) string {
 	if w == nil {
 		return ""
 	}
 	return "; it waited because " + w.Message
 }
 
-func seconds(d time.Duration) string {
+func formatDuration(d time.Duration) string {
 	if d < time.Second {
 		return d.Round(time.Millisecond).String()
 	}

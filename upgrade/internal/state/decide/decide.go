@@ -34,7 +34,7 @@ type View struct {
 	AsPlanned bool               // PlannedMembers, where that is known already
 	Codec     *tracking.RunCodec // that has decoded run; nil if none did
 
-	census *outage // of this step of the coordinator, once it was taken
+	outageCache *outage // of this step of the coordinator, once it was taken
 }
 
 // Local is what only this process knows. Limits are held against the durations in it,
@@ -154,7 +154,7 @@ type Step struct {
 	Wait time.Duration // look again after that, even if nothing changed; 0: no need. ActUndrain: ask again after that
 }
 
-func commit(r tracking.Run) Step { return Step{Do: ActSwap, Run: r} }
+func writeRun(r tracking.Run) Step { return Step{Do: ActSwap, Run: r} }
 
 // Next is the state machine. It reads no clock and does no I/O: the same view
 // gives the same step. The member's own part comes first, so that nothing that
@@ -177,9 +177,9 @@ func Next(v View) Step {
 
 // nextInRun is Next without the steps of a rolling restart.
 func (v View) nextInRun() Step {
-	next := v.next
+	next := v.nextByRole
 	if v.Fleet {
-		next = func() Step { return v.inFleet(v.next) }
+		next = func() Step { return v.nextInFleet(v.nextByRole) }
 	}
 	t := v.Local.Trial
 	if t == nil {
@@ -190,13 +190,13 @@ func (v View) nextInRun() Step {
 		s = next()
 	}
 	if s.Do == ActNothing {
-		s.Wait = Soonest(s.Wait, v.healthyPace())
+		s.Wait = Soonest(s.Wait, v.healthPollInterval())
 	}
 	return s
 }
 
-// next is nextInRun, but for the end of a trial without a turn.
-func (v View) next() Step {
+// nextByRole is nextInRun, but for the end of a trial without a turn.
+func (v View) nextByRole() Step {
 	_, member := v.MemberOf(v.Self)
 	if member && v.restored() {
 		return v.endRestored()
@@ -209,38 +209,38 @@ func (v View) next() Step {
 	if v.Run.Status == tracking.None {
 		switch {
 		case member && v.Run.GoesBack():
-			return v.goBack() // who coordinated did not know that
+			return v.startQueuedRollback() // who coordinated did not know that
 		case v.Local.NeedsCleanup:
 			return Step{Do: ActCleanUp}
 		case v.Local.StaleBlobs:
 			return Step{Do: ActSweep}
-		case v.givesUp():
+		case v.mustFinalize():
 			return Step{Do: ActForget}
 		}
-		return v.followAnalysis()
+		return v.updateAnalysis()
 	}
 	if !member {
 		// Not a member yet, or no more: it has no say and no part.
 		if v.Local.NeedsCleanup {
 			return Step{Do: ActCleanUp}
 		}
-		return Step{Wait: v.pace()}
+		return Step{Wait: v.pollInterval()}
 	}
-	s := v.member()
+	s := v.memberStep()
 	if s.Do == ActNothing && (s.Wait == 0 || v.Leads()) {
 		c := v.Coordinate()
 		c.Wait = Soonest(s.Wait, c.Wait)
 		s = c
 	}
 	if s.Do == ActNothing {
-		s.Wait = Soonest(s.Wait, v.pace())
+		s.Wait = Soonest(s.Wait, v.pollInterval())
 	}
 	return s
 }
 
-// pace is how often to look at what no change of the record announces: who leads
+// pollInterval is how often to look at what no change of the record announces: who leads
 // and who is well. It is slower in large clusters, where that costs more.
-func (v View) pace() time.Duration {
+func (v View) pollInterval() time.Duration {
 	r := v.Run
 	goesOn := r.Status == tracking.Staging || r.Status == tracking.Working ||
 		r.Status == tracking.Failed && (r.GoesBack() || r.Wish == tracking.Cancel) // the leader begins the rollback, or removes the run
@@ -259,8 +259,8 @@ func (v View) pace() time.Duration {
 	return max(500*time.Millisecond, time.Duration(len(v.Members))*50*time.Millisecond)
 }
 
-// healthyPace is how often a member that is well looks whether it still is.
-func (v View) healthyPace() time.Duration {
+// healthPollInterval is how often a member that is well looks whether it still is.
+func (v View) healthPollInterval() time.Duration {
 	if len(v.Members) > LargeCluster {
 		return time.Second
 	}
@@ -297,11 +297,11 @@ func (v View) Addr(member string) string {
 // and lines of the transcript are nothing: who wrote them for their own sake would
 // do so again at the next look, and never stop.
 func (v View) Changes(r tracking.Run) bool {
-	return !reflect.DeepEqual(bare(v.Run), bare(r))
+	return !reflect.DeepEqual(essentials(v.Run), essentials(r))
 }
 
-// bare is r without what decides nothing.
-func bare(r tracking.Run) tracking.Run {
+// essentials is r without what decides nothing.
+func essentials(r tracking.Run) tracking.Run {
 	r.Format, r.Rev, r.Lines, r.Log, r.LastMember, r.LastAddr, r.LastState = 0, 0, 0, nil, "", "", ""
 	turns := r.Turns
 	r.Turns, r.Fleet.Trail = nil, nil
@@ -332,7 +332,7 @@ func (v View) TurnStep(member string, state tracking.State, text string, edit fu
 	}
 	r.LastMember, r.LastAddr, r.LastState = member, t.Addr, text
 	r.Add(v.Now, member, "member."+string(state), text)
-	return commit(r)
+	return writeRun(r)
 }
 
 // dropTurn returns the swap that ends the turn of member with a line.
@@ -341,7 +341,7 @@ func (v View) dropTurn(member, typ, text string) Step {
 	r.Turns = slices.DeleteFunc(r.Turns, func(t tracking.Turn) bool { return t.Member == member })
 	r.LastState = text
 	r.Add(v.Now, member, typ, text)
-	return commit(r)
+	return writeRun(r)
 }
 
 // FailTurn gives up the turn of the local member.
@@ -351,14 +351,14 @@ func (v View) FailTurn(t tracking.Turn, reason, text string) Step {
 
 // FailRun ends the run.
 func (v View) FailRun(r tracking.Run, member, reason, text string) Step {
-	next, trials := v.nextAfter(member, reason), v.stillOnTrial()
+	next, trials := v.remedyFor(member, reason), v.stillOnTrial()
 	if r.Wish == tracking.Cancel && reason != reasons.Cancelled { // its archive is removed at once
 		text, next = "cancelled"+By(r.CancelledBy)+"; "+text, ""
 	}
-	others := v.otherFailures(&r, member) + v.undoFailedLeader(&r)
+	others := v.noteOtherFailures(&r, member) + v.undoFailedLeader(&r)
 	r.Status, r.Phase, r.Reason, r.FailedMember, r.Ended = tracking.Failed, "", reason, member, v.Now
 	r.Turns, r.Waiting, r.Wave.Next = nil, nil, nil
-	r.FinalState = fmt.Sprintf("%s%s%s. Now: %s.", text, others, trials, v.versions())
+	r.FinalState = fmt.Sprintf("%s%s%s. Now: %s.", text, others, trials, v.describeVersions())
 	if r.Wish != tracking.Cancel && reason != reasons.Cancelled {
 		r.FinalState = "failed: " + r.FinalState
 	}
@@ -367,29 +367,29 @@ func (v View) FailRun(r tracking.Run, member, reason, text string) Step {
 	}
 	r.LastState = text
 	r.Add(v.Now, member, "run.failed", r.FinalState)
-	return commit(r)
+	return writeRun(r)
 }
 
-func (v View) versionOf(id string) string {
+func (v View) describeVersion(id string) string {
 	r := v.Reports[id]
 	switch {
 	case id == v.Self:
 		return v.Local.Version
 	case r.Version == "":
 		return "?"
-	case v.saidPutBack(id):
+	case v.reportPredatesRollback(id):
 		return cmp.Or(v.Run.Turn(id).From, r.Previous, "?") // more than one may be kept
 	case !v.Healthy(id):
 		return r.Version + " (last known; it does not answer)"
-	case r.HoldsFor != v.Run.ID && v.LastWord(id) == nil && v.checked(id) == nil && !v.FetchesByWave():
+	case r.HoldsFor != v.Run.ID && v.LastWord(id) == nil && v.checkResult(id) == nil && !v.FetchesByWave():
 		return r.Version + " (last known)"
 	}
 	return r.Version
 }
 
-// saidPutBack reports whether member has put its program back by the word of its
+// reportPredatesRollback reports whether member has put its program back by the word of its
 // turn, and its report is still that of the program which is gone.
-func (v View) saidPutBack(member string) bool {
+func (v View) reportPredatesRollback(member string) bool {
 	t := v.Run.Turn(member)
 	return t != nil && t.State == tracking.TurnFailed && t.Reason == reasons.PutBack &&
 		v.Reports[member].Program == t.Digest
@@ -404,8 +404,8 @@ func (v View) LastWord(member string) *tracking.LastWord {
 	return w
 }
 
-// checked returns what member found before anybody was touched.
-func (v View) checked(member string) *tracking.Checked {
+// checkResult returns what member found before anybody was touched.
+func (v View) checkResult(member string) *tracking.Checked {
 	c := v.Reports[member].Checked
 	if c == nil || c.Run != v.Run.ID {
 		return nil

@@ -216,11 +216,11 @@ func TestDecide(t *testing.T) {
 		"one left with a grant": {func(v *View) { v.turnOf2(tracking.Granted, nil); v.Members = slices.Delete(v.Members, 1, 2) }, working("")},
 		"one died with a grant": {func(v *View) {
 			v.turnOf2(tracking.Granted, nil)
-			v.Members[1].Healthy, v.Local.Stands = false, map[string]time.Duration{"m2": notBackAfter + 1}
+			v.Members[1].Healthy, v.Local.Stands = false, map[string]time.Duration{"m2": unreachableAfter + 1}
 		}, working("")},
 		"one with a grant is away for a moment": {func(v *View) {
 			v.turnOf2(tracking.Granted, nil)
-			v.Members[1].Healthy, v.Local.Stands = false, map[string]time.Duration{"m2": notBackAfter}
+			v.Members[1].Healthy, v.Local.Stands = false, map[string]time.Duration{"m2": unreachableAfter}
 		}, outcome{}},
 		"nobody else has a vote: the leader asks while it leads": {func(v *View) {
 			v.done("m2")
@@ -300,7 +300,7 @@ func TestDecide(t *testing.T) {
 		"its time is up, and it is back with the old program, and says nothing": {func(v *View) {
 			v.turnOf2(tracking.Restarting, nil)
 			v.Now = v.Now.Add(time.Minute)
-			v.Local.Spent, v.Local.Back = map[string]time.Duration{"m2": time.Hour}, map[string]time.Duration{"m2": backWithin}
+			v.Local.Spent, v.Local.Back = map[string]time.Duration{"m2": time.Hour}, map[string]time.Duration{"m2": reasonGrace}
 		}, failed("MemberTimeout")},
 		"time left is written down": {func(v *View) {
 			v.turnOf2(tracking.Claimed, nil)
@@ -338,7 +338,7 @@ func TestVersionAfterPutBack(t *testing.T) {
 	v := three()
 	v.turnOf2(tracking.TurnFailed, func(t *tracking.Turn) { t.Reason, t.From = "PutBack", "1" })
 	v.report("m2", func(r *tracking.Report) { r.Program, r.Version, r.Previous = "new", "2", "0" })
-	if got := v.versions(); got != "m1 1, m2 1, m3 1" {
+	if got := v.describeVersions(); got != "m1 1, m2 1, m3 1" {
 		t.Error(got)
 	}
 }

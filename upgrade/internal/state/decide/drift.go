@@ -9,12 +9,12 @@ import (
 // Drift returns the version that the last run left, if the member runs another one; ""
 // otherwise. There is no drift while a run works, or where none has ever run.
 func (v View) Drift(id string) (expected string) {
-	r, runs := v.Run, v.runs(id)
+	r, runs := v.Run, v.runningVersion(id)
 	if r.Status == tracking.Working || runs == "" || !v.Healthy(id) {
 		return ""
 	}
-	if expected = commonVersion(r); v.remembered(expected) || v.precedes(expected, v.lostRollback().BackTo) {
-		expected = v.goodTarget()
+	if expected = commonVersion(r); v.rollbackLost(expected) || v.precedes(expected, v.lostRollback().BackTo) {
+		expected = v.latestUsableTarget()
 	}
 	switch last := v.Reports[id].Last; {
 	case finished(r), !r.Committed.IsZero():
@@ -26,7 +26,7 @@ func (v View) Drift(id string) (expected string) {
 		return "" // an earlier run stopped half-way
 	}
 	if v.Fleet && runs != expected && v.isRejected(expected) { // or an operator would be asked to install it
-		expected = v.goodTarget()
+		expected = v.latestUsableTarget()
 	}
 	if runs == expected {
 		return ""
@@ -62,18 +62,18 @@ func (v View) Committed() bool {
 	if v.precedes(commonVersion(v.Run), v.lostRollback().BackTo) {
 		return false
 	}
-	ids := v.saying()
+	ids := v.reportingIDs()
 	if v.Run.Committed.IsZero() || !slices.ContainsFunc(ids, v.upgradedSinceCommit) {
 		return !v.Run.Committed.IsZero()
 	}
 	ahead, _ := v.aheadOfTarget()
-	return v.allRun(ids) == "" && ahead == ""
+	return v.sharedVersion(ids) == "" && ahead == ""
 }
 
 // upgradedSinceCommit reports whether a member keeps a way back from another version than the
 // commit on record is about.
 func (v View) upgradedSinceCommit(id string) bool {
-	r, runs, previous := v.Run, v.runs(id), v.previous(id)
+	r, runs, previous := v.Run, v.runningVersion(id), v.previousVersion(id)
 	committed := commonVersion(r)
 	// The oldest programs do not write Ran, so it may be outdated.
 	return previous != "" && committed != "" && runs != committed && !(finished(r) && runs == r.Archive.Version)

@@ -16,8 +16,8 @@ import (
 // maxFailureText is how many bytes of the text of a failure the run keeps, for the first maxNamed of them.
 const maxFailureText = 400
 
-// turnFailed is the step for the turn t, which has failed; text begins with its member.
-func (v View) turnFailed(t tracking.Turn, reason, text string) Step {
+// handleFailedTurn is the step for the turn t, which has failed; text begins with its member.
+func (v View) handleFailedTurn(t tracking.Turn, reason, text string) Step {
 	own := strings.TrimPrefix(text, t.Member+" ")
 	switch {
 	case v.failure(t.Member) != nil: // a leader of an earlier version has granted it again
@@ -29,7 +29,7 @@ func (v View) turnFailed(t tracking.Turn, reason, text string) Step {
 		v.endInWave(&s.Run)
 		return s
 	case !slices.ContainsFunc(v.Run.Turns, func(o tracking.Turn) bool { return o.Member != t.Member && o.State != tracking.TurnFailed }):
-		return v.FailRun(v.Draft(), t.Member, reason, text+v.pastBudget())
+		return v.FailRun(v.Draft(), t.Member, reason, text+v.failureLimitSuffix())
 	case t.State == tracking.TurnFailed:
 		return Step{}
 	}
@@ -39,7 +39,7 @@ func (v View) turnFailed(t tracking.Turn, reason, text string) Step {
 // tolerates reports whether the run goes on after the turn t has failed for reason.
 func (v View) tolerates(t tracking.Turn, reason string) bool {
 	switch {
-	case v.wave().Number <= 1, !v.withinBudget(), t.Budget == 0:
+	case v.wave().Number <= 1, !v.belowMaxFailures(), t.Budget == 0:
 		return false
 	case reason == reasons.NoWayBack, reason == reasons.LeaderFailed: // it stays on the release
 		return false
@@ -51,16 +51,16 @@ func (v View) tolerates(t tracking.Turn, reason string) bool {
 	return true
 }
 
-func (v View) withinBudget() bool { return len(v.wave().Failed) < v.rollout().MaxFailures }
+func (v View) belowMaxFailures() bool { return len(v.wave().Failed) < v.rollout().MaxFailures }
 
-// pastBudget ends the text of a failure with why max-failures does not cover it. It is "" if the run allows no
+// failureLimitSuffix ends the text of a failure with why max-failures does not cover it. It is "" if the run allows no
 // failure, or if the budget is not the reason.
-func (v View) pastBudget() string {
+func (v View) failureLimitSuffix() string {
 	switch most := v.rollout().MaxFailures; {
 	case most == 0:
 	case v.wave().Number <= 1:
 		return "; a failed canary always aborts the run"
-	case !v.withinBudget():
+	case !v.belowMaxFailures():
 		return fmt.Sprintf("; that is more than max-failures %d allows", most)
 	}
 	return ""
@@ -103,8 +103,8 @@ func failedMembers(w tracking.Wave) (ids []string) {
 	return ids
 }
 
-// engaged returns the members that get no grant because they have a turn, or have failed.
-func (v View) engaged() map[string]bool {
+// inTurnOrFailed returns the members that get no grant because they have a turn, or have failed.
+func (v View) inTurnOrFailed() map[string]bool {
 	ids := map[string]bool{}
 	for _, t := range v.Run.Turns {
 		ids[t.Member] = true
@@ -115,8 +115,8 @@ func (v View) engaged() map[string]bool {
 	return ids
 }
 
-// doomed reports whether a failure is going to end the run, once the turns in flight have ended.
-func (v View) doomed() bool {
+// hasFatalFailure reports whether a failure is going to end the run, once the turns in flight have ended.
+func (v View) hasFatalFailure() bool {
 	failures, deferred := len(v.wave().Failed), 0
 	for _, t := range v.Run.Turns {
 		if t.State != tracking.TurnFailed || v.failure(t.Member) != nil {
@@ -133,9 +133,9 @@ func (v View) doomed() bool {
 	return false
 }
 
-// otherFailures adds the failed turns of r, but for that of member, to its failures. It returns the end of a
+// noteOtherFailures adds the failed turns of r, but for that of member, to its failures. It returns the end of a
 // sentence that names all of them; "" if there are none.
-func (v View) otherFailures(r *tracking.Run, member string) string {
+func (v View) noteOtherFailures(r *tracking.Run, member string) string {
 	for _, t := range r.Turns {
 		if t.State == tracking.TurnFailed && t.Member != member && v.failure(t.Member) == nil {
 			v.noteFailure(r, tracking.Failure{Member: t.Member, Reason: t.Reason, Text: t.Text})

@@ -32,8 +32,8 @@ func (v View) Late() (kind string) {
 	return ""
 }
 
-// terms returns the rules of the run that has set the target; zero if a released binary has finished that run.
-func (v View) terms() tracking.Terms {
+// targetTerms returns the rules of the run that has set the target; zero if a released binary has finished that run.
+func (v View) targetTerms() tracking.Terms {
 	if f := v.Run.Fleet; f.Terms.Of == f.SetBy {
 		return f.Terms
 	}
@@ -43,7 +43,7 @@ func (v View) terms() tracking.Terms {
 // SharedBake returns the run that has set the target, its bake time, and how much of that is left for the local
 // member; none unless it runs the target.
 func (v View) SharedBake() (run string, length, left time.Duration) {
-	t := v.terms()
+	t := v.targetTerms()
 	if t.BakeEnds.IsZero() || v.Local.Version != v.Run.Fleet.Target.Version {
 		return "", 0, 0
 	}
@@ -59,7 +59,7 @@ func (v View) outOfService() bool { return v.Outdated() != "" || v.Local.Presenc
 // catchesUpInRun reports whether the local member installs the target although an upgrade works: it is outdated, and
 // a run may take hours or be paused. No coordinator grants it a turn meanwhile, since it has not passed its check.
 func (v View) catchesUpInRun() bool {
-	c := v.checked(v.Self)
+	c := v.checkResult(v.Self)
 	return v.Outdated() != "" && v.Late() == tracking.KindUpgrade && v.Run.Kind != tracking.KindRollback &&
 		v.Run.Turn(v.Self) == nil && v.LastWord(v.Self) == nil && (c == nil || c.Text != "")
 }
@@ -76,7 +76,7 @@ func (v View) MayCatchUp() bool {
 // so this goes by heartbeats. Permit is exact.
 func (v View) HeldBack() string {
 	slots := v.slots()
-	others := those(v.Members, func(id string) bool { return id != v.Self && v.Healthy(id) && !slices.Contains(slots, id) })
+	others := memberIDsWhere(v.Members, func(id string) bool { return id != v.Self && v.Healthy(id) && !slices.Contains(slots, id) })
 	rollsBack := v.Late() == tracking.KindRollback || v.Local.BelowFloor
 	switch {
 	case v.Outdated() != "", v.Local.Presence.Unready && (rollsBack || v.TargetWaivesReadiness()):
@@ -103,8 +103,8 @@ func (v View) Permit() error {
 	}
 	// Members that took their slots later wait for this one. An outage was allowed for the run alone.
 	v.Run.Fleet.CatchingUp = v.Run.Fleet.CatchingUp[:place]
-	v.Run.Rules, v.Run.By, v.Plan = v.terms().Rules, "", tracking.Plan{}
-	if w := v.limits("", v.Self); w != nil {
+	v.Run.Rules, v.Run.By, v.Plan = v.targetTerms().Rules, "", tracking.Plan{}
+	if w := v.checkLimits("", v.Self); w != nil {
 		return errors.New(w.Message)
 	}
 	return nil
@@ -121,17 +121,17 @@ func (v View) catchUp() Step {
 		if v.Local.Version == v.Run.Fleet.Target.Version {
 			r.Add(v.Now, v.Self, "member.caught-up", "runs the target version, "+v.Local.Version)
 		}
-		return commit(r)
+		return writeRun(r)
 	case v.expiredSlot() != "":
 		r := v.withoutSlot(v.expiredSlot())
 		r.Add(v.Now, v.expiredSlot(), "member.note", "stopped sending heartbeats while it caught up; its slot is freed")
-		return commit(r)
+		return writeRun(r)
 	case may && (holds || v.outOfService()):
 		return Step{Do: ActCatchUp}
 	case may:
 		r := v.Draft()
 		r.Fleet.CatchingUp = append(slots, v.Self)
-		return commit(r)
+		return writeRun(r)
 	case v.Local.CanCatchUp, v.Leads() && len(slots) > 0:
 		return Step{Wait: slotPoll}
 	}
@@ -165,8 +165,8 @@ func (v View) withoutSlot(member string) tracking.Run {
 	return r
 }
 
-// inFleet is the local member's part in a fleet, around next, its part in the run.
-func (v View) inFleet(next func() Step) Step {
+// nextInFleet is the local member's part in a fleet, around next, its part in the run.
+func (v View) nextInFleet(next func() Step) Step {
 	if s := v.repairRecord(); s.Do != ActNothing {
 		return s
 	}

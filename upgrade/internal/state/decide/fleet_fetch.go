@@ -66,7 +66,7 @@ func (v View) defersFetch() bool {
 func (v View) fetchWindow() int {
 	window, turns := max(minFetchWindow, len(v.Members)/fetchShare), v.Run.Turns
 	rejoins := slices.ContainsFunc(turns, func(t tracking.Turn) bool { return t.State == tracking.Rejoining })
-	heldUp := v.Run.Waiting != nil || v.Local.Led >= v.fleetPatience()
+	heldUp := v.Run.Waiting != nil || v.Local.Led >= v.fleetSkipTimeout()
 	if w := v.wave(); rejoins || w.Number > 1 || w.Ended > 0 || heldUp {
 		return window
 	}
@@ -76,10 +76,10 @@ func (v View) fetchWindow() int {
 // upcoming returns the members whose turn is still to come, in the order of those turns.
 func (v View) upcoming() []string {
 	var ids, leader []string
-	engaged := v.engaged()
+	engaged := v.inTurnOrFailed()
 	for _, m := range v.Participants() {
 		switch id := string(m.ID); {
-		case engaged[id] || v.arrived(id) || v.passedOver(m) != "":
+		case engaged[id] || v.reachedTarget(id) || v.skipReason(m) != "":
 		case m.Leader:
 			leader = []string{id}
 		default:
@@ -104,7 +104,7 @@ func (v View) admitFetches() Step {
 		if len(next) == window || window < minFetchWindow && i == window { // nobody behind the first wave
 			break
 		}
-		if v.checked(id) == nil {
+		if v.checkResult(id) == nil {
 			next = append(next, id)
 		}
 	}
@@ -113,13 +113,13 @@ func (v View) admitFetches() Step {
 	}
 	r := v.Draft()
 	r.Waiting, r.Fetch.Members = v.Run.Waiting, next
-	return commit(r)
+	return writeRun(r)
 }
 
 // doneFetching reports whether the run no longer waits for the checks of a member that it has admitted.
 func (v View) doneFetching(id string) bool {
 	m, member := v.MemberOf(id)
-	return !member || !v.Unsaid(id) || v.passedOver(m) != ""
+	return !member || !v.Unsaid(id) || v.skipReason(m) != ""
 }
 
 // grantFetched is grantAmong, without those of due that would overtake a window of members that have yet to fetch,
@@ -134,7 +134,7 @@ func (v View) grantFetched(due []string, done, all int) Step {
 		if len(awaited) > 0 && (len(awaited) >= window || v.rollout().ByZone && v.zoneOf(id) != v.zoneOf(awaited[0])) {
 			break
 		}
-		if v.checked(id) == nil {
+		if v.checkResult(id) == nil {
 			awaited = append(awaited, id)
 		} else {
 			ready = append(ready, id)
@@ -152,9 +152,9 @@ func (v View) downloads(id string) bool {
 // fetchLimit is how long the run waits for an admitted member: see Timers.observeFetches.
 func (v View) fetchLimit(id string) time.Duration {
 	if v.downloads(id) {
-		return max(v.fleetPatience(), v.Plan.Rules.MemberTimeout/4)
+		return max(v.fleetSkipTimeout(), v.Plan.Rules.MemberTimeout/4)
 	}
-	return v.fleetPatience()
+	return v.fleetSkipTimeout()
 }
 
 // awaitsDownload reports whether a run that fetches by wave still waits for a member without checks.
@@ -166,7 +166,7 @@ func (v View) awaitsDownload(id string) bool {
 // whenever fewer members than ever before lack their checks. Once it has the release or has failed to get it, its
 // time starts over for the last time. A member whose time is up keeps its timer, and so is not admitted again.
 func (t *Timers) observeFetches(now time.Time, v *View) {
-	if unchecked := len(those(v.Members, v.Unsaid)); unchecked < t.fewest || t.fewestOf != v.Run.ID {
+	if unchecked := len(memberIDsWhere(v.Members, v.Unsaid)); unchecked < t.fewest || t.fewestOf != v.Run.ID {
 		t.fewest, t.fewestOf = unchecked, v.Run.ID
 	}
 	admitted, queued := v.Run.Fetch.Members, fmt.Sprint(v.Run.ID, " ", t.fewest)

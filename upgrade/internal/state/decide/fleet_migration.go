@@ -25,7 +25,7 @@ func (v View) ShareNoWayBack() Step {
 	f.Oldest, f.Limits = limits[len(limits)-1], limits[max(0, len(limits)-maxPast):]
 	f.Retracted, r.Waiting = withoutRetraction(f.Retracted, own), v.Run.Waiting
 	r.Add(v.Now, v.Self, "member.note", "binaries older than "+own+" cannot read the shared data any more")
-	return commit(r)
+	return writeRun(r)
 }
 
 // limitHistory returns a copy of FleetState.Limits. It starts over if anything but NoWayBack has changed the limit.
@@ -39,7 +39,7 @@ func (v View) limitHistory() []string {
 
 // NoteCommit notes in r that version stays, and that no older binary can use the data of a fleet again.
 func (v View) NoteCommit(r *tracking.Run, version string) {
-	if accept(r, version); !v.Fleet {
+	if clearRejection(r, version); !v.Fleet {
 		return
 	}
 	f, limits := &r.Fleet, v.limitHistory()
@@ -52,20 +52,20 @@ func (v View) NoteCommit(r *tracking.Run, version string) {
 	}
 }
 
-// upToDate returns a member that is ready and may use the shared data; "" if there is none. It needs the reports.
-func (v View) upToDate() string {
-	for _, id := range v.saying() {
-		if !v.Reports[id].Presence.Unready && !v.tooOld(v.runs(id)) {
+// upToDateMember returns a member that is ready and may use the shared data; "" if there is none. It needs the reports.
+func (v View) upToDateMember() string {
+	for _, id := range v.reportingIDs() {
+		if !v.Reports[id].Presence.Unready && !v.tooOld(v.runningVersion(id)) {
 			return id
 		}
 	}
 	return ""
 }
 
-// stranded reports whether members are too old for the shared data, and no newer one serves. It needs the reports.
-func (v View) stranded() bool {
-	return v.Run.Fleet.Oldest != "" && v.upToDate() == "" &&
-		slices.ContainsFunc(v.saying(), func(id string) bool { return v.tooOld(v.runs(id)) })
+// outageAfterMigration reports whether members are too old for the shared data, and no newer one serves. It needs the reports.
+func (v View) outageAfterMigration() bool {
+	return v.Run.Fleet.Oldest != "" && v.upToDateMember() == "" &&
+		slices.ContainsFunc(v.reportingIDs(), func(id string) bool { return v.tooOld(v.runningVersion(id)) })
 }
 
 // Replaceable reports whether a fixed release may replace the upgrade that works: no member serves, and the run waits
@@ -73,10 +73,10 @@ func (v View) stranded() bool {
 func (v View) Replaceable() bool {
 	r := v.Run
 	restarted := func(t tracking.Turn) bool {
-		return t.State == tracking.Rejoining || restarts(t) && !v.Healthy(t.Member)
+		return t.State == tracking.Rejoining || isRestarting(t) && !v.Healthy(t.Member)
 	}
 	waits := slices.ContainsFunc(r.Turns, restarted) || Paused(r) != nil && len(r.Turns) == 0
-	return waits && r.Kind != tracking.KindRollback && (!r.GoesBack() || v.tooOld(r.Back.To)) && v.stranded()
+	return waits && r.Kind != tracking.KindRollback && (!r.GoesBack() || v.tooOld(r.Back.To)) && v.outageAfterMigration()
 }
 
 // Abandon returns the run after a cancellation that waits for no member. why ends its final line.
@@ -92,26 +92,26 @@ func (v View) DeclareUnchanged(version, by string, note tracking.Note) (*trackin
 	if !v.Run.Committed.IsZero() { // a released binary does not note that in Limits
 		v.NoteCommit(&v.Run, commonVersion(v.Run))
 	}
-	no := &api.Refusal{Kind: api.Conflict, Reason: reasons.NotRetractable, Remedy: "install a fixed release"}
+	refusal := &api.Refusal{Kind: api.Conflict, Reason: reasons.NotRetractable, Remedy: "install a fixed release"}
 	limits, oldest := v.limitHistory(), v.Run.Fleet.Oldest
-	switch serving := v.upToDate(); {
+	switch serving := v.upToDateMember(); {
 	case version != oldest && v.retraction(version) != nil:
 		return nil, nil
 	case !v.Fleet:
-		no.Message = "this server is not in a fleet, so NoWayBack applies only to its own data"
+		refusal.Message = "this server is not in a fleet, so NoWayBack applies only to its own data"
 	case oldest == "":
-		no.Message, no.Remedy = "no release has called NoWayBack in this fleet", "look at the status"
+		refusal.Message, refusal.Remedy = "no release has called NoWayBack in this fleet", "look at the status"
 	case version != oldest:
-		no.Message = fmt.Sprintf("the shared data need %s or later, which is not %.100q", oldest, version)
-		no.Remedy = "name " + oldest + ", if that release has left the schema unchanged"
+		refusal.Message = fmt.Sprintf("the shared data need %s or later, which is not %.100q", oldest, version)
+		refusal.Remedy = "name " + oldest + ", if that release has left the schema unchanged"
 	case len(limits) < 2:
-		no.Message = oldest + " was committed, or has an earlier version of the library, which records no previous limit"
+		refusal.Message = oldest + " was committed, or has an earlier version of the library, which records no previous limit"
 	case serving != "":
-		no.Member, no.Message = serving, fmt.Sprintf("%s is serving with %s, and may rely on its schema", serving, v.runs(serving))
-		no.Remedy = "finish the upgrade; or stop the members that run " + oldest + " or later, and try again"
+		refusal.Member, refusal.Message = serving, fmt.Sprintf("%s is serving with %s, and may rely on its schema", serving, v.runningVersion(serving))
+		refusal.Remedy = "finish the upgrade; or stop the members that run " + oldest + " or later, and try again"
 	}
-	if no.Message != "" {
-		return nil, no
+	if refusal.Message != "" {
+		return nil, refusal
 	}
 	r := v.Draft()
 	if r.Waiting = v.Run.Waiting; v.installs(version) {

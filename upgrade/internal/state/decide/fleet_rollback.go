@@ -22,8 +22,8 @@ func (v View) unfinished(version string) bool {
 		r.Kind != tracking.KindRollback && version == r.Archive.Version && !r.Started.IsZero() && !finished(r)
 }
 
-// goodTarget is the latest target of the fleet that is usable; "" if there is none.
-func (v View) goodTarget() string {
+// latestUsableTarget is the latest target of the fleet that is usable; "" if there is none.
+func (v View) latestUsableTarget() string {
 	if to := v.lostRollback().BackTo; to != "" && v.usable(to) {
 		return to
 	}
@@ -42,14 +42,14 @@ func (v View) ranBefore(release string) string {
 	if v.Fleet && last != "" && release != v.Run.Fleet.Target.Version && v.usable(last) {
 		return last
 	}
-	return v.goodTarget()
+	return v.latestUsableTarget()
 }
 
 // RanAtStart returns Run.Ran for an upgrade that begins now. Members of a fleet that have missed their heartbeats do
 // not count, since they may be replaced machines.
 func (v View) RanAtStart() []string {
-	if all := v.allRun(v.saying()); v.Fleet && (!v.unfinished(all) || v.allRun(v.everybody()) != "") {
-		return v.ran(all)
+	if all := v.sharedVersion(v.reportingIDs()); v.Fleet && (!v.unfinished(all) || v.sharedVersion(v.participantIDs()) != "") {
+		return v.historyWith(all)
 	}
 	return v.Run.Ran
 }
@@ -61,7 +61,7 @@ func (v View) recordedTarget() string {
 	if release, before := v.aheadOfTarget(); release != "" {
 		return before
 	}
-	if good := v.goodTarget(); good != f.Target.Version || v.lostRollback().Version != "" {
+	if good := v.latestUsableTarget(); good != f.Target.Version || v.lostRollback().Version != "" {
 		return good
 	}
 	if !v.usable(f.Before.Version) {
@@ -80,14 +80,14 @@ func (v View) aheadOfTarget() (release, before string) {
 	if target == "" {
 		return "", ""
 	}
-	all := v.allRun(v.saying())
+	all := v.sharedVersion(v.reportingIDs())
 	for _, m := range v.Members {
-		runs, previous, last := v.runs(string(m.ID)), v.previous(string(m.ID)), v.Reports[string(m.ID)].Last
+		runs, previous, last := v.runningVersion(string(m.ID)), v.previousVersion(string(m.ID)), v.Reports[string(m.ID)].Last
 		switch {
 		case runs == "" || runs == target || runs == release:
 		case !settled && v.unfinished(runs):
 			return runs, v.ranBefore(runs) // also on a member that has missed its heartbeats since
-		case !v.answers(m) || v.precedes(runs, target) || v.precedes(runs, release):
+		case !v.isHealthy(m) || v.precedes(runs, target) || v.precedes(runs, release):
 		case !settled && (v.isRejected(runs) || last != nil && last.Version == runs):
 			release, before = runs, previous
 		case slices.Contains(r.Fleet.Past, runs) && settled: // an upgrade to an older version has skipped the member
@@ -95,16 +95,16 @@ func (v View) aheadOfTarget() (release, before string) {
 			release, before = runs, previous
 		}
 	}
-	lacks := func(id string) bool { return !slices.Contains(v.has(id), before) }
+	lacks := func(id string) bool { return !slices.Contains(v.versionsOn(id), before) }
 	if before == "" || v.precedes(before, target) || !v.usable(before) ||
-		findOutcome(r.Fleet.Outcomes, before).Version == "" && slices.ContainsFunc(v.saying(), lacks) {
-		before = v.goodTarget()
+		findOutcome(r.Fleet.Outcomes, before).Version == "" && slices.ContainsFunc(v.reportingIDs(), lacks) {
+		before = v.latestUsableTarget()
 	}
 	return release, before
 }
 
-// previous is the version that a member keeps for a rollback; "" if it has reported none.
-func (v View) previous(id string) string {
+// previousVersion is the version that a member keeps for a rollback; "" if it has reported none.
+func (v View) previousVersion(id string) string {
 	if id == v.Self {
 		return v.Local.Previous
 	}
@@ -136,12 +136,12 @@ func (v View) mayFetch(id, version string) bool {
 	return ArchiveOf(v.Run, version).Digest != "" && (id == v.Self || v.Supports(id, FeatureFleetRollback))
 }
 
-// fetches reports whether the rollback waits for a member that is getting the archive. In a large fleet that takes
+// awaitsRollbackFetch reports whether the rollback waits for a member that is getting the archive. In a large fleet that takes
 // longer than Patience. A member that fails to get it reports a Lack.
-func (v View) fetches(id string) bool {
+func (v View) awaitsRollbackFetch(id string) bool {
 	r, lack := v.Run, v.Reports[id].Lacks
 	return r.Kind == tracking.KindRollback && v.mayFetch(id, r.Archive.Version) &&
-		!slices.Contains(v.has(id), r.Archive.Version) && (lack == nil || lack.Run != r.ID) &&
+		!slices.Contains(v.versionsOn(id), r.Archive.Version) && (lack == nil || lack.Run != r.ID) &&
 		v.Local.Waits[id] < v.Plan.Rules.MemberTimeout/4
 }
 
@@ -161,11 +161,11 @@ func (v View) exemptFromMaxDown() (n int) {
 	return n
 }
 
-// lostIn returns how much longer a rollback waits for the member of t, which has missed its heartbeats since its
+// lostMemberTimeLeft returns how much longer a rollback waits for the member of t, which has missed its heartbeats since its
 // restart: as long as a start may take. ok is false for any other turn, and for a member that an operator has excluded.
-func (v View) lostIn(t tracking.Turn) (left time.Duration, ok bool) {
+func (v View) lostMemberTimeLeft(t tracking.Turn) (left time.Duration, ok bool) {
 	back := v.Run.Kind == tracking.KindRollback || v.Run.GoesBack()
-	if !v.Fleet || !back || !restarts(t) || v.Healthy(t.Member) || t.Budget == 0 || v.mayStillLeave(t) {
+	if !v.Fleet || !back || !isRestarting(t) || v.Healthy(t.Member) || t.Budget == 0 || v.mayStillRestart(t) {
 		return 0, false
 	}
 	absent := v.Local.Absent[t.Member]
@@ -179,13 +179,13 @@ func (v View) lostIn(t tracking.Turn) (left time.Duration, ok bool) {
 	return max(left, 0), true
 }
 
-// passLost ends the turn of a lost member that holds up a rollback. The rollback continues without one such member. A
+// endLostTurn ends the turn of a lost member that holds up a rollback. The rollback continues without one such member. A
 // second one has failed, unless the first serves again, because the rollback target may be what stops them.
-func (v View) passLost(t tracking.Turn) Step {
+func (v View) endLostTurn(t tracking.Turn) Step {
 	w := v.wave()
 	first, member := v.MemberOf(w.Lost)
 	if returned := member && v.serves(first); w.Lost != "" && w.Lost != t.Member && !returned {
-		return v.turnFailed(t, reasons.Vanished, fmt.Sprintf("%s stopped sending heartbeats after its restart into %s, "+
+		return v.handleFailedTurn(t, reasons.Vanished, fmt.Sprintf("%s stopped sending heartbeats after its restart into %s, "+
 			"as %s did before; that binary may have crashed them", t.Member, v.Brought(), w.Lost))
 	}
 	s := v.dropTurn(t.Member, "member.abandoned", "stopped sending heartbeats after its restart; no longer waited for")
@@ -199,7 +199,7 @@ func (v View) passLost(t tracking.Turn) Step {
 // EarlierInFleet says what a fleet cannot do because of binaries without FeatureFleetRollback; "" if it has none.
 // staged is the version of the staged binary if that lacks the feature, and otherwise "".
 func (v View) EarlierInFleet(staged string) string {
-	earlier := those(v.Members, func(id string) bool {
+	earlier := memberIDsWhere(v.Members, func(id string) bool {
 		return id != v.Self && v.Reports[id].Boot != "" && !v.Supports(id, FeatureFleetRollback)
 	})
 	if staged != "" {

@@ -16,17 +16,17 @@ import (
 
 // BehindTarget reports whether a member of a fleet runs an older version than the target, or one that was rolled back.
 func (v View) BehindTarget(id string) bool {
-	f, runs := v.Run.Fleet, v.runs(id)
+	f, runs := v.Run.Fleet, v.runningVersion(id)
 	return runs != "" && runs != f.Target.Version && (runs == f.Undone || v.precedes(runs, f.Target.Version))
 }
 
-// stuck reports whether a member cannot reach the target, so that an upgrade skips it. A member that passes its checks
+// isStranded reports whether a member cannot reach the target, so that an upgrade skips it. A member that passes its checks
 // is still upgraded in two cases: the upgrade repeats the target, or the leader is behind too, as all members may be.
-func (v View) stuck(id string) bool {
+func (v View) isStranded(id string) bool {
 	if v.Run.Kind == tracking.KindRollback && v.Run.Status == tracking.Working || !v.BehindTarget(id) {
 		return false
 	}
-	if c := v.checked(id); c != nil && c.Text != "" {
+	if c := v.checkResult(id); c != nil && c.Text != "" {
 		return true
 	}
 	repeats := v.Run.Archive.Version == v.Run.Fleet.Target.Version
@@ -45,7 +45,7 @@ func (v View) cannotHold(id string) *tracking.Lack {
 // refusedByFleet returns a member that cannot hold the release, if most of the sound members cannot; "" otherwise. A
 // few are left to the run, which knows how many failures are allowed.
 func (v View) refusedByFleet() string {
-	sound := slices.DeleteFunc(v.answering(), func(id string) bool { return v.BehindTarget(id) || v.unready(id) })
+	sound := slices.DeleteFunc(v.healthyIDs(), func(id string) bool { return v.BehindTarget(id) || v.unready(id) })
 	refusing := slices.DeleteFunc(slices.Clone(sound), func(id string) bool { return v.cannotHold(id) == nil })
 	if !v.Fleet || 2*len(refusing) <= len(sound) {
 		return ""
@@ -73,7 +73,7 @@ func (v View) ExcuseMembers(checks []api.Check, r tracking.Rollout) []api.Check 
 			why[k.Member] = fmt.Sprintf("it fails %s, which counts toward max-failures %d", k.ID, r.MaxFailures)
 		}
 	}
-	answering := v.answering()
+	answering := v.healthyIDs()
 	if !v.Fleet || len(why) >= len(answering) || len(down) > 0 && len(answering)-len(down) <= v.MinAvailable {
 		return checks
 	}
@@ -125,8 +125,8 @@ func (v View) tooManySkipped(r tracking.Rollout, skipped []string) *tracking.Wai
 
 // checkSkipLimit refuses to begin an automatic upgrade with r that would skip too many members.
 func (v View) checkSkipLimit(r tracking.Rollout) error {
-	bad := func(id string) bool { return !v.Healthy(id) || v.unready(id) || v.stuck(id) }
-	if w := v.tooManySkipped(r, those(v.Members, bad)); w != nil {
+	bad := func(id string) bool { return !v.Healthy(id) || v.unready(id) || v.isStranded(id) }
+	if w := v.tooManySkipped(r, memberIDsWhere(v.Members, bad)); w != nil {
 		return &api.Refusal{Kind: api.NotReady, Reason: w.Reason, Member: w.Member, Message: w.Message, Remedy: w.Do}
 	}
 	return nil

@@ -89,7 +89,7 @@ func (v View) setTarget(r *tracking.Run) {
 	if f.Terms = (tracking.Terms{Of: r.ID, Chain: r.Chain(), Rules: r.Rules}); r.Rules.BakeTime > 0 {
 		f.Terms.BakeEnds = v.Now.Add(r.Rules.BakeTime)
 	}
-	accept(r, r.Archive.Version)
+	clearRejection(r, r.Archive.Version)
 	switch to := r.Archive.Version; {
 	case r.Kind != tracking.KindRollback:
 		f.Target, f.Past = r.Archive, withPast(f.Past, was.Version)
@@ -184,7 +184,7 @@ func (v View) StatusFleet() *api.StatusFleet {
 	if v.isRejected(s.Target) {
 		s.Target = ""
 	}
-	if len(v.limitHistory()) > 1 && v.stranded() {
+	if len(v.limitHistory()) > 1 && v.outageAfterMigration() {
 		s.Migration = f.Oldest
 	}
 	return s

@@ -21,7 +21,7 @@ func (v View) StatusWaves() *api.Waves {
 	}
 	serial, w := "", v.wave()
 	if v.InWaves() && v.Run.Status == tracking.Working && w.Number > 0 { // before that, not all have checked themselves
-		serial = v.oneByOne()
+		serial = v.serialReason()
 	}
 	f := v.forecast(v.Run.Rules, w, v.due(), serial)
 	if f.Failed = failedMembers(w); v.Run.Status != tracking.Working {
@@ -32,8 +32,8 @@ func (v View) StatusWaves() *api.Waves {
 
 // due returns the members whose turn is still to come, or in flight.
 func (v View) due() []string {
-	engaged := v.engaged()
-	return those(v.Participants(), func(id string) bool {
+	engaged := v.inTurnOrFailed()
+	return memberIDsWhere(v.Participants(), func(id string) bool {
 		if t := v.Run.Turn(id); engaged[id] {
 			return t != nil && t.State != tracking.Accepted && t.State != tracking.TurnFailed
 		}
@@ -68,11 +68,11 @@ func (v View) forecast(rules tracking.Rules, w tracking.Wave, due []string, seri
 			zones[v.zoneOf(id)]++
 		}
 	}
-	width, why := v.width(rules)
+	width, why := v.maxConcurrent(rules)
 	if serial != "" && r.Waves != "" {
 		width, f.Notes = 1, append(f.Notes, "one member at a time: "+serial)
 	}
-	had := v.upgraded(v.Members) + len(w.Failed) - w.Ended // their turns in the waves before
+	had := v.countUpgraded(v.Members) + len(w.Failed) - w.Ended // their turns in the waves before
 	for number := 1; number < w.Number; number++ {
 		size := max(1, min(rollout.Size(r, number, all), had))
 		f.Sizes, had = append(f.Sizes, size), had-size
@@ -105,18 +105,18 @@ func (v View) forecast(rules tracking.Rules, w tracking.Wave, due []string, seri
 	return f
 }
 
-// width is how many turns the limits allow at a time, with the members that answer now; why names the narrowest limit.
-func (v View) width(rules tracking.Rules) (width int, why string) {
-	down := len(those(v.Members, func(id string) bool { return !v.Healthy(id) && v.Run.Turn(id) == nil }))
+// maxConcurrent is how many turns the limits allow at a time, with the members that answer now; why names the narrowest limit.
+func (v View) maxConcurrent(rules tracking.Rules) (maxConcurrent int, why string) {
+	down := len(memberIDsWhere(v.Members, func(id string) bool { return !v.Healthy(id) && v.Run.Turn(id) == nil }))
 	spare, least := math.MaxInt, v.MinAvailable
 	if i := slices.IndexFunc(v.Members, func(m cluster.Member) bool { return m.Voter }); i >= 0 && !v.Fleet {
 		least = v.Members[i].MinAvailable
 	}
-	if voters, _ := v.Voters(); v.alike() && !rules.AllowOutage {
+	if voters, _ := v.Voters(); v.quorumless() && !rules.AllowOutage {
 		spare = voters - down - least
 	}
 	allowed := rollout.MaxDown(rules.Rollout, len(v.Members)) - down
-	switch width = min(rollout.MaxInFlight, spare, allowed); width {
+	switch maxConcurrent = min(rollout.MaxInFlight, spare, allowed); maxConcurrent {
 	case allowed:
 		why = "max-down is " + rules.Rollout.MaxDown
 		if down > 0 {
@@ -127,7 +127,7 @@ func (v View) width(rules tracking.Rules) (width int, why string) {
 	default:
 		why = "a run cannot upgrade more members at once"
 	}
-	return max(1, width), why
+	return max(1, maxConcurrent), why
 }
 
 // turnTime is the mean length of the turns of this run, or else of the members' last turns; at least MinHealthy.

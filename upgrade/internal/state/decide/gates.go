@@ -10,47 +10,47 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// gateA says what keeps member from being granted its turn; nil if nothing.
-func (v View) gateA(member string) *tracking.Waiting {
+// admissionGate says what keeps member from being granted its turn; nil if nothing.
+func (v View) admissionGate(member string) *tracking.Waiting {
 	if v.Fleet {
-		return v.limits("A", member)
+		return v.checkLimits("A", member)
 	}
 	// A member that has stalled is up, whatever the membership says. It counts as down only for the quorum.
 	mayPass := v.Run.Kind == tracking.KindRollback || v.stalled(member)
-	ill := slices.DeleteFunc(v.ill(member), func(id string) bool {
+	unhealthy := slices.DeleteFunc(v.unhealthyExcept(member), func(id string) bool {
 		return v.Run.Turn(id) != nil || mayPass && v.stalled(id)
 	})
-	who := few(ill)
-	if len(ill) == 0 && !v.Healthy(member) && !v.stalled(member) {
-		ill, who = []string{member}, "it"
+	who := nameMembers(unhealthy)
+	if len(unhealthy) == 0 && !v.Healthy(member) && !v.stalled(member) {
+		unhealthy, who = []string{member}, "it"
 	}
-	if len(ill) > 0 {
+	if len(unhealthy) > 0 {
 		return &tracking.Waiting{
-			Gate: "A", Reason: reasons.MemberUnhealthy, Member: member, Because: ill[:min(len(ill), namedAll)],
-			Message: fmt.Sprintf("%s is not %s while %s does not answer", member, v.gated(), who),
+			Gate: "A", Reason: reasons.MemberUnhealthy, Member: member, Because: unhealthy[:min(len(unhealthy), namedAll)],
+			Message: fmt.Sprintf("%s is not %s while %s does not answer", member, v.gatedVerb(), who),
 			Do:      "bring it back; the upgrade then continues automatically",
 		}
 	}
-	return v.limits("A", member)
+	return v.checkLimits("A", member)
 }
 
-// gated is what happens to a member that passes the gates.
-func (v View) gated() string {
+// gatedVerb is what happens to a member that passes the gates.
+func (v View) gatedVerb() string {
 	if v.Run.Restart.InProgress() {
 		return "restarted"
 	}
 	return "upgraded"
 }
 
-// ill returns the members beside member that do not answer.
-func (v View) ill(member string) []string {
-	var ill []string
+// unhealthyExcept returns the members beside member that do not answer.
+func (v View) unhealthyExcept(member string) []string {
+	var ids []string
 	for _, m := range v.Participants() {
 		if !m.Healthy && string(m.ID) != member {
-			ill = append(ill, string(m.ID))
+			ids = append(ids, string(m.ID))
 		}
 	}
-	return ill
+	return ids
 }
 
 // quorumWithout says whether the cluster can spare member now. A cluster of one
@@ -64,33 +64,33 @@ func (v View) quorumWithout(gate, member string) *tracking.Waiting {
 		return nil
 	}
 	err := cluster.SafeToStop(v.Members, cluster.MemberID(member))
-	if err == nil || v.Plan.Rules.AllowOutage && len(v.ill(member)) == 0 {
+	if err == nil || v.Plan.Rules.AllowOutage && len(v.unhealthyExcept(member)) == 0 {
 		return nil
 	}
-	ill := v.ill(member)
+	unhealthy := v.unhealthyExcept(member)
 	w := &tracking.Waiting{
-		Gate: gate, Reason: reasons.QuorumAtRisk, Member: member, Message: err.Error(), Because: ill[:min(len(ill), namedAll)],
+		Gate: gate, Reason: reasons.QuorumAtRisk, Member: member, Message: err.Error(), Because: unhealthy[:min(len(unhealthy), namedAll)],
 		Do: "bring the other members back; the upgrade then continues automatically",
 	}
 	if len(w.Because) == 0 && len(v.Plan.Forgotten) > 0 {
-		w.Do += "; or, if your clients can wait while " + member + " restarts, retry" + forget(v.Plan.Forgotten) + " --allow-outage"
+		w.Do += "; or, if your clients can wait while " + member + " restarts, retry" + forgetFlags(v.Plan.Forgotten) + " --allow-outage"
 	}
 	return w
 }
 
-// gateB answers the question of a member that is about to restart, from what is
+// preRestartGate answers the question of a member that is about to restart, from what is
 // so at this moment.
-func (v View) gateB(t tracking.Turn) Step {
+func (v View) preRestartGate(t tracking.Turn) Step {
 	if v.Run.Wish == tracking.Cancel {
 		return Step{} // the member gives its turn back by itself
 	}
 	text := "restarting into " + v.TargetVersion(t.Member)
 	if v.isLeader(t.Member) && !v.Alone() {
 		if w := v.waitOf(t.Member); w != nil && w.Reason == reasons.HandOverRefused {
-			return Step{Wait: v.look()} // that says more: two words for one wait would take turns for ever
+			return Step{Wait: v.nextTurnDeadline()} // that says more: two words for one wait would take turns for ever
 		}
-		if !v.mayLeadAway(t) {
-			return v.waiting(&tracking.Waiting{
+		if !v.mayRestartAsLeader(t) {
+			return v.recordWait(&tracking.Waiting{
 				Gate: "B", Reason: reasons.LeaderGoesLast, Member: t.Member,
 				Message: t.Member + " is the leader; it restarts after another member takes over",
 				Do:      "nothing; it transfers leadership automatically",
@@ -98,63 +98,63 @@ func (v View) gateB(t tracking.Turn) Step {
 		}
 		text += " while it is the leader: leadership cannot be transferred here"
 	}
-	if w := v.limits("B", t.Member); w != nil {
-		return v.waiting(w)
+	if w := v.checkLimits("B", t.Member); w != nil {
+		return v.recordWait(w)
 	}
 	return v.TurnStep(t.Member, tracking.Restarting, text, func(n *tracking.Turn) {
 		n.Answer, n.To = n.Asked, ""
 	})
 }
 
-// mayLeadAway reports whether the member of t, which leads, may restart all the
+// mayRestartAsLeader reports whether the member of t, which leads, may restart all the
 // same: where leadership cannot be handed over, because the backend does not let
 // go or nobody else has a vote, it goes last. It is the only one who can know.
 // In a fleet it waits neither for a silent member to take over, nor for those that were passed over.
-func (v View) mayLeadAway(t tracking.Turn) bool {
+func (v View) mayRestartAsLeader(t tracking.Turn) bool {
 	if v.Fleet {
 		return t.Member == v.Self && (v.Local.Fixed || len(v.successors(t.Member)) == 0)
 	}
-	nobody := !slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Voter && string(m.ID) != t.Member })
-	return t.Member == v.Self && (v.Local.Fixed || nobody) && v.othersDone(t.Member)
+	onlyVoter := !slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Voter && string(m.ID) != t.Member })
+	return t.Member == v.Self && (v.Local.Fixed || onlyVoter) && v.othersDone(t.Member)
 }
 
 // reportOverdue is how long after MinHealthy a member may take to report that it is still healthy.
 const reportOverdue = 10 * time.Second
 
-// gateC accepts a member that came back, from the evidence of its new process,
+// healthGate accepts a member that came back, from the evidence of its new process,
 // once that has been good for MinHealthy without a break.
-func (v View) gateC(t tracking.Turn) Step {
+func (v View) healthGate(t tracking.Turn) Step {
 	e := v.Reports[t.Member].Rejoin
 	switch {
-	case !v.evidence(t):
-		return Step{Wait: v.look()}
+	case !v.hasRejoinReport(t):
+		return Step{Wait: v.nextTurnDeadline()}
 	case !v.Healthy(t.Member):
-		return v.waiting(&tracking.Waiting{
+		return v.recordWait(&tracking.Waiting{
 			Gate: "C", Reason: reasons.NotBackYet, Member: t.Member,
 			Message: t.Member + " restarted, and then stopped answering",
 			Do:      "look at the log of " + t.Member,
 		})
 	case e.Boot == t.OldBoot || e.Program != t.Digest:
-		return v.turnFailed(t, reasons.WrongDigest,
+		return v.handleFailedTurn(t, reasons.WrongDigest,
 			fmt.Sprintf("%s restarted, but is not running the binary that this run installs", t.Member))
 	case e.Trouble != "":
-		return v.waiting(&tracking.Waiting{
+		return v.recordWait(&tracking.Waiting{
 			Gate: "C", Reason: e.Reason, Member: t.Member, Message: t.Member + " " + e.Trouble,
 			Do: "look at the log of " + t.Member,
 		})
 	case !e.AnalyzedUntil.IsZero() && (t.Canary || v.Local.Steady[t.Member] >= v.Plan.Rules.MinHealthy):
-		return v.waiting(prolonged(t, e))
+		return v.recordWait(analysisWait(t, e))
 	case e.Soaking && !v.Fleet && v.Local.Steady[t.Member] >= v.Plan.Rules.MinHealthy+reportOverdue:
-		return v.waiting(unconfirmed(t.Member, "has not reported the end of its trial, and may be stuck"))
+		return v.recordWait(unconfirmedWait(t.Member, "has not reported the end of its trial, and may be stuck"))
 	case v.Local.Steady[t.Member] < v.Plan.Rules.MinHealthy, e.Soaking:
-		return v.waiting(&tracking.Waiting{
+		return v.recordWait(&tracking.Waiting{
 			Gate: "C", Reason: reasons.Soaking, Member: t.Member,
-			Message: fmt.Sprintf("%s is healthy; it must stay healthy for %s", t.Member, seconds(v.Plan.Rules.MinHealthy)),
+			Message: fmt.Sprintf("%s is healthy; it must stay healthy for %s", t.Member, formatDuration(v.Plan.Rules.MinHealthy)),
 			Until:   v.Now.Add(v.Plan.Rules.MinHealthy - v.Local.Steady[t.Member]), Owner: "when it is accepted, if it stays healthy",
 			Do: "nothing",
 		})
 	case v.Local.Unconfirmed[t.Member] != "":
-		return v.waiting(unconfirmed(t.Member, v.Local.Unconfirmed[t.Member]))
+		return v.recordWait(unconfirmedWait(t.Member, v.Local.Unconfirmed[t.Member]))
 	}
 	healthy, result := v.Plan.Rules.MinHealthy, ""
 	if a := v.analysisOf(t.Member); a != nil {
@@ -165,7 +165,7 @@ func (v View) gateC(t tracking.Turn) Step {
 			result = "; " + a.Version + " " + a.Text
 		}
 	}
-	s := v.TurnStep(t.Member, tracking.Accepted, "accepted, was healthy for "+seconds(healthy)+result, nil)
+	s := v.TurnStep(t.Member, tracking.Accepted, "accepted, was healthy for "+formatDuration(healthy)+result, nil)
 	v.noteHealthy(&s.Run.Fleet)
 	v.endInWave(&s.Run)
 	return s
@@ -173,14 +173,14 @@ func (v View) gateC(t tracking.Turn) Step {
 
 func (v View) Healthy(id string) bool {
 	m, found := v.MemberOf(id)
-	return found && v.answers(m)
+	return found && v.isHealthy(m)
 }
 
-// answers is Healthy without the search, for loops over all members.
-func (v View) answers(m cluster.Member) bool { return m.Healthy || string(m.ID) == v.Self }
+// isHealthy is Healthy without the search, for loops over all members.
+func (v View) isHealthy(m cluster.Member) bool { return m.Healthy || string(m.ID) == v.Self }
 
-// evidence reports whether the member of t has shown how its new process is.
-func (v View) evidence(t tracking.Turn) bool {
+// hasRejoinReport reports whether the member of t has shown how its new process is.
+func (v View) hasRejoinReport(t tracking.Turn) bool {
 	e := v.Reports[t.Member].Rejoin
 	return e != nil && e.Run == v.Run.ID && e.Attempt == t.Attempt && e.Boot == t.NewBoot
 }

@@ -29,7 +29,7 @@ import (
 func (v View) WantBack(b tracking.Back) (tracking.Run, error) {
 	r := v.Draft()
 	r.Waiting = v.Run.Waiting
-	if b.To = v.leaves(); b.To == "" {
+	if b.To = v.versionBeforeRun(); b.To == "" {
 		return r, &api.Refusal{Kind: api.NotReady, Reason: reasons.NoPrevious,
 			Message: "there is nothing to roll back to: no version is known to have run on all members before " + r.Archive.Version,
 			Remedy:  "cancel the run; then install a release that brings all members to one version"}
@@ -46,25 +46,25 @@ func (v View) WantBack(b tracking.Back) (tracking.Run, error) {
 	return r, nil
 }
 
-// leaves is the version that the run on record takes the members away from, the last
+// versionBeforeRun is the version that the run on record takes the members away from, the last
 // that ran on all of them before it; "" if none is known.
-func (v View) leaves() string {
+func (v View) versionBeforeRun() string {
 	to := v.Run.Archive.Version
 	if before := v.ranBefore(to); before != "" {
 		return before
 	}
-	if all := v.allRun(v.saying()); all != "" && all != to && !v.isRejected(all) {
+	if all := v.sharedVersion(v.reportingIDs()); all != "" && all != to && !v.isRejected(all) {
 		return all // the history lacks a version that a cancelled run has brought to all
 	}
 	if n := len(v.Run.Ran); n > 0 && v.Run.Ran[n-1] == to {
 		return to // another build of it
 	}
-	return v.before(to)
+	return v.commonVersionBefore(to)
 }
 
-// goBack begins the rollback that the run on record was cancelled for. Where no member
+// startQueuedRollback begins the rollback that the run on record was cancelled for. Where no member
 // had been upgraded it has finished with that.
-func (v View) goBack() Step {
+func (v View) startQueuedRollback() Step {
 	old, b := v.Run, v.Run.Back
 	r := tracking.Run{
 		Takeover: old.Takeover, Leader: old.Leader, Boot: old.Boot, Rev: old.Rev, Extra: old.Extra, Ran: old.Ran, Fleet: old.Fleet,
@@ -73,9 +73,9 @@ func (v View) goBack() Step {
 		By:      b.By, Plan: b.Plan, Rules: b.Rules, Forgotten: b.Forgotten, Overrides: b.Overrides, Started: v.Now, Notes: old.Notes,
 		Rejected: v.Rejected(),
 	}
-	if !v.untouched() {
+	if !v.cancelledBeforeAnyChange() {
 		r.Add(v.Now, "", "run.started", Begun(r))
-		return commit(r)
+		return writeRun(r)
 	}
 	r.Status, r.Phase, r.Ended, r.LastState = tracking.Finished, PhaseUntouched, v.Now, "done"
 	r.FinalState = "finished: cancelled before any member was upgraded: all run " + b.To
@@ -83,15 +83,15 @@ func (v View) goBack() Step {
 		r.FinalState = "finished: cancelled before the server was upgraded: it runs " + b.To
 	}
 	r.Add(v.Now, "", "run.finished", r.FinalState)
-	return commit(r)
+	return writeRun(r)
 }
 
 // PhaseUntouched is the phase of a rollback that found nothing to take back.
 const PhaseUntouched = "untouched"
 
-// untouched reports whether the run on record was cancelled before any member had its
+// cancelledBeforeAnyChange reports whether the run on record was cancelled before any member had its
 // program. Only whoever leads knows the reports that say so.
-func (v View) untouched() bool {
+func (v View) cancelledBeforeAnyChange() bool {
 	r := v.Run
 	if r.Reason != reasons.Cancelled || r.Back.To == r.Archive.Version || !v.Leads() {
 		return false

@@ -12,29 +12,29 @@ import (
 // before it restarts. One that is alone, or goes last where nobody can let go,
 // restarts while it leads.
 func (v View) MustHandOver(t tracking.Turn) bool {
-	return v.Leads() && !v.Alone() && !v.mayLeadAway(t)
+	return v.Leads() && !v.Alone() && !v.mayRestartAsLeader(t)
 }
 
-// handOver decides to whom. The new program is prepared then, and nobody has
+// transferLeadership decides to whom. The new program is prepared then, and nobody has
 // been asked to leave.
-func (v View) handOver(t tracking.Turn) Step {
+func (v View) transferLeadership(t tracking.Turn) Step {
 	if v.Local.Fixed {
 		// It came to lead in the middle of its turn.
 		return v.dropTurn(v.Self, "member.discarded", "released its turn: it is the leader, and goes last")
 	}
-	if v.doomed() || v.lateFailure() != nil {
+	if v.hasFatalFailure() || v.lateFailure() != nil {
 		return Step{} // the coordinator's part ends the run
 	}
 	to := v.successors(t.Member)
 	switch {
 	case len(to) == 0:
-		return v.waiting(&tracking.Waiting{
+		return v.recordWait(&tracking.Waiting{
 			Reason: reasons.HandOverRefused, Member: v.Self,
 			Message: v.Self + " is the leader, and no other healthy voter can take over",
 			Do:      "bring another voter back, or repair it; the upgrade then continues automatically",
 		})
 	case v.Local.Retry > 0 && v.Local.Refused != "":
-		s := v.waiting(&tracking.Waiting{
+		s := v.recordWait(&tracking.Waiting{
 			Reason: reasons.HandOverRefused, Member: v.Self,
 			Message: fmt.Sprintf("%s is the leader, and could not transfer leadership: %s", v.Self, v.Local.Refused),
 			Do:      "nothing; it retries, with another member if there is one",
@@ -48,13 +48,13 @@ func (v View) handOver(t tracking.Turn) Step {
 	}
 	next := to[v.Local.Handovers%len(to)]
 	if v.AwaitsLeader(t) {
-		if v.noRollback() != "" {
+		if v.rollbackBlocker() != "" {
 			return Step{} // the coordinator's part skips the trial
 		}
 		// The quorum must outlast a successor that crashes, and an earlier crash must be known.
-		if w := cmp.Or(v.withoutProgress("B", v.Self), v.quorumWithout("B", next)); w != nil {
+		if w := cmp.Or(v.laggingVoterWait("B", v.Self), v.quorumWithout("B", next)); w != nil {
 			w.Member = v.Self
-			return v.waiting(w)
+			return v.recordWait(w)
 		}
 	}
 	if t.To == next {

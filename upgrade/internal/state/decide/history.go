@@ -30,38 +30,38 @@ func (v View) BackTo() string {
 	if to := v.recordedTarget(); to != "" {
 		return to
 	}
-	all := v.allRun(v.saying())
+	all := v.sharedVersion(v.reportingIDs())
 	if v.Run.Kind != tracking.KindRollback && v.Run.Status == tracking.Failed && all != v.Run.Archive.Version && v.AnyRuns(v.Brought()) {
-		return v.leaves() // whoever has got the release may be silent now
+		return v.versionBeforeRun() // whoever has got the release may be silent now
 	}
 	if all != "" {
-		return v.before(all)
+		return v.commonVersionBefore(all)
 	}
 	if target := v.Run.Fleet.Target.Version; target != "" && finished(v.Run) { // whatever else some members run
-		return v.before(target)
+		return v.commonVersionBefore(target)
 	}
-	if now := v.settled(); now != "" {
-		return v.before(now)
+	if now := v.settledVersion(); now != "" {
+		return v.commonVersionBefore(now)
 	}
-	return v.before("")
+	return v.commonVersionBefore("")
 }
 
 // UpgradeFrom is the version that an upgrade to another one begins with, and that a rollback
 // goes to after it; that of this member where none is known to have run on all.
 func (v View) UpgradeFrom(to string) string {
-	if all := v.allRun(v.saying()); all != "" {
+	if all := v.sharedVersion(v.reportingIDs()); all != "" {
 		return all
 	}
-	return cmp.Or(v.before(to), v.Local.Version)
+	return cmp.Or(v.commonVersionBefore(to), v.Local.Version)
 }
 
-// settled is the last version that ran on all members, where nobody has got another one
+// settledVersion is the last version that ran on all members, where nobody has got another one
 // since: the members that run something else were taken back by hand, to something older.
 // A release that stopped half-way leaves that version kept where it was put in place.
-func (v View) settled() string {
-	last := v.before("")
-	for _, id := range v.saying() {
-		has := v.has(id)
+func (v View) settledVersion() string {
+	last := v.commonVersionBefore("")
+	for _, id := range v.reportingIDs() {
+		has := v.versionsOn(id)
 		switch {
 		case last == "" || len(has) == 0:
 			return ""
@@ -82,15 +82,15 @@ func (v View) older(runs, last string) bool {
 	return ok && order < 0
 }
 
-// ran is the history of the run once all members run version.
-func (v View) ran(version string) []string {
+// historyWith is the history of the run once all members run version.
+func (v View) historyWith(version string) []string {
 	if n := len(v.Run.Ran); version == "" || n > 0 && v.Run.Ran[n-1] == version {
 		return v.Run.Ran
 	}
 	if r := v.Run; v.Fleet && r.Kind == tracking.KindRollback && r.From == Before(r.Ran, version) {
 		return []string{r.From, version} // and not the image of some machine
 	}
-	before := v.before(version)
+	before := v.commonVersionBefore(version)
 	if release, previous := v.aheadOfTarget(); release == version && previous != "" {
 		before = previous
 	}
@@ -100,12 +100,12 @@ func (v View) ran(version string) []string {
 	return []string{version}
 }
 
-// before is the last version but now that ran on all members, as far as anybody has it and it is not rejected.
-func (v View) before(now string) string {
+// commonVersionBefore is the last version but now that ran on all members, as far as anybody has it and it is not rejected.
+func (v View) commonVersionBefore(now string) string {
 	have := map[string]int{} // members, by version
 	var versions []string    // in the order in which they were met
-	for _, id := range v.answering() {
-		for _, version := range v.has(id) {
+	for _, id := range v.healthyIDs() {
+		for _, version := range v.versionsOn(id) {
 			if have[version]++; have[version] == 1 {
 				versions = append(versions, version)
 			}
@@ -129,8 +129,8 @@ func (v View) before(now string) string {
 	return best
 }
 
-// everybody are the members that the run is about.
-func (v View) everybody() []string {
+// participantIDs are the members that the run is about.
+func (v View) participantIDs() []string {
 	var ids []string
 	for _, m := range v.Participants() {
 		ids = append(ids, string(m.ID))
@@ -138,8 +138,8 @@ func (v View) everybody() []string {
 	return ids
 }
 
-// answering are those of them that answer, the local one first.
-func (v View) answering() []string {
+// healthyIDs are those of them that answer, the local one first.
+func (v View) healthyIDs() []string {
 	ids := []string{v.Self}
 	for _, m := range v.Participants() {
 		if id := string(m.ID); id != v.Self && m.Healthy {
@@ -149,17 +149,17 @@ func (v View) answering() []string {
 	return ids
 }
 
-// saying are those that answer and have said what they run.
-func (v View) saying() []string {
-	return slices.DeleteFunc(v.answering(), func(id string) bool { return id != v.Self && v.Reports[id].Version == "" })
+// reportingIDs are those that answer and have said what they run.
+func (v View) reportingIDs() []string {
+	return slices.DeleteFunc(v.healthyIDs(), func(id string) bool { return id != v.Self && v.Reports[id].Version == "" })
 }
 
 // Strayed reports whether a member that answers runs another version than the run on record
 // has brought.
-func (v View) Strayed() bool { return v.allRun(v.saying()) != v.Run.Archive.Version }
+func (v View) Strayed() bool { return v.sharedVersion(v.reportingIDs()) != v.Run.Archive.Version }
 
-// has are the versions that a member runs or keeps, by its own word.
-func (v View) has(id string) []string {
+// versionsOn are the versions that a member runs or keeps, by its own word.
+func (v View) versionsOn(id string) []string {
 	r := v.Reports[id]
 	if id == v.Self {
 		r.Version, r.Previous = v.Local.Version, v.Local.Previous
@@ -173,8 +173,8 @@ func (v View) has(id string) []string {
 	return all
 }
 
-// allRun is the version that all of ids run; "" if they run several, or one does not say.
-func (v View) allRun(ids []string) string {
+// sharedVersion is the version that all of ids run; "" if they run several, or one does not say.
+func (v View) sharedVersion(ids []string) string {
 	version := v.Local.Version
 	for _, id := range ids {
 		if id != v.Self && v.Reports[id].Version != version {
@@ -184,10 +184,10 @@ func (v View) allRun(ids []string) string {
 	return version
 }
 
-// astray says that a member would not be at the one version that a rollback goes to,
+// rollbackMismatch says that a member would not be at the one version that a rollback goes to,
 // once the run has finished; "" if it will. What it has checked may say so: a program
 // of an earlier version goes to whatever ran before it.
-func (v View) astray(id string, r tracking.Report) string {
+func (v View) rollbackMismatch(id string, r tracking.Report) string {
 	if v.Run.Kind != tracking.KindRollback {
 		return ""
 	}

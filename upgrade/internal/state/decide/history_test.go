@@ -101,7 +101,7 @@ func TestRanOnAll(t *testing.T) {
 			v.report(id, func(r *tracking.Report) { r.Version, r.Previous = "2", "1" })
 		}
 		v.Local.Version, v.Local.Previous = "2", "1"
-		if got := v.ran(c.now); !slices.Equal(got, c.want) {
+		if got := v.historyWith(c.now); !slices.Equal(got, c.want) {
 			t.Errorf("%q, then %q on all: %q, want %q", c.ran, c.now, got, c.want)
 		}
 	}
@@ -118,13 +118,13 @@ func TestRanOnAllButOne(t *testing.T) {
 		v.report(id, func(r *tracking.Report) { r.Version, r.Previous = "2", "1" })
 	}
 	v.Members[2].Healthy = false
-	if ran := v.ran(v.allRun(v.everybody())); !slices.Equal(ran, []string{"1"}) {
+	if ran := v.historyWith(v.sharedVersion(v.participantIDs())); !slices.Equal(ran, []string{"1"}) {
 		t.Errorf("ran on all: %q", ran)
 	}
 	if s := v.grant(); s.Run.Turn("m3") != nil || s.Run.Waiting == nil || !slices.Equal(s.Run.Waiting.Because, []string{"m3"}) {
 		t.Errorf("m3, which is away, gets a turn: %+v", s.Run)
 	}
-	if to := v.leaves(); to != "1" {
+	if to := v.versionBeforeRun(); to != "1" {
 		t.Errorf("back to %q", to)
 	}
 }

@@ -76,7 +76,7 @@ func (v View) carryLeaderTrial(r *tracking.Run) {
 // judgeLeader is the coordinator's step for a turn that waits for its trial. ok is false if that does not affect t.
 func (v View) judgeLeader(t tracking.Turn) (s Step, ok bool) {
 	own, alarm := v.Local.Leading, v.Run.Analyzed()
-	switch barred := v.noRollback(); {
+	switch barred := v.rollbackBlocker(); {
 	case v.Run.Wish == tracking.Cancel:
 		return Step{}, false
 	case barred != "":
@@ -90,7 +90,7 @@ func (v View) judgeLeader(t tracking.Turn) (s Step, ok bool) {
 		own.Verdict == tracking.VerdictDegraded && alarm.Held:
 		return v.endLeaderTrial(t, v.Self, "leader.accepted", "accepted as the leader; "+own.Version+" "+own.Text), true
 	}
-	return v.waiting(&tracking.Waiting{
+	return v.recordWait(&tracking.Waiting{
 		Gate: "B", Reason: reasons.LeaderOnTrial, Member: t.Member,
 		Message: fmt.Sprintf("%s stays on %s while %s is on trial as the leader", t.Member, t.From, v.Self),
 		Do:      "nothing",
@@ -105,15 +105,15 @@ func (v View) endLeaderTrial(t tracking.Turn, member, typ, text string) Step {
 		next.Budget = r.Rules.MemberTimeout
 	}
 	r.Add(v.Now, member, typ, text)
-	return commit(r)
+	return writeRun(r)
 }
 
 func (v View) skipLeaderTrial(t tracking.Turn, why string) Step {
 	return v.endLeaderTrial(t, t.Member, LineWarning, noLeaderTrial(v.Brought(), why))
 }
 
-// noRollback names a member whose new binary may not be rolled back, and the reason; "" if there is none.
-func (v View) noRollback() string {
+// rollbackBlocker names a member whose new binary may not be rolled back, and the reason; "" if there is none.
+func (v View) rollbackBlocker() string {
 	for _, m := range v.Participants() {
 		if why := v.standing(string(m.ID)).NoRollback; why != "" {
 			return string(m.ID) + ": " + why
@@ -168,10 +168,10 @@ func (v View) undoFailedLeader(r *tracking.Run) string {
 	}
 	if a := v.analysisOf(leader); a != nil && a.Verdict == tracking.VerdictFailed {
 		r.Analysis = r.Analyzed()
-		r.Analysis.Evidence = summary(a)
+		r.Analysis.Evidence = withoutSeries(a)
 	}
-	to := v.leaves()
-	if barred := v.noRollback(); barred != "" || to == "" {
+	to := v.versionBeforeRun()
+	if barred := v.rollbackBlocker(); barred != "" || to == "" {
 		return "; it is not rolled back: " + cmp.Or(barred, "no earlier version ran on all members")
 	}
 	rules := r.Rules

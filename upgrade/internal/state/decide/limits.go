@@ -17,42 +17,42 @@ import (
 
 // An outage is who does not serve, by the members and their reports alone.
 type outage struct {
-	down     map[string]bool
-	order    []string // the same, by ID
-	restless []string // those of them that may restart without a turn: on trial, or catching up
+	down       map[string]bool
+	order      []string // the same, by ID
+	mayRestart []string // those of them that may restart without a turn: on trial, or catching up
 }
 
 // outage looks at every member, and so is done once for all turns of a step.
 func (v View) outage() outage {
-	if v.census != nil && v.census.down != nil {
-		return *v.census
+	if v.outageCache != nil && v.outageCache.down != nil {
+		return *v.outageCache
 	}
 	o := outage{down: map[string]bool{}}
 	for _, m := range v.Members {
 		id := string(m.ID)
-		if v.Fleet && v.serves(m) || !v.Fleet && v.answers(m) && !v.OnTrial(id) {
+		if v.Fleet && v.serves(m) || !v.Fleet && v.isHealthy(m) && !v.OnTrial(id) {
 			continue
 		}
 		o.down[id], o.order = true, append(o.order, id)
-		if v.OnTrial(id) && v.answers(m) || slices.Contains(v.Run.Fleet.CatchingUp, id) {
-			o.restless = append(o.restless, id)
+		if v.OnTrial(id) && v.isHealthy(m) || slices.Contains(v.Run.Fleet.CatchingUp, id) {
+			o.mayRestart = append(o.mayRestart, id)
 		}
 	}
-	if v.census != nil {
-		*v.census = o
+	if v.outageCache != nil {
+		*v.outageCache = o
 	}
 	return o
 }
 
-// restarts reports whether the member of t has a permission to restart, or has used it and is not accepted yet.
-func restarts(t tracking.Turn) bool {
+// isRestarting reports whether the member of t has a permission to restart, or has used it and is not accepted yet.
+func isRestarting(t tracking.Turn) bool {
 	return t.State == tracking.Restarting || t.State == tracking.Rejoining
 }
 
-// inTheWay returns the turns beside that of member that count at a gate. Of two that are about to restart the
+// competingTurns returns the turns beside that of member that count at a gate. Of two that are about to restart the
 // earlier one goes first: a member that was refused has let its clients in, and lets its next permission lapse. If
 // the other were permitted in that gap, they would take turns at it for ever.
-func (v View) inTheWay(gate, member string) (turns []tracking.Turn) {
+func (v View) competingTurns(gate, member string) (turns []tracking.Turn) {
 	earlier := true
 	for _, t := range v.Run.Turns {
 		if t.Member == member {
@@ -60,21 +60,21 @@ func (v View) inTheWay(gate, member string) (turns []tracking.Turn) {
 			continue
 		}
 		first := earlier && t.State == tracking.Prepared && (t.Waiting == nil || t.Waiting.Gate == "B") && !v.isLeader(t.Member)
-		if gate != "B" || restarts(t) || first {
+		if gate != "B" || isRestarting(t) || first {
 			turns = append(turns, t)
 		}
 	}
 	return turns
 }
 
-// downBeside counts the members beside member that are down at a gate, and names the first of them.
-func (v View) downBeside(gate, member string) (n int, named []string) {
+// othersDown counts the members beside member that are down at a gate, and names the first of them.
+func (v View) othersDown(gate, member string) (n int, named []string) {
 	o := v.outage()
 	if n = len(o.order); o.down[member] {
 		n--
 	}
 	named = slices.DeleteFunc(slices.Clone(o.order[:min(len(o.order), maxNamed+1)]), func(id string) bool { return id == member })
-	for _, t := range v.inTheWay(gate, member) {
+	for _, t := range v.competingTurns(gate, member) {
 		if !o.down[t.Member] {
 			n, named = n+1, append(named, t.Member)
 		}
@@ -82,15 +82,15 @@ func (v View) downBeside(gate, member string) (n int, named []string) {
 	return n, named[:min(len(named), maxNamed)]
 }
 
-// sparedAnyway reports whether a member of a fleet is out of service already, so that its restart costs nothing.
-func (v View) sparedAnyway(member string) bool {
-	return v.Fleet && (v.Reports[member].Presence.Unready || v.tooOld(v.runs(member)))
+// alreadyOutOfService reports whether a member of a fleet is out of service already, so that its restart costs nothing.
+func (v View) alreadyOutOfService(member string) bool {
+	return v.Fleet && (v.Reports[member].Presence.Unready || v.tooOld(v.runningVersion(member)))
 }
 
-// limits says which limit keeps member from passing a gate; nil if none does.
-func (v View) limits(gate, member string) *tracking.Waiting {
+// checkLimits says which limit keeps member from passing a gate; nil if none does.
+func (v View) checkLimits(gate, member string) *tracking.Waiting {
 	for _, limit := range []func(gate, member string) *tracking.Waiting{
-		v.quorumWithout, v.besideOthers, v.tooManyDown, v.otherZone, v.withoutProgress,
+		v.quorumWithout, v.quorumWithOtherTurns, v.tooManyDown, v.otherZone, v.laggingVoterWait,
 	} {
 		if w := limit(gate, member); w != nil {
 			return w
@@ -101,10 +101,10 @@ func (v View) limits(gate, member string) *tracking.Waiting {
 
 // tooFewWithout says that fewer than least of so many servers would serve while member restarts; nil if enough would.
 func (v View) tooFewWithout(gate, member string, servers, least int) *tracking.Waiting {
-	if v.Plan.Rules.AllowOutage || v.sparedAnyway(member) {
+	if v.Plan.Rules.AllowOutage || v.alreadyOutOfService(member) {
 		return nil
 	}
-	down, named := v.downBeside(gate, member)
+	down, named := v.othersDown(gate, member)
 	left := servers - 1 - down
 	if left >= least {
 		return nil
@@ -120,18 +120,18 @@ func (v View) tooFewWithout(gate, member string, servers, least int) *tracking.W
 	return w
 }
 
-// besideOthers is what the quorum of a cluster says of a restart beside other turns. quorumWithout cannot: to it
+// quorumWithOtherTurns is what the quorum of a cluster says of a restart beside other turns. quorumWithout cannot: to it
 // they look healthy, and it caps MinAvailable at a majority.
-func (v View) besideOthers(gate, member string) *tracking.Waiting {
+func (v View) quorumWithOtherTurns(gate, member string) *tracking.Waiting {
 	m, _ := v.MemberOf(member)
-	if v.Fleet || !m.Voter || len(v.inTheWay(gate, member)) == 0 {
+	if v.Fleet || !m.Voter || len(v.competingTurns(gate, member)) == 0 {
 		return nil
 	}
 	if m.MinAvailable > 0 {
 		voters, _ := v.Voters()
 		return v.tooFewWithout(gate, member, voters, m.MinAvailable)
 	}
-	rival := v.rival(member)
+	rival := v.competingVoter(member)
 	if rival == "" {
 		return nil
 	}
@@ -141,14 +141,14 @@ func (v View) besideOthers(gate, member string) *tracking.Waiting {
 	}
 }
 
-// rival returns a member that restarts first and holds a quorum, if member holds one too; "" otherwise. They were granted
+// competingVoter returns a member that restarts first and holds a quorum, if member holds one too; "" otherwise. They were granted
 // their turns without a vote, and have been promoted since. The member looks at this itself, too: a leader of an
 // earlier version would permit both restarts.
-func (v View) rival(member string) string {
+func (v View) competingVoter(member string) string {
 	if !v.holdsQuorum(member) {
 		return ""
 	}
-	for _, t := range v.inTheWay("B", member) {
+	for _, t := range v.competingTurns("B", member) {
 		if v.holdsQuorum(t.Member) {
 			return t.Member
 		}
@@ -158,11 +158,11 @@ func (v View) rival(member string) string {
 
 // tooManyDown enforces Rollout.MaxDown.
 func (v View) tooManyDown(gate, member string) *tracking.Waiting {
-	if v.rollout().MaxDown == "" || v.sparedAnyway(member) {
+	if v.rollout().MaxDown == "" || v.alreadyOutOfService(member) {
 		return nil
 	}
 	most := rollout.MaxDown(v.rollout(), len(v.Members))
-	down, named := v.downBeside(gate, member)
+	down, named := v.othersDown(gate, member)
 	if down < most || down-v.exemptFromMaxDown() < most {
 		return nil
 	}
@@ -178,7 +178,7 @@ func (v View) tooManyDown(gate, member string) *tracking.Waiting {
 // and an automatic one that would skip too many.
 // by is the caller that requests the run.
 func (v View) WithinMaxDown(r tracking.Rollout, by string) error {
-	if v.unattended(by) || v.stranded() {
+	if v.unattended(by) || v.outageAfterMigration() {
 		return nil
 	}
 	if v.Fleet && by == ByPolicy {
@@ -186,10 +186,10 @@ func (v View) WithinMaxDown(r tracking.Rollout, by string) error {
 			return err
 		}
 	}
-	silent := those(v.Members, func(id string) bool { return !v.Healthy(id) })
-	if most := rollout.MaxDown(r, len(v.Members)); len(silent) >= most {
-		return &api.Refusal{Kind: api.NotReady, Reason: reasons.TooManyDown, Member: silent[0],
-			Message: fmt.Sprintf("max-down is %d, so no member could restart; no answer from %s", most, list(silent, " ")),
+	unreachable := memberIDsWhere(v.Members, func(id string) bool { return !v.Healthy(id) })
+	if most := rollout.MaxDown(r, len(v.Members)); len(unreachable) >= most {
+		return &api.Refusal{Kind: api.NotReady, Reason: reasons.TooManyDown, Member: unreachable[0],
+			Message: fmt.Sprintf("max-down is %d, so no member could restart; no answer from %s", most, list(unreachable, " ")),
 			Remedy:  "bring a server back; or upgrade or roll back with a larger --max-down"}
 	}
 	return nil
@@ -201,8 +201,8 @@ func (v View) otherZone(gate, member string) *tracking.Waiting {
 		return nil
 	}
 	own := v.zoneOf(member)
-	others := slices.Clone(v.outage().restless)
-	for _, t := range v.inTheWay(gate, member) {
+	others := slices.Clone(v.outage().mayRestart)
+	for _, t := range v.competingTurns(gate, member) {
 		others = append(others, t.Member)
 	}
 	for _, id := range others {

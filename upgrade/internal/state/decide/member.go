@@ -13,12 +13,12 @@ import (
 // MaxAttempts is how often one turn may come back as the old program and go on.
 const MaxAttempts = 3
 
-// member decides what the local member does in its own turn, and for the run as
+// memberStep decides what the local memberStep does in its own turn, and for the run as
 // a whole. It acts only on what is committed in the run.
-func (v View) member() Step {
+func (v View) memberStep() Step {
 	r, own := v.Run, v.Reports[v.Self]
 	t := r.Turn(v.Self)
-	if r.Removed.IsZero() && (own.Boot != v.Boot || v.untold(own) || own.Addr != v.Local.Addr ||
+	if r.Removed.IsZero() && (own.Boot != v.Boot || v.releaseUnreported(own) || own.Addr != v.Local.Addr ||
 		t == nil && own.Previous != v.Local.Previous) {
 		return Step{Do: ActReport}
 	}
@@ -27,7 +27,7 @@ func (v View) member() Step {
 	}
 	if t != nil && r.Status == tracking.Working {
 		// What became of the restart comes before anything else about this member.
-		if s := v.ownWord(*t); s.Do != ActNothing {
+		if s := v.reportOwnFailure(*t); s.Do != ActNothing {
 			return s
 		}
 	}
@@ -44,25 +44,25 @@ func (v View) member() Step {
 	if v.Local.StaleBlobs && t == nil {
 		return Step{Do: ActSweep}
 	}
-	if v.givesUp() {
+	if v.mustFinalize() {
 		return Step{Do: ActForget}
 	}
 	if r.Status != tracking.Working {
 		return Step{}
 	}
 	if t != nil {
-		return v.turn(*t)
+		return v.advanceTurn(*t)
 	}
-	switch unchecked := v.checked(v.Self) == nil && v.LastWord(v.Self) == nil; {
+	switch unchecked := v.checkResult(v.Self) == nil && v.LastWord(v.Self) == nil; {
 	case unchecked && v.Local.Trial != nil:
-		return v.withhold(*v.Local.Trial)
+		return v.withholdCheck(*v.Local.Trial)
 	case unchecked && v.Fleet && v.unready(v.Self): // it may still be warming up, and its check would fail
 	case unchecked && v.Local.CatchingUp && v.catchesUpInRun(): // a check would allow a turn meanwhile
 	case unchecked && v.defersFetch():
 	case unchecked:
 		return Step{Do: ActCheck}
 	case v.waitsForTrialOf(v.Self):
-		return commit(v.Draft()) // it does not any more
+		return writeRun(v.Draft()) // it does not any more
 	}
 	return Step{}
 }
@@ -90,9 +90,9 @@ func (v View) needsRelease(t *tracking.Turn) bool {
 	return t.Digest != v.Local.Program
 }
 
-// untold reports whether own, our report, says something else of the release
+// releaseUnreported reports whether own, our report, says something else of the release
 // than what is so.
-func (v View) untold(own tracking.Report) bool {
+func (v View) releaseUnreported(own tracking.Report) bool {
 	if v.Local.Holds != "" && v.Local.Holds == v.Run.Archive.Sums {
 		return own.Holds != v.Local.Holds || own.HoldsFor != v.Run.ID || own.Lacks != nil
 	}
@@ -124,37 +124,37 @@ const LineWarning = "member.warning"
 // the history and the Ended hook repeat it: see tracking.CutWork.
 const LineCut = "member.cut"
 
-// ownWord is what the local member knows of the end of its turn t and nobody else
+// reportOwnFailure is what the local member knows of the end of its turn t and nobody else
 // does: its program was put back, cannot be, or could not be restarted.
-func (v View) ownWord(t tracking.Turn) Step {
-	target := t.Digest == v.Local.Program
+func (v View) reportOwnFailure(t tracking.Turn) Step {
+	runsTarget := t.Digest == v.Local.Program
 	switch {
 	case t.State == tracking.TurnFailed:
 	case v.Local.PutBack != "" && v.deferred(v.Self) && (t.State == tracking.Granted || t.State == tracking.Claimed):
 		// That was its first turn. Preparing the second one resets the journal.
-	case v.Local.PutBack != "" && !target:
+	case v.Local.PutBack != "" && !runsTarget:
 		what := fmt.Sprintf("%s: %s %s", v.Local.Version, v.TargetVersion(v.Self), v.Local.PutBack)
 		s := v.FailTurn(t, reasons.PutBack, "put back "+what) // commands expect a line to begin with its type
 		s.Run.Log[len(s.Run.Log)-1].Type, s.Run.Turn(t.Member).Text = LinePutBack, "rolled back to "+what
 		v.noteVerdict(&s.Run)
 		return s
-	case v.Local.Stuck != "" && target && t.State != tracking.Accepted:
+	case v.Local.Stuck != "" && runsTarget && t.State != tracking.Accepted:
 		return v.FailTurn(t, reasons.NoWayBack, fmt.Sprintf("runs %s, which %s", v.Local.Version, v.Local.Stuck))
-	case v.Local.ByHand && !target:
-		return v.FailTurn(t, reasons.WrongDigest, v.installedByHand())
-	case v.Local.Trouble != "" && !target:
+	case v.Local.ByHand && !runsTarget:
+		return v.FailTurn(t, reasons.WrongDigest, v.manualInstallText())
+	case v.Local.Trouble != "" && !runsTarget:
 		return v.FailTurn(t, reasons.RestartFailed, "could not be restarted: "+v.Local.Trouble)
 	}
 	return Step{}
 }
 
-func (v View) installedByHand() string {
+func (v View) manualInstallText() string {
 	return "runs " + v.Local.Version + ", which was installed manually during this run and is left in place"
 }
 
-// turn decides the next step of the local member's own turn.
-func (v View) turn(t tracking.Turn) Step {
-	target := t.Digest == v.Local.Program
+// advanceTurn decides the next step of the local member's own advanceTurn.
+func (v View) advanceTurn(t tracking.Turn) Step {
+	runsTarget := t.Digest == v.Local.Program
 	cancelled := v.Run.Wish == tracking.Cancel
 	switch t.State {
 	case tracking.Granted:
@@ -166,12 +166,12 @@ func (v View) turn(t tracking.Turn) Step {
 		}
 		return v.TurnStep(v.Self, tracking.Claimed, "began its turn", func(n *tracking.Turn) {
 			n.OldBoot, n.From = v.Boot, v.Local.Version
-			if target {
+			if runsTarget {
 				n.OldBoot = "" // the program was put in place by hand, and this process is to be judged
 			}
 		})
 	case tracking.Claimed, tracking.Prepared, tracking.Restarting:
-		if target {
+		if runsTarget {
 			return v.TurnStep(v.Self, tracking.Rejoining, "rejoining, runs "+v.TargetVersion(v.Self), func(n *tracking.Turn) {
 				n.NewBoot, n.Asked, n.Answer, n.Left, n.Back = v.Boot, "", "", cmp.Or(t.Left, t.Since), v.Now
 			})
@@ -179,7 +179,7 @@ func (v View) turn(t tracking.Turn) Step {
 	}
 	if (t.State == tracking.Claimed || t.State == tracking.Prepared) && t.OldBoot == v.Boot && !cancelled {
 		if v.Local.Busy.Reason != "" {
-			return v.putOff(t)
+			return v.postponeTurn(t)
 		} else if v.keptWhileBusy() {
 			return v.TurnStep(v.Self, t.State, "continues its turn", func(n *tracking.Turn) {
 				n.Budget = min(n.Budget, v.Run.Rules.MemberTimeout)
@@ -194,21 +194,21 @@ func (v View) turn(t tracking.Turn) Step {
 		case t.OldBoot != v.Boot:
 			return v.Again(t, "the process exited before the new binary was installed")
 		case v.Local.Unwell != "":
-			return v.unwell()
+			return v.waitUntilReady()
 		}
 		return Step{Do: ActPrepare}
 	case tracking.Prepared:
-		return v.prepared(t)
+		return v.preparedStep(t)
 	case tracking.Restarting:
 		switch {
 		case t.OldBoot != v.Boot:
 			return v.Again(t, "came back as "+v.Local.Version+": the process exited before the new binary was installed")
-		case t.Answer == v.Local.Nonce && v.Local.Nonce != "" && !v.Local.Stale && !v.MustHandOver(t) && v.rival(v.Self) == "":
+		case t.Answer == v.Local.Nonce && v.Local.Nonce != "" && !v.Local.Stale && !v.MustHandOver(t) && v.competingVoter(v.Self) == "":
 			return Step{Do: ActLeave}
 		}
 		return v.Lapse(t)
 	case tracking.Rejoining:
-		return v.rejoining(t)
+		return v.rejoiningStep(t)
 	case tracking.Accepted:
 		if w := v.LastWord(v.Self); w == nil || w.Attempt != t.Attempt {
 			return Step{Do: ActReport}
@@ -221,9 +221,9 @@ func (v View) turn(t tracking.Turn) Step {
 	return Step{}
 }
 
-// refusedB reports whether gate B has refused the restart that the turn asked
+// restartRefused reports whether gate B has refused the restart that the turn asked
 // for, and still does.
-func (v View) refusedB(t tracking.Turn) bool {
+func (v View) restartRefused(t tracking.Turn) bool {
 	w := v.waitOf(t.Member)
 	return t.Asked != "" && w != nil && w.Gate == "B"
 }
@@ -236,17 +236,17 @@ func (v View) Lapse(t tracking.Turn) Step {
 		why = "this member became the leader"
 	case v.Local.Stale:
 		why = "it was requested too long ago"
-	case v.rival(t.Member) != "":
-		why = v.rival(t.Member) + " is restarting, and is also a voter"
+	case v.competingVoter(t.Member) != "":
+		why = v.competingVoter(t.Member) + " is restarting, and is also a voter"
 	}
 	return v.TurnStep(v.Self, tracking.Prepared, "did not use its permission to restart: "+why+"; requesting it again", func(n *tracking.Turn) {
 		n.Asked, n.Answer = "", ""
 	})
 }
 
-// prepared decides between leaving and staying: the new program lies beside the
+// preparedStep decides between leaving and staying: the new program lies beside the
 // old one, and nothing else has happened yet.
-func (v View) prepared(t tracking.Turn) Step {
+func (v View) preparedStep(t tracking.Turn) Step {
 	switch {
 	case t.OldBoot != v.Boot:
 		return v.Again(t, "the process exited before the new binary was installed")
@@ -257,20 +257,20 @@ func (v View) prepared(t tracking.Turn) Step {
 	case v.MustHandOver(t) && v.Local.Drained:
 		return Step{Do: ActUndrain} // leadership came to it since; who takes it over may be long in coming
 	case v.MustHandOver(t):
-		return v.handOver(t)
-	case v.Local.Drained && v.unanswered(t) && v.Local.Asked >= v.patience():
-		return Step{Do: ActUndrain, Wait: backoff.Delay(v.Local.Silences, answerWithin, time.Minute)}
+		return v.transferLeadership(t)
+	case v.Local.Drained && v.unanswered(t) && v.Local.Asked >= v.answerTimeout():
+		return Step{Do: ActUndrain, Wait: backoff.Delay(v.Local.Silences, baseAnswerTimeout, time.Minute)}
 	case !v.Alone() && v.Run.Boot == v.Boot && !v.Leads():
 		// It let go, and nobody has taken over in the record yet. Should nobody do
 		// so, leadership falls back to it.
-		return Step{Wait: v.pace()}
+		return Step{Wait: v.pollInterval()}
 	case v.AwaitsLeader(t) && !v.Leads() && v.Local.Drained:
 		return Step{Do: ActUndrain}
 	case v.AwaitsLeader(t) && !v.Leads():
 		return Step{}
 	case v.Local.Grace > 0:
 		return Step{Wait: v.Local.Grace}
-	case v.refusedB(t), v.rival(v.Self) != "":
+	case v.restartRefused(t), v.competingVoter(v.Self) != "":
 		// Clients do not wait for what is in the way. When it is gone the question
 		// is answered, and asked once more because nobody is drained then.
 		if v.Local.Drained {
@@ -282,22 +282,22 @@ func (v View) prepared(t tracking.Turn) Step {
 	case !v.Local.Drained && v.Local.Unheard != "" && t.Asked == v.Local.Unheard && t.Answer == "":
 		return Step{} // an answer to that question, too late as it is, tells that somebody listens again
 	case !v.Local.Drained && v.Local.Unwell != "":
-		return v.unwell()
+		return v.waitUntilReady()
 	case !v.Local.Drained || v.Local.Nonce == "" || t.Asked != v.Local.Nonce || v.Local.Stale:
 		return Step{Do: ActAsk}
 	}
-	return Step{Wait: max(v.patience()-v.Local.Asked, time.Millisecond)} // the coordinator answers
+	return Step{Wait: max(v.answerTimeout()-v.Local.Asked, time.Millisecond)} // the coordinator answers
 }
 
-// answerWithin is for how long clients wait until somebody answers the question for
+// baseAnswerTimeout is for how long clients wait until somebody answers the question for
 // the restart. Whoever leads does so at once: silence means that nobody does, or
 // that it has other troubles.
-const answerWithin = 5 * time.Second
+const baseAnswerTimeout = 5 * time.Second
 
-// patience grows with the questions that were asked in vain, for a record may be
+// answerTimeout grows with the questions that were asked in vain, for a record may be
 // slow: an answer that came late is of no use, and the same would happen again.
-func (v View) patience() time.Duration {
-	return backoff.Delay(v.Local.Silences, answerWithin, 4*answerWithin)
+func (v View) answerTimeout() time.Duration {
+	return backoff.Delay(v.Local.Silences, baseAnswerTimeout, 4*baseAnswerTimeout)
 }
 
 // unanswered reports whether the question of this process stands in t.
@@ -317,8 +317,8 @@ func (v View) Again(t tracking.Turn, why string) Step {
 	})
 }
 
-// rejoining gathers the evidence that the coordinator judges.
-func (v View) rejoining(t tracking.Turn) Step {
+// rejoiningStep gathers the evidence that the coordinator judges.
+func (v View) rejoiningStep(t tracking.Turn) Step {
 	if t.Digest != v.Local.Program {
 		return v.FailTurn(t, reasons.WrongDigest,
 			"runs "+v.Local.Version+" again, not the binary that this run installs")
@@ -330,7 +330,7 @@ func (v View) rejoining(t tracking.Turn) Step {
 		return Step{Do: ActReport}
 	}
 	if e := v.Local.Rejoin; e != nil && e.Trouble == "" {
-		return Step{Wait: Soonest(v.healthyPace(), v.Local.Soak)} // to see whether it stays well
+		return Step{Wait: Soonest(v.healthPollInterval(), v.Local.Soak)} // to see whether it stays well
 	}
 	// Soon at first, so that a quick start is not held up; then ever less often.
 	return Step{Wait: min(max(v.Local.Stands[t.Member]/20, 50*time.Millisecond), time.Second)}

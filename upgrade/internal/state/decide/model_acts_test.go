@@ -49,8 +49,8 @@ func (m *model) freeze(w world, i int, d pend, e event, emit func(event, *world)
 func (m *model) report(w *world, i int, d pend) {
 	p := &w.m[i]
 	r := m.reports.all[p.report]
-	r.boot, r.prog, r.rejoin = 0, p.prog, rejoinState{}
-	r.released, r.standing = m.earlier && p.prog == oldProgram, d.standing
+	r.boot, r.bin, r.rejoin = 0, p.bin, rejoinState{}
+	r.released, r.standing = m.earlier && p.bin == oldBinary, d.standing
 	if p.holds {
 		r.holds = d.id + 1
 	}
@@ -65,13 +65,13 @@ func (m *model) report(w *world, i int, d pend) {
 	}
 	r.trial, p.returned = p.trial, false
 	if d.rejoin > 0 {
-		r.rejoin = rejoinState{d.id + 1, d.rejoin, 0, d.ill}
+		r.rejoin = rejoinState{d.id + 1, d.rejoin, 0, d.unhealthy}
 	}
 	if d.last > 0 {
-		r.last, r.ended, r.lost = [2]int{d.id + 1, d.last}, p.prog, ""
+		r.last, r.ended, r.lost = [2]int{d.id + 1, d.last}, p.bin, ""
 	}
 	if d.lost != "" {
-		r.last[0], r.ended, r.lost = d.id+1, newProgram, d.lost
+		r.last[0], r.ended, r.lost = d.id+1, newBinary, d.lost
 	}
 	p.report = m.reports.id(r)
 }
@@ -89,18 +89,18 @@ func (m *model) prepare(w world, i int, d pend, e event, emit func(event, *world
 		emit(e, &w)
 		return
 	}
-	said := pend{do: ActPrepare, done: true, own: true, fresh: d.fresh}
-	said.run = m.next(nextKey{"prepared", d.run, i, 0}, func(v View) tracking.Run {
+	reported := pend{do: ActPrepare, done: true, own: true, fresh: d.fresh}
+	reported.run = m.next(nextKey{"prepared", d.run, i, 0}, func(v View) tracking.Run {
 		return v.TurnStep(v.Self, tracking.Prepared, "", nil).Run
 	})
-	m.then(w, i, said, e, emit)
+	m.then(w, i, reported, e, emit)
 	if w.budget.fail > 0 {
 		w.budget.fail--
 		e.kind, e.by = "fails", byOthers
-		said.run = m.next(nextKey{"failed", d.run, i, 0}, func(v View) tracking.Run {
+		reported.run = m.next(nextKey{"failed", d.run, i, 0}, func(v View) tracking.Run {
 			return v.FailTurn(*v.Run.Turn(v.Self), "PrepareFailed", "").Run
 		})
-		m.then(w, i, said, e, emit)
+		m.then(w, i, reported, e, emit)
 	}
 }
 
@@ -129,8 +129,8 @@ func (m *model) ask(w world, i int, d pend, e event, emit func(event, *world)) {
 	m.then(w, i, pend{do: ActAsk, done: true, own: true, fresh: d.fresh, nonce: nonce, run: next}, e, emit)
 }
 
-// handOver lets go of leadership: it moves, or stays, or is nobody's.
-func (m *model) handOver(w world, i int, d pend, e event, emit func(event, *world)) {
+// transferLeadership lets go of leadership: it moves, or stays, or is nobody's.
+func (m *model) transferLeadership(w world, i int, d pend, e event, emit func(event, *world)) {
 	p := &w.m[i]
 	p.drained, p.nonce, p.late = false, 0, false
 	stays := w

@@ -81,7 +81,7 @@ func (m *model) judge(before uint32, w *world) string {
 		if bad := m.duringTrial(w); from == "" && bad != "" && m.counts(bad) {
 			return bad
 		}
-		if i := memberIndex(t.Member); t.State == tracking.Accepted && !m.replaced(w, i) && w.m[i].prog != m.target(w) {
+		if i := memberIndex(t.Member); t.State == tracking.Accepted && !m.replaced(w, i) && w.m[i].bin != m.target(w) {
 			return "7: accepted, and does not run the target"
 		}
 		if from != t.State && !strings.Contains(arrows[from], string(t.State)) {
@@ -94,27 +94,27 @@ func (m *model) judge(before uint32, w *world) string {
 	if r.Status == tracking.Finished && old.Status != r.Status {
 		for i := range m.n {
 			named := w.frozen>>i&1 > 0 || slices.Contains(r.Joined, memberName(i)) // else it came since
-			if named && w.in(i) && !m.replaced(w, i) && (w.m[i].prog != m.target(w) || w.m[i].file != m.target(w)) {
+			if named && w.in(i) && !m.replaced(w, i) && (w.m[i].bin != m.target(w) || w.m[i].file != m.target(w)) {
 				return fmt.Sprintf("8: finished, and %s does not run the target", memberName(i))
 			}
 		}
 	}
 	if r.Status == tracking.Failed && old.Status != r.Status && r.Reason == "Cancelled" || r.Status == tracking.None && old.Reason == "Cancelled" {
-		return m.exact(w)
+		return m.checkCancellation(w)
 	}
 	return ""
 }
 
-// exact judges a cancellation: nothing is in flight. A rollback may begin by itself while a
+// checkCancellation judges a cancellation: nothing is in flight. A rollback may begin by itself while a
 // member is away that the run before has given up; until that is looked at it has no part.
-func (m *model) exact(w *world) string {
+func (m *model) checkCancellation(w *world) string {
 	run := runNumber(m.runs.all[w.run].ID)
 	for i := range m.n {
 		p := &w.m[i]
 		d := m.pends.all[p.pend]
 		switch {
 		case !w.in(i), p.returned, run >= firstBack && m.reports.all[p.report].checked != run+1:
-		case p.at == isLeaving || p.at == isGone || d.do == ActLeave && !p.late || p.file != p.prog:
+		case p.at == isLeaving || p.at == isGone || d.do == ActLeave && !p.late || p.file != p.bin:
 			return fmt.Sprintf("14: cancelled, and %s still restarts", memberName(i))
 		case m.turn(w, i) != nil:
 			return fmt.Sprintf("14: cancelled, and the turn of %s is %s", memberName(i), m.turn(w, i).State)
@@ -123,15 +123,15 @@ func (m *model) exact(w *world) string {
 	return ""
 }
 
-// tells reports whether the line that member i writes when a run was cancelled is
+// reportsVersionsCorrectly reports whether the line that member i writes when a run was cancelled is
 // right about who runs what. Of a member that was not heard from in this run it
 // says so.
-func (m *model) tells(w *world, i int) bool {
+func (m *model) reportsVersionsCorrectly(w *world, i int) bool {
 	run := runNumber(m.runs.all[w.run].ID) + 1
 	for k := range m.n {
 		r := &m.reports.all[m.known(w, i, k)]
 		heard := r.holds == run || r.checked == run || r.last[0] == run
-		if k != i && w.in(k) && !m.replaced(w, k) && heard && !r.trial && r.prog != w.m[k].prog {
+		if k != i && w.in(k) && !m.replaced(w, k) && heard && !r.trial && r.bin != w.m[k].bin {
 			return false
 		}
 	}
@@ -181,10 +181,10 @@ func (m *model) kind(w *world) (k liveKind) {
 				k.mustFinish = false // a time is up, and only has to be written down
 			}
 		}
-		if p.trouble || p.ill || m.replaced(w, i) || p.stall != applies && r.Kind != tracking.KindRollback {
+		if p.trouble || p.unhealthy || m.replaced(w, i) || p.stall != applies && r.Kind != tracking.KindRollback {
 			k.mustFinish = false
 		}
-		k.untidy = k.untidy || p.at == isUp && (p.untidy() || p.trial)
+		k.untidy = k.untidy || p.at == isUp && (p.needsCleanup() || p.trial)
 	}
 	m.roleKind(w, &k)
 	return k
@@ -202,7 +202,7 @@ func (m *model) describe(e event) string {
 		if d.do == ActFreeze {
 			s += " the plan of " + runName(d.id)
 		} else if d.do == ActSwap || d.done {
-			s += " -> " + m.tell(d.run)
+			s += " -> " + m.describeRun(d.run)
 		}
 		if !d.fresh && (d.do == ActPrepare || d.do == ActAsk || d.do == ActLeave) {
 			s += " (as of an older run)"
@@ -223,8 +223,8 @@ func (m *model) describe(e event) string {
 	return s
 }
 
-// tell is a run in few words.
-func (m *model) tell(id uint32) string {
+// describeRun is a run in few words.
+func (m *model) describeRun(id uint32) string {
 	r := m.runs.all[id]
 	s := fmt.Sprintf("%s %s by %s", r.ID, r.Status, r.Boot)
 	if r.Reason != "" {

@@ -6,10 +6,10 @@ import "github.com/leaderlast/leaderlast/tracking"
 type choice uint8
 
 const (
-	leaseOver  choice = 1 << iota // of our own question
-	budgetOver                    // of whoever is waited for; so is each lease that was given
-	heldWell                      // MinHealthy is over
-	justNow                       // whoever is waited for has only just gone
+	leaseOver      choice = 1 << iota // of our own question
+	budgetOver                        // of whoever is waited for; so is each lease that was given
+	minHealthyOver                    // MinHealthy is over
+	justNow                           // whoever is waited for has only just gone
 
 	// Above these: how often this process has tried to hand leadership over, which
 	// says to whom it does so next. The world does not count the tries: whoever has
@@ -30,7 +30,7 @@ type memoKey struct {
 	frozen   uint8
 	who      uint8
 	choice   choice
-	prog     uint8
+	bin      uint8
 	flags    uint8
 	nonce    uint8
 	unsettle bool
@@ -83,7 +83,7 @@ func (m *model) decide(w *world, i int, c choice) decision {
 	p := &w.m[i]
 	k := memoKey{
 		run: w.run, planned: m.planned(w), leader: w.leader, up: w.up(m.n), out: w.out, frozen: w.frozen, who: uint8(i), choice: c,
-		prog: p.prog, flags: bit(p.untidy(), 0) | bit(p.drained, 1) | bit(p.holds, 2) | bit(p.fixed, 3) | bit(p.trouble, 4) | bit(p.late, 5) | bit(p.ill, 6) | bit(m.byHand(w, i), 7), nonce: p.nonce,
+		bin: p.bin, flags: bit(p.needsCleanup(), 0) | bit(p.drained, 1) | bit(p.holds, 2) | bit(p.fixed, 3) | bit(p.trouble, 4) | bit(p.late, 5) | bit(p.unhealthy, 6) | bit(m.installedManually(w, i), 7), nonce: p.nonce,
 		unsettle: m.variant != "" && p.phase >= atClaimed,
 		trial:    p.trial, checked: p.trial && int(p.checked) == runNumber(m.runs.all[w.run].ID)+1,
 	}
@@ -155,7 +155,7 @@ func (m *model) interpret(w *world, i int, v View, s Step) (d decision) {
 			pd.last = t.Attempt
 		}
 		if v.Local.Rejoin != nil {
-			pd.rejoin, pd.ill = v.Local.Rejoin.Attempt, v.Local.Rejoin.Trouble != ""
+			pd.rejoin, pd.unhealthy = v.Local.Rejoin.Attempt, v.Local.Rejoin.Trouble != ""
 		}
 	case ActPrepare, ActAsk, ActLeave:
 		pd.run, pd.own = w.run, true

@@ -8,8 +8,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// leave is the last look, and then the end of the process.
-func (m *model) leave(w world, i int, d pend, readable bool, e event, emit func(event, *world)) {
+// restart is the last look, and then the end of the process.
+func (m *model) restart(w world, i int, d pend, readable bool, e event, emit func(event, *world)) {
 	v := m.view(&w, i, 0)
 	v.Run = m.runs.all[d.run]
 	t := v.Run.Turn(v.Self)
@@ -29,26 +29,26 @@ func (m *model) leave(w world, i int, d pend, readable bool, e event, emit func(
 	if int(w.leader) == i && m.voters(&w) > 1 && !(m.fixed && m.othersThere(&w, i)) {
 		e.bad = "3: the leader ends its process while it leads"
 	}
-	m.leaves(&w, i, e, emit)
+	m.stopApplication(&w, i, e, emit)
 }
 
-// leaves stops the host of member i.
-func (m *model) leaves(w *world, i int, e event, emit func(event, *world)) {
+// stopApplication stops the host of member i.
+func (m *model) stopApplication(w *world, i int, e event, emit func(event, *world)) {
 	if e.bad == "" && int(w.leader) == i && m.voters(w) > 1 && !(m.fixed && m.othersThere(w, i)) {
 		e.bad = "3: the leader ends its process while it leads"
 	}
-	m.ends(w, i, isLeaving)
+	m.exitProcess(w, i, isLeaving)
 	w.m[i].phase = atReplacing
-	if e.bad == "" && m.byHand(w, i) {
+	if e.bad == "" && m.installedManually(w, i) {
 		e.bad = "15: a program is installed over one that was put there by hand"
 	}
 	emit(e, w)
 }
 
-// ends is the end of a process: its memory goes with it.
-func (m *model) ends(w *world, i int, at uint8) {
+// exitProcess is the end of a process: its memory goes with it.
+func (m *model) exitProcess(w *world, i int, at uint8) {
 	p := &w.m[i]
-	*p = peer{at: at, prog: p.prog, file: p.file, phase: p.phase, back: p.back, hand: p.hand, trouble: p.trouble, report: p.report,
+	*p = peer{at: at, bin: p.bin, file: p.file, phase: p.phase, back: p.back, manual: p.manual, trouble: p.trouble, report: p.report,
 		trial: p.trial, was: p.was, returned: p.returned, watch: p.watch}
 	for k := range w.ops {
 		if int(w.ops[k].who) == i {
@@ -76,10 +76,10 @@ func (m *model) replace(w world, i int, emit func(event, *world)) {
 	e := event{kind: "replaces", who: i}
 	next := w
 	next.m[i].file = w.m[i].goal()
-	if m.variant == "not atomic" && w.m[i].file == oldProgram {
-		next.m[i].file = halfProgram
+	if m.variant == "not atomic" && w.m[i].file == oldBinary {
+		next.m[i].file = partialBinary
 	} else {
-		next.m[i].at, next.m[i].trial, next.m[i].was = isGone, true, w.m[i].prog
+		next.m[i].at, next.m[i].trial, next.m[i].was = isGone, true, w.m[i].bin
 	}
 	emit(e, &next)
 	if w.budget.fail > 0 {
@@ -103,10 +103,10 @@ func (m *model) crash(w world, i int, emit func(event, *world)) {
 func (m *model) boot(w world, i int, emit func(event, *world)) {
 	e := event{kind: "boots", who: i}
 	p := &w.m[i]
-	if p.file == halfProgram {
+	if p.file == partialBinary {
 		e.bad = "5: what lies at the path is not whole"
 	}
-	p.at, p.prog = isUp, p.file
+	p.at, p.bin = isUp, p.file
 	// Its earlier processes are one older now, wherever they are named.
 	w.run = m.older(i, 0, w.run, func(id uint32) uint32 { return m.runs.id(olderRun(m.runs.all[id], i)) })
 	p.report = m.olderReport(i, p.report)
@@ -132,7 +132,7 @@ func (m *model) boot(w world, i int, emit func(event, *world)) {
 	emit(e, &w)
 	if w.budget.fail > 0 {
 		w.budget.fail--
-		p.ill = true
+		p.unhealthy = true
 		emit(event{kind: "boots, and is not well", who: i, by: byOthers}, &w)
 	}
 }
@@ -201,23 +201,23 @@ func (m *model) environment(w world, emit func(event, *world)) {
 			emit(e, &next)
 		}
 	}
-	m.wantsBack(w, emit)
-	m.hands(w, emit)
+	m.requestsRollback(w, emit)
+	m.manualInstalls(w, emit)
 	m.members(w, emit)
 	m.pauses(w, emit)
 	m.operators(w, emit)
 }
 
-// wantsBack is an operator that wants an upgrade which works cancelled, and undone. What
+// requestsRollback is an operator that wants an upgrade which works cancelled, and undone. What
 // the member that serves it goes by it has read before: only the run has to be the same.
-func (m *model) wantsBack(w world, emit func(event, *world)) {
+func (m *model) requestsRollback(w world, emit func(event, *world)) {
 	r := &m.runs.all[w.run]
 	if w.budget.now == 0 || r.Status != tracking.Working || r.Kind == tracking.KindRollback {
 		return
 	}
 	w.budget.now--
 	for i := range m.n {
-		if !w.healthy(i) || !w.in(i) || m.earlier && w.m[i].prog == oldProgram {
+		if !w.healthy(i) || !w.in(i) || m.earlier && w.m[i].bin == oldBinary {
 			continue
 		}
 		next := w
@@ -225,17 +225,17 @@ func (m *model) wantsBack(w world, emit func(event, *world)) {
 		then, err := m.view(&w, i, 0).WantBack(tracking.Back{Run: runName(max(runNumber(r.ID)+1, firstBack)), Rules: m.plan.Rules})
 		if err != nil {
 			e.bad = "16: " + err.Error()
-		} else if e.bad = m.setRun(&next, m.runs.id(canonRun(then)), false); then.Back.To != modelDigest[oldProgram] {
+		} else if e.bad = m.setRun(&next, m.runs.id(canonRun(then)), false); then.Back.To != modelDigest[oldBinary] {
 			e.bad = fmt.Sprintf("16: a rollback is to go to %q, which did not run on all members", then.Back.To)
 		}
 		emit(e, &next)
 	}
 }
 
-// unaware is Next of a program that does not know tracking.Back, and carries it along; nor
+// nextOfOlderLibrary is Next of a program that does not know tracking.Back, and carries it along; nor
 // that a trial may outlive its run.
-func unaware(v View) Step {
-	if v.Local.Program != modelDigest[oldProgram] {
+func nextOfOlderLibrary(v View) Step {
+	if v.Local.Program != modelDigest[oldBinary] {
 		return Next(v)
 	}
 	v.Reports = maps.Clone(v.Reports)
@@ -252,19 +252,19 @@ func unaware(v View) Step {
 	return s
 }
 
-// hands are operators that put another program than that of the run at the path of a
+// manualInstalls are operators that put another program than that of the run at the path of a
 // member, and start it.
-func (m *model) hands(w world, emit func(event, *world)) {
-	if w.budget.hand == 0 || m.runs.all[w.run].Status != tracking.Working || m.target(&w) != newProgram {
+func (m *model) manualInstalls(w world, emit func(event, *world)) {
+	if w.budget.manual == 0 || m.runs.all[w.run].Status != tracking.Working || m.target(&w) != newBinary {
 		return
 	}
-	w.budget.hand--
+	w.budget.manual--
 	for i := range m.n {
 		if next := w; w.in(i) && w.m[i].at != isLeaving {
-			m.ends(&next, i, isDead)
+			m.exitProcess(&next, i, isDead)
 			p := &next.m[i]
 			p.trial, p.was = false, 0
-			p.file, p.prog, p.hand = oldProgram, oldProgram, uint8(runNumber(m.runs.all[w.run].ID)+1)
+			p.file, p.bin, p.manual = oldBinary, oldBinary, uint8(runNumber(m.runs.all[w.run].ID)+1)
 			emit(event{kind: "gets another program by hand", who: i, by: byOthers}, &next)
 		}
 	}
@@ -377,7 +377,7 @@ func (m *model) operators(w world, emit func(event, *world)) {
 // anyNew reports whether there is something to undo.
 func (m *model) anyNew(w *world) bool {
 	for i := range m.n {
-		if w.in(i) && w.m[i].prog == newProgram {
+		if w.in(i) && w.m[i].bin == newBinary {
 			return true
 		}
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// there reports whether p has a process that answers. Nobody can know yet that one which has said goodbye is about to leave.
-func (p server) there() bool { return p.at == running || p.at == ending }
+// responds reports whether p has a process that answers. Nobody can know yet that one which has said goodbye is about to leave.
+func (p server) responds() bool { return p.at == running || p.at == ending }
 
 // serving reports whether clients can rely on p.
 func (p server) serving() bool { return p.at == ending || p.at == running && !p.trial && !p.unready }
@@ -36,7 +36,7 @@ func (m *fleetModel) setRun(w *fleetWorld, i int, s fleetStep) string {
 	w.run = s.run
 	for k := range m.n {
 		t := r.Turn(memberName(k))
-		lost := r.Kind == tracking.KindRollback && t == nil && r.Wave.Lost == memberName(k) && !w.m[k].there()
+		lost := r.Kind == tracking.KindRollback && t == nil && r.Wave.Lost == memberName(k) && !w.m[k].responds()
 		if r.Status != tracking.Working || r.Wish == tracking.Cancel || t != nil && t.State == tracking.Accepted || lost {
 			w.m[k].owes = false
 		}
@@ -53,14 +53,14 @@ func (m *fleetModel) judgeSwap(w *fleetWorld, i int, old, r *tracking.Run, s fle
 	for _, t := range r.Turns {
 		k, before := memberIndex(t.Member), old.Turn(t.Member)
 		permitted := t.State == tracking.Restarting && (before == nil || before.State != t.State)
-		switch left := w.count(k, func(p server) bool { return p.serving() && !m.tooOld(w, p.prog) }); {
-		case before == nil && m.tooOld(w, programOf(r.Archive.Version)):
+		switch left := w.count(k, func(p server) bool { return p.serving() && !m.tooOld(w, p.bin) }); {
+		case before == nil && m.tooOld(w, binaryOf(r.Archive.Version)):
 			return fmt.Sprintf("F10: %s gets a turn into a binary that is too old", t.Member)
 		case (before == nil || permitted) && halted:
 			return fmt.Sprintf("F7: %s is %s while the fleet is halted", t.Member, t.State)
 		case before == nil && owing >= 0:
 			return fmt.Sprintf("F3: %s gets a turn, and the trial of %s has not ended", t.Member, memberName(owing))
-		case permitted && left < m.min && !m.reports.all[w.m[k].report].unready && !m.tooOld(w, w.m[k].prog):
+		case permitted && left < m.min && !m.reports.all[w.m[k].report].unready && !m.tooOld(w, w.m[k].bin):
 			return fmt.Sprintf("F2: %s may restart, and %d others serve", t.Member, left)
 		}
 	}
@@ -84,22 +84,22 @@ func (m *fleetModel) judgeSwap(w *fleetWorld, i int, old, r *tracking.Run, s fle
 // judgeSlot judges that member i gets a slot, or uses it.
 func (m *fleetModel) judgeSlot(w *fleetWorld, i int, does string) string {
 	// One that puts its program back asks nobody, and may look healthy meanwhile.
-	left := w.count(i, func(p server) bool { return p.there() || p.at == restarting && p.seen && !p.trial })
+	left := w.count(i, func(p server) bool { return p.responds() || p.at == restarting && p.seen && !p.trial })
 	switch r := m.run(w); {
 	case r.Status == tracking.Working:
 		return fmt.Sprintf("F6: %s %s while a run works", memberName(i), does)
 	case r.Fleet.Halted != "" || w.m[i].rewound:
 		return fmt.Sprintf("F7: %s %s while the fleet is halted", memberName(i), does)
-	case m.tooOld(w, programOf(r.Fleet.Target.Version)):
+	case m.tooOld(w, binaryOf(r.Fleet.Target.Version)):
 		return fmt.Sprintf("F10: %s %s, and the target is too old", memberName(i), does)
-	case left < m.min && !m.tooOld(w, w.m[i].prog) && !w.m[i].unready:
+	case left < m.min && !m.tooOld(w, w.m[i].bin) && !w.m[i].unready:
 		return fmt.Sprintf("F2: %s %s, and %d others are there", memberName(i), does, left)
 	}
 	return ""
 }
 
 func (m *fleetModel) judgeCatchUp(w *fleetWorld, i int) string {
-	if p := w.m[i]; !slices.Contains(m.run(w).Fleet.CatchingUp, memberName(i)) && !m.tooOld(w, p.prog) && !p.unready {
+	if p := w.m[i]; !slices.Contains(m.run(w).Fleet.CatchingUp, memberName(i)) && !m.tooOld(w, p.bin) && !p.unready {
 		return fmt.Sprintf("F5: %s catches up without a slot", memberName(i))
 	}
 	return m.judgeSlot(w, i, "catches up")
@@ -115,8 +115,8 @@ func (m *fleetModel) judgeLeave(w *fleetWorld, i int) string {
 	return ""
 }
 
-// namedPassedOver are the members of whom a final line says that they were passed over.
-func (m *fleetModel) namedPassedOver(line string) (mask uint8) {
+// namedSkipped are the members of whom a final line says that they were passed over.
+func (m *fleetModel) namedSkipped(line string) (mask uint8) {
 	_, passed, _ := strings.Cut(line, "; skipped: ")
 	for i := range m.n {
 		mask |= bit(strings.Contains(passed, memberName(i)+" "), uint8(i))
@@ -130,7 +130,7 @@ func (m *fleetModel) judgeFinish(w *fleetWorld, r *tracking.Run, named uint8) st
 		return fmt.Sprintf("F8: the run has finished, and the target is %q", r.Fleet.Target.Version)
 	}
 	for i, p := range w.m[:m.n] {
-		if p.in && p.prog != target && named>>i&1 == 0 {
+		if p.in && p.bin != target && named>>i&1 == 0 {
 			return fmt.Sprintf("F8: the run has finished, and does not say that %s was passed over", memberName(i))
 		}
 	}
@@ -147,13 +147,13 @@ func (m *fleetModel) mayFail(w *fleetWorld, r *tracking.Run) bool {
 			return true
 		}
 	}
-	return r.Wish == tracking.Cancel || m.tooOld(w, programOf(r.Archive.Version)) || m.sparable(w, r) <= m.min
+	return r.Wish == tracking.Cancel || m.tooOld(w, binaryOf(r.Archive.Version)) || m.sparable(w, r) <= m.min
 }
 
 // sparable counts the members that serve, without those that still have a slot, or have let a turn of theirs run out.
 func (m *fleetModel) sparable(w *fleetWorld, r *tracking.Run) (n int) {
 	for i, p := range w.m[:m.n] {
-		if p.serving() && !m.tooOld(w, p.prog) &&
+		if p.serving() && !m.tooOld(w, p.bin) &&
 			!slices.Contains(r.Fleet.CatchingUp, memberName(i)) && !slices.Contains(r.Stalled, memberName(i)) {
 			n++
 		}
@@ -167,7 +167,7 @@ func (m *fleetModel) judgeRest(w *fleetWorld) string {
 		return m.judgeWavesRest(w)
 	}
 	r := m.run(w)
-	if w.count(-1, server.there) == 0 || r.Fleet.Halted != "" {
+	if w.count(-1, server.responds) == 0 || r.Fleet.Halted != "" {
 		return ""
 	}
 	if r.Status == tracking.Working {
@@ -175,7 +175,7 @@ func (m *fleetModel) judgeRest(w *fleetWorld) string {
 	}
 	taken := 0 // slots of members that are silent, until these are evicted
 	for _, id := range r.Fleet.CatchingUp {
-		if p := w.m[memberIndex(id)]; p.there() {
+		if p := w.m[memberIndex(id)]; p.responds() {
 			return fmt.Sprintf("F9: %s keeps its slot", id)
 		} else if p.in {
 			taken++
@@ -184,14 +184,14 @@ func (m *fleetModel) judgeRest(w *fleetWorld) string {
 	f := r.Fleet
 	for i, p := range w.m[:m.n] {
 		// The first target is the new program, which a rollback undoes from its first turn on.
-		late := f.Target.Version == modelDigest[newProgram] && f.Undone == "" && len(f.Retracted) == 0 && p.prog == oldProgram ||
-			f.Target.Version == modelDigest[oldProgram] && p.prog == newProgram && !m.tooOld(w, oldProgram)
+		late := f.Target.Version == modelDigest[newBinary] && f.Undone == "" && len(f.Retracted) == 0 && p.bin == oldBinary ||
+			f.Target.Version == modelDigest[oldBinary] && p.bin == newBinary && !m.tooOld(w, oldBinary)
 		switch {
-		case !p.there():
+		case !p.responds():
 		case p.trial || p.drained || p.prepared:
 			return fmt.Sprintf("F9: %s stays in the middle of a turn or a trial", memberName(i))
-		case late && p.putBack == 0 && m.tooOld(w, p.prog),
-			late && p.putBack == 0 && !p.unready && taken < MaxCatchingUp && w.count(i, server.there) >= m.min:
+		case late && p.putBack == 0 && m.tooOld(w, p.bin),
+			late && p.putBack == 0 && !p.unready && taken < MaxCatchingUp && w.count(i, server.responds) >= m.min:
 			return fmt.Sprintf("F9: %s does not catch up", memberName(i))
 		}
 	}

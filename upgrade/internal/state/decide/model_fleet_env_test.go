@@ -15,8 +15,8 @@ func (w *fleetWorld) remove(i int) {
 	w.m[i].in, w.m[i].report = false, 0
 }
 
-// A mishap is a change of a world by the environment.
-type mishap struct {
+// A envChange is a change of a world by the environment.
+type envChange struct {
 	what   string
 	may    bool
 	budget *uint8 // in the world that it changes; nil if it is free
@@ -25,22 +25,22 @@ type mishap struct {
 // environment is what happens to the members, and what operators do.
 func (m *fleetModel) environment(w fleetWorld, emit func(fleetEvent, fleetWorld)) {
 	for i := range m.n {
-		m.befalls(w, i, emit)
+		m.serverEvents(w, i, emit)
 	}
 	m.operates(w, emit)
 	m.changesLimit(w, emit)
 	if m.waves != nil {
 		for i := range m.n {
-			m.befallsInWaves(w, i, emit)
+			m.serverEventsInWaves(w, i, emit)
 		}
 		m.operatesInWaves(w, emit)
 	}
 }
 
-// happens returns a function that tries a change of *next, emits the result and takes the change back.
-func happens(next *fleetWorld, who int, emit func(fleetEvent, fleetWorld)) func(mishap, func()) {
+// eventEmitter returns a function that tries a change of *next, emits the result and takes the change back.
+func eventEmitter(next *fleetWorld, who int, emit func(fleetEvent, fleetWorld)) func(envChange, func()) {
 	before := *next
-	return func(h mishap, change func()) {
+	return func(h envChange, change func()) {
 		if !h.may || h.budget != nil && *h.budget == 0 {
 			return
 		}
@@ -53,34 +53,34 @@ func happens(next *fleetWorld, who int, emit func(fleetEvent, fleetWorld)) func(
 	}
 }
 
-// befalls is what can happen to server i. Nothing says that one which is frozen or has crashed ever comes back.
-func (m *fleetModel) befalls(w fleetWorld, i int, emit func(fleetEvent, fleetWorld)) {
-	p, b, try := &w.m[i], &w.budget, happens(&w, i, emit)
+// serverEvents is what can happen to server i. Nothing says that one which is frozen or has crashed ever comes back.
+func (m *fleetModel) serverEvents(w fleetWorld, i int, emit func(fleetEvent, fleetWorld)) {
+	p, b, try := &w.m[i], &w.budget, eventEmitter(&w, i, emit)
 	up := p.at == running
-	try(mishap{"is added", p.at == unborn && w.m[i-min(i, 1)].at != unborn, &b.join}, func() { w = m.boot(w, i) })
-	try(mishap{"crashes", up || p.at == restarting, &b.crash}, func() {
+	try(envChange{"is added", p.at == unborn && w.m[i-min(i, 1)].at != unborn, &b.join}, func() { w = m.boot(w, i) })
+	try(envChange{"crashes", up || p.at == restarting, &b.crash}, func() {
 		p.at, p.memory = crashed, memory{}
 		w.miss(i)
 	})
-	try(mishap{"is started again", p.at == crashed, nil}, func() { w = m.boot(w, i) })
-	try(mishap{"freezes", up, &b.freeze}, func() {
+	try(envChange{"is started again", p.at == crashed, nil}, func() { w = m.boot(w, i) })
+	try(envChange{"freezes", up, &b.freeze}, func() {
 		p.at = frozen
 		w.miss(i)
 	})
-	try(mishap{"goes on", p.at == frozen, nil}, func() { p.at, p.in, p.seen = running, true, true })
-	try(mishap{"is missed", p.at == restarting && p.seen, nil}, func() { w.miss(i) })
-	try(mishap{"is evicted", p.in && !m.isCluster() && (p.at == frozen || p.at == crashed), nil}, func() { w.remove(i) })
-	try(mishap{"starts, and is not well", p.at == restarting && p.trial, &b.ill}, func() {
+	try(envChange{"goes on", p.at == frozen, nil}, func() { p.at, p.in, p.seen = running, true, true })
+	try(envChange{"is missed", p.at == restarting && p.seen, nil}, func() { w.miss(i) })
+	try(envChange{"is evicted", p.in && !m.isCluster() && (p.at == frozen || p.at == crashed), nil}, func() { w.remove(i) })
+	try(envChange{"starts, and is not well", p.at == restarting && p.trial, &b.unhealthy}, func() {
 		w = m.boot(w, i)
 		p.unready = true
 	})
-	try(mishap{"is not ready any more", up && !p.trial && !p.unready && m.reported(p), &b.unready}, func() {
+	try(envChange{"is not ready any more", up && !p.trial && !p.unready && m.reported(p), &b.unready}, func() {
 		p.unready = true
 		m.writeReport(&w, i, nil)
 	})
-	try(mishap{"is ready again", up && !p.trial && p.unready, nil}, func() { p.unready = false })
-	try(mishap{"finds that commits were lost", up, &b.lose}, func() { p.rewound = true })
-	try(mishap{"says goodbye", up, &b.goodbye}, func() {
+	try(envChange{"is ready again", up && !p.trial && p.unready, nil}, func() { p.unready = false })
+	try(envChange{"finds that commits were lost", up, &b.lose}, func() { p.rewound = true })
+	try(envChange{"says goodbye", up, &b.goodbye}, func() {
 		l := m.look(&w, i, moment)
 		l.goodbye = true
 		if s := m.decide(l); s.do == ActSwap && !m.isCluster() { // from which it is just removed
@@ -98,7 +98,7 @@ func (m *fleetModel) reported(p *server) bool {
 
 // operates is what operators do.
 func (m *fleetModel) operates(w fleetWorld, emit func(fleetEvent, fleetWorld)) {
-	r, b, try := m.run(&w), &w.budget, happens(&w, -1, emit)
+	r, b, try := m.run(&w), &w.budget, eventEmitter(&w, -1, emit)
 	change := func(what string, f func(r *tracking.Run)) {
 		w.run = m.edit(&w, nextKey{what: what, who: -1}, func(v View) tracking.Run {
 			f(&v.Run)
@@ -116,19 +116,19 @@ func (m *fleetModel) operates(w fleetWorld, emit func(fleetEvent, fleetWorld)) {
 		})
 		w.planned = 0
 	}
-	try(mishap{"an operator resumes", r.Fleet.Halted != "", nil}, func() {
+	try(envChange{"an operator resumes", r.Fleet.Halted != "", nil}, func() {
 		change("resume", func(r *tracking.Run) { r.Fleet.Halted = "" })
 	})
-	try(mishap{"an operator cancels", r.Status == tracking.Working, &b.cancel}, func() {
+	try(envChange{"an operator cancels", r.Status == tracking.Working, &b.cancel}, func() {
 		change("cancel", func(r *tracking.Run) { r.Wish = tracking.Cancel })
 	})
-	try(mishap{"an operator retries", r.Status == tracking.Failed && r.Wish != tracking.Cancel, &b.retry}, func() {
+	try(envChange{"an operator retries", r.Status == tracking.Failed && r.Wish != tracking.Cancel, &b.retry}, func() {
 		begin("retry", func(next *tracking.Run, old tracking.Run) { next.RetryOf = old.ID })
 	})
-	try(mishap{"an operator rolls back", ended(r.Status) && r.Wish != tracking.Cancel && r.Kind != tracking.KindRollback, &b.back}, func() {
+	try(envChange{"an operator rolls back", ended(r.Status) && r.Wish != tracking.Cancel && r.Kind != tracking.KindRollback, &b.back}, func() {
 		begin("back", func(next *tracking.Run, old tracking.Run) {
 			next.ID, next.Kind, next.RollbackOf, next.From = runName(firstBack), tracking.KindRollback, old.ID, old.Archive.Version
-			next.Archive = tracking.Archive{Version: modelDigest[oldProgram]}
+			next.Archive = tracking.Archive{Version: modelDigest[oldBinary]}
 		})
 	})
 }

@@ -3,25 +3,25 @@ package decide
 import "github.com/leaderlast/leaderlast/tracking"
 
 // tooOld reports whether a program may not use the shared data. The limit is only ever the new program.
-func (m *fleetModel) tooOld(w *fleetWorld, program uint8) bool {
-	return program == oldProgram && m.run(w).Fleet.Oldest != ""
+func (m *fleetModel) tooOld(w *fleetWorld, bin uint8) bool {
+	return bin == oldBinary && m.run(w).Fleet.Oldest != ""
 }
 
 // changesLimit is NoWayBack by any member, and what an operator asks of the leader: a commit, or a declaration that
 // the schema is unchanged.
 func (m *fleetModel) changesLimit(w fleetWorld, emit func(fleetEvent, fleetWorld)) {
-	b, version := w.budget, modelDigest[newProgram]
+	b, version := w.budget, modelDigest[newBinary]
 	for i, p := range w.m[:m.n] {
 		if p.at != running || b.migrate+b.commit+b.declare == 0 {
 			continue
 		}
-		v, leads, try := m.view(m.look(&w, i, moment)), int(w.leader) == i, happens(&w, i, emit)
+		v, leads, try := m.view(m.look(&w, i, moment)), int(w.leader) == i, eventEmitter(&w, i, emit)
 		shared := v.ShareNoWayBack()
-		try(mishap{"calls NoWayBack", p.prog == newProgram && shared.Do == ActSwap, &w.budget.migrate}, func() {
+		try(envChange{"calls NoWayBack", p.bin == newBinary && shared.Do == ActSwap, &w.budget.migrate}, func() {
 			w.run = m.intern(shared.Run)
 		})
-		_, err := v.Committable(modelDigest[oldProgram])
-		try(mishap{"commits", leads && p.prog == newProgram && err == nil, &w.budget.commit}, func() {
+		_, err := v.Committable(modelDigest[oldBinary])
+		try(envChange{"commits", leads && p.bin == newBinary && err == nil, &w.budget.commit}, func() {
 			r := v.Draft()
 			r.Committed, r.Ran = modelNow, []string{version}
 			v.NoteCommit(&r, version)
@@ -31,7 +31,7 @@ func (m *fleetModel) changesLimit(w fleetWorld, emit func(fleetEvent, fleetWorld
 			next, e := w, fleetEvent{who: i, what: "declares the schema unchanged", by: byOthers}
 			next.budget.declare--
 			m.setRun(&next, i, fleetStep{run: m.intern(*r)})
-			serves := func(p server) bool { return p.at == running && p.prog == newProgram && !p.unready && m.reported(&p) }
+			serves := func(p server) bool { return p.at == running && p.bin == newBinary && !p.unready && m.reported(&p) }
 			if w.committed || w.count(-1, serves) > 0 {
 				e.bad = "F11: the limit falls after a commit, or while the new binary serves"
 			}

@@ -20,12 +20,12 @@ func TestFleetModel(t *testing.T) {
 		{fleetConfig{members: 2, fixed: true, budget: b{freeze: 1}}, small},
 		{fleetConfig{members: 2, min: 1, budget: b{join: 1}}, small},
 		{fleetConfig{members: 3, min: 1, budget: b{goodbye: 1}}, small},
-		{fleetConfig{members: 2, min: 1, budget: b{goodbye: 1, ill: 1}}, small},
+		{fleetConfig{members: 2, min: 1, budget: b{goodbye: 1, unhealthy: 1}}, small},
 		{fleetConfig{members: 3, min: 1, budget: b{slow: 1}}, small},
 		{fleetConfig{members: 3, min: 1, budget: b{unready: 1}}, small},
 		{fleetConfig{members: 3, min: 2, budget: b{unready: 1}}, small},
 		{fleetConfig{members: 3, min: 1, budget: b{lose: 1}}, small},
-		{fleetConfig{members: 3, min: 2, budget: b{ill: 1, retry: 1}}, small},
+		{fleetConfig{members: 3, min: 2, budget: b{unhealthy: 1, retry: 1}}, small},
 		{fleetConfig{members: 3, min: 2, late: 2, budget: b{freeze: 1, goodbye: 1}}, small},
 		{fleetConfig{members: 2, min: 1, budget: b{migrate: 1, back: 1}}, small},
 		{fleetConfig{members: 2, min: 1, checked: true, budget: b{migrate: 1, crash: 1, declare: 1, commit: 1}}, middle},
@@ -38,7 +38,7 @@ func TestFleetModel(t *testing.T) {
 		{fleetConfig{members: 2, min: 1, budget: b{join: 1, goodbye: 1}}, middle},
 		{fleetConfig{members: 5, min: 1, late: 4}, middle},
 		{fleetConfig{members: 3, min: 2, late: 1, budget: b{back: 1, slow: 1}}, middle},
-		{fleetConfig{members: 3, min: 1, late: 2, budget: b{crash: 1, ill: 1, lose: 1}}, middle},
+		{fleetConfig{members: 3, min: 1, late: 2, budget: b{crash: 1, unhealthy: 1, lose: 1}}, middle},
 		{fleetConfig{members: 3, min: 1, checked: true, budget: b{freeze: 1, cancel: 1}}, slow},
 		{fleetConfig{members: 3, min: 1, checked: true, budget: b{freeze: 1, back: 1}}, slow},
 		{fleetConfig{members: 3, min: 1, checked: true, budget: b{freeze: 1, lose: 1}}, slow},
@@ -52,7 +52,7 @@ func TestFleetModel(t *testing.T) {
 		{fleetConfig{members: 3, min: 2, checked: true, budget: b{join: 1, crash: 1, retry: 1}}, large},
 		// With slow as well this breaks F2: a new program that sends heartbeats, but has written no report when its run has
 		// failed and the next has lost patience with it, counts as serving by the report of the program before.
-		{fleetConfig{members: 3, min: 2, checked: true, budget: b{freeze: 1, ill: 1, retry: 1}}, large},
+		{fleetConfig{members: 3, min: 2, checked: true, budget: b{freeze: 1, unhealthy: 1, retry: 1}}, large},
 		{fleetConfig{members: 5, min: 2, late: 4, budget: b{freeze: 1}}, large},
 	} {
 		if !searched(t, c.size) {

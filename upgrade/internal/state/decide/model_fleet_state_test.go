@@ -27,7 +27,7 @@ type fleetConfig struct {
 type fleetBudgets struct {
 	join, goodbye, crash, freeze uint8
 	slow                         uint8 // a time limit is over although members could move
-	ill                          uint8 // a new program does not get ready
+	unhealthy                    uint8 // a new program does not get ready
 	unready                      uint8 // any other program stops being ready
 	lose                         uint8 // commits
 	cancel, retry, back          uint8
@@ -54,11 +54,11 @@ type server struct {
 	in, seen bool   // it is a member; it is healthy
 	report   uint32 // in fleetModel.reports; 0: it has none
 
-	prog, was uint8 // what runs or will be started, and what its trial would put back
-	trial     bool
-	byTurn    bool  // its last restart was for a turn
-	owes      bool  // it has restarted in this run, and was not accepted yet
-	putBack   uint8 // number of the run on record when it put its program back, plus one
+	bin, was uint8 // what runs or will be started, and what its trial would put back
+	trial    bool
+	byTurn   bool  // its last restart was for a turn
+	owes     bool  // it has restarted in this run, and was not accepted yet
+	putBack  uint8 // number of the run on record when it put its program back, plus one
 
 	promoted   bool // to a voter
 	downgraded bool // its old program is a released one
@@ -130,7 +130,7 @@ func newFleetModel(c fleetConfig) *fleetModel {
 func (m *fleetModel) start() fleetWorld {
 	r := tracking.Run{
 		ID: "R0", Kind: "upgrade", Status: tracking.Working, Leader: "m0", Boot: bootName(0, 0), Started: modelNow, Rules: m.rules,
-		Archive: tracking.Archive{Sums: "sums", Version: modelDigest[newProgram]}, Ran: []string{modelDigest[oldProgram]},
+		Archive: tracking.Archive{Sums: "sums", Version: modelDigest[newBinary]}, Ran: []string{modelDigest[oldBinary]},
 	}
 	if m.late > 0 {
 		r.Status, r.Ran = tracking.Finished, append(r.Ran, r.Archive.Version)
@@ -141,7 +141,7 @@ func (m *fleetModel) start() fleetWorld {
 		p := &w.m[i]
 		*p = server{at: running, in: true, seen: true, memory: memory{holds: true, checked: bit(m.checked || i == 0, 0)}}
 		if m.late > 0 && i < m.members-m.late {
-			p.prog = newProgram
+			p.bin = newBinary
 		}
 		m.writeReport(&w, i, nil)
 	}
@@ -236,9 +236,9 @@ func (m *fleetModel) view(l fleetLook) View {
 			member := cluster.Member{ID: cluster.MemberID(name), Voter: true, Leader: int(l.leader) == k, Healthy: l.seen>>k&1 > 0}
 			v.Members, waits[name] = append(v.Members, member), l.waited
 		}
-		if said := m.reports.all[l.reports[k]]; said.written {
-			report := said.report(k)
-			report.Presence.Unready = said.unready
+		if reported := m.reports.all[l.reports[k]]; reported.written {
+			report := reported.report(k)
+			report.Presence.Unready = reported.unready
 			v.Reports[name] = report
 		}
 	}
@@ -246,7 +246,7 @@ func (m *fleetModel) view(l fleetLook) View {
 		stands[t.Member] = l.waited
 	}
 	v.Local = Local{
-		Program: modelDigest[p.prog], Version: modelDigest[p.prog], Addr: "http://" + v.Self,
+		Program: modelDigest[p.bin], Version: modelDigest[p.bin], Addr: "http://" + v.Self,
 		NeedsCleanup: p.prepared || p.drained, Drained: p.drained, Stale: p.stale, OnTrial: p.trial, Fixed: p.fixed,
 		Waits: waits, Stands: stands, Steady: stands, Questions: stands,
 		Forgot: true, Presence: tracking.Presence{Unready: p.unready}, CanCatchUp: p.putBack == 0,
@@ -277,7 +277,7 @@ func (m *fleetModel) local(v *View, l fleetLook) {
 		own.PutBack = "was not healthy"
 	}
 	if t := r.Turn(v.Self); t != nil && t.State == tracking.Rejoining && t.NewBoot == v.Boot {
-		own.Rejoin = evidence(r.ID, t.Attempt, v.Boot, p.prog, p.unready)
+		own.Rejoin = evidence(r.ID, t.Attempt, v.Boot, p.bin, p.unready)
 	}
 	if p.trial && v.LostTurn() {
 		own.Trial = &Trial{Passed: !p.unready && l.waited >= m.rules.MinHealthy}

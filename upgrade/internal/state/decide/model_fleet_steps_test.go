@@ -24,7 +24,7 @@ func (m *fleetModel) successors(w fleetWorld, emit func(fleetEvent, fleetWorld))
 		}
 	}
 	for i := range m.n {
-		m.byItself(w, i, moves)
+		m.ownSteps(w, i, moves)
 	}
 	busy := !rest
 	if w.leader >= 0 && w.m[w.leader].at == running && (rest || w.budget.slow > 0) {
@@ -53,8 +53,8 @@ func (m *fleetModel) timePasses(w fleetWorld, busy bool, emit func(fleetEvent, f
 	}
 }
 
-// byItself is what server i does when it is left to itself.
-func (m *fleetModel) byItself(w fleetWorld, i int, emit func(fleetEvent, fleetWorld)) {
+// ownSteps is what server i does when it is left to itself.
+func (m *fleetModel) ownSteps(w fleetWorld, i int, emit func(fleetEvent, fleetWorld)) {
 	switch p := w.m[i]; p.at {
 	case running:
 		m.act(w, i, m.decide(m.look(&w, i, moment)), byProtocol, emit)
@@ -63,7 +63,7 @@ func (m *fleetModel) byItself(w fleetWorld, i int, emit func(fleetEvent, fleetWo
 			emit(fleetEvent{who: i, what: "takes over"}, next)
 		}
 		if q := &w.m[i]; p.trial && p.unready && !m.tooOld(&w, p.was) {
-			q.at, q.prog, q.trial, q.byTurn, q.memory = restarting, p.was, false, false, memory{}
+			q.at, q.bin, q.trial, q.byTurn, q.memory = restarting, p.was, false, false, memory{}
 			q.putBack = uint8(runNumber(m.run(&w).ID)) + 1
 			emit(fleetEvent{who: i, what: "puts the previous program back"}, w)
 		}
@@ -84,7 +84,7 @@ type fleetStep struct {
 	idle  bool   // in waves: it changes only what turns wait for
 	named uint8  // the members that its final line names as passed over
 	to    string // ActHandOver
-	says  reportNews
+	news  reportNews
 }
 
 // reportNews is what a member has to say of its turn and trial, should it write its report.
@@ -103,23 +103,23 @@ func (m *fleetModel) decide(l fleetLook) fleetStep {
 	switch {
 	case l.goodbye:
 		next = View.Goodbye
-	case !m.knows(l.who, l.own, l.own.prog):
+	case !m.knows(l.who, l.own, l.own.bin):
 		next = nextOfRelease
 	}
 	s := next(v)
 	d = fleetStep{do: s.Do, to: s.To}
 	switch s.Do {
 	case ActSwap:
-		d.run, d.named = m.intern(s.Run), m.namedPassedOver(s.Run.FinalState)
+		d.run, d.named = m.intern(s.Run), m.namedSkipped(s.Run.FinalState)
 		d.idle = m.waves != nil && !(View{Run: withoutWaits(v.Run)}).Changes(withoutWaits(s.Run)) && len(s.Run.Turns) > 0
 		d.fails = s.Run.Status == tracking.Failed && v.Run.Status != tracking.Failed
 	case ActReport, ActCheck:
-		d.says.withholds = v.Local.OnTrial && v.Withholds(v.Run.ID)
+		d.news.withholds = v.Local.OnTrial && v.Withholds(v.Run.ID)
 		if e := v.Local.Rejoin; e != nil {
-			d.says.rejoin = rejoinState{id: runNumber(e.Run) + 1, attempt: e.Attempt, ill: e.Trouble != ""}
+			d.news.rejoin = rejoinState{id: runNumber(e.Run) + 1, attempt: e.Attempt, unhealthy: e.Trouble != ""}
 		}
 		if t := v.Run.Turn(v.Self); t != nil && t.State == tracking.Accepted {
-			d.says.last = t.Attempt
+			d.news.last = t.Attempt
 		}
 	}
 	m.memo[l] = d
@@ -143,9 +143,9 @@ func (m *fleetModel) act(w fleetWorld, i int, s fleetStep, by class, emit func(f
 		p.holds = true
 	case ActCheck:
 		p.checked = uint8(runNumber(m.run(&w).ID)) + 1
-		m.writeReport(&w, i, &s.says)
+		m.writeReport(&w, i, &s.news)
 	case ActReport:
-		m.writeReport(&w, i, &s.says)
+		m.writeReport(&w, i, &s.news)
 	case ActPrepare:
 		p.prepared = true
 		w.run = m.edit(&w, nextKey{what: "prepared", who: i}, func(v View) tracking.Run {
@@ -168,23 +168,23 @@ func (m *fleetModel) act(w fleetWorld, i int, s fleetStep, by class, emit func(f
 		p.restart(targetOf(runNumber(m.run(&w).ID)), true)
 	case ActCatchUp:
 		e.bad = m.judgeCatchUp(&w, i)
-		p.restart(programOf(m.run(&w).Fleet.Target.Version), false)
+		p.restart(binaryOf(m.run(&w).Fleet.Target.Version), false)
 	default:
 		panic("the search of fleets does not know the action " + s.do)
 	}
 	emit(e, w)
 }
 
-func programOf(version string) uint8 {
-	if version == modelDigest[newProgram] {
-		return newProgram
+func binaryOf(version string) uint8 {
+	if version == modelDigest[newBinary] {
+		return newBinary
 	}
-	return oldProgram
+	return oldBinary
 }
 
 // restart ends the process, with the program to on trial.
 func (p *server) restart(to uint8, byTurn bool) {
-	p.at, p.prog, p.was, p.trial, p.byTurn, p.owes, p.memory = restarting, to, p.prog, true, byTurn, byTurn, memory{}
+	p.at, p.bin, p.was, p.trial, p.byTurn, p.owes, p.memory = restarting, to, p.bin, true, byTurn, byTurn, memory{}
 }
 
 // ask makes the clients leave, and asks for the restart.
@@ -203,22 +203,22 @@ func (m *fleetModel) ask(w *fleetWorld, i int) {
 }
 
 // writeReport writes what member i says of itself; with nil, it says of its turn what it said before.
-func (m *fleetModel) writeReport(w *fleetWorld, i int, says *reportNews) {
+func (m *fleetModel) writeReport(w *fleetWorld, i int, news *reportNews) {
 	p, id := &w.m[i], runNumber(m.run(w).ID)+1
 	r := m.reports.all[p.report]
-	r.written, r.boot, r.prog, r.unready = true, 0, p.prog, p.unready
+	r.written, r.boot, r.bin, r.unready = true, 0, p.bin, p.unready
 	if p.holds {
 		r.holds = id
 	}
-	r.released = !m.knows(i, *p, p.prog)
+	r.released = !m.knows(i, *p, p.bin)
 	if int(p.checked) == id {
 		r.checked, r.serial = id, r.released || !m.knows(i, *p, targetOf(id-1))
 	}
-	if says != nil {
-		if r.rejoin = says.rejoin; says.last > 0 {
-			r.last, r.ended, p.trial, p.was = [2]int{id, says.last}, targetOf(id-1), false, 0
+	if news != nil {
+		if r.rejoin = news.rejoin; news.last > 0 {
+			r.last, r.ended, p.trial, p.was = [2]int{id, news.last}, targetOf(id-1), false, 0
 		}
-		if says.withholds && r.checked == id {
+		if news.withholds && r.checked == id {
 			r.checked = 0
 		}
 	}

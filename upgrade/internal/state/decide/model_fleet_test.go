@@ -51,7 +51,7 @@ func (m *fleetModel) explore() (v verdict) {
 		r.first = append(r.first, uint32(len(r.edges)))
 		broken := func(bad string, last ...string) {
 			if number, _, _ := strings.Cut(bad, ":"); bad != "" && v.broken == "" && (m.only == "" || m.only == number) {
-				v.broken, v.trace = bad, append(m.way(worlds, r.parent, i), last...)
+				v.broken, v.trace = bad, append(m.traceTo(worlds, r.parent, i), last...)
 			}
 		}
 		rest := m.successors(w, func(e fleetEvent, next fleetWorld) {
@@ -73,12 +73,12 @@ func (m *fleetModel) explore() (v verdict) {
 	if v.broken == "" {
 		r.first = append(r.first, uint32(len(r.edges)))
 		if i := slices.Index(r.canReach(rests, byTimeout), false); i >= 0 {
-			v.broken, v.trace = "FL: the members go round in circles", m.way(worlds, r.parent, i)
+			v.broken, v.trace = "FL: the members go round in circles", m.traceTo(worlds, r.parent, i)
 		}
 	}
 	if v.broken == "" && m.waves != nil {
-		if circle := r.circle(); circle != nil {
-			v.broken, v.trace = "WL: the members can go on for ever", append(m.way(worlds, r.parent, circle[0]), "and round:")
+		if circle := r.findCycle(); circle != nil {
+			v.broken, v.trace = "WL: the members can go on for ever", append(m.traceTo(worlds, r.parent, circle[0]), "and round:")
 			for k, i := range circle[1:] {
 				v.trace = append(v.trace, m.between(worlds[circle[k]], worlds[i]))
 			}
@@ -87,8 +87,8 @@ func (m *fleetModel) explore() (v verdict) {
 	return v
 }
 
-// way returns the events that lead to world i.
-func (m *fleetModel) way(worlds []fleetWorld, parent []uint32, i int) (steps []string) {
+// traceTo returns the events that lead to world i.
+func (m *fleetModel) traceTo(worlds []fleetWorld, parent []uint32, i int) (steps []string) {
 	for ; i != 0; i = int(parent[i]) {
 		steps = append(steps, m.between(worlds[parent[i]], worlds[i]))
 	}

@@ -114,7 +114,7 @@ func grantsToTheSilent(v View) Step {
 func takesAnySlot(v View) Step {
 	if r := v.Draft(); v.MayCatchUp() && !slices.Contains(r.Fleet.CatchingUp, v.Self) {
 		r.Fleet.CatchingUp = append(slices.Clone(r.Fleet.CatchingUp), v.Self)
-		return commit(r)
+		return writeRun(r)
 	}
 	return Next(v)
 }

@@ -85,7 +85,7 @@ func (m *model) runOf(w *world) uint8 { return uint8(runNumber(m.runs.all[w.run]
 
 // accepted reports whether member i runs the new program, and is past its trial.
 func (w *world) accepted(i int) bool {
-	return w.healthy(i) && w.m[i].prog == newProgram && !w.m[i].trial
+	return w.healthy(i) && w.m[i].bin == newBinary && !w.m[i].trial
 }
 
 // watched reports whether the binary of member i is under watch.
@@ -101,7 +101,9 @@ func (m *model) cannotLead(w *world, i int) bool { return m.release.cannotLead()
 func (m *model) rolledBack(w *world, i int) bool { return w.m[i].watch.rolledBack == m.runOf(w)+1 }
 
 // replaced reports whether member i has lost its binary without a turn. That may have happened just now.
-func (m *model) replaced(w *world, i int) bool { return m.byHand(w, i) || m.rolledBack(w, i) }
+func (m *model) replaced(w *world, i int) bool {
+	return m.installedManually(w, i) || m.rolledBack(w, i)
+}
 
 // observeRoles completes the view v of member i.
 func (m *model) observeRoles(w *world, i int, c choice, v *View) {
@@ -116,7 +118,7 @@ func (m *model) observeRoles(w *world, i int, c choice, v *View) {
 	switch {
 	case w.m[i].watch.leaderFailed:
 		v.Local.Leading.Verdict = tracking.VerdictFailed
-	case c&heldWell > 0 && !m.release.cannotLead():
+	case c&minHealthyOver > 0 && !m.release.cannotLead():
 		v.Local.Leading.Verdict = tracking.VerdictNotJudged
 	}
 }
@@ -125,7 +127,7 @@ func (m *model) observeRoles(w *world, i int, c choice, v *View) {
 func (m *model) confirmed(w *world, v View) Step {
 	s := m.wraps(v)
 	witnesses, _ := v.Witnesses(s)
-	if len(witnesses) == 0 || m.earlier && v.Local.Program == modelDigest[oldProgram] {
+	if len(witnesses) == 0 || m.earlier && v.Local.Program == modelDigest[oldBinary] {
 		return s
 	}
 	v.Local.Unconfirmed = map[string]string{}
@@ -165,7 +167,7 @@ func (m *model) crashes(w *world, i int) {
 	if counts && m.release == crashesAsFollower { // no other search has enough crashes to reach the limit
 		s.crashes++
 	}
-	m.ends(w, i, isDead)
+	m.exitProcess(w, i, isDead)
 	if counts && (s.crashes >= modelStartLimit || s.leaderCrashes >= journal.MaxLeaderCrashes) {
 		m.rollBack(w, i)
 	}
@@ -173,9 +175,9 @@ func (m *model) crashes(w *world, i int) {
 
 // rollBack is the local rollback of an accepted binary. No coordinator permits it.
 func (m *model) rollBack(w *world, i int) {
-	m.ends(w, i, isDead)
+	m.exitProcess(w, i, isDead)
 	p := &w.m[i]
-	p.file, p.prog, p.phase, p.back, p.watch.crashes = oldProgram, oldProgram, atNone, false, 0
+	p.file, p.bin, p.phase, p.back, p.watch.crashes = oldBinary, oldBinary, atNone, false, 0
 	if run := m.runOf(w); run < firstBack {
 		p.watch.rolledBack = run + 1
 	}
@@ -235,7 +237,7 @@ func (m *model) stepsDown(w world, i int, emit func(event, *world)) {
 		by = byOthers
 	}
 	for k := range m.n {
-		if next := w; w.healthy(k) && w.m[k].prog == oldProgram && w.m[k].stall == applies {
+		if next := w; w.healthy(k) && w.m[k].bin == oldBinary && w.m[k].stall == applies {
 			found, next.leader = true, int8(k)
 			emit(event{kind: "steps down", who: i, to: memberName(k), by: by}, &next)
 		}
@@ -287,7 +289,7 @@ func (m *model) lastOldVoter(w *world) string {
 		return ""
 	}
 	for i := range m.n {
-		if p := &w.m[i]; p.file == oldProgram && p.watch.rolledBack == 0 {
+		if p := &w.m[i]; p.file == oldBinary && p.watch.rolledBack == 0 {
 			return ""
 		}
 	}

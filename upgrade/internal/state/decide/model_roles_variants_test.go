@@ -63,8 +63,8 @@ func (m *model) brokenInRoles(v View) Step {
 	case "endless trial":
 		v.Local.Leading = nil
 	case "rollback waits":
-		if v.Run.Kind == tracking.KindRollback && slices.ContainsFunc(v.everybody(), v.stalled) {
-			return v.member()
+		if v.Run.Kind == tracking.KindRollback && slices.ContainsFunc(v.participantIDs(), v.stalled) {
+			return v.memberStep()
 		}
 	case "no automatic rollback":
 		s := Next(v)

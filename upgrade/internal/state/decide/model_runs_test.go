@@ -39,8 +39,8 @@ func TestModel(t *testing.T) {
 		{modelConfig{members: 3, stray: true, budget: budgets{now: 1, fail: 1}}, slow},
 		{modelConfig{members: 3, budget: budgets{now: 1, crash: 1}}, slow},
 		{modelConfig{members: 3, budget: budgets{now: 1, retry: 1, move: 1}}, large},
-		{modelConfig{members: 1, budget: budgets{hand: 1, crash: 1, cancel: 1, retry: 1}}, small},
-		{modelConfig{members: 3, budget: budgets{hand: 1}}, middle},
+		{modelConfig{members: 1, budget: budgets{manual: 1, crash: 1, cancel: 1, retry: 1}}, small},
+		{modelConfig{members: 3, budget: budgets{manual: 1}}, middle},
 		{modelConfig{members: 2, outage: true}, small},
 		{modelConfig{members: 2, outage: true, budget: budgets{back: 1}}, small},
 		{modelConfig{members: 2, outage: true, budget: budgets{back: 1, crash: 1}}, middle},
@@ -97,7 +97,7 @@ func (c modelConfig) String() string {
 		name string
 		n    uint8
 	}{{"back", b.back}, {"fail", b.fail}, {"pause", b.pause}, {"join", b.join}, {"part", b.part},
-		{"hand", b.hand}, {"now", b.now}, {"stall", b.stall}, {"put-back", b.putBack}} {
+		{"hand", b.manual}, {"now", b.now}, {"stall", b.stall}, {"put-back", b.putBack}} {
 		if more.n > 0 {
 			s += fmt.Sprintf(" %s=%d", more.name, more.n)
 		}

@@ -28,7 +28,7 @@ type world struct {
 const modelMax = 5 // members
 
 // budgets are how often the environment may still do something.
-type budgets struct{ crash, move, cancel, retry, fail, pause, join, part, back, hand, now, stall, putBack uint8 }
+type budgets struct{ crash, move, cancel, retry, fail, pause, join, part, back, manual, now, stall, putBack uint8 }
 
 // An operator is one Retry or Rollback: it looked at the run, and is about to begin another.
 type operator struct {
@@ -39,27 +39,27 @@ type operator struct {
 // A peer is one member: its process, its files, its memory, and what it is
 // about to do.
 type peer struct {
-	at       uint8 // isUp...
-	prog     uint8 // that runs, or ran last: oldProgram, newProgram, strayProgram
-	file     uint8 // at the path; halfProgram in a broken variant only
-	back     bool  // the journal is of a turn that goes back to the old one
-	phase    uint8 // of the journal
-	hand     uint8 // number of the run in which an operator put the program at the path, plus one
-	drained  bool
-	tidied   bool
-	holds    bool  // the release was verified by this process
-	fixed    bool  // leadership cannot be handed over
-	trouble  bool  // the journal says why the restart was given up
-	ill      bool  // this process does not get ready
-	trial    bool  // the program at the path is not confirmed
-	was      uint8 // the program that its trial would put back
-	returned bool  // it has done so, and not reported since
-	late     bool  // the lease of our question is over
-	nonce    uint8
-	checked  uint8 // number of the run that this process looked at its machine for, plus one
-	report   uint32
-	read     uint32 // reports of others that this process has read, in model.reads; 0: none
-	pend     uint32 // in model.pends: decided, not carried out
+	at        uint8 // isUp...
+	bin       uint8 // that runs, or ran last: oldProgram, newProgram, strayProgram
+	file      uint8 // at the path; halfProgram in a broken variant only
+	back      bool  // the journal is of a turn that goes back to the old one
+	phase     uint8 // of the journal
+	manual    uint8 // number of the run in which an operator put the program at the path, plus one
+	drained   bool
+	tidied    bool
+	holds     bool  // the release was verified by this process
+	fixed     bool  // leadership cannot be handed over
+	trouble   bool  // the journal says why the restart was given up
+	unhealthy bool  // this process does not get ready
+	trial     bool  // the program at the path is not confirmed
+	was       uint8 // the program that its trial would put back
+	returned  bool  // it has done so, and not reported since
+	late      bool  // the lease of our question is over
+	nonce     uint8
+	checked   uint8 // number of the run that this process looked at its machine for, plus one
+	report    uint32
+	read      uint32 // reports of others that this process has read, in model.reads; 0: none
+	pend      uint32 // in model.pends: decided, not carried out
 
 	stall uint8 // applies, stalledUnnoticed, stalledNoticed
 	watch watchState
@@ -73,10 +73,10 @@ const (
 )
 
 const (
-	oldProgram uint8 = iota
-	newProgram
-	halfProgram
-	strayProgram // of a release that stopped half-way before the first run
+	oldBinary uint8 = iota
+	newBinary
+	partialBinary
+	strayBinary // of a release that stopped half-way before the first run
 )
 
 // Phases of the journal, as the shipped ones.
@@ -99,11 +99,11 @@ type pend struct {
 
 	members uint8 // ActFreeze: of the plan
 
-	to     string // ActHandOver
-	id     int    // ActReport, ActCheck: number of the run loaded
-	last   int    // ActReport: attempt of the last word, 0 for none
-	rejoin int    // ActReport: attempt that there is evidence of, 0 for none
-	ill    bool   // ActReport: that evidence is of trouble
+	to        string // ActHandOver
+	id        int    // ActReport, ActCheck: number of the run loaded
+	last      int    // ActReport: attempt of the last word, 0 for none
+	rejoin    int    // ActReport: attempt that there is evidence of, 0 for none
+	unhealthy bool   // ActReport: that evidence is of trouble
 
 	withholds bool // ActReport, ActCheck: a member on trial does not say that it has checked itself
 
@@ -250,15 +250,15 @@ const firstBack = 5
 // that a rollback passes over, which ran it before.
 func targetOf(n int) uint8 {
 	if n >= firstBack {
-		return oldProgram
+		return oldBinary
 	}
-	return newProgram
+	return newBinary
 }
 
 // A reportState is what a report says, as far as anybody looks.
 type reportState struct {
 	boot    int // age
-	prog    uint8
+	bin     uint8
 	holds   int // number of the run in which it was said, plus one
 	checked int // number of the run, plus one
 	trial   bool
@@ -274,7 +274,7 @@ type reportState struct {
 // A rejoinState is evidence; id is the number of the run, plus one.
 type rejoinState struct {
 	id, attempt, boot int
-	ill               bool
+	unhealthy         bool
 }
 
 var modelDigest = []string{"old", "new", "half", "stray"}
@@ -282,7 +282,7 @@ var modelDigest = []string{"old", "new", "half", "stray"}
 // report makes the report that the shipped code reads.
 func (s reportState) report(i int) tracking.Report {
 	name := memberName(i)
-	r := tracking.Report{Member: name, Addr: "http://" + name, Boot: bootName(i, s.boot), Program: modelDigest[s.prog], Version: modelDigest[s.prog]}
+	r := tracking.Report{Member: name, Addr: "http://" + name, Boot: bootName(i, s.boot), Program: modelDigest[s.bin], Version: modelDigest[s.bin]}
 	r.Keeps = []string{"stray", "old"} // whatever it went through
 	if r.Standing = s.standing.of(r.Boot); !s.released {
 		r.Features, r.FeaturesOf = Features(), r.Boot
@@ -297,7 +297,7 @@ func (s reportState) report(i int) tracking.Report {
 		r.Checked = &tracking.Checked{Run: runName(s.checked - 1), Target: modelDigest[targetOf(s.checked-1)], Version: modelDigest[targetOf(s.checked-1)]}
 	}
 	if s.rejoin.id > 0 {
-		r.Rejoin = evidence(runName(s.rejoin.id-1), s.rejoin.attempt, bootName(i, s.rejoin.boot), s.prog, s.rejoin.ill)
+		r.Rejoin = evidence(runName(s.rejoin.id-1), s.rejoin.attempt, bootName(i, s.rejoin.boot), s.bin, s.rejoin.unhealthy)
 	}
 	if s.last[0] > 0 {
 		r.Last = &tracking.LastWord{
@@ -311,9 +311,9 @@ func (s reportState) report(i int) tracking.Report {
 	return r
 }
 
-func evidence(run string, attempt int, boot string, prog uint8, ill bool) *tracking.Rejoin {
-	e := &tracking.Rejoin{Run: run, Attempt: attempt, Boot: boot, Program: modelDigest[prog]}
-	if ill {
+func evidence(run string, attempt int, boot string, bin uint8, unhealthy bool) *tracking.Rejoin {
+	e := &tracking.Rejoin{Run: run, Attempt: attempt, Boot: boot, Program: modelDigest[bin]}
+	if unhealthy {
 		e.Trouble = "is not ready"
 	}
 	return e
@@ -338,15 +338,15 @@ func (w *world) encode(b []byte, n int) {
 	for k, o := range w.ops {
 		b[6+k] = uint8(o.who+1)<<4 | o.id
 	}
-	b[8], b[9], b[10] = w.orders, w.frozen|w.m[strayMember].prog>>1<<7, w.out|w.budget.now<<6|w.budget.hand<<7
+	b[8], b[9], b[10] = w.orders, w.frozen|w.m[strayMember].bin>>1<<7, w.out|w.budget.now<<6|w.budget.manual<<7
 	b[11] = w.budget.stall<<2 | w.budget.putBack
 	for i := range n {
 		p, c := &w.m[i], b[12+14*i:]
 		c[11] = p.was | bit(p.trial, 2) | bit(p.returned, 3) | p.stall<<4
 		c[12], c[13] = p.watch.encode()
-		c[0] = p.at | p.prog&1<<2 | p.file<<3 | p.phase<<5 | bit(p.ill, 7)
+		c[0] = p.at | p.bin&1<<2 | p.file<<3 | p.phase<<5 | bit(p.unhealthy, 7)
 		c[1] = bit(p.drained, 0) | bit(p.tidied, 1) | bit(p.holds, 2) | bit(p.fixed, 3) | bit(p.trouble, 4) | p.nonce<<5 | bit(p.late, 7)
-		c[2] = p.checked | p.hand<<4 | bit(p.back, 7)
+		c[2] = p.checked | p.manual<<4 | bit(p.back, 7)
 		c[3], c[4], c[5] = byte(p.report), byte(p.report>>8), byte(p.report>>16)
 		c[6], c[7], c[8] = byte(p.pend), byte(p.pend>>8), byte(p.pend>>16)
 		c[9], c[10] = byte(p.read), byte(p.read>>8)
@@ -369,14 +369,14 @@ func (w *world) decode(b []byte, n int) {
 		p, c := &w.m[i], b[12+14*i:]
 		p.stall, p.watch = c[11]>>4, decodeWatch(c[12], c[13])
 		p.was, p.trial, p.returned = c[11]&3, c[11]&4 > 0, c[11]&8 > 0
-		p.at, p.prog, p.file, p.phase = c[0]&3, c[0]>>2&1, c[0]>>3&3, c[0]>>5&3
-		p.ill = c[0]&128 > 0
+		p.at, p.bin, p.file, p.phase = c[0]&3, c[0]>>2&1, c[0]>>3&3, c[0]>>5&3
+		p.unhealthy = c[0]&128 > 0
 		if i == strayMember {
-			p.prog |= b[9] >> 7 << 1
+			p.bin |= b[9] >> 7 << 1
 		}
 		f := c[1]
 		p.drained, p.tidied, p.holds, p.fixed, p.trouble, p.nonce, p.late = f&1 > 0, f&2 > 0, f&4 > 0, f&8 > 0, f&16 > 0, f>>5&3, f&128 > 0
-		p.checked, p.hand, p.back = c[2]&15, c[2]>>4&7, c[2]&128 > 0
+		p.checked, p.manual, p.back = c[2]&15, c[2]>>4&7, c[2]&128 > 0
 		p.report = uint32(c[3]) | uint32(c[4])<<8 | uint32(c[5])<<16
 		p.pend = uint32(c[6]) | uint32(c[7])<<8 | uint32(c[8])<<16
 		p.read = uint32(c[9]) | uint32(c[10])<<8

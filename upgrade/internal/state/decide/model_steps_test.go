@@ -35,11 +35,11 @@ func (m *model) successors(w world, emit func(event, *world)) {
 		case p.at == isGone || p.at == isDead:
 			m.boot(w, i, emit)
 		}
-		m.putBack(w, i, emit)
+		m.rollBackTrial(w, i, emit)
 		if m.ordered(&w, i) {
 			next := w
 			next.orders &^= 1 << i
-			m.leaves(&next, i, event{kind: "obeys", who: i}, emit)
+			m.stopApplication(&next, i, event{kind: "obeys", who: i}, emit)
 		}
 	}
 }
@@ -55,8 +55,8 @@ func (m *model) load(w world, i int, emit func(event, *world)) {
 			m.loaded(w, i, d, by, emit)
 		}
 	}
-	if m.lone(&w, i) {
-		try(heldWell, byProtocol)
+	if m.onDetachedTrial(&w, i) {
+		try(minHealthyOver, byProtocol)
 	}
 	if t != nil && t.State == tracking.Prepared && int(w.leader) == i {
 		for n := 1; n < m.n-1; n++ { // as many as there may be successors
@@ -77,7 +77,7 @@ func (m *model) load(w world, i int, emit func(event, *world)) {
 		}
 		for _, t := range turns {
 			if t.State == tracking.Rejoining || t.LeaderTrial != 0 {
-				try(heldWell, byProtocol)
+				try(minHealthyOver, byProtocol)
 			}
 			if !w.healthy(memberIndex(t.Member)) {
 				try(justNow, byProtocol)
@@ -91,7 +91,7 @@ func (m *model) loaded(w world, i int, d decision, by class, emit func(event, *w
 	e := event{kind: "loads", who: i, aux: d.pend, by: by}
 	before := w.m[i]
 	w.m[i].pend = d.pend
-	if m.rejoins(&w, i) != nil || m.lone(&w, i) { // the evidence is gathered on the way, and the journal says so
+	if m.rejoins(&w, i) != nil || m.onDetachedTrial(&w, i) { // the evidence is gathered on the way, and the journal says so
 		w.m[i].phase = atRunning
 	}
 	if w.m[i] == before && d.pend == 0 && !d.idle {
@@ -104,9 +104,9 @@ func (m *model) loaded(w world, i int, d decision, by class, emit func(event, *w
 		e.bad = "2: a restart is permitted that leaves less than a quorum"
 	case d.leaves > 0 && !m.spare(&w, i):
 		e.bad = "2: a restart that nobody permitted leaves less than a quorum"
-	case d.cancels && !m.tells(&w, i):
+	case d.cancels && !m.reportsVersionsCorrectly(&w, i):
 		e.bad = "14: cancelled, and the line is wrong about who runs what"
-	case d.fails && !(m.earlier && w.m[i].prog == oldProgram) && m.unnamed(&w, d.named):
+	case d.fails && !(m.earlier && w.m[i].bin == oldBinary) && m.unnamed(&w, d.named):
 		e.bad = "19: the final line does not name a member that is on trial"
 	case d.grants > 0 && d.grants-1 == int(w.leader) && !m.othersThere(&w, d.grants-1):
 		e.bad = "6: the leader is granted its turn before all others are done"
@@ -134,7 +134,7 @@ func (m *model) spare(w *world, i int) bool {
 
 func (m *model) othersThere(w *world, i int) bool {
 	for k := range m.n {
-		if k != i && w.in(k) && !m.replaced(w, k) && w.m[k].prog != m.target(w) {
+		if k != i && w.in(k) && !m.replaced(w, k) && w.m[k].bin != m.target(w) {
 			return false
 		}
 	}
@@ -183,9 +183,9 @@ func (m *model) act(w world, i int, d pend, readable bool, emit func(event, *wor
 		m.ask(w, i, d, e, emit)
 	case d.do == ActHandOver:
 		if readable {
-			m.handOver(w, i, d, e, emit)
+			m.transferLeadership(w, i, d, e, emit)
 		}
 	case d.do == ActLeave:
-		m.leave(w, i, d, readable, e, emit)
+		m.restart(w, i, d, readable, e, emit)
 	}
 }

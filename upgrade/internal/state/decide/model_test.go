@@ -180,11 +180,11 @@ func explore(m *model, limit int, live bool) verdict {
 			}
 			if m.counts(e.bad) && !m.counts(bad) {
 				bad = e.bad
-				v.trace = append(m.way(r, i), m.describe(e))
+				v.trace = append(m.traceTo(r, i), m.describe(e))
 			}
 			if fresh && !m.counts(bad) {
 				if bad = m.breaks(next); m.counts(bad) {
-					v.trace = append(m.way(r, i), m.describe(e))
+					v.trace = append(m.traceTo(r, i), m.describe(e))
 				}
 			}
 		})
@@ -204,8 +204,8 @@ func explore(m *model, limit int, live bool) verdict {
 	return v
 }
 
-// way returns the events that lead to world i.
-func (m *model) way(r *reached, i int) []string {
+// traceTo returns the events that lead to world i.
+func (m *model) traceTo(r *reached, i int) []string {
 	var steps []string
 	buf := make([]byte, r.size)
 	for i != 0 {
@@ -266,7 +266,7 @@ func (m *model) liveness(r *reached, v *verdict) {
 	canLead, canUndo := r.canReach(led, byProtocol), r.canReach(undone, byProtocol)
 	note := func(name string, i int, count *int) {
 		if *count++; *count == 1 {
-			v.ways[name] = m.way(r, i)
+			v.ways[name] = m.traceTo(r, i)
 		}
 	}
 	for i, k := range kind {
@@ -282,11 +282,11 @@ func (m *model) liveness(r *reached, v *verdict) {
 		if k.mustUndo && !canUndo[i] {
 			note("L4", i, &v.notUndone)
 		}
-		alone := true
+		standalone := true
 		for _, e := range r.edges[r.first[i]:r.first[i+1]] {
-			alone = alone && class(e>>edgeBits) == byOthers
+			standalone = standalone && class(e>>edgeBits) == byOthers
 		}
-		if alone && k.ended && k.untidy {
+		if standalone && k.ended && k.untidy {
 			note("unquiet", i, &v.unquiet)
 		}
 	}

@@ -10,8 +10,8 @@ import (
 // A program is on trial from the rename until it is accepted, or put back. The model has the
 // put-back only where it is a restart without a turn; in a turn it is one more way to fail.
 
-// lone reports whether member i is on trial without a turn.
-func (m *model) lone(w *world, i int) bool {
+// onDetachedTrial reports whether member i is on trial without a turn.
+func (m *model) onDetachedTrial(w *world, i int) bool {
 	return w.m[i].trial && (m.runs.all[w.run].Status != tracking.Working || m.turn(w, i) == nil || !w.in(i))
 }
 
@@ -21,18 +21,18 @@ func (m *model) trialView(w *world, i int, c choice, v View) *Trial {
 	if !p.trial || !v.LostTurn() {
 		return nil
 	}
-	t := &Trial{Passed: c&heldWell > 0 && !p.ill}
+	t := &Trial{Passed: c&minHealthyOver > 0 && !p.unhealthy}
 	if run := runNumber(v.Run.ID); int(p.checked) == run+1 {
 		t.Checked = &tracking.Checked{Run: v.Run.ID, Target: modelDigest[targetOf(run)]}
 	}
 	return t
 }
 
-// putBack is the guard of a program that is not healthy. It asks nobody, and does not wait
+// rollBackTrial is the guard of a program that is not healthy. It asks nobody, and does not wait
 // for the step that its member is at.
-func (m *model) putBack(w world, i int, emit func(event, *world)) {
-	if p := &w.m[i]; p.at == isUp && p.ill && m.lone(&w, i) {
-		m.ends(&w, i, isGone)
+func (m *model) rollBackTrial(w world, i int, emit func(event, *world)) {
+	if p := &w.m[i]; p.at == isUp && p.unhealthy && m.onDetachedTrial(&w, i) {
+		m.exitProcess(&w, i, isGone)
 		p.file, p.phase, p.trial, p.was, p.returned = p.was, atNone, false, 0, true
 		emit(event{kind: "puts the previous program back", who: i, by: byTimeout}, &w)
 	}
@@ -41,8 +41,8 @@ func (m *model) putBack(w world, i int, emit func(event, *world)) {
 // endTrial confirms the program of member i without a turn.
 func (m *model) endTrial(w world, i int, d pend, e event, emit func(event, *world)) {
 	p := &w.m[i]
-	undone := d.id >= firstBack && p.prog != targetOf(d.id)
-	if d.do == ActAccept && p.ill || d.do == ActEndTrial && !undone {
+	undone := d.id >= firstBack && p.bin != targetOf(d.id)
+	if d.do == ActAccept && p.unhealthy || d.do == ActEndTrial && !undone {
 		e.bad = "17: a program is confirmed that has not passed its trial, and no rollback takes it away"
 	}
 	p.trial, p.was = false, 0

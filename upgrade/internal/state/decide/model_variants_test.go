@@ -123,7 +123,7 @@ func (m *model) broken(v View) Step {
 	case "static leader":
 		return m.static(v)
 	case "gate at grant":
-		if s := v.member(); s.Do != ActNothing || !coordinates || v.Run.Wish != tracking.Go {
+		if s := v.memberStep(); s.Do != ActNothing || !coordinates || v.Run.Wish != tracking.Go {
 			break
 		}
 		for _, t := range v.Run.Turns {
@@ -150,7 +150,7 @@ func (m *model) broken(v View) Step {
 		}
 	case "first coordinator":
 		if v.Leads() && v.Run.Boot != v.Boot {
-			return v.member()
+			return v.memberStep()
 		}
 	}
 	return m.brokenInRoles(v)
@@ -181,12 +181,12 @@ func (m *model) static(v View) Step {
 	for i := range s.Members {
 		s.Members[i].Leader = i == 0
 	}
-	if d := s.member(); d.Do != ActNothing {
+	if d := s.memberStep(); d.Do != ActNothing {
 		return d
 	}
 	for _, t := range v.Run.Turns {
 		if v.Leads() && v.Run.Boot == v.Boot && t.State == tracking.Prepared && t.Asked != "" && t.Asked != t.Answer {
-			return s.gateB(t)
+			return s.preRestartGate(t)
 		}
 	}
 	d := v.Coordinate()
@@ -218,7 +218,7 @@ func (m *model) twoKeys() bool { return strings.HasPrefix(m.variant, "two keys")
 
 // ordered returns the members that have an order to restart.
 func (m *model) ordered(w *world, i int) bool {
-	return w.orders>>i&1 > 0 && w.healthy(i) && w.m[i].prog == oldProgram &&
+	return w.orders>>i&1 > 0 && w.healthy(i) && w.m[i].bin == oldBinary &&
 		(m.variant != "signal first" || int(w.leader) != i)
 }
 

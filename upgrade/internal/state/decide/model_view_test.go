@@ -56,7 +56,7 @@ func newModel(c modelConfig) *model {
 	m.reads.id([modelMax]uint32{})
 	m.wraps = Next
 	if c.earlier {
-		m.wraps = unaware
+		m.wraps = nextOfOlderLibrary
 	}
 	if c.variant != "" {
 		m.wraps = m.broken
@@ -68,7 +68,7 @@ func newModel(c modelConfig) *model {
 func (m *model) start() world {
 	w := world{budget: m.budget}
 	w.run = m.runs.id(canonRun(tracking.Run{
-		ID: "R0", Kind: "upgrade", Status: tracking.Working, Leader: "m0", Boot: bootName(0, 0), Archive: tracking.Archive{Sums: "sums", Version: modelDigest[newProgram]}, Ran: []string{modelDigest[oldProgram]},
+		ID: "R0", Kind: "upgrade", Status: tracking.Working, Leader: "m0", Boot: bootName(0, 0), Archive: tracking.Archive{Sums: "sums", Version: modelDigest[newBinary]}, Ran: []string{modelDigest[oldBinary]},
 		Started: modelNow, Rules: m.plan.Rules,
 	}))
 	report := reportState{holds: 1, released: m.earlier}
@@ -79,14 +79,14 @@ func (m *model) start() world {
 		w.m[i] = peer{tidied: true, holds: true, report: m.reports.id(report), checked: bit(m.checked || i == 0, 0)}
 	}
 	for i := 1; m.late && i < m.n; i++ {
-		done := reportState{prog: newProgram, holds: 1, checked: 1, last: [2]int{1, 1}, ended: newProgram}
+		done := reportState{bin: newBinary, holds: 1, checked: 1, last: [2]int{1, 1}, ended: newBinary}
 		p := &w.m[i]
-		p.prog, p.file, p.phase, p.checked, p.report = newProgram, newProgram, atRunning, 0, m.reports.id(done)
+		p.bin, p.file, p.phase, p.checked, p.report = newBinary, newBinary, atRunning, 0, m.reports.id(done)
 	}
 	if m.stray {
 		p := &w.m[strayMember]
-		report.prog = strayProgram
-		p.prog, p.file, p.report = strayProgram, strayProgram, m.reports.id(report)
+		report.bin = strayBinary
+		p.bin, p.file, p.report = strayBinary, strayBinary, m.reports.id(report)
 	}
 	for k := range w.ops {
 		w.ops[k].who = -1
@@ -117,26 +117,26 @@ func (w *world) up(n int) (mask uint8) {
 
 func (m *model) turn(w *world, i int) *tracking.Turn { return m.runs.all[w.run].Turn(memberName(i)) }
 
-// untidy says what observe says.
-func (p *peer) untidy() bool {
-	return !p.tidied || p.drained || p.phase == atClaimed || p.phase == atReplacing && p.prog != p.goal()
+// needsCleanup says what observe says.
+func (p *peer) needsCleanup() bool {
+	return !p.tidied || p.drained || p.phase == atClaimed || p.phase == atReplacing && p.bin != p.goal()
 }
 
 // goal is the program that the turn in the journal leads to.
 func (p *peer) goal() uint8 {
 	if p.back {
-		return oldProgram
+		return oldBinary
 	}
-	return newProgram
+	return newBinary
 }
 
 // target is the program that the run on record leads to.
 func (m *model) target(w *world) uint8 { return targetOf(runNumber(m.runs.all[w.run].ID)) }
 
-// byHand reports whether an operator has put the program of member i in place while
+// installedManually reports whether an operator has put the program of member i in place while
 // the run on record worked.
-func (m *model) byHand(w *world, i int) bool {
-	return int(w.m[i].hand) == runNumber(m.runs.all[w.run].ID)+1
+func (m *model) installedManually(w *world, i int) bool {
+	return int(w.m[i].manual) == runNumber(m.runs.all[w.run].ID)+1
 }
 
 // planned reports whether the plan in the record is that of the run.
@@ -194,8 +194,8 @@ func (m *model) view(w *world, i int, c choice) View {
 		v.Reports[name] = m.reports.all[m.known(w, i, k)].report(k)
 	}
 	v.Local = Local{
-		Program: modelDigest[p.prog], Version: modelDigest[p.prog], Addr: "http://" + v.Self,
-		NeedsCleanup: p.untidy(), Drained: p.drained, Stale: c&leaseOver > 0 || p.late, Fixed: p.fixed,
+		Program: modelDigest[p.bin], Version: modelDigest[p.bin], Addr: "http://" + v.Self,
+		NeedsCleanup: p.needsCleanup(), Drained: p.drained, Stale: c&leaseOver > 0 || p.late, Fixed: p.fixed,
 		Spent: map[string]time.Duration{}, Steady: map[string]time.Duration{}, Questions: map[string]time.Duration{},
 	}
 	if v.Local.Stale {
@@ -204,7 +204,7 @@ func (m *model) view(w *world, i int, c choice) View {
 	if p.holds {
 		v.Local.Holds = "sums"
 	}
-	v.Local.ByHand = m.byHand(w, i)
+	v.Local.ByHand = m.installedManually(w, i)
 	if p.nonce > 0 {
 		v.Local.Nonce = nonceName(p.nonce)
 	}
@@ -212,7 +212,7 @@ func (m *model) view(w *world, i int, c choice) View {
 		v.Local.Trouble = "could not be started"
 	}
 	if t := m.rejoins(w, i); t != nil {
-		v.Local.Rejoin = evidence(r.ID, t.Attempt, v.Boot, p.prog, p.ill)
+		v.Local.Rejoin = evidence(r.ID, t.Attempt, v.Boot, p.bin, p.unhealthy)
 	}
 	v.Local.OnTrial, v.Local.Trial = p.trial, m.trialView(w, i, c, v)
 	m.observeRoles(w, i, c, &v)
@@ -240,7 +240,7 @@ func (m *model) view(w *world, i int, c choice) View {
 			v.Local.Spent[t.Member] = t.Budget
 			v.Local.Questions[t.Member] = m.plan.Rules.RestartLease
 		}
-		if c&heldWell > 0 {
+		if c&minHealthyOver > 0 {
 			v.Local.Steady[t.Member] = m.plan.Rules.MinHealthy
 		}
 	}

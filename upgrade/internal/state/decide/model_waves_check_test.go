@@ -55,7 +55,7 @@ func (m *fleetModel) judgeWaves(w *fleetWorld, i int, old, r *tracking.Run) stri
 	if old == r {
 		return fmt.Sprintf("WL: %s writes a run that says nothing new", memberName(i))
 	}
-	released := !m.knows(i, w.m[i], w.m[i].prog)
+	released := !m.knows(i, w.m[i], w.m[i].bin)
 	var granted, permitted []int
 	for k := range m.n {
 		was, is := old.Turn(memberName(k)), r.Turn(memberName(k))
@@ -78,7 +78,7 @@ func (m *fleetModel) judgeWaves(w *fleetWorld, i int, old, r *tracking.Run) stri
 	}
 	bad := []string{m.judgeDown(w, r, len(granted) > 0, released), m.judgeZones(w, r, released)}
 	if len(granted) > 0 && !released {
-		bad = append(bad, m.judgeWave(w, r, granted), m.judgeCompany(w, r, granted))
+		bad = append(bad, m.judgeWave(w, r, granted), m.judgeConcurrency(w, r, granted))
 	}
 	return m.first(bad...)
 }
@@ -142,8 +142,8 @@ func (m *fleetModel) judgeWave(w *fleetWorld, r *tracking.Run, granted []int) st
 	return ""
 }
 
-// judgeCompany judges who is granted a turn, and beside whom.
-func (m *fleetModel) judgeCompany(w *fleetWorld, r *tracking.Run, granted []int) string {
+// judgeConcurrency judges who is granted a turn, and beside whom.
+func (m *fleetModel) judgeConcurrency(w *fleetWorld, r *tracking.Run, granted []int) string {
 	several, leader, target := len(r.Turns) > 1, slices.Contains(granted, int(w.leader)), targetOf(runNumber(r.ID))
 	var bad []string
 	for k, p := range w.m[:m.n] {
@@ -152,13 +152,13 @@ func (m *fleetModel) judgeCompany(w *fleetWorld, r *tracking.Run, granted []int)
 		if several && r.Turn(name) != nil && m.holdsQuorum(w, k) {
 			bad = append(bad, fmt.Sprintf("W3: %v get a turn, and the voter %s has one of several", granted, name))
 		}
-		if leader && k != int(w.leader) && (several || takesPart && p.prog != target && !failed) {
+		if leader && k != int(w.leader) && (several || takesPart && p.bin != target && !failed) {
 			bad = append(bad, fmt.Sprintf("W4: the leader gets its turn, and %s is not done", name))
 		}
 		if failed && slices.Contains(granted, k) {
 			bad = append(bad, fmt.Sprintf("W7: %s has failed, and gets another turn", name))
 		}
-		if several && takesPart && (!m.knows(k, p, p.prog) || !m.knows(k, p, target)) {
+		if several && takesPart && (!m.knows(k, p, p.bin) || !m.knows(k, p, target)) {
 			bad = append(bad, fmt.Sprintf("W8: %v get a turn, and %s does not support waves", granted, name))
 		}
 	}
@@ -218,7 +218,7 @@ func (m *fleetModel) judgeWavesEnd(w *fleetWorld, old, r *tracking.Run, released
 			return fmt.Sprintf("W7: the run fails, and the turn of %s has not ended", name)
 		case r.Status == tracking.Finished && (w.tally.spent || isOpen(old.Turn(name))):
 			return fmt.Sprintf("W7: the run finishes past its budget, or in the turn of %s", name)
-		case r.Status == tracking.Finished && m.isCluster() && p.in && p.prog != targetOf(runNumber(r.ID)) && w.tally.failed>>k&1 == 0:
+		case r.Status == tracking.Finished && m.isCluster() && p.in && p.bin != targetOf(runNumber(r.ID)) && w.tally.failed>>k&1 == 0:
 			return fmt.Sprintf("W9: the run finishes without %s", name)
 		}
 	}
@@ -240,8 +240,8 @@ func (m *fleetModel) judgeWavesRest(w *fleetWorld) string {
 	return ""
 }
 
-// circle returns worlds through which the members can go round by themselves, without any time being up; nil if there are none.
-func (r *reached) circle() (worlds []int) {
+// findCycle returns worlds through which the members can go round by themselves, without any time being up; nil if there are none.
+func (r *reached) findCycle() (worlds []int) {
 	ends := make([]bool, r.len())
 	onward := func(i int) int {
 		for _, e := range r.edges[r.first[i]:r.first[i+1]] {

@@ -47,11 +47,11 @@ func (m *fleetModel) zone(i int) string {
 }
 
 // knows reports whether the program prog of member i knows waves.
-func (m *fleetModel) knows(i int, p server, prog uint8) bool {
+func (m *fleetModel) knows(i int, p server, bin uint8) bool {
 	switch {
 	case m.waves == nil:
 		return true
-	case prog == newProgram:
+	case bin == newBinary:
 		return !m.waves.releasedTarget
 	}
 	return !p.downgraded && (i < m.members || !m.waves.releasedJoins)
@@ -60,7 +60,7 @@ func (m *fleetModel) knows(i int, p server, prog uint8) bool {
 // inWaves completes the view of a fleet.
 func (m *fleetModel) inWaves(v *View, l fleetLook) {
 	v.Fleet, v.Local.Zone, v.Local.CanCatchUp = !m.isCluster(), m.zone(l.who), false
-	v.Local.OnTrial = v.Local.OnTrial && m.knows(l.who, l.own, l.own.prog)
+	v.Local.OnTrial = v.Local.OnTrial && m.knows(l.who, l.own, l.own.bin)
 	if v.Run.Kind == tracking.KindRollback {
 		v.Local.Waived, v.Local.Unwell = true, ""
 	}
@@ -74,13 +74,13 @@ func (m *fleetModel) inWaves(v *View, l fleetLook) {
 		if !written {
 			continue
 		}
-		said := m.reports.all[l.reports[k]]
+		reported := m.reports.all[l.reports[k]]
 		r.Zone, r.Features, r.FeaturesOf = m.zone(k), Features(), r.Boot
-		if said.released {
+		if reported.released {
 			r.FeaturesOf = "an earlier process"
 		}
 		if r.Checked != nil {
-			r.Checked.Waves = !said.serial
+			r.Checked.Waves = !reported.serial
 		}
 		v.Reports[r.Member] = r
 	}
@@ -95,7 +95,7 @@ func nextOfRelease(v View) Step {
 	case len(v.Run.Turns) == 0:
 		return seeingOnly(v, "", Next)
 	}
-	s := seeingOnly(v, v.Self, View.member)
+	s := seeingOnly(v, v.Self, View.memberStep)
 	for _, t := range v.Run.Turns {
 		if s.Do == ActNothing {
 			s = seeingOnly(v, t.Member, View.Coordinate)
@@ -139,16 +139,16 @@ func seeingOnly(v View, member string, next func(View) Step) Step {
 // flickers reports whether s is a released program replacing the wait of one turn by that of another, as it does without end.
 func (m *fleetModel) flickers(w *fleetWorld, i int, s fleetStep) bool {
 	old, r := m.run(w).Waiting, m.runs.all[s.run].Waiting
-	return !m.knows(i, w.m[i], w.m[i].prog) && old != nil && r != nil && old.Member != r.Member
+	return !m.knows(i, w.m[i], w.m[i].bin) && old != nil && r != nil && old.Member != r.Member
 }
 
-// befallsInWaves is what else can happen to server i.
-func (m *fleetModel) befallsInWaves(w fleetWorld, i int, emit func(fleetEvent, fleetWorld)) {
-	p, b, try := &w.m[i], &w.budget.waveBudgets, happens(&w, i, emit)
+// serverEventsInWaves is what else can happen to server i.
+func (m *fleetModel) serverEventsInWaves(w fleetWorld, i int, emit func(fleetEvent, fleetWorld)) {
+	p, b, try := &w.m[i], &w.budget.waveBudgets, eventEmitter(&w, i, emit)
 	up, inTurn := p.at == running, m.run(&w).Turn(memberName(i)) != nil
-	try(mishap{"is promoted", inTurn && !m.votes(&w, i), &b.promote}, func() { p.promoted = true })
-	try(mishap{"comes to lead", up && int(w.leader) != i && m.votes(&w, i), &b.move}, func() { w.leader = int8(i) })
-	try(mishap{"comes back as a released program", up && !inTurn && p.prog == oldProgram, &b.downgrade}, func() {
+	try(envChange{"is promoted", inTurn && !m.votes(&w, i), &b.promote}, func() { p.promoted = true })
+	try(envChange{"comes to lead", up && int(w.leader) != i && m.votes(&w, i), &b.move}, func() { w.leader = int8(i) })
+	try(envChange{"comes back as a released program", up && !inTurn && p.bin == oldBinary, &b.downgrade}, func() {
 		p.downgraded, p.memory = true, memory{holds: true}
 		w = m.boot(w, i)
 		m.writeReport(&w, i, nil)
@@ -157,9 +157,9 @@ func (m *fleetModel) befallsInWaves(w fleetWorld, i int, emit func(fleetEvent, f
 		return
 	}
 	do := m.decide(m.look(&w, i, moment)).do
-	try(mishap{"prepares, and its swap is lost", do == ActPrepare, &b.lost}, func() { p.prepared = true })
-	try(mishap{"drains, and its swap is lost", do == ActAsk, &b.lost}, func() { p.drained = true })
-	try(mishap{"asks, and the reply to its swap is lost", do == ActAsk, &b.lost}, func() {
+	try(envChange{"prepares, and its swap is lost", do == ActPrepare, &b.lost}, func() { p.prepared = true })
+	try(envChange{"drains, and its swap is lost", do == ActAsk, &b.lost}, func() { p.drained = true })
+	try(envChange{"asks, and the reply to its swap is lost", do == ActAsk, &b.lost}, func() {
 		m.ask(&w, i)
 		p.drained, p.nonce = false, 0
 	})
@@ -167,7 +167,7 @@ func (m *fleetModel) befallsInWaves(w fleetWorld, i int, emit func(fleetEvent, f
 
 // operatesInWaves is what else operators do.
 func (m *fleetModel) operatesInWaves(w fleetWorld, emit func(fleetEvent, fleetWorld)) {
-	r, b, try := m.run(&w), &w.budget.waveBudgets, happens(&w, -1, emit)
+	r, b, try := m.run(&w), &w.budget.waveBudgets, eventEmitter(&w, -1, emit)
 	wish := func(what string, wish tracking.Wish, back tracking.Back) func() {
 		return func() {
 			w.run = m.edit(&w, nextKey{what: what, who: -1}, func(v View) tracking.Run {
@@ -177,10 +177,10 @@ func (m *fleetModel) operatesInWaves(w fleetWorld, emit func(fleetEvent, fleetWo
 		}
 	}
 	inWave := r.Wish == tracking.Go && len(r.Turns) > 1
-	back := tracking.Back{Of: r.ID, Run: runName(firstBack), To: modelDigest[oldProgram], Rules: m.rules}
-	try(mishap{"an operator pauses", inWave, &b.pause}, wish("pause", tracking.Pause, tracking.Back{}))
-	try(mishap{"an operator resumes", r.Status == tracking.Working && r.Wish == tracking.Pause, nil}, wish("go", tracking.Go, tracking.Back{}))
-	try(mishap{"an operator rolls back now", inWave, &b.now}, wish("now", tracking.Cancel, back))
+	back := tracking.Back{Of: r.ID, Run: runName(firstBack), To: modelDigest[oldBinary], Rules: m.rules}
+	try(envChange{"an operator pauses", inWave, &b.pause}, wish("pause", tracking.Pause, tracking.Back{}))
+	try(envChange{"an operator resumes", r.Status == tracking.Working && r.Wish == tracking.Pause, nil}, wish("go", tracking.Go, tracking.Back{}))
+	try(envChange{"an operator rolls back now", inWave, &b.now}, wish("now", tracking.Cancel, back))
 }
 
 func withoutWaits(r tracking.Run) tracking.Run {

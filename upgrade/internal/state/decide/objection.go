@@ -46,7 +46,7 @@ func (v View) Object(why tracking.Waiting) *tracking.Run {
 	}
 	r := v.Draft()
 	begun := slices.DeleteFunc(slices.Clone(r.Turns), beforeRestart)
-	if len(begun) == 0 && v.upgraded(v.Members) == 0 && len(v.wave().Failed)+len(r.Analyzed().Deferred) == 0 {
+	if len(begun) == 0 && v.countUpgraded(v.Members) == 0 && len(v.wave().Failed)+len(r.Analyzed().Deferred) == 0 {
 		r.Wish, r.CancelledBy = tracking.Cancel, ByPolicy
 		r.SetNote(tracking.RunNote{Of: r.ID, By: ByPolicy, Cancel: true, Note: tracking.Note{Reason: why.Message}})
 		r.Add(v.Now, "", "run.cancelling", "cancelling"+By(ByPolicy)+", before any member is changed: "+why.Message)
@@ -57,10 +57,10 @@ func (v View) Object(why tracking.Waiting) *tracking.Run {
 			r.Add(v.Now, t.Member, "member.revoked", "turn revoked: the run is paused")
 		}
 	}
-	if v.held() { // this pause outlasts the alarm, and its end overrules nothing
+	if v.pausedForAlarm() { // this pause outlasts the alarm, and its end overrules nothing
 		r.Analysis.Held = false
 	}
-	if r.Wish != tracking.Pause || v.held() {
+	if r.Wish != tracking.Pause || v.pausedForAlarm() {
 		r.Wish, r.PausedBy, r.PausedAt = tracking.Pause, ByPolicy, v.Now
 	}
 	r.Turns, r.Objections = begun, append(slices.Clone(r.Objections), r.ID+" "+why.Reason)
@@ -85,7 +85,7 @@ func (v View) awaitsRestart(m cluster.Member) bool {
 func (v View) migrated() bool {
 	release := v.Brought()
 	return v.tooOld(v.Run.From) || slices.ContainsFunc(v.Members, func(m cluster.Member) bool {
-		return v.irreversible(string(m.ID)) && v.runs(string(m.ID)) == release
+		return v.irreversible(string(m.ID)) && v.runningVersion(string(m.ID)) == release
 	})
 }
 
@@ -97,5 +97,5 @@ func (v View) resumeMigrated() Step {
 	r := v.Draft()
 	r.Wish, r.PausedBy, r.PausedAt = tracking.Go, "", time.Time{}
 	r.Add(v.Now, "", "run.resumed", "resumed"+By(ByPolicy)+": "+v.Brought()+" has called NoWayBack")
-	return commit(r)
+	return writeRun(r)
 }

@@ -52,7 +52,7 @@ func sameOutcome(a, b tracking.Outcome) bool {
 // ownOutcomes returns those that follow from r itself. A released binary does not add them to the list.
 func ownOutcomes(r tracking.Run) (all []tracking.Outcome) {
 	to := r.Archive.Version
-	if r.Kind == tracking.KindRollback && r.From != "" && r.From != to && (finished(r) || !nobodyMoved(r)) {
+	if r.Kind == tracking.KindRollback && r.From != "" && r.From != to && (finished(r) || !noTurnGranted(r)) {
 		automatic := IsAutomatic(r.By) && (r.CancelledBy == "" || IsAutomatic(r.CancelledBy))
 		all = append(all, tracking.Outcome{Version: r.From, At: r.Started, BackTo: to, Automatic: automatic})
 	}
@@ -89,8 +89,8 @@ func withOutcome(all []tracking.Outcome, o tracking.Outcome) []tracking.Outcome 
 	return MergeOutcomes(all, []tracking.Outcome{o})
 }
 
-// remembered reports whether version was rolled back, and only its outcome says so.
-func (v View) remembered(version string) bool {
+// rollbackLost reports whether version was rolled back, and only its outcome says so.
+func (v View) rollbackLost(version string) bool {
 	return findOutcome(v.Run.Fleet.Outcomes, version).BackTo != "" && !v.rejectedOnRecord(version) &&
 		findOutcome(Outcomes(v.Run), version).BackTo != ""
 }
@@ -105,7 +105,7 @@ func (v View) lostRollback() tracking.Outcome {
 		}
 		later := slices.ContainsFunc(all[i+1:], func(k tracking.Outcome) bool { return k.Version != o.BackTo })
 		repeated := finished(r) && (r.Ended.After(o.At) || r.Kind == tracking.KindRollback && r.Archive.Version == o.BackTo)
-		if !later && !repeated && v.remembered(o.Version) {
+		if !later && !repeated && v.rollbackLost(o.Version) {
 			return o
 		}
 		break
@@ -115,7 +115,7 @@ func (v View) lostRollback() tracking.Outcome {
 
 // TargetRolledBack reports whether the record has lost the rollback of the fleet's target. No member catches up until
 // an upgrade or a rollback has set another one.
-func (v View) TargetRolledBack() bool { return v.remembered(v.Run.Fleet.Target.Version) }
+func (v View) TargetRolledBack() bool { return v.rollbackLost(v.Run.Fleet.Target.Version) }
 
 // DueRollback returns the lost rollback that an operator has to repeat to correct the fleet's target; zero if there is
 // none. It needs the reports.
@@ -153,7 +153,7 @@ func (v View) repairRecord() Step {
 			r = v.removeRestored(text)
 		}
 	}
-	return commit(r)
+	return writeRun(r)
 }
 
 // wouldUndo reports whether r, or a retry of it, would install the release of the rollback o without a person having

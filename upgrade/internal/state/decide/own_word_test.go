@@ -58,15 +58,15 @@ func TestNextAfterFailedBefore(t *testing.T) {
 // The final line has what a member runs that was put back, even if its report is
 // still that of the program which is gone.
 func TestFinalLineAfterPutBack(t *testing.T) {
-	for program, want := range map[string]string{"new": "m2 1", "old": "m2 1.9"} { // 1.9: what its own report says
+	for bin, want := range map[string]string{"new": "m2 1", "old": "m2 1.9"} { // 1.9: what its own report says
 		v := three()
 		v.turnOf2(tracking.TurnFailed, func(t *tracking.Turn) { t.Reason, t.Digest = "PutBack", "new" })
 		r := v.Reports["m2"]
-		r.Program, r.Version, r.Previous = program, "1.9", "1"
+		r.Program, r.Version, r.Previous = bin, "1.9", "1"
 		v.Reports["m2"] = r
 		final := v.FailRun(v.Draft(), "m2", "PutBack", "what happened").Run.FinalState
 		if !strings.Contains(final, "Now: m1 1, "+want+", m3 1.") {
-			t.Errorf("report of the %s program: %q, want %s", program, final, want)
+			t.Errorf("report of the %s program: %q, want %s", bin, final, want)
 		}
 	}
 }

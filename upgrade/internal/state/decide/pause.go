@@ -6,8 +6,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// upgraded is how many of members have had their turn in this run.
-func (v View) upgraded(members []cluster.Member) (n int) {
+// countUpgraded is how many of members have had their turn in this run.
+func (v View) countUpgraded(members []cluster.Member) (n int) {
 	for _, m := range members {
 		if w := v.Reports[string(m.ID)].Last; w != nil && w.Run == v.Run.ID && w.State == tracking.Done {
 			n++
@@ -24,5 +24,5 @@ func (v View) pauseAfter(n int) Step {
 	r := v.Draft()
 	r.Wish, r.PausedBy, r.PausedAt, r.Rules.PauseAfter = tracking.Pause, r.By, v.Now, 0
 	r.Add(v.Now, "", "run.paused", "paused after "+humanize.Count(n, "member", "members")+", as requested at the start"+By(r.By))
-	return commit(r)
+	return writeRun(r)
 }

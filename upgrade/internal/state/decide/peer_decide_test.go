@@ -12,23 +12,23 @@ import (
 func TestStagingWaitsForAll(t *testing.T) {
 	v := three()
 	v.Run.Status = tracking.Staging
-	if s := v.staging(); s.Run.Status != tracking.Staged {
+	if s := v.coordinateStaging(); s.Run.Status != tracking.Staged {
 		t.Errorf("all hold it, but the run is %q", s.Run.Status)
 	}
 	v.report("m3", func(r *tracking.Report) { r.HoldsFor = "Q" })
-	if s := v.staging(); s.Do != ActNothing {
+	if s := v.coordinateStaging(); s.Do != ActNothing {
 		t.Errorf("m3 held it for another run, but: %s %s", s.Do, s.Run.Status)
 	}
 	v.report("m3", func(r *tracking.Report) { r.Lacks = &tracking.Lack{Run: "R", Reason: "NoSpace", Text: "has no room"} })
-	if s := v.staging(); s.Do != ActNothing {
+	if s := v.coordinateStaging(); s.Do != ActNothing {
 		t.Errorf("m3 still tries, but: %s %s", s.Do, s.Run.Status)
 	}
 	v.report("m3", func(r *tracking.Report) { r.Lacks.Refused = true })
-	if s := v.staging(); s.Run.Status != tracking.Failed || s.Run.FailedMember != "m3" || s.Run.Reason != "NoSpace" {
+	if s := v.coordinateStaging(); s.Run.Status != tracking.Failed || s.Run.FailedMember != "m3" || s.Run.Reason != "NoSpace" {
 		t.Errorf("m3 refuses it, but: %s %q %s", s.Do, s.Run.Status, s.Run.FailedMember)
 	}
 	v.Run.Forgotten = []string{"m3"}
-	if s := v.staging(); s.Run.Status != tracking.Staged {
+	if s := v.coordinateStaging(); s.Run.Status != tracking.Staged {
 		t.Errorf("m3 is given up, but: %s %q", s.Do, s.Run.Status)
 	}
 }

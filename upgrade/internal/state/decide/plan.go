@@ -23,7 +23,7 @@ func (v View) Order(r tracking.Rollout) []cluster.Member {
 		return 0
 	}
 	return slices.SortedStableFunc(slices.Values(v.Members), func(a, b cluster.Member) int {
-		if by := rank(a) - rank(b); by != 0 || !r.ByZone || v.goesAlone(string(a.ID)) {
+		if by := rank(a) - rank(b); by != 0 || !r.ByZone || v.needsExclusiveTurn(string(a.ID)) {
 			return by
 		}
 		return strings.Compare(v.zoneOf(string(a.ID)), v.zoneOf(string(b.ID)))
@@ -45,7 +45,7 @@ func (v View) Because(m cluster.Member, first, fixed bool) string {
 		return "is the leader, so it goes last"
 	case !m.Voter:
 		return "is a non-voter, so it goes first"
-	case first && voters > needed && v.alike():
+	case first && voters > needed && v.quorumless():
 		return fmt.Sprintf("not leading; %d of %d servers must be up", needed, voters)
 	case first && voters > needed:
 		return fmt.Sprintf("not leading; needs %d voters, has %d", needed, voters)
@@ -65,22 +65,22 @@ func (v View) Cost(turns []api.PlanStep, atOnce int, method string, fixed bool) 
 			away = max(away, w.Away)
 		}
 	}
-	first := counted(ids) + ", one at a time: a member's API is unavailable while it restarts (" + method + ")"
+	first := namesOrCount(ids) + ", one at a time: a member's API is unavailable while it restarts (" + method + ")"
 	if atOnce > 1 {
-		first = fmt.Sprintf("%s, up to %d at a time: a member's API is unavailable while it restarts (%s)", counted(ids), atOnce, method)
+		first = fmt.Sprintf("%s, up to %d at a time: a member's API is unavailable while it restarts (%s)", namesOrCount(ids), atOnce, method)
 	}
 	if away > 0 {
-		first += ", " + seconds(away) + " at most last time"
+		first += ", " + formatDuration(away) + " at most last time"
 	}
 	costs := []string{first}
-	lost := slices.DeleteFunc(v.unsparable(), func(id string) bool { return !has[id] })
+	lost := slices.DeleteFunc(v.indispensable(), func(id string) bool { return !has[id] })
 	for _, id := range lost[:min(len(lost), maxNamed)] {
 		text := "no writes from " + id + "'s exit to its return"
-		if v.alike() {
+		if v.quorumless() {
 			text = "too few servers from " + id + "'s exit to its return"
 		}
 		if w := v.Reports[id].Last; w != nil && w.Away > 0 {
-			text += ", " + seconds(w.Away) + " last time"
+			text += ", " + formatDuration(w.Away) + " last time"
 		}
 		costs = append(costs, text)
 	}
@@ -88,7 +88,7 @@ func (v View) Cost(turns []api.PlanStep, atOnce int, method string, fixed bool) 
 	switch {
 	case len(lost) > 0:
 		return append(costs, "this requires --allow-outage")
-	case !has[leader], v.alike(): // nobody needs the leader to write
+	case !has[leader], v.quorumless(): // nobody needs the leader to write
 	case fixed:
 		costs = append(costs, leader+" cannot transfer leadership: no writes from its exit until a new leader is elected or it is back")
 	default:
@@ -101,7 +101,7 @@ func (v View) Cost(turns []api.PlanStep, atOnce int, method string, fixed bool) 
 	spare := voters - needed
 	during, left := "a voter restarts", spare-1
 	switch {
-	case atOnce > 1 && v.alike():
+	case atOnce > 1 && v.quorumless():
 		during, left = fmt.Sprintf("%d servers restart", atOnce), spare-atOnce
 	case v.Fleet:
 		during = "a server restarts"
@@ -109,7 +109,7 @@ func (v View) Cost(turns []api.PlanStep, atOnce int, method string, fixed bool) 
 	text := fmt.Sprintf("while %s, the cluster tolerates the failure of %d more", during, left)
 	switch {
 	case left > 0:
-	case v.alike():
+	case v.quorumless():
 		text = "while " + during + ", no other failure is tolerated: too few would be up until one is back"
 	default:
 		text = "while " + during + ", no other failure is tolerated: writes would stop until one is back"

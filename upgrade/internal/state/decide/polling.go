@@ -32,11 +32,11 @@ func (v View) Polling(s Step) (idleFor, pollInterval, debounce time.Duration) {
 		return 0, 0, 0
 	}
 	if m, _ := v.MemberOf(v.Self); m.Voter {
-		pollInterval = v.pace() // nobody else can come to lead
+		pollInterval = v.pollInterval() // nobody else can come to lead
 	}
 	debounce = time.Duration(n) * debounceShare
 	idle := s.Do == ActNothing && v.Run.Status == tracking.Working && !v.Leads() && !v.Local.OnTrial &&
-		v.Run.Turn(v.Self) == nil && (v.checked(v.Self) != nil || v.LastWord(v.Self) != nil || v.Fleet && v.Reports[v.Self].Boot == v.Boot)
+		v.Run.Turn(v.Self) == nil && (v.checkResult(v.Self) != nil || v.LastWord(v.Self) != nil || v.Fleet && v.Reports[v.Self].Boot == v.Boot)
 	if v.Run.Status != tracking.Working && len(v.Run.Fleet.CatchingUp) > 0 { // each late member swaps the run twice
 		idle = s.Do == ActNothing && !v.Leads() && !v.Local.OnTrial && v.Late() == "" && v.Reports[v.Self].Boot == v.Boot
 	}

@@ -68,8 +68,8 @@ func (v View) Witnesses(s Step) (members []cluster.Member, transfer bool) {
 	return members, transfer
 }
 
-// lags says why nobody may rely on a member that looks healthy, as the end of a sentence; "" if there is no reason.
-func (v View) lags(id string) string {
+// lagReason says why nobody may rely on a member that looks healthy, as the end of a sentence; "" if there is no reason.
+func (v View) lagReason(id string) string {
 	if v.stalled(id) {
 		return HasStalled
 	}
@@ -79,27 +79,27 @@ func (v View) lags(id string) string {
 // HasStalled says that a member does not apply the log.
 const HasStalled = "has stopped applying the log"
 
-// withoutProgress says which other voter keeps member from passing a gate of an upgrade; nil if none does. A member
+// laggingVoterWait says which other voter keeps member from passing a gate of an upgrade; nil if none does. A member
 // that has stalled itself is of no use as it is, and may restart.
-func (v View) withoutProgress(gate, member string) *tracking.Waiting {
+func (v View) laggingVoterWait(gate, member string) *tracking.Waiting {
 	if v.Run.Kind == tracking.KindRollback || !v.holdsQuorum(member) || v.stalled(member) {
 		return nil
 	}
 	for _, m := range v.Members {
 		id := string(m.ID)
-		if !m.Voter || !m.Healthy || id == member || id == v.Self || v.lags(id) == "" {
+		if !m.Voter || !m.Healthy || id == member || id == v.Self || v.lagReason(id) == "" {
 			continue
 		}
 		return &tracking.Waiting{
 			Gate: gate, Reason: reasons.NoProgress, Member: member, Because: []string{id},
-			Message: member + " is not " + v.gated() + " while " + id + " " + v.lags(id), Do: restartOrRollBack(id),
+			Message: member + " is not " + v.gatedVerb() + " while " + id + " " + v.lagReason(id), Do: restartOrRollBack(id),
 		}
 	}
 	return nil
 }
 
-// unconfirmed is the wait at the health gate for a member that cannot show that it still works.
-func unconfirmed(member, why string) *tracking.Waiting {
+// unconfirmedWait is the wait at the health gate for a member that cannot show that it still works.
+func unconfirmedWait(member, why string) *tracking.Waiting {
 	return &tracking.Waiting{
 		Gate: "C", Reason: reasons.NoProgress, Member: member, Message: member + " " + why,
 		Do: "look at the log of " + member,
@@ -129,4 +129,6 @@ func (v View) byFitness(due []string) []string {
 }
 
 // UnfitToLead reports whether leadership must not be transferred to a member.
-func (v View) UnfitToLead(id string) bool { return v.lags(id) != "" || v.standing(id).Damaged != "" }
+func (v View) UnfitToLead(id string) bool {
+	return v.lagReason(id) != "" || v.standing(id).Damaged != ""
+}

@@ -13,7 +13,7 @@ import (
 
 // isRejected reports whether version is rejected. It needs no reports.
 func (v View) isRejected(version string) bool {
-	return v.rejectedOnRecord(version) || v.remembered(version)
+	return v.rejectedOnRecord(version) || v.rollbackLost(version)
 }
 
 // rejectedOnRecord is isRejected without the rollbacks that the record has lost. Only this may cause a rollback.
@@ -46,8 +46,8 @@ func (v View) Rejected() (all []string) {
 	return all
 }
 
-// accept removes version from everything in r that rejects it.
-func accept(r *tracking.Run, version string) {
+// clearRejection removes version from everything in r that rejects it.
+func clearRejection(r *tracking.Run, version string) {
 	r.Rejected = slices.DeleteFunc(slices.Clone(r.Rejected), func(other string) bool { return other == version })
 	if r.Fleet.Retracted = withoutRetraction(r.Fleet.Retracted, version); r.Fleet.Undone == version {
 		r.Fleet.Undone = ""
@@ -70,17 +70,17 @@ func (v View) anyPeer(ok func(api.PeerReport) bool) bool {
 	return false
 }
 
-// byName returns the kept versions that a rollback goes to only if a person names one: those that are rejected, one
+// explicitTargets returns the kept versions that a rollback goes to only if a person names one: those that are rejected, one
 // that new images have brought to a whole fleet without a run, and any if a fleet cannot reach usual. usual is the
 // target of a rollback that names none.
-func (v View) byName(usual string) (all []string) {
+func (v View) explicitTargets(usual string) (all []string) {
 	if v.Run.Status == tracking.Working || v.Run.GoesBack() || v.Committed() {
 		return nil
 	}
 	unreachable := v.Fleet && usual != "" && !v.anyHas(usual)
-	for _, id := range v.saying() {
-		for _, version := range v.has(id) {
-			if version == v.runs(id) || version == usual || slices.Contains(all, version) || v.retraction(version) != nil {
+	for _, id := range v.reportingIDs() {
+		for _, version := range v.versionsOn(id) {
+			if version == v.runningVersion(id) || version == usual || slices.Contains(all, version) || v.retraction(version) != nil {
 				continue
 			}
 			byImages := v.Fleet && version != v.Run.Fleet.Target.Version && slices.Contains(v.Run.Ran, version)

@@ -7,12 +7,12 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
-// nextAfter returns the advice that the record keeps for a run that fails at member; "" if it was cancelled.
-func (v View) nextAfter(member, reason string) string {
+// remedyFor returns the advice that the record keeps for a run that fails at member; "" if it was cancelled.
+func (v View) remedyFor(member, reason string) string {
 	if reason == reasons.Cancelled {
 		return ""
 	}
-	if reason == reasons.MemberTimeout && v.irreversible(member) && v.runs(member) == v.Run.Archive.Version {
+	if reason == reasons.MemberTimeout && v.irreversible(member) && v.runningVersion(member) == v.Run.Archive.Version {
 		reason = reasons.NoWayBack // a retry would spread the release
 	}
 	started := &v.Run.Started
@@ -26,7 +26,7 @@ func (v View) nextAfter(member, reason string) string {
 // failedCheck is the one check that member failed before anybody was touched, by
 // its id; "" if there is none, or several.
 func (v View) failedCheck(member string) string {
-	if c := v.checked(member); c != nil {
+	if c := v.checkResult(member); c != nil {
 		return c.Check
 	}
 	return ""

@@ -98,7 +98,7 @@ func TestEveryStateComesToRest(t *testing.T) {
 	}
 	states := []tracking.State{"", tracking.Granted, tracking.Claimed, tracking.Prepared, tracking.Restarting, tracking.Rejoining, tracking.Accepted, tracking.TurnFailed}
 	worlds := 0
-	for _, alone := range []bool{true, false} {
+	for _, standalone := range []bool{true, false} {
 		for _, kind := range []string{tracking.KindUpgrade, tracking.KindRollback} {
 			for _, status := range []tracking.Status{tracking.None, tracking.Staging, tracking.Staged, tracking.Working, tracking.Finished, tracking.Failed} {
 				for _, wish := range []tracking.Wish{tracking.Go, tracking.Pause, tracking.Cancel} {
@@ -107,11 +107,11 @@ func TestEveryStateComesToRest(t *testing.T) {
 							continue
 						}
 						for set := range 1 << len(bits) {
-							if state == "" && set>>ofTurn > 0 || alone && set>>leads&1 > 0 {
+							if state == "" && set>>ofTurn > 0 || standalone && set>>leads&1 > 0 {
 								continue
 							}
 							v := three()
-							if alone {
+							if standalone {
 								v.Members, v.Plan.Members = v.Members[:1], v.Plan.Members[:1]
 							}
 							v.Run.Kind, v.Run.Status, v.Run.Wish = kind, status, wish
@@ -125,8 +125,8 @@ func TestEveryStateComesToRest(t *testing.T) {
 								v.Run.Turns = []tracking.Turn{own}
 							}
 							worlds++
-							name := fmt.Sprintf("alone %v, %s %s, wish %q, turn %q, what is so %b", alone, kind, status, wish, state, set)
-							if way := restless(&loneMember{View: v}, most); way != nil {
+							name := fmt.Sprintf("alone %v, %s %s, wish %q, turn %q, what is so %b", standalone, kind, status, wish, state, set)
+							if way := stepsIfUnsettled(&loneMember{View: v}, most); way != nil {
 								t.Fatalf("%s: no rest after %d steps:\n%q", name, most, way)
 							}
 						}
@@ -138,9 +138,9 @@ func TestEveryStateComesToRest(t *testing.T) {
 	t.Log(worlds, "states")
 }
 
-// restless returns what l does if it does not come to rest within most steps, or
+// stepsIfUnsettled returns what l does if it does not come to rest within most steps, or
 // writes what changes nothing.
-func restless(l *loneMember, most int) (way []string) {
+func stepsIfUnsettled(l *loneMember, most int) (way []string) {
 	for range most {
 		s := Next(l.View)
 		if s.Do == ActNothing || l.leaves {

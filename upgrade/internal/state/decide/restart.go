@@ -37,7 +37,7 @@ func (v View) nextInRestart() Step {
 	}
 	if wait := s.Wait; s.Do == ActNothing {
 		s = v.coordinateRestart()
-		if s.Wait = Soonest(wait, v.healthyPace()); v.Fleet && v.Leads() {
+		if s.Wait = Soonest(wait, v.healthPollInterval()); v.Fleet && v.Leads() {
 			s.Wait = min(s.Wait, 200*time.Millisecond) // a drained member may be waiting
 		}
 	}
@@ -80,14 +80,14 @@ func (v View) BeginRestart(r tracking.Restart) (*tracking.Run, error) {
 	for _, id := range r.Named {
 		if _, found := v.MemberOf(id); !found {
 			return nil, &api.Refusal{Kind: api.Invalid, Reason: reasons.NoSuchMember,
-				Message: fmt.Sprintf("there is no member %.300q", id), Remedy: "the members are: " + few(names(v.Members))}
+				Message: fmt.Sprintf("there is no member %.300q", id), Remedy: "the members are: " + nameMembers(memberIDs(v.Members))}
 		}
 	}
 	r.Status, r.Started, r.Pending, r.Total = tracking.Working, v.Now, r.Named, len(r.Named)
 	if len(r.Named) == 0 {
 		v.fillPending(&r)
 	}
-	needed := slices.ContainsFunc(v.unsparable(), func(id string) bool { return slices.Contains(r.Pending, id) })
+	needed := slices.ContainsFunc(v.indispensable(), func(id string) bool { return slices.Contains(r.Pending, id) })
 	if needed || v.Fleet {
 		if err := v.Startable(Launch{StartOptions: api.StartOptions{AllowOutage: r.Rules.AllowOutage}}); err != nil {
 			return nil, err
@@ -99,7 +99,7 @@ func (v View) BeginRestart(r tracking.Restart) (*tracking.Run, error) {
 
 // fillPending adds the members after r.After to r.Pending, as far as they fit.
 func (v View) fillPending(r *tracking.Restart) {
-	rest := those(v.Members, func(id string) bool { return id > r.After })
+	rest := memberIDsWhere(v.Members, func(id string) bool { return id > r.After })
 	r.Total = max(r.Total, r.Done+len(r.Pending)+len(rest))
 	n := min(len(rest), maxListed-len(r.Pending))
 	if r.Pending = append(r.Pending, rest[:n]...); n == len(rest) {
@@ -134,7 +134,7 @@ func (v View) CancelRestart(by string) Step {
 
 // Permitted reports whether the turn t of a restart has passed the pre-restart gate. t may be nil.
 func Permitted(t *tracking.Turn) bool {
-	return t != nil && (restarts(*t) || t.State == tracking.Accepted)
+	return t != nil && (isRestarting(*t) || t.State == tracking.Accepted)
 }
 
 // endRestart ends the restart. It has succeeded if reason is "".
@@ -153,10 +153,10 @@ func (v View) endRestart(reason, cause, remedy string) Step {
 			return r.Turn != nil && r.Turn.Member == id
 		})
 		if r.After != "" {
-			untouched = append(untouched, those(v.Members, func(id string) bool { return id > r.After })...)
+			untouched = append(untouched, memberIDsWhere(v.Members, func(id string) bool { return id > r.After })...)
 		}
 		if len(untouched) > 0 {
-			r.Result += "; not restarted: " + few(untouched)
+			r.Result += "; not restarted: " + nameMembers(untouched)
 		}
 		if cause != "" {
 			r.Result = cause + "; " + r.Result

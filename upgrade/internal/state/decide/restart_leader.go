@@ -40,7 +40,7 @@ func (v View) coordinateRestart() Step {
 	case Permitted(t):
 	case !member || v.unableToRestart(t.Member), t.State == tracking.Prepared && v.mustTransfer(t.Member):
 		return v.revokeRestart()
-	case t.State == tracking.Prepared && v.restartGates(t.Member).limits("B", t.Member) != nil:
+	case t.State == tracking.Prepared && v.viewForRestartGates(t.Member).checkLimits("B", t.Member) != nil:
 		return v.revokeRestart() // the admission gate then reports the cause
 	case t.State == tracking.Prepared:
 		return v.moveRestart(tracking.Restarting, func(t *tracking.Turn) { t.Answer = t.Asked })
@@ -48,9 +48,9 @@ func (v View) coordinateRestart() Step {
 	return v.restartWaits(v.turnWait(*t))
 }
 
-// restartGates returns v as the gates of an upgrade need it to judge the restart of member. That member counts as
+// viewForRestartGates returns v as the gates of an upgrade need it to judge the restart of member. That member counts as
 // healthy, since the restart may be what fixes it.
-func (v View) restartGates(member string) View {
+func (v View) viewForRestartGates(member string) View {
 	r := v.Run.Restart
 	v.Run, v.Plan = tracking.Run{Rules: r.Rules, Fleet: v.Run.Fleet, Restart: r}, tracking.Plan{Rules: r.Rules}
 	if !v.Fleet {
@@ -74,12 +74,12 @@ func (v View) nextToRestart() (member string, w *tracking.Waiting) {
 	if i := slices.Index(due, v.Self); i >= 0 {
 		due = append(slices.Delete(due, i, i+1), v.Self)
 	}
-	v.census = &outage{}
+	v.outageCache = &outage{}
 	for _, id := range due {
 		if id == v.Self && w != nil && !slices.Contains(w.Because, id) {
 			break
 		}
-		refusal := v.restartGates(id).gateA(id)
+		refusal := v.viewForRestartGates(id).admissionGate(id)
 		if refusal == nil {
 			return id, nil
 		}
@@ -112,9 +112,9 @@ func (v View) grantRestart() Step {
 		})
 	}
 	w := &tracking.Waiting{Reason: reasons.MemberUnhealthy, Member: r.Pending[0],
-		Message: few(r.Pending) + " cannot take a turn (unreachable, hung, or with an earlier version)",
-		Do:      "check " + few(r.Pending) + "; a process that is still running there has the old settings"}
-	if v.Local.Restart.Elapsed < v.fleetPatience() {
+		Message: nameMembers(r.Pending) + " cannot take a turn (unreachable, hung, or with an earlier version)",
+		Do:      "check " + nameMembers(r.Pending) + "; a process that is still running there has the old settings"}
+	if v.Local.Restart.Elapsed < v.fleetSkipTimeout() {
 		return v.restartWaits(w)
 	}
 	return v.endRestart(w.Reason, w.Message, w.Do)
@@ -145,7 +145,7 @@ func (v View) restartWaits(w *tracking.Waiting) Step {
 
 // turnWait returns what the turn t waits for, as the leader sees it; nil if it is making progress.
 func (v View) turnWait(t tracking.Turn) *tracking.Waiting {
-	if v.Healthy(t.Member) || v.Local.Restart.Elapsed < notBackAfter {
+	if v.Healthy(t.Member) || v.Local.Restart.Elapsed < unreachableAfter {
 		return t.Waiting
 	}
 	w := &tracking.Waiting{Reason: reasons.NotBackYet, Member: t.Member, Message: t.Member + " does not answer",
@@ -157,9 +157,9 @@ func (v View) turnWait(t tracking.Turn) *tracking.Waiting {
 }
 
 func (v View) restartTimedOut() Step {
-	r, elapsed := v.Run.Restart, seconds(v.Local.Restart.Elapsed)
+	r, elapsed := v.Run.Restart, formatDuration(v.Local.Restart.Elapsed)
 	if !Permitted(r.Turn) {
-		return v.endRestart(reasons.MemberTimeout, "the restart made no progress for "+elapsed+because(r.Waiting),
+		return v.endRestart(reasons.MemberTimeout, "the restart made no progress for "+elapsed+waitSuffix(r.Waiting),
 			"check the status and the logs of the members, fix the cause, and run restart again")
 	}
 	t, state := *r.Turn, "it answers, but no new process has stayed ready"

@@ -41,7 +41,7 @@ func (v View) mustUndrain() bool {
 	if !r.InProgress() || r.Turn == nil || r.Turn.Asked != l.Nonce || r.Wish == tracking.Cancel {
 		return true
 	}
-	unanswered := r.Turn.State == tracking.Prepared && l.Asked >= backoff.Delay(r.Turn.Attempt, answerWithin, time.Hour)
+	unanswered := r.Turn.State == tracking.Prepared && l.Asked >= backoff.Delay(r.Turn.Attempt, baseAnswerTimeout, time.Hour)
 	return unanswered || l.Asked >= r.Rules.RestartLease || v.mustTransfer(v.Self)
 }
 
@@ -104,7 +104,7 @@ func (v View) mustTransfer(member string) bool {
 }
 
 func (v View) restartSuccessors() []string {
-	return slices.DeleteFunc(v.restartGates(v.Self).successors(v.Self), v.unableToRestart)
+	return slices.DeleteFunc(v.viewForRestartGates(v.Self).successors(v.Self), v.unableToRestart)
 }
 
 // AskRestart returns the run with the request of the local member, which has drained; nil if it has lost its turn in

@@ -32,7 +32,7 @@ func TestRestartOfLargeFleet(t *testing.T) {
 			order, r.Turn.State = append(order, r.Turn.Member), tracking.Accepted
 		}
 	}
-	if want := append(those(v.Members, func(id string) bool { return id != v.Self }), v.Self); !slices.Equal(order, want) {
+	if want := append(memberIDsWhere(v.Members, func(id string) bool { return id != v.Self }), v.Self); !slices.Equal(order, want) {
 		t.Errorf("restarted %v", order)
 	}
 }

@@ -25,5 +25,5 @@ func (v View) endRestored() Step {
 		"the journal of %s shows that it had ended, so it does not continue", r.ID, v.Self)
 	r.FinalState = "failed: " + r.LastState + ". Next: check what each member runs; then remove this run with unstage."
 	r.Add(v.Now, v.Self, "run.failed", r.FinalState)
-	return commit(r)
+	return writeRun(r)
 }

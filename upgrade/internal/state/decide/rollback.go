@@ -26,7 +26,7 @@ func (v View) AnyRuns(version string) bool {
 // TargetVersion is the version that member goes to in this run.
 func (v View) TargetVersion(member string) string {
 	var version string
-	if c := v.checked(member); c != nil {
+	if c := v.checkResult(member); c != nil {
 		version = c.Version
 	}
 	return cmp.Or(version, v.Brought())
@@ -104,8 +104,8 @@ func (v View) oneVersion() bool {
 	return true
 }
 
-// givesUp reports whether the local member has yet to give the way back up.
-func (v View) givesUp() bool {
+// mustFinalize reports whether the local member has yet to give the way back up.
+func (v View) mustFinalize() bool {
 	ended := v.Run.Status == tracking.Finished || v.Run.Status == tracking.None
 	return ended && !v.Run.Committed.IsZero() && !v.Local.Forgot && !v.upgradedSinceCommit(v.Self) && !v.Local.OnTrial &&
 		!v.Local.OldRuns &&
@@ -128,8 +128,8 @@ func (v View) Tombstone(who string) Step {
 	if r.Kind == tracking.KindRollback {
 		what = "the record of the rollback to " + Title(r.Archive)
 	}
-	r.Add(v.Now, "", "run.removed", fmt.Sprintf("removed%s: %s. Now: %s", By(who), what, v.versions()))
+	r.Add(v.Now, "", "run.removed", fmt.Sprintf("removed%s: %s. Now: %s", By(who), what, v.describeVersions()))
 	r.Status, r.Wish, r.Phase, r.Turns, r.Removed = tracking.None, tracking.Go, "", nil, v.Now
 	r.Archive, r.Back = tracking.Archive{Product: r.Archive.Product, Version: r.Archive.Version}, tracking.Back{}
-	return commit(r)
+	return writeRun(r)
 }

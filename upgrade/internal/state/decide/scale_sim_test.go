@@ -100,8 +100,8 @@ func newCrowd(tb testing.TB, config crowdConfig) *crowd {
 	return c
 }
 
-// programDigest is as long as a real one.
-func programDigest(version string) string { return fmt.Sprintf("sha256:%064s", version) }
+// binaryDigest is as long as a real one.
+func binaryDigest(version string) string { return fmt.Sprintf("sha256:%064s", version) }
 
 // add has one more member join, which has checked itself unless it fetches by wave. One in a hundred of a fleet
 // is away.
@@ -112,18 +112,18 @@ func (c *crowd) add() {
 		id += strings.Repeat("x", 64-len(id))
 	}
 	n := &node{id: id, boot: fmt.Sprintf("%016x", c.rng.Uint64())}
-	n.local = Local{Version: "1.0.0", Program: programDigest("1.0.0"), Holds: "sums", Addr: "https://" + id + ":7001"}
+	n.local = Local{Version: "1.0.0", Program: binaryDigest("1.0.0"), Holds: "sums", Addr: "https://" + id + ":7001"}
 	n.local.Zone = fmt.Sprint("zone-", i%3)
 	r := tracking.Report{Zone: n.local.Zone, Holds: "sums", HoldsFor: c.run.ID}
 	if 0 < i && i <= c.done {
-		n.local.Version, n.local.Program = "1.1.0", programDigest("1.1.0")
+		n.local.Version, n.local.Program = "1.1.0", binaryDigest("1.1.0")
 		r.Last = &tracking.LastWord{Run: c.run.ID, State: tracking.Done, Program: n.local.Program}
 	}
 	away := !c.cluster && i%100 == 99
 	if c.rollout.FetchByWave && i > 0 { // the first one has received the upload
 		n.local.Holds = ""
 	} else if !away {
-		r.Checked = &tracking.Checked{Run: c.run.ID, Target: programDigest("1.1.0"), Waves: true}
+		r.Checked = &tracking.Checked{Run: c.run.ID, Target: binaryDigest("1.1.0"), Waves: true}
 	}
 	c.nodes[id], c.reports[id] = n, r
 	c.list = append(c.list, cluster.Member{ID: cluster.MemberID(id), Addr: n.local.Addr, Voter: !c.cluster || i < 3, Healthy: !away})
@@ -246,7 +246,7 @@ func (c *crowd) do(n *node, v View, s Step) {
 		c.hold(n)
 	case ActCheck:
 		r := c.reports[n.id]
-		r.Checked, n.checked = &tracking.Checked{Run: c.run.ID, Target: programDigest("1.1.0"), Waves: true}, c.now
+		r.Checked, n.checked = &tracking.Checked{Run: c.run.ID, Target: binaryDigest("1.1.0"), Waves: true}, c.now
 		c.reports[n.id] = r
 		c.hears(c.leader, turnPoll)
 	case ActPrepare:
@@ -278,7 +278,7 @@ func (c *crowd) restart(n *node, version string) {
 	c.after(startUp, func() {
 		n.busy, n.boot, n.booted, n.timers = false, fmt.Sprintf("%016x", c.rng.Uint64()), c.now, Timers{}
 		n.local = Local{Holds: "sums", Addr: n.local.Addr, Zone: n.local.Zone}
-		n.local.Version, n.local.Program, n.local.OnTrial = version, programDigest(version), version == "1.1.0"
+		n.local.Version, n.local.Program, n.local.OnTrial = version, binaryDigest(version), version == "1.1.0"
 		switch {
 		case version == "1.0.0":
 			n.local.PutBack = "was not healthy: " + strings.Repeat("<a long answer> ", 100)

@@ -15,31 +15,31 @@ import (
 // Participants are the members that the run is about: all that belong to the
 // cluster now, but those that an operator has given up.
 func (v View) Participants() []cluster.Member {
-	gone := v.Plan.Forgotten
+	excluded := v.Plan.Forgotten
 	if v.Run.Status == tracking.Staging || v.Run.Status == tracking.Staged { // there is no plan yet
-		gone = v.Run.Forgotten
+		excluded = v.Run.Forgotten
 	}
-	if len(gone) > 0 && (v.Run.Status == tracking.Finished || v.Run.Status == tracking.Failed) {
-		gone = slices.DeleteFunc(slices.Clone(gone), v.Healthy) // who is back since counts again
+	if len(excluded) > 0 && (v.Run.Status == tracking.Finished || v.Run.Status == tracking.Failed) {
+		excluded = slices.DeleteFunc(slices.Clone(excluded), v.Healthy) // who is back since counts again
 	}
-	return v.Without(gone).Members
+	return v.Without(excluded).Members
 }
 
 // Without is v as if the members gone did not belong to the cluster.
-func (v View) Without(gone []string) View {
-	if len(gone) > 0 {
-		v.Members = slices.DeleteFunc(slices.Clone(v.Members), func(m cluster.Member) bool { return slices.Contains(gone, string(m.ID)) })
+func (v View) Without(excluded []string) View {
+	if len(excluded) > 0 {
+		v.Members = slices.DeleteFunc(slices.Clone(v.Members), func(m cluster.Member) bool { return slices.Contains(excluded, string(m.ID)) })
 	}
 	return v
 }
 
-// membership puts on record who came and who left since the plan was frozen. A
+// trackMembership puts on record who came and who left since the plan was frozen. A
 // member that left before its turn is passed over; one that left in the middle
 // of it ends the run, because nobody knows whether it is coming back.
-func (v View) membership() Step {
-	judge := View.turnInCluster
+func (v View) trackMembership() Step {
+	judge := View.endRemovedTurn
 	if v.Fleet {
-		judge = View.turnInFleet
+		judge = View.endStuckFleetTurn
 	}
 	if s := v.eachTurn(judge); s.Do != ActNothing {
 		return s
@@ -61,7 +61,7 @@ func (v View) membership() Step {
 			r := v.Draft()
 			r.Joined = append(slices.Clone(r.Joined), id)
 			r.Add(v.Now, id, "member.joined", "joined the cluster; it is added to this run")
-			return commit(r)
+			return writeRun(r)
 		}
 		delete(missing, id)
 	}
@@ -72,13 +72,13 @@ func (v View) membership() Step {
 		r := v.Draft()
 		r.Left = append(slices.Clone(r.Left), known[i])
 		r.Add(v.Now, known[i], "member.left", "left the cluster; it is skipped")
-		return commit(r)
+		return writeRun(r)
 	}
 	return Step{}
 }
 
-// turnInCluster ends the turn of a member that was removed; the step is zero for any other.
-func (v View) turnInCluster(t tracking.Turn) Step {
+// endRemovedTurn ends the turn of a member that was removed; the step is zero for any other.
+func (v View) endRemovedTurn(t tracking.Turn) Step {
 	switch _, found := v.MemberOf(t.Member); {
 	case found:
 		return Step{}
@@ -87,8 +87,8 @@ func (v View) turnInCluster(t tracking.Turn) Step {
 	case t.State == tracking.TurnFailed && v.InWaves(): // it keeps its reason
 		return Step{}
 	}
-	return v.turnFailed(t, reasons.RemovedByTheCluster,
-		fmt.Sprintf("%s was %s when it was removed from the cluster", t.Member, doing(t.State)))
+	return v.handleFailedTurn(t, reasons.RemovedByTheCluster,
+		fmt.Sprintf("%s was %s when it was removed from the cluster", t.Member, describeState(t.State)))
 }
 
 // PlannedMembers reports whether the members are those of the plan.
@@ -125,7 +125,7 @@ func (v View) grant() Step {
 		return v.grantInFleet()
 	}
 	var due, last []string
-	done, all, engaged := 0, v.Participants(), v.engaged()
+	done, all, engaged := 0, v.Participants(), v.inTurnOrFailed()
 	for _, voters := range []bool{false, true} {
 		for _, m := range all {
 			id := string(m.ID)
@@ -133,14 +133,14 @@ func (v View) grant() Step {
 				continue
 			}
 			r := v.Reports[id]
-			lost := v.astray(id, r)
+			lost := v.rollbackMismatch(id, r)
 			switch c := r.Checked; {
 			case lost != "" && (c == nil || c.Text == ""):
-				return v.notReady(id, reasons.NoPrevious, lost, done)
+				return v.failNotReady(id, reasons.NoPrevious, lost, done)
 			case v.isFinished(r):
 				done++
 			case c == nil || c.Run != v.Run.ID:
-				return v.unchecked(m) // nobody is touched before all are looked at
+				return v.waitForCheck(m) // nobody is touched before all are looked at
 			case c.Text != "":
 				return v.checkFailed(id, *c, done)
 			case m.Leader:
@@ -161,15 +161,15 @@ func (v View) grant() Step {
 
 // checkFailed is the step for a member whose check c has failed; done have had their turns.
 func (v View) checkFailed(id string, c tracking.Checked, done int) Step {
-	if v.withinBudget() {
+	if v.belowMaxFailures() {
 		return v.tolerate(tracking.Failure{Member: id, Reason: c.Reason, Text: "is not ready: " + c.Text})
 	}
-	return v.notReady(id, c.Reason, c.Text, done)
+	return v.failNotReady(id, c.Reason, c.Text, done)
 }
 
-// notReady ends the run because of what a member has found on its machine; done have
+// failNotReady ends the run because of what a member has found on its machine; done have
 // had their turns. Turns in flight end first.
-func (v View) notReady(id, reason, why string, done int) Step {
+func (v View) failNotReady(id, reason, why string, done int) Step {
 	if len(v.Run.Turns) > 0 {
 		return Step{}
 	}
@@ -180,28 +180,28 @@ func (v View) notReady(id, reason, why string, done int) Step {
 	return v.FailRun(v.Draft(), id, reason, text)
 }
 
-func orGiveUp(member string) string { return OrWithout("retry", member) }
+func orRetryWithout(member string) string { return OrWithout("retry", member) }
 
 // OrWithout is the other remedy: the command verb goes on without the members gone.
-func OrWithout(verb string, gone ...string) string {
+func OrWithout(verb string, excluded ...string) string {
 	are := " is"
-	if len(gone) > 1 {
+	if len(excluded) > 1 {
 		are = " are"
 	}
-	return "; or, if " + strings.Join(gone, " and ") + are + " permanently removed, " + verb + forget(gone)
+	return "; or, if " + strings.Join(excluded, " and ") + are + " permanently removed, " + verb + forgetFlags(excluded)
 }
 
-// forget are the flags that give members up.
-func forget(gone []string) (flags string) {
-	for _, id := range gone {
+// forgetFlags are the flags that give members up.
+func forgetFlags(excluded []string) (flags string) {
+	for _, id := range excluded {
 		flags += " --forget " + shellquote.Join(id)
 	}
 	return flags
 }
 
-// beforeTurn waits for what keeps anybody from a turn: not longer than a turn may
+// waitForAdmission waits for what keeps anybody from a turn: not longer than a turn may
 // take. Whoever takes over counts anew, for a wait does not outlive that.
-func (v View) beforeTurn(w *tracking.Waiting) Step {
+func (v View) waitForAdmission(w *tracking.Waiting) Step {
 	if len(v.Run.Turns) > 0 { // the end of one of them may be all that it takes
 		return Step{}
 	}
@@ -216,9 +216,9 @@ func (v View) beforeTurn(w *tracking.Waiting) Step {
 	if left > 0 {
 		w.Until, w.Owner = v.Now.Add(left), "the run's timeout for "+who
 		if w.Reason == reasons.MemberUnhealthy {
-			w.Do += orGiveUp(who)
+			w.Do += orRetryWithout(who)
 		}
-		s := v.waiting(w)
+		s := v.recordWait(w)
 		s.Wait = Soonest(s.Wait, left)
 		return s
 	}
@@ -226,10 +226,10 @@ func (v View) beforeTurn(w *tracking.Waiting) Step {
 }
 
 // Unsaid reports whether member has yet to say whether it is ready for this run.
-func (v View) Unsaid(member string) bool { return v.checked(member) == nil && !v.Finished(member) }
+func (v View) Unsaid(member string) bool { return v.checkResult(member) == nil && !v.Finished(member) }
 
-// unchecked waits for a member that has not said yet whether it is ready.
-func (v View) unchecked(m cluster.Member) Step {
+// waitForCheck waits for a member that has not said yet whether it is ready.
+func (v View) waitForCheck(m cluster.Member) Step {
 	id := string(m.ID)
 	left := v.Plan.Rules.MemberTimeout - v.Local.Waits[id]
 	switch {
@@ -245,21 +245,21 @@ func (v View) unchecked(m cluster.Member) Step {
 		w := trialWait(id, v.Reports[id].Version)
 		w.Because, w.Until, w.Owner = []string{id}, v.Now.Add(left), "the run's timeout for "+id
 		w.Message += "; it is not healthy, or does not answer"
-		w.Do = "wait for the end of its trial, or bring it back" + orGiveUp(id)
-		return v.waiting(w)
+		w.Do = "wait for the end of its trial, or bring it back" + orRetryWithout(id)
+		return v.recordWait(w)
 	case !v.Healthy(id):
-		return v.waiting(&tracking.Waiting{
+		return v.recordWait(&tracking.Waiting{
 			Gate: "A", Reason: reasons.MemberUnhealthy, Member: id, Because: []string{id},
 			Message: id + " does not answer, and has not been checked",
 			Until:   v.Now.Add(left), Owner: "the run's timeout for " + id,
-			Do: "bring it back; the upgrade then continues automatically" + orGiveUp(id),
+			Do: "bring it back; the upgrade then continues automatically" + orRetryWithout(id),
 		})
 	}
 	return Step{Wait: left}
 }
 
-// nobodyMoved reports whether no member has had a turn in r.
-func nobodyMoved(r tracking.Run) bool { return len(r.Turns) == 0 && r.LastMember == "" }
+// noTurnGranted reports whether no member has had a turn in r.
+func noTurnGranted(r tracking.Run) bool { return len(r.Turns) == 0 && r.LastMember == "" }
 
 // finish ends the run, in which nobody is due any more and done members have the release. Turns in flight end first.
 func (v View) finish(done int) Step {
@@ -273,11 +273,11 @@ func (v View) finish(done int) Step {
 	r := v.Draft()
 	r.Wave.Next = nil
 	r.Status, r.Phase, r.Ended, r.Archive.Version = tracking.Finished, "", v.Now, v.Brought()
-	on := counted(those(v.Participants(), v.arrived))
+	on := namesOrCount(memberIDsWhere(v.Participants(), v.reachedTarget))
 	if v.Fleet {
 		v.setTarget(&r)
 	}
-	r.FinalState = fmt.Sprintf("finished: %s on %s in %s", Title(r.Archive), on, seconds(v.Now.Sub(r.Started)))
+	r.FinalState = fmt.Sprintf("finished: %s on %s in %s", Title(r.Archive), on, formatDuration(v.Now.Sub(r.Started)))
 	if r.Kind == tracking.KindRollback {
 		r.FinalState += fmt.Sprintf(" (rolled back from %s)", r.From)
 	}
@@ -287,9 +287,9 @@ func (v View) finish(done int) Step {
 	if staying := v.Staying(r); len(staying) > 0 {
 		r.FinalState += "; " + strings.Join(staying, ", ")
 	}
-	r.LastState, r.Ran = "done", v.ran(r.Archive.Version)
+	r.LastState, r.Ran = "done", v.historyWith(r.Archive.Version)
 	switch {
-	case !nobodyMoved(r), r.Kind == tracking.KindRollback && v.Fleet && v.AnyRuns(r.From):
+	case !noTurnGranted(r), r.Kind == tracking.KindRollback && v.Fleet && v.AnyRuns(r.From):
 	case r.Kind == tracking.KindRollback: // who ran the other version had put it back before
 		r.FinalState += "; no member ran " + r.From + " by then"
 	default:
@@ -298,16 +298,16 @@ func (v View) finish(done int) Step {
 	if len(failed) > 0 {
 		r.FinalState += "; failed: " + list(failedMembers(v.wave()), " ")
 	}
-	down := v.ill("")
+	down := v.unhealthyExcept("")
 	if v.Fleet {
-		down = slices.DeleteFunc(down, func(id string) bool { return !v.arrived(id) })
-		if skipped := v.skipped(); skipped != "" {
+		down = slices.DeleteFunc(down, func(id string) bool { return !v.reachedTarget(id) })
+		if skipped := v.describeSkipped(); skipped != "" {
 			r.FinalState += "; skipped: " + skipped
 		}
 	}
 	if len(down) > 0 { // since its turn
-		r.FinalState += "; no answer from " + few(down) + " now"
+		r.FinalState += "; no answer from " + nameMembers(down) + " now"
 	}
 	r.Add(v.Now, "", "run.finished", r.FinalState)
-	return commit(r)
+	return writeRun(r)
 }

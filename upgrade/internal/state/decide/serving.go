@@ -18,11 +18,11 @@ func (v View) notServing(m cluster.Member) string {
 		return reasons.NoProgress
 	case !m.Healthy:
 		return reasons.MemberUnhealthy
-	case v.tooOld(v.runs(id)):
+	case v.tooOld(v.runningVersion(id)):
 		return reasons.Outdated
 	case r.Presence.Hung:
 		return reasons.NotRunning
-	case t != nil && v.evidence(*t) && r.Rejoin.Trouble != "" && r.Rejoin.Reason != reasons.JournalNotWritable:
+	case t != nil && v.hasRejoinReport(*t) && r.Rejoin.Trouble != "" && r.Rejoin.Reason != reasons.JournalNotWritable:
 		return r.Rejoin.Reason
 	case r.Presence.Unready, v.Fleet && r.Boot == "",
 		t != nil && v.waitOf(id) != nil && v.waitOf(id).Reason == reasons.ServerNotReady:
@@ -40,7 +40,7 @@ func (v View) MembersServing() api.Check {
 	count := situation.CountServing(s)
 	k := api.Check{ID: api.CheckServing, Severity: api.Warning, Skippable: true, Result: api.Pass, At: v.Now,
 		Title: count.String() + ".", Seen: count.Why, Why: "a member can send heartbeats and still refuse its clients"}
-	if count.Count < max(count.Needed, len(v.answering())) { // members-healthy reports those that do not respond
+	if count.Count < max(count.Needed, len(v.healthyIDs())) { // members-healthy reports those that do not respond
 		k.Result, k.Fix.Text = api.Fail, "run status for the next steps"
 	}
 	return k

@@ -27,8 +27,8 @@ const (
 	planAtMost    = tracking.MaxValue - 16<<10
 )
 
-// tooMany refuses a run with more than MaxMembers.
-func (v View) tooMany() error {
+// checkMemberLimit refuses a run with more than MaxMembers.
+func (v View) checkMemberLimit() error {
 	if len(v.Members) <= MaxMembers {
 		return nil
 	}
@@ -40,10 +40,10 @@ func (v View) tooMany() error {
 // PlanMembers returns the members for the plan: all, or none if they are many and no program needs the list.
 func (v View) PlanMembers() (ids []string) {
 	size := v.idBytes()
-	if v.Fleet && size > planOfFleet || size > planAtMost || size > planOfCluster && v.allKnowWaves(v.checked(v.Self)) {
+	if v.Fleet && size > planOfFleet || size > planAtMost || size > planOfCluster && v.allKnowWaves(v.checkResult(v.Self)) {
 		return nil
 	}
-	return names(v.Members)
+	return memberIDs(v.Members)
 }
 
 // Plannable refuses a run whose plan would have to list more members than it can. own is the check of the local member.
@@ -82,32 +82,32 @@ func listOf(first []string, items int, separator string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(first, separator), items-len(first))
 }
 
-// few names ids: all of them, unless they are many.
-func few(ids []string) string {
+// nameMembers names ids: all of them, unless they are many.
+func nameMembers(ids []string) string {
 	if len(ids) <= namedAll {
 		return strings.Join(ids, " ")
 	}
 	return list(ids, " ")
 }
 
-// counted is few for the members that an upgrade has reached, of whom nobody needs the names.
-func counted(ids []string) string {
+// namesOrCount is few for the members that an upgrade has reached, of whom nobody needs the names.
+func namesOrCount(ids []string) string {
 	if len(ids) <= namedAll {
 		return strings.Join(ids, " ")
 	}
 	return strconv.Itoa(len(ids)) + " members"
 }
 
-func names(members []cluster.Member) []string {
-	return those(members, func(string) bool { return true })
+func memberIDs(members []cluster.Member) []string {
+	return memberIDsWhere(members, func(string) bool { return true })
 }
 
-// versions says which member runs what, from the members' own reports; in a large cluster, how many do.
-func (v View) versions() string {
+// describeVersions says which member runs what, from the members' own reports; in a large cluster, how many do.
+func (v View) describeVersions() string {
 	var all []string
 	count := map[string]int{}
 	for _, m := range v.Members {
-		version := v.versionOf(string(m.ID))
+		version := v.describeVersion(string(m.ID))
 		if count[version]++; len(v.Members) <= namedAll {
 			all = append(all, string(m.ID)+" "+version)
 		}

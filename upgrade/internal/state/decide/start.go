@@ -20,13 +20,13 @@ import (
 func (v View) MembersHealthy() api.Check {
 	k := api.Check{ID: api.CheckMembers, Severity: api.Blocker, Result: api.Pass, Title: "All members answer.",
 		Why: "a run starts only when every member answers: taking another one down could cause an outage"}
-	if ill := v.ill(v.Self); len(ill) > 0 {
-		k.Result, k.Title, k.Seen = api.Fail, strings.Join(ill, " ")+" does not answer.", "no answer within the last second"
+	if unhealthy := v.unhealthyExcept(v.Self); len(unhealthy) > 0 {
+		k.Result, k.Title, k.Seen = api.Fail, strings.Join(unhealthy, " ")+" does not answer.", "no answer within the last second"
 		it := "it"
-		if len(ill) > 1 {
-			k.Title, it = few(ill)+" do not answer.", "them"
+		if len(unhealthy) > 1 {
+			k.Title, it = nameMembers(unhealthy)+" do not answer.", "them"
 		}
-		k.Fix = api.Fix{Text: "bring " + it + " back" + OrWithout("continue without "+it+":", ill...)}
+		k.Fix = api.Fix{Text: "bring " + it + " back" + OrWithout("continue without "+it+":", unhealthy...)}
 	}
 	if v.Fleet {
 		k.Severity, k.Skippable, k.Why = api.Warning, true, "a member that has missed its heartbeats is skipped, and catches up when it returns"
@@ -64,7 +64,7 @@ func (v View) Sparable(allowed bool) []api.Check {
 	k := api.Check{ID: api.CheckQuorum, Severity: api.Blocker, Result: api.Pass,
 		Title: fmt.Sprintf("%d of %d voters are needed; any one can restart safely.", needed, voters),
 		Why:   "without a quorum the cluster accepts no writes"}
-	risk, alike := v.unsparable(), v.alike()
+	risk, alike := v.indispensable(), v.quorumless()
 	if alike {
 		k.Title = fmt.Sprintf("%d of %d servers must be up; any one can restart safely.", needed, voters)
 		k.Why = "with fewer than the configured minimum, the cluster cannot serve its clients"
@@ -90,10 +90,10 @@ func (v View) Sparable(allowed bool) []api.Check {
 	return []api.Check{k}
 }
 
-// unsparable returns the members without which there would be no quorum.
-func (v View) unsparable() []string {
+// indispensable returns the members without which there would be no quorum.
+func (v View) indispensable() []string {
 	if v.Fleet {
-		return those(v.Members, func(string) bool { return len(v.Members) <= v.MinAvailable })
+		return memberIDsWhere(v.Members, func(string) bool { return len(v.Members) <= v.MinAvailable })
 	}
 	members := slices.Clone(v.Members)
 	for i := range members {
@@ -134,9 +134,9 @@ func (v View) Voters() (all, needed int) {
 	return all, cluster.Needed(v.Members)
 }
 
-// alike reports whether each voter serves clients by itself, so that no quorum stands
+// quorumless reports whether each voter serves clients by itself, so that no quorum stands
 // between them and a write: then configuration says how many are enough.
-func (v View) alike() bool {
+func (v View) quorumless() bool {
 	voters, _ := v.Voters()
 	return v.Fleet || voters > 0 && !slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Voter && m.MinAvailable == 0 })
 }
@@ -174,7 +174,7 @@ func (v View) Startable(l Launch) error {
 	if l.Back || l.Again && v.Run.Kind == tracking.KindRollback {
 		l.Forget = slices.DeleteFunc(slices.Clone(l.Forget), v.Healthy) // Leavable judges those that answer
 	}
-	if err := cmp.Or(v.tooMany(), v.Forgettable(l.Forget)); err != nil {
+	if err := cmp.Or(v.checkMemberLimit(), v.Forgettable(l.Forget)); err != nil {
 		return err
 	}
 	if v.Fleet {
@@ -183,25 +183,25 @@ func (v View) Startable(l Launch) error {
 	members := slices.Clone(v.Members)
 	var down []string
 	for i, m := range members {
-		gone := slices.Contains(l.Forget, string(m.ID))
-		if !m.Healthy && string(m.ID) != v.Self && !gone {
+		excluded := slices.Contains(l.Forget, string(m.ID))
+		if !m.Healthy && string(m.ID) != v.Self && !excluded {
 			down = append(down, string(m.ID))
 		}
-		members[i].Healthy = !gone
+		members[i].Healthy = !excluded
 	}
 	if len(down) > 0 {
-		no := &api.Refusal{Kind: api.NotReady, Reason: reasons.MemberUnhealthy, Member: down[0],
-			Message: few(down) + " does not answer; a run begins only when all members do",
+		refusal := &api.Refusal{Kind: api.NotReady, Reason: reasons.MemberUnhealthy, Member: down[0],
+			Message: nameMembers(down) + " does not answer; a run begins only when all members do",
 			Remedy:  "bring it back, or remove it from the cluster"}
 		switch {
 		case l.Back:
-			no.Remedy += OrWithout("rollback", down...)
+			refusal.Remedy += OrWithout("rollback", down...)
 		case l.Again:
-			no.Remedy += OrWithout("retry", down...)
+			refusal.Remedy += OrWithout("retry", down...)
 		default:
-			no.Remedy += OrWithout("start", down...)
+			refusal.Remedy += OrWithout("start", down...)
 		}
-		return no
+		return refusal
 	}
 	if l.AllowOutage || v.Alone() {
 		return nil
@@ -212,7 +212,7 @@ func (v View) Startable(l Launch) error {
 		var risk *cluster.QuorumError
 		switch {
 		case !errors.As(err, &risk) || !m.Healthy:
-		case v.alike():
+		case v.quorumless():
 			return &api.Refusal{Kind: api.NotReady, Reason: reasons.QuorumAtRisk, Member: string(m.ID), Err: err,
 				Message: fmt.Sprintf("too few servers would be up while %s restarts: %d of %d, but %d are required", m.ID, risk.Left, risk.Voters, risk.Quorum),
 				Remedy:  "bring back or add a server; or allow the outage (--allow-outage) if your clients can wait"}
@@ -231,11 +231,11 @@ func (v View) Startable(l Launch) error {
 
 // startableFleet refuses a run only if no member could be spared.
 func (v View) startableFleet(l Launch) error {
-	up := len(those(v.Members, v.Healthy))
+	up := len(memberIDsWhere(v.Members, v.Healthy))
 	if v.unattended(l.By) && up < len(v.Members) {
 		return nil // the gates wait for the eviction, after which fewer may have to serve
 	}
-	if l.AllowOutage || up > v.MinAvailable || v.stranded() {
+	if l.AllowOutage || up > v.MinAvailable || v.outageAfterMigration() {
 		return nil
 	}
 	return &api.Refusal{Kind: api.NotReady, Reason: reasons.QuorumAtRisk,
@@ -244,24 +244,24 @@ func (v View) startableFleet(l Launch) error {
 }
 
 // GiveUp says why a run that works cannot go on without the members gone.
-func (v View) GiveUp(gone []string) error {
-	for _, id := range gone {
+func (v View) GiveUp(excluded []string) error {
+	for _, id := range excluded {
 		if t := v.Run.Turn(id); t != nil && v.Healthy(id) {
 			return &api.Refusal{Kind: api.Conflict, Reason: reasons.InItsTurn, Member: id,
-				Message: fmt.Sprintf("%s is in the middle of its turn (%s)", id, doing(t.State)),
+				Message: fmt.Sprintf("%s is in the middle of its turn (%s)", id, describeState(t.State)),
 				Remedy: "wait until it is back or times out, " +
 					"or cancel the run; then retry without it"}
 		}
 	}
-	return v.Forgettable(gone)
+	return v.Forgettable(excluded)
 }
 
 // EndTurns is the run of v with no time left for the turns of the members gone, which have
 // died in them: who is told that it has failed may go on without them. ends is false if
 // none of them has a turn.
-func (v View) EndTurns(gone []string, by string) (next tracking.Run, ends bool) {
+func (v View) EndTurns(excluded []string, by string) (next tracking.Run, ends bool) {
 	next = v.Draft()
-	for _, id := range gone {
+	for _, id := range excluded {
 		if t := next.Turn(id); t != nil && t.Budget > 0 {
 			t.Budget, ends = 0, true
 			next.Add(v.Now, id, "member.forgotten", id+" excluded during its turn"+By(by)+"; the run ends")
@@ -272,11 +272,11 @@ func (v View) EndTurns(gone []string, by string) (next tracking.Run, ends bool) 
 
 // WithoutThem is the run of v when nobody waits for the members gone any more, and, with
 // outage, clients may have to wait while one of the others restarts.
-func (v View) WithoutThem(gone []string, outage bool, by string) tracking.Run {
+func (v View) WithoutThem(excluded []string, outage bool, by string) tracking.Run {
 	next := v.Draft()
-	next.Forgotten = append(slices.Clone(next.Forgotten), gone...)
-	if len(gone) > 0 {
-		next.Add(v.Now, gone[0], "member.forgotten", strings.Join(gone, " ")+" excluded"+By(by)+"; no longer waited for")
+	next.Forgotten = append(slices.Clone(next.Forgotten), excluded...)
+	if len(excluded) > 0 {
+		next.Add(v.Now, excluded[0], "member.forgotten", strings.Join(excluded, " ")+" excluded"+By(by)+"; no longer waited for")
 	}
 	if outage {
 		next.Rules.AllowOutage = true
@@ -296,7 +296,7 @@ func (v View) Forgettable(forget []string) error {
 				Remedy:  "retry without excluding it"}
 		case !found && !slices.Contains(v.Plan.Members, id):
 			return &api.Refusal{Kind: api.Invalid, Reason: reasons.NoSuchMember, Member: id,
-				Message: "there is no member " + id, Remedy: "the members are: " + few(names(v.Members))}
+				Message: "there is no member " + id, Remedy: "the members are: " + nameMembers(memberIDs(v.Members))}
 		}
 	}
 	return nil

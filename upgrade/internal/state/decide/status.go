@@ -94,7 +94,7 @@ func (v View) StatusMember(m cluster.Member) api.StatusMember {
 		s.State, s.Since, s.Attempt = string(t.State), someTime(t.Since), t.Attempt
 		s.Reason, s.Message = Some(t.Reason), Some(t.Text)
 		s.NewBoot = t.OldBoot != "" && s.Boot != t.OldBoot
-		s.Until, s.PutBackAt = someTime(v.until(*t)), someTime(v.putsBack(*t))
+		s.Until, s.PutBackAt = someTime(v.turnDeadline(*t)), someTime(v.autoRollbackAt(*t))
 		if t.State == tracking.Accepted {
 			s.State = string(tracking.Rejoining)
 		}
@@ -120,9 +120,9 @@ func (v View) StatusMember(m cluster.Member) api.StatusMember {
 	case rep.Lacks != nil && rep.Lacks.Run == r.ID:
 		s.Reason, s.Message = Some(rep.Lacks.Reason), Some(rep.Lacks.Text)
 	case v.FetchesByWave() && !s.Holds && (r.Status == tracking.Staging || r.Status == tracking.Staged):
-		s.Reason, s.Message = Some(v.pendingFor(m)), Some("fetches it during the upgrade")
+		s.Reason, s.Message = Some(v.pendingReason(m)), Some("fetches it during the upgrade")
 	case r.Status == tracking.Staged || r.Status == tracking.Working:
-		s.Reason = Some(v.pendingFor(m))
+		s.Reason = Some(v.pendingReason(m))
 	}
 	if busy := v.busyWait(id); busy != nil {
 		s.Reason, s.Message, s.Until = Some(busy.Reason), Some(rep.Busy.Reason), someTime(busy.Until)
@@ -134,12 +134,12 @@ func (v View) StatusMember(m cluster.Member) api.StatusMember {
 }
 
 // atTarget reports whether the member had nothing to do in this run.
-func (v View) atTarget(id, program string) bool {
+func (v View) atTarget(id, digest string) bool {
 	if v.Run.Phase == PhaseUntouched {
 		return true // and nobody was looked at
 	}
-	c := v.checked(id)
-	if c == nil || c.Target == "" || c.Target != program {
+	c := v.checkResult(id)
+	if c == nil || c.Target == "" || c.Target != digest {
 		return false
 	}
 	return v.Run.Status == tracking.Working || v.Run.Status == tracking.Finished || v.Run.Status == tracking.Failed
@@ -155,46 +155,46 @@ func (v View) Waiting() *tracking.Waiting {
 	if t == nil {
 		return w
 	}
-	told := *w
-	if left, ok := v.lostIn(*t); ok {
-		told.Until, told.Owner = v.Now.Add(left), "when the rollback stops waiting for "+t.Member
-		return &told
+	shown := *w
+	if left, ok := v.lostMemberTimeLeft(*t); ok {
+		shown.Until, shown.Owner = v.Now.Add(left), "when the rollback stops waiting for "+t.Member
+		return &shown
 	}
-	back := v.putsBack(*t)
+	back := v.autoRollbackAt(*t)
 	if back.IsZero() || !w.Until.IsZero() && !back.Before(w.Until) {
 		return w
 	}
-	told.Until = back
-	told.Owner = putBackThen(t.From)
-	return &told
+	shown.Until = back
+	shown.Owner = rollbackDeadlineText(t.From)
+	return &shown
 }
 
-// putBackThen says what happens at the end of a trial; from is the previous version, if that is known.
-func putBackThen(from string) string {
+// rollbackDeadlineText says what happens at the end of a trial; from is the previous version, if that is known.
+func rollbackDeadlineText(from string) string {
 	return "when " + cmp.Or(from, "the previous version") + " is restored, unless the new version is healthy"
 }
 
-// putsBack is when the member of t puts the program from before back by itself, unless
+// autoRollbackAt is when the member of t puts the program from before back by itself, unless
 // the new one is well by then; zero if that is not known, or was put off.
-func (v View) putsBack(t tracking.Turn) time.Time {
+func (v View) autoRollbackAt(t tracking.Turn) time.Time {
 	leaves := t.State == tracking.Prepared && t.Asked != "" && v.Alone() // nobody sees it go
-	if !leaves && !restarts(t) || v.stopping(t) || v.tooOld(t.From) ||
-		v.irreversible(t.Member) && v.runs(t.Member) != t.From {
+	if !leaves && !isRestarting(t) || v.stopping(t) || v.tooOld(t.From) ||
+		v.irreversible(t.Member) && v.runningVersion(t.Member) != t.From {
 		return time.Time{}
 	}
-	if at := v.startEnds(t); at.After(v.Now) {
+	if at := v.trialDeadline(t); at.After(v.Now) {
 		return at
 	}
 	return time.Time{}
 }
 
-// until is when the time of a turn is up, or that of the start in it.
-func (v View) until(t tracking.Turn) time.Time {
-	if left, ok := v.lostIn(t); ok {
+// turnDeadline is when the time of a turn is up, or that of the start in it.
+func (v View) turnDeadline(t tracking.Turn) time.Time {
+	if left, ok := v.lostMemberTimeLeft(t); ok {
 		return v.Now.Add(left)
 	}
 	end := v.turnEnds(t)
-	if back := v.putsBack(t); !back.IsZero() && back.Before(end) {
+	if back := v.autoRollbackAt(t); !back.IsZero() && back.Before(end) {
 		return back
 	}
 	return end
@@ -218,8 +218,8 @@ func (v View) turnEnds(t tracking.Turn) time.Time {
 	return due
 }
 
-// pendingFor is what the turn of a member waits for.
-func (v View) pendingFor(m cluster.Member) (reason string) {
+// pendingReason is what the turn of a member waits for.
+func (v View) pendingReason(m cluster.Member) (reason string) {
 	switch r := v.Run; {
 	case r.Wish == tracking.Cancel:
 		return reasons.CancelPending
@@ -233,8 +233,8 @@ func (v View) pendingFor(m cluster.Member) (reason string) {
 	return ""
 }
 
-// doing is the state of a turn in a sentence for operators.
-func doing(state tracking.State) string {
+// describeState is the state of a turn in a sentence for operators.
+func describeState(state tracking.State) string {
 	switch state {
 	case tracking.Granted:
 		return "about to begin its turn"
@@ -287,7 +287,7 @@ func Actions(r tracking.Run, kept, moves bool) []string {
 		add(r.Reason != reasons.RecordRestored, "retry")
 		add(moves, "rollback")
 	case tracking.Finished:
-		asBefore := back && !r.Ended.IsZero() && nobodyMoved(r) // what it took back was gone already
+		asBefore := back && !r.Ended.IsZero() && noTurnGranted(r) // what it took back was gone already
 		add(moves, "rollback")
 		add(kept && !asBefore, "commit")
 	}

@@ -174,7 +174,7 @@ func TestUntil(t *testing.T) {
 		if !c.leads {
 			v = v.from("m2")
 		}
-		if got := v.until(tracking.Turn{Member: "m3", Began: at(c.began), Budget: c.budget}); !got.Equal(at(c.want)) {
+		if got := v.turnDeadline(tracking.Turn{Member: "m3", Began: at(c.began), Budget: c.budget}); !got.Equal(at(c.want)) {
 			t.Errorf("%s: in %v, want %v", c.name, got.Sub(v.Now), c.want)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 //
 // The zero value is ready. Timers are not safe for concurrent use.
 type Timers struct {
-	spent, steady, questions, stands, waits, back, absent stopwatches // see the fields of Local
+	spent, healthy, requests, inState, waits, wrongBinary, absent stopwatches // see the fields of Local
 
 	led stopwatches // has one entry
 
@@ -38,25 +38,25 @@ func (t *Timers) Observe(now time.Time, v *View) {
 		t.waits.skip(outage)
 		t.led.skip(outage)
 		if v.Fleet { // it passes members over by these
-			t.stands.skip(outage)
+			t.inState.skip(outage)
 			t.absent.skip(outage)
 		}
-		clear(t.steady) // nobody saw whether those members stayed healthy
+		clear(t.healthy) // nobody saw whether those members stayed healthy
 	}
 	t.lastRead, t.interrupted = now, false
 	t.observeTurns(now, v)
 	t.observeWaits(now, v)
 	t.observeAbsent(now, v)
 	l := &v.Local
-	l.Spent, l.Steady, l.Back = t.spent.read(now), t.steady.read(now), t.back.read(now)
-	l.Questions, l.Stands, l.Waits = t.questions.read(now), t.stands.read(now), t.waits.read(now)
+	l.Spent, l.Steady, l.Back = t.spent.read(now), t.healthy.read(now), t.wrongBinary.read(now)
+	l.Questions, l.Stands, l.Waits = t.requests.read(now), t.inState.read(now), t.waits.read(now)
 	l.Led, l.Absent = t.led.read(now)[""], t.absent.read(now)
 }
 
 func (t *Timers) observeAbsent(now time.Time, v *View) {
 	absent := v.slots()
 	for _, turn := range v.Run.Turns {
-		if v.Fleet && restarts(turn) {
+		if v.Fleet && isRestarting(turn) {
 			absent = append(absent, turn.Member)
 		}
 	}
@@ -71,23 +71,23 @@ func (t *Timers) observeTurns(now time.Time, v *View) {
 	for _, turn := range v.Run.Turns {
 		id, report := turn.Member, v.Reports[turn.Member]
 		t.spent.track(now, id, fmt.Sprint(v.Run.ID, turn.Attempt, turn.Budget, turn.LeaderTrial != 0))
-		t.questions.track(now, id, turn.Asked)
-		t.stands.track(now, id, fmt.Sprint(v.Run.ID, turn.State, turn.Since.UnixNano()))
+		t.requests.track(now, id, turn.Asked)
+		t.inState.track(now, id, fmt.Sprint(v.Run.ID, turn.State, turn.Since.UnixNano()))
 		if v.CameBack(turn, report) {
-			t.back.track(now, id, report.Boot)
+			t.wrongBinary.track(now, id, report.Boot)
 		} else {
-			delete(t.back, id)
+			delete(t.wrongBinary, id)
 		}
 		if e := report.Rejoin; turn.State == tracking.Rejoining && v.Healthy(id) && e != nil && e.Trouble == "" &&
 			e.Run == v.Run.ID && e.Attempt == turn.Attempt && e.Boot == turn.NewBoot {
-			t.steady.track(now, id, e.Boot)
+			t.healthy.track(now, id, e.Boot)
 		} else {
-			delete(t.steady, id)
+			delete(t.healthy, id)
 		}
 	}
 	for id := range t.spent {
 		if v.Run.Turn(id) == nil {
-			for _, s := range []stopwatches{t.spent, t.steady, t.back, t.questions, t.stands} {
+			for _, s := range []stopwatches{t.spent, t.healthy, t.wrongBinary, t.requests, t.inState} {
 				delete(s, id)
 			}
 		}
@@ -97,7 +97,7 @@ func (t *Timers) observeTurns(now time.Time, v *View) {
 // observeWaits is the part that only the coordinator needs. A pause starts these timers anew.
 func (t *Timers) observeWaits(now time.Time, v *View) {
 	if v.Fleet && v.Leads() && v.Run.Status == tracking.Staging {
-		_, holding := v.spread()
+		_, holding := v.countHolders()
 		t.waits.track(now, "", fmt.Sprint(v.Run.ID, holding))
 		return
 	}

@@ -6,9 +6,9 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// startEnds is when the new program of the turn t must have been well: by its own word,
+// trialDeadline is when the new program of the turn t must have been well: by its own word,
 // or else by what the program before has given it. Zero if neither has said so.
-func (v View) startEnds(t tracking.Turn) time.Time {
+func (v View) trialDeadline(t tracking.Turn) time.Time {
 	e := v.Reports[t.Member].Rejoin
 	switch {
 	case e != nil && e.Run == v.Run.ID && t.NewBoot != "" && e.Boot == t.NewBoot && !e.PutBackAt.IsZero():

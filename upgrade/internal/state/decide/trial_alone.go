@@ -58,8 +58,8 @@ func (v View) Withholds(run string) bool {
 	return run == v.Run.ID && v.Run.Status == tracking.Working && v.Run.Wish != tracking.Cancel && v.Run.Turn(v.Self) == nil
 }
 
-// withhold is what the local member does in place of its check, while it is on trial.
-func (v View) withhold(t Trial) Step {
+// withholdCheck is what the local member does in place of its check, while it is on trial.
+func (v View) withholdCheck(t Trial) Step {
 	if v.Run.Wish == tracking.Cancel {
 		return Step{}
 	}
@@ -81,9 +81,9 @@ func (v View) withhold(t Trial) Step {
 	}
 	w := trialWait(v.Self, v.Local.Version)
 	if !t.PutBackAt.IsZero() {
-		w.Until, w.Owner = t.PutBackAt, putBackThen("")
+		w.Until, w.Owner = t.PutBackAt, rollbackDeadlineText("")
 	}
-	return v.waiting(w)
+	return v.recordWait(w)
 }
 
 func trialWait(member, version string) *tracking.Waiting {

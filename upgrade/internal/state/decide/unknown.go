@@ -24,20 +24,20 @@ func (v View) Unknown() *tracking.Waiting {
 		Reason: reasons.UnknownState, Since: v.Run.Started, Because: []string{v.Self},
 		Do: "ask a member that runs the newer release; if the run does not continue, install that release on " + v.Self + " manually",
 	}
-	tell := func(what, value string) *tracking.Waiting {
+	unknown := func(what, value string) *tracking.Waiting {
 		w.Message = fmt.Sprintf("%s runs %s, which does not know the %s %q; a newer release has written it", v.Self, v.Local.Version, what, value)
 		return w
 	}
 	if !slices.Contains(statuses, v.Run.Status) {
-		return tell("status", string(v.Run.Status))
+		return unknown("status", string(v.Run.Status))
 	}
 	if !slices.Contains(wishes, v.Run.Wish) {
-		return tell("wish", string(v.Run.Wish))
+		return unknown("wish", string(v.Run.Wish))
 	}
 	for _, t := range v.Run.Turns {
 		if !slices.Contains(states, t.State) {
 			w.Member, w.Since = t.Member, t.Since
-			return tell("state of "+t.Member, string(t.State))
+			return unknown("state of "+t.Member, string(t.State))
 		}
 	}
 	return nil

@@ -18,9 +18,9 @@ func (v View) waitOf(member string) *tracking.Waiting {
 	return nil
 }
 
-// waiting writes down why nothing moves, once per reason. Of several turns each has its own: in the one place
+// recordWait writes down why nothing moves, once per reason. Of several turns each has its own: in the one place
 // of the run they would overwrite each other's without end, and a member would miss its refusal.
-func (v View) waiting(w *tracking.Waiting) Step {
+func (v View) recordWait(w *tracking.Waiting) Step {
 	r, old := v.Draft(), v.Run.Waiting
 	t := r.Turn(w.Member)
 	inTurn := t != nil && len(r.Turns) > 1
@@ -29,7 +29,7 @@ func (v View) waiting(w *tracking.Waiting) Step {
 	}
 	if old != nil && old.Gate == w.Gate && old.Reason == w.Reason && old.Member == w.Member && old.Message == w.Message &&
 		(w.Until.IsZero() || !old.Until.IsZero()) {
-		return Step{Wait: v.look()}
+		return Step{Wait: v.nextTurnDeadline()}
 	}
 	w.Since = v.Now
 	if t != nil && w.Until.IsZero() {
@@ -46,7 +46,7 @@ func (v View) waiting(w *tracking.Waiting) Step {
 	default:
 		r.Waiting = w
 	}
-	return commit(r)
+	return writeRun(r)
 }
 
 // StopRenewal is how often a member that waits for its own Stop repeats that in its turn. Each time it also sets

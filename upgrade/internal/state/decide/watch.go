@@ -38,7 +38,7 @@ func (v View) AcceptedTurn() *tracking.Turn {
 // LostBinary returns the last word of the local member if that was done with the run, and has been rolled back or had
 // its binary replaced since. It returns nil otherwise, and once the member has reported that.
 func (v View) LostBinary() *tracking.LastWord {
-	r, last, c := v.Run, v.LastWord(v.Self), v.checked(v.Self)
+	r, last, c := v.Run, v.LastWord(v.Self), v.checkResult(v.Self)
 	if r.Status != tracking.Working || r.Kind == tracking.KindRollback || v.failure(v.Self) != nil {
 		return nil
 	}
@@ -62,7 +62,7 @@ func (v View) LostBinary() *tracking.LastWord {
 		w.Reason = reasons.PutBack
 		w.Text = fmt.Sprintf("rolled back to %s: %s %s", v.Local.Version, w.Version, v.Local.PutBack)
 	case v.Local.ByHand:
-		w.Reason, w.Text = reasons.WrongDigest, v.installedByHand()
+		w.Reason, w.Text = reasons.WrongDigest, v.manualInstallText()
 	default: // a new machine under the same name, which gets a turn
 		return nil
 	}
@@ -78,9 +78,9 @@ func (v View) reverted(id string) *tracking.Failure {
 		return &tracking.Failure{Member: id, Reason: w.Reason, Text: w.Text}
 	case !v.Finished(id) && !v.Fleet && !v.Supports(id, FeatureWatch): // it cannot say why
 		f := &tracking.Failure{Member: id, Reason: reasons.WrongDigest,
-			Text: fmt.Sprintf("runs %s, which replaced %s after its trial", v.runs(id), w.Version)}
-		if v.runs(id) == v.Run.From {
-			f.Reason, f.Text = reasons.PutBack, fmt.Sprintf("rolled back to %s after the trial of %s", v.runs(id), w.Version)
+			Text: fmt.Sprintf("runs %s, which replaced %s after its trial", v.runningVersion(id), w.Version)}
+		if v.runningVersion(id) == v.Run.From {
+			f.Reason, f.Text = reasons.PutBack, fmt.Sprintf("rolled back to %s after the trial of %s", v.runningVersion(id), w.Version)
 		}
 		return f
 	}
@@ -110,7 +110,7 @@ func (v View) noteLateFailure() Step {
 	switch {
 	case f == nil:
 		return Step{}
-	case v.Fleet && v.wave().Number > 1 && v.withinBudget():
+	case v.Fleet && v.wave().Number > 1 && v.belowMaxFailures():
 		return v.tolerate(*f)
 	}
 	if v.Run.Turn(f.Member) == nil {

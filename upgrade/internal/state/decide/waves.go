@@ -43,18 +43,18 @@ func (v View) neededForQuorum(m cluster.Member) bool {
 	return !v.Fleet && m.Voter && m.MinAvailable == 0
 }
 
-// goesAlone reports whether a member has its turn with no other in flight.
-func (v View) goesAlone(id string) bool {
+// needsExclusiveTurn reports whether a member has its turn with no other in flight.
+func (v View) needsExclusiveTurn(id string) bool {
 	m, _ := v.MemberOf(id)
-	return v.needsOwnTurn(m)
+	return v.isExclusive(m)
 }
 
-// needsOwnTurn is goesAlone without the search, for loops over all members.
-func (v View) needsOwnTurn(m cluster.Member) bool { return m.Leader || v.neededForQuorum(m) }
+// isExclusive is goesAlone without the search, for loops over all members.
+func (v View) isExclusive(m cluster.Member) bool { return m.Leader || v.neededForQuorum(m) }
 
-// room is how many turns the present wave can still take now. A turn that ends without a result, as that of
+// waveCapacity is how many turns the present wave can still take now. A turn that ends without a result, as that of
 // a member that leaves, frees its place for another member.
-func (v View) room() int {
+func (v View) waveCapacity() int {
 	turns, w := v.Run.Turns, v.wave()
 	if !v.InWaves() {
 		return 1 - len(turns)
@@ -62,7 +62,7 @@ func (v View) room() int {
 	open := 0
 	for _, t := range turns {
 		switch {
-		case t.State == tracking.TurnFailed, v.goesAlone(t.Member):
+		case t.State == tracking.TurnFailed, v.needsExclusiveTurn(t.Member):
 			return 0
 		case t.State != tracking.Accepted:
 			open++
@@ -71,14 +71,14 @@ func (v View) room() int {
 	return min(w.Size-w.Ended-open, rollout.MaxInFlight-len(turns))
 }
 
-// oneByOne says why the run grants one turn at a time in spite of its waves; "" if it need not. A program
+// serialReason says why the run grants one turn at a time in spite of its waves; "" if it need not. A program
 // from before waves starves in them, and takes the end of a run for its acceptance.
-func (v View) oneByOne() string {
+func (v View) serialReason() string {
 	if why := v.RunsWithoutWaves(); why != "" {
 		return why
 	}
 	for _, m := range v.Participants() {
-		if c := v.checked(string(m.ID)); c != nil && c.Text == "" && !c.Waves {
+		if c := v.checkResult(string(m.ID)); c != nil && c.Text == "" && !c.Waves {
 			return string(m.ID) + " changes from or to a binary that does not support waves"
 		}
 	}
@@ -108,12 +108,12 @@ func (v View) grantAmong(due []string, later, done, all int) Step {
 	}
 	most, serial := rollout.MaxInFlight, ""
 	if n := v.Run.Rules.PauseAfter; n > 0 {
-		if most = n - v.upgraded(v.Participants()); most <= 0 {
+		if most = n - v.countUpgraded(v.Participants()); most <= 0 {
 			return v.pauseAfter(n)
 		}
 	}
 	if v.InWaves() {
-		if serial = v.oneByOne(); serial != "" {
+		if serial = v.serialReason(); serial != "" {
 			most = 1
 		}
 	}
@@ -124,19 +124,19 @@ func (v View) grantAmong(due []string, later, done, all int) Step {
 	granted, through, lines := false, 0, v.Run.Lines
 	for i, id := range due {
 		inFlight := len(v.Run.Turns)
-		if inFlight > 0 && (inFlight >= most || v.room() <= 0 || v.goesAlone(id) || v.Run.Lines-lines >= maxLinesPerSwap) {
+		if inFlight > 0 && (inFlight >= most || v.waveCapacity() <= 0 || v.needsExclusiveTurn(id) || v.Run.Lines-lines >= maxLinesPerSwap) {
 			break
 		}
 		if refused != nil && (!v.Fleet || !v.outage().down[id]) { // one that does not serve may still be spared
 			continue
 		}
-		if w := v.gateA(id); w != nil {
+		if w := v.admissionGate(id); w != nil {
 			refused = cmp.Or(refused, w)
 			continue
 		}
 		r := v.Draft()
-		if !granted && (!v.Fleet || nobodyMoved(r) && r.RetryOf == "") { // later, new machines may run any version
-			r.Ran = v.ran(v.allRun(v.everybody()))
+		if !granted && (!v.Fleet || noTurnGranted(r) && r.RetryOf == "") { // later, new machines may run any version
+			r.Ran = v.historyWith(v.sharedVersion(v.participantIDs()))
 		}
 		if extends && !granted {
 			r.Wave.Size++
@@ -150,11 +150,11 @@ func (v View) grantAmong(due []string, later, done, all int) Step {
 	switch {
 	case granted:
 		v.announce(&v.Run, due[through:])
-		return commit(v.Run)
+		return writeRun(v.Run)
 	case refused != nil:
-		return v.beforeTurn(refused)
+		return v.waitForAdmission(refused)
 	case busy != nil && len(v.Run.Turns) == 0:
-		return v.waiting(busy)
+		return v.recordWait(busy)
 	}
 	return Step{}
 }
@@ -188,11 +188,11 @@ func (v View) beginWave(r *tracking.Run, first string, due, all int, serial stri
 // grantTo gives the member next its turn in r; so many of all have had theirs before.
 func (v View) grantTo(r *tracking.Run, next string, before, all int) {
 	if v.Fleet {
-		v.noteGrant(&r.Fleet, v.runs(next))
+		v.noteGrant(&r.Fleet, v.runningVersion(next))
 	}
 	r.Turns = append(r.Turns, tracking.Turn{
 		Member: next, Addr: v.Addr(next), Attempt: 1, State: tracking.Granted, Since: v.Now, Began: v.Now,
-		Budget: v.Plan.Rules.MemberTimeout, Digest: v.checked(next).Target, From: v.Reports[next].Version, Zone: v.Reports[next].Zone,
+		Budget: v.Plan.Rules.MemberTimeout, Digest: v.checkResult(next).Target, From: v.Reports[next].Version, Zone: v.Reports[next].Zone,
 		Canary: before+1 < all && v.Run.Kind != tracking.KindRollback && v.isCanary(*r), Yields: true,
 	})
 	text := fmt.Sprintf("has its turn (%d of %d)", before+1, all)
@@ -211,16 +211,16 @@ func (v View) byZone(due []string) []string {
 	if len(v.Run.Turns) > 0 {
 		begun = v.Run.Turns[0].Zone
 	}
-	goesAlone := map[string]bool{}
+	exclusive := map[string]bool{}
 	for _, m := range v.Members {
-		if v.needsOwnTurn(m) {
-			goesAlone[string(m.ID)] = true
+		if v.isExclusive(m) {
+			exclusive[string(m.ID)] = true
 		}
 	}
-	var names, alone []string
+	var names, last []string
 	for _, id := range due {
-		if goesAlone[id] {
-			alone = append(alone, id)
+		if exclusive[id] {
+			last = append(last, id)
 			continue
 		}
 		zone := v.Reports[id].Zone
@@ -234,7 +234,7 @@ func (v View) byZone(due []string) []string {
 	for _, zone := range names {
 		sorted = append(sorted, zones[zone]...)
 	}
-	return append(sorted, alone...)
+	return append(sorted, last...)
 }
 
 // A member of a large fleet hears of its grant with its next heartbeat, and those grow apart with the fleet:

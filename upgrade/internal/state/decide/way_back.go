@@ -27,7 +27,7 @@ func (v View) LeadsForward(to string) bool {
 	}
 	newer := false
 	for _, m := range v.Members {
-		if order, ok := version.Compare(to, v.runs(string(m.ID))); ok && order < 0 {
+		if order, ok := version.Compare(to, v.runningVersion(string(m.ID))); ok && order < 0 {
 			return false
 		} else if ok && order > 0 {
 			newer = true
@@ -41,19 +41,19 @@ func (v View) LeadsForward(to string) bool {
 func (v View) WayBack() api.StatusRollback {
 	r := v.Run
 	w := api.StatusRollback{To: v.rollbackTarget(), Members: []string{}, Cannot: []string{}}
-	if w.ByName = v.byName(w.To); slices.Contains(w.ByName, v.Named) {
+	if w.ByName = v.explicitTargets(w.To); slices.Contains(w.ByName, v.Named) {
 		w.To = v.Named
 	}
 	if w.To == "" {
 		return w
 	}
-	rebuilt := v.Local.Rebuilt && v.allRun(v.saying()) == w.To
+	rebuilt := v.Local.Rebuilt && v.sharedVersion(v.reportingIDs()) == w.To
 	for _, m := range v.Members {
 		id := string(m.ID)
-		switch has := v.has(id); {
+		switch has := v.versionsOn(id); {
 		case slices.Contains(r.Forgotten, id) && (r.Status == tracking.Working || !v.Healthy(id)):
-		case v.runs(id) == "":
-		case v.runs(id) == w.To && (!rebuilt || r.Kind == tracking.KindRollback && v.Finished(id)):
+		case v.runningVersion(id) == "":
+		case v.runningVersion(id) == w.To && (!rebuilt || r.Kind == tracking.KindRollback && v.Finished(id)):
 		case v.tooOld(w.To):
 			w.Cannot = append(w.Cannot, id)
 		case slices.Contains(has, w.To), v.mayFetch(id, w.To), r.Turn(id) != nil: // a report is incomplete during a turn
@@ -102,13 +102,13 @@ func (v View) rollbackTarget() string {
 	case r.Status == tracking.Working && back, v.ResumesRollback():
 		return r.Archive.Version
 	case r.Status == tracking.Working:
-		return v.leaves()
+		return v.versionBeforeRun()
 	case r.Status == tracking.Finished && back && !v.Strayed():
 		if to := v.BackTo(); to != r.From { // a repeated rollback does not undo itself
 			return to
 		}
 		return ""
-	case r.Status == tracking.Finished && back && v.anyHas(r.Archive.Version) && !v.remembered(r.Archive.Version):
+	case r.Status == tracking.Finished && back && v.anyHas(r.Archive.Version) && !v.rollbackLost(r.Archive.Version):
 		_, before := v.aheadOfTarget()
 		return cmp.Or(before, r.Archive.Version) // for the members that are not there yet
 	}
@@ -127,19 +127,19 @@ func (v View) ResumesRollback() bool {
 // AllBack reports whether the members that answer run the version of the run on record, but
 // for those that are left out.
 func (v View) AllBack(without []string) bool {
-	rest := slices.DeleteFunc(v.saying(), func(id string) bool { return slices.Contains(without, id) })
-	return len(rest) > 0 && !slices.ContainsFunc(rest, func(id string) bool { return v.runs(id) != v.Run.Archive.Version })
+	rest := slices.DeleteFunc(v.reportingIDs(), func(id string) bool { return slices.Contains(without, id) })
+	return len(rest) > 0 && !slices.ContainsFunc(rest, func(id string) bool { return v.runningVersion(id) != v.Run.Archive.Version })
 }
 
 // neverRanOnAll reports whether the history is up to date and lacks version: it is left
 // over from a release that stopped half-way.
 func (v View) neverRanOnAll(version string) bool {
 	ran := v.Run.Ran
-	return len(ran) > 0 && ran[len(ran)-1] == v.allRun(v.saying()) && !slices.Contains(ran, version)
+	return len(ran) > 0 && ran[len(ran)-1] == v.sharedVersion(v.reportingIDs()) && !slices.Contains(ran, version)
 }
 
-// runs is the version that a member runs, by its own word; "" if it has not said.
-func (v View) runs(id string) string {
+// runningVersion is the version that a member runningVersion, by its own word; "" if it has not said.
+func (v View) runningVersion(id string) string {
 	if id == v.Self {
 		return v.Local.Version
 	}
@@ -152,7 +152,7 @@ func (v View) anyHas(version string) bool {
 		return true
 	}
 	for _, m := range v.Members {
-		if slices.Contains(v.has(string(m.ID)), version) {
+		if slices.Contains(v.versionsOn(string(m.ID)), version) {
 			return true
 		}
 	}
@@ -175,8 +175,8 @@ func (v View) Undone(to string) string {
 	if brought := v.Brought(); brought != to && !v.Run.Started.IsZero() && v.AnyRuns(brought) {
 		return brought
 	}
-	for _, id := range v.saying() {
-		if version := v.runs(id); version != to {
+	for _, id := range v.reportingIDs() {
+		if version := v.runningVersion(id); version != to {
 			return version
 		}
 	}
@@ -186,19 +186,19 @@ func (v View) Undone(to string) string {
 // KnownObstacle says why a member cannot go back to the version to, from its report alone; nil
 // if nothing is known. With checked, what it found in the failed rollback on record counts too.
 func (v View) KnownObstacle(id, to string, checked bool) *api.Refusal {
-	no := &api.Refusal{Kind: api.NotReady, Reason: reasons.NoPrevious, Member: id, Remedy: ByHandOrForward(id, to),
-		Message: fmt.Sprintf("%s runs %s, and does not keep %s", id, v.runs(id), to)}
-	if v.irreversible(id) && v.runs(id) != to {
-		no.Reason, no.Remedy = reasons.DataNotReadable, "install a fixed release"
-		no.Message = fmt.Sprintf("%s cannot roll back to %s: %s has migrated its data", id, to, v.runs(id))
-		return no
+	refusal := &api.Refusal{Kind: api.NotReady, Reason: reasons.NoPrevious, Member: id, Remedy: ByHandOrForward(id, to),
+		Message: fmt.Sprintf("%s runs %s, and does not keep %s", id, v.runningVersion(id), to)}
+	if v.irreversible(id) && v.runningVersion(id) != to {
+		refusal.Reason, refusal.Remedy = reasons.DataNotReadable, "install a fixed release"
+		refusal.Message = fmt.Sprintf("%s cannot roll back to %s: %s has migrated its data", id, to, v.runningVersion(id))
+		return refusal
 	}
-	if v.runs(id) != "" && !slices.Contains(v.has(id), to) && !v.mayFetch(id, to) {
-		return no
+	if v.runningVersion(id) != "" && !slices.Contains(v.versionsOn(id), to) && !v.mayFetch(id, to) {
+		return refusal
 	}
-	if c := v.checked(id); checked && c != nil && c.Text != "" && v.Run.Kind == tracking.KindRollback {
-		no.Reason, no.Message = c.Reason, c.Text
-		return no
+	if c := v.checkResult(id); checked && c != nil && c.Text != "" && v.Run.Kind == tracking.KindRollback {
+		refusal.Reason, refusal.Message = c.Reason, c.Text
+		return refusal
 	}
 	return nil
 }
@@ -214,18 +214,18 @@ func ByHandOrForward(id, to string) string {
 // back. It still counts for the quorum.
 func (v View) Leavable(cannot []*api.Refusal, without []string) error {
 	if v.Fleet { // it leaves out those that keep nothing, unasked
-		for _, no := range cannot {
-			if keepsNothing(no) {
-				without = Union(without, []string{no.Member})
+		for _, refusal := range cannot {
+			if refusedForMissingTarget(refusal) {
+				without = Union(without, []string{refusal.Member})
 			}
 		}
 	}
 	var stay, lacking, why []string
 	var first *api.Refusal
-	for _, no := range cannot {
-		stay = append(stay, no.Member)
-		if first == nil && !slices.Contains(without, no.Member) {
-			first = no
+	for _, refusal := range cannot {
+		stay = append(stay, refusal.Member)
+		if first == nil && !slices.Contains(without, refusal.Member) {
+			first = refusal
 		}
 	}
 	others := len(v.Without(slices.Concat(stay, without)).Members) > 0
@@ -235,28 +235,28 @@ func (v View) Leavable(cannot []*api.Refusal, without []string) error {
 	if first == nil {
 		if v.Fleet && len(without) > 0 { // whether these accept the archive shows only after they have fetched it
 			to := v.WayBack().To
-			stay = append(stay, those(v.Members, func(id string) bool { return !slices.Contains(v.has(id), to) })...)
+			stay = append(stay, memberIDsWhere(v.Members, func(id string) bool { return !slices.Contains(v.versionsOn(id), to) })...)
 		}
 		return v.Forgettable(slices.DeleteFunc(slices.Clone(without), func(id string) bool { return slices.Contains(stay, id) }))
 	}
-	if !keepsNothing(first) {
+	if !refusedForMissingTarget(first) {
 		return first
 	}
-	for _, no := range cannot {
-		if keepsNothing(no) && !slices.Contains(without, no.Member) {
-			lacking, why = append(lacking, no.Member), append(why, no.Message)
+	for _, refusal := range cannot {
+		if refusedForMissingTarget(refusal) && !slices.Contains(without, refusal.Member) {
+			lacking, why = append(lacking, refusal.Member), append(why, refusal.Message)
 		}
 	}
 	all := *first
 	all.Message = strings.Join(why, "; ")
 	if others {
 		all.Remedy = fmt.Sprintf("%s; or roll back without %s: rollback%s", first.Remedy,
-			strings.Join(lacking, " and "), forget(slices.Concat(without, lacking)))
+			strings.Join(lacking, " and "), forgetFlags(slices.Concat(without, lacking)))
 	}
 	return &all
 }
 
-func keepsNothing(no *api.Refusal) bool { return LacksTarget(no.Reason) }
+func refusedForMissingTarget(refusal *api.Refusal) bool { return LacksTarget(refusal.Reason) }
 
 // LacksTarget reports whether reason says that a member has no program to go back to.
 func LacksTarget(reason string) bool {
@@ -282,7 +282,7 @@ func (v View) OnlyVoter(without []string) string {
 func (v View) Staying(r tracking.Run) []string {
 	var all []string
 	for _, id := range r.Forgotten {
-		if version := v.runs(id); v.Healthy(id) && version != "" && version != r.Archive.Version {
+		if version := v.runningVersion(id); v.Healthy(id) && version != "" && version != r.Archive.Version {
 			all = append(all, id+" stays on "+version)
 		}
 	}
