@@ -7,22 +7,23 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// A member may lose its binary while its accepted turn is still in the run. Its next report must not accept what runs
-// instead, and has to withdraw its last word, since the coordinator may end the turn at any moment.
+// A member may lose its binary while its accepted turn is still in the run. Its next report must not accept the
+// replacement, and must withdraw the turn's result, since the coordinator may end the turn at any moment.
 func TestBinaryLostInAnAcceptedTurn(t *testing.T) {
 	for name, c := range map[string]struct {
-		local    Local
+		digest   string
+		turn     LocalTurn
 		lastWord bool
 		accepts  bool
 		lost     string
 	}{
-		"runs the new binary":              {Local{Program: "new"}, true, true, ""},
-		"rolled back":                      {Local{Program: "old", PutBack: "crashed"}, true, false, reasons.PutBack},
-		"replaced manually":                {Local{Program: "other", ByHand: true}, true, false, reasons.WrongDigest},
-		"rolled back before its last word": {Local{Program: "old", PutBack: "crashed"}, false, false, ""},
+		"runs the new binary":           {"new", LocalTurn{}, true, true, ""},
+		"rolled back":                   {"old", LocalTurn{PutBack: "crashed"}, true, false, reasons.PutBack},
+		"replaced manually":             {"other", LocalTurn{ByHand: true}, true, false, reasons.WrongDigest},
+		"rolled back before its result": {"old", LocalTurn{PutBack: "crashed"}, false, false, ""},
 	} {
 		v := three()
-		v.Self, v.Local = "m2", c.local
+		v.Self, v.Local = "m2", Local{LocalBinary: LocalBinary{Program: c.digest}, LocalTurn: c.turn}
 		v.turnOf2(tracking.Accepted, nil)
 		if c.lastWord {
 			v.report("m2", func(r *tracking.Report) {

@@ -10,16 +10,20 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// This file has the alarm of canary analysis: when it is raised, what it holds, and when it ends.
+// This file raises and ends the alarm of canary analysis. The coordinator keeps the evidence and the alarm in the run,
+// even after the run has ended. During an alarm, it revokes the turns that have no permission to restart, and pauses
+// the run instead of granting the next turn. Once an operator has resumed the run, it does neither again.
 
-// LineAlarmEnded is the type of the line that says why an alarm has ended.
+// LineAlarmEnded is the type of the transcript line that explains why an alarm has ended.
 const LineAlarmEnded = "canary.cleared"
 
-// warrantsAlarm reports whether the leader or enough members are degraded. In a large fleet, some member nearly always is.
+// warrantsAlarm reports whether the leader, or at least a quarter of the judged members, is degraded. A single member
+// is not enough, because a large fleet nearly always has a degraded one.
 func (t verdictCount) warrantsAlarm() bool {
 	return t.leader || len(t.degraded) > 0 && 4*len(t.degraded) >= t.judged
 }
 
+// alarmText describes the first degraded member, and how many members are degraded.
 func (t verdictCount) alarmText() string {
 	text := fmt.Sprintf("on %s, %s %s", t.first.Member, t.first.Version, t.first.Text)
 	if t.judged > 1 {
@@ -28,20 +32,20 @@ func (t verdictCount) alarmText() string {
 	return text
 }
 
-// updateAnalysis returns the swap that brings the evidence and the alarm of the run up to date, also after its end.
-// The step is zero if nothing has changed.
+// updateAnalysis returns the step that updates the run's canary evidence and alarm from the members' verdicts, even
+// after the run has ended. It returns the zero Step if nothing has changed.
 func (v View) updateAnalysis() Step {
 	if v.Run.Kind == tracking.KindRollback || v.Run.Started.IsZero() || !v.Leads() {
 		return Step{}
 	}
 	was, t := v.Run.Analyzed(), v.countVerdicts()
-	var latest *tracking.Analysis // of the member that the evidence is from
+	var latest *tracking.Analysis // the current result of the member that supplied the evidence
 	if was.Evidence != nil {
 		latest = v.analysisOf(was.Evidence.Member)
 	}
 	raises, ends := was.Alarm == "" && t.warrantsAlarm(), v.whyAlarmEnds(t)
 	next := was
-	if raises { // the resume of a run does not overrule an alarm after its end
+	if raises { // resuming a run does not overrule an alarm that is raised after the run has ended
 		next.Degraded, next.Held = nil, was.Held && v.Run.Status == tracking.Working
 	}
 	for _, id := range t.degraded {
@@ -78,16 +82,17 @@ func (v View) updateAnalysis() Step {
 
 const alarmEnded = "the alarm of the canary analysis has ended: "
 
-// whyAlarmEnds returns "" unless the run has an alarm that ends now. A member that was degraded counts as such until
-// it reports a better verdict: it may have died of the release, and its replacement is not judged. The alarm of a
-// leader ends only when a member has passed as the leader.
+// whyAlarmEnds returns the reason to end the run's canary alarm now, or "" if there is no alarm or it continues.
+//
+// A degraded member counts as degraded until it reports a better verdict, because the release may have killed it, and
+// its replacement is not judged. An alarm about a leader recovers only when a member has passed as the leader.
 func (v View) whyAlarmEnds(t verdictCount) string {
 	a, over := v.Run.Analyzed(), v.Run.Status != tracking.Working
 	if a.Alarm == "" || t.warrantsAlarm() || a.Evidence == nil {
 		return ""
 	}
 	degraded := a.Degraded
-	if len(degraded) == 0 { // an earlier version has raised the alarm
+	if len(degraded) == 0 { // an older library version raised the alarm
 		degraded = []string{a.Evidence.Member}
 	}
 	leader := v.analysisOf(v.Self)
@@ -119,7 +124,8 @@ func (v View) inUse(version string) bool {
 	})
 }
 
-// PassAlarm edits next if that replaces a run with an alarm. A retry inherits the alarm, and any other run ends it.
+// PassAlarm carries the canary alarm over to next, the run that replaces the current one, if next is a retry. For any
+// other run, it adds a transcript line that the alarm has ended.
 func (v View) PassAlarm(next *tracking.Run) {
 	switch a := v.Run.Analyzed(); {
 	case a.Alarm == "" || next.ID == v.Run.ID:
@@ -133,7 +139,8 @@ func (v View) PassAlarm(next *tracking.Run) {
 	}
 }
 
-// OverruleAlarm returns the run with its alarm overruled, if it is over and has one; otherwise nil.
+// OverruleAlarm returns the run with its canary alarm overruled by the operator by. It returns nil if the run has no
+// alarm, is still in progress, or was cancelled.
 func (v View) OverruleAlarm(by string) *tracking.Run {
 	a := v.Run.Analyzed()
 	if a.Alarm == "" || v.Run.Status == tracking.Working || v.Run.Wish == tracking.Cancel {
@@ -145,20 +152,20 @@ func (v View) OverruleAlarm(by string) *tracking.Run {
 	return &r
 }
 
-// supersedes reports whether a member's new verdict replaces its old one as evidence. After a restart it has no traffic
-// at first, which does not undo a pass.
+// supersedes reports whether a member's new verdict replaces its old one as evidence. A pending verdict never does.
+// "Not judged" does not replace a pass, because a member has no traffic right after a restart.
 func supersedes(verdict, old string) bool {
 	return verdict != old && verdict != tracking.VerdictPending &&
 		(verdict != tracking.VerdictNotJudged || old != tracking.VerdictPassed)
 }
 
-// pausedForAlarm reports whether the run is paused for an alarm, and by nobody else.
+// pausedForAlarm reports whether the run is paused by canary analysis, rather than by an operator or the update policy.
 func (v View) pausedForAlarm() bool {
 	return v.Run.Status == tracking.Working && v.Run.Wish == tracking.Pause && v.Run.PausedBy == ByAnalysis
 }
 
-// alarmHolds reports whether no further member may restart. A fleet is not held after NoWayBack, because the members
-// that are due would stay out of service.
+// alarmHolds reports whether a canary alarm forbids further restarts. It does not in a fleet whose shared data the old
+// version can no longer read, because the remaining members would stay out of service.
 func (v View) alarmHolds() bool {
 	return v.Run.Analyzed().Alarm != "" && !v.alarmOverruled() && !v.tooOld(v.Run.From)
 }
@@ -166,7 +173,8 @@ func (v View) alarmHolds() bool {
 // alarmOverruled reports whether an operator has resumed the run in spite of an alarm. Cancelling a held run does not count.
 func (v View) alarmOverruled() bool { return v.Run.Analyzed().Held && v.Run.PausedBy != ByAnalysis }
 
-// holdForAlarm pauses the run in place of the next grant; the step is zero if that may go ahead.
+// holdForAlarm returns the step that pauses the run for a canary alarm, or the zero Step if the next turn may be
+// granted.
 func (v View) holdForAlarm() Step {
 	if !v.alarmHolds() {
 		return Step{}

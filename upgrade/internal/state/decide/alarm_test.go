@@ -8,9 +8,11 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// alarmed is a finished run of a fleet whose members have all passed. Its alarm lists that many others, which are gone.
+// alarmed returns a finished run of a fleet whose members have all passed. Its alarm lists gone other members, which
+// have left.
 func alarmed(members, gone int) View {
-	v := View{Self: "m0000", Fleet: true, Reports: map[string]tracking.Report{}, Local: Local{Version: "1.1.0"}}
+	v := View{Self: "m0000", Fleet: true, Reports: map[string]tracking.Report{}}
+	v.Local.Version = "1.1.0"
 	v.Run = tracking.Run{ID: "r1", Status: tracking.Finished}
 	v.Run.Analysis = tracking.RunAnalysis{Of: "r1", Alarm: "degraded", Evidence: &tracking.Analysis{Version: "1.1.0"}}
 	for i := range members {

@@ -8,14 +8,14 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// Of servers over one database as many are enough as their configuration says. A
-// coordinator that does not know of that waits for a quorum.
+// Servers that share a database need only their configured minimum to be up. A coordinator without that setting
+// requires a quorum.
 func TestMinAvailable(t *testing.T) {
 	for _, c := range []struct {
 		enough, others int // MinAvailable of m1, and of the others
 		fixed          bool
 		spared         bool
-		check, cost    string // that each text has in it
+		check, cost    string // expected substrings
 	}{
 		{enough: 1, others: 1, fixed: true, spared: true, check: "1 of 2 servers must be up; any one can restart safely",
 			cost: "while a voter restarts, no other failure is tolerated: too few would be up until one is back"},
@@ -44,7 +44,7 @@ func TestMinAvailable(t *testing.T) {
 		if !strings.Contains(costs, c.cost) || strings.Contains(costs, "writes") == (c.enough > 0 && c.others > 0) {
 			t.Errorf("%+v: cost\n%s", c, costs)
 		}
-		// While the other one is down nobody restarts, whatever is enough.
+		// No member restarts while the other is down, whatever the minimum is.
 		v.Members[0].Healthy, v.Self = false, "m2"
 		if v.admissionGate("m2") == nil {
 			t.Errorf("%+v: m2 gets a turn while m1 is down", c)

@@ -11,13 +11,16 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// Each member judges its own binary (package canary), and reports the result. This file has what a run does about it.
+// Each member judges its own binary (package canary) and reports the verdict. This file turns the verdicts into steps.
+// A member prolongs its trial by setting Rejoin.Soaking, and a cancellation drops such a turn. A member that the
+// analysis has rolled back may be deferred, which gives it a second turn before the leader's.
 
 const (
-	// ByAnalysis is who pauses a run for an alarm. The pause is an ordinary one, so every released leader obeys it.
+	// ByAnalysis is the user name under which an alarm pauses a run. The pause is an ordinary one, so that leaders with
+	// older library versions obey it.
 	ByAnalysis = "canary analysis"
 
-	// ByPolicy is who stages and starts by the update policy. No login has such a name.
+	// ByPolicy is the user name under which automatic updates stage and start a run. No login has this name.
 	ByPolicy = "the automatic upgrade"
 )
 
@@ -27,7 +30,7 @@ const (
 	RetryGap = 24 * time.Hour
 )
 
-// analysisIn returns the result that the present process of a member has reported; nil if there is none.
+// analysisIn returns the canary result in r, or nil if there is none or an earlier process of the member wrote it.
 func analysisIn(r tracking.Report) *tracking.Analysis {
 	if r.AnalysisOf != r.Boot {
 		return nil
@@ -38,14 +41,14 @@ func analysisIn(r tracking.Report) *tracking.Analysis {
 // analysisUnreported reports whether the report of the local member lacks its latest result.
 func (v View) analysisUnreported() bool {
 	was, is := analysisIn(v.Reports[v.Self]), v.Local.Analysis
-	if is != nil && is.Run != v.Run.Chain() { // nobody reads it, and there may be no run at all
+	if is != nil && is.Run != v.Run.Chain() { // the result is for another run, and there may be no run at all
 		return false
 	}
 	return (was == nil) != (is == nil) || is != nil && (!was.At.Equal(is.At) || was.Verdict != is.Verdict)
 }
 
-// ReportAnalysis puts the latest result of the local member into its report r. Only a result that a status may show
-// keeps its series, because a leader reads the reports of all members.
+// ReportAnalysis copies the local member's latest canary result into its report r. The time series are included only if
+// the status may show them, because the leader reads the reports of all members.
 func (v View) ReportAnalysis(r *tracking.Report) {
 	own, shown := v.Local.Analysis, v.Run.Analyzed().Evidence
 	switch {
@@ -59,7 +62,7 @@ func (v View) ReportAnalysis(r *tracking.Report) {
 	}
 }
 
-// analysisOf returns the result of a member for this run; nil if it has none, or does not respond.
+// analysisOf returns a member's canary result for this run, or nil if the member has none or is unhealthy.
 func (v View) analysisOf(id string) *tracking.Analysis {
 	if a := analysisIn(v.Reports[id]); a != nil && a.Run == v.Run.Chain() && a.Member == id && v.Healthy(id) {
 		return a
@@ -67,15 +70,16 @@ func (v View) analysisOf(id string) *tracking.Analysis {
 	return nil
 }
 
-// A verdictCount has the results of all members.
+// A verdictCount summarizes the canary results of all members.
 type verdictCount struct {
-	judged   int // passed or degraded
+	judged   int // number of members that have passed or are degraded
 	degraded []string
-	leader   bool               // one of those is degraded as the leader
-	first    *tracking.Analysis // of a member that is degraded, or else of one that has had its turn
-	failed   *tracking.Analysis // of a member that has rolled back
+	leader   bool               // a member is degraded in its role as the leader
+	first    *tracking.Analysis // result of the first degraded member, or else of one that has had its turn
+	failed   *tracking.Analysis // result of a member that has rolled back
 }
 
+// countVerdicts summarizes the canary results of all healthy members.
 func (v View) countVerdicts() (t verdictCount) {
 	for _, m := range v.Members {
 		id := string(m.ID)
@@ -101,20 +105,21 @@ func (v View) countVerdicts() (t verdictCount) {
 	return t
 }
 
-// betterEvidence reports whether a is better evidence than that of another member, which may be nil.
+// betterEvidence reports whether a should replace other as the run's evidence: other is nil, or a has passed and other
+// was not judged.
 func betterEvidence(a, other *tracking.Analysis) bool {
 	return other == nil || other.Verdict == tracking.VerdictNotJudged && a.Verdict == tracking.VerdictPassed
 }
 
-// withoutSeries returns a without its series, for the run.
+// withoutSeries returns a copy of a without its time series, which is small enough to store in the run.
 func withoutSeries(a *tracking.Analysis) *tracking.Analysis {
 	s := *a
 	s.Before.Series, s.After.Series = nil, nil
 	return &s
 }
 
-// isCanary reports whether a turn that is granted now belongs to the first wave of r. Without waves, every turn does
-// until a member was judged by its clients.
+// isCanary reports whether a turn that is granted now is a canary. With waves, the turns of the first wave of r are.
+// Without waves, every turn is, until a member has been judged on client requests.
 func (v View) isCanary(r tracking.Run) bool {
 	if v.InWaves() {
 		return r.Wave.Number == 1
@@ -136,8 +141,9 @@ func (v View) judgedByClients() bool {
 	})
 }
 
-// nextCanary returns due with a member that has client traffic first, if the first wave would otherwise end unjudged.
-// A release that reports no analysis at all cannot be judged, and does not extend the wave.
+// nextCanary extends the first wave if it would end without a verdict based on client requests. It then moves a member
+// with client traffic to the front of due, and returns true. A release that reports no analysis at all cannot be
+// judged, and does not extend the wave.
 func (v View) nextCanary(due []string) (ordered []string, extends bool) {
 	w := v.wave()
 	if !v.InWaves() || w.Number != 1 || w.Ended < w.Size || len(v.Run.Turns) > 0 || !Judges(v.Run) ||
@@ -151,7 +157,7 @@ func (v View) nextCanary(due []string) (ordered []string, extends bool) {
 	return slices.Concat(due[i:i+1], due[:i], due[i+1:]), true
 }
 
-// noteVerdict adds to r that canary analysis has caused the rollback of the local member, if it has.
+// noteVerdict records the local member's failed canary verdict in r, if that verdict caused the member's rollback.
 func (v View) noteVerdict(r *tracking.Run) {
 	if own := v.Local.Analysis; own != nil && own.Verdict == tracking.VerdictFailed && own.Run == r.Chain() {
 		r.Analysis = r.Analyzed()
@@ -162,8 +168,11 @@ func (v View) noteVerdict(r *tracking.Run) {
 // deferred reports whether a member was rolled back by canary analysis, and was promised a second turn.
 func (v View) deferred(id string) bool { return slices.Contains(v.Run.Analyzed().Deferred, id) }
 
-// mayDefer reports whether the failed turn t falls within the allowance, if that many others are deferred before it. An
-// outage that happens to begin with a restart looks like a bad release, and in a large run that happens now and then.
+// mayDefer reports whether the member of t, which canary analysis has rolled back, may get a second turn instead of
+// failing the run. before is the number of other failed turns that will be deferred first.
+//
+// A run allows one such member, plus one per hundred members: an unrelated outage that coincides with a restart looks
+// like a bad release, and large runs occasionally meet one.
 func (v View) mayDefer(t tracking.Turn, before int) bool {
 	allowance := min(1+len(v.Members)/100, maxListed)
 	return t.State == tracking.TurnFailed && t.Reason == reasons.PutBack && t.Verdict == tracking.VerdictFailed &&
@@ -180,7 +189,7 @@ func (v View) deferTurn(t tracking.Turn) Step {
 	return s
 }
 
-// deferredLast returns due without the deferred members, unless only those are left.
+// deferredLast returns due without the members that await a second turn, unless no others are left.
 func (v View) deferredLast(due []string) []string {
 	if len(v.Run.Analyzed().Deferred) == 0 {
 		return due
@@ -191,7 +200,7 @@ func (v View) deferredLast(due []string) []string {
 	return due
 }
 
-// analysisWait is the wait for a trial that canary analysis keeps going.
+// analysisWait returns the wait reason for a healthy member whose trial canary analysis has prolonged.
 func analysisWait(t tracking.Turn, e *tracking.Rejoin) *tracking.Waiting {
 	return &tracking.Waiting{
 		Gate: "C", Reason: reasons.Soaking, Member: t.Member,
@@ -201,13 +210,13 @@ func analysisWait(t tracking.Turn, e *tracking.Rejoin) *tracking.Waiting {
 	}
 }
 
-// StatusAnalysis is the part of the status about canary analysis; nil if there is no result.
+// StatusAnalysis returns the canary analysis section of the status, or nil if there is no result.
 func (v View) StatusAnalysis() *api.StatusAnalysis {
 	if v.Run.Kind == tracking.KindRollback || v.Run.Started.IsZero() {
 		return nil
 	}
 	a, t := v.Run.Analyzed(), v.countVerdicts()
-	if a.Alarm != "" && t.warrantsAlarm() { // the run has the figures of its beginning
+	if a.Alarm != "" && t.warrantsAlarm() { // the stored text has the counts from when the alarm was raised
 		a.Alarm = t.alarmText()
 	}
 	evidence := a.Evidence

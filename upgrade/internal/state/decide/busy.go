@@ -11,10 +11,15 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// LineBusy is the type of the line with which a busy member gives its turn back.
+// The application is asked whether it is busy only in its turn. A busy member reports that, releases its turn, and gets
+// no other until its report changes, so the wait does not count against the turn's timeout. The member's own clock
+// limits the wait.
+
+// LineBusy is the type of the transcript line with which a busy member releases its turn.
 const LineBusy = "member.busy"
 
-// Postponable returns the run whose release the application may put off on the local member; "" if there is none.
+// Postponable returns the ID of the run whose release a busy application may postpone on the local member, or "" if
+// there is none.
 func (v View) Postponable() string {
 	switch r := v.Run; {
 	case v.Outdated() != "" || v.Local.Withheld:
@@ -27,12 +32,14 @@ func (v View) Postponable() string {
 	return ""
 }
 
+// obeysBusy reports whether the run waits for busy applications. Rollbacks, cancelled runs and runs that skip the check
+// do not.
 func (v View) obeysBusy() bool {
 	r := v.Run
 	return r.Kind != tracking.KindRollback && r.Wish != tracking.Cancel && !slices.Contains(r.Overrides, api.CheckBusy)
 }
 
-// busyWait returns the wait for a member that has reported itself busy; nil if it has not.
+// busyWait returns the wait reason for a member that has reported itself busy, or nil if it has not.
 func (v View) busyWait(id string) *tracking.Waiting {
 	b, run := v.Reports[id].Busy, v.Run.Fleet.SetBy
 	if v.Run.Status == tracking.Working {
@@ -47,8 +54,9 @@ func (v View) busyWait(id string) *tracking.Waiting {
 	}
 }
 
-// postponeTurn is the step of a busy member in its turn t. It gives the turn back, so that others go first. A released
-// leader would grant it again at once, so the member then keeps the turn, and adds the wait to its time.
+// postponeTurn returns the step of a busy member in its turn t: it releases the turn, so that others go first. A leader
+// with an older library version, whose turns lack Yields, would grant the turn again at once. In that case the member
+// keeps the turn and extends its timeout, and the others wait.
 func (v View) postponeTurn(t tracking.Turn) Step {
 	b, w := v.Local.Busy, v.busyWait(v.Self)
 	if t.Yields || w == nil {
@@ -62,14 +70,15 @@ func (v View) postponeTurn(t tracking.Turn) Step {
 	return s
 }
 
-// keptWhileBusy reports whether the local member has kept its turn through putOff, and still shows that wait.
+// keptWhileBusy reports whether the local member kept its turn while busy (see postponeTurn), and the run still shows
+// that wait.
 func (v View) keptWhileBusy() bool {
 	w := v.waitOf(v.Self)
 	return w != nil && w.Reason == reasons.MemberBusy
 }
 
-// withoutBusy returns those of due that are not busy, and the wait for the others. A member ends that wait itself. If
-// its engine hangs, the leader grants it a turn in the end, which times out.
+// withoutBusy returns the members of due that are not busy, and the wait reason for the first busy one. A member
+// normally ends that wait itself. If its engine hangs, the leader eventually grants it a turn, which times out.
 func (v View) withoutBusy(due []string) (free []string, w *tracking.Waiting) {
 	if !v.obeysBusy() {
 		return due, nil

@@ -19,7 +19,7 @@ func TestStaleBusyReport(t *testing.T) {
 	} {
 		v := View{Self: "b", Run: tracking.Run{ID: "r", Status: tracking.Working},
 			Members: []cluster.Member{{ID: "a", Healthy: true}},
-			Local:   Local{Waits: map[string]time.Duration{"": time.Hour}}}
+			Local:   Local{LocalTimers: LocalTimers{Waits: map[string]time.Duration{"": time.Hour}}}}
 		v.Plan.Rules.MemberTimeout = time.Hour
 		r := tracking.Report{Boot: "boot",
 			Busy: tracking.Busy{Run: "r", Boot: "boot", Reason: "a job", Limit: time.Hour}}

@@ -10,8 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// What a member decides does not depend on the time that its clock shows. The times in
-// the record are by the clocks of others, or by its own before that was set.
+// Decisions do not depend on the wall clock. Times in the record may come from other clocks, or from before the clock
+// was set.
 func TestClocksDecideNothing(t *testing.T) {
 	clocks := []time.Duration{-24 * time.Hour, -time.Hour, time.Hour, 24 * time.Hour}
 	things := []struct {
@@ -20,13 +20,13 @@ func TestClocksDecideNothing(t *testing.T) {
 	}{
 		{"m2 does not answer", func(v *View) { v.Members[1].Healthy = false }},
 		{"m3 does not answer", func(v *View) { v.Members[2].Healthy = false }},
-		{"m3 has not said whether it is ready", func(v *View) { v.report("m3", func(r *tracking.Report) { r.Checked = nil }) }},
+		{"m3 has not reported its checks", func(v *View) { v.report("m3", func(r *tracking.Report) { r.Checked = nil }) }},
 		{"the others are done", func(v *View) { v.done("m2"); v.done("m3") }},
 		{"the time of m2 is up", func(v *View) { v.Local.Spent = map[string]time.Duration{"m2": time.Hour} }},
 		{"it waits", func(v *View) {
 			v.Run.Waiting = &tracking.Waiting{Gate: "A", Reason: "MemberUnhealthy", Member: "m2", Since: v.Now}
 		}},
-		{"m2 looks at it", func(v *View) { v.Self, v.Boot, v.Local.Addr = "m2", "b2", "http://m2" }},
+		{"seen by m2", func(v *View) { v.Self, v.Boot, v.Local.Addr = "m2", "b2", "http://m2" }},
 	}
 	states := []tracking.State{"", tracking.Granted, tracking.Claimed, tracking.Prepared, tracking.Restarting, tracking.Rejoining, tracking.Accepted, tracking.TurnFailed}
 	for _, state := range states {

@@ -8,15 +8,24 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// budgetRewrite is how often the time that a turn has left is written down, so
-// that the next coordinator knows it.
+// This file is the coordinator's half of the state machine; member.go is the other half.
+//
+// On cancellation, a grant is revoked, a prepared binary is removed, and a restart that has begun is completed. A
+// standalone server that is still draining returns its permission. The coordinator does not wait for an unhealthy new
+// binary: it drops that turn, and the last transcript line lists each member's version.
+
+// budgetRewrite is how often a turn's remaining time is written to the record, for the next coordinator.
 const budgetRewrite = time.Minute
 
-// unreachableAfter is how long a member may be away before the record says so.
+// unreachableAfter is how long a member may be unreachable in its turn before the record mentions it.
 const unreachableAfter = 3 * time.Second
 
-// Coordinate decides what the leader does. Only it grants, answers, accepts and
-// ends; whoever leads may do so, from the record alone.
+// Coordinate returns the coordinator's next step, or the zero Step if the local member is not the leader. The
+// coordinator grants turns, permits restarts, accepts new binaries and ends the run.
+//
+// Any leader can continue from the record alone. It first takes over by incrementing Run.Takeover, which makes late
+// writes of its predecessor fail. It does not do so while nothing is staged, because members without this library would
+// receive log entries that they do not understand.
 func (v View) Coordinate() Step {
 	if !v.Leads() {
 		return Step{}
@@ -28,7 +37,7 @@ func (v View) Coordinate() Step {
 		case v.Run.GoesBack():
 			return v.startQueuedRollback()
 		case v.Run.Wish == tracking.Cancel:
-			return v.Tombstone(v.Run.CancelledBy) // the last thing that a cancellation wants
+			return v.Tombstone(v.Run.CancelledBy) // a cancellation ends by removing the run
 		}
 		return v.updateAnalysis()
 	default:
@@ -75,7 +84,7 @@ func (v View) Coordinate() Step {
 	if s := v.admitFetches(); s.Do != ActNothing {
 		return s
 	}
-	if v.Run.Restart.InProgress() { // a released binary has started this run while a member restarts
+	if v.Run.Restart.InProgress() { // an older library version started this run during a rolling restart
 		return Step{}
 	}
 	if v.Run.Wish == tracking.Go && v.Run.Fleet.Halted == "" && (len(v.Run.Turns) == 0 || v.waveCapacity() > 0) {
@@ -86,11 +95,12 @@ func (v View) Coordinate() Step {
 	return Step{Wait: v.nextTurnDeadline()}
 }
 
-// maxLinesPerSwap ends a swap that has many steps before its first lines would drop out of the transcript, unlogged.
+// maxLinesPerSwap limits the transcript lines of one batched write, so that none drops out of the bounded transcript
+// before it is logged.
 const maxLinesPerSwap = 40
 
-// eachTurn returns one swap with the steps that judge has for the turns in flight; the step is zero if it has none.
-// Each turn is judged by the run as the steps before have left it.
+// eachTurn calls judge for each active turn, and combines the resulting changes into one write. Each call sees the
+// changes of the earlier ones. It returns the zero Step if nothing changes.
 func (v View) eachTurn(judge func(View, tracking.Turn) Step) (all Step) {
 	lines := v.Run.Lines
 	for _, t := range v.Run.Turns {
@@ -103,12 +113,12 @@ func (v View) eachTurn(judge func(View, tracking.Turn) Step) (all Step) {
 	return all
 }
 
-// reasonGrace is how long the coordinator waits for a member that came back with the
-// wrong program to report why. Without it the run would fail with a less useful
-// reason.
+// reasonGrace is how long the coordinator waits for a member that restarted with the wrong binary to report why, and to
+// be seen as healthy. Otherwise the run would fail with a less useful reason, such as a timeout.
 const reasonGrace = 3 * time.Second
 
-// reasonGraceLeft is how long the coordinator waits for the member of t, 0 if not at all.
+// reasonGraceLeft returns how much longer to wait for the member of t to report why it restarted with the wrong binary.
+// It returns 0 if that has not happened, or the time is up.
 func (v View) reasonGraceLeft(t tracking.Turn) time.Duration {
 	since, back := v.Local.Back[t.Member]
 	if !back {
@@ -117,9 +127,8 @@ func (v View) reasonGraceLeft(t tracking.Turn) time.Duration {
 	return max(0, reasonGrace-since)
 }
 
-// unreachableWait says that the member of t does not answer in the middle of its turn;
-// nil if it does, or has been away for a moment only, as while it restarts, or
-// if the grant can be taken back.
+// unreachableWait returns the wait reason for a member that has become unreachable in its turn t. It returns nil if the
+// member is reachable or only briefly down, as in a restart, or if the turn is merely granted and can be revoked.
 func (v View) unreachableWait(t tracking.Turn) *tracking.Waiting {
 	if t.State == tracking.Granted || v.hasRejoinReport(t) || v.recentlyRequested(t) || v.stopping(t) || !v.unreachableInTurn(t) {
 		return nil
@@ -131,26 +140,26 @@ func (v View) unreachableWait(t tracking.Turn) *tracking.Waiting {
 	}
 }
 
-// unreachableInTurn reports whether the member of t has not answered for more than a moment. One that has stalled may fail its
-// health probes, and still take its turn.
+// unreachableInTurn reports whether the member of t is unhealthy, and its turn has not advanced for unreachableAfter. A
+// member that has stopped applying the log is exempt until it restarts: it may fail health probes and still take its
+// turn.
 func (v View) unreachableInTurn(t tracking.Turn) bool {
 	return !v.Healthy(t.Member) && v.Local.Stands[t.Member] > unreachableAfter && (!v.stalled(t.Member) || isRestarting(t))
 }
 
-// recentlyRequested reports whether the member of t has asked for its restart a moment ago: it
-// was heard of then. That it answers nobody may be its own doing, where members ask
-// each other on the port that Drain closes.
+// recentlyRequested reports whether the member of t has an unanswered restart request that is younger than
+// RestartLease. Such a member counts as reachable, because health probes may use the port that its drain has closed.
 func (v View) recentlyRequested(t tracking.Turn) bool {
 	return t.State == tracking.Prepared && t.Asked != "" && t.Asked != t.Answer && v.Local.Questions[t.Member] < v.Plan.Rules.RestartLease
 }
 
-// mayStillRestart reports whether the member of t may hold a permission to restart
-// that is still fresh.
+// mayStillRestart reports whether the member of t may hold an unexpired permission to restart. Its turn must not time
+// out yet, because the turn, and not the lease, keeps two members from restarting at once.
 func (v View) mayStillRestart(t tracking.Turn) bool {
 	return t.State == tracking.Restarting && v.Local.Stands[t.Member] < v.Plan.Rules.RestartLease
 }
 
-// nextTurnDeadline is when the coordinator has to nextTurnDeadline again at the turn in flight.
+// nextTurnDeadline returns the time until the coordinator has to reexamine an active turn, or 0 if there is none.
 func (v View) nextTurnDeadline() time.Duration {
 	var d time.Duration
 	for _, t := range v.Run.Turns {
@@ -165,7 +174,8 @@ func (v View) nextTurnDeadline() time.Duration {
 	return d
 }
 
-// coordinateStaging waits until every member holds the release.
+// coordinateStaging marks the run as staged once every member has the release, or in a fleet enough of them. It fails
+// the run if the release is refused or the archive is lost, and otherwise returns the zero Step.
 func (v View) coordinateStaging() Step {
 	for _, m := range v.Participants() {
 		r := v.Reports[string(m.ID)]
@@ -187,7 +197,8 @@ func (v View) coordinateStaging() Step {
 	case onlyCopy && v.Local.Waits[""] < sharedStoreTimeout:
 		return Step{}
 	case holding == len(v.Participants()), v.Fleet && v.stagedInFleet():
-	case holding == 0 && v.uploaderLostArchive(from) && (!v.Fleet || v.Local.Waits[""] >= Patience): // a fleet may have its copy
+	case holding == 0 && v.uploaderLostArchive(from) && (!v.Fleet || v.Local.Waits[""] >= Patience):
+		// In a fleet, wait before failing, because the shared store may have a copy.
 		return v.FailRun(v.Draft(), from, reasons.ArchiveLost,
 			"no member has the archive any more: "+from+", which received it, has lost it or left the cluster")
 	default:
@@ -209,7 +220,7 @@ func (v View) coordinateStaging() Step {
 	return writeRun(r)
 }
 
-// Uploader is the member that took the archive in, "" if that is not known.
+// Uploader returns the member that received the uploaded archive, or "" if that is unknown.
 func (v View) Uploader() string {
 	for _, l := range v.Run.Log {
 		if l.Type == "archive.verified" {
@@ -219,15 +230,15 @@ func (v View) Uploader() string {
 	return ""
 }
 
-// uploaderLostArchive reports whether the member that took the archive in cannot give it to
-// anybody any more.
+// uploaderLostArchive reports whether the member that received the upload has lost the archive or left the cluster.
 func (v View) uploaderLostArchive(uploader string) bool {
 	_, found := v.MemberOf(uploader)
 	l := v.Reports[uploader].Lacks
 	return uploader != "" && (!found || l != nil && l.Run == v.Run.ID)
 }
 
-// coordinateTurn judges one turn in flight.
+// coordinateTurn returns the coordinator's step for the active turn t. It handles failures and timeouts first, and then
+// advances the turn according to its state.
 func (v View) coordinateTurn(t tracking.Turn) Step {
 	spent := v.Local.Spent[t.Member]
 	switch {
@@ -237,14 +248,14 @@ func (v View) coordinateTurn(t tracking.Turn) Step {
 		return v.handleFailedTurn(t, t.Reason, t.Member+" "+t.Text)
 	case !isRestarting(t) && t.State != tracking.Accepted && v.hasFatalFailure():
 		return v.dropTurn(t.Member, "member.revoked", "turn revoked: another member has failed")
-	case !isRestarting(t) && t.State != tracking.Accepted && v.alarmHolds(): // a turn has a timeout, and a hold has none
+	case !isRestarting(t) && t.State != tracking.Accepted && v.alarmHolds(): // the turn would time out in the pause
 		return v.dropTurn(t.Member, "member.revoked", "turn revoked: canary analysis has raised the alarm")
 	case t.Budget <= spent && v.mayStillRestart(t):
-		// Whoever is told that the run has failed must not restart after it.
+		// No member may restart after the run has been declared failed.
 		return Step{Wait: v.Plan.Rules.RestartLease}
 	case t.Budget <= spent && v.reasonGraceLeft(t) > 0:
 		return Step{Wait: v.reasonGraceLeft(t)}
-	case t.Budget == 0: // by EndTurns
+	case t.Budget == 0: // set by EndTurns
 		return v.handleFailedTurn(t, reasons.MemberTimeout,
 			fmt.Sprintf("%s was %s when it was excluded", t.Member, describeState(t.State)))
 	case t.Budget <= spent:
@@ -270,7 +281,7 @@ func (v View) coordinateTurn(t tracking.Turn) Step {
 		if v.Run.Wish == tracking.Cancel {
 			return v.dropTurn(t.Member, "member.revoked", "turn revoked")
 		}
-		if v.unreachableInTurn(t) { // it has begun nothing, and can be given up without its turn
+		if v.unreachableInTurn(t) { // nothing has changed yet, and without a turn the member can be excluded
 			return v.dropTurn(t.Member, "member.revoked", "turn revoked: it does not answer")
 		}
 	case tracking.Prepared:
@@ -279,7 +290,7 @@ func (v View) coordinateTurn(t tracking.Turn) Step {
 		}
 	case tracking.Rejoining:
 		if e := v.Reports[t.Member].Rejoin; v.Run.Wish == tracking.Cancel && v.hasRejoinReport(t) && e.Trouble != "" {
-			// Nothing is gained by waiting for what may never get well.
+			// A cancellation does not wait for a binary that may never become healthy.
 			return v.dropTurn(t.Member, "member.abandoned", fmt.Sprintf("runs %s, and %s; no longer waited for", v.TargetVersion(t.Member), e.Trouble))
 		}
 		analyzing := v.hasRejoinReport(t) && !v.Reports[t.Member].Rejoin.AnalyzedUntil.IsZero()
@@ -310,6 +321,7 @@ func (v View) isLeader(id string) bool {
 	return m.Leader
 }
 
+// signedBy describes the signers of a for the transcript.
 func signedBy(a tracking.Archive) string {
 	if a.Unsigned {
 		return "NOT signed, accepted because unsigned archives are allowed here"
@@ -321,6 +333,7 @@ func signedBy(a tracking.Archive) string {
 	return s
 }
 
+// By returns " by " followed by who, or "" if who is empty.
 func By(who string) string {
 	if who == "" {
 		return ""
@@ -328,6 +341,7 @@ func By(who string) string {
 	return " by " + who
 }
 
+// waitSuffix returns a clause that appends the wait reason w to a message, or "" if w is nil.
 func waitSuffix(w *tracking.Waiting) string {
 	if w == nil {
 		return ""
@@ -335,6 +349,7 @@ func waitSuffix(w *tracking.Waiting) string {
 	return "; it waited because " + w.Message
 }
 
+// formatDuration formats d for a message, with less precision as d grows.
 func formatDuration(d time.Duration) string {
 	if d < time.Second {
 		return d.Round(time.Millisecond).String()

@@ -9,7 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// The member's own part, as m2 sees it.
+// The steps of the follower m2 in its own turn.
 func TestDecideMember(t *testing.T) {
 	for name, c := range map[string]struct {
 		edit func(*View)
@@ -39,46 +39,46 @@ func TestDecideMember(t *testing.T) {
 			v.turnOf2(tracking.Prepared, func(t *tracking.Turn) { t.Asked = "n" })
 			v.Local.Drained, v.Local.Nonce, v.Local.Stale = true, "n", true
 		}, outcome{Do: ActAsk}},
-		"answered: leaves": {func(v *View) {
+		"answered: restarts": {func(v *View) {
 			v.turnOf2(tracking.Restarting, func(t *tracking.Turn) { t.Asked, t.Answer = "n", "n" })
 			v.Local.Drained, v.Local.Nonce = true, "n"
 		}, outcome{Do: ActLeave}},
-		"answered to another process of ours": {func(v *View) {
+		"answer is for an earlier process": {func(v *View) {
 			v.turnOf2(tracking.Restarting, func(t *tracking.Turn) { t.Asked, t.Answer = "n", "n" })
 		}, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:prepared"}},
 		"answered too late": {func(v *View) {
 			v.turnOf2(tracking.Restarting, func(t *tracking.Turn) { t.Asked, t.Answer = "n", "n" })
 			v.Local.Drained, v.Local.Nonce, v.Local.Stale = true, "n", true
 		}, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:prepared"}},
-		"restart given up": {func(v *View) {
+		"restart aborted": {func(v *View) {
 			v.turnOf2(tracking.Restarting, func(t *tracking.Turn) { t.OldBoot = "b0" })
 			v.Local.Trouble = "exec format error"
 		}, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:failed"}},
-		"put back: that is its first word, whatever else it lacks": {func(v *View) {
+		"rolled back: reports that before any other work": {func(v *View) {
 			v.turnOf2(tracking.Restarting, func(t *tracking.Turn) { t.OldBoot = "b0" })
 			v.Local.PutBack, v.Local.Holds, v.Local.StaleBlobs = "ended 3 times", "", true
 		}, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:failed"}},
-		"no way back: likewise": {func(v *View) {
+		"cannot roll back: reports that first": {func(v *View) {
 			v.turnOf2(tracking.Restarting, func(t *tracking.Turn) { t.OldBoot = "b0" })
 			v.Local.Program, v.Local.Stuck, v.Local.StaleBlobs = "new", "ended 3 times, and no program is kept", true
 		}, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:failed"}},
-		"put in place by hand: fails, whatever the turn is at": {func(v *View) {
+		"installed manually: fails in any state": {func(v *View) {
 			v.turnOf2(tracking.Accepted, nil)
 			v.Local.ByHand = true
 		}, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:failed"}},
-		"put in place by hand, before it claims": {func(v *View) {
+		"installed manually before the claim": {func(v *View) {
 			v.turnOf2(tracking.Granted, nil)
 			v.Local.ByHand = true
 		}, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:failed"}},
-		"rejoining, the old program": {func(v *View) { v.turnOf2(tracking.Rejoining, nil) }, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:failed"}},
-		"rejoining: shows evidence": {func(v *View) {
+		"rejoining with the old binary": {func(v *View) { v.turnOf2(tracking.Rejoining, nil) }, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:failed"}},
+		"rejoining: reports its health": {func(v *View) {
 			v.turnOf2(tracking.Rejoining, func(t *tracking.Turn) { t.NewBoot = "b2" })
 			v.Local.Program, v.Local.Rejoin = "new", &tracking.Rejoin{Run: "R", Boot: "b2"}
 		}, outcome{Do: ActReport}},
-		"accepted: last word":              {func(v *View) { v.turnOf2(tracking.Accepted, nil); v.Local.Program = "new" }, outcome{Do: ActReport}},
+		"accepted: reports its result":     {func(v *View) { v.turnOf2(tracking.Accepted, nil); v.Local.Program = "new" }, outcome{Do: ActReport}},
 		"lacks the release":                {func(v *View) { v.Local.Holds = "" }, outcome{Do: ActHold}},
 		"runs it, so it holds it":          {func(v *View) { v.turnOf2(tracking.Accepted, nil); v.Local.Program, v.Local.Holds = "new", "" }, outcome{Do: ActReport}},
-		"not looked at yet":                {func(v *View) { v.report("m2", func(r *tracking.Report) { r.Checked = nil }) }, outcome{Do: ActCheck}},
+		"not checked yet":                  {func(v *View) { v.report("m2", func(r *tracking.Report) { r.Checked = nil }) }, outcome{Do: ActCheck}},
 		"turn gone, something left behind": {func(v *View) { v.Local.NeedsCleanup = true }, outcome{Do: ActCleanUp}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -92,8 +92,7 @@ func TestDecideMember(t *testing.T) {
 	}
 }
 
-// A member that is alone and does not lead yet looks again: no change of the
-// record tells it that it does.
+// A standalone server that is not the leader yet keeps polling, because its election does not change the record.
 func TestDecideAloneWithoutLeader(t *testing.T) {
 	for _, leader := range []string{"m2", ""} {
 		v := three()
@@ -109,8 +108,7 @@ func TestDecideAloneWithoutLeader(t *testing.T) {
 	}
 }
 
-// Clients wait for an answer for seconds only, and a little longer each time that
-// it came too late.
+// Drained clients wait only seconds for the coordinator's answer, and a little longer after each late answer.
 func TestDecidePatience(t *testing.T) {
 	for _, c := range []struct {
 		asked    time.Duration

@@ -12,8 +12,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// three is a cluster of three, led by m1, in which a run has been started and all
-// members are ready for it; it is seen by m1.
+// three returns the view of m1, the leader of three voters. A run has started, and all members have passed their
+// checks.
 func three() View {
 	v := View{
 		Now: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Self: "m1", Boot: "b1",
@@ -25,8 +25,14 @@ func three() View {
 			MaxUnavailable: 1, MemberTimeout: time.Hour, RestartLease: 30 * time.Second, MinHealthy: 10 * time.Second,
 		}},
 		Reports: map[string]tracking.Report{},
-		Local: Local{Program: "old", Version: "1", Addr: "http://m1", Holds: "sums",
-			Stands: map[string]time.Duration{"m1": time.Hour, "m2": time.Hour, "m3": time.Hour}},
+		Local: Local{
+			Addr:         "http://m1",
+			LocalBinary:  LocalBinary{Program: "old", Version: "1"},
+			LocalRelease: LocalRelease{Holds: "sums"},
+			LocalTimers: LocalTimers{
+				Stands: map[string]time.Duration{"m1": time.Hour, "m2": time.Hour, "m3": time.Hour},
+			},
+		},
 	}
 	for _, id := range v.Plan.Members {
 		v.Members = append(v.Members, cluster.Member{ID: cluster.MemberID(id), Addr: "http://" + id, Voter: true, Leader: id == "m1", Healthy: true})
@@ -65,7 +71,7 @@ func (v *View) turnOf2(state tracking.State, edit func(*tracking.Turn)) {
 	v.Run.Turns = []tracking.Turn{t}
 }
 
-// outcome is what a step does to the run, as far as the tests below look.
+// An outcome is the part of a step that these tests compare.
 type outcome struct {
 	Do      action
 	Status  tracking.Status
@@ -108,18 +114,18 @@ func TestDecide(t *testing.T) {
 		"nothing staged, things left behind":         {func(v *View) { v.Run, v.Local.NeedsCleanup = tracking.Run{}, true }, outcome{Do: ActCleanUp}},
 		"first grant goes to one that does not lead": {func(v *View) {}, working("m2:granted")},
 		"the leader last":                            {func(v *View) { v.done("m2"); v.done("m3") }, working("m1:granted")},
-		"whoever leads at that moment": {func(v *View) {
+		"the current leader goes last": {func(v *View) {
 			v.lead("m2")
 			v.Self, v.Boot, v.Run.Boot = "m2", "b2", "b2"
 			v.Local.Addr = "http://m2"
 			v.done("m3")
 		}, working("m1:granted")},
-		"nobody is touched before all are looked at": {func(v *View) { v.report("m3", func(r *tracking.Report) { r.Checked = nil }) }, outcome{}},
-		"nor for ever": {func(v *View) {
+		"no grant before all checks": {func(v *View) { v.report("m3", func(r *tracking.Report) { r.Checked = nil }) }, outcome{}},
+		"the wait for checks times out": {func(v *View) {
 			v.report("m3", func(r *tracking.Report) { r.Checked = nil })
 			v.Local.Waits = map[string]time.Duration{"m3": time.Hour}
 		}, failed("PrerequisiteFailed")},
-		"nor is anybody who is down": {func(v *View) {
+		"the wait for a member that is down times out": {func(v *View) {
 			v.Members[2].Healthy = false
 			v.Run.Waiting = &tracking.Waiting{Gate: "A"}
 			v.Local.Waits = map[string]time.Duration{"": time.Hour}
@@ -127,35 +133,35 @@ func TestDecide(t *testing.T) {
 		"one member is not ready": {func(v *View) {
 			v.report("m3", func(r *tracking.Report) { r.Checked.Text, r.Checked.Reason = "no room", "PrerequisiteFailed" })
 		}, failed("PrerequisiteFailed")},
-		"gate A, another is ill": {func(v *View) { v.Members[2].Healthy = false }, waits("", "A MemberUnhealthy m2")},
-		"who has asked was heard of": {func(v *View) {
+		"admission gate, another is unhealthy": {func(v *View) { v.Members[2].Healthy = false }, waits("", "A MemberUnhealthy m2")},
+		"a recent request counts as reachable": {func(v *View) {
 			v.turnOf2(tracking.Prepared, func(t *tracking.Turn) { t.Asked = "n" })
 			v.Members[1].Healthy = false
 		}, working("m2:restarting")},
-		"but not for ever": {func(v *View) {
+		"an old request does not count as reachable": {func(v *View) {
 			v.turnOf2(tracking.Prepared, func(t *tracking.Turn) { t.Asked = "n" })
 			v.Members[1].Healthy = false
 			v.Local.Questions = map[string]time.Duration{"m2": 30 * time.Second}
 		}, waits("m2:prepared", " NotBackYet m2")},
-		"one that runs it is passed": {func(v *View) { v.report("m2", func(r *tracking.Report) { r.Program = "new" }) }, working("m3:granted")},
-		"one in flight":              {func(v *View) { v.turnOf2(tracking.Claimed, nil) }, outcome{}},
+		"a member on the target is skipped": {func(v *View) { v.report("m2", func(r *tracking.Report) { r.Program = "new" }) }, working("m3:granted")},
+		"one in flight":                     {func(v *View) { v.turnOf2(tracking.Claimed, nil) }, outcome{}},
 		"all done": {func(v *View) { v.done("m1"); v.done("m2"); v.done("m3") },
 			outcome{Do: ActSwap, Status: tracking.Finished}},
 		"a new leader takes over first": {func(v *View) { v.Run.Boot, v.Run.Leader = "b3", "m3" }, working("")},
-		"gate B, granted": {func(v *View) { v.turnOf2(tracking.Prepared, func(t *tracking.Turn) { t.Asked = "n" }) },
+		"pre-restart gate, granted": {func(v *View) { v.turnOf2(tracking.Prepared, func(t *tracking.Turn) { t.Asked = "n" }) },
 			working("m2:restarting")},
-		"gate B, the quorum is gone": {func(v *View) {
+		"pre-restart gate, the quorum is gone": {func(v *View) {
 			v.turnOf2(tracking.Prepared, func(t *tracking.Turn) { t.Asked = "n" })
 			v.Members[2].Healthy = false
 		}, waits("m2:prepared", "B QuorumAtRisk m2")},
-		"gate B, it leads": {func(v *View) {
+		"pre-restart gate, it leads": {func(v *View) {
 			v.Run.Turns = []tracking.Turn{{Member: "m1", Attempt: 1, State: tracking.Prepared, Budget: time.Hour, Digest: "new", OldBoot: "b1", Asked: "n"}}
 		}, working("m1:prepared to m2")},
-		"it leads since its clients have left": {func(v *View) {
+		"elected after draining": {func(v *View) {
 			v.Run.Turns = []tracking.Turn{{Member: "m1", Attempt: 1, State: tracking.Prepared, Budget: time.Hour, Digest: "new", OldBoot: "b1", Asked: "n"}}
 			v.Local.Drained, v.Local.Nonce = true, "n"
 		}, outcome{Do: ActUndrain}},
-		"gate B, it leads, and another asks": {func(v *View) {
+		"pre-restart gate, it leads, and another asks": {func(v *View) {
 			v.turnOf2(tracking.Prepared, func(t *tracking.Turn) { t.Asked = "n" })
 			v.lead("m2")
 			v.Self, v.Boot, v.Run.Boot, v.Local.Addr = "m1", "b1", "b1", "http://m1"
@@ -167,32 +173,32 @@ func TestDecide(t *testing.T) {
 			v.done("m3")
 			v.Run.Turns = []tracking.Turn{{Member: "m1", Attempt: 1, State: tracking.Prepared, Budget: time.Hour, Digest: "new", OldBoot: "b1"}}
 		}, working("m1:prepared to m3")},
-		"nobody to hand over to": {func(v *View) {
+		"no successor": {func(v *View) {
 			v.Run.Turns = []tracking.Turn{{Member: "m1", Attempt: 1, State: tracking.Prepared, Budget: time.Hour, Digest: "new", OldBoot: "b1"}}
 			v.Members[1].Healthy, v.Members[2].Healthy = false, false
 		}, waits("m1:prepared", " HandOverRefused m1")},
-		"it let go, and nobody has taken over": {func(v *View) {
+		"transferred, no takeover yet": {func(v *View) {
 			v.Run.Turns = []tracking.Turn{{Member: "m1", Attempt: 1, State: tracking.Prepared, Budget: time.Hour, Digest: "new", OldBoot: "b1", To: "m2"}}
 			v.lead("m2")
 		}, outcome{}},
-		"it let go, and another has taken over": {func(v *View) {
+		"transferred and taken over": {func(v *View) {
 			v.Run.Turns = []tracking.Turn{{Member: "m1", Attempt: 1, State: tracking.Prepared, Budget: time.Hour, Digest: "new", OldBoot: "b1", To: "m2"}}
 			v.lead("m2")
 			v.Run.Boot, v.Run.Leader = "b2", "m2"
 		}, outcome{Do: ActAsk}},
-		"leadership cannot be handed over: it asks last, while it leads": {func(v *View) {
+		"leadership cannot be transferred: it asks last, while it leads": {func(v *View) {
 			v.done("m2")
 			v.done("m3")
 			v.Run.Turns = []tracking.Turn{{Member: "m1", Attempt: 1, State: tracking.Prepared, Budget: time.Hour, Digest: "new", OldBoot: "b1"}}
 			v.Local.Fixed = true
 		}, outcome{Do: ActAsk}},
-		"leadership cannot be handed over: gate B": {func(v *View) {
+		"leadership cannot be transferred: pre-restart gate": {func(v *View) {
 			v.done("m2")
 			v.done("m3")
 			v.Run.Turns = []tracking.Turn{{Member: "m1", Attempt: 1, State: tracking.Prepared, Budget: time.Hour, Digest: "new", OldBoot: "b1", Asked: "n"}}
 			v.Local.Fixed, v.Local.Drained, v.Local.Nonce = true, true, "n"
 		}, working("m1:restarting")},
-		"leadership cannot be handed over, and others are not done": {func(v *View) {
+		"leadership cannot be transferred, and others are not done": {func(v *View) {
 			v.Run.Turns = []tracking.Turn{{Member: "m1", Attempt: 1, State: tracking.Prepared, Budget: time.Hour, Digest: "new", OldBoot: "b1"}}
 			v.Local.Fixed = true
 		}, working("")},
@@ -207,7 +213,7 @@ func TestDecide(t *testing.T) {
 		}, working("m3:granted")},
 		"paused":     {func(v *View) { v.Run.Wish = tracking.Pause }, outcome{}},
 		"one joined": {func(v *View) { v.Members = append(v.Members, cluster.Member{ID: "m4", Voter: true, Healthy: true}) }, working("")},
-		"the newcomer has to be looked at": {func(v *View) {
+		"a new member must run its checks": {func(v *View) {
 			v.Members = append(v.Members, cluster.Member{ID: "m4", Voter: true, Healthy: true})
 			v.Run.Joined = []string{"m4"}
 		}, outcome{}},
@@ -218,22 +224,22 @@ func TestDecide(t *testing.T) {
 			v.turnOf2(tracking.Granted, nil)
 			v.Members[1].Healthy, v.Local.Stands = false, map[string]time.Duration{"m2": unreachableAfter + 1}
 		}, working("")},
-		"one with a grant is away for a moment": {func(v *View) {
+		"one with a grant is briefly unreachable": {func(v *View) {
 			v.turnOf2(tracking.Granted, nil)
 			v.Members[1].Healthy, v.Local.Stands = false, map[string]time.Duration{"m2": unreachableAfter}
 		}, outcome{}},
-		"nobody else has a vote: the leader asks while it leads": {func(v *View) {
+		"the only voter asks while it leads": {func(v *View) {
 			v.done("m2")
 			v.done("m3")
 			v.Members[1].Voter, v.Members[2].Voter = false, false
 			v.Run.Turns = []tracking.Turn{{Member: "m1", Attempt: 1, State: tracking.Prepared, Budget: time.Hour, Digest: "new", OldBoot: "b1"}}
 		}, outcome{Do: ActAsk}},
-		"one is forgotten": {func(v *View) {
+		"one is excluded": {func(v *View) {
 			v.Plan.Forgotten, v.Plan.Rules.AllowOutage = []string{"m3"}, true
 			v.Members[2].Healthy = false
 			v.report("m3", func(r *tracking.Report) { r.Checked = nil })
 		}, working("m2:granted")},
-		"one that is not looked at is down": {func(v *View) {
+		"an unchecked member is down": {func(v *View) {
 			v.report("m3", func(r *tracking.Report) { r.Checked = nil })
 			v.Members[2].Healthy = false
 		}, waits("", "A MemberUnhealthy m3")},
@@ -244,60 +250,60 @@ func TestDecide(t *testing.T) {
 		}, working("m2:granted")},
 		"two voters":               {func(v *View) { v.Members = v.Members[:2]; v.Plan.Members = v.Plan.Members[:2] }, waits("", "A QuorumAtRisk m2")},
 		"the plan is frozen first": {func(v *View) { v.Plan = tracking.Plan{} }, outcome{Do: ActFreeze}},
-		"gate B, cancelled": {func(v *View) {
+		"pre-restart gate, cancelled": {func(v *View) {
 			v.turnOf2(tracking.Prepared, func(t *tracking.Turn) { t.Asked = "n" })
 			v.Run.Wish = tracking.Cancel
 		}, outcome{}},
-		"gate C, no evidence": {func(v *View) { v.turnOf2(tracking.Rejoining, func(t *tracking.Turn) { t.NewBoot = "b9" }) }, outcome{}},
-		"gate C, evidence of another boot": {func(v *View) {
+		"health gate, no evidence": {func(v *View) { v.turnOf2(tracking.Rejoining, func(t *tracking.Turn) { t.NewBoot = "b9" }) }, outcome{}},
+		"health gate, evidence of another boot": {func(v *View) {
 			v.turnOf2(tracking.Rejoining, func(t *tracking.Turn) { t.NewBoot = "b9" })
 			v.report("m2", func(r *tracking.Report) {
 				r.Rejoin = &tracking.Rejoin{Run: "R", Attempt: 1, Boot: "b8", Program: "new"}
 			})
 		}, outcome{}},
-		"gate C, the same process": {func(v *View) {
+		"health gate, the same process": {func(v *View) {
 			v.turnOf2(tracking.Rejoining, func(t *tracking.Turn) { t.NewBoot = "b2" })
 			v.report("m2", func(r *tracking.Report) {
 				r.Rejoin = &tracking.Rejoin{Run: "R", Attempt: 1, Boot: "b2", Program: "new"}
 			})
 		}, failed("WrongDigest")},
-		"gate C, another program": {func(v *View) {
+		"health gate, wrong binary": {func(v *View) {
 			v.turnOf2(tracking.Rejoining, func(t *tracking.Turn) { t.NewBoot = "b9" })
 			v.report("m2", func(r *tracking.Report) {
 				r.Rejoin = &tracking.Rejoin{Run: "R", Attempt: 1, Boot: "b9", Program: "other"}
 			})
 		}, failed("WrongDigest")},
-		"gate C, not ready": {func(v *View) {
+		"health gate, not ready": {func(v *View) {
 			v.turnOf2(tracking.Rejoining, func(t *tracking.Turn) { t.NewBoot = "b9" })
 			v.report("m2", func(r *tracking.Report) {
 				r.Rejoin = &tracking.Rejoin{Run: "R", Attempt: 1, Boot: "b9", Program: "new", Reason: "ReadyHookNotReady", Trouble: "is not ready"}
 			})
 		}, waits("m2:rejoining", "C ReadyHookNotReady m2")},
-		"gate C, soaking": {func(v *View) {
+		"health gate, soaking": {func(v *View) {
 			v.turnOf2(tracking.Rejoining, func(t *tracking.Turn) { t.NewBoot = "b9" })
 			v.report("m2", func(r *tracking.Report) {
 				r.Rejoin = &tracking.Rejoin{Run: "R", Attempt: 1, Boot: "b9", Program: "new"}
 			})
 		}, waits("m2:rejoining", "C Soaking m2")},
-		"gate C, held": {func(v *View) {
+		"health gate, stayed healthy": {func(v *View) {
 			v.turnOf2(tracking.Rejoining, func(t *tracking.Turn) { t.NewBoot = "b9" })
 			v.report("m2", func(r *tracking.Report) {
 				r.Rejoin = &tracking.Rejoin{Run: "R", Attempt: 1, Boot: "b9", Program: "new"}
 			})
 			v.Local.Steady = map[string]time.Duration{"m2": 10 * time.Second}
 		}, working("m2:accepted")},
-		"accepted, no last word yet": {func(v *View) { v.turnOf2(tracking.Accepted, nil) }, outcome{}},
-		"accepted, last word": {func(v *View) { v.turnOf2(tracking.Accepted, nil); v.done("m2") },
+		"accepted, no result yet": {func(v *View) { v.turnOf2(tracking.Accepted, nil) }, outcome{}},
+		"accepted, result reported": {func(v *View) { v.turnOf2(tracking.Accepted, nil); v.done("m2") },
 			working("")},
 		"its time is up": {func(v *View) {
 			v.turnOf2(tracking.Claimed, nil)
 			v.Local.Spent = map[string]time.Duration{"m2": time.Hour}
 		}, failed("MemberTimeout")},
-		"its time is up, and it is back with the old program: its own word is awaited": {func(v *View) {
+		"timed out on the old binary: waits for its reason": {func(v *View) {
 			v.turnOf2(tracking.Restarting, nil)
 			v.Local.Spent, v.Local.Back = map[string]time.Duration{"m2": time.Hour}, map[string]time.Duration{"m2": time.Second}
 		}, outcome{}},
-		"its time is up, and it is back with the old program, and says nothing": {func(v *View) {
+		"timed out on the old binary, no reason reported": {func(v *View) {
 			v.turnOf2(tracking.Restarting, nil)
 			v.Now = v.Now.Add(time.Minute)
 			v.Local.Spent, v.Local.Back = map[string]time.Duration{"m2": time.Hour}, map[string]time.Duration{"m2": reasonGrace}
@@ -309,17 +315,17 @@ func TestDecide(t *testing.T) {
 		"a failed turn ends the run": {func(v *View) {
 			v.turnOf2(tracking.TurnFailed, func(t *tracking.Turn) { t.Reason = "NoSpace" })
 		}, failed("NoSpace")},
-		"a failed turn of one that is back, and not heard of yet": {func(v *View) {
+		"a failed turn of a restarted member that is not seen yet": {func(v *View) {
 			v.turnOf2(tracking.TurnFailed, func(t *tracking.Turn) { t.Reason = "PutBack" })
 			v.Members[1].Healthy, v.Local.Back = false, map[string]time.Duration{"m2": time.Second}
 		}, outcome{}},
-		"cancel takes a grant back": {func(v *View) { v.turnOf2(tracking.Granted, nil); v.Run.Wish = tracking.Cancel }, working("")},
+		"cancel revokes a grant": {func(v *View) { v.turnOf2(tracking.Granted, nil); v.Run.Wish = tracking.Cancel }, working("")},
 		"cancel lets a restart complete": {func(v *View) {
 			v.turnOf2(tracking.Restarting, func(t *tracking.Turn) { t.Asked, t.Answer = "n", "n" })
 			v.Run.Wish = tracking.Cancel
 		}, outcome{}},
-		"cancelled, nobody in flight": {func(v *View) { v.Run.Wish = tracking.Cancel }, failed("Cancelled")},
-		"cancelled and told": {func(v *View) { v.Run.Wish, v.Run.Status = tracking.Cancel, tracking.Failed },
+		"cancelled, no active turn": {func(v *View) { v.Run.Wish = tracking.Cancel }, failed("Cancelled")},
+		"cancelled and ended": {func(v *View) { v.Run.Wish, v.Run.Status = tracking.Cancel, tracking.Failed },
 			outcome{Do: ActSwap}},
 		"a follower does not coordinate": {func(v *View) { v.lead("m3") }, outcome{}},
 	} {
@@ -333,7 +339,7 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-// Who has put its program back runs what ran before its turn, whatever else it keeps.
+// A member that has rolled back runs the version from before its turn, whichever others it keeps.
 func TestVersionAfterPutBack(t *testing.T) {
 	v := three()
 	v.turnOf2(tracking.TurnFailed, func(t *tracking.Turn) { t.Reason, t.From = "PutBack", "1" })

@@ -6,8 +6,12 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// Drift returns the version that the last run left, if the member runs another one; ""
-// otherwise. There is no drift while a run works, or where none has ever run.
+// Drift returns the version that a member is expected to run if it runs a different one, and "" otherwise. There is no
+// drift during a run, or before the first one. Drift is only displayed: it causes no write and no decision.
+//
+// The expected version is that of the last run if the run finished or was committed, even after unstage. After a run
+// that stopped halfway, it is the version that the member's own turn installed, or else the last version that ran on
+// all members.
 func (v View) Drift(id string) (expected string) {
 	r, runs := v.Run, v.runningVersion(id)
 	if r.Status == tracking.Working || runs == "" || !v.Healthy(id) {
@@ -21,11 +25,11 @@ func (v View) Drift(id string) (expected string) {
 	case last != nil && last.Run == r.ID && last.State == tracking.Done:
 		expected = last.Version
 	case !r.Started.IsZero() && runs == r.Archive.Version:
-		return "" // its turn was cut short, or was in the run that this one went on with
+		return "" // the member's turn was cut short, or belonged to the run that this one retried
 	case last != nil && last.Version == runs && !v.older(runs, expected):
 		return "" // an earlier run stopped half-way
 	}
-	if v.Fleet && runs != expected && v.isRejected(expected) { // or an operator would be asked to install it
+	if v.Fleet && runs != expected && v.isRejected(expected) { // do not ask an operator to install a rejected release
 		expected = v.latestUsableTarget()
 	}
 	if runs == expected {
@@ -34,12 +38,12 @@ func (v View) Drift(id string) (expected string) {
 	return expected
 }
 
-// finished reports whether r has finished, also if it was removed since.
+// finished reports whether r completed successfully, even if it has since been removed.
 func finished(r tracking.Run) bool {
 	return r.Status == tracking.Finished || r.Status == tracking.None && !r.Ended.IsZero() && r.Reason == ""
 }
 
-// commonVersion is the last version that r knows all members to have run; "" if there is none.
+// commonVersion returns the last version that all members ran according to r, or "" if there is none.
 func commonVersion(r tracking.Run) string {
 	n := len(r.Ran)
 	switch {
@@ -55,9 +59,9 @@ func commonVersion(r tracking.Run) string {
 	return ""
 }
 
-// Committed reports whether a commit has ruled out a rollback. A commit is about one version, and does not count if
-// the record is a backup from before a later upgrade. All members show that upgrade; in a fleet one member does, or a
-// remembered rollback to a newer version.
+// Committed reports whether an operator's commit rules out a rollback. A commit applies to one version, so it does not
+// count if the record is a backup from before a later upgrade. Such an upgrade is recognized when all members run its
+// version. In a fleet, one member is enough, as is a lost rollback to a newer version.
 func (v View) Committed() bool {
 	if v.precedes(commonVersion(v.Run), v.lostRollback().BackTo) {
 		return false
@@ -70,11 +74,11 @@ func (v View) Committed() bool {
 	return v.sharedVersion(ids) == "" && ahead == ""
 }
 
-// upgradedSinceCommit reports whether a member keeps a way back from another version than the
-// commit on record is about.
+// upgradedSinceCommit reports whether a member keeps a previous binary, and runs a version other than the committed
+// one.
 func (v View) upgradedSinceCommit(id string) bool {
 	r, runs, previous := v.Run, v.runningVersion(id), v.previousVersion(id)
 	committed := commonVersion(r)
-	// The oldest programs do not write Ran, so it may be outdated.
+	// The oldest library versions do not write Run.Ran, so it may be outdated.
 	return previous != "" && committed != "" && runs != committed && !(finished(r) && runs == r.Archive.Version)
 }

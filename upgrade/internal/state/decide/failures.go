@@ -9,18 +9,20 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// A failure within Rollout.MaxFailures moves from the turns to Wave.Failed, and the run goes on. Any other stays
-// among the turns until the others have ended. So a leader of an earlier version, which knows no budget, finds it
-// there and ends the run.
+// A failure within Rollout.MaxFailures moves from Run.Turns to Wave.Failed, and the run continues. Any other failure
+// stays in Run.Turns until the remaining turns have ended. A leader with an older library version, which ignores
+// MaxFailures, therefore finds it there and ends the run.
 
-// maxFailureText is how many bytes of the text of a failure the run keeps, for the first maxNamed of them.
+// maxFailureText is the number of bytes that the run keeps of a failure's text. Only the first maxNamed failures keep
+// any text.
 const maxFailureText = 400
 
-// handleFailedTurn is the step for the turn t, which has failed; text begins with its member.
+// handleFailedTurn returns the coordinator's step for the failed turn t. It schedules a second turn, tolerates the
+// failure, or fails the run once the other turns have ended. text begins with the member's ID.
 func (v View) handleFailedTurn(t tracking.Turn, reason, text string) Step {
 	own := strings.TrimPrefix(text, t.Member+" ")
 	switch {
-	case v.failure(t.Member) != nil: // a leader of an earlier version has granted it again
+	case v.failure(t.Member) != nil: // an older leader granted the failed member another turn
 		return v.dropTurn(t.Member, "member.revoked", "turn revoked: it has failed before")
 	case v.mayDefer(t, 0):
 		return v.deferTurn(t)
@@ -41,11 +43,11 @@ func (v View) tolerates(t tracking.Turn, reason string) bool {
 	switch {
 	case v.wave().Number <= 1, !v.belowMaxFailures(), t.Budget == 0:
 		return false
-	case reason == reasons.NoWayBack, reason == reasons.LeaderFailed: // it stays on the release
+	case reason == reasons.NoWayBack, reason == reasons.LeaderFailed: // the member still runs the faulty release
 		return false
 	case !v.Fleet && v.reverted(t.Member) != nil:
 		return false
-	case reason == reasons.MemberTimeout, reason == reasons.RemovedByTheCluster: // nobody knows what it may still do
+	case reason == reasons.MemberTimeout, reason == reasons.RemovedByTheCluster: // the member might still restart
 		return v.Fleet
 	}
 	return true
@@ -53,8 +55,8 @@ func (v View) tolerates(t tracking.Turn, reason string) bool {
 
 func (v View) belowMaxFailures() bool { return len(v.wave().Failed) < v.rollout().MaxFailures }
 
-// failureLimitSuffix ends the text of a failure with why max-failures does not cover it. It is "" if the run allows no
-// failure, or if the budget is not the reason.
+// failureLimitSuffix returns a clause for a failure message that explains why --max-failures does not cover the
+// failure. It returns "" if the run tolerates no failures, or if the limit is not the cause.
 func (v View) failureLimitSuffix() string {
 	switch most := v.rollout().MaxFailures; {
 	case most == 0:
@@ -66,7 +68,7 @@ func (v View) failureLimitSuffix() string {
 	return ""
 }
 
-// tolerate returns the swap after which the run goes on without the member of f.
+// tolerate returns the step that records the failure f, and continues the run without its member.
 func (v View) tolerate(f tracking.Failure) Step {
 	text := fmt.Sprintf("failure %d of %d tolerated; the run goes on without it: %s",
 		len(v.wave().Failed)+1, v.rollout().MaxFailures, f.Text)
@@ -86,7 +88,7 @@ func (v View) noteFailure(r *tracking.Run, f tracking.Failure) {
 	r.Wave.Failed = append(slices.Clip(r.Wave.Failed), f)
 }
 
-// failure returns that of member, if the run has gone on after it; nil otherwise.
+// failure returns the tolerated failure of member in this run, or nil if there is none.
 func (v View) failure(member string) *tracking.Failure {
 	failed := v.wave().Failed
 	if i := slices.IndexFunc(failed, func(f tracking.Failure) bool { return f.Member == member }); i >= 0 {
@@ -95,7 +97,7 @@ func (v View) failure(member string) *tracking.Failure {
 	return nil
 }
 
-// failedMembers returns the members of the failures of w.
+// failedMembers returns the IDs of the members in w.Failed.
 func failedMembers(w tracking.Wave) (ids []string) {
 	for _, f := range w.Failed {
 		ids = append(ids, f.Member)
@@ -103,7 +105,7 @@ func failedMembers(w tracking.Wave) (ids []string) {
 	return ids
 }
 
-// inTurnOrFailed returns the members that get no grant because they have a turn, or have failed.
+// inTurnOrFailed returns the set of members that cannot be granted a turn, because they have one or have failed.
 func (v View) inTurnOrFailed() map[string]bool {
 	ids := map[string]bool{}
 	for _, t := range v.Run.Turns {
@@ -115,7 +117,7 @@ func (v View) inTurnOrFailed() map[string]bool {
 	return ids
 }
 
-// hasFatalFailure reports whether a failure is going to end the run, once the turns in flight have ended.
+// hasFatalFailure reports whether a failed turn will end the run once the other active turns have ended.
 func (v View) hasFatalFailure() bool {
 	failures, deferred := len(v.wave().Failed), 0
 	for _, t := range v.Run.Turns {
@@ -133,8 +135,8 @@ func (v View) hasFatalFailure() bool {
 	return false
 }
 
-// noteOtherFailures adds the failed turns of r, but for that of member, to its failures. It returns the end of a
-// sentence that names all of them; "" if there are none.
+// noteOtherFailures adds the failed turns of r, except that of member, to r.Wave.Failed. It returns a clause that names
+// all other failed members, or "" if there are none.
 func (v View) noteOtherFailures(r *tracking.Run, member string) string {
 	for _, t := range r.Turns {
 		if t.State == tracking.TurnFailed && t.Member != member && v.failure(t.Member) == nil {

@@ -6,11 +6,11 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// Features are what other members have to know of a program before they rely on it, for example that
-// it obeys a new field of the run once it leads. The names are stored in reports, and never change.
+// A feature is a capability of a binary that other members must know about before they rely on it, for example that it
+// obeys a new field of the run as the leader. The names are stored in reports, and never change.
 //
-// To add one, declare it here, add it to Features, and ask Supports before you rely on it. Programs
-// from before this list report no features: Supports is false for all that they can do.
+// To add a feature, declare it here, add it to Features, and call Supports before relying on it. Library versions from
+// before this list report no features, so Supports is always false for them.
 const (
 	FeaturePauseAfter    = "pause-after"    // it obeys Rules.PauseAfter
 	FeatureRollbackCheck = "rollback-check" // it answers a check with CheckOptions.Rollback
@@ -24,19 +24,20 @@ const (
 	FeatureRestart       = "restart"        // it obeys Run.Restart
 )
 
-// WavesMark is in the file of every program that has FeatureWaves, for those who cannot ask it.
+// WavesMark is a string contained in every binary that has FeatureWaves. It identifies such a binary without running
+// it.
 const WavesMark = `json:"by_zone,`
 
-// FleetRollbackMark is the same for FeatureFleetRollback.
+// FleetRollbackMark is a string contained in every binary that has FeatureFleetRollback.
 const FleetRollbackMark = `json:"from_archive,`
 
-// WatchMark is the same for FeatureWatch.
+// WatchMark is a string contained in every binary that has FeatureWatch.
 const WatchMark = `json:"leader_trial,`
 
-// RestartMark is the same for FeatureRestart.
+// RestartMark is a string contained in every binary that has FeatureRestart.
 const RestartMark = `json:"rolling_restart,`
 
-// Features returns those of this program.
+// Features returns the features of this binary.
 func Features() []string {
 	return []string{
 		FeaturePauseAfter, FeatureRollbackCheck, FeatureFeed, FeatureBake, FeatureWaves, FeatureFleetRollback,
@@ -44,11 +45,12 @@ func Features() []string {
 	}
 }
 
-// Supports reports whether the process that wrote the last report of member has the feature. A list
-// that an earlier process has left there does not count: the member may have been rolled back to a
-// program that keeps the field without knowing it.
+// Supports reports whether the process that wrote the last report of member has the feature. A list left by an earlier
+// process does not count, because the member may have been rolled back to a binary that preserves the list as an
+// unknown field.
 func (v View) Supports(member, feature string) bool { return supports(v.Reports[member], feature) }
 
+// supports reports whether the process that wrote r has the feature.
 func supports(r tracking.Report, feature string) bool {
 	return r.FeaturesOf != "" && r.FeaturesOf == r.Boot && slices.Contains(r.Features, feature)
 }

@@ -10,15 +10,27 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// Patience is how long a fleet waits for a member that sends heartbeats and does not get on: with
-// the archive, with its checks, or with a turn in which it has changed nothing.
+// In a fleet no member is indispensable, so these rules replace those of a cluster:
+//
+//   - The gates require only that MinAvailable other members serve.
+//   - A member that cannot take a turn is skipped (see skipReason), and gets one if it recovers in time. Any other
+//     failed check counts toward MaxFailures.
+//   - A member that leaves releases its turn. One that misses its heartbeats after its permission to restart keeps the
+//     turn, so that no other takes its place. The run fails once that member is evicted and its trial has timed out.
+//   - A finished run sets the target version, which late members install on their own: see fleet_catchup.go.
+//   - After the database has lost commits, turns without a permission to restart are revoked, and none is granted until
+//     an operator resumes.
+
+// Patience is how long a fleet waits for a member that sends heartbeats but makes no progress with the archive, its
+// checks, or a turn in which it has changed nothing yet.
 const Patience = 30 * time.Second
 
 // sharedStoreTimeout is how long staging waits for the fleet's store if only one member has the archive. Without that copy,
 // the loss of that member leaves others unable to catch up. The limit keeps a broken store from blocking a fix.
 const sharedStoreTimeout = 2 * time.Minute
 
-// serves reports whether a member of a fleet can be relied on to serve clients. It needs the reports.
+// serves reports whether a fleet member can be relied on to serve clients: it sends heartbeats, is ready, can read the
+// shared data, and is neither on trial nor catching up. It needs the reports.
 func (v View) serves(m cluster.Member) bool {
 	id := string(m.ID)
 	r := v.Reports[id]
@@ -30,12 +42,13 @@ func (v View) serves(m cluster.Member) bool {
 		!v.OnTrial(id) && !slices.Contains(v.Run.Fleet.CatchingUp, id)
 }
 
-// fleetSkipTimeout is Patience with the time that a member of a large fleet takes to hear of anything.
+// fleetSkipTimeout returns how long to wait for a fleet member that makes no progress. That is Patience, or more in a
+// large fleet, where members learn of changes later.
 func (v View) fleetSkipTimeout() time.Duration {
 	return max(Patience, time.Duration(len(v.Members))*10*time.Millisecond)
 }
 
-// skipReason says why a member of a fleet gets no turn now; "" if it may get one.
+// skipReason returns why the run skips the fleet member m for now, or "" if m may get a turn.
 func (v View) skipReason(m cluster.Member) string {
 	id := string(m.ID)
 	r, c := v.Reports[id], v.checkResult(id)
@@ -51,7 +64,7 @@ func (v View) skipReason(m cluster.Member) string {
 	case v.isStranded(id):
 		return "is stranded on " + v.runningVersion(id)
 	case v.unready(id) && (c != nil || !slices.Contains(v.Run.Joined, id)), c != nil && c.Check == checkReady:
-		return "is not ready" // only one that has just joined is waited for, since it may be warming up
+		return "is not ready" // the run waits only for a member that has just joined, since it may be warming up
 	case c != nil || v.Local.Waits[id] < v.fleetSkipTimeout() || v.awaitsRollbackFetch(id) || v.awaitsDownload(id):
 		return ""
 	case v.unready(id):
@@ -62,7 +75,7 @@ func (v View) skipReason(m cluster.Member) string {
 	return "did not finish its checks in time"
 }
 
-// lacksTarget reports whether a member has found that it can neither keep nor get the target of the rollback.
+// lacksTarget reports whether a member's checks found that it neither has the rollback target nor can fetch it.
 func (v View) lacksTarget(id string) bool {
 	c := v.checkResult(id)
 	return c != nil && LacksTarget(c.Reason)
@@ -71,14 +84,15 @@ func (v View) lacksTarget(id string) bool {
 // checkReady is the ID of the check that asks the application whether it is ready.
 const checkReady = "server-ready"
 
-// unready reports whether a member of a fleet has to get ready before it takes part in the run. One
-// that is too old for the data never would.
+// unready reports whether a fleet member must become ready before it takes part in the run. A member that is too old
+// for the shared data is exempt, because it never would.
 func (v View) unready(id string) bool {
 	return v.Reports[id].Presence.Unready && !v.Local.Waived && !v.tooOld(v.runningVersion(id))
 }
 
-// grantInFleet is grant where nobody is indispensable. The members of the plan get a moment to check
-// themselves before the first turn, and all others before that of the leader.
+// grantInFleet grants the next turns in a fleet, skipping members that cannot take one, or ends the run. It waits a
+// limited time for the checks of the planned members before the first turn, and for those of all others before the
+// leader's turn.
 func (v View) grantInFleet() Step {
 	var last *cluster.Member
 	done, all, engaged, awaited := 0, v.Participants(), v.inTurnOrFailed(), false
@@ -107,7 +121,7 @@ func (v View) grantInFleet() Step {
 	if w := v.holdForSkipped(skipped); w != nil {
 		return v.waitForAdmission(w)
 	}
-	// A leader that does not serve need not wait: it may be what keeps the others from their turns.
+	// A leader that does not serve need not go last, because its outage may be blocking the other turns.
 	if last != nil && (len(due) == 0 && !awaited || len(due) > 0 && !v.serves(*last)) {
 		due = append(due, string(last.ID))
 	}
@@ -128,13 +142,14 @@ func (v View) grantInFleet() Step {
 	return v.grantFetched(due, done, len(all))
 }
 
-// reachedTarget reports whether a member is done with the run, and has the version that it is about.
+// reachedTarget reports whether a member is done with the run, and runs the run's target version.
 func (v View) reachedTarget(id string) bool {
 	return v.Finished(id) && v.rollbackMismatch(id, v.Reports[id]) == ""
 }
 
-// endStuckFleetTurn ends a turn that is not going to be completed; the step is zero for any other. A member that has no
-// permission to restart is skipped. One that vanishes after that has failed, unless a rollback continues without it.
+// endStuckFleetTurn ends the turn t of a fleet member if it will not complete, and otherwise returns the zero Step. A
+// member without a permission to restart is skipped. One that vanishes after the permission has failed, unless a
+// rollback continues without it.
 func (v View) endStuckFleetTurn(t tracking.Turn) Step {
 	_, member := v.MemberOf(t.Member)
 	stands := v.Local.Stands[t.Member]
@@ -146,7 +161,7 @@ func (v View) endStuckFleetTurn(t tracking.Turn) Step {
 		if left, ok := v.lostMemberTimeLeft(t); ok && left == 0 {
 			return v.endLostTurn(t)
 		}
-		if !member && stands >= t.Confirm { // it would have put the previous program back by now
+		if !member && stands >= t.Confirm { // a live member would have rolled back by now
 			return v.handleFailedTurn(t, reasons.Vanished,
 				fmt.Sprintf("%s stopped sending heartbeats after its restart into %s, and was evicted; the release may have crashed it", t.Member, v.Brought()))
 		}
@@ -167,7 +182,7 @@ func (v View) endStuckFleetTurn(t tracking.Turn) Step {
 			return v.dropTurn(t.Member, "member.revoked", "skipped: it is not ready")
 		case v.restartRefused(t) && !v.alreadyOutOfService(t.Member) && slices.ContainsFunc(v.Participants(), v.downUntilItsTurn):
 			return v.dropTurn(t.Member, "member.revoked", "turn revoked: a member that is not serving goes first")
-		case len(v.Run.Stalled) >= maxListed: // it fails when its time is up
+		case len(v.Run.Stalled) >= maxListed: // the list is full, so let the turn time out
 		case t.State == tracking.Granted, stands >= t.Budget/2 && v.waitOf(t.Member) == nil:
 			return v.revokeStalledTurn(t, fmt.Sprintf("it has been %s for %s", describeState(t.State), formatDuration(stands)))
 		}
@@ -175,7 +190,7 @@ func (v View) endStuckFleetTurn(t tracking.Turn) Step {
 	return Step{}
 }
 
-// downUntilItsTurn reports whether m is out of service, and due for a turn that may end that.
+// downUntilItsTurn reports whether m is out of service, and awaits a turn that may restore its service.
 func (v View) downUntilItsTurn(m cluster.Member) bool {
 	id := string(m.ID)
 	c := v.checkResult(id)
@@ -183,16 +198,18 @@ func (v View) downUntilItsTurn(m cluster.Member) bool {
 		v.Run.Turn(id) == nil && v.failure(id) == nil
 }
 
-// revokeStalledTurn takes the turn t back. Its member gets no other in this run.
+// revokeStalledTurn revokes the turn t, and bars its member from further turns in this run.
 func (v View) revokeStalledTurn(t tracking.Turn, why string) Step {
 	s := v.dropTurn(t.Member, "member.revoked", "skipped: "+why)
 	s.Run.Stalled = append(slices.Clone(s.Run.Stalled), t.Member)
 	return s
 }
 
-// Goodbye is what a member of a fleet writes before it leaves; the step is zero if there is nothing.
-// It gives up its turn, unless its new program has long been unhealthy: a platform replaces such servers
-// politely, and would otherwise let a bad release go through the whole fleet.
+// Goodbye returns the write with which the local member releases its turn or catch-up slot before it leaves the fleet,
+// or the zero Step if it has neither.
+//
+// If the new binary has been unhealthy for a while, the turn fails instead. Platforms shut such servers down gracefully
+// and replace them, which would otherwise let a bad release spread through the fleet.
 func (v View) Goodbye() Step {
 	t, e := v.Run.Turn(v.Self), v.Reports[v.Self].Rejoin
 	switch {
@@ -200,7 +217,7 @@ func (v View) Goodbye() Step {
 		return writeRun(v.withoutSlot(v.Self))
 	case t == nil || t.State == tracking.TurnFailed || v.Run.Status != tracking.Working:
 		return Step{}
-	case v.reportOwnFailure(*t).Do != ActNothing: // nobody else could tell that it has failed
+	case v.reportOwnFailure(*t).Do != ActNothing: // only this member knows of the failure
 		return v.reportOwnFailure(*t)
 	case t.State == tracking.Rejoining && v.hasRejoinReport(*t) && e.Trouble != "" && v.Local.Stands[v.Self] >= Patience:
 		return v.FailTurn(*t, reasons.Vanished, fmt.Sprintf("was stopped while running %s, which %s", v.Local.Version, e.Trouble))
@@ -208,14 +225,14 @@ func (v View) Goodbye() Step {
 	return v.dropTurn(v.Self, "member.discarded", fmt.Sprintf("leaves the fleet; it was %s", describeState(t.State)))
 }
 
-// stagedInFleet reports whether the archive has spread far enough: to all members that answer, or to half
-// of them if no further one has got it for a while. The others go on fetching it.
+// stagedInFleet reports whether enough fleet members have the archive: all healthy ones, or half of them if no other
+// has obtained it for a while. The rest keep fetching it.
 func (v View) stagedInFleet() bool {
 	answering, holding := v.countHolders()
 	return holding > 0 && (holding == answering || 2*holding >= answering && v.Local.Waits[""] >= Patience)
 }
 
-// countHolders counts the members that answer and may get the release, and those of them that hold it.
+// countHolders returns the number of healthy members that are able to obtain the release, and how many of them have it.
 func (v View) countHolders() (answering, holding int) {
 	for _, id := range v.healthyIDs() {
 		if v.Reports[id].Presence.Hung || v.cannotHold(id) != nil {
@@ -228,7 +245,7 @@ func (v View) countHolders() (answering, holding int) {
 	return answering, holding
 }
 
-// describeSkipped names the members that the run has passed over, and why.
+// describeSkipped lists the members that the run has skipped, with the reasons.
 func (v View) describeSkipped() string {
 	var all []string
 	for _, m := range v.Participants() {

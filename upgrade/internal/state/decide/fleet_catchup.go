@@ -8,14 +8,22 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
+// A fleet member that is behind the target version catches up between runs. It first takes a slot in
+// Run.Fleet.CatchingUp, so that all permissions stay in one value. If a run begins meanwhile, the member releases its
+// slot unless it has restarted. The slots form a queue: each holder applies the limits of the run that set the target,
+// and counts the holders before it as down.
+//
+// An outdated member needs no slot, because it is out of service anyway. It also catches up during an upgrade, and
+// withholds its checks meanwhile, so that it gets no turn.
+
 // MaxCatchingUp is how many serving members of a fleet catch up at a time.
 const MaxCatchingUp = 3
 
-// slotPoll is how often a member that waits to catch up looks who is healthy.
+// slotPoll is how often a member that waits to catch up checks the health of the others.
 const slotPoll = 2 * time.Second
 
-// Late returns the kind of run that brings the local member to the target of its fleet: an upgrade if
-// it runs an older program, a rollback if it runs what was rolled back. Otherwise it returns "".
+// Late returns the kind of run that brings the local member to its fleet's target version: an upgrade if it runs an
+// older version, or a rollback if it runs a release that was rolled back. Otherwise it returns "".
 func (v View) Late() (kind string) {
 	f, own := v.Run.Fleet, v.Local.Version
 	switch to := f.Target.Version; {
@@ -32,7 +40,8 @@ func (v View) Late() (kind string) {
 	return ""
 }
 
-// targetTerms returns the rules of the run that has set the target; zero if a released binary has finished that run.
+// targetTerms returns the rules of the run that set the fleet's target. They are zero if an older library version
+// finished that run.
 func (v View) targetTerms() tracking.Terms {
 	if f := v.Run.Fleet; f.Terms.Of == f.SetBy {
 		return f.Terms
@@ -40,8 +49,8 @@ func (v View) targetTerms() tracking.Terms {
 	return tracking.Terms{}
 }
 
-// SharedBake returns the run that has set the target, its bake time, and how much of that is left for the local
-// member; none unless it runs the target.
+// SharedBake returns the ID of the run that set the fleet's target, its bake time, and how much of that remains. All
+// are zero if there is no bake time, or the local member does not run the target.
 func (v View) SharedBake() (run string, length, left time.Duration) {
 	t := v.targetTerms()
 	if t.BakeEnds.IsZero() || v.Local.Version != v.Run.Fleet.Target.Version {
@@ -50,30 +59,31 @@ func (v View) SharedBake() (run string, length, left time.Duration) {
 	return t.Chain, t.Rules.BakeTime, min(t.BakeEnds.Sub(v.Now), t.Rules.BakeTime) // the clocks may differ
 }
 
-// TargetWaivesReadiness reports whether the run that has set the target went on with members that were not ready.
+// TargetWaivesReadiness reports whether the run that set the fleet's target skipped the readiness check.
 func (v View) TargetWaivesReadiness() bool { return slices.Contains(v.Run.Fleet.Skip, checkReady) }
 
 // outOfService reports whether the local member serves no clients. It then catches up without a slot or a limit.
 func (v View) outOfService() bool { return v.Outdated() != "" || v.Local.Presence.Unready }
 
-// catchesUpInRun reports whether the local member installs the target although an upgrade works: it is outdated, and
-// a run may take hours or be paused. No coordinator grants it a turn meanwhile, since it has not passed its check.
+// catchesUpInRun reports whether the local member installs the fleet's target even though an upgrade is in progress. An
+// outdated member does, because it cannot serve, and a run may take hours or be paused. It gets no turn meanwhile,
+// since it has not passed its checks.
 func (v View) catchesUpInRun() bool {
 	c := v.checkResult(v.Self)
 	return v.Outdated() != "" && v.Late() == tracking.KindUpgrade && v.Run.Kind != tracking.KindRollback &&
 		v.Run.Turn(v.Self) == nil && v.LastWord(v.Self) == nil && (c == nil || c.Text != "")
 }
 
-// MayCatchUp reports whether the local member is late, and nothing on record speaks against its restart.
-// While a run works, a member that serves gets a turn instead.
+// MayCatchUp reports whether the local member is behind the fleet's target, and the record allows it to install the
+// target on its own. During a run, a serving member gets a turn instead.
 func (v View) MayCatchUp() bool {
 	r := v.Run
 	return v.Late() != "" && !v.Local.OnTrial && !v.Rewound && !r.GoesBack() && r.Fleet.Halted == "" &&
 		(r.Status != tracking.Working || v.catchesUpInRun())
 }
 
-// HeldBack says why the local member, which may catch up, has to wait; "" if it need not. A follower has no reports,
-// so this goes by heartbeats. Permit is exact.
+// HeldBack returns why the local member must wait before it catches up, or "" if it need not. This is an estimate from
+// heartbeats, because followers do not read the other reports. Permit makes the exact check.
 func (v View) HeldBack() string {
 	slots := v.slots()
 	others := memberIDsWhere(v.Members, func(id string) bool { return id != v.Self && v.Healthy(id) && !slices.Contains(slots, id) })
@@ -92,7 +102,7 @@ func (v View) HeldBack() string {
 	return ""
 }
 
-// Permit returns why the local member may not restart now to catch up; nil if it may. It needs the reports.
+// Permit returns an error if the local member may not restart now to catch up with its fleet. It needs the reports.
 func (v View) Permit() error {
 	place := slices.Index(v.Run.Fleet.CatchingUp, v.Self)
 	switch _, member := v.MemberOf(v.Self); {
@@ -101,7 +111,7 @@ func (v View) Permit() error {
 	case v.outOfService():
 		return nil
 	}
-	// Members that took their slots later wait for this one. An outage was allowed for the run alone.
+	// Members with later slots wait for this one. The plan is dropped, because AllowOutage applied only to the run.
 	v.Run.Fleet.CatchingUp = v.Run.Fleet.CatchingUp[:place]
 	v.Run.Rules, v.Run.By, v.Plan = v.targetTerms().Rules, "", tracking.Plan{}
 	if w := v.checkLimits("", v.Self); w != nil {
@@ -110,7 +120,8 @@ func (v View) Permit() error {
 	return nil
 }
 
-// catchUp has the local member catch up. If it serves, it takes a slot first, and frees that after its trial.
+// catchUp returns the local member's next step toward the fleet's target version. A serving member first takes one of
+// the limited slots, and frees it after its trial. The leader also frees expired slots.
 func (v View) catchUp() Step {
 	slots := v.slots()
 	holds, may := slices.Contains(slots, v.Self), v.Local.CanCatchUp && v.MayCatchUp() && v.HeldBack() == ""
@@ -138,8 +149,9 @@ func (v View) catchUp() Step {
 	return Step{}
 }
 
-// expiredSlot returns a member whose slot the leader frees; "" if there is none. If that member is still running, it
-// has rolled back by now. Released binaries report no ConfirmTimeout, and keep their slots until their eviction.
+// expiredSlot returns a member whose catch-up slot the leader should free, or "" if there is none. Such a member has
+// missed its heartbeats for its whole ConfirmTimeout, so it is dead or has rolled back. Older library versions report
+// no such timeout, and keep their slots until they are evicted.
 func (v View) expiredSlot() string {
 	for _, id := range v.slots() {
 		if limit := v.Reports[id].Presence.Confirm; v.Leads() && limit > 0 && v.Local.Absent[id] >= limit {
@@ -149,7 +161,7 @@ func (v View) expiredSlot() string {
 	return ""
 }
 
-// slots returns the members that catch up, without those that are gone.
+// slots returns the members that hold a catch-up slot and still belong to the fleet.
 func (v View) slots() []string {
 	return slices.DeleteFunc(slices.Clone(v.Run.Fleet.CatchingUp), func(id string) bool {
 		_, member := v.MemberOf(id)
@@ -165,13 +177,14 @@ func (v View) withoutSlot(member string) tracking.Run {
 	return r
 }
 
-// nextInFleet is the local member's part in a fleet, around next, its part in the run.
+// nextInFleet returns the next step of a fleet member. It first repairs the record, synchronizes the rollback limit
+// with the fleet, and updates its report. It then calls next for its step in the run, and catches up if there is none.
 func (v View) nextInFleet(next func() Step) Step {
 	if s := v.repairRecord(); s.Do != ActNothing {
 		return s
 	}
 	if _, member := v.MemberOf(v.Self); !member {
-		return Step{Wait: slotPoll} // it joins again by itself
+		return Step{Wait: slotPoll} // the member rejoins automatically
 	}
 	if v.Local.NoWayBack {
 		if s := v.ShareNoWayBack(); s.Do != ActNothing {

@@ -11,8 +11,15 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
-// Fetching by wave: a member of a fleet fetches the release only once the leader admits it in Run.Fetch. The leader
-// keeps the next members in the order of the turns admitted, and replaces those that have run their checks.
+// When a fleet fetches by wave, a member downloads and checks the release only once the leader admits it in Run.Fetch.
+// The leader admits a window of members in turn order, and replaces those that have run their checks. The mode is
+// chosen at upload and stored in Run.Fetch, because older library versions preserve that field but erase
+// Rollout.FetchByWave.
+//
+//   - A member without the feature fetches at once. Under a leader without it, all members do, and slow ones are
+//     skipped.
+//   - A member that awaits admission is not timed. An admitted member is skipped [Patience] after its download
+//     succeeded or failed, or once the downloads have made no progress for a quarter of MemberTimeout.
 
 // The leader admits one in fetchShare members at a time, and at least minFetchWindow. A member hears of that with its
 // next heartbeat, whose interval grows with the fleet, so a smaller window would leave the link idle.
@@ -21,13 +28,15 @@ const (
 	minFetchWindow = 8
 )
 
-// FetchesByWave reports whether the release on record was staged that way, and is not installed yet.
+// FetchesByWave reports whether the current release was staged to be downloaded wave by wave, and is not fully
+// installed yet.
 func (v View) FetchesByWave() bool {
 	r := v.Run
 	return v.Fleet && r.Fetch.Of != "" && r.Fetch.Of == r.ID && (UnderWay(r) || r.Status == tracking.Failed)
 }
 
-// CannotFetchByWave says why a release has to be staged on all members; "" if it need not. It needs the reports.
+// CannotFetchByWave returns why a release must be staged on all members up front, or "" if they can fetch it by wave.
+// It needs the reports.
 func (v View) CannotFetchByWave() string {
 	if !v.Fleet {
 		return "only a fleet can fetch by wave"
@@ -41,7 +50,8 @@ func (v View) CannotFetchByWave() string {
 	return ""
 }
 
-// StagedInStore returns the run of v once the fleet's store has the archive; nil unless the run waits for that.
+// StagedInStore returns the run marked as staged, for use once the fleet's store has the archive. It returns nil unless
+// the run is staging and fetches by wave.
 func (v View) StagedInStore() *tracking.Run {
 	if !v.FetchesByWave() || v.Run.Status != tracking.Staging {
 		return nil
@@ -53,8 +63,9 @@ func (v View) StagedInStore() *tracking.Run {
 	return &r
 }
 
-// defersFetch reports whether the local member neither fetches nor checks the release yet. A member that has begun
-// goes on. So do all under a leader without the feature, which admits nobody and does not update Fetch.Takeover.
+// defersFetch reports whether the local member must await the leader's admission before it fetches and checks the
+// release. A member that has begun continues. No member waits under a leader without the feature, which is recognized
+// by not updating Fetch.Takeover.
 func (v View) defersFetch() bool {
 	r := v.Run
 	return v.FetchesByWave() && r.Fetch.Takeover == r.Takeover && !slices.Contains(r.Fetch.Members, v.Self) &&
@@ -89,8 +100,8 @@ func (v View) upcoming() []string {
 	return append(v.byZone(v.deferredLast(ids)), leader...)
 }
 
-// admitFetches returns the swap that admits the next members; the step is zero if that is not due. It waits until a
-// quarter of the window is free, since each swap may conflict with those of the turns.
+// admitFetches returns the step that lets the next members download the release, or the zero Step if none is due. It
+// waits until a quarter of the window is free, since each write may conflict with those of the turns.
 func (v View) admitFetches() Step {
 	if !v.FetchesByWave() || v.Run.Wish != tracking.Go || v.Run.Fleet.Halted != "" {
 		return Step{}
@@ -101,7 +112,7 @@ func (v View) admitFetches() Step {
 	}
 	var next []string
 	for i, id := range v.upcoming() {
-		if len(next) == window || window < minFetchWindow && i == window { // nobody behind the first wave
+		if len(next) == window || window < minFetchWindow && i == window { // admit no member beyond the first wave
 			break
 		}
 		if v.checkResult(id) == nil {
@@ -122,8 +133,8 @@ func (v View) doneFetching(id string) bool {
 	return !member || !v.Unsaid(id) || v.skipReason(m) != ""
 }
 
-// grantFetched is grantAmong, without those of due that would overtake a window of members that have yet to fetch,
-// or one such member of an earlier zone.
+// grantFetched grants turns as grantAmong does, but preserves their order when fetching by wave: no member overtakes a
+// whole window of members that are still fetching, or one such member of an earlier zone.
 func (v View) grantFetched(due []string, done, all int) Step {
 	if !v.FetchesByWave() || v.isLeader(due[len(due)-1]) {
 		return v.grantAmong(due, 0, done, all)
@@ -143,13 +154,14 @@ func (v View) grantFetched(due []string, done, all int) Step {
 	return v.grantAmong(ready, len(upcoming)-len(ready), done, all)
 }
 
-// downloads reports whether a member has neither got the release nor failed to get it.
+// downloads reports whether a member's download of the release has neither succeeded nor failed yet.
 func (v View) downloads(id string) bool {
 	r := v.Reports[id]
 	return !v.Holds(r) && (r.Lacks == nil || r.Lacks.Run != v.Run.ID)
 }
 
-// fetchLimit is how long the run waits for an admitted member: see Timers.observeFetches.
+// fetchLimit returns how long the run waits for a member that was admitted to fetch the release. See
+// Timers.observeFetches.
 func (v View) fetchLimit(id string) time.Duration {
 	if v.downloads(id) {
 		return max(v.fleetSkipTimeout(), v.Plan.Rules.MemberTimeout/4)
@@ -162,9 +174,9 @@ func (v View) awaitsDownload(id string) bool {
 	return v.FetchesByWave() && v.Local.Waits[id] < v.fetchLimit(id)
 }
 
-// observeFetches times the admitted members. A member may be queued behind the others, so its time starts over
-// whenever fewer members than ever before lack their checks. Once it has the release or has failed to get it, its
-// time starts over for the last time. A member whose time is up keeps its timer, and so is not admitted again.
+// observeFetches updates the timers of the members that are admitted to fetch the release. A download may be queued
+// behind others, so its timer restarts whenever the number of unchecked members reaches a new low. It restarts one last
+// time when the download succeeds or fails. An expired timer is kept, so that its member is not admitted again.
 func (t *Timers) observeFetches(now time.Time, v *View) {
 	if unchecked := len(memberIDsWhere(v.Members, v.Unsaid)); unchecked < t.fewest || t.fewestOf != v.Run.ID {
 		t.fewest, t.fewestOf = unchecked, v.Run.ID

@@ -10,11 +10,13 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// ShareNoWayBack is the swap that makes the local member's NoWayBack hold for all; zero if it does, or may not.
+// ShareNoWayBack returns the step that announces to the fleet that versions older than the local one cannot read the
+// shared data. It returns the zero Step if that limit is already recorded, is covered by a permanent one, or was
+// retracted.
 func (v View) ShareNoWayBack() Step {
 	own, limits := v.Local.Version, v.limitHistory()
 	at := len(limits)
-	for at > 0 && v.precedes(own, limits[at-1]) { // it has to hold even if a higher limit is retracted
+	for at > 0 && v.precedes(own, limits[at-1]) { // this limit must survive the retraction of a higher one
 		at--
 	}
 	if !v.Fleet || at == 0 || own == limits[at-1] || v.retraction(own) != nil {
@@ -28,7 +30,8 @@ func (v View) ShareNoWayBack() Step {
 	return writeRun(r)
 }
 
-// limitHistory returns a copy of FleetState.Limits. It starts over if anything but NoWayBack has changed the limit.
+// limitHistory returns a copy of the successive minimum versions for the shared data, oldest first. The history starts
+// over if anything but NoWayBack has changed the minimum.
 func (v View) limitHistory() []string {
 	f := v.Run.Fleet
 	if n := len(f.Limits); n == 0 || f.Limits[n-1] != f.Oldest {
@@ -37,7 +40,8 @@ func (v View) limitHistory() []string {
 	return slices.Clone(f.Limits)
 }
 
-// NoteCommit notes in r that version stays, and that no older binary can use the data of a fleet again.
+// NoteCommit records an operator's commit of version in r: the version is no longer rejected, and in a fleet no older
+// binary may use the shared data again.
 func (v View) NoteCommit(r *tracking.Run, version string) {
 	if clearRejection(r, version); !v.Fleet {
 		return
@@ -68,8 +72,8 @@ func (v View) outageAfterMigration() bool {
 		slices.ContainsFunc(v.reportingIDs(), func(id string) bool { return v.tooOld(v.runningVersion(id)) })
 }
 
-// Replaceable reports whether a fixed release may replace the upgrade that works: no member serves, and the run waits
-// for one that has restarted, or is paused. It needs the reports.
+// Replaceable reports whether a fixed release may replace the upgrade in progress. It may if a migration has left no
+// member serving, and the run is paused or waits for a restarted member. It needs the reports.
 func (v View) Replaceable() bool {
 	r := v.Run
 	restarted := func(t tracking.Turn) bool {
@@ -79,7 +83,8 @@ func (v View) Replaceable() bool {
 	return waits && r.Kind != tracking.KindRollback && (!r.GoesBack() || v.tooOld(r.Back.To)) && v.outageAfterMigration()
 }
 
-// Abandon returns the run after a cancellation that waits for no member. why ends its final line.
+// Abandon returns the run cancelled immediately, without waiting for active turns. why is included in its final
+// message.
 func (v View) Abandon(by, why string) tracking.Run {
 	r := v.Draft()
 	r.Wish, r.CancelledBy, r.Back = tracking.Cancel, by, tracking.Back{}
@@ -89,7 +94,7 @@ func (v View) Abandon(by, why string) tracking.Run {
 // DeclareUnchanged returns the run after an operator has declared that version has not changed the schema. An upgrade
 // to that version is cancelled. The result is nil if the declaration is on record already.
 func (v View) DeclareUnchanged(version, by string, note tracking.Note) (*tracking.Run, error) {
-	if !v.Run.Committed.IsZero() { // a released binary does not note that in Limits
+	if !v.Run.Committed.IsZero() { // older library versions do not record a commit in Limits
 		v.NoteCommit(&v.Run, commonVersion(v.Run))
 	}
 	refusal := &api.Refusal{Kind: api.Conflict, Reason: reasons.NotRetractable, Remedy: "install a fixed release"}
@@ -132,12 +137,13 @@ func (v View) DeclareUnchanged(version, by string, note tracking.Note) (*trackin
 	return &r, nil
 }
 
-// installs reports whether an upgrade to version works.
+// installs reports whether an upgrade to version is in progress.
 func (v View) installs(version string) bool {
 	return v.Run.Status == tracking.Working && v.Run.Kind != tracking.KindRollback && v.Run.Archive.Version == version
 }
 
-// retraction returns the declaration against version; nil if there is none, or an operator is installing it again.
+// retraction returns an operator's declaration that version left the schema unchanged. It returns nil if there is none,
+// or if version is being installed again.
 func (v View) retraction(version string) *tracking.Retraction {
 	for i, r := range v.Run.Fleet.Retracted {
 		if r.Version == version && !v.installs(version) {
@@ -151,7 +157,8 @@ func withoutRetraction(all []tracking.Retraction, version string) []tracking.Ret
 	return slices.DeleteFunc(slices.Clone(all), func(r tracking.Retraction) bool { return r.Version == version })
 }
 
-// MayMigrate returns a refusal if the NoWayBack of the local member has to fail.
+// MayMigrate returns a refusal if the local application may not migrate the shared data, because its version is being
+// rolled back or its migration was retracted.
 func (v View) MayMigrate() error {
 	version, run := v.Local.Version, v.Run
 	leaves := run.GoesBack() && run.Archive.Version == version ||

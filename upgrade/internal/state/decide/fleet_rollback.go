@@ -10,19 +10,19 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// usable reports whether a target of the fleet is neither rejected nor older than a commit.
+// usable reports whether version can be a fleet's target: it is neither rejected nor older than a committed version.
 func (v View) usable(version string) bool {
 	return !v.isRejected(version) && !v.precedes(version, v.limitHistory()[0])
 }
 
 // unfinished reports whether an upgrade to version has begun since the last finished run.
 func (v View) unfinished(version string) bool {
-	r := v.Run // a released binary does not note the run on record in Unfinished
+	r := v.Run // older library versions do not add the current run to Unfinished
 	return slices.Contains(r.Fleet.Unfinished, version) ||
 		r.Kind != tracking.KindRollback && version == r.Archive.Version && !r.Started.IsZero() && !finished(r)
 }
 
-// latestUsableTarget is the latest target of the fleet that is usable; "" if there is none.
+// latestUsableTarget returns the fleet's most recent target version that is still usable, or "" if there is none.
 func (v View) latestUsableTarget() string {
 	if to := v.lostRollback().BackTo; to != "" && v.usable(to) {
 		return to
@@ -54,8 +54,8 @@ func (v View) RanAtStart() []string {
 	return v.Run.Ran
 }
 
-// recordedTarget is where a fleet rolls back to while no run works: the version that ran before the release that is
-// undone. It is "" if the record has none.
+// recordedTarget returns a fleet's rollback target between runs according to the record: the version that ran before
+// the release to be undone. It returns "" if the record has none.
 func (v View) recordedTarget() string {
 	f := v.Run.Fleet
 	if release, before := v.aheadOfTarget(); release != "" {
@@ -70,9 +70,11 @@ func (v View) recordedTarget() string {
 	return f.Before.Version
 }
 
-// aheadOfTarget returns the release that a rollback undoes in place of the target, and the version that ran before it.
-// An unfinished run may have left that release on a member, or a run that the record has lost. A version that came
-// with the image of a machine counts only if it is rejected, or all members run it.
+// aheadOfTarget returns a release that members run beyond the fleet's target, and the version that ran before it. A
+// rollback undoes that release instead of the target. release is "" if there is none.
+//
+// The release may come from an unfinished run, or from a run that the record has lost. A version that came with a
+// machine image counts only if it is rejected, or all members run it.
 func (v View) aheadOfTarget() (release, before string) {
 	r := v.Run
 	target := cmp.Or(v.lostRollback().BackTo, r.Fleet.Target.Version)
@@ -103,7 +105,7 @@ func (v View) aheadOfTarget() (release, before string) {
 	return release, before
 }
 
-// previousVersion is the version that a member keeps for a rollback; "" if it has reported none.
+// previousVersion returns the version that a member keeps for a rollback, or "" if it has reported none.
 func (v View) previousVersion(id string) string {
 	if id == v.Self {
 		return v.Local.Previous
@@ -111,7 +113,7 @@ func (v View) previousVersion(id string) string {
 	return v.Reports[id].Previous
 }
 
-// ArchiveOf returns the archive that the fleet of r keeps of version; zero if it keeps none.
+// ArchiveOf returns the fleet's stored archive of version according to r, or the zero Archive if there is none.
 func ArchiveOf(r tracking.Run, version string) tracking.Archive {
 	for _, a := range []tracking.Archive{r.Fleet.Target, r.Fleet.Before} {
 		if a.Version == version && a.Digest != "" {
@@ -121,7 +123,8 @@ func ArchiveOf(r tracking.Run, version string) tracking.Archive {
 	return tracking.Archive{}
 }
 
-// WithArchive returns r with the archive that members may have to fetch for it. On record a rollback names none.
+// WithArchive returns r with Archive set to the archive that members may have to fetch. This matters only for a
+// rollback, whose record names no archive.
 func WithArchive(r tracking.Run) tracking.Run {
 	if r.Kind == tracking.KindRollback && r.Status == tracking.Working {
 		if a := ArchiveOf(r, r.Archive.Version); a.Digest != "" {
@@ -131,13 +134,13 @@ func WithArchive(r tracking.Run) tracking.Run {
 	return r
 }
 
-// mayFetch reports whether a member can try to roll back to version by the fleet's archive.
+// mayFetch reports whether a member can try to roll back to version by downloading the fleet's archive.
 func (v View) mayFetch(id, version string) bool {
 	return ArchiveOf(v.Run, version).Digest != "" && (id == v.Self || v.Supports(id, FeatureFleetRollback))
 }
 
-// awaitsRollbackFetch reports whether the rollback waits for a member that is getting the archive. In a large fleet that takes
-// longer than Patience. A member that fails to get it reports a Lack.
+// awaitsRollbackFetch reports whether a rollback is still waiting for a member to download the target's archive. In a
+// large fleet that takes longer than Patience. A member whose download fails reports a Lack.
 func (v View) awaitsRollbackFetch(id string) bool {
 	r, lack := v.Run, v.Reports[id].Lacks
 	return r.Kind == tracking.KindRollback && v.mayFetch(id, r.Archive.Version) &&
@@ -145,11 +148,12 @@ func (v View) awaitsRollbackFetch(id string) bool {
 		v.Local.Waits[id] < v.Plan.Rules.MemberTimeout/4
 }
 
-// unattended reports whether by is the bake time of a fleet. Nobody is there to relax the limits of its rollback.
+// unattended reports whether by requests a fleet's automatic rollback during the bake time. No operator is present to
+// relax the limits of such a rollback.
 func (v View) unattended(by string) bool { return v.Fleet && isBakeTime(by) }
 
-// exemptFromMaxDown counts the members that have missed their heartbeats, and do not count toward Rollout.MaxDown: the
-// one that a rollback has lost and, if it is unattended, those that it has not restarted.
+// exemptFromMaxDown returns how many unreachable members do not count toward Rollout.MaxDown: the one that vanished in
+// its rollback turn and, in an automatic rollback during the bake time, those that have had no turn.
 func (v View) exemptFromMaxDown() (n int) {
 	unattended, lost := v.unattended(v.Run.By), v.wave().Lost
 	for _, id := range v.outage().order {
@@ -161,8 +165,9 @@ func (v View) exemptFromMaxDown() (n int) {
 	return n
 }
 
-// lostMemberTimeLeft returns how much longer a rollback waits for the member of t, which has missed its heartbeats since its
-// restart: as long as a start may take. ok is false for any other turn, and for a member that an operator has excluded.
+// lostMemberTimeLeft returns how much longer a fleet's rollback waits for the member of t, which has missed its
+// heartbeats since its restart. In total it waits as long as a start may take. ok is false for any other turn, and for
+// a member that an operator has excluded.
 func (v View) lostMemberTimeLeft(t tracking.Turn) (left time.Duration, ok bool) {
 	back := v.Run.Kind == tracking.KindRollback || v.Run.GoesBack()
 	if !v.Fleet || !back || !isRestarting(t) || v.Healthy(t.Member) || t.Budget == 0 || v.mayStillRestart(t) {
@@ -179,8 +184,9 @@ func (v View) lostMemberTimeLeft(t tracking.Turn) (left time.Duration, ok bool) 
 	return max(left, 0), true
 }
 
-// endLostTurn ends the turn of a lost member that holds up a rollback. The rollback continues without one such member. A
-// second one has failed, unless the first serves again, because the rollback target may be what stops them.
+// endLostTurn ends the turn of a member that vanished after its restart and is holding up a rollback. The rollback
+// continues without one such member. A second one counts as a failure unless the first serves again, because the
+// rollback target may be crashing them.
 func (v View) endLostTurn(t tracking.Turn) Step {
 	w := v.wave()
 	first, member := v.MemberOf(w.Lost)
@@ -196,8 +202,8 @@ func (v View) endLostTurn(t tracking.Turn) Step {
 	return s
 }
 
-// EarlierInFleet says what a fleet cannot do because of binaries without FeatureFleetRollback; "" if it has none.
-// staged is the version of the staged binary if that lacks the feature, and otherwise "".
+// EarlierInFleet returns sentences that warn of the limitations of binaries without FeatureFleetRollback, or "" if the
+// fleet has none. staged is the version of the staged binary if it lacks the feature, and otherwise "".
 func (v View) EarlierInFleet(staged string) string {
 	earlier := memberIDsWhere(v.Members, func(id string) bool {
 		return id != v.Self && v.Reports[id].Boot != "" && !v.Supports(id, FeatureFleetRollback)

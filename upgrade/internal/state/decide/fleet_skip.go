@@ -20,8 +20,9 @@ func (v View) BehindTarget(id string) bool {
 	return runs != "" && runs != f.Target.Version && (runs == f.Undone || v.precedes(runs, f.Target.Version))
 }
 
-// isStranded reports whether a member cannot reach the target, so that an upgrade skips it. A member that passes its checks
-// is still upgraded in two cases: the upgrade repeats the target, or the leader is behind too, as all members may be.
+// isStranded reports whether a member is behind the fleet's target and unable to catch up, so that an upgrade skips it.
+// A member that passes its checks is still upgraded if the upgrade reinstalls the target, or if the leader is behind
+// too, as all members may then be.
 func (v View) isStranded(id string) bool {
 	if v.Run.Kind == tracking.KindRollback && v.Run.Status == tracking.Working || !v.BehindTarget(id) {
 		return false
@@ -42,8 +43,8 @@ func (v View) cannotHold(id string) *tracking.Lack {
 	return l
 }
 
-// refusedByFleet returns a member that cannot hold the release, if most of the sound members cannot; "" otherwise. A
-// few are left to the run, which knows how many failures are allowed.
+// refusedByFleet returns a member that refuses the release or has no space for it, if that is true of most ready,
+// up-to-date fleet members. Otherwise it returns "", and leaves such members to the run's failure limit.
 func (v View) refusedByFleet() string {
 	sound := slices.DeleteFunc(v.healthyIDs(), func(id string) bool { return v.BehindTarget(id) || v.unready(id) })
 	refusing := slices.DeleteFunc(slices.Clone(sound), func(id string) bool { return v.cannotHold(id) == nil })
@@ -53,8 +54,8 @@ func (v View) refusedByFleet() string {
 	return refusing[0]
 }
 
-// ExcuseMembers turns the failed checks of members that an upgrade with r would go on without into warnings, and adds a
-// check that names each of them. The checks go on blocking if the upgrade could not do without those members.
+// ExcuseMembers downgrades the failed checks of fleet members that an upgrade with r would skip to warnings, and adds a
+// check that names each such member. The checks remain blockers if the upgrade cannot do without those members.
 func (v View) ExcuseMembers(checks []api.Check, r tracking.Rollout) []api.Check {
 	blocks := func(k api.Check) bool { return k.Severity == api.Blocker && k.Result == api.Fail && k.Member != "" }
 	why, down, failures := map[string]string{}, map[string]bool{}, 0
@@ -94,7 +95,7 @@ func (v View) ExcuseMembers(checks []api.Check, r tracking.Rollout) []api.Check 
 	return append(checks, named...)
 }
 
-// Excused returns the members that ExcuseMembers has named in checks.
+// Excused returns the set of members that the upgrade will skip, according to the checks that ExcuseMembers added.
 func Excused(checks []api.Check) map[string]bool {
 	ids := map[string]bool{}
 	for _, k := range checks {
@@ -105,8 +106,8 @@ func Excused(checks []api.Check) map[string]bool {
 	return ids
 }
 
-// tooManySkipped says that an automatic upgrade with r may not skip those members; nil if it may. Nobody has looked at
-// them, and many at once are no longer single bad machines.
+// tooManySkipped returns a wait reason if skipped has more members than an automatic upgrade with r may skip, and
+// otherwise nil. No operator has examined them, and many at once suggest more than isolated bad machines.
 func (v View) tooManySkipped(r tracking.Rollout, skipped []string) *tracking.Waiting {
 	most := 1 + len(v.Members)*5/100
 	if r.MaxDown != "" {
@@ -132,8 +133,9 @@ func (v View) checkSkipLimit(r tracking.Rollout) error {
 	return nil
 }
 
-// holdForSkipped is the wait of an automatic upgrade that has come to skip too many members; nil if it has not. Members
-// that have joined since do not count, and after NoWayBack every member needs the release.
+// holdForSkipped returns a wait reason if a running automatic upgrade would skip too many members, and otherwise nil.
+// Members that joined during the run do not count. There is no limit after NoWayBack, because every member then needs
+// the release.
 func (v View) holdForSkipped(skipped []string) *tracking.Waiting {
 	if v.Run.By != ByPolicy || v.tooOld(v.Run.From) {
 		return nil

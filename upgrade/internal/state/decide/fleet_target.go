@@ -14,8 +14,8 @@ import (
 // maxPast is how many replaced versions a fleet remembers.
 const maxPast = 20
 
-// precedes reports whether the version a is older than b: by their names or, if those have no order,
-// by the upgrades of the fleet.
+// precedes reports whether version a is older than b. If the version strings are not comparable, it uses the order in
+// which the fleet installed them.
 func (v View) precedes(a, b string) bool {
 	if a == "" || b == "" || a == b {
 		return false
@@ -27,10 +27,10 @@ func (v View) precedes(a, b string) bool {
 	return i >= 0 && (j < 0 || i < j)
 }
 
-// tooOld reports whether a program of that version cannot use the shared data.
+// tooOld reports whether version is too old to use the fleet's shared data.
 func (v View) tooOld(version string) bool { return v.precedes(version, v.Run.Fleet.Oldest) }
 
-// Outdated says why the local member must not serve the shared data; "" if it may.
+// Outdated returns why the local member's version must not serve clients of the fleet, or "" if it may.
 func (v View) Outdated() string {
 	switch f, own := v.Run.Fleet, v.Local.Version; {
 	case v.tooOld(own):
@@ -41,7 +41,7 @@ func (v View) Outdated() string {
 	return ""
 }
 
-// Unreadable refuses a rollback to a version that cannot use the shared data; it is nil for any other.
+// Unreadable returns a refusal if the rollback target to cannot read the fleet's shared data, and otherwise nil.
 func (v View) Unreadable(to string) error {
 	if !v.tooOld(to) {
 		return nil
@@ -54,27 +54,28 @@ func (v View) Unreadable(to string) error {
 // Unshared reports whether the fleet does not know yet that version cannot read the data.
 func (v View) Unshared(version string) bool { return !v.tooOld(version) }
 
-// noteGrant is what a fleet remembers of a grant to a member that runs the version from.
+// noteGrant updates the fleet's version history f when a turn is granted to a member that runs version from.
 func (v View) noteGrant(f *tracking.FleetState, from string) {
 	switch {
 	case v.Run.Kind != tracking.KindRollback:
 		f.Unfinished = withPast(f.Unfinished, v.Brought())
 		if f.Past = withPast(f.Past, from); f.Undone == v.Brought() && f.Undone != f.Target.Version {
-			f.Undone = "" // it is wanted again, even if this run does not finish
+			f.Undone = "" // the release is being reinstalled, even if this run does not finish
 		}
-	case v.Run.From == f.Target.Version: // nobody catches up to it any more, even if the rollback does not finish
+	case v.Run.From == f.Target.Version: // stop catch-ups to this version, even if the rollback does not finish
 		f.Undone = v.Run.From
 	}
 }
 
-// noteHealthy notes that the release of the run was healthy on a member. If it was too old for the shared data,
-// an operator has installed it all the same, and knows better.
+// noteHealthy lowers the minimum version for the shared data in f to the run's release, once that has proved healthy on
+// a member. An operator who installs a release below the minimum is assumed to know better.
 func (v View) noteHealthy(f *tracking.FleetState) {
 	if v.Run.Kind != tracking.KindRollback && v.tooOld(v.Brought()) {
 		f.Oldest = v.Brought()
 	}
 }
 
+// withPast appends version to a copy of past unless it is empty or present, and keeps the last maxPast entries.
 func withPast(past []string, version string) []string {
 	if version == "" || slices.Contains(past, version) {
 		return past
@@ -82,7 +83,7 @@ func withPast(past []string, version string) []string {
 	return append(slices.Clone(past[max(0, len(past)-maxPast+1):]), version)
 }
 
-// setTarget makes the release of r, which has finished, the one that the fleet should run.
+// setTarget makes the release of the finished run r the fleet's target version, and updates the rollback target.
 func (v View) setTarget(r *tracking.Run) {
 	f, was := &r.Fleet, r.Fleet.Target
 	f.SetBy, f.Skip, f.Undone, f.Unfinished, r.Rejected = r.ID, r.Overrides, "", nil, v.Rejected()
@@ -101,7 +102,7 @@ func (v View) setTarget(r *tracking.Run) {
 		} else if f.Before.Version == to {
 			f.Before = tracking.Archive{}
 		}
-	case to == was.Version: // it has undone an upgrade that stopped half-way
+	case to == was.Version: // the rollback undid an upgrade that had stopped halfway
 	case to == f.Before.Version:
 		f.Target, f.Before = f.Before, tracking.Archive{}
 	default:
@@ -114,8 +115,9 @@ func (v View) setTarget(r *tracking.Run) {
 	f.Past = slices.DeleteFunc(slices.Clone(f.Past), func(past string) bool { return past == f.Target.Version })
 }
 
-// Stores reports whether an upload of version with that counter is only stored: the fleet may need the archive, and
-// it is below the floor of a member, so that no upgrade could install it. ownFloor is that of the local member.
+// Stores reports whether an uploaded archive should only be stored, rather than staged. That is so if the fleet may
+// need it for a catch-up or rollback, and its counter is below some member's minimum, so that no upgrade could install
+// it. ownFloor is the local member's minimum counter.
 func (v View) Stores(version string, counter, ownFloor uint64) bool {
 	if !v.Fleet || UnderWay(v.Run) || v.Run.GoesBack() || v.WithStored(tracking.Archive{Version: version}) == nil {
 		return false
@@ -123,7 +125,8 @@ func (v View) Stores(version string, counter, ownFloor uint64) bool {
 	return counter < ownFloor || v.anyPeer(func(peer api.PeerReport) bool { return counter < peer.Floor })
 }
 
-// WithStored returns the run with a as the archive of the target, or of the version before it; nil if it is neither.
+// WithStored returns the run with a recorded as the archive of the fleet's target, or of the version before it. It
+// returns nil if a is neither, or its version is no longer usable.
 func (v View) WithStored(a tracking.Archive) *tracking.Run {
 	r := v.Draft()
 	f := &r.Fleet
@@ -138,7 +141,7 @@ func (v View) WithStored(a tracking.Archive) *tracking.Run {
 	case version.Same(a.Version, f.Before.Version):
 		a.Version = f.Before.Version
 		f.Before = a
-	case f.Before.Version == "" && i >= 0: // a released binary does not note the fleet's first version
+	case f.Before.Version == "" && i >= 0: // older library versions do not record the fleet's first version
 		a.Version = known[i]
 		f.Before = a
 	default:
@@ -156,13 +159,14 @@ func Needed(r tracking.Run) []string {
 		func(d string) bool { return d == "" })
 }
 
-// Halt notes in r that the record has lost commits, as the local member has found.
+// Halt records in r that the local member has detected lost database commits, which stops all restarts until an
+// operator resumes.
 func (v View) Halt(r *tracking.Run) {
 	r.Fleet.Halted, r.Fleet.HaltedAt = "the record has lost commits, as "+cmp.Or(v.Self, "a member")+" has detected", v.Now
 	r.Add(v.Now, v.Self, "fleet.halted", "the record has lost commits; no member restarts until an operator resumes")
 }
 
-// halted is what a fleet waits for after lost commits; nil if it is not halted.
+// halted returns the wait reason of a fleet whose database has lost commits, or nil if the fleet is not halted.
 func (v View) halted() *tracking.Waiting {
 	if v.Run.Fleet.Halted == "" {
 		return nil
@@ -173,7 +177,7 @@ func (v View) halted() *tracking.Waiting {
 	}
 }
 
-// StatusFleet is the part of the status that is about a fleet; nil in any other cluster.
+// StatusFleet returns the fleet section of the status, or nil outside a fleet.
 func (v View) StatusFleet() *api.StatusFleet {
 	if !v.Fleet {
 		return nil

@@ -14,13 +14,13 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
-// StatusWaves is the part of the status that is about the waves of the run; nil if it has no rollout, or has not begun.
+// StatusWaves returns the waves section of the status, or nil if the run has no rollout settings or has not begun.
 func (v View) StatusWaves() *api.Waves {
 	if v.rollout() == (tracking.Rollout{}) || v.Run.Started.IsZero() || v.Run.Status == tracking.None {
 		return nil
 	}
 	serial, w := "", v.wave()
-	if v.InWaves() && v.Run.Status == tracking.Working && w.Number > 0 { // before that, not all have checked themselves
+	if v.InWaves() && v.Run.Status == tracking.Working && w.Number > 0 { // earlier, checks may be missing
 		serial = v.serialReason()
 	}
 	f := v.forecast(v.Run.Rules, w, v.due(), serial)
@@ -41,8 +41,8 @@ func (v View) due() []string {
 	})
 }
 
-// PlanWaves says how a run with rules would go through the members due; nil if they have no rollout. serial says why they
-// would go one at a time, if so.
+// PlanWaves predicts the waves in which a new run with rules would upgrade the members in due. It returns nil if rules
+// has no rollout settings. serial is the reason why members would go one at a time, if any.
 func (v View) PlanWaves(rules tracking.Rules, due []string, serial string) *api.Waves {
 	if rules.Rollout == (tracking.Rollout{}) {
 		return nil
@@ -51,7 +51,8 @@ func (v View) PlanWaves(rules tracking.Rules, due []string, serial string) *api.
 	return v.forecast(rules, tracking.Wave{}, due, serial)
 }
 
-// forecast says how a run that has come to w goes on with the members due, which include those in flight.
+// forecast predicts the wave sizes, concurrency and remaining time of a run that has reached wave w. due lists the
+// remaining members, including those with an active turn.
 func (v View) forecast(rules tracking.Rules, w tracking.Wave, due []string, serial string) *api.Waves {
 	r, all := rules.Rollout, len(v.Participants())
 	f := &api.Waves{Rollout: r, Sizes: []int{}, Current: w.Number}
@@ -72,7 +73,7 @@ func (v View) forecast(rules tracking.Rules, w tracking.Wave, due []string, seri
 	if serial != "" && r.Waves != "" {
 		width, f.Notes = 1, append(f.Notes, "one member at a time: "+serial)
 	}
-	had := v.countUpgraded(v.Members) + len(w.Failed) - w.Ended // their turns in the waves before
+	had := v.countUpgraded(v.Members) + len(w.Failed) - w.Ended // members whose turns were in earlier waves
 	for number := 1; number < w.Number; number++ {
 		size := max(1, min(rollout.Size(r, number, all), had))
 		f.Sizes, had = append(f.Sizes, size), had-size
@@ -105,7 +106,8 @@ func (v View) forecast(rules tracking.Rules, w tracking.Wave, due []string, seri
 	return f
 }
 
-// maxConcurrent is how many turns the limits allow at a time, with the members that answer now; why names the narrowest limit.
+// maxConcurrent returns how many concurrent turns the limits allow, given the members that are healthy now. why names
+// the tightest limit.
 func (v View) maxConcurrent(rules tracking.Rules) (maxConcurrent int, why string) {
 	down := len(memberIDsWhere(v.Members, func(id string) bool { return !v.Healthy(id) && v.Run.Turn(id) == nil }))
 	spare, least := math.MaxInt, v.MinAvailable
@@ -130,9 +132,10 @@ func (v View) maxConcurrent(rules tracking.Rules) (maxConcurrent int, why string
 	return max(1, maxConcurrent), why
 }
 
-// turnTime is the mean length of the turns of this run, or else of the members' last turns; at least MinHealthy.
+// turnTime estimates the duration of a turn: the mean of this run's turns, or else of the members' last turns, and at
+// least MinHealthy.
 func (v View) turnTime(rules tracking.Rules) time.Duration {
-	var sum, turns [2]time.Duration // of this run, of others
+	var sum, turns [2]time.Duration // index 0 is for this run, 1 for earlier runs
 	for _, m := range v.Members {
 		if w := v.Reports[string(m.ID)].Last; w != nil && w.Run == v.Run.ID {
 			sum[0], turns[0] = sum[0]+w.Took, turns[0]+1

@@ -10,12 +10,16 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// admissionGate says what keeps member from being granted its turn; nil if nothing.
+// A turn passes three gates, which the record and the gate parameters in this package identify by letter: "A" is the
+// admission gate, "B" the pre-restart gate, and "C" the health gate.
+
+// admissionGate returns why member cannot be granted a turn now, or nil if it can. The availability limits must hold
+// without member and, outside fleets, all participants must be healthy.
 func (v View) admissionGate(member string) *tracking.Waiting {
 	if v.Fleet {
 		return v.checkLimits("A", member)
 	}
-	// A member that has stalled is up, whatever the membership says. It counts as down only for the quorum.
+	// A member that has stalled is up, whatever the membership reports. It counts as down only for the quorum.
 	mayPass := v.Run.Kind == tracking.KindRollback || v.stalled(member)
 	unhealthy := slices.DeleteFunc(v.unhealthyExcept(member), func(id string) bool {
 		return v.Run.Turn(id) != nil || mayPass && v.stalled(id)
@@ -34,7 +38,7 @@ func (v View) admissionGate(member string) *tracking.Waiting {
 	return v.checkLimits("A", member)
 }
 
-// gatedVerb is what happens to a member that passes the gates.
+// gatedVerb returns the verb for messages about a gate: "restarted" in a rolling restart, and otherwise "upgraded".
 func (v View) gatedVerb() string {
 	if v.Run.Restart.InProgress() {
 		return "restarted"
@@ -42,7 +46,7 @@ func (v View) gatedVerb() string {
 	return "upgraded"
 }
 
-// unhealthyExcept returns the members beside member that do not answer.
+// unhealthyExcept returns the IDs of the unhealthy participants other than member.
 func (v View) unhealthyExcept(member string) []string {
 	var ids []string
 	for _, m := range v.Participants() {
@@ -53,9 +57,9 @@ func (v View) unhealthyExcept(member string) []string {
 	return ids
 }
 
-// quorumWithout says whether the cluster can spare member now. A cluster of one
-// cannot, and is restarted all the same: that outage was announced. So is one
-// that the operator allowed, but then nobody else may be down.
+// quorumWithout returns a wait reason if restarting member would cost the cluster its quorum or minimum availability,
+// and otherwise nil. A standalone server always passes, because its outage was announced. An outage that the operator
+// has allowed passes too, but outside fleets only while no other member is down.
 func (v View) quorumWithout(gate, member string) *tracking.Waiting {
 	if v.Fleet {
 		return v.tooFewWithout(gate, member, len(v.Members), v.MinAvailable)
@@ -78,16 +82,17 @@ func (v View) quorumWithout(gate, member string) *tracking.Waiting {
 	return w
 }
 
-// preRestartGate answers the question of a member that is about to restart, from what is
-// so at this moment.
+// preRestartGate answers the restart request in t from the current state of the cluster. It permits the restart, or
+// records why the member must wait.
 func (v View) preRestartGate(t tracking.Turn) Step {
 	if v.Run.Wish == tracking.Cancel {
-		return Step{} // the member gives its turn back by itself
+		return Step{} // the member releases its turn itself
 	}
 	text := "restarting into " + v.TargetVersion(t.Member)
 	if v.isLeader(t.Member) && !v.Alone() {
 		if w := v.waitOf(t.Member); w != nil && w.Reason == reasons.HandOverRefused {
-			return Step{Wait: v.nextTurnDeadline()} // that says more: two words for one wait would take turns for ever
+			// Keep the more specific reason; two would overwrite each other forever.
+			return Step{Wait: v.nextTurnDeadline()}
 		}
 		if !v.mayRestartAsLeader(t) {
 			return v.recordWait(&tracking.Waiting{
@@ -106,10 +111,11 @@ func (v View) preRestartGate(t tracking.Turn) Step {
 	})
 }
 
-// mayRestartAsLeader reports whether the member of t, which leads, may restart all the
-// same: where leadership cannot be handed over, because the backend does not let
-// go or nobody else has a vote, it goes last. It is the only one who can know.
-// In a fleet it waits neither for a silent member to take over, nor for those that were passed over.
+// mayRestartAsLeader reports whether the member of t may restart without transferring leadership, because the backend
+// does not support that or there is no other voter. All other members must be done. Only the leader itself knows, so
+// the result is false on other members.
+//
+// A fleet's leader waits neither for an unreachable successor nor for skipped members.
 func (v View) mayRestartAsLeader(t tracking.Turn) bool {
 	if v.Fleet {
 		return t.Member == v.Self && (v.Local.Fixed || len(v.successors(t.Member)) == 0)
@@ -121,8 +127,8 @@ func (v View) mayRestartAsLeader(t tracking.Turn) bool {
 // reportOverdue is how long after MinHealthy a member may take to report that it is still healthy.
 const reportOverdue = 10 * time.Second
 
-// healthGate accepts a member that came back, from the evidence of its new process,
-// once that has been good for MinHealthy without a break.
+// healthGate accepts the restarted member of t once its new process has been continuously healthy for MinHealthy. Until
+// then, it records what the turn waits for. It fails the turn if the member runs the wrong binary.
 func (v View) healthGate(t tracking.Turn) Step {
 	e := v.Reports[t.Member].Rejoin
 	switch {
@@ -171,15 +177,17 @@ func (v View) healthGate(t tracking.Turn) Step {
 	return s
 }
 
+// Healthy reports whether the membership lists id as healthy. The local member always counts as healthy if it is
+// listed.
 func (v View) Healthy(id string) bool {
 	m, found := v.MemberOf(id)
 	return found && v.isHealthy(m)
 }
 
-// isHealthy is Healthy without the search, for loops over all members.
+// isHealthy reports whether m is healthy or is the local member. Unlike Healthy, it needs no lookup.
 func (v View) isHealthy(m cluster.Member) bool { return m.Healthy || string(m.ID) == v.Self }
 
-// hasRejoinReport reports whether the member of t has shown how its new process is.
+// hasRejoinReport reports whether the new process of the member of t has reported its health for this attempt.
 func (v View) hasRejoinReport(t tracking.Turn) bool {
 	e := v.Reports[t.Member].Rejoin
 	return e != nil && e.Run == v.Run.ID && e.Attempt == t.Attempt && e.Boot == t.NewBoot

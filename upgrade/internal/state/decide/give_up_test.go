@@ -10,7 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// The command that gives a member up can be pasted, whatever the member is called.
+// The suggested command for excluding a member can be pasted into a shell, whatever the member's ID is.
 func TestGiveUpCommand(t *testing.T) {
 	for _, id := range []string{"m1", "127.0.0.1:4112", "[::1]:4112", "rack 3's"} {
 		_, command, _ := strings.Cut(orRetryWithout(id), " is permanently removed, ")
@@ -21,8 +21,7 @@ func TestGiveUpCommand(t *testing.T) {
 	}
 }
 
-// Where a run does not begin because members are down, it says how to go on without them,
-// if there is a way.
+// If a run is refused because members are down, the refusal explains how to exclude them, where that is possible.
 func TestBeginsWithoutTheDead(t *testing.T) {
 	for _, c := range []struct {
 		launch Launch

@@ -11,21 +11,18 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
-// A rollback can be asked for while an upgrade works. The wish stands in the run
-// (tracking.Back), which is cancelled for it, with all that was decided then; so
-// nobody has to stay, and what happens next follows from the record alone:
+// An operator can request a rollback during an upgrade. The request cancels the run, and is queued in Run.Back with all
+// its options, so the rest follows from the record alone:
 //
-//   - whoever coordinates begins the rollback where any other run that was cancelled
-//     is removed. From there on it is a run as any other, with its limits: a member
-//     that is away, or cannot go back, ends it by name.
-//   - a program of an earlier version that coordinates does not know the wish. It
-//     removes the cancelled run as ever, and carries the wish along, as it does all
-//     that it does not know. Then the next member that knows it begins the rollback,
-//     whether it leads or not. If there is none any more, all that were upgraded have
-//     gone back already.
+//   - The coordinator starts the rollback at the point where it would otherwise remove the cancelled run. From then on
+//     it is an ordinary run, which fails if a member is unreachable or cannot roll back.
+//   - A coordinator with an older library version removes the cancelled run as usual, but preserves Run.Back as an
+//     unknown field. The next member that understands the field then starts the rollback, whether or not it is the
+//     leader. If no such member is left, all upgraded members have already rolled back.
+//   - The request applies only to its own run, so it lapses if an older library version stages another release first.
 
-// WantBack returns the run of v, which works or is being cancelled, with the wish
-// that all members go back, as b has it; or why that cannot be.
+// WantBack returns the current run, cancelled and with the rollback b queued to follow it. It returns a refusal if
+// there is no usable rollback target.
 func (v View) WantBack(b tracking.Back) (tracking.Run, error) {
 	r := v.Draft()
 	r.Waiting = v.Run.Waiting
@@ -46,24 +43,23 @@ func (v View) WantBack(b tracking.Back) (tracking.Run, error) {
 	return r, nil
 }
 
-// versionBeforeRun is the version that the run on record takes the members away from, the last
-// that ran on all of them before it; "" if none is known.
+// versionBeforeRun returns the last version that ran on all members before the current run, or "" if none is known.
 func (v View) versionBeforeRun() string {
 	to := v.Run.Archive.Version
 	if before := v.ranBefore(to); before != "" {
 		return before
 	}
 	if all := v.sharedVersion(v.reportingIDs()); all != "" && all != to && !v.isRejected(all) {
-		return all // the history lacks a version that a cancelled run has brought to all
+		return all // the history omits a version that a cancelled run installed on all members
 	}
 	if n := len(v.Run.Ran); n > 0 && v.Run.Ran[n-1] == to {
-		return to // another build of it
+		return to // the run installs another build of the same version
 	}
 	return v.commonVersionBefore(to)
 }
 
-// startQueuedRollback begins the rollback that the run on record was cancelled for. Where no member
-// had been upgraded it has finished with that.
+// startQueuedRollback returns the step that replaces the ended run with the rollback queued in Run.Back. If no member
+// was upgraded, the rollback finishes immediately.
 func (v View) startQueuedRollback() Step {
 	old, b := v.Run, v.Run.Back
 	r := tracking.Run{
@@ -86,11 +82,11 @@ func (v View) startQueuedRollback() Step {
 	return writeRun(r)
 }
 
-// PhaseUntouched is the phase of a rollback that found nothing to take back.
+// PhaseUntouched is the phase of a rollback that had nothing to undo.
 const PhaseUntouched = "untouched"
 
-// cancelledBeforeAnyChange reports whether the run on record was cancelled before any member had its
-// program. Only whoever leads knows the reports that say so.
+// cancelledBeforeAnyChange reports whether the run was cancelled before any member installed its binary. It is false on
+// followers, which do not read the other reports.
 func (v View) cancelledBeforeAnyChange() bool {
 	r := v.Run
 	if r.Reason != reasons.Cancelled || r.Back.To == r.Archive.Version || !v.Leads() {
@@ -98,7 +94,7 @@ func (v View) cancelledBeforeAnyChange() bool {
 	}
 	for _, m := range v.Participants() {
 		id := string(m.ID)
-		// What became of a member in the runs before this one it may not have said yet.
+		// In a retry, an unreachable member may not have reported the effect of the earlier runs.
 		if v.Reports[id].Version != r.Back.To || r.RetryOf != "" && !v.Healthy(id) {
 			return false
 		}
@@ -106,7 +102,7 @@ func (v View) cancelledBeforeAnyChange() bool {
 	return true
 }
 
-// Begun is the first line of the run r, which has just begun to work.
+// Begun returns the transcript line that announces the start of r, with its options.
 func Begun(r tracking.Run) string {
 	verb := "started"
 	switch {
@@ -134,7 +130,7 @@ func Begun(r tracking.Run) string {
 	if n := r.Rules.PauseAfter; n > 0 {
 		text += ", until " + humanize.Count(n, "member is", "members are") + " upgraded"
 	}
-	if why := r.Note().Reason; why != "" { // an earlier version shows the transcript, and no note
+	if why := r.Note().Reason; why != "" { // older library versions show the transcript, but not the note
 		text += "; reason: " + why
 	}
 	return text

@@ -6,7 +6,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// The wish to go back stands in the run that is cancelled for it, and counts for no other.
+// A queued rollback is stored in the run that it cancels, and applies to no other run.
 func TestGoBack(t *testing.T) {
 	wants := func(edit func(*View)) View {
 		t.Helper()
@@ -23,7 +23,7 @@ func TestGoBack(t *testing.T) {
 	cancelled := func(v *View) {
 		v.Run.Status, v.Run.Reason = tracking.Failed, "Cancelled"
 	}
-	removed := func(v *View) { // by a program that does not know the wish
+	removed := func(v *View) { // by a binary that does not know Run.Back
 		back := v.Run.Back
 		cancelled(v)
 		v.Run = v.Tombstone("").Run
@@ -33,19 +33,19 @@ func TestGoBack(t *testing.T) {
 		before, after func(*View)
 		status        tracking.Status // of S; "" if it does not begin
 	}{
-		"being cancelled":             {upgraded, func(v *View) { v.turnOf2(tracking.Rejoining, nil) }, ""},
-		"cancelled":                   {upgraded, cancelled, tracking.Working},
-		"failed":                      {func(*View) {}, func(v *View) { cancelled(v); v.Run.Reason = "MemberTimeout" }, tracking.Working},
-		"nobody upgraded":             {func(*View) {}, cancelled, tracking.Finished},
-		"nobody, and one is away":     {func(v *View) { v.Members[2].Healthy = false }, cancelled, tracking.Finished},
-		"likewise, in a retry":        {func(v *View) { v.Members[2].Healthy, v.Run.RetryOf = false, "Q" }, cancelled, tracking.Working},
-		"cancelled, another leads":    {upgraded, func(v *View) { cancelled(v); v.lead("m3") }, ""},
-		"removed":                     {upgraded, removed, tracking.Working},
-		"removed, another leads":      {upgraded, func(v *View) { removed(v); v.lead("m3") }, tracking.Working},
-		"removed, nobody upgraded":    {func(*View) {}, func(v *View) { removed(v); v.lead("m3") }, tracking.Working},
-		"carried along":               {upgraded, func(v *View) { removed(v); v.Run.ID = "T" }, ""},
-		"removed, and not a member":   {upgraded, func(v *View) { removed(v); v.Members = v.Members[1:] }, ""},
-		"cancelled, carried into it ": {upgraded, func(v *View) { cancelled(v); v.Run.Wish, v.Run.ID = "", "T" }, ""},
+		"being cancelled":                {upgraded, func(v *View) { v.turnOf2(tracking.Rejoining, nil) }, ""},
+		"cancelled":                      {upgraded, cancelled, tracking.Working},
+		"failed":                         {func(*View) {}, func(v *View) { cancelled(v); v.Run.Reason = "MemberTimeout" }, tracking.Working},
+		"nobody upgraded":                {func(*View) {}, cancelled, tracking.Finished},
+		"none upgraded, one unreachable": {func(v *View) { v.Members[2].Healthy = false }, cancelled, tracking.Finished},
+		"one unreachable in a retry":     {func(v *View) { v.Members[2].Healthy, v.Run.RetryOf = false, "Q" }, cancelled, tracking.Working},
+		"cancelled, another leads":       {upgraded, func(v *View) { cancelled(v); v.lead("m3") }, ""},
+		"removed":                        {upgraded, removed, tracking.Working},
+		"removed, another leads":         {upgraded, func(v *View) { removed(v); v.lead("m3") }, tracking.Working},
+		"removed, nobody upgraded":       {func(*View) {}, func(v *View) { removed(v); v.lead("m3") }, tracking.Working},
+		"carried along":                  {upgraded, func(v *View) { removed(v); v.Run.ID = "T" }, ""},
+		"removed, and not a member":      {upgraded, func(v *View) { removed(v); v.Members = v.Members[1:] }, ""},
+		"cancelled, carried into it ":    {upgraded, func(v *View) { cancelled(v); v.Run.Wish, v.Run.ID = "", "T" }, ""},
 	} {
 		v := wants(c.before)
 		c.after(&v)
@@ -59,14 +59,14 @@ func TestGoBack(t *testing.T) {
 	}
 }
 
-// All go to the last version that ran on all of them before the run.
+// A queued rollback targets the last version that ran on all members before the run.
 func TestWantBackTo(t *testing.T) {
 	for name, c := range map[string]struct {
 		edit func(*View)
 		want string
 	}{
 		"nobody upgraded": {func(*View) {}, "1"},
-		"nobody upgraded, and one has not said what it runs": {func(v *View) {
+		"none upgraded, one version unknown": {func(v *View) {
 			v.Run.Ran = []string{"0", "1"}
 			v.report("m3", func(r *tracking.Report) { r.Version = "" })
 		}, "1"},

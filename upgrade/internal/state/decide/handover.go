@@ -8,22 +8,34 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// MustHandOver reports whether the local member has to let go of leadership
-// before it restarts. One that is alone, or goes last where nobody can let go,
-// restarts while it leads.
+// The leader's turn has these steps:
+//
+//  1. The leader prepares the new binary.
+//  2. It writes its successor into its turn: a healthy voter, preferably an upgraded one.
+//  3. It asks the backend to transfer leadership, and does not trust the answer. It waits until it sees that it no
+//     longer leads, and that another member has taken over in the record.
+//  4. It waits until its successor has passed the leader's trial (Turn.LeaderTrial), if there is one.
+//  5. It requests its restart. Right before Stop, it checks once more that it does not lead.
+//
+// A failed transfer is retried with the next member, after growing pauses. A member that becomes the leader during its
+// turn takes the same steps. If the backend cannot transfer leadership (errors.ErrUnsupported), or there is no other
+// voter, the leader restarts as the leader, after all others, and the transcript notes that.
+
+// MustHandOver reports whether the local member must transfer leadership before it restarts. A standalone server need
+// not, nor does a leader that goes last and cannot transfer leadership.
 func (v View) MustHandOver(t tracking.Turn) bool {
 	return v.Leads() && !v.Alone() && !v.mayRestartAsLeader(t)
 }
 
-// transferLeadership decides to whom. The new program is prepared then, and nobody has
-// been asked to leave.
+// transferLeadership returns the leader's next step in transferring leadership: it records a successor in its turn t,
+// requests the transfer, or waits. At this point the new binary is prepared, and clients are not drained.
 func (v View) transferLeadership(t tracking.Turn) Step {
 	if v.Local.Fixed {
-		// It came to lead in the middle of its turn.
+		// This member became the leader during its turn, and the backend cannot transfer leadership.
 		return v.dropTurn(v.Self, "member.discarded", "released its turn: it is the leader, and goes last")
 	}
 	if v.hasFatalFailure() || v.lateFailure() != nil {
-		return Step{} // the coordinator's part ends the run
+		return Step{} // Coordinate ends the run
 	}
 	to := v.successors(t.Member)
 	switch {
@@ -49,7 +61,7 @@ func (v View) transferLeadership(t tracking.Turn) Step {
 	next := to[v.Local.Handovers%len(to)]
 	if v.AwaitsLeader(t) {
 		if v.rollbackBlocker() != "" {
-			return Step{} // the coordinator's part skips the trial
+			return Step{} // Coordinate skips the trial
 		}
 		// The quorum must outlast a successor that crashes, and an earlier crash must be known.
 		if w := cmp.Or(v.laggingVoterWait("B", v.Self), v.quorumWithout("B", next)); w != nil {
@@ -68,9 +80,8 @@ func (v View) transferLeadership(t tracking.Turn) Step {
 	return s
 }
 
-// successors are the members that leadership may go to, best first: those that
-// are done, so that it does not move again, and then the others. Members that the run goes
-// on without are asked only if there is nobody else.
+// successors returns the members that can take over leadership from the member from. Upgraded members come first, so
+// that leadership need not move again. Members excluded from the run are returned only if there are no others.
 func (v View) successors(from string) []string {
 	var done, others []string
 	for _, m := range v.Participants() {

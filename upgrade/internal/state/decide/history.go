@@ -9,12 +9,11 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// Which version a rollback goes to is one answer for the whole cluster: the last one
-// that ran on all members before what runs now. The record has those versions
-// (Run.Ran); each member keeps their programs. Where a program of an earlier version
-// has led meanwhile the record may lack them: then what the members keep tells.
+// The whole cluster has one rollback target: the last version that ran on all members before the current one. Run.Ran
+// lists the last two such versions, and each member keeps their binaries. The list may be incomplete if an older
+// library version has led. The target is then the version that most members run or keep.
 
-// Before returns the latest of ran that is not version; "" if there is none.
+// Before returns the last entry of the version history ran that differs from version, or "" if there is none.
 func Before(ran []string, version string) string {
 	for _, v := range slices.Backward(ran) {
 		if v != version {
@@ -24,20 +23,21 @@ func Before(ran []string, version string) string {
 	return ""
 }
 
-// BackTo is the version that a rollback goes to now; "" if there is none. Members that
-// do not answer, or have not said yet what they run, have no say.
+// BackTo returns the rollback target that follows from the version history, or "" if there is none. It ignores members
+// that are unreachable or have not reported a version.
 func (v View) BackTo() string {
 	if to := v.recordedTarget(); to != "" {
 		return to
 	}
 	all := v.sharedVersion(v.reportingIDs())
 	if v.Run.Kind != tracking.KindRollback && v.Run.Status == tracking.Failed && all != v.Run.Archive.Version && v.AnyRuns(v.Brought()) {
-		return v.versionBeforeRun() // whoever has got the release may be silent now
+		return v.versionBeforeRun() // the upgraded members may be unreachable now
 	}
 	if all != "" {
 		return v.commonVersionBefore(all)
 	}
-	if target := v.Run.Fleet.Target.Version; target != "" && finished(v.Run) { // whatever else some members run
+	// Even if some members run other versions.
+	if target := v.Run.Fleet.Target.Version; target != "" && finished(v.Run) {
 		return v.commonVersionBefore(target)
 	}
 	if now := v.settledVersion(); now != "" {
@@ -46,8 +46,8 @@ func (v View) BackTo() string {
 	return v.commonVersionBefore("")
 }
 
-// UpgradeFrom is the version that an upgrade to another one begins with, and that a rollback
-// goes to after it; that of this member where none is known to have run on all.
+// UpgradeFrom returns the starting version of an upgrade to version to, which a later rollback restores. If no version
+// is known to have run on all members, it returns the local version.
 func (v View) UpgradeFrom(to string) string {
 	if all := v.sharedVersion(v.reportingIDs()); all != "" {
 		return all
@@ -55,9 +55,9 @@ func (v View) UpgradeFrom(to string) string {
 	return cmp.Or(v.commonVersionBefore(to), v.Local.Version)
 }
 
-// settledVersion is the last version that ran on all members, where nobody has got another one
-// since: the members that run something else were taken back by hand, to something older.
-// A release that stopped half-way leaves that version kept where it was put in place.
+// settledVersion returns the last version that ran on all members, provided that any member on another version was
+// manually downgraded. Otherwise it returns "". A member that a partial upgrade has reached is recognized by still
+// keeping that version.
 func (v View) settledVersion() string {
 	last := v.commonVersionBefore("")
 	for _, id := range v.reportingIDs() {
@@ -73,7 +73,7 @@ func (v View) settledVersion() string {
 	return last
 }
 
-// older reports whether version came before last, by the history or by its name.
+// older reports whether version runs is older than last, according to the history or to the version strings.
 func (v View) older(runs, last string) bool {
 	if runs == Before(v.Run.Ran, last) {
 		return true
@@ -82,13 +82,14 @@ func (v View) older(runs, last string) bool {
 	return ok && order < 0
 }
 
-// historyWith is the history of the run once all members run version.
+// historyWith returns the new value of Run.Ran, the last two versions that ran on all members, once all members run
+// version.
 func (v View) historyWith(version string) []string {
 	if n := len(v.Run.Ran); version == "" || n > 0 && v.Run.Ran[n-1] == version {
 		return v.Run.Ran
 	}
 	if r := v.Run; v.Fleet && r.Kind == tracking.KindRollback && r.From == Before(r.Ran, version) {
-		return []string{r.From, version} // and not the image of some machine
+		return []string{r.From, version} // ignore versions that came with machine images
 	}
 	before := v.commonVersionBefore(version)
 	if release, previous := v.aheadOfTarget(); release == version && previous != "" {
@@ -100,10 +101,11 @@ func (v View) historyWith(version string) []string {
 	return []string{version}
 }
 
-// commonVersionBefore is the last version but now that ran on all members, as far as anybody has it and it is not rejected.
+// commonVersionBefore returns the last version other than now that ran on all members, if some member still has it and
+// it is not rejected. Failing that, it returns the version that most members run or keep, or "".
 func (v View) commonVersionBefore(now string) string {
-	have := map[string]int{} // members, by version
-	var versions []string    // in the order in which they were met
+	have := map[string]int{} // number of members that run or keep each version
+	var versions []string    // in order of first appearance
 	for _, id := range v.healthyIDs() {
 		for _, version := range v.versionsOn(id) {
 			if have[version]++; have[version] == 1 {
@@ -129,7 +131,7 @@ func (v View) commonVersionBefore(now string) string {
 	return best
 }
 
-// participantIDs are the members that the run is about.
+// participantIDs returns the IDs of the members that take part in the run.
 func (v View) participantIDs() []string {
 	var ids []string
 	for _, m := range v.Participants() {
@@ -138,7 +140,7 @@ func (v View) participantIDs() []string {
 	return ids
 }
 
-// healthyIDs are those of them that answer, the local one first.
+// healthyIDs returns the ID of the local member, followed by those of the other healthy participants.
 func (v View) healthyIDs() []string {
 	ids := []string{v.Self}
 	for _, m := range v.Participants() {
@@ -149,16 +151,15 @@ func (v View) healthyIDs() []string {
 	return ids
 }
 
-// reportingIDs are those that answer and have said what they run.
+// reportingIDs returns the IDs of the local member and of the healthy participants that have reported their version.
 func (v View) reportingIDs() []string {
 	return slices.DeleteFunc(v.healthyIDs(), func(id string) bool { return id != v.Self && v.Reports[id].Version == "" })
 }
 
-// Strayed reports whether a member that answers runs another version than the run on record
-// has brought.
+// Strayed reports whether a healthy member runs a version other than the one that the current run installs.
 func (v View) Strayed() bool { return v.sharedVersion(v.reportingIDs()) != v.Run.Archive.Version }
 
-// versionsOn are the versions that a member runs or keeps, by its own word.
+// versionsOn returns the versions that a member reports having: the running one, then those kept for a rollback.
 func (v View) versionsOn(id string) []string {
 	r := v.Reports[id]
 	if id == v.Self {
@@ -173,7 +174,7 @@ func (v View) versionsOn(id string) []string {
 	return all
 }
 
-// sharedVersion is the version that all of ids run; "" if they run several, or one does not say.
+// sharedVersion returns the version that the local member and all of ids run, or "" if they differ or one is unknown.
 func (v View) sharedVersion(ids []string) string {
 	version := v.Local.Version
 	for _, id := range ids {
@@ -184,9 +185,9 @@ func (v View) sharedVersion(ids []string) string {
 	return version
 }
 
-// rollbackMismatch says that a member would not be at the one version that a rollback goes to,
-// once the run has finished; "" if it will. What it has checked may say so: a program
-// of an earlier version goes to whatever ran before it.
+// rollbackMismatch returns a message if the rollback would leave member id, whose report is r, on a version other than
+// the target. Otherwise it returns "". This can happen with older library versions, which roll back to whichever binary
+// they replaced.
 func (v View) rollbackMismatch(id string, r tracking.Report) string {
 	if v.Run.Kind != tracking.KindRollback {
 		return ""
@@ -195,7 +196,7 @@ func (v View) rollbackMismatch(id string, r tracking.Report) string {
 	switch {
 	case v.isFinished(r):
 	case c == nil || c.Run != v.Run.ID:
-		return "" // it has not been looked at
+		return "" // the member has not run its checks yet
 	default:
 		to = cmp.Or(c.Version, to)
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// What a rollback goes to follows from the history of the cluster, and where that is
-// missing, as after a leader of an earlier version, from what the members have.
+// The rollback target follows from the cluster's version history. If that is missing, as after an older leader, it
+// follows from the members' binaries.
 func TestBackTo(t *testing.T) {
 	type has [3][]string // what each member runs, and then what it keeps
 	for _, c := range []struct {
@@ -21,8 +21,8 @@ func TestBackTo(t *testing.T) {
 		{"a release stopped half-way", []string{"1", "2"}, has{{"2", "1"}, {"3", "2", "1"}, {"2", "1"}}, "2"},
 		{"another one after that", []string{"1", "2"}, has{{"2", "1"}, {"4", "3", "2", "1"}, {"3", "2"}}, "2"},
 		{"a rollback stopped half-way", []string{"1", "2"}, has{{"2", "1"}, {"1", "2"}, {"2", "1"}}, "2"},
-		{"one taken back by hand", []string{"1", "2"}, has{{"2", "1"}, {"1"}, {"2", "1"}}, "1"},
-		{"one taken back by hand, further", []string{"1", "2"}, has{{"2", "1"}, {"0.9", "1"}, {"2", "1"}}, "1"},
+		{"one downgraded manually", []string{"1", "2"}, has{{"2", "1"}, {"1"}, {"2", "1"}}, "1"},
+		{"one downgraded further manually", []string{"1", "2"}, has{{"2", "1"}, {"0.9", "1"}, {"2", "1"}}, "1"},
 		{"a release stopped half-way, and 2 is lost", []string{"1", "2"}, has{{"2", "1"}, {"3", "1"}, {"2", "1"}}, "2"},
 		{"one has lost it", []string{"1", "2"}, has{{"2", "1"}, {"2"}, {"2", "1"}}, "1"},
 		{"nothing before", []string{"2"}, has{{"2"}, {"2"}, {"2"}}, ""},
@@ -31,9 +31,9 @@ func TestBackTo(t *testing.T) {
 		{"no history", nil, has{{"2", "1"}, {"2", "1"}, {"2", "1"}}, "1"},
 		{"no history, one ran a release that stopped", nil, has{{"3", "1"}, {"3", "2", "1"}, {"3", "1"}}, "1"},
 		{"no history, half-way", nil, has{{"2", "1"}, {"1"}, {"1", "0"}}, "1"},
-		{"history of what nobody has any more", []string{"0", "1"}, has{{"3", "2"}, {"3", "2"}, {"3", "2"}}, "2"},
+		{"history of deleted binaries", []string{"0", "1"}, has{{"3", "2"}, {"3", "2"}, {"3", "2"}}, "2"},
 	} {
-		for turn := range 3 { // whoever is asked
+		for turn := range 3 { // every member gives the same answer
 			v := three()
 			v.Run.Ran = c.ran
 			for i, id := range v.Plan.Members {
@@ -50,8 +50,8 @@ func TestBackTo(t *testing.T) {
 	}
 }
 
-// After a release that stopped half-way the members that have it may be silent: the others
-// do not go further back for that.
+// After a partial upgrade, the upgraded members may be unreachable. That must not move the target one version further
+// back.
 func TestBackToWhileOneIsSilent(t *testing.T) {
 	v := three()
 	v.Run.Status, v.Run.Archive.Version, v.Run.Ran = tracking.Failed, "2", []string{"2", "1"} // it was rolled back before
@@ -62,7 +62,7 @@ func TestBackToWhileOneIsSilent(t *testing.T) {
 	if to := v.BackTo(); to != "1" {
 		t.Errorf("back to %q", to)
 	}
-	// Where all that answer have it, it is what runs now: the last one left the cluster.
+	// If all reachable members run the release, it is the current version: the last old member has left.
 	v.Run.Ran, v.Local.Version, v.Local.Previous = []string{"1", "2"}, "2", "1"
 	v.report("m3", func(r *tracking.Report) { r.Version, r.Previous = "2", "1" })
 	if to := v.BackTo(); to != "1" {
@@ -70,7 +70,7 @@ func TestBackToWhileOneIsSilent(t *testing.T) {
 	}
 }
 
-// Who has not said yet what it runs does not make of one version two.
+// A member that has not reported its version does not count as running a different one.
 func TestBackToWithoutAWord(t *testing.T) {
 	v := three()
 	v.Run.Ran = []string{"0", "1"}
@@ -81,14 +81,14 @@ func TestBackToWithoutAWord(t *testing.T) {
 	}
 }
 
-// The history has the last two versions, and one that came again once.
+// The history holds the last two versions, without duplicates.
 func TestRanOnAll(t *testing.T) {
 	for _, c := range []struct {
 		ran  []string
 		now  string
 		want []string
 	}{
-		{nil, "2", []string{"1", "2"}}, // as the members keep it
+		{nil, "2", []string{"1", "2"}}, // derived from the members' previous binaries
 		{[]string{"2"}, "2", []string{"2"}},
 		{[]string{"0", "1"}, "2", []string{"1", "2"}},
 		{[]string{"1", "2"}, "2", []string{"1", "2"}},
@@ -107,8 +107,8 @@ func TestRanOnAll(t *testing.T) {
 	}
 }
 
-// A version that one member has yet to get has not run on all, whether that answers or
-// not: a rollback that is asked for then would go to it.
+// A version that one member still lacks has not run on all members, even if that member is unreachable. Otherwise it
+// would become the rollback target.
 func TestRanOnAllButOne(t *testing.T) {
 	v := three()
 	v.Run.Ran = []string{"1"}
@@ -129,8 +129,8 @@ func TestRanOnAllButOne(t *testing.T) {
 	}
 }
 
-// A member of an earlier version goes back to what it displaced, or stays: if that is
-// not the target the rollback ends before anybody is touched.
+// An older library version rolls back to the binary that it replaced, or not at all. If that misses the target, the
+// rollback fails before any member is changed.
 func TestRollbackNamesWhoGoesElsewhere(t *testing.T) {
 	for _, where := range []string{"1.5", ""} {
 		v := three()

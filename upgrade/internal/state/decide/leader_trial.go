@@ -53,6 +53,7 @@ func (v View) isLastVoter(member string) bool {
 	return voters >= 2
 }
 
+// noLeaderTrial returns the message that version is not tested as the leader, for the reason why.
 func noLeaderTrial(version, why string) string {
 	return version + " has no trial as the leader, because " + why
 }
@@ -64,7 +65,8 @@ func (v View) leaderTrialAhead() bool {
 		Judges(v.Run) && !v.Fleet && !v.Unvoted() && v.Supports(leader, FeatureWatch) && !v.Finished(leader)
 }
 
-// carryLeaderTrial keeps a trial valid in r, which is the takeover by a leader that knows such trials.
+// carryLeaderTrial keeps a pending leader's trial valid in r, the draft with which a new coordinator takes over. Older
+// library versions omit this, so the wait lapses under a leader that would never end it.
 func (v View) carryLeaderTrial(r *tracking.Run) {
 	for i, t := range r.Turns {
 		if v.AwaitsLeader(t) {
@@ -73,7 +75,8 @@ func (v View) carryLeaderTrial(r *tracking.Run) {
 	}
 }
 
-// judgeLeader is the coordinator's step for a turn that waits for its trial. ok is false if that does not affect t.
+// judgeLeader returns the coordinator's step for the turn t, which waits until the new leader has passed its trial. The
+// step ends the trial, skips it, or records the wait. ok is false if the turn should be handled as usual.
 func (v View) judgeLeader(t tracking.Turn) (s Step, ok bool) {
 	own, alarm := v.Local.Leading, v.Run.Analyzed()
 	switch barred := v.rollbackBlocker(); {
@@ -97,7 +100,8 @@ func (v View) judgeLeader(t tracking.Turn) (s Step, ok bool) {
 	}), true
 }
 
-// endLeaderTrial lets the member of t go on, with a line about member. The trial has used none of its time.
+// endLeaderTrial lets the turn t continue after the leader's trial, with its timeout reset, and adds a transcript line
+// about member.
 func (v View) endLeaderTrial(t tracking.Turn, member, typ, text string) Step {
 	r := v.Draft()
 	next := r.Turn(t.Member)
@@ -108,6 +112,7 @@ func (v View) endLeaderTrial(t tracking.Turn, member, typ, text string) Step {
 	return writeRun(r)
 }
 
+// skipLeaderTrial lets the turn t continue without a leader's trial, and adds a warning with the reason why.
 func (v View) skipLeaderTrial(t tracking.Turn, why string) Step {
 	return v.endLeaderTrial(t, t.Member, LineWarning, noLeaderTrial(v.Brought(), why))
 }
@@ -148,9 +153,10 @@ func (v View) leaderFailure() *tracking.Failure {
 			v.Brought(), crashes, list(crashed, " and "))}
 }
 
-// leaderHasFailed reports whether the run has a turn that has failed for that reason.
+// leaderHasFailed reports whether the run has recorded that the new binary failed as the leader.
 func (v View) leaderHasFailed() bool { return v.failedLeader() != "" }
 
+// failedLeader returns the member on which the new binary failed as the leader, or "" if the run has recorded none.
 func (v View) failedLeader() string {
 	i := slices.IndexFunc(v.Run.Turns, func(t tracking.Turn) bool { return t.Reason == reasons.LeaderFailed })
 	if i < 0 {
@@ -159,8 +165,8 @@ func (v View) failedLeader() string {
 	return v.Run.Turns[i].Member
 }
 
-// undoFailedLeader adds the evidence and the rollback to r, which is about to fail, if a leader is the cause. It
-// returns the end of a sentence about that; "" if there is nothing to say.
+// undoFailedLeader queues a rollback of all members in r, and stores the evidence, if r is about to fail because the
+// new binary failed as the leader. It returns a clause for the final message, or "" if that is not the cause.
 func (v View) undoFailedLeader(r *tracking.Run) string {
 	leader := v.failedLeader()
 	if leader == "" || r.Wish == tracking.Cancel {
@@ -189,7 +195,7 @@ func LeaderRollback(run string) string {
 	return RunID([8]byte(sum[:]))
 }
 
-// RunID returns a name for a run that people can say: eight digits and letters without those that look alike.
+// RunID converts random bytes to a run ID that is easy to read aloud: eight digits and letters, without look-alikes.
 func RunID(random [8]byte) string {
 	const letters = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
 	for i, b := range random {
@@ -198,11 +204,11 @@ func RunID(random [8]byte) string {
 	return string(random[:])
 }
 
-// A LeaderPlan is what decides, besides the members, whether an upgrade has a leader's trial.
+// A LeaderPlan holds the facts, other than the membership, that determine whether an upgrade has a leader's trial.
 type LeaderPlan struct {
 	To         string // the new version
 	Fixed      bool   // leadership cannot be transferred
-	Skipped    bool   // canary analysis is
+	Skipped    bool   // canary analysis is skipped
 	Earlier    bool   // the new binary lacks FeatureWatch
 	NoRollback bool   // StartLimit turns automatic rollback off
 }

@@ -20,7 +20,7 @@ func lastTurn() View {
 	return v
 }
 
-// A released leader keeps Turn.LeaderTrial without knowing it, and would never end the trial.
+// An older leader preserves Turn.LeaderTrial as an unknown field, and would never end the trial.
 func TestTakeoverInTheLeadersTrial(t *testing.T) {
 	takeOver := func(v *View, id string, released bool) {
 		v.lead(id)
@@ -37,8 +37,8 @@ func TestTakeoverInTheLeadersTrial(t *testing.T) {
 		want               action // of the old leader
 	}{
 		"a leader that knows the trial":           {false, false, ActNothing},
-		"two of those":                            {false, true, ActNothing},
-		"a released leader":                       {true, false, ActAsk},
+		"two leaders that know the trial":         {false, true, ActNothing},
+		"an older leader":                         {true, false, ActAsk},
 		"a later leader does not resume the wait": {true, true, ActAsk},
 	} {
 		v := lastTurn()
@@ -102,12 +102,12 @@ func TestLeaderPlanDescribe(t *testing.T) {
 		"this member leads":     {want: trial},
 		"another member leads":  {edit: func(v *View) { v.lead("m2") }, want: trial},
 		"no own report yet":     {edit: released("m1"), want: trial},
-		"a released leader":     {edit: released("m2"), want: none + "the leader m2 has an earlier version"},
+		"an older leader":       {edit: released("m2"), want: none + "the leader m2 has an earlier version"},
 		"no leader":             {edit: func(v *View) { v.lead("") }, want: "no leader is known"},
 		"skipped":               {plan: LeaderPlan{Skipped: true}, want: none + "canary analysis is skipped"},
 		"fixed leadership":      {plan: LeaderPlan{Fixed: true}, want: none + "leadership cannot be transferred"},
 		"no automatic rollback": {plan: LeaderPlan{NoRollback: true}, want: none + "the server's start limit"},
-		"a released target":     {plan: LeaderPlan{Earlier: true}, want: none + "it has an earlier version"},
+		"an older target":       {plan: LeaderPlan{Earlier: true}, want: none + "it has an earlier version"},
 	} {
 		v := watching()
 		if c.plan.To = "2"; c.edit != nil {
@@ -119,7 +119,7 @@ func TestLeaderPlanDescribe(t *testing.T) {
 	}
 }
 
-// An election can leave a released member for last, which would not wait for a trial.
+// After an election, the last voter may have an older library version, which would not wait for a trial.
 func TestReleasedLastVoterIsReported(t *testing.T) {
 	for _, released := range []bool{false, true} {
 		v := watching("m1", "m2")

@@ -6,8 +6,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// A permission that is not used is given back with the reason, for those who read
-// the transcript.
+// The transcript explains why a permission to restart was not used.
 func TestLapseSaysWhy(t *testing.T) {
 	for why, edit := range map[string]func(*View){
 		"this member became the leader":         func(v *View) { v.lead("m2"); v.Run.Leader, v.Run.Boot = "m2", "b2" },

@@ -11,18 +11,19 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
-// The limits on who may be out of service together. At the admission gate every turn in flight counts as down:
-// a leader of an earlier version permits each restart that it inherits. At the pre-restart gate those count
-// that have their permission, however healthy they still look.
+// This file limits which members may be out of service together. At the admission gate, every active turn counts as
+// down, because a leader with an older library version permits each restart that it inherits. At the pre-restart gate,
+// members with a permission to restart count as down, however healthy they still look.
 
-// An outage is who does not serve, by the members and their reports alone.
+// An outage lists the members that are out of service according to the membership and the reports, regardless of turns.
 type outage struct {
 	down       map[string]bool
-	order      []string // the same, by ID
-	mayRestart []string // those of them that may restart without a turn: on trial, or catching up
+	order      []string // the keys of down, sorted
+	mayRestart []string // those that may restart without a turn, because they are on trial or catching up
 }
 
-// outage looks at every member, and so is done once for all turns of a step.
+// outage returns the members that are out of service. It scans all members, so the result is cached for the current
+// step.
 func (v View) outage() outage {
 	if v.outageCache != nil && v.outageCache.down != nil {
 		return *v.outageCache
@@ -49,9 +50,11 @@ func isRestarting(t tracking.Turn) bool {
 	return t.State == tracking.Restarting || t.State == tracking.Rejoining
 }
 
-// competingTurns returns the turns beside that of member that count at a gate. Of two that are about to restart the
-// earlier one goes first: a member that was refused has let its clients in, and lets its next permission lapse. If
-// the other were permitted in that gap, they would take turns at it for ever.
+// competingTurns returns the other turns that count as down when member is at gate. At the admission gate, all do. At
+// the pre-restart gate, restarting turns do, and so do prepared turns that were granted earlier.
+//
+// That priority prevents a livelock: a refused member undoes its drain and lets its next permission lapse, and if the
+// other member were permitted in that gap, the two would alternate forever.
 func (v View) competingTurns(gate, member string) (turns []tracking.Turn) {
 	earlier := true
 	for _, t := range v.Run.Turns {
@@ -67,7 +70,8 @@ func (v View) competingTurns(gate, member string) (turns []tracking.Turn) {
 	return turns
 }
 
-// othersDown counts the members beside member that are down at a gate, and names the first of them.
+// othersDown returns how many other members count as down when member is at gate, and the IDs of up to maxNamed of
+// them.
 func (v View) othersDown(gate, member string) (n int, named []string) {
 	o := v.outage()
 	if n = len(o.order); o.down[member] {
@@ -87,7 +91,8 @@ func (v View) alreadyOutOfService(member string) bool {
 	return v.Fleet && (v.Reports[member].Presence.Unready || v.tooOld(v.runningVersion(member)))
 }
 
-// checkLimits says which limit keeps member from passing a gate; nil if none does.
+// checkLimits returns the wait reason of the first availability limit that keeps member from passing gate, or nil if
+// none does.
 func (v View) checkLimits(gate, member string) *tracking.Waiting {
 	for _, limit := range []func(gate, member string) *tracking.Waiting{
 		v.quorumWithout, v.quorumWithOtherTurns, v.tooManyDown, v.otherZone, v.laggingVoterWait,
@@ -99,7 +104,8 @@ func (v View) checkLimits(gate, member string) *tracking.Waiting {
 	return nil
 }
 
-// tooFewWithout says that fewer than least of so many servers would serve while member restarts; nil if enough would.
+// tooFewWithout returns a wait reason if fewer than least servers would serve while member restarts, and otherwise nil.
+// servers is their total number.
 func (v View) tooFewWithout(gate, member string, servers, least int) *tracking.Waiting {
 	if v.Plan.Rules.AllowOutage || v.alreadyOutOfService(member) {
 		return nil
@@ -120,8 +126,9 @@ func (v View) tooFewWithout(gate, member string, servers, least int) *tracking.W
 	return w
 }
 
-// quorumWithOtherTurns is what the quorum of a cluster says of a restart beside other turns. quorumWithout cannot: to it
-// they look healthy, and it caps MinAvailable at a majority.
+// quorumWithOtherTurns returns a wait reason if the voter member cannot restart alongside the other active turns, and
+// otherwise nil. quorumWithout does not cover this, because it sees those members as healthy, and caps MinAvailable at
+// a majority.
 func (v View) quorumWithOtherTurns(gate, member string) *tracking.Waiting {
 	m, _ := v.MemberOf(member)
 	if v.Fleet || !m.Voter || len(v.competingTurns(gate, member)) == 0 {
@@ -141,9 +148,9 @@ func (v View) quorumWithOtherTurns(gate, member string) *tracking.Waiting {
 	}
 }
 
-// competingVoter returns a member that restarts first and holds a quorum, if member holds one too; "" otherwise. They were granted
-// their turns without a vote, and have been promoted since. The member looks at this itself, too: a leader of an
-// earlier version would permit both restarts.
+// competingVoter returns another member that restarts before member, if the quorum depends on both, and otherwise "".
+// This happens when non-voters are promoted during their turns. Members also check it themselves, because a leader with
+// an older library version would permit both restarts.
 func (v View) competingVoter(member string) string {
 	if !v.holdsQuorum(member) {
 		return ""
@@ -156,7 +163,7 @@ func (v View) competingVoter(member string) string {
 	return ""
 }
 
-// tooManyDown enforces Rollout.MaxDown.
+// tooManyDown returns a wait reason if restarting member would exceed Rollout.MaxDown, and otherwise nil.
 func (v View) tooManyDown(gate, member string) *tracking.Waiting {
 	if v.rollout().MaxDown == "" || v.alreadyOutOfService(member) {
 		return nil
@@ -174,9 +181,8 @@ func (v View) tooManyDown(gate, member string) *tracking.Waiting {
 	}
 }
 
-// WithinMaxDown refuses a run with r that could grant no turn, since too many members do not answer,
-// and an automatic one that would skip too many.
-// by is the caller that requests the run.
+// WithinMaxDown returns a refusal if so many members are unreachable that a run with r could grant no turn, or if an
+// automatic run would skip too many. by is the requester of the run.
 func (v View) WithinMaxDown(r tracking.Rollout, by string) error {
 	if v.unattended(by) || v.outageAfterMigration() {
 		return nil
@@ -195,7 +201,8 @@ func (v View) WithinMaxDown(r tracking.Rollout, by string) error {
 	return nil
 }
 
-// otherZone enforces Rollout.ByZone. A member that may restart without a turn touches its zone too.
+// otherZone enforces Rollout.ByZone. It returns a wait reason if a member of another zone has a competing turn or may
+// restart without one, and otherwise nil.
 func (v View) otherZone(gate, member string) *tracking.Waiting {
 	if !v.rollout().ByZone {
 		return nil
@@ -216,9 +223,10 @@ func (v View) otherZone(gate, member string) *tracking.Waiting {
 	return nil
 }
 
-// zoneOf is the zone of a member; that of its grant if it says none, as after its eviction.
+// zoneOf returns the zone of a member. If no report has it, as after an eviction, the zone recorded in its turn is
+// used.
 func (v View) zoneOf(id string) string {
-	if id == v.Self && v.Local.Zone != "" { // its report may be yet to come
+	if id == v.Self && v.Local.Zone != "" { // the local report may not be written yet
 		return v.Local.Zone
 	}
 	if t := v.Run.Turn(id); t != nil {

@@ -10,11 +10,24 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// MaxAttempts is how often one turn may come back as the old program and go on.
+// This file is the participant's half of the state machine; coordinate.go is the other half.
+//
+// After a crash, the next process on the machine finds its turn in the record, and continues as follows:
+//
+//	state of the turn  if it is the new binary  if it is the old binary
+//	claimed, prepared  reports rejoining        claims again; fails after MaxAttempts
+//	restarting         reports rejoining        claims again if the new binary is still prepared; fails if the
+//	                                            restart was aborted, or after a manual rollback (WrongDigest)
+//	rejoining          MinHealthy starts over   fails (WrongDigest)
+//	accepted, done     reports its result       fails (WrongDigest)
+//
+// A member that has rolled back automatically fails its turn, with the cause, before it does anything else.
+
+// MaxAttempts is how many attempts a turn gets if its process keeps exiting before the new binary is installed.
 const MaxAttempts = 3
 
-// memberStep decides what the local memberStep does in its own turn, and for the run as
-// a whole. It acts only on what is committed in the run.
+// memberStep returns the local member's next step as a participant: updating its report, cleaning up, fetching the
+// release, running its checks, or advancing its turn. It acts only on permissions that are stored in the run.
 func (v View) memberStep() Step {
 	r, own := v.Run, v.Reports[v.Self]
 	t := r.Turn(v.Self)
@@ -26,7 +39,7 @@ func (v View) memberStep() Step {
 		return Step{Do: ActCleanUp}
 	}
 	if t != nil && r.Status == tracking.Working {
-		// What became of the restart comes before anything else about this member.
+		// Record a failed restart or a rollback before any other work.
 		if s := v.reportOwnFailure(*t); s.Do != ActNothing {
 			return s
 		}
@@ -38,7 +51,7 @@ func (v View) memberStep() Step {
 		case !v.Local.Pulling:
 			return Step{Do: ActHold}
 		case t == nil || v.Run.Wish != tracking.Cancel:
-			return Step{} // until it is here
+			return Step{} // wait for the download
 		}
 	}
 	if v.Local.StaleBlobs && t == nil {
@@ -62,14 +75,13 @@ func (v View) memberStep() Step {
 	case unchecked:
 		return Step{Do: ActCheck}
 	case v.waitsForTrialOf(v.Self):
-		return writeRun(v.Draft()) // it does not any more
+		return writeRun(v.Draft()) // the trial has ended, so clear the wait reason
 	}
 	return Step{}
 }
 
-// needsRelease reports whether the local member still has to get or verify the
-// release. A member that runs it holds it: the new program may trust other keys
-// than those that signed it.
+// needsRelease reports whether the local member, whose turn t may be nil, still has to fetch or verify the release. A
+// member that already runs the release does not, because the new binary may no longer trust the keys that signed it.
 func (v View) needsRelease(t *tracking.Turn) bool {
 	if v.Run.Kind == tracking.KindRollback && !v.Local.Fetch {
 		return false
@@ -78,20 +90,20 @@ func (v View) needsRelease(t *tracking.Turn) bool {
 		return false
 	}
 	if l := v.Local.Lacks; l != nil && l.Refused && t == nil {
-		return false // it is not taken
+		return false // this member has refused the release
 	}
 	if t == nil {
 		return true
 	}
 	switch t.State {
 	case tracking.Rejoining, tracking.Accepted, tracking.TurnFailed:
-		return false // nothing of it is installed in this turn any more
+		return false // this turn installs nothing more
 	}
 	return t.Digest != v.Local.Program
 }
 
-// releaseUnreported reports whether own, our report, says something else of the release
-// than what is so.
+// releaseUnreported reports whether own, the local member's report, is out of date about whether the member has the
+// release, or why it does not.
 func (v View) releaseUnreported(own tracking.Report) bool {
 	if v.Local.Holds != "" && v.Local.Holds == v.Run.Archive.Sums {
 		return own.Holds != v.Local.Holds || own.HoldsFor != v.Run.ID || own.Lacks != nil
@@ -103,35 +115,34 @@ func (v View) releaseUnreported(own tracking.Report) bool {
 	if was != nil && was.Run != v.Run.ID {
 		was = nil
 	}
-	// Words that change with each try are not worth a write.
+	// Ignore the text, which may change with every attempt.
 	return (was == nil) != (is == nil) || was != nil && (was.Reason != is.Reason || was.Refused != is.Refused)
 }
 
-// Holds reports whether r says that its member holds the release of this run.
-// What was held for an earlier run may be gone.
+// Holds reports whether the member that wrote r has verified and stored the release for this run. A copy reported for
+// an earlier run may have been deleted.
 func (v View) Holds(r tracking.Report) bool {
 	return r.Holds != "" && r.Holds == v.Run.Archive.Sums && r.HoldsFor == v.Run.ID
 }
 
-// LinePutBack is the type of the line with which a member says that its program
-// was put back; its turn has failed with that.
+// LinePutBack is the type of the transcript line with which a member reports its local rollback, which fails its turn.
 const LinePutBack = "member.put-back"
 
-// LineWarning is the type of a line that the result of a run repeats.
+// LineWarning is the type of a transcript line that is repeated in the result of the run.
 const LineWarning = "member.warning"
 
 // LineCut is the type of a line about work that a restart has aborted. The result of the run, its status, its entry in
 // the history and the Ended hook repeat it: see tracking.CutWork.
 const LineCut = "member.cut"
 
-// reportOwnFailure is what the local member knows of the end of its turn t and nobody else
-// does: its program was put back, cannot be, or could not be restarted.
+// reportOwnFailure fails the local member's turn t for a cause that only this member knows: its binary was rolled back,
+// cannot be rolled back, was replaced manually, or could not be restarted. Otherwise it returns the zero Step.
 func (v View) reportOwnFailure(t tracking.Turn) Step {
 	runsTarget := t.Digest == v.Local.Program
 	switch {
 	case t.State == tracking.TurnFailed:
 	case v.Local.PutBack != "" && v.deferred(v.Self) && (t.State == tracking.Granted || t.State == tracking.Claimed):
-		// That was its first turn. Preparing the second one resets the journal.
+		// The rollback belongs to the member's first turn. Preparing the second one resets the journal.
 	case v.Local.PutBack != "" && !runsTarget:
 		what := fmt.Sprintf("%s: %s %s", v.Local.Version, v.TargetVersion(v.Self), v.Local.PutBack)
 		s := v.FailTurn(t, reasons.PutBack, "put back "+what) // commands expect a line to begin with its type
@@ -152,22 +163,22 @@ func (v View) manualInstallText() string {
 	return "runs " + v.Local.Version + ", which was installed manually during this run and is left in place"
 }
 
-// advanceTurn decides the next step of the local member's own advanceTurn.
+// advanceTurn returns the local member's next step in its own turn t, according to the turn's state.
 func (v View) advanceTurn(t tracking.Turn) Step {
 	runsTarget := t.Digest == v.Local.Program
 	cancelled := v.Run.Wish == tracking.Cancel
 	switch t.State {
 	case tracking.Granted:
 		if cancelled {
-			return Step{} // the coordinator takes the grant back
+			return Step{} // the coordinator revokes the grant
 		}
-		if f := v.failure(v.Self); f != nil { // a leader of an earlier version does not know that
+		if f := v.failure(v.Self); f != nil { // an older leader ignores tolerated failures, and grants another turn
 			return v.FailTurn(t, f.Reason, cmp.Or(f.Text, "has failed in this run before"))
 		}
 		return v.TurnStep(v.Self, tracking.Claimed, "began its turn", func(n *tracking.Turn) {
 			n.OldBoot, n.From = v.Boot, v.Local.Version
 			if runsTarget {
-				n.OldBoot = "" // the program was put in place by hand, and this process is to be judged
+				n.OldBoot = "" // the new binary was installed manually, so this process is the one to judge
 			}
 		})
 	case tracking.Claimed, tracking.Prepared, tracking.Restarting:
@@ -213,7 +224,7 @@ func (v View) advanceTurn(t tracking.Turn) Step {
 		if w := v.LastWord(v.Self); w == nil || w.Attempt != t.Attempt {
 			return Step{Do: ActReport}
 		}
-	case tracking.TurnFailed: // it stays in the run until the other turns have ended
+	case tracking.TurnFailed: // the turn stays in the run until the others have ended
 		if v.Local.Drained && len(v.Run.Turns) > 1 {
 			return Step{Do: ActUndrain}
 		}
@@ -221,16 +232,16 @@ func (v View) advanceTurn(t tracking.Turn) Step {
 	return Step{}
 }
 
-// restartRefused reports whether gate B has refused the restart that the turn asked
-// for, and still does.
+// restartRefused reports whether the pre-restart gate is currently refusing the restart request in t.
 func (v View) restartRefused(t tracking.Turn) bool {
 	w := v.waitOf(t.Member)
 	return t.Asked != "" && w != nil && w.Gate == "B"
 }
 
-// Lapse gives a permission to restart back, and says why it is not used.
+// Lapse returns the step that gives up an unusable permission to restart. The turn returns to the prepared state, and
+// the transcript explains why.
 func (v View) Lapse(t tracking.Turn) Step {
-	why := "it was granted for an earlier request" // of another process, or from before clients were let in again
+	why := "it was granted for an earlier request" // by another process, or before the drain was undone
 	switch {
 	case v.MustHandOver(t):
 		why = "this member became the leader"
@@ -244,8 +255,11 @@ func (v View) Lapse(t tracking.Turn) Step {
 	})
 }
 
-// preparedStep decides between leaving and staying: the new program lies beside the
-// old one, and nothing else has happened yet.
+// preparedStep returns the local member's step once the new binary is written next to the old one. The member transfers
+// leadership if necessary, drains its clients, and requests its restart.
+//
+// Clients never wait for a gate. The member undoes the drain while the pre-restart gate refuses. It also does so if its
+// request goes unanswered for answerTimeout, and asks again once a coordinator answers.
 func (v View) preparedStep(t tracking.Turn) Step {
 	switch {
 	case t.OldBoot != v.Boot:
@@ -255,14 +269,14 @@ func (v View) preparedStep(t tracking.Turn) Step {
 	case v.AwaitsLeader(t) && v.Local.Diverged:
 		return v.skipLeaderTrial(t, v.Self+" rejects log entries that the upgraded members apply")
 	case v.MustHandOver(t) && v.Local.Drained:
-		return Step{Do: ActUndrain} // leadership came to it since; who takes it over may be long in coming
+		return Step{Do: ActUndrain} // this member was elected after draining, and a transfer may take long
 	case v.MustHandOver(t):
 		return v.transferLeadership(t)
 	case v.Local.Drained && v.unanswered(t) && v.Local.Asked >= v.answerTimeout():
 		return Step{Do: ActUndrain, Wait: backoff.Delay(v.Local.Silences, baseAnswerTimeout, time.Minute)}
 	case !v.Alone() && v.Run.Boot == v.Boot && !v.Leads():
-		// It let go, and nobody has taken over in the record yet. Should nobody do
-		// so, leadership falls back to it.
+		// This member has given up leadership, but no successor has taken over in the record yet. If none does,
+		// leadership returns here.
 		return Step{Wait: v.pollInterval()}
 	case v.AwaitsLeader(t) && !v.Leads() && v.Local.Drained:
 		return Step{Do: ActUndrain}
@@ -271,8 +285,8 @@ func (v View) preparedStep(t tracking.Turn) Step {
 	case v.Local.Grace > 0:
 		return Step{Wait: v.Local.Grace}
 	case v.restartRefused(t), v.competingVoter(v.Self) != "":
-		// Clients do not wait for what is in the way. When it is gone the question
-		// is answered, and asked once more because nobody is drained then.
+		// Serve clients while the restart is blocked. Once the obstacle is gone, the coordinator answers the old
+		// request, and this member drains and asks again.
 		if v.Local.Drained {
 			return Step{Do: ActUndrain}
 		}
@@ -280,33 +294,32 @@ func (v View) preparedStep(t tracking.Turn) Step {
 	case !v.Local.Drained && v.Local.Silent > 0:
 		return Step{Wait: v.Local.Silent}
 	case !v.Local.Drained && v.Local.Unheard != "" && t.Asked == v.Local.Unheard && t.Answer == "":
-		return Step{} // an answer to that question, too late as it is, tells that somebody listens again
+		return Step{} // wait for a late answer, which shows that a coordinator is active again
 	case !v.Local.Drained && v.Local.Unwell != "":
 		return v.waitUntilReady()
 	case !v.Local.Drained || v.Local.Nonce == "" || t.Asked != v.Local.Nonce || v.Local.Stale:
 		return Step{Do: ActAsk}
 	}
-	return Step{Wait: max(v.answerTimeout()-v.Local.Asked, time.Millisecond)} // the coordinator answers
+	return Step{Wait: max(v.answerTimeout()-v.Local.Asked, time.Millisecond)} // wait for the coordinator
 }
 
-// baseAnswerTimeout is for how long clients wait until somebody answers the question for
-// the restart. Whoever leads does so at once: silence means that nobody does, or
-// that it has other troubles.
+// baseAnswerTimeout is how long a drained member initially waits for the answer to its restart request. A working
+// leader answers at once, so a longer silence means that there is none.
 const baseAnswerTimeout = 5 * time.Second
 
-// answerTimeout grows with the questions that were asked in vain, for a record may be
-// slow: an answer that came late is of no use, and the same would happen again.
+// answerTimeout returns how long a drained member waits for the answer to its restart request: 5 seconds, then 10 and
+// 20 after unanswered requests. With a fixed timeout, a slow record would make every answer arrive too late.
 func (v View) answerTimeout() time.Duration {
 	return backoff.Delay(v.Local.Silences, baseAnswerTimeout, 4*baseAnswerTimeout)
 }
 
-// unanswered reports whether the question of this process stands in t.
+// unanswered reports whether t holds a restart request of this process that has no answer yet.
 func (v View) unanswered(t tracking.Turn) bool {
 	return v.Local.Nonce != "" && t.Asked == v.Local.Nonce && t.Answer == ""
 }
 
-// Again goes back to the beginning of a turn that an end of the process
-// interrupted, as often as MaxAttempts.
+// Again returns the step that starts the turn t over after an exit of the process has interrupted it. After
+// MaxAttempts, the turn fails instead.
 func (v View) Again(t tracking.Turn, why string) Step {
 	if t.Attempt >= MaxAttempts {
 		return v.FailTurn(t, reasons.RestartFailed, fmt.Sprintf("%s, %d times", why, t.Attempt))
@@ -317,7 +330,8 @@ func (v View) Again(t tracking.Turn, why string) Step {
 	})
 }
 
-// rejoiningStep gathers the evidence that the coordinator judges.
+// rejoiningStep returns the local member's step after its restart: it keeps its health report current for the
+// coordinator, or fails the turn if the wrong binary is running.
 func (v View) rejoiningStep(t tracking.Turn) Step {
 	if t.Digest != v.Local.Program {
 		return v.FailTurn(t, reasons.WrongDigest,
@@ -330,14 +344,14 @@ func (v View) rejoiningStep(t tracking.Turn) Step {
 		return Step{Do: ActReport}
 	}
 	if e := v.Local.Rejoin; e != nil && e.Trouble == "" {
-		return Step{Wait: Soonest(v.healthPollInterval(), v.Local.Soak)} // to see whether it stays well
+		return Step{Wait: Soonest(v.healthPollInterval(), v.Local.Soak)} // check that it stays healthy
 	}
-	// Soon at first, so that a quick start is not held up; then ever less often.
+	// Poll often at first, so that a quick start is not delayed, and then back off.
 	return Step{Wait: min(max(v.Local.Stands[t.Member]/20, 50*time.Millisecond), time.Second)}
 }
 
-// SameTurn reports whether the local member would still decide its step from v if the run were r: others
-// have changed their own turns at most, or what is only shown of its own.
+// SameTurn reports whether a step that the local member chose for its turn from v is still valid for the newer run r.
+// That is so if only other turns, or informational fields, have changed.
 func (v View) SameTurn(r tracking.Run) bool {
 	was, is := v.Run.Turn(v.Self), r.Turn(v.Self)
 	return was != nil && is != nil && r.ID == v.Run.ID && r.Status == v.Run.Status &&

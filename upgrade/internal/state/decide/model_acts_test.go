@@ -5,7 +5,7 @@ import "github.com/leaderlast/leaderlast/tracking"
 // swap replaces the run, if it is still the one that was loaded.
 func (m *model) swap(w world, i int, d pend, e event, emit func(event, *world)) {
 	if !d.fresh {
-		emit(e, &w) // lost: somebody was faster
+		emit(e, &w) // conflict: another write came first
 		return
 	}
 	if d.nonce > 0 && w.budget.fail > 0 {
@@ -24,8 +24,7 @@ func (m *model) swap(w world, i int, d pend, e event, emit func(event, *world)) 
 	emit(e, &w)
 }
 
-// freeze looks at the plan and once more at the run; then writes the plan, if
-// nobody else did so meanwhile.
+// freeze reads the plan and rereads the run, and then writes the plan unless another member has done so.
 func (m *model) freeze(w world, i int, d pend, e event, emit func(event, *world)) {
 	switch {
 	case !d.done && !m.planned(&w) && d.id == runNumber(m.runs.all[w.run].ID):
@@ -45,7 +44,7 @@ func (m *model) freeze(w world, i int, d pend, e event, emit func(event, *world)
 	emit(e, &w)
 }
 
-// report writes what member i says of itself.
+// report writes the report of member i.
 func (m *model) report(w *world, i int, d pend) {
 	p := &w.m[i]
 	r := m.reports.all[p.report]
@@ -76,7 +75,7 @@ func (m *model) report(w *world, i int, d pend) {
 	p.report = m.reports.id(r)
 }
 
-// prepare puts the new program beside the old one; then says so.
+// prepare writes the new binary next to the old one, and then records that in the run.
 func (m *model) prepare(w world, i int, d pend, e event, emit func(event, *world)) {
 	p := &w.m[i]
 	t := m.runs.all[d.run].Turn(memberName(i))
@@ -104,7 +103,7 @@ func (m *model) prepare(w world, i int, d pend, e event, emit func(event, *world
 	}
 }
 
-// then leaves the swap of the run to a step of its own, if it can succeed.
+// then schedules the write of the run as a separate step, if it can still succeed.
 func (m *model) then(w world, i int, d pend, e event, emit func(event, *world)) {
 	if d.fresh {
 		w.m[i].pend = m.pends.id(d)
@@ -112,7 +111,7 @@ func (m *model) then(w world, i int, d pend, e event, emit func(event, *world)) 
 	emit(e, &w)
 }
 
-// ask makes the clients leave; then asks.
+// ask drains the clients, and then requests the restart.
 func (m *model) ask(w world, i int, d pend, e event, emit func(event, *world)) {
 	w.m[i].drained = true
 	asked := m.runs.all[d.run].Turn(memberName(i)).Asked
@@ -129,7 +128,7 @@ func (m *model) ask(w world, i int, d pend, e event, emit func(event, *world)) {
 	m.then(w, i, pend{do: ActAsk, done: true, own: true, fresh: d.fresh, nonce: nonce, run: next}, e, emit)
 }
 
-// transferLeadership lets go of leadership: it moves, or stays, or is nobody's.
+// transferLeadership emits each result of a transfer: leadership moves, stays, or becomes vacant.
 func (m *model) transferLeadership(w world, i int, d pend, e event, emit func(event, *world)) {
 	p := &w.m[i]
 	p.drained, p.nonce, p.late = false, 0, false

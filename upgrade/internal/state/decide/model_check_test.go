@@ -9,8 +9,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// setRun is a swap of the run that succeeds. Whoever else has loaded the old one
-// has lost. It returns the invariant that is broken, if one is.
+// setRun applies a successful write of the run, which invalidates the pending writes of others. It returns the violated
+// invariant, if any.
 func (m *model) setRun(w *world, id uint32, own bool) string {
 	before := w.run
 	if m.twoKeys() {
@@ -24,13 +24,13 @@ func (m *model) setRun(w *world, id uint32, own bool) string {
 	}
 	for k := range w.ops {
 		if w.ops[k].who >= 0 {
-			w.ops[k] = operator{who: -1} // it looks again: there is nothing to retry
+			w.ops[k] = operator{who: -1} // the operator rereads the run, and finds nothing to retry
 		}
 	}
 	return m.judge(before, w)
 }
 
-// stale is what a member is still about to do once the run has changed.
+// stale returns what remains of a pending step after the run has changed.
 func (m *model) stale(id uint32, own bool) uint32 {
 	d := m.pends.all[id]
 	if m.twoKeys() && d.own != own {
@@ -66,7 +66,7 @@ var arrows = map[tracking.State]string{
 
 func ended(s tracking.Status) bool { return s == tracking.Finished || s == tracking.Failed }
 
-// judge looks at one change of the run.
+// judge checks one change of the run, and returns the violated invariant, if any.
 func (m *model) judge(before uint32, w *world) string {
 	old, r := &m.runs.all[before], &m.runs.all[w.run]
 	for _, t := range r.Turns {
@@ -93,7 +93,7 @@ func (m *model) judge(before uint32, w *world) string {
 	}
 	if r.Status == tracking.Finished && old.Status != r.Status {
 		for i := range m.n {
-			named := w.frozen>>i&1 > 0 || slices.Contains(r.Joined, memberName(i)) // else it came since
+			named := w.frozen>>i&1 > 0 || slices.Contains(r.Joined, memberName(i)) // otherwise it joined later
 			if named && w.in(i) && !m.replaced(w, i) && (w.m[i].bin != m.target(w) || w.m[i].file != m.target(w)) {
 				return fmt.Sprintf("8: finished, and %s does not run the target", memberName(i))
 			}
@@ -105,8 +105,8 @@ func (m *model) judge(before uint32, w *world) string {
 	return ""
 }
 
-// checkCancellation judges a cancellation: nothing is in flight. A rollback may begin by itself while a
-// member is away that the run before has given up; until that is looked at it has no part.
+// checkCancellation checks that a cancellation leaves nothing in flight. A queued rollback may begin while a member
+// that the previous run abandoned is down; that member takes no part until it has run its checks.
 func (m *model) checkCancellation(w *world) string {
 	run := runNumber(m.runs.all[w.run].ID)
 	for i := range m.n {
@@ -123,9 +123,8 @@ func (m *model) checkCancellation(w *world) string {
 	return ""
 }
 
-// reportsVersionsCorrectly reports whether the line that member i writes when a run was cancelled is
-// right about who runs what. Of a member that was not heard from in this run it
-// says so.
+// reportsVersionsCorrectly reports whether the final message that member i writes for a cancelled run has every
+// member's version right. Members that have not reported in this run must be marked as such.
 func (m *model) reportsVersionsCorrectly(w *world, i int) bool {
 	run := runNumber(m.runs.all[w.run].ID) + 1
 	for k := range m.n {
@@ -138,14 +137,13 @@ func (m *model) reportsVersionsCorrectly(w *world, i int) bool {
 	return true
 }
 
-// counts reports whether a broken invariant ends the search: all do, or the one
-// that a broken variant is searched for.
+// counts reports whether a violation ends the search. All do, unless the search looks for one particular invariant.
 func (m *model) counts(bad string) bool {
 	number, _, _ := strings.Cut(bad, ":")
 	return bad != "" && (m.only == "" || m.only == number)
 }
 
-// breaks looks at one world.
+// breaks returns the invariant that w violates, if any.
 func (m *model) breaks(w *world) string {
 	down := 0
 	for i := range m.n {
@@ -159,12 +157,12 @@ func (m *model) breaks(w *world) string {
 	return m.lastOldVoter(w)
 }
 
-// kind says what liveness asks of w.
+// kind classifies w for the liveness checks.
 func (m *model) kind(w *world) (k liveKind) {
 	r := &m.runs.all[w.run]
 	k.finished = r.Status == tracking.Finished
 	k.ended = k.finished || r.Status == tracking.None && !(r.GoesBack() && m.anyNew(w)) || r.Status == tracking.Failed && r.Wish != tracking.Cancel
-	// Two voters that were more at the start wait for a third, or the operator.
+	// A cluster that has shrunk to two voters waits for a third, or for the operator.
 	k.paused = r.Wish == tracking.Pause || m.n > 2 && m.voters(w) == 2
 	k.mustFinish = r.Status == tracking.Working && r.Wish == tracking.Go && !k.paused
 	for _, t := range r.Turns {
@@ -178,7 +176,7 @@ func (m *model) kind(w *world) (k liveKind) {
 		if d.fresh && (d.do == ActSwap || d.done && d.do != ActFreeze) {
 			next := &m.runs.all[d.run]
 			if next.Status == tracking.Failed || next.Turn(memberName(i)) != nil && next.Turn(memberName(i)).State == tracking.TurnFailed {
-				k.mustFinish = false // a time is up, and only has to be written down
+				k.mustFinish = false // a timeout has expired, and only has to be recorded
 			}
 		}
 		if p.trouble || p.unhealthy || m.replaced(w, i) || p.stall != applies && r.Kind != tracking.KindRollback {
@@ -190,7 +188,7 @@ func (m *model) kind(w *world) (k liveKind) {
 	return k
 }
 
-// describe tells an event.
+// describe formats an event for a trace.
 func (m *model) describe(e event) string {
 	s := e.kind
 	if e.who >= 0 {
@@ -223,7 +221,7 @@ func (m *model) describe(e event) string {
 	return s
 }
 
-// describeRun is a run in few words.
+// describeRun summarizes a run for a trace.
 func (m *model) describeRun(id uint32) string {
 	r := m.runs.all[id]
 	s := fmt.Sprintf("%s %s by %s", r.ID, r.Status, r.Boot)

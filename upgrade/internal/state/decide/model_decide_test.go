@@ -2,21 +2,18 @@ package decide
 
 import "github.com/leaderlast/leaderlast/tracking"
 
-// A choice is what time does to one look at the record.
+// A choice is the set of timers that have expired when a member reads the record.
 type choice uint8
 
 const (
-	leaseOver      choice = 1 << iota // of our own question
-	budgetOver                        // of whoever is waited for; so is each lease that was given
+	leaseOver      choice = 1 << iota // the lease of the member's own request has expired
+	budgetOver                        // the awaited member has timed out, and every lease has expired
 	minHealthyOver                    // MinHealthy is over
-	justNow                           // whoever is waited for has only just gone
+	justNow                           // the awaited member has only just become unreachable
 
-	// Above these: how often this process has tried to hand leadership over, which
-	// says to whom it does so next. The world does not count the tries: whoever has
-	// to let go may have made any number of them. That is more than the shipped code
-	// can do, so what is never broken here is never broken there; and a try that
-	// comes to nothing leads from each number to the next, so what can be reached
-	// here can be reached there.
+	// The higher bits hold the number of leadership transfers that the process has tried, which selects the next
+	// successor. The world does not count them, so any number is possible. That is a superset of the real behavior, so
+	// safety carries over. A failed try leads from each number to the next, so reachability carries over too.
 	tryShift = 4
 )
 
@@ -41,11 +38,11 @@ type memoKey struct {
 	watches  [modelMax]watchState
 }
 
-// nextKey is what the run that an action leads to depends on.
+// A nextKey holds the inputs that determine the run after an action.
 type nextKey struct {
 	what  string
 	run   uint32
-	who   int // -1: nobody
+	who   int // -1 for no member
 	nonce uint8
 }
 
@@ -63,18 +60,17 @@ func (m *model) next(k nextKey, make func(View) tracking.Run) uint32 {
 	return id
 }
 
-// A decision is what decide says to one view, and what about it is judged where
-// the world is known.
+// A decision is the step that Next returns for one view, with the properties that are later checked against the world.
 type decision struct {
 	pend    uint32
 	grants  int   // member that is granted its turn, plus one
 	permits int   // member that is permitted to restart, plus one
-	leaves  int   // member that leaves without permission, plus one
-	cancels bool  // says that the run is cancelled
-	fails   bool  // says that it has failed, or is cancelled
-	named   uint8 // members that are on trial then, by its final line
+	leaves  int   // member that restarts without permission, plus one
+	cancels bool  // marks the run as cancelled
+	fails   bool  // marks the run as failed or cancelled
+	named   uint8 // members that the final message names as on trial
 	accepts int   // member that is accepted, plus one
-	ends    bool  // says that the run has finished
+	ends    bool  // marks the run as finished
 	idle    bool  // writes the run as it is
 }
 
@@ -119,7 +115,7 @@ func (m *model) interpret(w *world, i int, v View, s Step) (d decision) {
 		pd.run = m.runs.id(canonRun(s.Run))
 		if pd.run == w.run {
 			d.idle = !v.Changes(s.Run)
-			return d // only what the model does not keep
+			return d // only fields that the model omits have changed
 		}
 		pd.own = t != nil && (m.runs.all[pd.run].Turn(v.Self) == nil || m.runs.all[pd.run].Turn(v.Self).State != t.State) && s.Run.Status == v.Run.Status
 		d.cancels = s.Run.Status == tracking.Failed && s.Run.Reason == "Cancelled"

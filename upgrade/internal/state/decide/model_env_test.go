@@ -8,13 +8,12 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// restart is the last look, and then the end of the process.
+// restart makes the final check before a restart, and then ends the process.
 func (m *model) restart(w world, i int, d pend, readable bool, e event, emit func(event, *world)) {
 	v := m.view(&w, i, 0)
 	v.Run = m.runs.all[d.run]
 	t := v.Run.Turn(v.Self)
-	// The journal says that the path is being replaced, which without a replaced
-	// file is as good as that it was claimed.
+	// The journal records that the binary is being replaced. Until it is, that is equivalent to the claimed phase.
 	w.m[i].phase = atClaimed
 	looks := t.State == tracking.Restarting && m.variant != "static leader" && m.variant != "no last look"
 	if looks && (v.Local.Stale || v.MustHandOver(*t)) {
@@ -32,7 +31,7 @@ func (m *model) restart(w world, i int, d pend, readable bool, e event, emit fun
 	m.stopApplication(&w, i, e, emit)
 }
 
-// stopApplication stops the host of member i.
+// stopApplication stops the application of member i.
 func (m *model) stopApplication(w *world, i int, e event, emit func(event, *world)) {
 	if e.bad == "" && int(w.leader) == i && m.voters(w) > 1 && !(m.fixed && m.othersThere(w, i)) {
 		e.bad = "3: the leader ends its process while it leads"
@@ -45,7 +44,7 @@ func (m *model) stopApplication(w *world, i int, e event, emit func(event, *worl
 	emit(e, w)
 }
 
-// exitProcess is the end of a process: its memory goes with it.
+// exitProcess ends the process of member i, which loses its in-memory state.
 func (m *model) exitProcess(w *world, i int, at uint8) {
 	p := &w.m[i]
 	*p = peer{at: at, bin: p.bin, file: p.file, phase: p.phase, back: p.back, manual: p.manual, trouble: p.trouble, report: p.report,
@@ -60,7 +59,7 @@ func (m *model) exitProcess(w *world, i int, at uint8) {
 	}
 }
 
-// lost reports whether too few are up for anybody to lead.
+// lost reports whether too few members are up to elect a leader.
 func (m *model) lost(w *world) bool {
 	up := 0
 	for k := range m.n {
@@ -71,7 +70,7 @@ func (m *model) lost(w *world) bool {
 	return !m.fixed && up < m.voters(w)/2+1
 }
 
-// replace puts the new program in place, and starts it.
+// replace installs the new binary, and starts it.
 func (m *model) replace(w world, i int, emit func(event, *world)) {
 	e := event{kind: "replaces", who: i}
 	next := w
@@ -99,7 +98,7 @@ func (m *model) crash(w world, i int, emit func(event, *world)) {
 	}
 }
 
-// boot starts whatever lies at the path.
+// boot starts the installed binary.
 func (m *model) boot(w world, i int, emit func(event, *world)) {
 	e := event{kind: "boots", who: i}
 	p := &w.m[i]
@@ -107,7 +106,7 @@ func (m *model) boot(w world, i int, emit func(event, *world)) {
 		e.bad = "5: what lies at the path is not whole"
 	}
 	p.at, p.bin = isUp, p.file
-	// Its earlier processes are one older now, wherever they are named.
+	// Increase the age in every reference to the member's earlier processes.
 	w.run = m.older(i, 0, w.run, func(id uint32) uint32 { return m.runs.id(olderRun(m.runs.all[id], i)) })
 	p.report = m.olderReport(i, p.report)
 	for k := range m.n {
@@ -158,7 +157,7 @@ func (m *model) older(i, what int, id uint32, make func(uint32) uint32) uint32 {
 	return older
 }
 
-// environment is what happens to the members: elections, failures, operators.
+// environment emits the external events: elections, failures and operator requests.
 func (m *model) environment(w world, emit func(event, *world)) {
 	for i := range m.n {
 		if !w.healthy(i) {
@@ -208,8 +207,8 @@ func (m *model) environment(w world, emit func(event, *world)) {
 	m.operators(w, emit)
 }
 
-// requestsRollback is an operator that wants an upgrade which works cancelled, and undone. What
-// the member that serves it goes by it has read before: only the run has to be the same.
+// requestsRollback emits an operator's request to cancel and roll back the upgrade in progress. The serving member may
+// act on an earlier read, as long as the run is unchanged.
 func (m *model) requestsRollback(w world, emit func(event, *world)) {
 	r := &m.runs.all[w.run]
 	if w.budget.now == 0 || r.Status != tracking.Working || r.Kind == tracking.KindRollback {
@@ -232,8 +231,8 @@ func (m *model) requestsRollback(w world, emit func(event, *world)) {
 	}
 }
 
-// nextOfOlderLibrary is Next of a program that does not know tracking.Back, and carries it along; nor
-// that a trial may outlive its run.
+// nextOfOlderLibrary imitates Next in a library version that preserves tracking.Back without acting on it, and whose
+// trials do not outlive their run.
 func nextOfOlderLibrary(v View) Step {
 	if v.Local.Program != modelDigest[oldBinary] {
 		return Next(v)
@@ -252,8 +251,7 @@ func nextOfOlderLibrary(v View) Step {
 	return s
 }
 
-// manualInstalls are operators that put another program than that of the run at the path of a
-// member, and start it.
+// manualInstalls emits operators installing and starting a binary other than the run's on a member.
 func (m *model) manualInstalls(w world, emit func(event, *world)) {
 	if w.budget.manual == 0 || m.runs.all[w.run].Status != tracking.Working || m.target(&w) != newBinary {
 		return
@@ -270,7 +268,7 @@ func (m *model) manualInstalls(w world, emit func(event, *world)) {
 	}
 }
 
-// members come to the cluster, and are removed from it.
+// members emits members joining and being removed.
 func (m *model) members(w world, emit func(event, *world)) {
 	for i := range m.n {
 		next := w
@@ -289,7 +287,7 @@ func (m *model) members(w world, emit func(event, *world)) {
 	}
 }
 
-// pauses are operators that pause the run, and let it go on.
+// pauses emits operators pausing and resuming the run.
 func (m *model) pauses(w world, emit func(event, *world)) {
 	e := event{kind: "operator resumes", who: -1, by: byOthers}
 	wish := tracking.Go
@@ -310,8 +308,8 @@ func (m *model) pauses(w world, emit func(event, *world)) {
 	emit(e, &w)
 }
 
-// operators retry what failed, or undo it: one looks, and then begins another run, if the
-// run is still the one that it looked at.
+// operators emits retries and rollbacks. An operator reads the run, and later starts another one if the run is
+// unchanged.
 func (m *model) operators(w world, emit func(event, *world)) {
 	r := m.runs.all[w.run]
 	e := event{who: -1, by: byOthers}
@@ -335,7 +333,7 @@ func (m *model) operators(w world, emit func(event, *world)) {
 			}
 			to := v.BackTo()
 			if !v.AnyRuns(r.Archive.Version) {
-				continue // refused: nobody has said yet that there is something to undo
+				continue // refused: no member has reported anything to undo yet
 			}
 			again.RetryOf, again.RollbackOf, again.Kind, again.Archive = "", r.ID, tracking.KindRollback, tracking.Archive{Version: to}
 		}

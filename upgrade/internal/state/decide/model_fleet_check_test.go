@@ -8,13 +8,14 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// responds reports whether p has a process that answers. Nobody can know yet that one which has said goodbye is about to leave.
+// responds reports whether p has a reachable process. A process that is about to leave still counts, since the others
+// cannot know that yet.
 func (p server) responds() bool { return p.at == running || p.at == ending }
 
 // serving reports whether clients can rely on p.
 func (p server) serving() bool { return p.at == ending || p.at == running && !p.trial && !p.unready }
 
-// count returns for how many servers, other than the one numbered but, is holds.
+// count returns the number of servers that satisfy is, except the one with index but.
 func (w *fleetWorld) count(but int, is func(server) bool) (n int) {
 	for k, p := range w.m {
 		if k != but && is(p) {
@@ -24,7 +25,7 @@ func (w *fleetWorld) count(but int, is func(server) bool) (n int) {
 	return n
 }
 
-// setRun is the swap s by member i. It returns the invariant that is broken, if one is.
+// setRun applies the write s of member i, and returns the violated invariant, if any.
 func (m *fleetModel) setRun(w *fleetWorld, i int, s fleetStep) string {
 	old, r := m.run(w), &m.runs.all[s.run]
 	var bad string
@@ -81,9 +82,9 @@ func (m *fleetModel) judgeSwap(w *fleetWorld, i int, old, r *tracking.Run, s fle
 	return ""
 }
 
-// judgeSlot judges that member i gets a slot, or uses it.
+// judgeSlot checks the invariants when member i takes or uses a catch-up slot.
 func (m *fleetModel) judgeSlot(w *fleetWorld, i int, does string) string {
-	// One that puts its program back asks nobody, and may look healthy meanwhile.
+	// A member that rolls back locally needs no permission, and may look healthy meanwhile.
 	left := w.count(i, func(p server) bool { return p.responds() || p.at == restarting && p.seen && !p.trial })
 	switch r := m.run(w); {
 	case r.Status == tracking.Working:
@@ -115,7 +116,7 @@ func (m *fleetModel) judgeLeave(w *fleetWorld, i int) string {
 	return ""
 }
 
-// namedSkipped are the members of whom a final line says that they were passed over.
+// namedSkipped returns the members that a run's final message names as skipped.
 func (m *fleetModel) namedSkipped(line string) (mask uint8) {
 	_, passed, _ := strings.Cut(line, "; skipped: ")
 	for i := range m.n {
@@ -137,8 +138,8 @@ func (m *fleetModel) judgeFinish(w *fleetWorld, r *tracking.Run, named uint8) st
 	return ""
 }
 
-// mayFail reports whether there is a cause for the end of r: an operator, a member that had its permission to restart
-// and is lost or not well, or that no member can be spared.
+// mayFail reports whether r has a legitimate cause to fail: an operator, a member that is lost or unhealthy after its
+// permission to restart, or too few serving members.
 func (m *fleetModel) mayFail(w *fleetWorld, r *tracking.Run) bool {
 	for _, t := range r.Turns {
 		at := w.m[memberIndex(t.Member)].at
@@ -183,7 +184,7 @@ func (m *fleetModel) judgeRest(w *fleetWorld) string {
 	}
 	f := r.Fleet
 	for i, p := range w.m[:m.n] {
-		// The first target is the new program, which a rollback undoes from its first turn on.
+		// The first target is the new binary, which a rollback undoes from its first turn on.
 		late := f.Target.Version == modelDigest[newBinary] && f.Undone == "" && len(f.Retracted) == 0 && p.bin == oldBinary ||
 			f.Target.Version == modelDigest[oldBinary] && p.bin == newBinary && !m.tooOld(w, oldBinary)
 		switch {

@@ -2,7 +2,7 @@ package decide
 
 import "github.com/leaderlast/leaderlast/tracking"
 
-// miss is the end of the heartbeats of member i, as others see it.
+// miss makes the others notice that member i has missed its heartbeats.
 func (w *fleetWorld) miss(i int) {
 	if w.m[i].seen = false; int(w.leader) == i {
 		w.leader = -1
@@ -15,14 +15,14 @@ func (w *fleetWorld) remove(i int) {
 	w.m[i].in, w.m[i].report = false, 0
 }
 
-// A envChange is a change of a world by the environment.
+// An envChange is a change of a world by the environment.
 type envChange struct {
 	what   string
 	may    bool
 	budget *uint8 // in the world that it changes; nil if it is free
 }
 
-// environment is what happens to the members, and what operators do.
+// environment emits the external events of all servers, and operator requests.
 func (m *fleetModel) environment(w fleetWorld, emit func(fleetEvent, fleetWorld)) {
 	for i := range m.n {
 		m.serverEvents(w, i, emit)
@@ -53,7 +53,7 @@ func eventEmitter(next *fleetWorld, who int, emit func(fleetEvent, fleetWorld)) 
 	}
 }
 
-// serverEvents is what can happen to server i. Nothing says that one which is frozen or has crashed ever comes back.
+// serverEvents emits the external events of server i. A frozen or crashed server may never return.
 func (m *fleetModel) serverEvents(w fleetWorld, i int, emit func(fleetEvent, fleetWorld)) {
 	p, b, try := &w.m[i], &w.budget, eventEmitter(&w, i, emit)
 	up := p.at == running
@@ -96,7 +96,7 @@ func (m *fleetModel) reported(p *server) bool {
 	return r.written && r.boot == 0
 }
 
-// operates is what operators do.
+// operates emits operator requests.
 func (m *fleetModel) operates(w fleetWorld, emit func(fleetEvent, fleetWorld)) {
 	r, b, try := m.run(&w), &w.budget, eventEmitter(&w, -1, emit)
 	change := func(what string, f func(r *tracking.Run)) {

@@ -2,13 +2,13 @@ package decide
 
 import "github.com/leaderlast/leaderlast/tracking"
 
-// tooOld reports whether a program may not use the shared data. The limit is only ever the new program.
+// tooOld reports whether a binary may not use the shared data. The minimum, if set, is always the new binary.
 func (m *fleetModel) tooOld(w *fleetWorld, bin uint8) bool {
 	return bin == oldBinary && m.run(w).Fleet.Oldest != ""
 }
 
-// changesLimit is NoWayBack by any member, and what an operator asks of the leader: a commit, or a declaration that
-// the schema is unchanged.
+// changesLimit emits the events that change the minimum version: NoWayBack on any member, a commit, and a declaration
+// that the schema is unchanged.
 func (m *fleetModel) changesLimit(w fleetWorld, emit func(fleetEvent, fleetWorld)) {
 	b, version := w.budget, modelDigest[newBinary]
 	for i, p := range w.m[:m.n] {

@@ -50,8 +50,8 @@ func TestFleetModel(t *testing.T) {
 		{fleetConfig{members: 3, min: 1, late: 2, budget: b{back: 1, freeze: 1}}, slow},
 		{fleetConfig{members: 3, min: 1, checked: true, budget: b{crash: 1, freeze: 1}}, large},
 		{fleetConfig{members: 3, min: 2, checked: true, budget: b{join: 1, crash: 1, retry: 1}}, large},
-		// With slow as well this breaks F2: a new program that sends heartbeats, but has written no report when its run has
-		// failed and the next has lost patience with it, counts as serving by the report of the program before.
+		// Adding slow violates F2. A new binary may send heartbeats without having written a report by the time its run
+		// has failed and the next run has skipped it. The previous binary's report then makes it count as serving.
 		{fleetConfig{members: 3, min: 2, checked: true, budget: b{freeze: 1, unhealthy: 1, retry: 1}}, large},
 		{fleetConfig{members: 5, min: 2, late: 4, budget: b{freeze: 1}}, large},
 	} {

@@ -8,13 +8,13 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// A fleetConfig is what one search of a fleet is about.
+// A fleetConfig configures one search of a fleet.
 type fleetConfig struct {
 	members int // at first
 	min     int // MinAvailable
 	budget  fleetBudgets
-	checked bool // begin when all members have looked at their machines
-	fixed   bool // the backend cannot hand leadership over
+	checked bool // begin after all members have passed their checks
+	fixed   bool // the backend cannot transfer leadership
 	late    int  // begin after a finished run, which so many members have missed
 
 	waves *waveConfig // nil: one at a time
@@ -23,15 +23,15 @@ type fleetConfig struct {
 	only string          // the only invariant that is looked at; "" for all
 }
 
-// fleetBudgets are how often the environment may still do something.
+// fleetBudgets limit how many more times each external event may occur.
 type fleetBudgets struct {
 	join, goodbye, crash, freeze uint8
-	slow                         uint8 // a time limit is over although members could move
-	unhealthy                    uint8 // a new program does not get ready
-	unready                      uint8 // any other program stops being ready
-	lose                         uint8 // commits
+	slow                         uint8 // a timeout expires although members could make progress
+	unhealthy                    uint8 // a new binary does not become ready
+	unready                      uint8 // any other binary stops being ready
+	lose                         uint8 // the database loses commits
 	cancel, retry, back          uint8
-	migrate, declare, commit     uint8 // NoWayBack, its retraction, and a commit of the new program
+	migrate, declare, commit     uint8 // NoWayBack, its retraction, and a commit of the new binary
 
 	waveBudgets
 }
@@ -40,64 +40,64 @@ type fleetBudgets struct {
 type fleetWorld struct {
 	run     uint32 // in fleetModel.runs
 	planned uint8  // the members of the run's plan; 0 until that is frozen
-	leader  int8   // -1: nobody
+	leader  int8   // -1 for none
 	budget  fleetBudgets
 	m       [modelMax]server
 	tally   tally // in waves
 
-	committed bool // the new program
+	committed bool // the new binary was committed
 }
 
-// A server is one member of a fleet: what the backend says of it, its files, and its process.
+// A server is one member of a fleet: its state in the backend, its files, and its process.
 type server struct {
 	at       life
 	in, seen bool   // it is a member; it is healthy
 	report   uint32 // in fleetModel.reports; 0: it has none
 
-	bin, was uint8 // what runs or will be started, and what its trial would put back
+	bin, was uint8 // the installed binary, and the one that a failed trial would restore
 	trial    bool
 	byTurn   bool  // its last restart was for a turn
 	owes     bool  // it has restarted in this run, and was not accepted yet
-	putBack  uint8 // number of the run on record when it put its program back, plus one
+	putBack  uint8 // number of the run during which it rolled back locally, plus one
 
 	promoted   bool // to a voter
-	downgraded bool // its old program is a released one
+	downgraded bool // its old binary has an older library version
 
 	memory
 }
 
-// memory is what ends with a process.
+// memory is the state that is lost when a process exits.
 type memory struct {
 	holds, drained, prepared bool
 	unready                  bool
-	fixed                    bool  // it was told that leadership cannot be handed over
+	fixed                    bool  // it has learned that leadership cannot be transferred
 	rewound                  bool  // it has found that commits were lost
-	stale                    bool  // the lease of its question is over
-	nonce                    uint8 // of that question
+	stale                    bool  // the lease of its restart request has expired
+	nonce                    uint8 // identifies that request
 	checked                  uint8 // number of the run, plus one
 }
 
-// A life is how far the process of a server is.
+// A life is the lifecycle state of a server's process.
 type life uint8
 
 const (
 	unborn     life = iota
-	running         // and only then it takes steps
-	restarting      // by its own hand
+	running         // the only state in which it takes steps
+	restarting      // on its own initiative
 	frozen          // or cut off; it may go on
 	crashed         // it may be started again
-	ending          // it has said goodbye, and not left yet
+	ending          // it has released its turn, and is about to leave
 	departed
 )
 
-// A fleetReport is what a report says, as far as anybody looks.
+// A fleetReport holds the fields of a report that affect decisions.
 type fleetReport struct {
 	reportState
 	written, unready bool
-	serial           bool // the program that has checked, or its target, is a released one
+	serial           bool // the running or target binary lacks wave support
 }
 
-// A fleetModel is one search's machine.
+// A fleetModel holds the configuration and interned values of one search.
 type fleetModel struct {
 	fleetConfig
 	n       int // members, with those that may join
@@ -109,7 +109,7 @@ type fleetModel struct {
 	waits   map[string]*tracking.Waiting // of turns
 }
 
-// trialLimit is the time that a new program has to become healthy.
+// trialLimit is the time that a new binary has to become healthy.
 const trialLimit = 5 * time.Minute
 
 func newFleetModel(c fleetConfig) *fleetModel {
@@ -150,7 +150,7 @@ func (m *fleetModel) start() fleetWorld {
 
 func (m *fleetModel) run(w *fleetWorld) *tracking.Run { return &m.runs.all[w.run] }
 
-// intern keeps what canonRun does, and what the rules for fleets look at besides.
+// intern returns the ID of r, reduced to the fields that canonRun keeps and those that fleets need.
 func (m *fleetModel) intern(r tracking.Run) uint32 {
 	c := canonRun(r)
 	if r.Status == tracking.Working && r.LastMember != "" {
@@ -200,11 +200,11 @@ type fleetLook struct {
 	who          int
 	own          server
 	reports      [modelMax]uint32
-	waited       time.Duration // for which nothing has changed
-	goodbye      bool          // the member is asked for that, and not for its next step
+	waited       time.Duration // time for which nothing has changed
+	goodbye      bool          // call Goodbye instead of Next
 }
 
-// look is what member i finds in w. Only the leader reads the reports of others.
+// look returns what member i observes of w. Only the leader reads the reports of others.
 func (m *fleetModel) look(w *fleetWorld, i int, waited time.Duration) fleetLook {
 	l := fleetLook{run: w.run, planned: uint32(w.planned), leader: w.leader, who: i, own: w.m[i], waited: waited}
 	for k, p := range w.m[:m.n] {
@@ -246,10 +246,14 @@ func (m *fleetModel) view(l fleetLook) View {
 		stands[t.Member] = l.waited
 	}
 	v.Local = Local{
-		Program: modelDigest[p.bin], Version: modelDigest[p.bin], Addr: "http://" + v.Self,
-		NeedsCleanup: p.prepared || p.drained, Drained: p.drained, Stale: p.stale, OnTrial: p.trial, Fixed: p.fixed,
-		Waits: waits, Stands: stands, Steady: stands, Questions: stands,
-		Forgot: true, Presence: tracking.Presence{Unready: p.unready}, CanCatchUp: p.putBack == 0,
+		Addr:          "http://" + v.Self,
+		LocalBinary:   LocalBinary{Program: modelDigest[p.bin], Version: modelDigest[p.bin], Forgot: true},
+		LocalTurn:     LocalTurn{NeedsCleanup: p.prepared || p.drained},
+		LocalRequest:  LocalRequest{Drained: p.drained, Stale: p.stale},
+		LocalTrial:    LocalTrial{OnTrial: p.trial},
+		LocalTransfer: LocalTransfer{Fixed: p.fixed},
+		LocalTimers:   LocalTimers{Waits: waits, Stands: stands, Steady: stands, Questions: stands},
+		LocalFleet:    LocalFleet{Presence: tracking.Presence{Unready: p.unready}, CanCatchUp: p.putBack == 0},
 	}
 	m.local(&v, l)
 	if m.waves != nil {
@@ -258,7 +262,7 @@ func (m *fleetModel) view(l fleetLook) View {
 	return v
 }
 
-// local fills in what a process knows only at times.
+// local sets the fields of v.Local that apply only in some states.
 func (m *fleetModel) local(v *View, l fleetLook) {
 	p, r, own := l.own, v.Run, &v.Local
 	if l.waited >= m.rules.MemberTimeout {

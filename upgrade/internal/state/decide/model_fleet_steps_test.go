@@ -6,10 +6,10 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// moment is what may pass between any two events: enough to miss a member, and to have been well for MinHealthy.
+// moment is the time that may pass between any two events. It is enough to miss a member, and to complete MinHealthy.
 const moment = 10 * time.Second
 
-// limits are the times that pass, one after the other, while nothing else happens.
+// limits returns the timeouts that expire, in order, while nothing else happens.
 func (m *fleetModel) limits() [4]time.Duration {
 	return [...]time.Duration{Patience, trialLimit, m.rules.MemberTimeout / 2, m.rules.MemberTimeout}
 }
@@ -53,7 +53,7 @@ func (m *fleetModel) timePasses(w fleetWorld, busy bool, emit func(fleetEvent, f
 	}
 }
 
-// ownSteps is what server i does when it is left to itself.
+// ownSteps emits the steps that server i takes without any external event.
 func (m *fleetModel) ownSteps(w fleetWorld, i int, emit func(fleetEvent, fleetWorld)) {
 	switch p := w.m[i]; p.at {
 	case running:
@@ -76,18 +76,18 @@ func (m *fleetModel) ownSteps(w fleetWorld, i int, emit func(fleetEvent, fleetWo
 	}
 }
 
-// A fleetStep is what decide says to one view.
+// A fleetStep is the step that Next returns for one view.
 type fleetStep struct {
 	do    action
-	run   uint32 // ActSwap: the next one
-	fails bool   // that one has failed, and the one before had not
+	run   uint32 // ActSwap: the new run
+	fails bool   // this step fails the run
 	idle  bool   // in waves: it changes only what turns wait for
-	named uint8  // the members that its final line names as passed over
+	named uint8  // the members that the final message names as skipped
 	to    string // ActHandOver
 	news  reportNews
 }
 
-// reportNews is what a member has to say of its turn and trial, should it write its report.
+// reportNews is what a member's next report would contain about its turn and trial.
 type reportNews struct {
 	rejoin    rejoinState
 	last      int // attempt that was accepted, 0 for none
@@ -182,12 +182,12 @@ func binaryOf(version string) uint8 {
 	return oldBinary
 }
 
-// restart ends the process, with the program to on trial.
+// restart ends the process, and puts the binary to on trial.
 func (p *server) restart(to uint8, byTurn bool) {
 	p.at, p.bin, p.was, p.trial, p.byTurn, p.owes, p.memory = restarting, to, p.bin, true, byTurn, byTurn, memory{}
 }
 
-// ask makes the clients leave, and asks for the restart.
+// ask drains the clients, and requests the restart.
 func (m *fleetModel) ask(w *fleetWorld, i int) {
 	p, nonce := &w.m[i], uint8(1)
 	for nonce == p.nonce || m.run(w).Turn(memberName(i)).Asked == nonceName(nonce) {
@@ -202,7 +202,7 @@ func (m *fleetModel) ask(w *fleetWorld, i int) {
 	})
 }
 
-// writeReport writes what member i says of itself; with nil, it says of its turn what it said before.
+// writeReport writes the report of member i. If news is nil, the fields about its turn are unchanged.
 func (m *fleetModel) writeReport(w *fleetWorld, i int, news *reportNews) {
 	p, id := &w.m[i], runNumber(m.run(w).ID)+1
 	r := m.reports.all[p.report]
@@ -226,7 +226,7 @@ func (m *fleetModel) writeReport(w *fleetWorld, i int, news *reportNews) {
 	p.report = m.reports.id(r)
 }
 
-// boot starts a process on server i, which joins. Its earlier processes are one older, wherever they are named.
+// boot starts a process on server i, which joins the fleet. References to its earlier processes age by one.
 func (m *fleetModel) boot(w fleetWorld, i int) fleetWorld {
 	p := &w.m[i]
 	p.at, p.in, p.seen, p.byTurn = running, true, true, false

@@ -6,33 +6,33 @@ import (
 	"strings"
 )
 
-// The search for fleets: every order in which a few equal members restart, come, go, fall silent and are evicted, with
-// the shipped decide in the loop. It is coarser than the search for clusters, which covers what both have in common:
+// The search for fleets: every order in which a few replicas restart, join, leave, miss heartbeats and are evicted, with
+// the real Next in the loop. It is coarser than the search for clusters, which covers what both have in common:
 //
-//   - A look at the record and the step that follows from it are one event. A member that decides to restart is down
+//   - A read of the record and the step that follows from it are one event. A member that decides to restart is down
 //     from then on.
-//   - A time limit is over only when nothing else can happen, or as often as the budget "slow" says. So a run that fails
-//     does so for what the environment has done.
+//   - A time limit is over only when nothing else can happen, or as often as the budget "slow" allows. So a run that fails
+//     does so because of an external event.
 //   - A crash is seen at once. A member that restarts may look healthy all the while.
 //   - Commits are not really lost: a member finds that they were. The rest is for the simulation.
 //
 // The invariants:
 //
 //	F1  no two members are down for their turns at once
-//	F2  a permission to restart leaves MinAvailable members that serve, and a slot as many that are there
-//	F3  nobody else gets a turn, and the run does not finish, while a member owes the trial of its turn; a rollback
+//	F2  a permission to restart leaves MinAvailable members that serve, and a slot as many that are reachable
+//	F3  no other turn is granted, and the run does not finish, until a restarted member is accepted; a rollback
 //	    continues past a member that is lost
 //	F4  a run fails only by a member in its turn, because too few serve, or because it is cancelled
 //	F5  at most MaxCatchingUp members have a slot, and no member that serves catches up without one
-//	F6  nobody gets a slot or catches up while a run works
-//	F7  nobody gets a turn, a permission or a slot while the fleet is halted
-//	F8  a finished run sets the target, and names each member that it has passed over
-//	F9  when the members have come to rest no run works, and each that could catch up has done so
-//	F10 nobody gets a turn or catches up into a binary that is too old for the shared data
-//	F11 a commit is never undone, and NoWayBack is not while the new binary serves
-//	FL  they can always come to rest, without anybody coming back or being evicted
+//	F6  no member gets a slot or catches up during a run
+//	F7  no member gets a turn, a permission or a slot while the fleet is halted
+//	F8  a finished run sets the target, and names each member that it has skipped
+//	F9  when the members are idle, no run is in progress, and each that could catch up has done so
+//	F10 no member gets a turn or catches up into a binary that is too old for the shared data
+//	F11 a commit is never undone, and NoWayBack is not retracted while the new binary serves
+//	FL  the members can always become idle, without any of them returning or being evicted
 
-// A fleetEvent is what leads from one fleetWorld to the next.
+// A fleetEvent is a transition between two fleetWorlds.
 type fleetEvent struct {
 	who  int // -1: no member
 	what string
@@ -96,7 +96,7 @@ func (m *fleetModel) traceTo(worlds []fleetWorld, parent []uint32, i int) (steps
 	return steps
 }
 
-// between tells an event that leads from one world to another.
+// between describes an event that leads from one world to another.
 func (m *fleetModel) between(from, to fleetWorld) (step string) {
 	m.successors(from, func(e fleetEvent, next fleetWorld) {
 		if step == "" && next == to {
@@ -106,7 +106,7 @@ func (m *fleetModel) between(from, to fleetWorld) (step string) {
 	return step
 }
 
-// describe tells an event, and the run if that has changed.
+// describe formats an event for a trace, with the run if that has changed.
 func (m *fleetModel) describe(e fleetEvent, from, to fleetWorld) string {
 	s := e.what
 	if e.who >= 0 {

@@ -8,7 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// Each of these machines lacks one rule for fleets, and must be found out by the invariant that stands for it.
+// Each variant lacks one rule for fleets, and must violate the corresponding invariant.
 func TestFleetModelVariants(t *testing.T) {
 	type b = fleetBudgets
 	for _, c := range []struct {
@@ -46,7 +46,7 @@ func TestFleetModelVariants(t *testing.T) {
 	}
 }
 
-// sees is Next of a view that change has falsified.
+// sees returns a variant of Next whose view is first falsified by change.
 func sees(change func(*View)) func(View) Step {
 	return func(v View) Step {
 		change(&v)
@@ -54,7 +54,7 @@ func sees(change func(*View)) func(View) Step {
 	}
 }
 
-// writes is Next, with a change of each run that it writes.
+// writes returns a variant of Next that applies change to each run that it writes.
 func writes(change func(*tracking.Run)) func(View) Step {
 	return func(v View) Step {
 		s := Next(v)
@@ -77,7 +77,7 @@ func isMember(v View, id string) bool {
 	return member
 }
 
-// dropsTurn takes the turn from a member, whatever its state, unless keeps says so.
+// dropsTurn returns a variant of Next that revokes a member's turn in any state, unless keeps reports true.
 func dropsTurn(keeps func(View, string) bool) func(View) Step {
 	return func(v View) Step {
 		for _, t := range v.Run.Turns {

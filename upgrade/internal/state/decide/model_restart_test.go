@@ -25,7 +25,7 @@ import (
 //	R4  a step changes the restart, and no other field of the run
 //	R5  a finished restart has given every member a new process, and a bad setting reaches only one member
 //	R6  no member is stopping once the restart has ended, since a run may then begin
-//	R7  the members alone can reach an end at which nobody is drained; without a timeout if nothing is at fault
+//	R7  the members alone can reach an end at which no member is drained; without a timeout if nothing is at fault
 
 type restartSearch struct {
 	members, faults   int
@@ -55,7 +55,7 @@ func lastRun() tracking.Run {
 func (c restartSearch) view(w restartWorld, on *tracking.Restart, i int) View {
 	p := w.peers[i]
 	v := View{Self: memberName(i), Boot: fmt.Sprint("b", p.boot), Run: lastRun(), Fleet: c.fleet, MinAvailable: c.members - 1,
-		Reports: map[string]tracking.Report{}, Local: Local{Fixed: c.fixed}}
+		Reports: map[string]tracking.Report{}, Local: Local{LocalTransfer: LocalTransfer{Fixed: c.fixed}}}
 	v.Run.Restart, v.Local.Restart = on, LocalRestart{Nonce: p.nonce, Confirmed: !c.bad}
 	for k, other := range w.peers[:c.members] {
 		id, boot := memberName(k), fmt.Sprint("b", other.boot)

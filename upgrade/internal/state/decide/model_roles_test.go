@@ -8,13 +8,13 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// This file retells what packages successor, progress and guard do about a release that fails in one role only.
+// This file models how packages successor, progress and guard handle a release that fails in one role only.
 //
 // Such a release passes the trial of its own turn, and shows its fault once it is accepted. One that cannot lead does
 // so before its trial as the leader is over. Liveness relies neither on the record while it leads, nor on an old member
 // winning an election against it. The results of canary analysis are left out of the reports.
 
-// A release is what is wrong with the new program; "" if nothing is.
+// A release names the fault of the new binary, or is "" for a good one.
 type release string
 
 const (
@@ -83,7 +83,7 @@ func (s standingState) of(boot string) tracking.Standing {
 
 func (m *model) runOf(w *world) uint8 { return uint8(runNumber(m.runs.all[w.run].ID)) }
 
-// accepted reports whether member i runs the new program, and is past its trial.
+// accepted reports whether member i runs the new binary, and is past its trial.
 func (w *world) accepted(i int) bool {
 	return w.healthy(i) && w.m[i].bin == newBinary && !w.m[i].trial
 }
@@ -123,7 +123,7 @@ func (m *model) observeRoles(w *world, i int, c choice, v *View) {
 	}
 }
 
-// confirmed is the decision of the loop: it asks the witnesses of a step, and decides again.
+// confirmed decides as the real loop does: it queries the witnesses of a step, and decides again.
 func (m *model) confirmed(w *world, v View) Step {
 	s := m.wraps(v)
 	witnesses, _ := v.Witnesses(s)
@@ -183,7 +183,7 @@ func (m *model) rollBack(w *world, i int) {
 	}
 }
 
-// misbehaves is what the release, a stall or an operator's put-back does to member i, which is up.
+// misbehaves emits the effects of a faulty release, a stall or the put-back command on member i, which is up.
 func (m *model) misbehaves(w world, i int, emit func(event, *world)) {
 	if w.budget.stall+w.budget.putBack == 0 && m.release == "" && w.m[i].stall == applies {
 		return
@@ -230,7 +230,7 @@ func (m *model) misbehaves(w world, i int, emit func(event, *world)) {
 // crashingFollower is the member on which crashesAsFollower shows. All members at once are too many states.
 const crashingFollower = 1
 
-// stepsDown is member i giving up leadership for a voter with the old program. If it hangs, it may have to roll back.
+// stepsDown makes member i transfer leadership to a voter with the old binary. If it hangs, it may have to roll back.
 func (m *model) stepsDown(w world, i int, emit func(event, *world)) {
 	found, by := false, byProtocol
 	if m.release == hangsAsLeader {
@@ -248,7 +248,8 @@ func (m *model) stepsDown(w world, i int, emit func(event, *world)) {
 	}
 }
 
-// electionOf is the class of an election that member i wins: luck, if a rival could win that cannot lead.
+// electionOf returns the class of an election that member i wins. Liveness may not rely on it if a rival that cannot
+// lead could win.
 func (m *model) electionOf(w *world, i int) class {
 	for k := range m.n {
 		if m.cannotLead(w, k) && !m.cannotLead(w, i) {

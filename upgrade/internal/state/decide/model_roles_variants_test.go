@@ -9,7 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// Each property of TestModelRoles is broken by a machine that lacks what upholds it.
+// Each property of TestModelRoles is violated by a variant that lacks the rule behind it.
 func TestModelRolesVariants(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	fromLastTurn := func(r release, b budgets) modelConfig {
@@ -20,12 +20,12 @@ func TestModelRolesVariants(t *testing.T) {
 		modelConfig
 		want string
 	}{
-		// A member does not report why it runs the old program again.
+		// A member does not report why it runs the old binary again.
 		{"silent rollback", fromLastTurn("", budgets{putBack: 1}), "20"},
 		{"silent rollback", fromLastTurn(crashesAsFollower, budgets{}), "20"},
 		// The old leader restarts as soon as another member leads.
 		{"no leader's trial", fromLastTurn(failsAsLeader, budgets{}), "21"},
-		// The loop goes by the reports, and asks nobody.
+		// The loop trusts the reports, and queries no member.
 		{"no witnesses", fromLastTurn(stallsAsFollower, budgets{stall: 1}), "22"},
 		{"no witnesses", fromLastTurn(stallsAsFollower, budgets{stall: 1}), "23"},
 		// The first crash of a leader fails the run.
@@ -45,7 +45,7 @@ func TestModelRolesVariants(t *testing.T) {
 	}
 }
 
-// brokenInRoles is broken for the variants of TestModelRolesVariants that concern Next.
+// brokenInRoles implements the variants of TestModelRolesVariants that alter Next.
 func (m *model) brokenInRoles(v View) Step {
 	switch m.variant {
 	case "no leader's trial":

@@ -17,8 +17,8 @@ type world struct {
 	run    uint32 // in model.runs
 	plan   uint8  // number of the run that the plan in the record is for, plus one
 	frozen uint8  // the members in that plan
-	out    uint8  // who does not belong to the cluster, not yet or no more
-	leader int8   // of the consensus group; -1: nobody
+	out    uint8  // members that have not joined yet, or were removed
+	leader int8   // leader of the consensus group; -1 for none
 	budget budgets
 	ops    [2]operator
 	orders uint8 // messages to members, in broken variants only
@@ -27,7 +27,7 @@ type world struct {
 
 const modelMax = 5 // members
 
-// budgets are how often the environment may still do something.
+// budgets limit how many more times each external event may occur.
 type budgets struct{ crash, move, cancel, retry, fail, pause, join, part, back, manual, now, stall, putBack uint8 }
 
 // An operator is one Retry or Rollback: it looked at the run, and is about to begin another.
@@ -40,23 +40,23 @@ type operator struct {
 // about to do.
 type peer struct {
 	at        uint8 // isUp...
-	bin       uint8 // that runs, or ran last: oldProgram, newProgram, strayProgram
-	file      uint8 // at the path; halfProgram in a broken variant only
-	back      bool  // the journal is of a turn that goes back to the old one
+	bin       uint8 // the binary that runs, or ran last: oldBinary, newBinary or strayBinary
+	file      uint8 // the installed binary; partialBinary only in a broken variant
+	back      bool  // the journal describes a rollback turn
 	phase     uint8 // of the journal
-	manual    uint8 // number of the run in which an operator put the program at the path, plus one
+	manual    uint8 // number of the run in which an operator installed the binary, plus one
 	drained   bool
 	tidied    bool
 	holds     bool  // the release was verified by this process
-	fixed     bool  // leadership cannot be handed over
-	trouble   bool  // the journal says why the restart was given up
+	fixed     bool  // leadership cannot be transferred
+	trouble   bool  // the journal records an aborted restart
 	unhealthy bool  // this process does not get ready
-	trial     bool  // the program at the path is not confirmed
-	was       uint8 // the program that its trial would put back
-	returned  bool  // it has done so, and not reported since
-	late      bool  // the lease of our question is over
+	trial     bool  // the installed binary is on trial
+	was       uint8 // the binary that a failed trial would restore
+	returned  bool  // it has rolled back, and not reported since
+	late      bool  // the lease of its restart request has expired
 	nonce     uint8
-	checked   uint8 // number of the run that this process looked at its machine for, plus one
+	checked   uint8 // number of the run for which this process ran its checks, plus one
 	report    uint32
 	read      uint32 // reports of others that this process has read, in model.reads; 0: none
 	pend      uint32 // in model.pends: decided, not carried out
@@ -67,9 +67,9 @@ type peer struct {
 
 const (
 	isUp      uint8 = iota
-	isLeaving       // by our own hand: stopped, file not replaced yet
-	isGone          // by our own hand: the old process has ended
-	isDead          // by the environment
+	isLeaving       // stopped for its turn; the binary is not replaced yet
+	isGone          // the old process has exited for its turn
+	isDead          // crashed
 )
 
 const (
@@ -79,7 +79,7 @@ const (
 	strayBinary // of a release that stopped half-way before the first run
 )
 
-// Phases of the journal, as the shipped ones.
+// Phases of the journal, as in the real one.
 const (
 	atNone uint8 = iota
 	atClaimed
@@ -87,25 +87,24 @@ const (
 	atRunning
 )
 
-// A pend is what one member is about to do: the step that decide gave for what
-// the member had loaded.
+// A pend is a pending step: Next has returned it, and the member has not carried it out yet.
 type pend struct {
 	do    action
 	run   uint32 // ActSwap: the next run. Others: the run that was loaded, if it matters
 	fresh bool   // the run is still the one that was loaded: a swap would succeed
 	own   bool   // layout variant: what is swapped is the key of the member in turn
 	done  bool   // the local part of do is done; what is left is a swap of run
-	nonce uint8  // done, ActAsk: of the question
+	nonce uint8  // done, ActAsk: identifies the request
 
 	members uint8 // ActFreeze: of the plan
 
 	to        string // ActHandOver
 	id        int    // ActReport, ActCheck: number of the run loaded
-	last      int    // ActReport: attempt of the last word, 0 for none
-	rejoin    int    // ActReport: attempt that there is evidence of, 0 for none
-	unhealthy bool   // ActReport: that evidence is of trouble
+	last      int    // ActReport: attempt that the turn result is for, 0 for none
+	rejoin    int    // ActReport: attempt that the health report is for, 0 for none
+	unhealthy bool   // ActReport: that report is unhealthy
 
-	withholds bool // ActReport, ActCheck: a member on trial does not say that it has checked itself
+	withholds bool // ActReport, ActCheck: a member on trial does not report its checks
 
 	standing standingState // ActReport, ActCheck
 	lost     string        // ActReport, ActCheck: the reason of View.LostBinary
@@ -160,7 +159,7 @@ func canonTime(t time.Time) time.Time {
 const modelTakeover = 1
 
 // canonRun drops what decides nothing: transcript, texts, counters, times.
-// Of Waiting only gate B and the wait for a trial matter; the rest keeps the same wait from
+// Of Waiting only the pre-restart gate and the wait for a trial matter; the rest keeps the same wait from
 // being written twice.
 func canonRun(r tracking.Run) tracking.Run {
 	if w := r.Waiting; w != nil && w.Gate == "B" {
@@ -240,14 +239,13 @@ func runName(n int) string { return runNames[n] }
 
 func runNumber(id string) int { return int(id[1] - '0') }
 
-// strayMember is the one that may run strayProgram at first.
+// strayMember is the member that may run strayBinary at first.
 const strayMember = 1
 
 // firstBack is the number from which runs are rollbacks.
 const firstBack = 5
 
-// targetOf is the program that the members run at the end of run n: also those
-// that a rollback passes over, which ran it before.
+// targetOf returns the binary that all members run at the end of run n, including those that a rollback skips.
 func targetOf(n int) uint8 {
 	if n >= firstBack {
 		return oldBinary
@@ -255,23 +253,23 @@ func targetOf(n int) uint8 {
 	return newBinary
 }
 
-// A reportState is what a report says, as far as anybody looks.
+// A reportState holds the fields of a report that affect decisions.
 type reportState struct {
 	boot    int // age
 	bin     uint8
-	holds   int // number of the run in which it was said, plus one
+	holds   int // number of the run for which it holds the release, plus one
 	checked int // number of the run, plus one
 	trial   bool
 	rejoin  rejoinState
 	last    [2]int // number of the run plus one, attempt
-	ended   uint8  // the program that the last word names
-	lost    string // the reason, if the last word is that the binary was lost
+	ended   uint8  // the binary that the turn result names
+	lost    string // the reason, if the turn result is that the binary was lost
 
 	released bool // the process has no features
 	standing standingState
 }
 
-// A rejoinState is evidence; id is the number of the run, plus one.
+// A rejoinState is the health report of a new process. id is the number of the run, plus one.
 type rejoinState struct {
 	id, attempt, boot int
 	unhealthy         bool
@@ -283,7 +281,7 @@ var modelDigest = []string{"old", "new", "half", "stray"}
 func (s reportState) report(i int) tracking.Report {
 	name := memberName(i)
 	r := tracking.Report{Member: name, Addr: "http://" + name, Boot: bootName(i, s.boot), Program: modelDigest[s.bin], Version: modelDigest[s.bin]}
-	r.Keeps = []string{"stray", "old"} // whatever it went through
+	r.Keeps = []string{"stray", "old"} // regardless of the member's history
 	if r.Standing = s.standing.of(r.Boot); !s.released {
 		r.Features, r.FeaturesOf = Features(), r.Boot
 	}

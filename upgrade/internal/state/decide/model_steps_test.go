@@ -8,7 +8,7 @@ func (m *model) successors(w world, emit func(event, *world)) {
 	badLeader := w.leader >= 0 && m.cannotLead(&w, int(w.leader))
 	readable := w.leader >= 0 && !(badLeader && m.release == hangsAsLeader) // the record can be read and written
 	step := emit
-	if badLeader { // the record may work under it, but nobody can rely on that
+	if badLeader { // the record may work under this leader, but that is not guaranteed
 		step = func(e event, next *world) {
 			e.by = byOthers
 			emit(e, next)
@@ -44,8 +44,7 @@ func (m *model) successors(w world, emit func(event, *world)) {
 	}
 }
 
-// load lets member i look at the record and decide, once for each thing that
-// time may have done to it.
+// load lets member i read the record and decide, once for each choice of expired timers.
 func (m *model) load(w world, i int, emit func(event, *world)) {
 	plain := m.decide(&w, i, 0)
 	m.loaded(w, i, plain, byProtocol, emit)
@@ -69,7 +68,7 @@ func (m *model) load(w world, i int, emit func(event, *world)) {
 	if int(w.leader) == i && m.runs.all[w.run].Status == tracking.Working {
 		later := w
 		for k := range m.n {
-			// Time passes for all, as far as they notice.
+			// Time passes for all members, unless they are frozen.
 			later.m[k].late = later.m[k].nonce > 0 && !m.frozen
 		}
 		if d := m.decide(&later, i, budgetOver); d.pend != plain.pend && !m.patient {
@@ -86,12 +85,12 @@ func (m *model) load(w world, i int, emit func(event, *world)) {
 	}
 }
 
-// loaded is w once member i has decided on d.
+// loaded emits w with the decision d pending on member i.
 func (m *model) loaded(w world, i int, d decision, by class, emit func(event, *world)) {
 	e := event{kind: "loads", who: i, aux: d.pend, by: by}
 	before := w.m[i]
 	w.m[i].pend = d.pend
-	if m.rejoins(&w, i) != nil || m.onDetachedTrial(&w, i) { // the evidence is gathered on the way, and the journal says so
+	if m.rejoins(&w, i) != nil || m.onDetachedTrial(&w, i) { // observing also checks health, which updates the journal
 		w.m[i].phase = atRunning
 	}
 	if w.m[i] == before && d.pend == 0 && !d.idle {

@@ -7,57 +7,54 @@ import (
 	"strings"
 )
 
-// The model check: every order in which the members of a small cluster, its
-// environment and its operators can do things, breadth first, with the shipped
-// decide in the loop. A member loads a view; later it carries out the step that
-// decide gave for it, and a swap succeeds only if the run is still the one that
-// was loaded. What actions do besides (in packages upgrade and turn) is
-// retold here, in pieces wherever the end of a process in between matters.
+// The model check explores, breadth first, every order of events among the members of a small cluster, its environment
+// and its operators, using the real Next. A member loads a view, and later carries out the step that Next returned for
+// it. A write succeeds only if the run is unchanged since the load. The other effects of actions (packages upgrade and
+// turn) are modeled here, split wherever a crash in between matters.
 //
-// There is no clock: a lease, a budget or MinHealthy may be over at any moment.
-// Texts, the transcript and counters are left out, and so are the archive, the
-// put-back in a turn, a record that answers some members only, and members that seem
-// down and are not. Each of these is for the simulation.
+// There is no clock: a lease, a budget or MinHealthy may expire at any moment. The model omits texts, the transcript,
+// counters, the archive, a local rollback within a turn, a record that only some members reach, and members that
+// wrongly appear to be down. The simulation covers those.
 //
-// Numbers of invariants (1 to 25) and of liveness (L1 to L4):
+// The invariants (1 to 25) and liveness properties (L1 to L4):
 //
-//	1   members down by our own hand are at most MaxUnavailable
+//	1   the library takes down at most MaxUnavailable members
 //	2   a restart is permitted only if a quorum is healthy without the member
-//	3   nobody leaves while it leads, unless alone or leadership is fixed
-//	4   files change, and processes end, only by a turn that this process holds
-//	5   the path holds a whole program
+//	3   no member restarts as the leader, unless it is standalone or leadership is fixed
+//	4   a process changes files, or exits, only in a turn that it holds
+//	5   the installed binary is always complete
 //	6   the leader gets its turn when all others are done
-//	7   who is accepted runs the target
-//	8   a run is finished when all members of its plan run the target: in a
-//	    rollback, which begins where something is to be undone, the old program
+//	7   an accepted member runs the target
+//	8   a run finishes only when all members of its plan run the target, which in a rollback is the old binary; a
+//	    rollback begins only if there is something to undo
 //	9   nothing is permitted once a run has ended
-//	11  turns follow the arrows
-//	12  a plan is not replaced while its run works
+//	11  turns make only the allowed transitions
+//	12  a plan is not replaced while its run is in progress
 //	13  a step that changes nothing is not written
-//	14  a cancelled run leaves nothing in flight, and is right about who runs what
-//	15  nothing is installed over a program that an operator put there meanwhile; of
-//	    such a member 6, 7, 8 and 14 say nothing, for it may have happened just now
-//	16  a rollback goes to the last version that ran on all members before what runs
-//	17  a program is confirmed only if it has passed its trial, or a rollback takes it away
+//	14  a cancelled run leaves nothing in flight, and reports every member's version correctly
+//	15  a manually installed binary is never overwritten; 6, 7, 8 and 14 exempt such a member, because the
+//	    installation may have only just happened
+//	16  a rollback goes to the last version that ran on all members before the current one
+//	17  a binary is confirmed only if it has passed its trial, or a rollback replaces it
 //	18  no turn is granted while a member is on trial
-//	19  the final line of a run that fails names who is on trial
+//	19  the final line of a run that fails names the members on trial
 //	20  no restart is permitted, and no upgrade finishes, once a member has reported its local rollback
 //	21  the last old voter never installs a release that cannot lead
-//	22  in an upgrade no voter is permitted to restart, and none is accepted, on the word of a stalled member
+//	22  in an upgrade no voter is permitted to restart, and none is accepted, in reliance on a stalled member
 //	23  leadership is never transferred to a stalled member
 //	24  a release that can lead is not failed as the leader for a single crash
 //	25  a rolling restart is refused while a run may restart members: see model_restart_test.go
 //	L1  an end can always be reached, by the members alone
-//	L2  without a cancel, and if all are well, "finished" can, and no limit is needed; a stalled
+//	L2  without a cancel, and if all are healthy, "finished" can be reached without a timeout; a stalled
 //	    member does not change that for a rollback
-//	L3  a quorum with a working leader can always be reached, by the members alone and without a limit
-//	L4  with a release that cannot lead, so can a finished rollback with all members on the old program
+//	L3  a quorum with a working leader can always be reached, by the members alone and without a timeout
+//	L4  with a release that cannot lead, so can a finished rollback with all members on the old binary
 //
 // model_roles_test.go has the releases that fail in one role, the watch and the leader's trial.
 //
 // The larger searches run with -upgrade.model=large. Fleets have a search of their own: see model_fleet_test.go.
 
-// An event is what leads from one world to the next.
+// An event is a transition between two worlds.
 type event struct {
 	kind string
 	who  int
@@ -67,12 +64,12 @@ type event struct {
 	bad  string // the invariant that it breaks, by number, and how
 }
 
-// A class says who makes an event happen.
+// A class is the cause of an event.
 type class uint32
 
 const (
-	byProtocol class = iota // the members, left to themselves
-	byTimeout               // them as well, because a time is up
+	byProtocol class = iota // the members' own steps
+	byTimeout               // the members' steps after a timeout
 	byOthers                // failures, and operators
 )
 
@@ -143,12 +140,12 @@ func (r *reached) grow() {
 type verdict struct {
 	states, edges int
 	broken        string   // the first invariant that was broken
-	trace         []string // the shortest way there
+	trace         []string // the shortest path to the violation
 	stuck         int      // L1: worlds from which no end of the run can be reached
 	unfinished    int      // L2: working ones that cannot finish without a timeout
 	leaderless    int      // L3: worlds from which no working leader can be reached
 	notUndone     int      // L4: worlds from which no complete rollback can be reached
-	unquiet       int      // ends at which something is left to undo, and nobody does
+	unquiet       int      // final states in which cleanup is left undone
 	ways          map[string][]string
 	full          bool // gave up: more states than the limit
 }
@@ -249,8 +246,7 @@ func (r *reached) canReach(goal []bool, last class) []bool {
 	return can
 }
 
-// liveness judges L1 and L2, and that whoever is left to himself at the end of a
-// run has cleaned up, and finished its trial.
+// liveness checks L1 and L2, and that after a run every member eventually cleans up and finishes its trial.
 func (m *model) liveness(r *reached, v *verdict) {
 	ends, finished := make([]bool, r.len()), make([]bool, r.len())
 	led, undone := make([]bool, r.len()), make([]bool, r.len())
@@ -292,7 +288,7 @@ func (m *model) liveness(r *reached, v *verdict) {
 	}
 }
 
-// liveKind is what a world is, as far as liveness goes.
+// A liveKind classifies a world for the liveness checks.
 type liveKind struct{ ended, finished, mustFinish, paused, untidy, led, undone, mustUndo bool }
 
 func (v verdict) String() string {

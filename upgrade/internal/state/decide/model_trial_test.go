@@ -7,15 +7,15 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// A program is on trial from the rename until it is accepted, or put back. The model has the
-// put-back only where it is a restart without a turn; in a turn it is one more way to fail.
+// A binary is on trial from the rename until it is accepted or rolled back. The model includes that rollback only as a
+// restart without a turn. Within a turn, it is just another failure.
 
 // onDetachedTrial reports whether member i is on trial without a turn.
 func (m *model) onDetachedTrial(w *world, i int) bool {
 	return w.m[i].trial && (m.runs.all[w.run].Status != tracking.Working || m.turn(w, i) == nil || !w.in(i))
 }
 
-// trialView is what member i has observed of its trial, as turn.Trial.Observe does.
+// trialView returns the state of the trial of member i, as turn.Trial.Observe does.
 func (m *model) trialView(w *world, i int, c choice, v View) *Trial {
 	p := &w.m[i]
 	if !p.trial || !v.LostTurn() {
@@ -28,8 +28,8 @@ func (m *model) trialView(w *world, i int, c choice, v View) *Trial {
 	return t
 }
 
-// rollBackTrial is the guard of a program that is not healthy. It asks nobody, and does not wait
-// for the step that its member is at.
+// rollBackTrial models the guard rolling back an unhealthy binary. It needs no permission, and does not wait for the
+// member's pending step.
 func (m *model) rollBackTrial(w world, i int, emit func(event, *world)) {
 	if p := &w.m[i]; p.at == isUp && p.unhealthy && m.onDetachedTrial(&w, i) {
 		m.exitProcess(&w, i, isGone)
@@ -38,7 +38,7 @@ func (m *model) rollBackTrial(w world, i int, emit func(event, *world)) {
 	}
 }
 
-// endTrial confirms the program of member i without a turn.
+// endTrial confirms the binary of member i without a turn.
 func (m *model) endTrial(w world, i int, d pend, e event, emit func(event, *world)) {
 	p := &w.m[i]
 	undone := d.id >= firstBack && p.bin != targetOf(d.id)
@@ -59,7 +59,7 @@ func (m *model) duringTrial(w *world) string {
 	return ""
 }
 
-// namedOnTrial are the members of whom a final line says that they are on trial, or may be.
+// namedOnTrial returns the members that a run's final message names as certainly or possibly on trial.
 func (m *model) namedOnTrial(line string) (mask uint8) {
 	for i := range m.n {
 		name := memberName(i)
@@ -68,8 +68,8 @@ func (m *model) namedOnTrial(line string) (mask uint8) {
 	return mask
 }
 
-// unnamed reports whether a member is on trial, and not among those that are named. One that
-// was accepted only has to hear of it.
+// unnamed reports whether a member is on trial, but missing from named. An accepted member that has yet to learn of
+// that does not count.
 func (m *model) unnamed(w *world, named uint8) bool {
 	for i := range m.n {
 		t := m.turn(w, i)

@@ -10,8 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// Broken machines: each must be found out. The shipped code is as it is; what is
-// wrong lies between it and the world.
+// The search must detect each of these broken variants. The real code is unchanged; the faults are injected around it.
 func TestModelVariants(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for _, c := range []struct {
@@ -21,49 +20,48 @@ func TestModelVariants(t *testing.T) {
 	}{
 		// A coordinator that sends its grants as orders, and members that obey.
 		{"by rpc", modelConfig{members: 3, budget: budgets{move: 1}}, "3"},
-		// A member restarts on what it saw, and tells afterwards.
+		// A member restarts based on its own view, and records that afterwards.
 		{"own view", modelConfig{members: 3, budget: budgets{crash: 1}}, "2"},
-		// A coordinator tells the member first, and the record second.
+		// A coordinator notifies the member before it writes the record.
 		{"signal first", modelConfig{members: 3, budget: budgets{move: 1}}, "1"},
-		// A retry does not wait until all have looked at their machines for it.
+		// A retry does not wait for new checks from all members.
 		{"no quiescence", modelConfig{members: 3, frozen: true, budget: budgets{move: 1, retry: 1}}, "1"},
-		// A member is done when it was told to restart.
+		// A member counts as done once it is permitted to restart.
 		{"acknowledged", modelConfig{members: 3}, "1"},
-		// Whoever led at the start goes last.
+		// The initial leader goes last, even if leadership has moved.
 		{"static leader", modelConfig{members: 3, budget: budgets{move: 1}}, "3"},
-		// A member does not look once more who leads.
+		// A member does not recheck leadership right before it stops.
 		{"no last look", modelConfig{members: 3, budget: budgets{move: 1}}, "3"},
-		// The others have to be well when a turn is granted, and then no more.
+		// The health of the others is checked only at the grant.
 		{"gate at grant", modelConfig{members: 3, budget: budgets{crash: 1}}, "2"},
-		// A member restarts when it is ready, and asks nobody.
+		// A member restarts without requesting permission.
 		{"no permission", modelConfig{members: 3, budget: budgets{crash: 1}}, "2"},
-		// A member is accepted before it said anything.
+		// A member is accepted before it reports its health.
 		{"blind", modelConfig{members: 3}, "7"},
-		// Whoever leads goes first.
+		// The leader goes first.
 		{"leader first", modelConfig{members: 3}, "6"},
-		// The run is finished when nobody is in flight.
+		// The run finishes as soon as no turn is active.
 		{"early", modelConfig{members: 3}, "8"},
 		// The file at the path is written in place.
 		{"not atomic", modelConfig{members: 3, budget: budgets{crash: 1}}, "5"},
-		// Whoever coordinated first is the only one who may.
+		// Only the first coordinator may coordinate.
 		{"first coordinator", modelConfig{members: 3}, "L2"},
-		// A turn's own steps are a key of their own, and so is the answer to it.
+		// A member's steps in its turn, and the coordinator's answer, are stored under a separate key.
 		{"two keys", modelConfig{members: 3, budget: budgets{cancel: 1}}, "14"},
 		{"two keys", modelConfig{members: 3}, "9"},
 		// The same, and the answer is in the run.
 		{"two keys, answer in run", modelConfig{members: 3, budget: budgets{cancel: 1}}, "14"},
-		// Nobody remembers what ran on all members; each keeps what it went through.
+		// There is no shared version history, only each member's own.
 		{"no history", modelConfig{members: 3, stray: true, budget: budgets{back: 1}}, "16"},
 		// The end of a run confirms whatever is on trial.
 		{"end confirms", modelConfig{members: 1, budget: budgets{fail: 1, cancel: 1}}, "17"},
 		// A member checks itself for the next run while it is on trial.
 		{"checks on trial", modelConfig{members: 3, budget: budgets{fail: 1, retry: 1}}, "18"},
-		// The same, and it puts its program back while another member restarts.
+		// The same, and it rolls back while another member restarts.
 		{"checks on trial", modelConfig{members: 3, budget: budgets{fail: 1, retry: 1}}, "1"},
-		// The final line says nothing of trials.
+		// The final message does not mention trials.
 		{"silent end", modelConfig{members: 1, budget: budgets{fail: 1, cancel: 1}}, "19"},
-		// Two voters where no outage is allowed. This one is shipped: it is what a
-		// start refuses.
+		// Two voters without an allowed outage. This is the real code, in a configuration that Start refuses.
 		{"two voters", modelConfig{members: 2}, "L2"},
 	} {
 		c.breaks(t, c.name, c.want)
@@ -87,7 +85,7 @@ func (c modelConfig) breaks(t *testing.T, variant, want string) {
 	})
 }
 
-// broken is decide with something wrong in it, by the name of the variant.
+// broken is Next with the fault that m.variant names.
 func (m *model) broken(v View) Step {
 	own := v.Run.Turn(v.Self)
 	coordinates := v.Leads() && v.Run.Boot == v.Boot && v.Run.Status == tracking.Working
@@ -156,7 +154,7 @@ func (m *model) broken(v View) Step {
 	return m.brokenInRoles(v)
 }
 
-// acknowledged takes a member for done once it was permitted to restart.
+// acknowledged treats a member as done once it is permitted to restart.
 func (m *model) acknowledged(v View, coordinates bool) Step {
 	v.Reports = maps.Clone(v.Reports)
 	for _, id := range strings.Fields(v.Run.Kind)[1:] {
@@ -174,7 +172,7 @@ func (m *model) acknowledged(v View, coordinates bool) Step {
 	return Next(v)
 }
 
-// static judges by who led at the start, whoever leads now.
+// static decides as if the initial leader still led.
 func (m *model) static(v View) Step {
 	s := v
 	s.Members = slices.Clone(v.Members)
@@ -196,8 +194,8 @@ func (m *model) static(v View) Step {
 	return d
 }
 
-// merged is the run after a swap in the layout of two keys: what the member in
-// turn writes of itself is one, and all else is the other.
+// merged returns the run after a write in the two-key variant, where one key holds the member's own steps and the other
+// holds the rest.
 func (m *model) merged(before, id uint32, own bool) uint32 {
 	now, next := m.runs.all[before], m.runs.all[id]
 	if own {
@@ -216,7 +214,7 @@ func (m *model) merged(before, id uint32, own bool) uint32 {
 
 func (m *model) twoKeys() bool { return strings.HasPrefix(m.variant, "two keys") }
 
-// ordered returns the members that have an order to restart.
+// ordered reports whether member i has an order to restart.
 func (m *model) ordered(w *world, i int) bool {
 	return w.orders>>i&1 > 0 && w.healthy(i) && w.m[i].bin == oldBinary &&
 		(m.variant != "signal first" || int(w.leader) != i)

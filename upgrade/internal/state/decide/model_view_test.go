@@ -8,25 +8,25 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// modelConfig is what one search is about.
+// A modelConfig configures one search.
 type modelConfig struct {
 	members int
 	budget  budgets
-	fixed   bool // leadership is always m0's, and cannot be handed over
+	fixed   bool // m0 always leads, and cannot transfer leadership
 	outage  bool // allowed by the operator
-	frozen  bool // members may be, past the lease of their question, and not notice
+	frozen  bool // members may freeze past the lease of their request without noticing
 	cached  bool // the reports of others may be older than the run
-	stray   bool // a member runs a release that came to no other one
-	earlier bool // the old program does not know that a rollback can follow a cancellation
-	checked bool // begin when all members have looked at their machines
+	stray   bool // one member runs a release that reached no other
+	earlier bool // the old binary does not know that a rollback can follow a cancellation
+	checked bool // begin after all members have passed their checks
 	release release
 	late    bool   // begin when all members but the leader are done
 	patient bool   // no member timeout expires
-	variant string // what is broken in it; "" for the shipped machine
+	variant string // the injected fault; "" for none
 	only    string // the only invariant that is looked at; "" for all
 }
 
-// A model is one search's machine: the configuration, and what was interned.
+// A model holds the configuration and interned values of one search.
 type model struct {
 	modelConfig
 	n       int
@@ -39,7 +39,7 @@ type model struct {
 	stales  map[uint32]uint32 // pends, after the run changed
 	olders  [4][modelMax]map[uint32]uint32
 	nexts   map[nextKey]uint32
-	wraps   func(v View) Step // decide, or a broken one
+	wraps   func(v View) Step // Next, or a broken variant
 }
 
 func newModel(c modelConfig) *model {
@@ -91,7 +91,7 @@ func (m *model) start() world {
 	for k := range w.ops {
 		w.ops[k].who = -1
 	}
-	// The last are newcomers: they run the old program, and belong to nothing yet.
+	// The last are newcomers: they run the old binary, and have not joined yet.
 	for i := m.n - int(m.budget.join); i < m.n; i++ {
 		w.out |= 1 << i
 		w.m[i] = peer{tidied: true, report: m.reports.id(reportState{boot: 9})}
@@ -102,7 +102,7 @@ func (m *model) start() world {
 // in reports whether member i belongs to the cluster.
 func (w *world) in(i int) bool { return w.out>>i&1 == 0 }
 
-// voters is how many do.
+// voters returns how many members belong to the cluster.
 func (m *model) voters(w *world) int { return m.n - bits.OnesCount8(w.out) }
 
 // healthy reports whether member i answers.
@@ -117,12 +117,12 @@ func (w *world) up(n int) (mask uint8) {
 
 func (m *model) turn(w *world, i int) *tracking.Turn { return m.runs.all[w.run].Turn(memberName(i)) }
 
-// needsCleanup says what observe says.
+// needsCleanup computes Local.NeedsCleanup as the engine does.
 func (p *peer) needsCleanup() bool {
 	return !p.tidied || p.drained || p.phase == atClaimed || p.phase == atReplacing && p.bin != p.goal()
 }
 
-// goal is the program that the turn in the journal leads to.
+// goal returns the binary that the turn in the journal installs.
 func (p *peer) goal() uint8 {
 	if p.back {
 		return oldBinary
@@ -130,11 +130,10 @@ func (p *peer) goal() uint8 {
 	return newBinary
 }
 
-// target is the program that the run on record leads to.
+// target returns the binary that the current run installs.
 func (m *model) target(w *world) uint8 { return targetOf(runNumber(m.runs.all[w.run].ID)) }
 
-// installedManually reports whether an operator has put the program of member i in place while
-// the run on record worked.
+// installedManually reports whether an operator installed the binary of member i during the current run.
 func (m *model) installedManually(w *world, i int) bool {
 	return int(w.m[i].manual) == runNumber(m.runs.all[w.run].ID)+1
 }
@@ -142,7 +141,7 @@ func (m *model) installedManually(w *world, i int) bool {
 // planned reports whether the plan in the record is that of the run.
 func (m *model) planned(w *world) bool { return int(w.plan) == runNumber(m.runs.all[w.run].ID)+1 }
 
-// rejoins reports whether member i has to show evidence, as observeRejoin does.
+// rejoins returns the turn for which member i must report its health, or nil, as observeRejoin does.
 func (m *model) rejoins(w *world, i int) *tracking.Turn {
 	if t := m.turn(w, i); t != nil && t.State == tracking.Rejoining && t.NewBoot == bootName(i, 0) {
 		return t
@@ -158,7 +157,7 @@ func (m *model) known(w *world, i, k int) uint32 {
 	return w.m[k].report
 }
 
-// readAll is what a member knows that has read all reports.
+// readAll returns the ID of the reports that member i knows after reading all of them.
 func (m *model) readAll(w *world, i int) uint32 {
 	all := [modelMax]uint32{}
 	for k := range m.n {
@@ -194,9 +193,14 @@ func (m *model) view(w *world, i int, c choice) View {
 		v.Reports[name] = m.reports.all[m.known(w, i, k)].report(k)
 	}
 	v.Local = Local{
-		Program: modelDigest[p.bin], Version: modelDigest[p.bin], Addr: "http://" + v.Self,
-		NeedsCleanup: p.needsCleanup(), Drained: p.drained, Stale: c&leaseOver > 0 || p.late, Fixed: p.fixed,
-		Spent: map[string]time.Duration{}, Steady: map[string]time.Duration{}, Questions: map[string]time.Duration{},
+		Addr:          "http://" + v.Self,
+		LocalBinary:   LocalBinary{Program: modelDigest[p.bin], Version: modelDigest[p.bin]},
+		LocalTurn:     LocalTurn{NeedsCleanup: p.needsCleanup()},
+		LocalRequest:  LocalRequest{Drained: p.drained, Stale: c&leaseOver > 0 || p.late},
+		LocalTransfer: LocalTransfer{Fixed: p.fixed},
+		LocalTimers: LocalTimers{
+			Spent: map[string]time.Duration{}, Steady: map[string]time.Duration{}, Questions: map[string]time.Duration{},
+		},
 	}
 	if v.Local.Stale {
 		v.Local.Asked = m.plan.Rules.RestartLease
@@ -223,7 +227,7 @@ func (m *model) view(w *world, i int, c choice) View {
 		since = 0
 	case c&budgetOver > 0:
 		since = time.Hour
-		if v.Run.Waiting == nil { // what the model does not keep
+		if v.Run.Waiting == nil { // restore the wait that the model omits
 			v.Run.Waiting = &tracking.Waiting{Gate: "A"}
 		}
 		v.Local.Waits[""] = since

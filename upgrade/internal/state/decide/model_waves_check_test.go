@@ -19,23 +19,23 @@ import (
 //	W3   a member that holds a quorum is granted its turn alone, and does not restart while another one does
 //	W4   the leader gets its turn last, and alone
 //	W5   at most MaxDown members are down, and MinAvailable serve: at a grant without all that have a turn, at a permission
-//	     without all that have one. A released leader may overlook those that are down for another reason
+//	     without all that have one. An older leader may overlook those that are down for another reason
 //	W6   no two zones are touched at once
-//	W7   past the budget of failures nobody gets a turn or a permission, and the run fails once the other turns have ended;
-//	     within it the run goes on, without those that have failed. A released leader may end it at once
-//	W8   several turns are granted only if the running and the target program of every participant know waves
-//	W9   at rest nobody is drained, on trial or left with a bad release, and no run works unless it is paused
-//	W10  nobody gets a turn against the wish of the operator, or beyond PauseAfter
-//	WL   the members cannot go on writing for ever; a released leader may, while the turns go on
+//	W7   past the budget of failures no member gets a turn or a permission, and the run fails once the other turns have ended;
+//	     within it the run goes on, without those that have failed. An older leader may end it at once
+//	W8   several turns are granted only if the running and the target binary of every participant support waves
+//	W9   at rest no member is drained, on trial or left with a bad release, and no run is active unless it is paused
+//	W10  no member gets a turn against the wish of the operator, or beyond PauseAfter
+//	WL   the members cannot go on writing for ever; an older leader may, while the turns go on
 //
-// FL holds too: they can always come to rest. So every run ends.
+// FL holds too: the members can always become idle, so every run ends.
 
-// A tally is what has happened in the run that works.
+// A tally counts the events of the run in progress.
 type tally struct {
-	wave, ended uint8 // the latter of this wave: accepted, or failed
+	wave, ended uint8 // the current wave, and its accepted or failed turns
 	accepted    uint8
 	failed      uint8 // members
-	spent       bool  // the budget
+	spent       bool  // the failure budget is spent
 	ofLeader    bool  // this wave was begun for the leader
 }
 
@@ -100,17 +100,17 @@ func (m *fleetModel) count(w *fleetWorld, k int, was *tracking.Turn, r *tracking
 	switch {
 	case !isOpen(was) || n.failed>>k&1 > 0:
 	case is != nil && is.State == tracking.Accepted:
-		if n.accepted++; !released { // that one counts no waves
+		if n.accepted++; !released { // an older leader counts no waves
 			n.ended++
 		}
 	case is != nil && is.State == tracking.TurnFailed, tolerated:
 		n.failed, n.ended = n.failed|1<<k, n.ended+1
-		unknown := m.isCluster() && is != nil && is.Reason != reasons.PutBack // what the member may still do
+		unknown := m.isCluster() && is != nil && is.Reason != reasons.PutBack // the member might still restart
 		n.spent = n.spent || n.wave <= 1 || bits.OnesCount8(n.failed) > m.waves.rollout.MaxFailures || unknown
 	}
 }
 
-// size is that of the wave with that number.
+// size returns the size of the wave with the given number.
 func (c *waveConfig) size(number uint8) uint8 {
 	sizes := strings.Split(c.rollout.Waves, ",")
 	n, _ := strconv.Atoi(sizes[min(max(int(number), 1), len(sizes))-1])
@@ -142,7 +142,7 @@ func (m *fleetModel) judgeWave(w *fleetWorld, r *tracking.Run, granted []int) st
 	return ""
 }
 
-// judgeConcurrency judges who is granted a turn, and beside whom.
+// judgeConcurrency checks which members are granted turns together.
 func (m *fleetModel) judgeConcurrency(w *fleetWorld, r *tracking.Run, granted []int) string {
 	several, leader, target := len(r.Turns) > 1, slices.Contains(granted, int(w.leader)), targetOf(runNumber(r.ID))
 	var bad []string
@@ -187,7 +187,8 @@ func (m *fleetModel) judgeDown(w *fleetWorld, r *tracking.Run, grant, released b
 	return ""
 }
 
-// judgeZones judges a grant or a permission. A member that says that it is on trial may restart without a turn.
+// judgeZones checks the zones at a grant or a permission. A member that reports being on trial may restart without a
+// turn.
 func (m *fleetModel) judgeZones(w *fleetWorld, r *tracking.Run, released bool) string {
 	for k, p := range w.m[:m.n] {
 		touched := r.Turn(memberName(k)) != nil || p.at == running && m.reports.all[p.report].trial && !released
@@ -240,7 +241,7 @@ func (m *fleetModel) judgeWavesRest(w *fleetWorld) string {
 	return ""
 }
 
-// findCycle returns worlds through which the members can go round by themselves, without any time being up; nil if there are none.
+// findCycle returns a cycle of worlds that the members can repeat without any timeout, or nil if there is none.
 func (r *reached) findCycle() (worlds []int) {
 	ends := make([]bool, r.len())
 	onward := func(i int) int {

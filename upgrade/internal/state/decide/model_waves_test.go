@@ -7,27 +7,27 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// The search for waves is that for fleets (model_fleet_test.go) with a Rollout, and with what only matters when several
-// turns are in flight: clusters, promotions, zones, released programs, swaps that are lost after their local effect.
-// model_waves_check_test.go has its invariants. Nobody catches up here.
+// The search for waves extends that for fleets (model_fleet_test.go) with a Rollout, and with the events that matter
+// only for concurrent turns: clusters, promotions, zones, older library versions, and writes that are lost after their
+// local effect. Its invariants are in model_waves_check_test.go. No member catches up here.
 
-// A waveConfig is what a search for waves is about, besides its fleetConfig.
+// A waveConfig configures a search for waves, together with a fleetConfig.
 type waveConfig struct {
-	rollout    tracking.Rollout // without shares
+	rollout    tracking.Rollout // without percentages
 	pauseAfter int
 
 	// One letter for each member, also for those that join.
 	votes string // v or -; "" in a fleet. With MinAvailable the voters hold no quorum
 	zones string
 
-	releasedJoins  bool // the program of those that join does not know waves
-	releasedTarget bool // nor does the new program
+	releasedJoins  bool // the binary of joining members lacks wave support
+	releasedTarget bool // the new binary lacks wave support
 }
 
-// waveBudgets are how often the environment may still do something.
+// waveBudgets limit how many more times each external event may occur.
 type waveBudgets struct {
-	promote, move uint8 // a member in its turn; leadership
-	downgrade     uint8 // a member without a turn comes back as a released program
+	promote, move uint8 // a member is promoted in its turn; leadership moves
+	downgrade     uint8 // a member without a turn restarts with an older library version
 	lost          uint8 // a swap, or its reply
 	pause, now    uint8 // the latter is rollback --now
 }
@@ -46,7 +46,7 @@ func (m *fleetModel) zone(i int) string {
 	return m.waves.zones[i : i+1]
 }
 
-// knows reports whether the program prog of member i knows waves.
+// knows reports whether the binary bin of member i supports waves.
 func (m *fleetModel) knows(i int, p server, bin uint8) bool {
 	switch {
 	case m.waves == nil:
@@ -86,8 +86,8 @@ func (m *fleetModel) inWaves(v *View, l fleetLook) {
 	}
 }
 
-// nextOfRelease is Next of a released program, as of commit 4e0a1bc. It keeps Rollout, Wave and Turn.Waiting without reading
-// them, judges each turn as if it were the only one, and takes the loss of its turn for an acceptance.
+// nextOfRelease imitates Next as of commit 4e0a1bc. That version preserves Rollout, Wave and Turn.Waiting without
+// reading them, judges each turn as if it were the only one, and treats the loss of its turn as an acceptance.
 func nextOfRelease(v View) Step {
 	switch {
 	case v.Local.Trial != nil:
@@ -136,13 +136,14 @@ func seeingOnly(v View, member string, next func(View) Step) Step {
 	return s
 }
 
-// flickers reports whether s is a released program replacing the wait of one turn by that of another, as it does without end.
+// flickers reports whether s is an older library version replacing one turn's wait reason with another's, which it
+// repeats forever.
 func (m *fleetModel) flickers(w *fleetWorld, i int, s fleetStep) bool {
 	old, r := m.run(w).Waiting, m.runs.all[s.run].Waiting
 	return !m.knows(i, w.m[i], w.m[i].bin) && old != nil && r != nil && old.Member != r.Member
 }
 
-// serverEventsInWaves is what else can happen to server i.
+// serverEventsInWaves emits the additional external events of server i in a search for waves.
 func (m *fleetModel) serverEventsInWaves(w fleetWorld, i int, emit func(fleetEvent, fleetWorld)) {
 	p, b, try := &w.m[i], &w.budget.waveBudgets, eventEmitter(&w, i, emit)
 	up, inTurn := p.at == running, m.run(&w).Turn(memberName(i)) != nil
@@ -165,7 +166,7 @@ func (m *fleetModel) serverEventsInWaves(w fleetWorld, i int, emit func(fleetEve
 	})
 }
 
-// operatesInWaves is what else operators do.
+// operatesInWaves emits the additional operator requests in a search for waves.
 func (m *fleetModel) operatesInWaves(w fleetWorld, emit func(fleetEvent, fleetWorld)) {
 	r, b, try := m.run(&w), &w.budget.waveBudgets, eventEmitter(&w, -1, emit)
 	wish := func(what string, wish tracking.Wish, back tracking.Back) func() {

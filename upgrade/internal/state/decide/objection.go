@@ -8,10 +8,11 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// An automatic upgrade may wait for an hour, and what permitted it can change meanwhile. Package follow finds such an
-// objection. The run is then cancelled or paused in the ordinary way, so that released leaders obey.
+// An automatic upgrade may wait for an hour, and the conditions that permitted it can change meanwhile. Package
+// autoupdate then raises an objection. The run is cancelled or paused in the ordinary way, so that leaders with older
+// library versions obey.
 
-// Automatic reports whether an upgrade works that the update policy has started.
+// Automatic reports whether an upgrade that the update policy started is in progress, and not cancelled.
 func (v View) Automatic() bool {
 	r := v.Run
 	return r.Status == tracking.Working && r.Kind != tracking.KindRollback && r.By == ByPolicy && r.Wish != tracking.Cancel
@@ -25,7 +26,8 @@ func (v View) Permits(s Step) bool {
 	})
 }
 
-// Overruled reports whether the run has been paused for the objection with that reason before.
+// Overruled reports whether the automatic run was already paused once for reason, so that resuming it overrules that
+// objection.
 func (v View) Overruled(reason string) bool {
 	return slices.Contains(v.Run.Objections, v.Run.ID+" "+reason)
 }
@@ -35,7 +37,7 @@ func (v View) WithoutObjection(reason string) []string {
 	return slices.DeleteFunc(slices.Clone(v.Run.Objections), func(o string) bool { return o == v.Run.ID+" "+reason })
 }
 
-// Object returns the run after the objection why; nil if it continues. It needs the reports.
+// Object returns the automatic run after stopping it for the reason why, or nil if it continues. It needs the reports.
 //
 // A run that has changed no member is cancelled. Any other is paused, and the turns that have no permission to restart
 // are revoked. A run continues if no restart is left, or if NoWayBack has made the release necessary.
@@ -89,7 +91,8 @@ func (v View) migrated() bool {
 	})
 }
 
-// resumeMigrated ends the pause of an objection if the release has called NoWayBack since; the step is zero otherwise.
+// resumeMigrated resumes a run that the update policy has paused, if the release has since made an irreversible
+// migration. Otherwise it returns the zero Step.
 func (v View) resumeMigrated() Step {
 	if v.Run.Wish != tracking.Pause || v.Run.PausedBy != ByPolicy || !v.migrated() {
 		return Step{}

@@ -7,8 +7,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// One that leads and has nobody to hand over to waits for one reason: two that take turns
-// would be written for ever.
+// A leader without a successor records a single wait reason. Two reasons would overwrite each other forever.
 func TestLeaderWaitsForOneReason(t *testing.T) {
 	v := three()
 	v.Members, v.Run.Joined = v.Members[:2], nil

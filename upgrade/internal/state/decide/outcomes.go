@@ -10,11 +10,12 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// A failover or a restore can remove a rollback from the record. So every member of a fleet copies FleetState.Outcomes
-// to its journal, and writes back what the record lacks. A rollback that is known only from there keeps its release
-// from being installed, but moves no member. A later installation of the release replaces the entry.
+// A database failover or restore can remove a rollback from the record. Every fleet member therefore copies
+// FleetState.Outcomes to its journal, and writes back the entries that the record lacks. A rollback that is known only
+// from such an entry bars its release from installation, but makes no member roll back. A later installation of the
+// release replaces the entry.
 
-// maxOutcomes is for how many releases a fleet keeps the outcome.
+// maxOutcomes is the number of releases whose outcome a fleet remembers.
 const maxOutcomes = 16
 
 // ByMemory is Run.CancelledBy of a restored run whose release was rolled back later. No login has such a name.
@@ -49,7 +50,8 @@ func sameOutcome(a, b tracking.Outcome) bool {
 	return a.Version == b.Version && a.At.Equal(b.At) && a.BackTo == b.BackTo && a.Automatic == b.Automatic
 }
 
-// ownOutcomes returns those that follow from r itself. A released binary does not add them to the list.
+// ownOutcomes returns the rollback, installation and commit that the run r itself represents. They are derived from r,
+// because older library versions do not add them to FleetState.Outcomes.
 func ownOutcomes(r tracking.Run) (all []tracking.Outcome) {
 	to := r.Archive.Version
 	if r.Kind == tracking.KindRollback && r.From != "" && r.From != to && (finished(r) || !noTurnGranted(r)) {
@@ -65,7 +67,7 @@ func ownOutcomes(r tracking.Run) (all []tracking.Outcome) {
 	return all
 }
 
-// Outcomes returns all outcomes that r knows.
+// Outcomes returns the latest outcome of each release that r records, including the outcome of r itself.
 func Outcomes(r tracking.Run) []tracking.Outcome {
 	return MergeOutcomes(r.Fleet.Outcomes, ownOutcomes(r))
 }
@@ -89,14 +91,15 @@ func withOutcome(all []tracking.Outcome, o tracking.Outcome) []tracking.Outcome 
 	return MergeOutcomes(all, []tracking.Outcome{o})
 }
 
-// rollbackLost reports whether version was rolled back, and only its outcome says so.
+// rollbackLost reports whether version was rolled back according to the outcomes that members remember, while the rest
+// of the record has lost that rollback.
 func (v View) rollbackLost(version string) bool {
 	return findOutcome(v.Run.Fleet.Outcomes, version).BackTo != "" && !v.rejectedOnRecord(version) &&
 		findOutcome(Outcomes(v.Run), version).BackTo != ""
 }
 
-// lostRollback returns the last change of the fleet, if that is a remembered rollback; zero otherwise. The next
-// rollback repeats it, rather than going one version further.
+// lostRollback returns the fleet's latest change if it is a rollback that the database has lost, and otherwise the zero
+// Outcome. The next rollback repeats it, rather than going one version further.
 func (v View) lostRollback() tracking.Outcome {
 	r, all := v.Run, v.Run.Fleet.Outcomes
 	for i, o := range slices.Backward(all) {
@@ -123,14 +126,16 @@ func (v View) DueRollback() tracking.Outcome {
 	r, lost := v.Run, v.lostRollback()
 	switch {
 	case lost.Version == "", lost.BackTo == r.Fleet.Target.Version, r.Status == tracking.Working, r.GoesBack():
-	case r.Kind == tracking.KindRollback && r.From == lost.Version: // it is on record, and has not finished
+	case r.Kind == tracking.KindRollback && r.From == lost.Version: // the rollback is recorded, but unfinished
 	case !v.tooOld(lost.BackTo) && v.rollbackTarget() == lost.BackTo && v.Undone(lost.BackTo) == lost.Version:
 		return lost
 	}
 	return tracking.Outcome{}
 }
 
-// repairRecord returns the swap for lost commits that the local member has seen; zero if there are none.
+// repairRecord returns the step that responds to lost database commits, or the zero Step if there are none. It halts
+// the fleet if the run was rewound, restores the outcomes from the local journal, and removes a run that would
+// reinstall a rolled-back release.
 func (v View) repairRecord() Step {
 	known := Outcomes(v.Run)
 	all := MergeOutcomes(known, v.Local.Outcomes)
@@ -164,7 +169,8 @@ func wouldUndo(r tracking.Run, o tracking.Outcome) bool {
 	return installs && !named && r.Status != tracking.None && r.Status != tracking.Finished
 }
 
-// removeRestored ends the run without waiting for its turns, and removes it, so that nobody can start or retry it.
+// removeRestored returns the run ended and removed, without waiting for its turns, so that it cannot be started or
+// retried.
 func (v View) removeRestored(why string) tracking.Run {
 	if r := &v.Run; UnderWay(*r) {
 		r.Reason, r.Ended, r.FinalState = reasons.RecordRestored, v.Now, "failed: "+why

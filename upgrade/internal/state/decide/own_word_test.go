@@ -8,7 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// What failed says what to do next; what was cancelled has nothing to mend.
+// A failed run records advice for the operator. A cancelled run needs none.
 func TestNextInRecord(t *testing.T) {
 	for reason, want := range map[string]string{
 		"PutBack":             "Next: stage a fixed release, or retry --skip-check failed-before.",
@@ -28,8 +28,8 @@ func TestNextInRecord(t *testing.T) {
 	}
 }
 
-// Where it is nothing but that a program was put back before, the way on is to say
-// that one means it; a check would find nothing elsewhere.
+// If the only obstacle is that the binary was rolled back before, the advice is to override that check. Checking again
+// would find nothing else.
 func TestNextAfterFailedBefore(t *testing.T) {
 	for check, want := range map[string]string{
 		"failed-before": "Next: stage a fixed release, or retry --skip-check failed-before.",
@@ -55,10 +55,10 @@ func TestNextAfterFailedBefore(t *testing.T) {
 	}
 }
 
-// The final line has what a member runs that was put back, even if its report is
-// still that of the program which is gone.
+// The final message has the version of a member that has rolled back, even if its report still describes the replaced
+// binary.
 func TestFinalLineAfterPutBack(t *testing.T) {
-	for bin, want := range map[string]string{"new": "m2 1", "old": "m2 1.9"} { // 1.9: what its own report says
+	for bin, want := range map[string]string{"new": "m2 1", "old": "m2 1.9"} { // 1.9 is from its own report
 		v := three()
 		v.turnOf2(tracking.TurnFailed, func(t *tracking.Turn) { t.Reason, t.Digest = "PutBack", "new" })
 		r := v.Reports["m2"]

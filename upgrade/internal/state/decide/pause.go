@@ -6,7 +6,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// countUpgraded is how many of members have had their turn in this run.
+// countUpgraded returns how many of members have completed their turn in this run.
 func (v View) countUpgraded(members []cluster.Member) (n int) {
 	for _, m := range members {
 		if w := v.Reports[string(m.ID)].Last; w != nil && w.Run == v.Run.ID && w.State == tracking.Done {
@@ -16,7 +16,8 @@ func (v View) countUpgraded(members []cluster.Member) (n int) {
 	return n
 }
 
-// pauseAfter pauses the run, as was asked for when it was started. That is done once, after the turns in flight.
+// pauseAfter pauses the run after n upgraded members, as Rules.PauseAfter requests. It waits for active turns to end,
+// and clears the rule, so that the run pauses only once.
 func (v View) pauseAfter(n int) Step {
 	if len(v.Run.Turns) > 0 {
 		return Step{}

@@ -6,9 +6,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// Staged is what every member holds for this run: what it held for an earlier
-// one may have been removed since. Who has been given up is not waited for, and
-// who will not take it ends the staging.
+// A release is staged once every member holds it for this run; a copy from an earlier run may have been deleted.
+// Excluded members are not awaited, and a member that refuses the release fails the staging.
 func TestStagingWaitsForAll(t *testing.T) {
 	v := three()
 	v.Run.Status = tracking.Staging

@@ -11,7 +11,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// Order is that of the turns: members without a vote first, who leads now last; and by zone, if r says so.
+// Order returns the members in turn order: non-voters, voters, and then the current leader. With r.ByZone, members that
+// can restart concurrently are also sorted by zone.
 func (v View) Order(r tracking.Rollout) []cluster.Member {
 	rank := func(m cluster.Member) int {
 		switch {
@@ -30,10 +31,11 @@ func (v View) Order(r tracking.Rollout) []cluster.Member {
 	})
 }
 
-// Because says why a member has its place in the order.
+// Because explains the position of m in the turn order, for the plan. first adds the quorum figures, and fixed means
+// that leadership cannot be transferred.
 func (v View) Because(m cluster.Member, first, fixed bool) string {
 	var voters, needed int
-	if first { // they are counted once, not for each member
+	if first { // count the voters once, not for each member
 		voters, needed = v.Voters()
 	}
 	switch {
@@ -53,8 +55,8 @@ func (v View) Because(m cluster.Member, first, fixed bool) string {
 	return "not leading"
 }
 
-// Cost says what the clients of a cluster will notice, of the members that have a
-// turn. So many of them restart at a time.
+// Cost returns sentences for the plan that describe how the given turns affect clients. atOnce is the number of
+// concurrent restarts, method names the restart method, and fixed means that leadership cannot be transferred.
 func (v View) Cost(turns []api.PlanStep, atOnce int, method string, fixed bool) []string {
 	var ids []string
 	has := map[string]bool{}
@@ -88,7 +90,7 @@ func (v View) Cost(turns []api.PlanStep, atOnce int, method string, fixed bool) 
 	switch {
 	case len(lost) > 0:
 		return append(costs, "this requires --allow-outage")
-	case !has[leader], v.quorumless(): // nobody needs the leader to write
+	case !has[leader], v.quorumless(): // the leader does not restart, or writes do not need it
 	case fixed:
 		costs = append(costs, leader+" cannot transfer leadership: no writes from its exit until a new leader is elected or it is back")
 	default:

@@ -6,33 +6,34 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// In a cluster of many members nearly all of what happens during a run is the
-// turn of somebody else. If each of a thousand members looked at each step of
-// the others, a run would cost a million looks for every one that matters. So
-// those that have no part look now and then, and whoever leads tells the one
-// that gets its turn to look now. What is told permits nothing, and may be lost:
-// then the member finds its grant at its next look.
+// In a large cluster, almost every change of the run concerns another member's turn. If each of a thousand members read
+// every change, the cost would be quadratic. Idle members therefore read the run rarely, and the leader notifies a
+// member when it grants its turn. A notification permits nothing and may be lost, in which case the member finds its
+// grant at its next read.
+//
+// While nothing is staged, no member writes on its own, unless a trial or a canary analysis has outlived its run. A
+// cluster may therefore still have members without this library.
 
 const (
-	LargeCluster  = 10                     // up to here everybody looks at everything
-	idleShare     = 600 * time.Millisecond // of each member
+	LargeCluster  = 10                     // up to this size, every member reads every change
+	idleShare     = 600 * time.Millisecond // idle time, multiplied by the number of members
 	idleMax       = 10 * time.Minute
-	debounceShare = time.Millisecond // of each member
-	NotifyTime    = 2 * time.Second  // until the next, and for each
+	debounceShare = time.Millisecond // debounce time, multiplied by the number of members
+	NotifyTime    = 2 * time.Second  // interval between notifications, and the timeout of each
 )
 
-// Polling returns how often the local member looks, after the step s.
+// Polling returns how the local member throttles its reads after the step s. All results are zero in a small cluster.
 //
-//	idleFor       do not read the record for so long
-//	pollInterval  meanwhile look so often who leads; 0: this member cannot
-//	debounce      let changes that do not concern it come together for so long
+//   - idleFor is how long it need not read the record.
+//   - pollInterval is how often it checks meanwhile whether it has become the leader, or 0 if it cannot.
+//   - debounce is how long it batches changes that do not concern it.
 func (v View) Polling(s Step) (idleFor, pollInterval, debounce time.Duration) {
 	n := len(v.Members)
 	if n <= LargeCluster && !v.Fleet {
 		return 0, 0, 0
 	}
 	if m, _ := v.MemberOf(v.Self); m.Voter {
-		pollInterval = v.pollInterval() // nobody else can come to lead
+		pollInterval = v.pollInterval() // only voters can become the leader
 	}
 	debounce = time.Duration(n) * debounceShare
 	idle := s.Do == ActNothing && v.Run.Status == tracking.Working && !v.Leads() && !v.Local.OnTrial &&
@@ -41,7 +42,7 @@ func (v View) Polling(s Step) (idleFor, pollInterval, debounce time.Duration) {
 		idle = s.Do == ActNothing && !v.Leads() && !v.Local.OnTrial && v.Late() == "" && v.Reports[v.Self].Boot == v.Boot
 	}
 	for _, t := range v.Run.Turns {
-		idle = idle && t.To != v.Self // leadership may be coming here
+		idle = idle && t.To != v.Self // this member may be about to become the leader
 	}
 	if idle {
 		idleFor = min(time.Duration(max(n, LargeCluster))*idleShare, idleMax)
@@ -56,8 +57,46 @@ func (v View) PollsRestart() bool {
 	return r.InProgress() && r.Turn != nil && (r.Turn.Member == v.Self || v.Fleet && v.Leads())
 }
 
-// UnderWay reports whether r is being staged, is staged or works. Only then do members keep their
-// reports up to date.
+// UnderWay reports whether r is staging, staged or in progress. Only then do members keep their reports up to date.
 func UnderWay(r tracking.Run) bool {
 	return r.Status == tracking.Staging || r.Status == tracking.Staged || r.Status == tracking.Working
+}
+
+// pollInterval returns how often to check leadership and health, which can change without a write to the record. It
+// returns 0 if no polling is needed. The interval is half a second, and grows in clusters of more than ten members,
+// where polling costs more.
+func (v View) pollInterval() time.Duration {
+	r := v.Run
+	goesOn := r.Status == tracking.Staging || r.Status == tracking.Working ||
+		// After such a failure, the leader still has to start the rollback or remove the run.
+		r.Status == tracking.Failed && (r.GoesBack() || r.Wish == tracking.Cancel)
+	goesOn = goesOn || r.Status == tracking.Staged && v.Local.Standing.Stalled // a stalled store signals no change
+	if !goesOn || v.Alone() && v.Leads() && !v.Fleet {
+		return 0
+	}
+	for _, t := range v.Run.Turns {
+		if t.To == v.Self && t.State == tracking.Prepared {
+			return 20 * time.Millisecond // this member is about to become the leader
+		}
+	}
+	if v.Fleet { // a fleet's backend answers from memory
+		return 500 * time.Millisecond
+	}
+	return max(500*time.Millisecond, time.Duration(len(v.Members))*50*time.Millisecond)
+}
+
+// healthPollInterval returns how often a healthy member checks that it is still healthy.
+func (v View) healthPollInterval() time.Duration {
+	if len(v.Members) > LargeCluster {
+		return time.Second
+	}
+	return time.Second / 2
+}
+
+// Soonest returns the shorter of two waits, where 0 means no deadline.
+func Soonest(a, b time.Duration) time.Duration {
+	if a == 0 || b != 0 && b < a {
+		return b
+	}
+	return a
 }

@@ -13,7 +13,7 @@ import (
 // process. So before a step that relies on other members, the loop asks those that [View.Witnesses] names, sets
 // Local.Unconfirmed, and decides again.
 
-// standing returns what the present process of a member has reported about itself.
+// standing returns the condition that a member's current process has reported, such as being stalled or damaged.
 func (v View) standing(id string) tracking.Standing {
 	if id == v.Self {
 		return v.Local.Standing
@@ -34,10 +34,11 @@ func (v View) standingUnreported() bool {
 	return UnderWay(v.Run) && StandingIn(v.Reports[v.Self]) != v.Local.Standing
 }
 
+// stalled reports whether a member has reported that it stopped applying the log.
 func (v View) stalled(id string) bool { return v.standing(id).Stalled }
 
-// Witnesses returns the other members that have to confirm their progress before the step s. transfer says that s
-// leads to a transfer of leadership.
+// Witnesses returns the other members that must confirm that they are applying the log before the step s is taken.
+// transfer reports whether s leads to a leadership transfer.
 func (v View) Witnesses(s Step) (members []cluster.Member, transfer bool) {
 	if v.Fleet || v.Run.Status != tracking.Working || s.Do == ActSwap && s.Run.ID != v.Run.ID {
 		return nil, false
@@ -68,7 +69,7 @@ func (v View) Witnesses(s Step) (members []cluster.Member, transfer bool) {
 	return members, transfer
 }
 
-// lagReason says why nobody may rely on a member that looks healthy, as the end of a sentence; "" if there is no reason.
+// lagReason returns why a member that looks healthy cannot be relied on, as a phrase to follow its ID, or "" if it can.
 func (v View) lagReason(id string) string {
 	if v.stalled(id) {
 		return HasStalled
@@ -76,11 +77,11 @@ func (v View) lagReason(id string) string {
 	return v.Local.Unconfirmed[id]
 }
 
-// HasStalled says that a member does not apply the log.
+// HasStalled is the phrase that describes a stalled member in messages.
 const HasStalled = "has stopped applying the log"
 
-// laggingVoterWait says which other voter keeps member from passing a gate of an upgrade; nil if none does. A member
-// that has stalled itself is of no use as it is, and may restart.
+// laggingVoterWait returns a wait reason if another voter's lack of progress keeps member from passing gate in an
+// upgrade, and otherwise nil. A member that has stalled itself may restart, since it is of no use as it is.
 func (v View) laggingVoterWait(gate, member string) *tracking.Waiting {
 	if v.Run.Kind == tracking.KindRollback || !v.holdsQuorum(member) || v.stalled(member) {
 		return nil
@@ -98,7 +99,7 @@ func (v View) laggingVoterWait(gate, member string) *tracking.Waiting {
 	return nil
 }
 
-// unconfirmedWait is the wait at the health gate for a member that cannot show that it still works.
+// unconfirmedWait returns the wait reason at the health gate for a member that has not confirmed its progress.
 func unconfirmedWait(member, why string) *tracking.Waiting {
 	return &tracking.Waiting{
 		Gate: "C", Reason: reasons.NoProgress, Member: member, Message: member + " " + why,
@@ -106,6 +107,7 @@ func unconfirmedWait(member, why string) *tracking.Waiting {
 	}
 }
 
+// restartOrRollBack returns the advice for an operator whose upgrade is blocked by the stalled member id.
 func restartOrRollBack(id string) string {
 	return "look at the log of " + id + "; restart it, and the upgrade continues; or roll back"
 }

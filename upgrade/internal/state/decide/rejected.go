@@ -8,15 +8,18 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// A release is rejected from its rollback until a run installs it successfully. Run.Rejected has those of earlier
-// runs. The effect of the run on record is derived from that run, since a released binary may have coordinated it.
+// A release counts as rejected from its rollback until a run installs it successfully. Run.Rejected lists the releases
+// that earlier runs rejected. The effect of the current run is derived from the run itself, since an older library
+// version may have coordinated it.
 
-// isRejected reports whether version is rejected. It needs no reports.
+// isRejected reports whether version was rolled back, and has not been reinstalled successfully since. It needs no
+// reports.
 func (v View) isRejected(version string) bool {
 	return v.rejectedOnRecord(version) || v.rollbackLost(version)
 }
 
-// rejectedOnRecord is isRejected without the rollbacks that the record has lost. Only this may cause a rollback.
+// rejectedOnRecord reports whether the record itself shows version as rolled back. Unlike isRejected, it ignores
+// rollbacks that only the members remember, which must not cause another rollback.
 func (v View) rejectedOnRecord(version string) bool {
 	r, f := &v.Run, &v.Run.Fleet
 	rollback := r.Kind == tracking.KindRollback
@@ -29,7 +32,7 @@ func (v View) rejectedOnRecord(version string) bool {
 	return slices.Contains(r.Rejected, version)
 }
 
-// Rejected returns Run.Rejected for the run that replaces the one on record.
+// Rejected returns the rolled-back versions to store in Run.Rejected of the run that replaces the current one.
 func (v View) Rejected() (all []string) {
 	r := v.Run
 	for _, version := range append(slices.Clone(r.Rejected), r.Fleet.Undone, r.From) {
@@ -46,7 +49,7 @@ func (v View) Rejected() (all []string) {
 	return all
 }
 
-// clearRejection removes version from everything in r that rejects it.
+// clearRejection removes every mark in r that version was rolled back or retracted.
 func clearRejection(r *tracking.Run, version string) {
 	r.Rejected = slices.DeleteFunc(slices.Clone(r.Rejected), func(other string) bool { return other == version })
 	if r.Fleet.Retracted = withoutRetraction(r.Fleet.Retracted, version); r.Fleet.Undone == version {
@@ -59,7 +62,7 @@ func (v View) rolledBackLocally(version string) bool {
 	return v.anyPeer(func(peer api.PeerReport) bool { return slices.Contains(peer.Failed, version) })
 }
 
-// anyPeer reports whether ok is true of what any member of a fleet reports to the others.
+// anyPeer reports whether ok is true for the peer report of any fleet member.
 func (v View) anyPeer(ok func(api.PeerReport) bool) bool {
 	for _, r := range v.Reports {
 		var peer api.PeerReport
@@ -70,9 +73,9 @@ func (v View) anyPeer(ok func(api.PeerReport) bool) bool {
 	return false
 }
 
-// explicitTargets returns the kept versions that a rollback goes to only if a person names one: those that are rejected, one
-// that new images have brought to a whole fleet without a run, and any if a fleet cannot reach usual. usual is the
-// target of a rollback that names none.
+// explicitTargets returns the kept versions that are rollback targets only if an operator names them: rejected
+// versions, a version that machine images brought to a whole fleet without a run, and any version if the fleet cannot
+// obtain usual, the default target.
 func (v View) explicitTargets(usual string) (all []string) {
 	if v.Run.Status == tracking.Working || v.Run.GoesBack() || v.Committed() {
 		return nil

@@ -23,8 +23,7 @@ func (v View) remedyFor(member, reason string) string {
 		FailedCheck: Some(v.failedCheck(member)), StartedAt: started})
 }
 
-// failedCheck is the one check that member failed before anybody was touched, by
-// its id; "" if there is none, or several.
+// failedCheck returns the ID of the prerequisite check that member failed, or "" if it failed none or several.
 func (v View) failedCheck(member string) string {
 	if c := v.checkResult(member); c != nil {
 		return c.Check

@@ -11,15 +11,15 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// A lone member is one machine in one state of the record, with nobody else to
-// make a step and no time that goes by. What it cannot do fails each time.
+// A loneMember is one machine in one state of the record. No other member takes a step, no time passes, and an action
+// that fails does so every time.
 type loneMember struct {
 	View
-	leaves bool // its process ends
+	leaves bool // its process exits
 }
 
-// does carries out s as the engine does, with the outcome that writes most: the
-// release is not to be had, and nothing can be prepared.
+// does carries out s as the engine does, with the outcome that causes the most writes: the release is unavailable, and
+// preparing fails.
 func (l *loneMember) does(s Step) {
 	own := l.Run.Turn(l.Self)
 	fail := func(reason string) {
@@ -77,8 +77,7 @@ func (l *loneMember) does(s Step) {
 	l.Reports[l.Self] = report
 }
 
-// In every state of the record each member comes to rest by itself, within a few
-// steps, and writes none that changes nothing.
+// In every state of the record, a member becomes idle within a few steps, and makes no write that changes nothing.
 func TestEveryStateComesToRest(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	const most = 12            // steps; a turn has nine
@@ -138,8 +137,8 @@ func TestEveryStateComesToRest(t *testing.T) {
 	t.Log(worlds, "states")
 }
 
-// stepsIfUnsettled returns what l does if it does not come to rest within most steps, or
-// writes what changes nothing.
+// stepsIfUnsettled returns the steps of l if it does not become idle within most steps, or makes a write that changes
+// nothing.
 func stepsIfUnsettled(l *loneMember, most int) (way []string) {
 	for range most {
 		s := Next(l.View)
@@ -157,8 +156,8 @@ func stepsIfUnsettled(l *loneMember, most int) (way []string) {
 	return way
 }
 
-// Nobody tells a member that it has come to lead. So wherever a leader has something to do,
-// the others look again by themselves: the one that leads may be gone.
+// A member is not notified of its election. Followers must therefore poll whenever a leader has work to do, since the
+// leader may be gone.
 func TestLooksWhoLeads(t *testing.T) {
 	acts := 0
 	for _, status := range []tracking.Status{tracking.Staging, tracking.Staged, tracking.Working, tracking.Finished, tracking.Failed} {

@@ -21,13 +21,14 @@ import (
 //	Rejoining   by the new process
 //	Accepted    by that process, after MinHealthy; the leader then counts the member if it is healthy
 
-// nextInRestart is the step of the local member in a restart that is in progress.
+// nextInRestart returns the local member's next step in the rolling restart: first for its own turn, then as the
+// coordinator.
 func (v View) nextInRestart() Step {
 	r := v.Run.Restart
 	if _, member := v.MemberOf(v.Self); !member {
 		return Step{Wait: slotPoll}
 	}
-	// A released binary may start a run regardless of the restart.
+	// An older library version may start a run despite the restart.
 	if r.Wish != tracking.Cancel && (v.Run.Status == tracking.Working || v.Run.Fleet.Halted != "" || v.Rewound) {
 		return v.CancelRestart("a run, or a halt of the fleet")
 	}
@@ -97,7 +98,8 @@ func (v View) BeginRestart(r tracking.Restart) (*tracking.Run, error) {
 	return &v.Run, nil
 }
 
-// fillPending adds the members after r.After to r.Pending, as far as they fit.
+// fillPending refills r.Pending, which is bounded, with the members whose IDs sort after the cursor r.After, and
+// advances the cursor.
 func (v View) fillPending(r *tracking.Restart) {
 	rest := memberIDsWhere(v.Members, func(id string) bool { return id > r.After })
 	r.Total = max(r.Total, r.Done+len(r.Pending)+len(rest))
@@ -137,7 +139,7 @@ func Permitted(t *tracking.Turn) bool {
 	return t != nil && (isRestarting(*t) || t.State == tracking.Accepted)
 }
 
-// endRestart ends the restart. It has succeeded if reason is "".
+// endRestart returns the step that ends the rolling restart and records its result. An empty reason means success.
 func (v View) endRestart(reason, cause, remedy string) Step {
 	return v.editRestart(func(r *tracking.Restart) {
 		r.Status, r.Ended, r.Waiting, r.Reason, r.Do = tracking.Finished, v.Now, nil, reason, remedy
@@ -167,13 +169,15 @@ func (v View) endRestart(reason, cause, remedy string) Step {
 	})
 }
 
-// sameWait ignores texts, since those of hooks may differ with every call.
+// sameWait reports whether a and b, which may be nil, describe the same wait. It ignores messages, because a hook may
+// return a different one on every call.
 func sameWait(a, b *tracking.Waiting) bool {
 	a, b = cmp.Or(a, &tracking.Waiting{}), cmp.Or(b, &tracking.Waiting{})
 	return a.Reason == b.Reason && a.Member == b.Member && slices.Equal(a.Because, b.Because)
 }
 
-// NoteRestartCut adds work that the restart with the given ID has aborted. It returns nil if that is not on record.
+// NoteRestartCut returns the run with a note about work that the rolling restart id has aborted, or nil if the record
+// no longer has that restart.
 func (v View) NoteRestartCut(id, text string) *tracking.Run {
 	if v.Run.Restart == nil || v.Run.Restart.ID != id {
 		return nil

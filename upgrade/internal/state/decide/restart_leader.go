@@ -10,8 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// coordinateRestart is the leader's part in a rolling restart. Followers only enforce twice its time limits, in case
-// the leader has a released binary.
+// coordinateRestart returns the leader's next step in a rolling restart. Followers only enforce the timeouts, doubled,
+// in case the leader has an older library version that ignores the restart.
 func (v View) coordinateRestart() Step {
 	r := v.Run.Restart
 	t, limit := r.Turn, r.Rules.MemberTimeout
@@ -48,8 +48,8 @@ func (v View) coordinateRestart() Step {
 	return v.restartWaits(v.turnWait(*t))
 }
 
-// viewForRestartGates returns v as the gates of an upgrade need it to judge the restart of member. That member counts as
-// healthy, since the restart may be what fixes it.
+// viewForRestartGates returns v adapted so that the gates of an upgrade can judge the rolling restart of member. That
+// member counts as healthy, since the restart may fix it.
 func (v View) viewForRestartGates(member string) View {
 	r := v.Run.Restart
 	v.Run, v.Plan = tracking.Run{Rules: r.Rules, Fleet: v.Run.Fleet, Restart: r}, tracking.Plan{Rules: r.Rules}
@@ -88,6 +88,8 @@ func (v View) nextToRestart() (member string, w *tracking.Waiting) {
 	return "", w
 }
 
+// grantRestart returns the leader's step between the turns of a rolling restart. It refreshes the pending members,
+// grants the next turn, records a wait, or ends the restart.
 func (v View) grantRestart() Step {
 	r := v.Run.Restart
 	if s := v.editRestart(func(r *tracking.Restart) {
@@ -120,11 +122,12 @@ func (v View) grantRestart() Step {
 	return v.endRestart(w.Reason, w.Message, w.Do)
 }
 
+// revokeRestart returns the step that removes the current turn of the rolling restart. Its member stays pending.
 func (v View) revokeRestart() Step {
 	return v.editRestart(func(r *tracking.Restart) { r.Turn, r.Waiting = nil, nil })
 }
 
-// moveRestart changes the state of the turn, and applies edit to it.
+// moveRestart returns the step that moves the rolling restart's turn to state, and applies edit to it.
 func (v View) moveRestart(state tracking.State, edit func(*tracking.Turn)) Step {
 	return v.editRestart(func(r *tracking.Restart) {
 		r.Turn.State, r.Turn.Since, r.Turn.Waiting, r.Waiting = state, v.Now, nil, nil
@@ -132,7 +135,8 @@ func (v View) moveRestart(state tracking.State, edit func(*tracking.Turn)) Step 
 	})
 }
 
-// restartWaits records w, which may be nil, unless the record has it.
+// restartWaits returns the step that records w, which may be nil, as the rolling restart's wait reason. It returns the
+// zero Step if the reason is unchanged.
 func (v View) restartWaits(w *tracking.Waiting) Step {
 	if sameWait(v.Run.Restart.Waiting, w) {
 		return Step{}
@@ -156,6 +160,8 @@ func (v View) turnWait(t tracking.Turn) *tracking.Waiting {
 	return w
 }
 
+// restartTimedOut returns the step that fails the rolling restart after a timeout, with a description of what it waited
+// for.
 func (v View) restartTimedOut() Step {
 	r, elapsed := v.Run.Restart, formatDuration(v.Local.Restart.Elapsed)
 	if !Permitted(r.Turn) {
@@ -173,6 +179,7 @@ func (v View) restartTimedOut() Step {
 		fmt.Sprintf("%s did not recover from its restart within %s: %s", t.Member, elapsed, state), fixSettings(t.Member))
 }
 
+// fixSettings returns the advice for a member that did not recover from a rolling restart.
 func fixSettings(member string) string {
 	return "look at the log of " + member + ", fix its settings, and start it if it is down; then run restart again"
 }

@@ -13,19 +13,19 @@ import (
 
 // LocalRestart is what only this process knows about a rolling restart.
 type LocalRestart struct {
-	Elapsed time.Duration              // since the last progress
-	Replies map[string]tracking.Report // the standing of the witnesses that were just asked
+	Elapsed time.Duration              // Elapsed is the time since the restart last made progress.
+	Replies map[string]tracking.Report // Replies holds the condition of the voters that were just queried.
 
-	Nonce string        // of this process's request to restart; "" unless its clients are drained
-	Asked time.Duration // since that request
+	Nonce string        // Nonce identifies this process's restart request. It is "" unless clients are drained.
+	Asked time.Duration // Asked is the time since that request.
 
-	Failure   *tracking.Waiting // why this process was not replaced
-	Obstacle  *tracking.Waiting // the application is busy, or the new process is not ready
-	BusyLimit time.Duration     // how long the application may be busy
+	Failure   *tracking.Waiting // Failure explains why this process could not be replaced.
+	Obstacle  *tracking.Waiting // Obstacle is set while the application is busy, or the new process is not ready.
+	BusyLimit time.Duration     // BusyLimit is how long the application may stay busy.
 
-	Confirmed   bool // this is the new process, and it has been ready for MinHealthy
-	Standby     bool // the old process of a hand-over can still take over
-	BeforeStart bool // the application has not started, so this process takes no turn
+	Confirmed   bool // Confirmed reports whether this is the new process, and has been ready for MinHealthy.
+	Standby     bool // Standby reports whether the old process of a hand-over can still take over.
+	BeforeStart bool // BeforeStart reports whether the application has yet to start, in which case it takes no turn.
 }
 
 // CancelGrace shortens a cancelled restart, since a rollback may be waiting. It limits MinHealthy, and the time from
@@ -69,7 +69,8 @@ func (v View) ownRestart(t tracking.Turn) Step {
 	return v.moveRestart(tracking.Granted, func(t *tracking.Turn) { t.Attempt, t.Asked, t.Answer = t.Attempt+1, "", "" })
 }
 
-// beforeDrain decides the steps before the drain.
+// beforeDrain returns the local member's step in its granted turn t of a rolling restart. It waits while the
+// application is busy, transfers leadership if necessary, and then drains and requests the restart.
 func (v View) beforeDrain(t tracking.Turn) Step {
 	if v.Leads() {
 		if next, _ := v.nextToRestart(); next != v.Self {
@@ -103,6 +104,7 @@ func (v View) mustTransfer(member string) bool {
 	return !v.Unvoted() && (!v.Fleet || len(v.restartSuccessors()) > 0)
 }
 
+// restartSuccessors returns the members that can take over leadership in a rolling restart.
 func (v View) restartSuccessors() []string {
 	return slices.DeleteFunc(v.viewForRestartGates(v.Self).successors(v.Self), v.unableToRestart)
 }
@@ -120,7 +122,8 @@ func (v View) AskRestart(id, nonce string, limit time.Duration) *tracking.Run {
 	return &s.Run
 }
 
-// afterRestart decides the steps of the new process.
+// afterRestart returns the step of the new process in a rolling restart. It announces itself in the turn t, and marks
+// the turn as accepted once it has stayed ready. A wrong binary or repeated exits fail the restart.
 func (v View) afterRestart(t tracking.Turn) Step {
 	switch l := v.Local.Restart; {
 	case t.Digest != v.Local.Program && (!v.Fleet || v.Local.Version != v.Run.Fleet.Target.Version):

@@ -37,7 +37,7 @@ func TestRestartOfLargeFleet(t *testing.T) {
 	}
 }
 
-// A member with a released binary may join after the request, and knows nothing of the restart.
+// A member with an older library version may join after the request, and ignores the restart.
 func TestRestartBesideReleasedBinary(t *testing.T) {
 	view := func(self int, turn *tracking.Turn) View {
 		on := &tracking.Restart{Status: tracking.Working, Pending: []string{memberName(2)}, Turn: turn,

@@ -7,16 +7,16 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// restored reports whether the run on record is under way although the local member has
-// seen its end: the record is that of a backup.
+// restored reports whether the record was restored from a backup: its run is under way, although the local journal
+// shows that the run has ended.
 func (v View) restored() bool {
 	s := v.Run.Status
 	return v.Local.SawEnd && (s == tracking.Staging || s == tracking.Staged || s == tracking.Working)
 }
 
-// endRestored ends such a run, with all that was wished for in it. Any member that knows does
-// so: the coordinator may be a new machine, or of an earlier version. The line does not say
-// who runs what, since the reports are as old as the run.
+// endRestored fails a run that reappeared from a backup, and drops any pending pause, cancellation or rollback. Any
+// member that notices does this, because the coordinator may be a new machine or have an older library version. The
+// message lists no versions, since the reports are as old as the run.
 func (v View) endRestored() Step {
 	r := v.Draft()
 	r.Status, r.Phase, r.Reason, r.Ended = tracking.Failed, "", reasons.RecordRestored, v.Now

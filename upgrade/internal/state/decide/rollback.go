@@ -23,7 +23,7 @@ func (v View) AnyRuns(version string) bool {
 	return false
 }
 
-// TargetVersion is the version that member goes to in this run.
+// TargetVersion returns the version that this run installs on member.
 func (v View) TargetVersion(member string) string {
 	var version string
 	if c := v.checkResult(member); c != nil {
@@ -32,8 +32,9 @@ func (v View) TargetVersion(member string) string {
 	return cmp.Or(version, v.Brought())
 }
 
-// Committable returns the versions that are kept to go back to, where own is that
-// of the local member; or why they are not given up.
+// Committable returns the previous versions that a commit would delete, separated by spaces. own is the local member's
+// previous version. It returns a refusal if a commit is not possible, for example while two versions run or a member is
+// on trial.
 func (v View) Committable(own string) (kept string, err error) {
 	notFinished := func(member, why string) error {
 		return &api.Refusal{Kind: api.Conflict, Reason: reasons.NotFinished, Member: member,
@@ -63,7 +64,7 @@ func (v View) Committable(own string) (kept string, err error) {
 			version, previous = v.Local.Version, own
 		}
 		switch {
-		case v.Fleet && !v.Healthy(id): // it finds the commit when it is back
+		case v.Fleet && !v.Healthy(id): // the member applies the commit when it returns
 			continue
 		case version == "" || v.Run.Status == tracking.None && !v.Healthy(id):
 			return "", notFinished(id, id+" has not reported its version")
@@ -84,7 +85,7 @@ func (v View) Committable(own string) (kept string, err error) {
 		}
 	}
 	if kept == "" && v.Fleet && v.Run.Fleet.Oldest != v.Local.Version {
-		return "an older binary", nil // those who start with one have to know
+		return "an older binary", nil // the commit still bars machines that start with an older binary
 	}
 	if kept == "" {
 		return "", &api.Refusal{Kind: api.Conflict, Reason: reasons.NothingToCommit,
@@ -93,8 +94,7 @@ func (v View) Committable(own string) (kept string, err error) {
 	return kept, nil
 }
 
-// oneVersion reports whether every member runs what the local one does, by its own
-// word.
+// oneVersion reports whether all members are healthy, and report the same version as the local member.
 func (v View) oneVersion() bool {
 	for _, m := range v.Members {
 		if id := string(m.ID); id != v.Self && (v.Reports[id].Version != v.Local.Version || !v.Healthy(id)) {
@@ -104,7 +104,9 @@ func (v View) oneVersion() bool {
 	return true
 }
 
-// mustFinalize reports whether the local member has yet to give the way back up.
+// mustFinalize reports whether the local member should now delete its previous binary, because an operator has
+// committed the upgrade. A commit applies to one version, so a member that was upgraded since keeps its previous
+// binary.
 func (v View) mustFinalize() bool {
 	ended := v.Run.Status == tracking.Finished || v.Run.Status == tracking.None
 	return ended && !v.Run.Committed.IsZero() && !v.Local.Forgot && !v.upgradedSinceCommit(v.Self) && !v.Local.OnTrial &&
@@ -112,7 +114,7 @@ func (v View) mustFinalize() bool {
 		(!v.Fleet || v.Local.Version == commonVersion(v.Run)) // a member may have started with any version
 }
 
-// ForgetKey names the commit on record, "" if there is none.
+// ForgetKey returns a string that identifies the operator's commit in r, or "" if there is none.
 func ForgetKey(r tracking.Run) string {
 	if r.Committed.IsZero() {
 		return ""
@@ -120,7 +122,7 @@ func ForgetKey(r tracking.Run) string {
 	return r.ID + " " + r.Committed.Format(time.RFC3339Nano)
 }
 
-// Tombstone is the run once it is removed. What it was stays readable.
+// Tombstone returns the step that marks the run as removed by who. Its result and transcript remain readable.
 func (v View) Tombstone(who string) Step {
 	r := v.Draft()
 	r.Archive.Version = v.Brought()

@@ -8,8 +8,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// A rollback needs no release; who ran the old program before is passed over, and
-// who cannot go back ends it before anybody is touched.
+// A rollback needs no archive. It skips members that already run the old binary, and fails before any change if a
+// member cannot roll back.
 func TestDecideRollback(t *testing.T) {
 	back := func() View {
 		v := three()
@@ -51,25 +51,24 @@ func TestDecideRollback(t *testing.T) {
 	}
 }
 
-// The way back is given up once the run that is committed has ended, after
-// everything else that there is to do, and once.
+// The previous binary is deleted exactly once, after the committed run has ended and all other work is done.
 func TestDecideForget(t *testing.T) {
 	at := time.Date(2026, 1, 2, 3, 5, 0, 0, time.UTC)
 	for name, c := range map[string]struct {
 		edit func(*View)
 		want action
 	}{
-		"finished":          {func(v *View) {}, ActForget},
-		"not committed":     {func(v *View) { v.Run.Committed = time.Time{} }, ActNothing},
-		"an old process":    {func(v *View) { v.Local.OldRuns = true }, ActNothing},
-		"done":              {func(v *View) { v.Local.Forgot = true }, ActNothing},
-		"done, and said":    {func(v *View) { v.Local.Forgot = true; v.report("m1", func(r *tracking.Report) { r.Previous = "1" }) }, ActReport},
-		"not tidied":        {func(v *View) { v.Local.NeedsCleanup = true }, ActCleanUp},
-		"works":             {func(v *View) { v.Run.Status = tracking.Working; v.Local.Forgot = false; v.Run.Wish = tracking.Pause }, ActNothing},
-		"failed":            {func(v *View) { v.Run.Status = tracking.Failed }, ActNothing},
-		"removed":           {func(v *View) { v.Run.Status = tracking.None }, ActForget},
-		"removed, litter":   {func(v *View) { v.Run.Status = tracking.None; v.Local.StaleBlobs = true }, ActSweep},
-		"belongs to nobody": {func(v *View) { v.Members = v.Members[1:] }, ActNothing},
+		"finished":           {func(v *View) {}, ActForget},
+		"not committed":      {func(v *View) { v.Run.Committed = time.Time{} }, ActNothing},
+		"an old process":     {func(v *View) { v.Local.OldRuns = true }, ActNothing},
+		"done":               {func(v *View) { v.Local.Forgot = true }, ActNothing},
+		"done and reported":  {func(v *View) { v.Local.Forgot = true; v.report("m1", func(r *tracking.Report) { r.Previous = "1" }) }, ActReport},
+		"not cleaned up":     {func(v *View) { v.Local.NeedsCleanup = true }, ActCleanUp},
+		"works":              {func(v *View) { v.Run.Status = tracking.Working; v.Local.Forgot = false; v.Run.Wish = tracking.Pause }, ActNothing},
+		"failed":             {func(v *View) { v.Run.Status = tracking.Failed }, ActNothing},
+		"removed":            {func(v *View) { v.Run.Status = tracking.None }, ActForget},
+		"removed, leftovers": {func(v *View) { v.Run.Status = tracking.None; v.Local.StaleBlobs = true }, ActSweep},
+		"not a member":       {func(v *View) { v.Members = v.Members[1:] }, ActNothing},
 	} {
 		v := three()
 		v.Run.Status, v.Run.Committed = tracking.Finished, at

@@ -23,7 +23,7 @@ const (
 	uploadTime = checkTime + downloadTime + time.Second + 3*checkTime
 )
 
-// A link is the way to the database.
+// A link is the network connection to the database.
 type link struct {
 	reading int
 	free    time.Time // when the last batch has passed

@@ -22,21 +22,21 @@ import (
 // The times of a simulated member. A turn takes startUp and MinHealthy, 12 s.
 const (
 	startUp  = 2 * time.Second
-	nextPoll = time.Second            // by which a member hears of its grant if it knows that it comes next
-	turnPoll = 250 * time.Millisecond // by which the leader and those in their turn hear of a change
+	nextPoll = time.Second            // poll interval of a member whose turn is announced
+	turnPoll = 250 * time.Millisecond // poll interval of the leader, and of members in their turn
 
 	// The leader rests between two steps, unless it has lost a swap. A real one does not, and is done a little sooner; but each of
 	// its steps looks through all members, and the simulation would take ten times as long.
 	leaderRest = 400 * time.Millisecond
 )
 
-// A crowdConfig is what one simulation is about.
+// A crowdConfig configures one simulation.
 type crowdConfig struct {
 	members int
-	cluster bool // three voters, short IDs and nobody away; otherwise a fleet with IDs of 64 bytes
+	cluster bool // three voters, short IDs and all reachable; otherwise a fleet with IDs of 64 bytes
 	rollout tracking.Rollout
 	done    int // members that have had their turn already
-	good    int // if not 0, the release is put back on all members after so many
+	good    int // if not 0, the release fails on all members after this many
 	slower  int // if not 0, the link is so many times slower than 1 Gbit/s
 }
 
@@ -73,7 +73,7 @@ type node struct {
 	next     time.Time // of its next look; zero if it waits for a change
 	warned   time.Time // when it hears that it comes next; zero if it does not
 	busy     bool      // in a step, or restarting
-	bad      bool      // its new program never gets ready
+	bad      bool      // its new binary never becomes ready
 	stored   bool      // it has downloaded the archive
 	checked  time.Time // when it has reported its checks; zero if that was before the simulation
 }
@@ -100,11 +100,11 @@ func newCrowd(tb testing.TB, config crowdConfig) *crowd {
 	return c
 }
 
-// binaryDigest is as long as a real one.
+// binaryDigest returns a fake digest of realistic length.
 func binaryDigest(version string) string { return fmt.Sprintf("sha256:%064s", version) }
 
-// add has one more member join, which has checked itself unless it fetches by wave. One in a hundred of a fleet
-// is away.
+// add adds a member, which has passed its checks unless it fetches by wave. In a fleet, one in a hundred is
+// unreachable.
 func (c *crowd) add() {
 	i := len(c.nodes)
 	id := fmt.Sprintf("m%05d", i)
@@ -112,7 +112,11 @@ func (c *crowd) add() {
 		id += strings.Repeat("x", 64-len(id))
 	}
 	n := &node{id: id, boot: fmt.Sprintf("%016x", c.rng.Uint64())}
-	n.local = Local{Version: "1.0.0", Program: binaryDigest("1.0.0"), Holds: "sums", Addr: "https://" + id + ":7001"}
+	n.local = Local{
+		Addr:         "https://" + id + ":7001",
+		LocalBinary:  LocalBinary{Version: "1.0.0", Program: binaryDigest("1.0.0")},
+		LocalRelease: LocalRelease{Holds: "sums"},
+	}
 	n.local.Zone = fmt.Sprint("zone-", i%3)
 	r := tracking.Report{Zone: n.local.Zone, Holds: "sums", HoldsFor: c.run.ID}
 	if 0 < i && i <= c.done {
@@ -139,7 +143,7 @@ func (c *crowd) lead(id string) {
 	c.wake(c.leader, 0)
 }
 
-// play runs the simulation until the run does not work any more, or until stop reports true.
+// play runs the simulation until the run ends, or stop reports true.
 func (c *crowd) play(stop func() bool) {
 	for c.run.Status == tracking.Working && !stop() {
 		if len(c.agenda) == 0 || c.now.Sub(modelNow) > 3*time.Hour {
@@ -159,7 +163,7 @@ func (c *crowd) after(d time.Duration, do func()) {
 
 func (c *crowd) within(d time.Duration) time.Duration { return time.Duration(c.rng.Int64N(int64(d))) }
 
-// wake has n look after d, unless it does so earlier.
+// wake schedules the next step of n after d, unless one is due earlier.
 func (c *crowd) wake(n *node, d time.Duration) {
 	if n == c.leader {
 		d = max(d, c.rested.Sub(c.now))
@@ -272,12 +276,16 @@ func (c *crowd) do(n *node, v View, s Step) {
 	}
 }
 
-// restart ends the process of n, and starts the next. It is not missed meanwhile.
+// restart replaces the process of n, without missing a heartbeat.
 func (c *crowd) restart(n *node, version string) {
 	n.busy, n.next = true, time.Time{}
 	c.after(startUp, func() {
 		n.busy, n.boot, n.booted, n.timers = false, fmt.Sprintf("%016x", c.rng.Uint64()), c.now, Timers{}
-		n.local = Local{Holds: "sums", Addr: n.local.Addr, Zone: n.local.Zone}
+		n.local = Local{
+			Addr:         n.local.Addr,
+			Zone:         n.local.Zone,
+			LocalRelease: LocalRelease{Holds: "sums"},
+		}
 		n.local.Version, n.local.Program, n.local.OnTrial = version, binaryDigest(version), version == "1.1.0"
 		switch {
 		case version == "1.0.0":

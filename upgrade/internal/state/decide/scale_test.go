@@ -138,8 +138,8 @@ func BenchmarkLeaderStep(b *testing.B) {
 			wanted func(View, Step) bool
 		}{
 			{"grant", config, 0, moves(tracking.Granted)},
-			{"gate B", config, 0, moves(tracking.Restarting)},
-			{"gate C", config, 0, moves(tracking.Accepted)},
+			{"pre-restart gate", config, 0, moves(tracking.Restarting)},
+			{"health gate", config, 0, moves(tracking.Accepted)},
 			{"grant after a join", config, 1, moves(tracking.Granted)},
 			{"fail", failing, 0, ends},
 			{"finish", last, 0, ends},

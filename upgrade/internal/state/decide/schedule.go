@@ -12,20 +12,29 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// Participants are the members that the run is about: all that belong to the
-// cluster now, but those that an operator has given up.
+// This file chooses the next member, and handles members that join, leave or are excluded. Outside fleets:
+//
+//   - No turn is granted until every member, including one that joins during the run, has verified the release and
+//     passed its checks for this run.
+//   - A retry is a new run with the same archive, so it needs new checks. A member runs them in the same loop in which
+//     it would restart, so a permission left from the earlier run cannot be overlooked.
+//   - An operator can exclude members (--forget) at the upload, at the start, or during the run. They are written to
+//     the plan, which coordinators of every library version obey, and count again after the run.
+
+// Participants returns the members that take part in the run: all current members, except those that an operator has
+// excluded.
 func (v View) Participants() []cluster.Member {
 	excluded := v.Plan.Forgotten
 	if v.Run.Status == tracking.Staging || v.Run.Status == tracking.Staged { // there is no plan yet
 		excluded = v.Run.Forgotten
 	}
 	if len(excluded) > 0 && (v.Run.Status == tracking.Finished || v.Run.Status == tracking.Failed) {
-		excluded = slices.DeleteFunc(slices.Clone(excluded), v.Healthy) // who is back since counts again
+		excluded = slices.DeleteFunc(slices.Clone(excluded), v.Healthy) // members that have returned count again
 	}
 	return v.Without(excluded).Members
 }
 
-// Without is v as if the members gone did not belong to the cluster.
+// Without returns a copy of v whose membership lacks the excluded members.
 func (v View) Without(excluded []string) View {
 	if len(excluded) > 0 {
 		v.Members = slices.DeleteFunc(slices.Clone(v.Members), func(m cluster.Member) bool { return slices.Contains(excluded, string(m.ID)) })
@@ -33,9 +42,9 @@ func (v View) Without(excluded []string) View {
 	return v
 }
 
-// trackMembership puts on record who came and who left since the plan was frozen. A
-// member that left before its turn is passed over; one that left in the middle
-// of it ends the run, because nobody knows whether it is coming back.
+// trackMembership returns the step that records a member that has joined or left since the plan was written, or the
+// zero Step if none has. A member that leaves before its turn is skipped. Outside fleets, one that leaves during its
+// turn fails the run, because it might still restart.
 func (v View) trackMembership() Step {
 	judge := View.endRemovedTurn
 	if v.Fleet {
@@ -46,9 +55,9 @@ func (v View) trackMembership() Step {
 	}
 	switch {
 	case len(v.Plan.Members) == 0, v.Fleet && len(v.Run.Joined)+len(v.Run.Left) >= maxListed:
-		return Step{} // too many to keep track of; who gets a turn does not depend on it
+		return Step{} // too many to list; granting turns does not depend on these lists
 	case (v.AsPlanned || v.PlannedMembers()) && len(v.Run.Joined) == len(v.Run.Left):
-		return Step{} // as it was; a large cluster is looked through once
+		return Step{} // unchanged; this avoids another scan of a large cluster
 	}
 	known := slices.Concat(v.Plan.Members, v.Run.Joined)
 	missing := make(map[string]bool, len(known))
@@ -77,14 +86,15 @@ func (v View) trackMembership() Step {
 	return Step{}
 }
 
-// endRemovedTurn ends the turn of a member that was removed; the step is zero for any other.
+// endRemovedTurn revokes or fails the turn t if its member was removed from the cluster. Otherwise it returns the zero
+// Step.
 func (v View) endRemovedTurn(t tracking.Turn) Step {
 	switch _, found := v.MemberOf(t.Member); {
 	case found:
 		return Step{}
 	case t.State == tracking.Granted:
 		return v.dropTurn(t.Member, "member.revoked", "turn revoked: it was removed from the cluster")
-	case t.State == tracking.TurnFailed && v.InWaves(): // it keeps its reason
+	case t.State == tracking.TurnFailed && v.InWaves(): // keep the original failure reason
 		return Step{}
 	}
 	return v.handleFailedTurn(t, reasons.RemovedByTheCluster,
@@ -102,24 +112,25 @@ func (v View) Finished(member string) bool {
 	return v.isFinished(v.Reports[member])
 }
 
-// isFinished is finished of the member whose report is r.
+// isFinished reports whether the member that wrote r has completed its turn in this run, or already runs the target
+// binary.
 func (v View) isFinished(r tracking.Report) bool {
 	if w := r.Last; w != nil && w.Run == v.Run.ID && w.Program == r.Program {
-		return true // else somebody has put another program there since, and it says so in a turn of its own
+		return true // if the binary was replaced since, the member reports that in another turn
 	}
 	c := r.Checked
 	return c != nil && c.Run == v.Run.ID && c.Text == "" && c.Target == r.Program
 }
 
-// othersDone reports whether every member but this one is done, or has failed.
+// othersDone reports whether every participant except member is done, or has failed.
 func (v View) othersDone(member string) bool {
 	return !slices.ContainsFunc(v.Participants(), func(m cluster.Member) bool {
 		return string(m.ID) != member && !v.Finished(string(m.ID)) && v.failure(string(m.ID)) == nil
 	})
 }
 
-// grant gives the next members their turns, or ends the run. Members without a vote
-// come first, whoever leads now comes last.
+// grant returns the step that grants the next turns, or ends the run if no member is left. Non-voters go first, and the
+// current leader goes last.
 func (v View) grant() Step {
 	if v.Fleet {
 		return v.grantInFleet()
@@ -140,7 +151,7 @@ func (v View) grant() Step {
 			case v.isFinished(r):
 				done++
 			case c == nil || c.Run != v.Run.ID:
-				return v.waitForCheck(m) // nobody is touched before all are looked at
+				return v.waitForCheck(m) // no member is changed before all have passed their checks
 			case c.Text != "":
 				return v.checkFailed(id, *c, done)
 			case m.Leader:
@@ -159,7 +170,8 @@ func (v View) grant() Step {
 	return v.grantAmong(due, 0, done, len(all))
 }
 
-// checkFailed is the step for a member whose check c has failed; done have had their turns.
+// checkFailed handles the failed prerequisite check c of member id: it tolerates the failure if MaxFailures allows, and
+// otherwise fails the run. done is the number of finished members.
 func (v View) checkFailed(id string, c tracking.Checked, done int) Step {
 	if v.belowMaxFailures() {
 		return v.tolerate(tracking.Failure{Member: id, Reason: c.Reason, Text: "is not ready: " + c.Text})
@@ -167,8 +179,8 @@ func (v View) checkFailed(id string, c tracking.Checked, done int) Step {
 	return v.failNotReady(id, c.Reason, c.Text, done)
 }
 
-// failNotReady ends the run because of what a member has found on its machine; done have
-// had their turns. Turns in flight end first.
+// failNotReady fails the run because member id does not meet a prerequisite, once the active turns have ended. done is
+// the number of finished members.
 func (v View) failNotReady(id, reason, why string, done int) Step {
 	if len(v.Run.Turns) > 0 {
 		return Step{}
@@ -180,9 +192,10 @@ func (v View) failNotReady(id, reason, why string, done int) Step {
 	return v.FailRun(v.Draft(), id, reason, text)
 }
 
+// orRetryWithout returns a clause that suggests retrying the run with member excluded.
 func orRetryWithout(member string) string { return OrWithout("retry", member) }
 
-// OrWithout is the other remedy: the command verb goes on without the members gone.
+// OrWithout returns a clause that suggests running the command verb with the given members excluded.
 func OrWithout(verb string, excluded ...string) string {
 	are := " is"
 	if len(excluded) > 1 {
@@ -191,7 +204,7 @@ func OrWithout(verb string, excluded ...string) string {
 	return "; or, if " + strings.Join(excluded, " and ") + are + " permanently removed, " + verb + forgetFlags(excluded)
 }
 
-// forgetFlags are the flags that give members up.
+// forgetFlags returns the shell-quoted --forget flags that exclude the given members.
 func forgetFlags(excluded []string) (flags string) {
 	for _, id := range excluded {
 		flags += " --forget " + shellquote.Join(id)
@@ -199,10 +212,10 @@ func forgetFlags(excluded []string) (flags string) {
 	return flags
 }
 
-// waitForAdmission waits for what keeps anybody from a turn: not longer than a turn may
-// take. Whoever takes over counts anew, for a wait does not outlive that.
+// waitForAdmission records w as the reason why no turn can be granted, and fails the run once the wait has lasted for
+// MemberTimeout. A new coordinator, or a pause, restarts that timer.
 func (v View) waitForAdmission(w *tracking.Waiting) Step {
-	if len(v.Run.Turns) > 0 { // the end of one of them may be all that it takes
+	if len(v.Run.Turns) > 0 { // the end of an active turn may remove the obstacle
 		return Step{}
 	}
 	who, limit := w.Member, v.Plan.Rules.MemberTimeout
@@ -225,10 +238,10 @@ func (v View) waitForAdmission(w *tracking.Waiting) Step {
 	return v.FailRun(v.Draft(), who, w.Reason, fmt.Sprintf("%s, for %v", w.Message, limit))
 }
 
-// Unsaid reports whether member has yet to say whether it is ready for this run.
+// Unsaid reports whether member has yet to report its prerequisite checks for this run.
 func (v View) Unsaid(member string) bool { return v.checkResult(member) == nil && !v.Finished(member) }
 
-// waitForCheck waits for a member that has not said yet whether it is ready.
+// waitForCheck waits for m to report its prerequisite checks, and fails the run after MemberTimeout.
 func (v View) waitForCheck(m cluster.Member) Step {
 	id := string(m.ID)
 	left := v.Plan.Rules.MemberTimeout - v.Local.Waits[id]
@@ -241,7 +254,7 @@ func (v View) waitForCheck(m cluster.Member) Step {
 	case left <= 0:
 		return v.FailRun(v.Draft(), id, reasons.PrerequisiteFailed,
 			fmt.Sprintf("%s has not reported within %v whether it is ready", id, v.Plan.Rules.MemberTimeout))
-	case !v.Healthy(id) && v.OnTrial(id): // it may be the program on trial that makes it so
+	case !v.Healthy(id) && v.OnTrial(id): // the binary on trial may be the cause
 		w := trialWait(id, v.Reports[id].Version)
 		w.Because, w.Until, w.Owner = []string{id}, v.Now.Add(left), "the run's timeout for "+id
 		w.Message += "; it is not healthy, or does not answer"
@@ -261,7 +274,8 @@ func (v View) waitForCheck(m cluster.Member) Step {
 // noTurnGranted reports whether no member has had a turn in r.
 func noTurnGranted(r tracking.Run) bool { return len(r.Turns) == 0 && r.LastMember == "" }
 
-// finish ends the run, in which nobody is due any more and done members have the release. Turns in flight end first.
+// finish returns the step that ends the run with a summary, once no member is due and the active turns have ended. done
+// is the number of members that have the release. If that is zero and a member has failed, the run fails.
 func (v View) finish(done int) Step {
 	failed := v.wave().Failed
 	if len(v.Run.Turns) > 0 {
@@ -290,7 +304,7 @@ func (v View) finish(done int) Step {
 	r.LastState, r.Ran = "done", v.historyWith(r.Archive.Version)
 	switch {
 	case !noTurnGranted(r), r.Kind == tracking.KindRollback && v.Fleet && v.AnyRuns(r.From):
-	case r.Kind == tracking.KindRollback: // who ran the other version had put it back before
+	case r.Kind == tracking.KindRollback: // the upgraded members had already rolled back locally
 		r.FinalState += "; no member ran " + r.From + " by then"
 	default:
 		r.FinalState += "; it was already running there, nothing was replaced"
@@ -305,7 +319,7 @@ func (v View) finish(done int) Step {
 			r.FinalState += "; skipped: " + skipped
 		}
 	}
-	if len(down) > 0 { // since its turn
+	if len(down) > 0 { // these members became unreachable after their turns
 		r.FinalState += "; no answer from " + nameMembers(down) + " now"
 	}
 	r.Add(v.Now, "", "run.finished", r.FinalState)

@@ -31,7 +31,7 @@ func (v View) notServing(m cluster.Member) string {
 	return ""
 }
 
-// MembersServing is the check that counts the members of a fleet that serve.
+// MembersServing returns the check that counts the serving members of a fleet, and warns if too few serve.
 func (v View) MembersServing() api.Check {
 	s := api.Status{Fleet: v.StatusFleet()}
 	for _, m := range v.Members {

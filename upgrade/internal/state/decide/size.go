@@ -13,15 +13,16 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// What keeps the values of the record small in a cluster of any size.
+// These limits keep the values in the record small in a cluster of any size.
 const (
-	MaxMembers = 20_000 // of a run
+	MaxMembers = 20_000 // members that a run supports
 
-	maxNamed  = 12  // members in one line
-	namedAll  = 20  // up to so many members, a line that is about all of them names them all
+	maxNamed  = 12  // members named in an abbreviated list
+	namedAll  = 20  // members up to which a list is not abbreviated
 	maxListed = 200 // members of a fleet that the run lists as stalled, and as having joined or left
 
-	// Bytes of IDs in the plan. An earlier version that leads needs all of them there.
+	// These limit the bytes of member IDs in the plan. A leader with an older library version needs the full list, so a
+	// cluster, where such a leader is possible, keeps it longer than a fleet.
 	planOfFleet   = tracking.MaxValue / 8
 	planOfCluster = tracking.MaxValue / 2
 	planAtMost    = tracking.MaxValue - 16<<10
@@ -37,7 +38,8 @@ func (v View) checkMemberLimit() error {
 		Remedy:  "split them into several fleets, each with its own name"}
 }
 
-// PlanMembers returns the members for the plan: all, or none if they are many and no program needs the list.
+// PlanMembers returns the member IDs to store in the plan. It returns nil if the list is large and no binary in the run
+// needs it. This library version grants turns without the list.
 func (v View) PlanMembers() (ids []string) {
 	size := v.idBytes()
 	if v.Fleet && size > planOfFleet || size > planAtMost || size > planOfCluster && v.allKnowWaves(v.checkResult(v.Self)) {
@@ -46,7 +48,8 @@ func (v View) PlanMembers() (ids []string) {
 	return memberIDs(v.Members)
 }
 
-// Plannable refuses a run whose plan would have to list more members than it can. own is the check of the local member.
+// Plannable returns a refusal if the plan must list all members, and they do not fit. own is the local member's check
+// result.
 func (v View) Plannable(own tracking.Checked) error {
 	if size := v.idBytes(); !v.Fleet && size > planAtMost && !v.allKnowWaves(&own) {
 		return &api.Refusal{Kind: api.NotReady, Reason: reasons.TooManyMembers,
@@ -57,6 +60,7 @@ func (v View) Plannable(own tracking.Checked) error {
 	return nil
 }
 
+// idBytes returns the approximate size of all member IDs as a JSON list.
 func (v View) idBytes() (size int) {
 	for _, m := range v.Members {
 		size += len(m.ID) + len(`"",`)
@@ -64,17 +68,19 @@ func (v View) idBytes() (size int) {
 	return size
 }
 
+// allKnowWaves reports whether all healthy members support waves, and so does the target binary according to own, the
+// local check result.
 func (v View) allKnowWaves(own *tracking.Checked) bool {
 	return own != nil && own.Waves &&
 		!slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Healthy && !v.Supports(string(m.ID), FeatureWaves) })
 }
 
-// list joins the first of items, and counts the rest.
+// list joins up to maxNamed items, followed by "and N more" for the rest.
 func list(items []string, separator string) string {
 	return listOf(items[:min(len(items), maxNamed)], len(items), separator)
 }
 
-// listOf joins first, which are the first of so many items, and counts the rest.
+// listOf joins first, the beginning of a list of length items, followed by "and N more" for the rest.
 func listOf(first []string, items int, separator string) string {
 	if items <= len(first) {
 		return strings.Join(first, separator)
@@ -82,7 +88,7 @@ func listOf(first []string, items int, separator string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(first, separator), items-len(first))
 }
 
-// nameMembers names ids: all of them, unless they are many.
+// nameMembers joins ids for a message, and abbreviates the list if it is longer than namedAll.
 func nameMembers(ids []string) string {
 	if len(ids) <= namedAll {
 		return strings.Join(ids, " ")
@@ -90,7 +96,7 @@ func nameMembers(ids []string) string {
 	return list(ids, " ")
 }
 
-// namesOrCount is few for the members that an upgrade has reached, of whom nobody needs the names.
+// namesOrCount joins ids for a message, or returns "N members" if there are more than namedAll.
 func namesOrCount(ids []string) string {
 	if len(ids) <= namedAll {
 		return strings.Join(ids, " ")
@@ -102,7 +108,7 @@ func memberIDs(members []cluster.Member) []string {
 	return memberIDsWhere(members, func(string) bool { return true })
 }
 
-// describeVersions says which member runs what, from the members' own reports; in a large cluster, how many do.
+// describeVersions lists each member's reported version or, in a large cluster, the number of members on each version.
 func (v View) describeVersions() string {
 	var all []string
 	count := map[string]int{}

@@ -11,7 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// withMembers is a staged run in a cluster of n healthy members, whose IDs have 64 bytes and whose programs have the features.
+// withMembers returns a staged run among n healthy members with 64-byte IDs and the given features.
 func withMembers(n int, features ...string) View {
 	v := View{Run: tracking.Run{ID: "R0", Status: tracking.Staged}, Reports: map[string]tracking.Report{}}
 	for i := range n {
@@ -40,7 +40,7 @@ func TestLimitOnMembers(t *testing.T) {
 func TestPlanListsMembersForEarlierPrograms(t *testing.T) {
 	for name, c := range map[string]struct {
 		members, listed          int
-		running, target, refused bool // whether these programs know waves
+		running, target, refused bool // whether the running and target binaries support waves; the result
 	}{
 		"few":                     {members: 100, listed: 100, running: true, target: true},
 		"many":                    {members: 7000, running: true, target: true},

@@ -17,6 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
+// MembersHealthy returns the check that all members are reachable. A failure blocks a run, except in a fleet.
 func (v View) MembersHealthy() api.Check {
 	k := api.Check{ID: api.CheckMembers, Severity: api.Blocker, Result: api.Pass, Title: "All members answer.",
 		Why: "a run starts only when every member answers: taking another one down could cause an outage"}
@@ -37,6 +38,7 @@ func (v View) MembersHealthy() api.Check {
 	return k
 }
 
+// LeaderKnown returns the check that the cluster has a leader.
 func (v View) LeaderKnown() api.Check {
 	k := api.Check{ID: api.CheckLeader, Severity: api.Blocker, Result: api.Pass, Why: "the leader coordinates the restarts, and restarts last"}
 	if leader := v.leader(); leader != "" {
@@ -48,6 +50,7 @@ func (v View) LeaderKnown() api.Check {
 	return k
 }
 
+// leader returns the ID of the leader, or "" if none is known.
 func (v View) leader() string {
 	for _, m := range v.Members {
 		if m.Leader {
@@ -57,8 +60,9 @@ func (v View) leader() string {
 	return ""
 }
 
-// Sparable judges whether the cluster can do without each of its members in turn,
-// supposing that the others are up: whether they are is another check.
+// Sparable returns the check that any one member can restart without an outage. It assumes that the others are up,
+// which another check verifies. If allowed is set, the operator accepts an outage, and a failure is reported as
+// skipped.
 func (v View) Sparable(allowed bool) []api.Check {
 	voters, needed := v.Voters()
 	k := api.Check{ID: api.CheckQuorum, Severity: api.Blocker, Result: api.Pass,
@@ -109,8 +113,8 @@ func (v View) indispensable() []string {
 	return risk
 }
 
-// safeToStop returns cluster.SafeToStop for members. That is asked once for all members with the same vote and
-// health, so the error may name another one of them.
+// safeToStop returns a function that calls cluster.SafeToStop for one of members. It caches the result by voter status
+// and health, so the error may name an equivalent member.
 func safeToStop(members []cluster.Member) func(cluster.Member) error {
 	answers := map[[2]bool]error{}
 	return func(m cluster.Member) error {
@@ -122,6 +126,7 @@ func safeToStop(members []cluster.Member) func(cluster.Member) error {
 	}
 }
 
+// Voters returns the number of voters, and how many of them must be up.
 func (v View) Voters() (all, needed int) {
 	for _, m := range v.Members {
 		if m.Voter {
@@ -134,31 +139,32 @@ func (v View) Voters() (all, needed int) {
 	return all, cluster.Needed(v.Members)
 }
 
-// quorumless reports whether each voter serves clients by itself, so that no quorum stands
-// between them and a write: then configuration says how many are enough.
+// quorumless reports whether each voter serves clients independently, so that a configured minimum, rather than a
+// quorum, determines how many must be up.
 func (v View) quorumless() bool {
 	voters, _ := v.Voters()
 	return v.Fleet || voters > 0 && !slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Voter && m.MinAvailable == 0 })
 }
 
-// Unvoted reports whether there is nobody whom leadership could go to.
+// Unvoted reports whether the cluster has fewer than two voters, so that leadership cannot move.
 func (v View) Unvoted() bool {
 	voters, _ := v.Voters()
 	return voters < 2
 }
 
-// A Launch is how a run begins.
+// A Launch is a request to start an upgrade, a retry or a rollback.
 type Launch struct {
 	api.StartOptions
-	Again  bool // after a run that failed
-	Back   bool // to the program from before
+	Again  bool // retry the failed run
+	Back   bool // roll back to the previous binary
 	Forget []string
 
-	RestoreData bool   // of a rollback
-	To          string // likewise: the target that the caller names
+	RestoreData bool   // in a rollback, also restore the data
+	To          string // in a rollback, the target version that the caller names
 }
 
-// Decide puts what the operator decided into the plan, and its id.
+// Decide copies the operator's options into p. Allowing an outage, excluding members or restoring data also changes the
+// plan's ID.
 func (l Launch) Decide(p *tracking.Plan) {
 	p.Forgotten, p.Rules.AllowOutage, p.Rules.PauseAfter = l.Forget, l.AllowOutage, l.PauseAfter
 	p.Rules.RestoreData, p.Rules.BakeTime = l.RestoreData, max(l.BakeTime, 0)
@@ -169,10 +175,12 @@ func (l Launch) Decide(p *tracking.Plan) {
 	}
 }
 
-// Startable says what in the cluster is in the way of a run.
+// Startable returns a refusal if the state of the cluster does not allow the run l. Outside fleets, all members must be
+// reachable or excluded, and each must be able to restart without an outage, unless the operator allows one. With two
+// voters, neither can.
 func (v View) Startable(l Launch) error {
 	if l.Back || l.Again && v.Run.Kind == tracking.KindRollback {
-		l.Forget = slices.DeleteFunc(slices.Clone(l.Forget), v.Healthy) // Leavable judges those that answer
+		l.Forget = slices.DeleteFunc(slices.Clone(l.Forget), v.Healthy) // Leavable checks reachable members
 	}
 	if err := cmp.Or(v.checkMemberLimit(), v.Forgettable(l.Forget)); err != nil {
 		return err
@@ -229,7 +237,7 @@ func (v View) Startable(l Launch) error {
 	return nil
 }
 
-// startableFleet refuses a run only if no member could be spared.
+// startableFleet returns a refusal if too few fleet members are up for any of them to restart.
 func (v View) startableFleet(l Launch) error {
 	up := len(memberIDsWhere(v.Members, v.Healthy))
 	if v.unattended(l.By) && up < len(v.Members) {
@@ -243,7 +251,7 @@ func (v View) startableFleet(l Launch) error {
 		Remedy:  "bring back or add a server; or allow the outage (--allow-outage) if your clients can wait"}
 }
 
-// GiveUp says why a run that works cannot go on without the members gone.
+// GiveUp returns a refusal if the given members cannot be excluded from the run in progress.
 func (v View) GiveUp(excluded []string) error {
 	for _, id := range excluded {
 		if t := v.Run.Turn(id); t != nil && v.Healthy(id) {
@@ -256,9 +264,8 @@ func (v View) GiveUp(excluded []string) error {
 	return v.Forgettable(excluded)
 }
 
-// EndTurns is the run of v with no time left for the turns of the members gone, which have
-// died in them: who is told that it has failed may go on without them. ends is false if
-// none of them has a turn.
+// EndTurns returns the run with the turns of the excluded members timed out. The run then fails, because those machines
+// might still restart, and a retry can continue without them. ends is false if none of them has a turn.
 func (v View) EndTurns(excluded []string, by string) (next tracking.Run, ends bool) {
 	next = v.Draft()
 	for _, id := range excluded {
@@ -270,8 +277,8 @@ func (v View) EndTurns(excluded []string, by string) (next tracking.Run, ends bo
 	return next, ends
 }
 
-// WithoutThem is the run of v when nobody waits for the members gone any more, and, with
-// outage, clients may have to wait while one of the others restarts.
+// WithoutThem returns the run with the given members excluded by the operator by. If outage is set, it also allows an
+// outage while one of the others restarts.
 func (v View) WithoutThem(excluded []string, outage bool, by string) tracking.Run {
 	next := v.Draft()
 	next.Forgotten = append(slices.Clone(next.Forgotten), excluded...)
@@ -285,7 +292,7 @@ func (v View) WithoutThem(excluded []string, outage bool, by string) tracking.Ru
 	return next
 }
 
-// Forgettable says why a member cannot be given up.
+// Forgettable returns a refusal if a member in forget cannot be excluded, because it is reachable or unknown.
 func (v View) Forgettable(forget []string) error {
 	for _, id := range forget {
 		m, found := v.MemberOf(id)
@@ -302,7 +309,7 @@ func (v View) Forgettable(forget []string) error {
 	return nil
 }
 
-// Union returns a, followed by what only b has.
+// Union returns a copy of a, followed by the elements of b that a lacks.
 func Union(a, b []string) []string {
 	a = slices.Clone(a)
 	for _, s := range b {

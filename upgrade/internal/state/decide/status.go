@@ -11,7 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// PhaseOf says what Status alone does not.
+// PhaseOf returns the phase that refines the status of r, such as "paused" or "cancelling".
 func PhaseOf(r tracking.Run) string {
 	switch {
 	case r.Wish == tracking.Cancel && (r.Status == tracking.Working || r.Status == tracking.Failed), r.GoesBack():
@@ -26,6 +26,7 @@ func PhaseOf(r tracking.Run) string {
 	return r.Phase
 }
 
+// Paused returns who paused r and when, or nil if r is not paused.
 func Paused(r tracking.Run) *api.StatusPaused {
 	if r.Wish != tracking.Pause || r.Status != tracking.Working {
 		return nil
@@ -33,6 +34,7 @@ func Paused(r tracking.Run) *api.StatusPaused {
 	return &api.StatusPaused{By: r.PausedBy, Since: r.PausedAt}
 }
 
+// StatusRun returns the section of the status that describes the run.
 func (v View) StatusRun() *api.StatusRun {
 	r := v.Run
 	s := &api.StatusRun{
@@ -62,6 +64,7 @@ func (v View) StatusRun() *api.StatusRun {
 	return s
 }
 
+// StatusMember returns the status of m: its version, health and progress in the run.
 func (v View) StatusMember(m cluster.Member) api.StatusMember {
 	id := string(m.ID)
 	r, rep := v.Run, v.Reports[id]
@@ -115,7 +118,7 @@ func (v View) StatusMember(m cluster.Member) api.StatusMember {
 		}
 	case v.atTarget(id, s.Program):
 		s.State = string(tracking.Skipped)
-	case v.Fleet && r.Status == tracking.Finished: // passed over, or has joined since
+	case v.Fleet && r.Status == tracking.Finished: // the member was skipped, or joined later
 		s.State = string(tracking.Skipped)
 	case rep.Lacks != nil && rep.Lacks.Run == r.ID:
 		s.Reason, s.Message = Some(rep.Lacks.Reason), Some(rep.Lacks.Text)
@@ -133,10 +136,11 @@ func (v View) StatusMember(m cluster.Member) api.StatusMember {
 	return s
 }
 
-// atTarget reports whether the member had nothing to do in this run.
+// atTarget reports whether member id, whose binary has the given digest, needed no turn because it already ran the
+// target.
 func (v View) atTarget(id, digest string) bool {
 	if v.Run.Phase == PhaseUntouched {
-		return true // and nobody was looked at
+		return true // such a rollback runs no checks
 	}
 	c := v.checkResult(id)
 	if c == nil || c.Target == "" || c.Target != digest {
@@ -145,7 +149,7 @@ func (v View) atTarget(id, digest string) bool {
 	return v.Run.Status == tracking.Working || v.Run.Status == tracking.Finished || v.Run.Status == tracking.Failed
 }
 
-// Waiting is what the run waits for, until the first of the limits that hold for it.
+// Waiting returns what the run is waiting for, with the earliest deadline that applies, or nil if it is not waiting.
 func (v View) Waiting() *tracking.Waiting {
 	w := cmp.Or(v.halted(), v.Run.WaitsFor())
 	if w == nil {
@@ -169,15 +173,16 @@ func (v View) Waiting() *tracking.Waiting {
 	return &shown
 }
 
-// rollbackDeadlineText says what happens at the end of a trial; from is the previous version, if that is known.
+// rollbackDeadlineText describes what happens at the deadline of a trial. from is the previous version, or "" if that
+// is unknown.
 func rollbackDeadlineText(from string) string {
 	return "when " + cmp.Or(from, "the previous version") + " is restored, unless the new version is healthy"
 }
 
-// autoRollbackAt is when the member of t puts the program from before back by itself, unless
-// the new one is well by then; zero if that is not known, or was put off.
+// autoRollbackAt returns when the member of t rolls back automatically unless its new binary is healthy. It returns the
+// zero time if the deadline is unknown or has passed, or no rollback is possible.
 func (v View) autoRollbackAt(t tracking.Turn) time.Time {
-	leaves := t.State == tracking.Prepared && t.Asked != "" && v.Alone() // nobody sees it go
+	leaves := t.State == tracking.Prepared && t.Asked != "" && v.Alone() // no other member can report the restart
 	if !leaves && !isRestarting(t) || v.stopping(t) || v.tooOld(t.From) ||
 		v.irreversible(t.Member) && v.runningVersion(t.Member) != t.From {
 		return time.Time{}
@@ -188,7 +193,8 @@ func (v View) autoRollbackAt(t tracking.Turn) time.Time {
 	return time.Time{}
 }
 
-// turnDeadline is when the time of a turn is up, or that of the start in it.
+// turnDeadline returns the next deadline of t for the status: its timeout, or the automatic rollback if that comes
+// first.
 func (v View) turnDeadline(t tracking.Turn) time.Time {
 	if left, ok := v.lostMemberTimeLeft(t); ok {
 		return v.Now.Add(left)
@@ -200,9 +206,9 @@ func (v View) turnDeadline(t tracking.Turn) time.Time {
 	return end
 }
 
-// turnEnds is when the time of a turn is up. It is known to the coordinator alone,
-// which counts it; others know it to a minute, and which of those it is unless the
-// record was out of reach for a while.
+// turnEnds returns when the turn t times out. Only the coordinator, which runs the timer, knows exactly. Other members
+// compute it from the start of the turn, bounded by the recorded budget. That is off by about a minute at most if the
+// record was unreachable for a while.
 func (v View) turnEnds(t tracking.Turn) time.Time {
 	late := v.Now.Add(t.Budget)
 	if v.Leads() || t.Began.IsZero() {
@@ -218,7 +224,7 @@ func (v View) turnEnds(t tracking.Turn) time.Time {
 	return due
 }
 
-// pendingReason is what the turn of a member waits for.
+// pendingReason returns the reason code for why m has no turn yet, or "" if there is no particular reason.
 func (v View) pendingReason(m cluster.Member) (reason string) {
 	switch r := v.Run; {
 	case r.Wish == tracking.Cancel:
@@ -233,7 +239,7 @@ func (v View) pendingReason(m cluster.Member) (reason string) {
 	return ""
 }
 
-// describeState is the state of a turn in a sentence for operators.
+// describeState returns the state of a turn as a phrase for messages, as in "m1 is preparing".
 func describeState(state tracking.State) string {
 	switch state {
 	case tracking.Granted:
@@ -244,6 +250,7 @@ func describeState(state tracking.State) string {
 	return string(state)
 }
 
+// roleOf returns the role of m for the status. of is the number of members in the cluster.
 func roleOf(m cluster.Member, of int) string {
 	switch {
 	case of == 1:
@@ -256,8 +263,8 @@ func roleOf(m cluster.Member, of int) string {
 	return "non-voter"
 }
 
-// Actions are the verbs that make sense in the state of r. kept says that a commit would
-// remove a program, moves that a new rollback would take a member back.
+// Actions returns the commands that an operator can use in the state of r. kept means that a commit would delete a
+// binary, and moves that a new rollback would change a member.
 func Actions(r tracking.Run, kept, moves bool) []string {
 	if r.Wish == tracking.Cancel && r.Status != tracking.None || r.GoesBack() {
 		return []string{}
@@ -287,7 +294,7 @@ func Actions(r tracking.Run, kept, moves bool) []string {
 		add(r.Reason != reasons.RecordRestored, "retry")
 		add(moves, "rollback")
 	case tracking.Finished:
-		asBefore := back && !r.Ended.IsZero() && noTurnGranted(r) // what it took back was gone already
+		asBefore := back && !r.Ended.IsZero() && noTurnGranted(r) // the rollback had nothing left to undo
 		add(moves, "rollback")
 		add(kept && !asBefore, "commit")
 	}
@@ -295,6 +302,7 @@ func Actions(r tracking.Run, kept, moves bool) []string {
 	return all
 }
 
+// Some returns a pointer to s, or nil if s is empty.
 func Some(s string) *string {
 	if s == "" {
 		return nil
@@ -302,6 +310,7 @@ func Some(s string) *string {
 	return &s
 }
 
+// someTime returns a pointer to t, or nil if t is zero.
 func someTime(t time.Time) *time.Time {
 	if t.IsZero() {
 		return nil
@@ -309,8 +318,8 @@ func someTime(t time.Time) *time.Time {
 	return &t
 }
 
-// CameBack reports whether r is of another process than those that the turn t
-// knows, and of another program than it is about.
+// CameBack reports whether the report r shows that the member of t has restarted with the wrong binary, in a process
+// that the turn does not know.
 func (v View) CameBack(t tracking.Turn, r tracking.Report) bool {
 	left := t.State == tracking.Restarting || t.State == tracking.Rejoining || t.State == tracking.TurnFailed
 	return left && r.Boot != "" && r.Boot != t.OldBoot && r.Boot != t.NewBoot && r.Program != t.Digest

@@ -12,7 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// from returns how v looks at another member.
+// from returns v as member id sees it.
 func (v View) from(id string) View {
 	v.Self, v.Boot = id, strings.Replace(id, "m", "b", 1)
 	r := v.Reports[id]
@@ -28,7 +28,7 @@ func (v View) statusMembers() []api.StatusMember {
 	return all
 }
 
-// What members say of each other is the same, whoever is asked.
+// Every member reports the same status of the members.
 func TestStatusFromAnyMember(t *testing.T) {
 	v := three()
 	v.done("m2")
@@ -78,7 +78,7 @@ func TestStatusOfPending(t *testing.T) {
 		"one in flight": {func(v *View) { v.turnOf2(tracking.Claimed, nil) }, "pending LeaderGoesLast, claimed, pending OtherInFlight"},
 		"paused":        {func(v *View) { v.Run.Wish = tracking.Pause }, "pending LeaderGoesLast, pending Paused, pending Paused"},
 		"cancelling":    {func(v *View) { v.Run.Wish = tracking.Cancel }, "pending CancelPending, pending CancelPending, pending CancelPending"},
-		"gate A": {func(v *View) {
+		"admission gate": {func(v *View) {
 			v.Run.Waiting = &tracking.Waiting{Gate: "A", Reason: "MemberUnhealthy", Member: "m2", Message: "m3 is down"}
 		}, "pending LeaderGoesLast, pending MemberUnhealthy, pending"},
 		"ran it already": {func(v *View) {
@@ -154,8 +154,7 @@ func TestPhaseAndActions(t *testing.T) {
 	}
 }
 
-// Members that do not count know a limit to a minute at worst, however often it
-// was rewritten.
+// Followers know a turn's deadline to within a minute, however often its budget was rewritten.
 func TestUntil(t *testing.T) {
 	v := three()
 	at := func(d time.Duration) time.Time { return v.Now.Add(d) }
@@ -166,7 +165,7 @@ func TestUntil(t *testing.T) {
 	}{
 		{"the coordinator counts", -time.Minute, 59*time.Minute + 20*time.Second, 59 * time.Minute, true},
 		{"nothing was lost", -time.Minute, 59*time.Minute + 20*time.Second, 59 * time.Minute, false},
-		{"the record was away for long", -40 * time.Minute, 50 * time.Minute, 49*time.Minute - time.Second, false},
+		{"long outage of the record", -40 * time.Minute, 50 * time.Minute, 49*time.Minute - time.Second, false},
 		{"more than there was", 0, 30 * time.Minute, 30 * time.Minute, false},
 	} {
 		v := three()
@@ -180,8 +179,8 @@ func TestUntil(t *testing.T) {
 	}
 }
 
-// While a new program starts, the limit is that of its start, by the word of the member:
-// it is put back long before the time of the turn is up. Everybody says the same.
+// While a new binary starts, every member shows the trial's deadline, because the rollback comes long before the turn
+// times out.
 func TestUntilOfAStart(t *testing.T) {
 	for _, c := range []struct {
 		name  string
@@ -193,8 +192,8 @@ func TestUntilOfAStart(t *testing.T) {
 		{"restarting", tracking.Restarting, nil, 2 * time.Minute, "when 1 is restored, unless the new version is healthy"},
 		{"rejoining", tracking.Rejoining, nil, 2 * time.Minute, "when 1 is restored, unless the new version is healthy"},
 		{"not gone yet", tracking.Prepared, nil, time.Hour, "the turn"},
-		{"nobody guards it", tracking.Restarting, func(_ *View, t *tracking.Turn) { t.Confirm = 0 }, time.Hour, "the turn"},
-		{"it may take longer, by its own word", tracking.Restarting, func(v *View, _ *tracking.Turn) { v.Now = v.Now.Add(3 * time.Minute) }, time.Hour, "the turn"},
+		{"no trial deadline", tracking.Restarting, func(_ *View, t *tracking.Turn) { t.Confirm = 0 }, time.Hour, "the turn"},
+		{"the member reports a later deadline", tracking.Restarting, func(v *View, _ *tracking.Turn) { v.Now = v.Now.Add(3 * time.Minute) }, time.Hour, "the turn"},
 		{"the turn ends before", tracking.Restarting, func(_ *View, t *tracking.Turn) { t.Confirm = 2 * time.Hour }, time.Hour, "the turn"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

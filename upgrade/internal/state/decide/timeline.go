@@ -8,7 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// maxTimed is the size of a cluster up to which a status has the times of the turns that are over.
+// maxTimed is the largest cluster whose status includes the times of completed turns.
 const maxTimed = 1000
 
 // statusTurn returns the times of a member's turn in this run; nil if it has had none, or they are not known.
@@ -35,8 +35,8 @@ func (v View) statusTurn(id string) *api.StatusTurn {
 	return v.loggedTurn(id)
 }
 
-// loggedTurn reads a turn that is over from the transcript, as long as that has its beginning. It serves for turns that
-// have failed, and for programs of an earlier version.
+// loggedTurn reconstructs the times of a member's ended turn from the transcript, or returns nil if the grant is no
+// longer there. Failed turns and older library versions leave no times in the report.
 func (v View) loggedTurn(id string) (s *api.StatusTurn) {
 	for _, l := range v.Run.Log {
 		switch {
@@ -47,7 +47,7 @@ func (v View) loggedTurn(id string) (s *api.StatusTurn) {
 		case l.Type == "member.restarting":
 			s.Left, s.Ended = l.At, l.At
 		case l.Type == "member.rejoining" && s.Back.IsZero():
-			if s.Left.IsZero() { // a server that is alone asks nobody
+			if s.Left.IsZero() { // a standalone server logs no permission
 				s.Left = s.Ended
 			}
 			s.Back, s.Ended = l.At, l.At
@@ -63,7 +63,8 @@ func (v View) loggedTurn(id string) (s *api.StatusTurn) {
 	return s
 }
 
-// TimeLeft estimates how long the run still works, without pauses and waits; 0 if it does not work. waves is v.StatusWaves().
+// TimeLeft estimates the remaining duration of the run, excluding pauses and waits. It returns 0 if the run is not in
+// progress, or is cancelled. waves is the result of v.StatusWaves.
 func (v View) TimeLeft(waves *api.Waves) time.Duration {
 	if v.Run.Status != tracking.Working || v.Run.Wish == tracking.Cancel {
 		return 0
@@ -75,7 +76,7 @@ func (v View) TimeLeft(waves *api.Waves) time.Duration {
 	} else {
 		left = turn * time.Duration(len(v.due()))
 	}
-	if v.leaderTrialAhead() { // it takes longer under traffic, as that of a canary does
+	if v.leaderTrialAhead() { // a lower bound: like a canary's trial, it takes longer under traffic
 		left += v.Run.Rules.MinHealthy
 	}
 	for _, t := range v.Run.Turns {

@@ -21,9 +21,9 @@ func TestTurnFromTheTranscript(t *testing.T) {
 		"done": {[]string{"granted", "prepared", "restarting", "rejoining", "accepted", "done"},
 			&api.StatusTurn{Began: at(0), Left: at(2), Back: at(3), Ended: at(5)}},
 		"hangs": {[]string{"granted", "prepared", "restarting", "failed"}, &api.StatusTurn{Began: at(0), Left: at(2), Ended: at(3)}},
-		"alone, starts twice": {[]string{"granted", "prepared", "rejoining", "rejoining", "failed"},
+		"standalone, starts twice": {[]string{"granted", "prepared", "rejoining", "rejoining", "failed"},
 			&api.StatusTurn{Began: at(0), Left: at(1), Back: at(2), Ended: at(4)}},
-		"given back":     {[]string{"granted", "claimed", "discarded"}, nil},
+		"released":       {[]string{"granted", "claimed", "discarded"}, nil},
 		"beginning lost": {[]string{"restarting", "rejoining", "done"}, nil},
 	} {
 		v := three()

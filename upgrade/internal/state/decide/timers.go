@@ -15,19 +15,19 @@ import (
 //
 // The zero value is ready. Timers are not safe for concurrent use.
 type Timers struct {
-	spent, healthy, requests, inState, waits, wrongBinary, absent stopwatches // see the fields of Local
+	spent, healthy, requests, inState, waits, wrongBinary, absent stopwatches // see LocalTimers
 
 	led stopwatches // has one entry
 
-	fewest   int    // members that have lacked their checks at once, in a run that fetches by wave
-	fewestOf string // that run
+	fewest   int    // lowest number of unchecked members so far, in a run that fetches by wave
+	fewestOf string // ID of that run
 
-	lastRead    time.Time // of the record
-	interrupted bool      // a step has failed since
+	lastRead    time.Time // when the record was last read
+	interrupted bool      // a step has failed since lastRead
 }
 
-// Interrupt notes that a step has failed, for example to read the record. The time from the last Observe to
-// the next counts towards no limit: nobody could have made a step.
+// Interrupt notes that a step has failed, for example because the record was unreadable. The time between the last
+// Observe and the next counts toward no timeout, since no member could make progress.
 func (t *Timers) Interrupt() { t.interrupted = true }
 
 // Observe updates the timers from v, which was read at now, and sets the durations of v.Local.
@@ -37,11 +37,11 @@ func (t *Timers) Observe(now time.Time, v *View) {
 		t.spent.skip(outage)
 		t.waits.skip(outage)
 		t.led.skip(outage)
-		if v.Fleet { // it passes members over by these
+		if v.Fleet { // a fleet skips members based on these timers
 			t.inState.skip(outage)
 			t.absent.skip(outage)
 		}
-		clear(t.healthy) // nobody saw whether those members stayed healthy
+		clear(t.healthy) // health was not observed meanwhile
 	}
 	t.lastRead, t.interrupted = now, false
 	t.observeTurns(now, v)
@@ -53,6 +53,7 @@ func (t *Timers) Observe(now time.Time, v *View) {
 	l.Led, l.Absent = t.led.read(now)[""], t.absent.read(now)
 }
 
+// observeAbsent times the missed heartbeats of fleet members that are catching up or restarting.
 func (t *Timers) observeAbsent(now time.Time, v *View) {
 	absent := v.slots()
 	for _, turn := range v.Run.Turns {
@@ -67,6 +68,7 @@ func (t *Timers) observeAbsent(now time.Time, v *View) {
 	maps.DeleteFunc(t.absent, func(id string, _ stopwatch) bool { return !slices.Contains(absent, id) })
 }
 
+// observeTurns updates the timers of the active turns, and deletes those of ended turns.
 func (t *Timers) observeTurns(now time.Time, v *View) {
 	for _, turn := range v.Run.Turns {
 		id, report := turn.Member, v.Reports[turn.Member]
@@ -94,7 +96,7 @@ func (t *Timers) observeTurns(now time.Time, v *View) {
 	}
 }
 
-// observeWaits is the part that only the coordinator needs. A pause starts these timers anew.
+// observeWaits updates the coordinator's timers for staging, gates and outstanding checks. A pause resets them.
 func (t *Timers) observeWaits(now time.Time, v *View) {
 	if v.Fleet && v.Leads() && v.Run.Status == tracking.Staging {
 		_, holding := v.countHolders()
@@ -129,7 +131,7 @@ func (t *Timers) observeWaits(now time.Time, v *View) {
 	}
 }
 
-// stopwatches know, by member, since when a value has been the same.
+// stopwatches record, by member ID, since when a value has been unchanged.
 type stopwatches map[string]stopwatch
 
 type stopwatch struct {
@@ -148,13 +150,14 @@ func (s *stopwatches) track(now time.Time, id, value string) {
 	(*s)[id] = stopwatch{value, now}
 }
 
-// skip takes d off every stopwatch.
+// skip subtracts d from the elapsed time of every stopwatch.
 func (s stopwatches) skip(d time.Duration) {
 	for id, w := range s {
 		s[id] = stopwatch{w.value, w.since.Add(d)}
 	}
 }
 
+// read returns the elapsed time of every stopwatch.
 func (s stopwatches) read(now time.Time) map[string]time.Duration {
 	elapsed := make(map[string]time.Duration, len(s))
 	for id, w := range s {

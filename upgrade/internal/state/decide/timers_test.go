@@ -22,22 +22,22 @@ func timed(turn tracking.Turn, report tracking.Report) View {
 
 func second(n int) time.Time { return time.Unix(int64(1000+n), 0) }
 
-// A member that is back with another program than that of its turn gets a moment to say why,
-// counted from the first report of its process.
+// A member that restarts with the wrong binary gets a moment to report why, counted from the first report of its
+// process.
 func TestCameBack(t *testing.T) {
 	for name, c := range map[string]struct {
 		state tracking.State
 		r     tracking.Report
 		want  bool
 	}{
-		"the old program, another process": {tracking.Restarting, tracking.Report{Boot: "b9", Program: "old"}, true},
-		"after it had rejoined":            {tracking.Rejoining, tracking.Report{Boot: "b9", Program: "old"}, true},
-		"after its word":                   {tracking.TurnFailed, tracking.Report{Boot: "b9", Program: "old"}, true},
-		"it has not left yet":              {tracking.Restarting, tracking.Report{Boot: "b2", Program: "old"}, false},
-		"it has not even asked":            {tracking.Prepared, tracking.Report{Boot: "b9", Program: "old"}, false},
-		"the new program":                  {tracking.Restarting, tracking.Report{Boot: "b9", Program: "new"}, false},
-		"the process that rejoined":        {tracking.Rejoining, tracking.Report{Boot: "b3", Program: "old"}, false},
-		"nothing was heard":                {tracking.Restarting, tracking.Report{}, false},
+		"the old binary, another process": {tracking.Restarting, tracking.Report{Boot: "b9", Program: "old"}, true},
+		"after it had rejoined":           {tracking.Rejoining, tracking.Report{Boot: "b9", Program: "old"}, true},
+		"after its failure":               {tracking.TurnFailed, tracking.Report{Boot: "b9", Program: "old"}, true},
+		"not restarted yet":               {tracking.Restarting, tracking.Report{Boot: "b2", Program: "old"}, false},
+		"it has not even asked":           {tracking.Prepared, tracking.Report{Boot: "b9", Program: "old"}, false},
+		"the new binary":                  {tracking.Restarting, tracking.Report{Boot: "b9", Program: "new"}, false},
+		"the process that rejoined":       {tracking.Rejoining, tracking.Report{Boot: "b3", Program: "old"}, false},
+		"no report":                       {tracking.Restarting, tracking.Report{}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var timers Timers

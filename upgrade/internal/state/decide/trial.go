@@ -6,8 +6,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// trialDeadline is when the new program of the turn t must have been well: by its own word,
-// or else by what the program before has given it. Zero if neither has said so.
+// trialDeadline returns the time by which the new binary of t must be healthy. It prefers the deadline that the new
+// process reports to the limit that the old one recorded, and returns the zero time if there is neither.
 func (v View) trialDeadline(t tracking.Turn) time.Time {
 	e := v.Reports[t.Member].Rejoin
 	switch {

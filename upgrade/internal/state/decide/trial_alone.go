@@ -8,32 +8,40 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// The end of a run confirms nobody. A program on trial that has lost its turn finishes the
-// trial by itself: it is accepted once it was healthy for MinHealthy, or its guard puts the
-// previous one back. That is a restart which no coordinator has permitted. So until then the
-// member withholds its check for any new run, and every coordinator, of whatever version,
-// grants no turn before it has the checks of all members.
+// A run may end, or a member be removed, while a binary is on trial. That does not accept the binary. The run's final
+// message names the member, which finishes the detached trial on its own. The first of these events ends it:
+//
+//	the binary is healthy for MinHealthy             it is accepted; only this moves the floor and the latch
+//	the guard finds that it has failed               it is rolled back
+//	a rollback begins that this member can follow    the member gets a turn like any other
+//	its time is up, and there is no previous binary  it stays, so that a fix can be installed
+//
+// If a rollback ends the trial, and is then cancelled or fails at another member, the binary stays.
+//
+// The guard's rollback is a restart that passes no gate, so no turn may be active beside it. The member therefore
+// withholds its checks for any new run, and coordinators of every library version grant no turn before they have the
+// checks of all members that are not excluded. A commit is refused meanwhile. An older library version on trial does
+// none of this: the end of its run accepts it.
 
-// A Trial is how the program of the local member does on a trial without a turn.
+// A Trial is the state of the local binary's trial after that trial has outlived its turn.
 type Trial struct {
-	Passed    bool      // it was healthy for MinHealthy without a break
-	Stays     bool      // its time is up, and the previous program cannot be put back
-	PutBackAt time.Time // unless it is healthy by then; zero if that is not known
+	Passed    bool      // the binary has been continuously healthy for MinHealthy
+	Stays     bool      // the trial has timed out, and a rollback is not possible
+	PutBackAt time.Time // when the binary is rolled back unless it is healthy; zero if unknown
 
-	// Checked is what this process has found for the run on record, and has not reported; nil
-	// if nothing.
+	// Checked is the unreported result of this process's checks for the current run, or nil.
 	Checked *tracking.Checked
 }
 
-// LostTurn reports whether nobody is going to accept the program of the local member: it
-// has no turn in a run that works, or was removed from the cluster.
+// LostTurn reports whether no coordinator will accept the local binary, because the member has no turn in a run in
+// progress, or was removed from the cluster.
 func (v View) LostTurn() bool {
 	_, member := v.MemberOf(v.Self)
 	t := v.Run.Turn(v.Self)
 	return v.Run.Status != tracking.Working || t == nil || t.State == tracking.TurnFailed && v.InWaves() || !member && len(v.Members) > 0
 }
 
-// Verdict is the step that ends the trial, if it is over; nothing otherwise.
+// Verdict returns the step that ends the trial, or the zero Step if the trial continues.
 func (t Trial) Verdict() Step {
 	switch {
 	case t.Passed:
@@ -44,7 +52,7 @@ func (t Trial) Verdict() Step {
 	return Step{}
 }
 
-// TrialBoot is what the report of the local member has to say in OnTrial.
+// TrialBoot returns the value for Report.OnTrial: the ID of this process if its binary is on trial, and otherwise "".
 func (v View) TrialBoot() string {
 	if v.Local.OnTrial {
 		return v.Boot
@@ -52,18 +60,19 @@ func (v View) TrialBoot() string {
 	return ""
 }
 
-// Withholds reports whether a member on trial keeps it to itself that it has passed its check
-// for run: that would let the coordinator grant a turn.
+// Withholds reports whether the local member, if on trial, must not report that it has passed its checks for run. The
+// report would let the coordinator grant a turn while this member may still roll back.
 func (v View) Withholds(run string) bool {
 	return run == v.Run.ID && v.Run.Status == tracking.Working && v.Run.Wish != tracking.Cancel && v.Run.Turn(v.Self) == nil
 }
 
-// withholdCheck is what the local member does in place of its check, while it is on trial.
+// withholdCheck returns the step of a member that is still on trial from an earlier run, in place of reporting its
+// checks. It makes the new run wait, unless that run is a rollback that replaces the binary on trial.
 func (v View) withholdCheck(t Trial) Step {
 	if v.Run.Wish == tracking.Cancel {
 		return Step{}
 	}
-	// A rollback ends the trial, once it is known to take this program away.
+	// A rollback ends the trial once the checks show that it replaces this binary.
 	if c := t.Checked; v.Run.Kind == tracking.KindRollback {
 		switch {
 		case c == nil:
@@ -74,9 +83,9 @@ func (v View) withholdCheck(t Trial) Step {
 			return Step{Do: ActEndTrial}
 		}
 	}
-	// A coordinator of an earlier version would wait in silence. Another reason is not
-	// replaced: whoever wrote it would write it again.
-	if v.Run.Waiting != nil || v.Fleet { // a fleet goes on without this member
+	// Record the wait here, because an older coordinator would not. Do not replace another reason, whose author would
+	// only write it again.
+	if v.Run.Waiting != nil || v.Fleet { // a fleet continues without this member
 		return Step{}
 	}
 	w := trialWait(v.Self, v.Local.Version)
@@ -86,6 +95,7 @@ func (v View) withholdCheck(t Trial) Step {
 	return v.recordWait(w)
 }
 
+// trialWait returns the wait reason for a member that is still on trial with version from an earlier run.
 func trialWait(member, version string) *tracking.Waiting {
 	return &tracking.Waiting{
 		Reason: reasons.OnTrial, Member: member,
@@ -95,13 +105,13 @@ func trialWait(member, version string) *tracking.Waiting {
 	}
 }
 
-// waitsForTrialOf reports whether the run says that it waits for the trial of member.
+// waitsForTrialOf reports whether the run's recorded wait reason is the trial of member.
 func (v View) waitsForTrialOf(member string) bool {
 	w := v.Run.Waiting
 	return w != nil && w.Reason == reasons.OnTrial && w.Member == member
 }
 
-// OnTrial reports whether the program of member is on trial, by its own word.
+// OnTrial reports whether the binary of member is on trial, according to its current process.
 func (v View) OnTrial(member string) bool {
 	if member == v.Self {
 		return v.Local.OnTrial
@@ -110,8 +120,8 @@ func (v View) OnTrial(member string) bool {
 	return r.OnTrial != "" && r.OnTrial == r.Boot
 }
 
-// stillOnTrial names who is on trial when the run ends, as sentences that each begin with
-// ". "; "" if nobody is. Of a member that has not come back from its restart nobody knows.
+// stillOnTrial returns sentences for the run's final message that name the members still on trial, or "" if there are
+// none. Each begins with ". ". A member that has not returned from its restart "may be" on trial.
 func (v View) stillOnTrial() (text string) {
 	members := 0
 	say := func(member, is string) {

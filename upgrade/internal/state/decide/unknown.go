@@ -8,11 +8,11 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// A newer release may write states that this one does not know. They are left alone, and
-// whoever waits for this member hears why.
+// A newer library version may write states that this one does not know. This member leaves them unchanged, and its
+// status explains why it does not act.
 
-// Unknown says what of the run this program does not know, as what the run waits for; nil
-// if it knows all.
+// Unknown returns a wait reason if the run has a status, desired state or turn state that this binary does not know,
+// and otherwise nil.
 func (v View) Unknown() *tracking.Waiting {
 	statuses := []tracking.Status{tracking.None, tracking.Staging, tracking.Staged, tracking.Working, tracking.Finished, tracking.Failed}
 	wishes := []tracking.Wish{tracking.Go, tracking.Pause, tracking.Cancel}

@@ -7,7 +7,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// What only a newer release knows is left alone, and said.
+// A state that only a newer library version knows is reported, and left unchanged.
 func TestUnknown(t *testing.T) {
 	for word, edit := range map[string]func(*View){
 		`status "resting"`:         func(v *View) { v.Run.Status = "resting" },

@@ -8,11 +8,10 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// waitUntilReady has the turn of the local member wait until its server is ready, before
-// anything of it is touched. Whoever looked at it at the start may have done so long
-// ago.
+// waitUntilReady makes the local member's turn wait, up to its timeout, until the application is ready. The checks at
+// the start of the run may be long past, and an existing fault would be mistaken for a fault of the release.
 func (v View) waitUntilReady() Step {
-	// Words that change with each try are not worth a write.
+	// Record the wait only once, because the error text may change with every attempt.
 	if w := v.waitOf(v.Self); w != nil && w.Reason == reasons.ServerNotReady {
 		return Step{Wait: time.Second}
 	}

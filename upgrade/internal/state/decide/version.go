@@ -6,10 +6,9 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// Brought is the version that the run is about; "" while nobody knows it. An archive
-// without manifest.json does not say it: the new program does, once a start has asked it.
-// Programs of an earlier version did not put that on record; then the members tell that
-// are done.
+// Brought returns the version that the run installs, or "" while that is unknown. For an archive without manifest.json,
+// the version comes from probing the new binary at the start. Older library versions do not record that result, so it
+// is then taken from a member that is done.
 func (v View) Brought() string {
 	if v.Run.Archive.Version != "" {
 		return v.Run.Archive.Version
@@ -22,5 +21,5 @@ func (v View) Brought() string {
 	return ""
 }
 
-// Title is the release of a by name: without a version where that is not known.
+// Title returns the product and version of a for messages, or only the product if the version is unknown.
 func Title(a tracking.Archive) string { return strings.TrimSpace(a.Product + " " + a.Version) }

@@ -7,7 +7,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// waitOf returns what the run waits for because of member; nil if nothing.
+// waitOf returns the recorded wait reason that concerns member, or nil if there is none.
 func (v View) waitOf(member string) *tracking.Waiting {
 	if w := v.Run.Waiting; w != nil && w.Member == member {
 		return w
@@ -18,8 +18,11 @@ func (v View) waitOf(member string) *tracking.Waiting {
 	return nil
 }
 
-// recordWait writes down why nothing moves, once per reason. Of several turns each has its own: in the one place
-// of the run they would overwrite each other's without end, and a member would miss its refusal.
+// recordWait returns the step that records w as the reason why the run is waiting. If w is already recorded, the step
+// only waits.
+//
+// With several active turns, each stores its own reason. In Run.Waiting they would overwrite each other forever, and a
+// member could miss that its restart was refused.
 func (v View) recordWait(w *tracking.Waiting) Step {
 	r, old := v.Draft(), v.Run.Waiting
 	t := r.Turn(w.Member)
@@ -49,11 +52,11 @@ func (v View) recordWait(w *tracking.Waiting) Step {
 	return writeRun(r)
 }
 
-// StopRenewal is how often a member that waits for its own Stop repeats that in its turn. Each time it also sets
-// Turn.Since, so that leaders and commands of every version measure its restart from the end of Stop.
+// StopRenewal is how often a member records in its turn that its Stop hook is still running. It also resets Turn.Since
+// each time, so that leaders and commands of every version measure the restart from the end of Stop.
 const StopRenewal = 5 * time.Second
 
-// stopping reports whether the member of t has recently reported that it waits for its Stop.
+// stopping reports whether the member of t has recently recorded that its Stop hook is still running.
 func (v View) stopping(t tracking.Turn) bool {
 	return t.Waiting != nil && t.Waiting.Reason == reasons.Stopping && v.Local.Stands[t.Member] < 3*StopRenewal
 }

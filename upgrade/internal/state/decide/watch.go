@@ -10,15 +10,17 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// Acceptance does not end the watch over a member. This file has what a run does if such a member loses its binary.
+// A member is still watched after its acceptance. This file handles members whose new binary is then rolled back or
+// replaced.
 
-// Judges reports whether r is an upgrade that works, and has not skipped canary analysis.
+// Judges reports whether r is an upgrade in progress with canary analysis enabled.
 func Judges(r tracking.Run) bool {
 	return r.Status == tracking.Working && r.Kind != tracking.KindRollback &&
 		!slices.Contains(r.Overrides, api.CheckCanary)
 }
 
-// Continues reports whether r is the upgrade chain that still works, or the rollback that undoes it.
+// Continues reports whether the upgrade identified by chain (see Run.Chain) is still active in r: it or a retry is in
+// progress, or its rollback is queued or in progress.
 func Continues(r tracking.Run, chain string) bool {
 	working := r.Status == tracking.Working
 	return r.Chain() == chain && (working || r.GoesBack()) || r.RollbackOf == chain && working
@@ -35,14 +37,14 @@ func (v View) AcceptedTurn() *tracking.Turn {
 	return t
 }
 
-// LostBinary returns the last word of the local member if that was done with the run, and has been rolled back or had
-// its binary replaced since. It returns nil otherwise, and once the member has reported that.
+// LostBinary returns the failed turn result that the local member must report if its new binary was rolled back or
+// replaced after it was done with the run. It returns nil otherwise, and once that is reported.
 func (v View) LostBinary() *tracking.LastWord {
 	r, last, c := v.Run, v.LastWord(v.Self), v.checkResult(v.Self)
 	if r.Status != tracking.Working || r.Kind == tracking.KindRollback || v.failure(v.Self) != nil {
 		return nil
 	}
-	// The coordinator may end an accepted turn at any moment once that has its last word.
+	// Once its result is reported, an accepted turn counts as ended: the coordinator may remove it at any moment.
 	if t := r.Turn(v.Self); t != nil && (t.State != tracking.Accepted || last == nil) {
 		return nil
 	}
@@ -70,13 +72,14 @@ func (v View) LostBinary() *tracking.LastWord {
 	return &w
 }
 
-// reverted returns the failure of a member that has lost its new binary; nil if it has not.
+// reverted returns the failure of a member whose new binary was rolled back or replaced after its turn, or nil if it
+// was not.
 func (v View) reverted(id string) *tracking.Failure {
 	switch w := v.LastWord(id); {
 	case w == nil || v.Run.Kind == tracking.KindRollback:
 	case w.State == tracking.TurnFailed:
 		return &tracking.Failure{Member: id, Reason: w.Reason, Text: w.Text}
-	case !v.Finished(id) && !v.Fleet && !v.Supports(id, FeatureWatch): // it cannot say why
+	case !v.Finished(id) && !v.Fleet && !v.Supports(id, FeatureWatch): // older library versions report no cause
 		f := &tracking.Failure{Member: id, Reason: reasons.WrongDigest,
 			Text: fmt.Sprintf("runs %s, which replaced %s after its trial", v.runningVersion(id), w.Version)}
 		if v.runningVersion(id) == v.Run.From {
@@ -87,7 +90,8 @@ func (v View) reverted(id string) *tracking.Failure {
 	return nil
 }
 
-// lateFailure returns a failure of an accepted member that the run does not have yet; nil if there is none.
+// lateFailure returns a failure of an already accepted member that the run has not recorded yet, or nil if there is
+// none.
 func (v View) lateFailure() *tracking.Failure {
 	if v.Run.Kind == tracking.KindRollback || v.Run.Wish == tracking.Cancel || v.leaderHasFailed() {
 		return nil
@@ -103,8 +107,9 @@ func (v View) lateFailure() *tracking.Failure {
 	return nil
 }
 
-// noteLateFailure returns the swap that puts such a failure on record; the step is zero if there is none. It becomes
-// a failed turn, so that leaders of every release revoke the turns that have not restarted, and end the run.
+// noteLateFailure returns the step that records the failure of an already accepted member, or the zero Step if there is
+// none. Unless tolerated, the failure becomes a failed turn, so that leaders of every library version revoke the turns
+// that have not restarted, and end the run.
 func (v View) noteLateFailure() Step {
 	f := v.lateFailure()
 	switch {

@@ -10,7 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// watching is three with binaries that have all features, once the members upgraded have had their turns.
+// watching returns the view of three, with all features supported, after the members in upgraded have had their turns.
 func watching(upgraded ...string) View {
 	v := three()
 	v.Run.Takeover, v.Run.From, v.Run.Ran, v.Run.Rules = 1, "1", []string{"1"}, v.Plan.Rules

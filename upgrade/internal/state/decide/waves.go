@@ -12,13 +12,21 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
-// rollout is that of the run. It is read from the run and not from the plan, which only the leader has.
+// This file grants turns in waves; docs/waves.md has the rules for operators. Run.Wave counts the turns of the current
+// wave that have ended with a result. A member that leaves is therefore replaced, and turns that an older library
+// version accepted only make a wave longer.
+//
+//   - Turns are concurrent only while every participant reports that its running and target binaries support waves.
+//   - While turns are active, the run does not wait at the admission gate, pause for PauseAfter, or fail because of a
+//     member without a turn.
+
+// rollout returns the run's wave sizes and limits. They come from the run, because only the leader reads the plan.
 func (v View) rollout() tracking.Rollout { return v.Run.Rules.Rollout }
 
 // InWaves reports whether the run may have several turns in flight.
 func (v View) InWaves() bool { return v.rollout().Waves != "" }
 
-// wave is how far the run has come, without what an earlier version has carried over from another run.
+// wave returns the run's wave progress. It ignores a value that an older library version carried over from another run.
 func (v View) wave() tracking.Wave {
 	if v.Run.Wave.Of != v.Run.ID {
 		return tracking.Wave{Of: v.Run.ID}
@@ -33,27 +41,30 @@ func (v View) endInWave(r *tracking.Run) {
 	}
 }
 
-// holdsQuorum reports whether others depend on the vote of a member.
+// holdsQuorum reports whether member id is a voter in a cluster that needs a quorum.
 func (v View) holdsQuorum(id string) bool {
 	m, _ := v.MemberOf(id)
 	return v.neededForQuorum(m)
 }
 
+// neededForQuorum reports whether m is a voter in a cluster that needs a quorum, rather than a configured minimum of
+// members.
 func (v View) neededForQuorum(m cluster.Member) bool {
 	return !v.Fleet && m.Voter && m.MinAvailable == 0
 }
 
-// needsExclusiveTurn reports whether a member has its turn with no other in flight.
+// needsExclusiveTurn reports whether no other turn may be active during that of member id. See isExclusive.
 func (v View) needsExclusiveTurn(id string) bool {
 	m, _ := v.MemberOf(id)
 	return v.isExclusive(m)
 }
 
-// isExclusive is goesAlone without the search, for loops over all members.
+// isExclusive reports whether no other turn may be active during that of m, because m is the leader or counts toward a
+// quorum.
 func (v View) isExclusive(m cluster.Member) bool { return m.Leader || v.neededForQuorum(m) }
 
-// waveCapacity is how many turns the present wave can still take now. A turn that ends without a result, as that of
-// a member that leaves, frees its place for another member.
+// waveCapacity returns how many more turns the current wave can take now. A turn that ends without a result, as when
+// its member leaves, frees its place.
 func (v View) waveCapacity() int {
 	turns, w := v.Run.Turns, v.wave()
 	if !v.InWaves() {
@@ -71,8 +82,8 @@ func (v View) waveCapacity() int {
 	return min(w.Size-w.Ended-open, rollout.MaxInFlight-len(turns))
 }
 
-// serialReason says why the run grants one turn at a time in spite of its waves; "" if it need not. A program
-// from before waves starves in them, and takes the end of a run for its acceptance.
+// serialReason returns why the run must grant one turn at a time despite its waves, or "" if it need not. A binary
+// without wave support would starve among concurrent turns, and treats the end of a run as its acceptance.
 func (v View) serialReason() string {
 	if why := v.RunsWithoutWaves(); why != "" {
 		return why
@@ -85,7 +96,8 @@ func (v View) serialReason() string {
 	return ""
 }
 
-// RunsWithoutWaves names a participant whose running program does not know waves; "" if there is none.
+// RunsWithoutWaves returns a message that names a participant whose running binary is not known to support waves, or ""
+// if there is none.
 func (v View) RunsWithoutWaves() string {
 	for _, m := range v.Participants() {
 		switch id, r := string(m.ID), v.Reports[string(m.ID)]; {
@@ -100,8 +112,9 @@ func (v View) RunsWithoutWaves() string {
 	return ""
 }
 
-// grantAmong gives as many of due their turns as the wave and the gates allow, in one swap. They are in
-// the order of their turns; later members follow them, and done of all have had theirs.
+// grantAmong grants turns to as many members of due as the wave and the admission gate allow, in one write. due is in
+// turn order. later is the number of members that follow those in due, done the number that are finished, and all the
+// total.
 func (v View) grantAmong(due []string, later, done, all int) Step {
 	if s := v.holdForAlarm(); s.Do != ActNothing {
 		return s
@@ -127,7 +140,7 @@ func (v View) grantAmong(due []string, later, done, all int) Step {
 		if inFlight > 0 && (inFlight >= most || v.waveCapacity() <= 0 || v.needsExclusiveTurn(id) || v.Run.Lines-lines >= maxLinesPerSwap) {
 			break
 		}
-		if refused != nil && (!v.Fleet || !v.outage().down[id]) { // one that does not serve may still be spared
+		if refused != nil && (!v.Fleet || !v.outage().down[id]) { // a member that is already down may still pass
 			continue
 		}
 		if w := v.admissionGate(id); w != nil {
@@ -159,8 +172,8 @@ func (v View) grantAmong(due []string, later, done, all int) Step {
 	return Step{}
 }
 
-// beginWave notes in r that the next wave begins with the member first, if the one before has ended. So many
-// of all members are due. serial is oneByOne.
+// beginWave starts the next wave in r with the member first, if the previous wave has ended. due is the number of
+// remaining members, all the total, and serial the result of serialReason.
 func (v View) beginWave(r *tracking.Run, first string, due, all int, serial string) {
 	w, last := v.wave(), v.isLeader(first)
 	if v.rollout() == (tracking.Rollout{}) || len(r.Turns) > 0 || w.Ended < w.Size && !(last && w.Ended > 0) {
@@ -185,7 +198,7 @@ func (v View) beginWave(r *tracking.Run, first string, due, all int, serial stri
 	r.Add(v.Now, "", "wave.started", text)
 }
 
-// grantTo gives the member next its turn in r; so many of all have had theirs before.
+// grantTo adds a turn for the member next to r. before is the number of members that went earlier, and all the total.
 func (v View) grantTo(r *tracking.Run, next string, before, all int) {
 	if v.Fleet {
 		v.noteGrant(&r.Fleet, v.runningVersion(next))
@@ -201,8 +214,8 @@ func (v View) grantTo(r *tracking.Run, next string, before, all int) {
 	v.beginLeaderTrial(r, next)
 }
 
-// byZone returns due in the order of their zones, if the run goes by zone. The zone that was begun comes first.
-// Members that go alone keep their place at the end.
+// byZone sorts due by zone if Rollout.ByZone is set, beginning with the zone in progress. Members that need an
+// exclusive turn stay at the end.
 func (v View) byZone(due []string) []string {
 	if !v.rollout().ByZone {
 		return due
@@ -237,14 +250,14 @@ func (v View) byZone(due []string) []string {
 	return append(sorted, last...)
 }
 
-// A member of a large fleet hears of its grant with its next heartbeat, and those grow apart with the fleet:
-// 42 seconds with 10,000 members over PostgreSQL. So the run names those who come next, a share of all.
+// A fleet member learns of its grant with its next heartbeat, whose interval grows with the fleet: it is 42 seconds for
+// 10,000 members on PostgreSQL. A large fleet's run therefore announces the next members in advance.
 const (
-	announceFrom  = 300 // members
-	announceShare = 40  // one in so many
+	announceFrom  = 300 // only in fleets with more members than this
+	announceShare = 40  // one member in this many is announced
 )
 
-// announce names the first of waiting in r.
+// announce lists the first members of waiting in r.Wave.Next, so that in a large fleet they can poll for their grants.
 func (v View) announce(r *tracking.Run, waiting []string) {
 	if n := len(v.Members); v.Fleet && v.InWaves() && n > announceFrom {
 		r.Wave.Next = slices.Clone(waiting[:min(len(waiting), n/announceShare)])

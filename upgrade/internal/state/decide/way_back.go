@@ -12,8 +12,20 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// LeadsForward reports whether a rollback to that version would bring back a release that was left: the one that the rollback
-// on record has undone, or one that is newer than what runs. An upgrade on record can be undone, whatever its version is called.
+// A rollback takes all members to one version (see history.go), and skips those that already run it.
+//
+//   - A fleet follows its record, which names the target even if no member keeps it: see fleet_rollback.go.
+//   - A version that was rolled back (see rejected.go), or is newer than the running one, is a target only if an
+//     operator names it.
+//   - A member that cannot roll back may be excluded, and still counts toward the quorum while it is reachable. If only
+//     one voter rolls back, it must transfer leadership to an excluded member. Older library versions cannot do that,
+//     so the rollback is then refused.
+//   - A finished rollback is not repeated, since a second request may only mean that the reply was lost. If it undid a
+//     release that stopped halfway, the version before is still kept, and an operator can name it.
+
+// LeadsForward reports whether a rollback to version to would actually move forward: to the release that the recorded
+// rollback undid, or to one that is newer than the members run. Undoing the recorded upgrade never counts, whatever the
+// version numbers are.
 func (v View) LeadsForward(to string) bool {
 	r := v.Run
 	back := r.Kind == tracking.KindRollback
@@ -36,8 +48,8 @@ func (v View) LeadsForward(to string) bool {
 	return newer
 }
 
-// WayBack says what a rollback would do now. The status is made from this, and so is the run that an
-// operator begins, so the two cannot differ.
+// WayBack returns what a rollback would do now: its target, the members that would roll back, and those that cannot.
+// Both the status and the rollback itself are built from this result, so they cannot disagree.
 func (v View) WayBack() api.StatusRollback {
 	r := v.Run
 	w := api.StatusRollback{To: v.rollbackTarget(), Members: []string{}, Cannot: []string{}}
@@ -69,7 +81,8 @@ func (v View) WayBack() api.StatusRollback {
 	return w
 }
 
-// PossibleRollback is WayBack without what NoWayBack rules out. If that leaves no member, it has no target.
+// PossibleRollback returns the result of WayBack, with members that made an irreversible migration listed as unable to
+// roll back. If no member is left, the result has no target.
 func (v View) PossibleRollback() api.StatusRollback {
 	w := v.WayBack()
 	barred := slices.DeleteFunc(slices.Clone(w.Members), func(id string) bool { return !v.irreversible(id) })
@@ -88,9 +101,9 @@ func (v View) irreversible(id string) bool {
 	return v.Reports[id].NoWayBack != "" && v.Reports[id].NoWayBack == v.Reports[id].Boot
 }
 
-// rollbackTarget is the version that a rollback goes to; "" if there is none. The record
-// may be older than the members' programs, so a version on record counts only while a
-// member runs or keeps it. A fleet notices an old record in another way, and goes by its targets.
+// rollbackTarget returns the version that a rollback restores by default, or "" if there is none. The record may come
+// from a backup, so a recorded version counts only while a member runs or keeps it. A fleet detects an old record in
+// another way, and follows its recorded targets.
 func (v View) rollbackTarget() string {
 	r := v.Run
 	back := r.Kind == tracking.KindRollback
@@ -119,13 +132,13 @@ func (v View) rollbackTarget() string {
 	return to
 }
 
-// ResumesRollback reports whether a rollback goes on with the one on record, which has failed.
+// ResumesRollback reports whether a new rollback request would continue the failed rollback in the record.
 func (v View) ResumesRollback() bool {
 	return v.Run.Kind == tracking.KindRollback && v.Run.Status == tracking.Failed && v.anyHas(v.Run.Archive.Version)
 }
 
-// AllBack reports whether the members that answer run the version of the run on record, but
-// for those that are left out.
+// AllBack reports whether all reachable members, except those in without, run the current run's target version. It is
+// false if there are none.
 func (v View) AllBack(without []string) bool {
 	rest := slices.DeleteFunc(v.reportingIDs(), func(id string) bool { return slices.Contains(without, id) })
 	return len(rest) > 0 && !slices.ContainsFunc(rest, func(id string) bool { return v.runningVersion(id) != v.Run.Archive.Version })
@@ -138,7 +151,7 @@ func (v View) neverRanOnAll(version string) bool {
 	return len(ran) > 0 && ran[len(ran)-1] == v.sharedVersion(v.reportingIDs()) && !slices.Contains(ran, version)
 }
 
-// runningVersion is the version that a member runningVersion, by its own word; "" if it has not said.
+// runningVersion returns the version that a member reports running, or "" if it has not reported one.
 func (v View) runningVersion(id string) string {
 	if id == v.Self {
 		return v.Local.Version
@@ -159,7 +172,7 @@ func (v View) anyHas(version string) bool {
 	return false
 }
 
-// Undone is the version that a rollback to another one takes members away from.
+// Undone returns the version that a rollback to version to would replace.
 func (v View) Undone(to string) string {
 	ahead, _ := v.aheadOfTarget()
 	switch f, lost := v.Run.Fleet, v.lostRollback(); {
@@ -183,8 +196,8 @@ func (v View) Undone(to string) string {
 	return to
 }
 
-// KnownObstacle says why a member cannot go back to the version to, from its report alone; nil
-// if nothing is known. With checked, what it found in the failed rollback on record counts too.
+// KnownObstacle returns a refusal if a member's report shows that it cannot roll back to version to, and otherwise nil.
+// If checked is set, a check that the member failed in the recorded rollback counts too.
 func (v View) KnownObstacle(id, to string, checked bool) *api.Refusal {
 	refusal := &api.Refusal{Kind: api.NotReady, Reason: reasons.NoPrevious, Member: id, Remedy: ByHandOrForward(id, to),
 		Message: fmt.Sprintf("%s runs %s, and does not keep %s", id, v.runningVersion(id), to)}
@@ -203,17 +216,17 @@ func (v View) KnownObstacle(id, to string, checked bool) *api.Refusal {
 	return nil
 }
 
-// ByHandOrForward is the remedy for a member that does not keep the version to.
+// ByHandOrForward returns the advice for a member that lacks the rollback target to.
 func ByHandOrForward(id, to string) string {
 	return fmt.Sprintf("install %s on %s manually and start it, then try again; "+
 		"or install a newer release, which brings all members to one version", to, id)
 }
 
-// Leavable says why a rollback cannot begin, given the members that cannot go back and those
-// that the operator goes on without. A member that answers is left out only if it cannot go
-// back. It still counts for the quorum.
+// Leavable returns a refusal if a rollback cannot start. cannot has the refusals of the members that are unable to roll
+// back, and without lists the members that the operator excludes. A reachable member may be excluded only if it cannot
+// roll back, and still counts toward the quorum.
 func (v View) Leavable(cannot []*api.Refusal, without []string) error {
-	if v.Fleet { // it leaves out those that keep nothing, unasked
+	if v.Fleet { // a fleet automatically skips members that lack the target
 		for _, refusal := range cannot {
 			if refusedForMissingTarget(refusal) {
 				without = Union(without, []string{refusal.Member})
@@ -230,7 +243,7 @@ func (v View) Leavable(cannot []*api.Refusal, without []string) error {
 	}
 	others := len(v.Without(slices.Concat(stay, without)).Members) > 0
 	if first == nil && !others && len(cannot) > 0 {
-		return cannot[0] // nobody would go back
+		return cannot[0] // no member would roll back
 	}
 	if first == nil {
 		if v.Fleet && len(without) > 0 { // whether these accept the archive shows only after they have fetched it
@@ -258,13 +271,13 @@ func (v View) Leavable(cannot []*api.Refusal, without []string) error {
 
 func refusedForMissingTarget(refusal *api.Refusal) bool { return LacksTarget(refusal.Reason) }
 
-// LacksTarget reports whether reason says that a member has no program to go back to.
+// LacksTarget reports whether the reason code means that a member has no binary to roll back to.
 func LacksTarget(reason string) bool {
 	return reason == reasons.NoPrevious || reason == reasons.PreviousIsRunning || reason == reasons.PreviousChanged
 }
 
-// OnlyVoter returns the one voter that takes part in a run without those members, if the
-// cluster has others; "" otherwise. It can hand leadership only to a member that was left out.
+// OnlyVoter returns the single voter that remains if the members in without are excluded from a cluster with several
+// voters, and otherwise "". That voter can transfer leadership only to an excluded member.
 func (v View) OnlyVoter(without []string) string {
 	rest := v.Without(without)
 	if n, _ := rest.Voters(); n != 1 || v.Unvoted() {
@@ -278,7 +291,8 @@ func (v View) OnlyVoter(without []string) string {
 	return ""
 }
 
-// Staying says what the members run that answer, and that the run r goes on without.
+// Staying returns a phrase such as "m1 stays on 1.0" for each reachable member that r excludes and leaves on another
+// version.
 func (v View) Staying(r tracking.Run) []string {
 	var all []string
 	for _, id := range r.Forgotten {

@@ -16,12 +16,12 @@ import (
 )
 
 const (
-	// MaxInFlight is how many turns a run has at a time, however large its wave: they all swap one value.
+	// MaxInFlight limits the concurrent turns of a run, however large its wave, because they all write the same value.
 	MaxInFlight = 50
-	// MaxFailures is the largest budget of failures: the run names each of them.
+	// MaxFailures is the highest allowed Rollout.MaxFailures. It is limited because the run lists every failure.
 	MaxFailures = 200
 
-	maxSizes = 20 // in the list of waves
+	maxSizes = 20 // entries in the list of wave sizes
 )
 
 // A quantity is a number of members, or a share of them in percent.
@@ -30,6 +30,7 @@ type quantity struct {
 	percent bool
 }
 
+// parseQuantity parses a positive count such as "3", or a percentage from "1%" to "100%".
 func parseQuantity(text string) (q quantity, ok bool) {
 	digits, percent := strings.CutSuffix(strings.TrimSpace(text), "%")
 	n, err := strconv.ParseUint(strings.TrimSpace(digits), 10, 31)
@@ -43,7 +44,7 @@ func (q quantity) String() string {
 	return strconv.Itoa(q.n)
 }
 
-// Validate returns a refusal that names what is wrong with r; nil if nothing is.
+// Validate returns a refusal that describes the first invalid setting of r, or nil if r is valid.
 func Validate(r tracking.Rollout) error {
 	refuse := func(remedy, format string, args ...any) error {
 		return &api.Refusal{Kind: api.Invalid, Reason: reasons.BadRequest, Message: fmt.Sprintf(format, args...), Remedy: remedy}
@@ -66,8 +67,8 @@ func Validate(r tracking.Rollout) error {
 	return nil
 }
 
-// Resolve returns what a run goes by: r, with the settings of defaults for those that it leaves out, and
-// without spaces. Both must be valid.
+// Resolve returns the effective settings of a run: r in canonical form, with unset fields taken from defaults. Both
+// must be valid.
 func Resolve(r, defaults tracking.Rollout) tracking.Rollout {
 	return tracking.Rollout{
 		Waves:       canonical(cmp.Or(r.Waves, defaults.Waves)),
@@ -79,6 +80,7 @@ func Resolve(r, defaults tracking.Rollout) tracking.Rollout {
 	}
 }
 
+// canonical returns a comma-separated list of counts and percentages without spaces or invalid entries.
 func canonical(list string) string {
 	var all []string
 	for text := range strings.SplitSeq(list, ",") {
@@ -89,8 +91,8 @@ func canonical(list string) string {
 	return strings.Join(all, ",")
 }
 
-// Size is how many of members the wave with that number has; the first is 1. A size that this program
-// cannot read counts as one member.
+// Size returns the size of the wave with the given number, counted from 1, in a cluster with that many members. The
+// last size repeats, percentages round up, and a size that cannot be parsed counts as 1.
 func Size(r tracking.Rollout, number, members int) int {
 	sizes := strings.Split(r.Waves, ",")
 	switch q, ok := parseQuantity(sizes[min(max(number, 1), len(sizes))-1]); {
@@ -103,7 +105,8 @@ func Size(r tracking.Rollout, number, members int) int {
 	}
 }
 
-// MaxDown is how many of members may be out of service. A limit that this program cannot read counts as one.
+// MaxDown returns how many members may be out of service at once, or math.MaxInt if r sets no limit. Percentages round
+// down to at least 1, and a limit that cannot be parsed counts as 1.
 func MaxDown(r tracking.Rollout, members int) int {
 	switch q, ok := parseQuantity(r.MaxDown); {
 	case r.MaxDown == "":

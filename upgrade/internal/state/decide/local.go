@@ -1,0 +1,204 @@
+package decide
+
+import (
+	"time"
+
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// Local holds the facts that only the local process knows, as opposed to those in the shared record. The engine's
+// packages fill it in before each call of [Next].
+type Local struct {
+	// Addr is the address of this member's API.
+	Addr string
+	// Zone is this member's zone, or "" if it has none.
+	Zone string
+
+	LocalBinary   // the running and the previous binary
+	LocalRelease  // the release that the run installs
+	LocalTurn     // obstacles to this member's turn, and its failures
+	LocalTransfer // the leadership transfer before its restart
+	LocalRequest  // its request for permission to restart
+	LocalTrial    // the trial after its restart
+	LocalTimers   // the durations that timeouts are compared with
+	LocalReplica  // its condition as a replica, outside fleets
+	LocalFleet    // its condition as a member of a fleet
+
+	// Restart is this member's state in a rolling restart. It is set only in the control loop.
+	Restart LocalRestart
+}
+
+// LocalBinary describes the running binary, and the previous one that is kept for a rollback.
+type LocalBinary struct {
+	// Program is the digest of the running binary.
+	Program string
+	// Version is the version of the running binary.
+	Version string
+	// Previous is the version of the previous binary, or "" if none is known to be kept.
+	Previous string
+	// Rebuilt reports whether the previous binary is another build of the running version.
+	Rebuilt bool
+	// Irreversible reports whether the running binary has forbidden a rollback, because it migrates its data. It is
+	// false in a fleet, which records a shared minimum version instead.
+	Irreversible bool
+	// Forgot reports whether this process has applied the operator's recorded commit by deleting the previous binary.
+	Forgot bool
+	// OldRuns reports whether an old process is still running on this machine after a socket hand-over.
+	OldRuns bool
+}
+
+// LocalRelease describes this member's copy of the release that the run installs.
+type LocalRelease struct {
+	// Holds identifies the release that this member has verified and stored, as Run.Archive.Sums does. It is "" if
+	// there is none.
+	Holds string
+	// Lost reports whether the archive was missing from the local store when last needed, or was rejected.
+	Lost bool
+	// Lacks explains why this member could not obtain the release. It is nil if nothing has failed.
+	Lacks *tracking.Lack
+	// Pulling reports whether the release is being fetched in the background.
+	Pulling bool
+	// StaleBlobs reports whether the archive store may contain files that the record no longer refers to.
+	StaleBlobs bool
+}
+
+// LocalTurn describes what delays this member's turn, and how the turn has failed, if it has.
+type LocalTurn struct {
+	// Unwell is the error text of the application's Ready hook, or "". The control loop calls the hook only before
+	// preparing or draining, and then decides again.
+	Unwell string
+	// Busy is the application's request to postpone the turn, as the report should show it. It is set only in the
+	// control loop.
+	Busy tracking.Busy
+	// Trouble explains why this member's restart was aborted in this run. It is "" if it was not.
+	Trouble string
+	// PutBack explains why this run's binary was rolled back on this machine. It is "" if it was not.
+	PutBack string
+	// ByHand reports whether the running binary was installed manually during this run.
+	ByHand bool
+	// NeedsCleanup reports whether a turn may have left a drain, a prepared binary or an open journal entry behind.
+	NeedsCleanup bool
+	// SawEnd reports whether the journal shows that the recorded run has ended. If the record disagrees, it was
+	// restored from a backup.
+	SawEnd bool
+}
+
+// LocalTransfer describes this process's attempts to transfer leadership before it restarts.
+type LocalTransfer struct {
+	// Fixed reports whether the backend has answered that it does not support leadership transfers.
+	Fixed bool
+	// Handovers is the number of attempts so far. It selects the next successor to try.
+	Handovers int
+	// Refused is the error text of the last attempt, or "" if there was no error.
+	Refused string
+	// Retry is the time left until the next attempt is allowed.
+	Retry time.Duration
+}
+
+// LocalRequest describes this process's request for permission to restart. The member drains its clients and writes a
+// nonce to its turn, and the coordinator permits the restart by copying that nonce to Turn.Answer.
+type LocalRequest struct {
+	// Grace is the time left of the grace period that precedes the request if the application has no Drain hook.
+	Grace time.Duration
+	// Drained reports whether client requests have finished, and no new ones are admitted. A standalone server sets it
+	// with the request, but drains only when it restarts.
+	Drained bool
+	// Nonce identifies the pending request. It is "" if there is none.
+	Nonce string
+	// Asked is the time since the pending request was sent.
+	Asked time.Duration
+	// Stale reports whether the request is older than RestartLease, so that its permission must not be used.
+	Stale bool
+	// Silences is the number of consecutive requests that no coordinator answered in time.
+	Silences int
+	// Unheard is the nonce of the last request that was not answered in time.
+	Unheard string
+	// Silent is the time left until a new request may follow an unanswered one.
+	Silent time.Duration
+}
+
+// LocalTrial describes the trial of a newly installed binary.
+type LocalTrial struct {
+	// OnTrial reports whether the running binary has been neither accepted nor rolled back yet.
+	OnTrial bool
+	// Rejoin is the health that this process has just observed, for its report. It is nil unless its turn is in the
+	// rejoining state.
+	Rejoin *tracking.Rejoin
+	// Soak is the time left until the binary has been healthy for MinHealthy, or 0 if it is not waiting for that.
+	Soak time.Duration
+	// Analysis is the latest result of canary analysis, or nil if there is none.
+	Analysis *tracking.Analysis
+	// Stuck explains why the running binary should be rolled back, but cannot be. It is "" otherwise.
+	Stuck string
+	// Trial is the state of a trial that has outlived its turn. It is nil at all other times.
+	Trial *Trial
+}
+
+// LocalTimers holds the durations that [Timers] has measured on this process's monotonic clock. Timeouts use these,
+// because times in the record may come from another member's clock. The maps are keyed by member ID.
+type LocalTimers struct {
+	// Spent is the time that each turn has used since its budget was last written to the record.
+	Spent map[string]time.Duration
+	// Stands is how long each turn has been in its current state.
+	Stands map[string]time.Duration
+	// Questions is how long each turn's restart request has been in the record.
+	Questions map[string]time.Duration
+	// Steady is how long each rejoining member has been continuously healthy.
+	Steady map[string]time.Duration
+	// Back is the time since a member in its turn was seen to have restarted with the wrong binary. Other members have
+	// no entry.
+	Back map[string]time.Duration
+	// Absent is how long each fleet member that is restarting or catching up has missed its heartbeats.
+	Absent map[string]time.Duration
+	// Waits is how long the coordinator has waited for each member's checks. The key "" holds the age of the run's own
+	// wait: at a gate, or for a fleet's staging to make progress.
+	Waits map[string]time.Duration
+	// Led is how long this member has coordinated the run since the run was last paused.
+	Led time.Duration
+}
+
+// LocalReplica describes this member as a replica and as the leader. It is not used in fleets.
+type LocalReplica struct {
+	// Standing is this member's condition, such as being stalled or damaged, as the report should show it.
+	Standing tracking.Standing
+	// Leading is the state of this member's trial as the leader, or nil if it has none.
+	Leading *tracking.Analysis
+	// Diverged reports whether this member has rejected a log entry that an upgraded member has applied.
+	Diverged bool
+	// Unconfirmed explains, by member ID, why members that were just queried did not confirm their progress. See
+	// [View.Witnesses].
+	Unconfirmed map[string]string
+}
+
+// LocalFleet describes this member's condition in a fleet.
+type LocalFleet struct {
+	// Presence is the state that this member publishes to the fleet, as the report should show it.
+	Presence tracking.Presence
+	// Waived reports whether the run skips the readiness check, and so includes members that are not ready.
+	Waived bool
+	// Unshared reports whether this member has yet to see the staged archive in the fleet's store.
+	Unshared bool
+	// Fetch reports whether this member needs the archive of the rollback target.
+	Fetch bool
+
+	// CanCatchUp reports whether this member has everything that it needs to install the fleet's target, and may try
+	// now.
+	CanCatchUp bool
+	// CatchingUp reports whether this member is working toward the fleet's target, and no attempt has failed yet.
+	CatchingUp bool
+	// BelowFloor reports whether this machine has accepted a later release than the fleet's target, so that catching up
+	// is a rollback.
+	BelowFloor bool
+	// Withheld reports whether this member stays out of service until it has caught up.
+	Withheld bool
+
+	// NoWayBack reports whether the application has declared the running binary irreversible, and the fleet's record
+	// does not show that yet.
+	NoWayBack bool
+	// Fallback is the version that a local rollback would restore, or "" if there is none.
+	Fallback string
+	// Barred is the previous version if the journal records that it cannot read the data, and otherwise "".
+	Barred string
+	// Outcomes is the journal's copy of the fleet's installations and rollbacks, which outlasts lost database commits.
+	Outcomes []tracking.Outcome
+}

@@ -1,0 +1,146 @@
+package decide
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// A Step is the output of [Next]: one action for the caller to perform. The zero Step means that there is nothing to do
+// until the record changes.
+type Step struct {
+	// Do is the action to perform.
+	Do action
+	// Run is the new value of the run, for ActSwap and ActRestartSwap.
+	Run tracking.Run
+	// To is the ID of the next leader, for ActHandOver.
+	To string
+	// Wait is the time after which to call Next again even if nothing has changed, or 0 if that is unnecessary. For
+	// ActUndrain, it is the delay before the next restart request.
+	Wait time.Duration
+}
+
+// An action is the kind of work that a Step requests.
+type action string
+
+const (
+	ActNothing action = ""       // wait for a change, or for Step.Wait
+	ActSwap    action = "swap"   // write Step.Run to the record, by compare-and-swap
+	ActReport  action = "report" // write this member's report
+	ActFreeze  action = "freeze" // write the plan of the run that has just started
+
+	// The actions of an upgrade, in their usual order.
+	ActHold     action = "hold"      // fetch and verify the release
+	ActCheck    action = "check"     // check the prerequisites, probe the new binary, and report the result
+	ActPrepare  action = "prepare"   // update the journal, and write the new binary next to the old one
+	ActHandOver action = "hand-over" // transfer leadership to Step.To
+	ActAsk      action = "ask"       // drain clients, and request permission to restart
+	ActUndrain  action = "let-in"    // serve clients again, because the restart is delayed
+	ActLeave    action = "leave"     // stop the application, install the new binary, and restart
+
+	// The actions after a turn or a run.
+	ActCleanUp  action = "tidy"      // undo the drain, discard a prepared binary, and close the journal
+	ActSweep    action = "sweep"     // delete stored archives that the record no longer refers to
+	ActForget   action = "forget"    // after a commit, delete the previous binary and notify the application
+	ActAccept   action = "accept"    // accept a binary whose trial has outlived its turn
+	ActEndTrial action = "end-trial" // end such a trial without accepting the binary
+
+	// The actions of a fleet member.
+	ActCatchUp action = "catch-up" // install the fleet's target version, without a run
+	ActShut    action = "shut"     // forbid a rollback, since the previous binary cannot read the shared data
+	ActReopen  action = "reopen"   // allow it again, after the schema was declared unchanged
+
+	// The actions of a rolling restart, which also uses ActHandOver.
+	ActRestartSwap    action = "restart-swap"    // write Step.Run
+	ActRestartAsk     action = "restart-ask"     // drain clients, and request permission to restart
+	ActRestartUndrain action = "restart-undrain" // serve clients again
+	ActRestart        action = "restart"         // stop the application, and restart
+)
+
+// writeRun returns the step that replaces the run in the record with r.
+func writeRun(r tracking.Run) Step { return Step{Do: ActSwap, Run: r} }
+
+// Draft returns a copy of the run for a step to modify. Turns and Log are cloned, and Waiting is cleared.
+func (v View) Draft() tracking.Run {
+	r := v.Run
+	r.Turns = slices.Clone(r.Turns)
+	r.Log = slices.Clone(r.Log)
+	r.Waiting = nil
+	return r
+}
+
+// TurnStep returns the step that moves the turn of member to state, and adds text to the transcript. If edit is not
+// nil, it makes further changes to the turn.
+func (v View) TurnStep(member string, state tracking.State, text string, edit func(*tracking.Turn)) Step {
+	r := v.Draft()
+	t := r.Turn(member)
+	t.State, t.Since, t.Text, t.Reason, t.Waiting = state, v.Now, text, "", nil
+	if edit != nil {
+		edit(t)
+	}
+	r.LastMember, r.LastAddr, r.LastState = member, t.Addr, text
+	r.Add(v.Now, member, "member."+string(state), text)
+	return writeRun(r)
+}
+
+// dropTurn returns the step that removes the turn of member, and adds a transcript line of type typ.
+func (v View) dropTurn(member, typ, text string) Step {
+	r := v.Draft()
+	r.Turns = slices.DeleteFunc(r.Turns, func(t tracking.Turn) bool { return t.Member == member })
+	r.LastState = text
+	r.Add(v.Now, member, typ, text)
+	return writeRun(r)
+}
+
+// FailTurn returns the step that marks the turn t as failed.
+func (v View) FailTurn(t tracking.Turn, reason, text string) Step {
+	return v.TurnStep(t.Member, tracking.TurnFailed, text, func(n *tracking.Turn) { n.Reason = reason })
+}
+
+// FailRun returns the step that ends the run as failed or cancelled, with a summary of the members' versions and advice
+// for the operator. r is a draft of the run, and member is the member at fault, if any.
+//
+// If a cancelled run fails for another reason, the record keeps that reason, because it shows whether a member may
+// still restart.
+func (v View) FailRun(r tracking.Run, member, reason, text string) Step {
+	next, trials := v.remedyFor(member, reason), v.stillOnTrial()
+	if r.Wish == tracking.Cancel && reason != reasons.Cancelled { // no advice: the archive is removed at once
+		text, next = "cancelled"+By(r.CancelledBy)+"; "+text, ""
+	}
+	others := v.noteOtherFailures(&r, member) + v.undoFailedLeader(&r)
+	r.Status, r.Phase, r.Reason, r.FailedMember, r.Ended = tracking.Failed, "", reason, member, v.Now
+	r.Turns, r.Waiting, r.Wave.Next = nil, nil, nil
+	r.FinalState = fmt.Sprintf("%s%s%s. Now: %s.", text, others, trials, v.describeVersions())
+	if r.Wish != tracking.Cancel && reason != reasons.Cancelled {
+		r.FinalState = "failed: " + r.FinalState
+	}
+	if next != "" {
+		r.FinalState += " Next: " + next + "."
+	}
+	r.LastState = text
+	r.Add(v.Now, member, "run.failed", r.FinalState)
+	return writeRun(r)
+}
+
+// Changes reports whether r differs from v.Run in a way that can affect a decision. It ignores the transcript, and the
+// texts and times of turns: a member that wrote the run only to update those would do so again after every read,
+// forever.
+func (v View) Changes(r tracking.Run) bool {
+	return !reflect.DeepEqual(essentials(v.Run), essentials(r))
+}
+
+// essentials returns r without the purely informational fields, for comparing runs.
+func essentials(r tracking.Run) tracking.Run {
+	r.Format, r.Rev, r.Lines, r.Log, r.LastMember, r.LastAddr, r.LastState = 0, 0, 0, nil, "", "", ""
+	turns := r.Turns
+	r.Turns, r.Fleet.Trail = nil, nil
+	for _, t := range turns {
+		t.Since, t.Text, t.Addr = time.Time{}, "", ""
+		r.Turns = append(r.Turns, t)
+	}
+	return r
+}

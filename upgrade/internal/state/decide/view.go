@@ -1,0 +1,120 @@
+package decide
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// A View is the input of [Next]: one member's snapshot of the shared record, the membership and its own process.
+type View struct {
+	// Now is the wall-clock time, for timestamps in the record. Timeouts use [LocalTimers] instead.
+	Now time.Time
+	// Self is the ID of the local member.
+	Self string
+	// Boot is the ID of the local process. It changes with every restart.
+	Boot string
+	// Members lists the current members with their roles and health, sorted by ID.
+	Members []cluster.Member
+	// Local holds the facts that only this process knows.
+	Local Local
+
+	// Run is the shared state of the current or most recent upgrade or rollback.
+	Run tracking.Run
+	// Rev is the revision at which Run was read. A write succeeds only if it is still current.
+	Rev tracking.Revision
+	// Plan holds the members and rules that were fixed for Run. It is zero until the coordinator has written it, and in
+	// a follower's control loop.
+	Plan tracking.Plan
+	// Reports holds each member's latest report, by ID. A follower's control loop reads only its own. A method that
+	// "needs the reports" requires a view with all of them.
+	Reports map[string]tracking.Report
+
+	// Fleet reports whether the members are identical replicas that may join and leave at any time.
+	Fleet bool
+	// MinAvailable is the number of other fleet members that must serve while one restarts.
+	MinAvailable int
+	// Rewound reports whether a fleet's database has lost a write of Run that this member has seen.
+	Rewound bool
+
+	// Named is the rollback target that the operator's request names, or "" if it names none.
+	Named string
+
+	// AsPlanned is true if PlannedMembers is already known to be true, which saves a scan of all members.
+	AsPlanned bool
+	// Codec is the codec that decoded Run, for reuse when writing it. It may be nil.
+	Codec *tracking.RunCodec
+
+	// outageCache holds the result of outage during one step of the coordinator. It is nil at other times.
+	outageCache *outage
+}
+
+// Leads reports whether the local member is the leader, and therefore the coordinator.
+func (v View) Leads() bool { return v.isLeader(v.Self) }
+
+// Alone reports whether the cluster has exactly one member.
+func (v View) Alone() bool { return len(v.Members) == 1 }
+
+// MemberOf returns the member with the given ID, and whether it exists.
+func (v View) MemberOf(id string) (cluster.Member, bool) {
+	i, found := slices.BinarySearchFunc(v.Members, id, func(m cluster.Member, id string) int { return strings.Compare(string(m.ID), id) })
+	if !found {
+		return cluster.Member{}, false
+	}
+	return v.Members[i], true
+}
+
+// Addr returns the API address of member, or "" if the member is unknown.
+func (v View) Addr(member string) string {
+	m, _ := v.MemberOf(member)
+	return m.Addr
+}
+
+// LastWord returns the result that member has reported for its turn in this run, or nil if there is none.
+func (v View) LastWord(member string) *tracking.LastWord {
+	w := v.Reports[member].Last
+	if w == nil || w.Run != v.Run.ID {
+		return nil
+	}
+	return w
+}
+
+// checkResult returns the result of the prerequisite checks of member for this run, or nil if it has reported none.
+func (v View) checkResult(member string) *tracking.Checked {
+	c := v.Reports[member].Checked
+	if c == nil || c.Run != v.Run.ID {
+		return nil
+	}
+	return c
+}
+
+// describeVersion returns the version of a member for a message, with a remark if the information may be out of date.
+func (v View) describeVersion(id string) string {
+	r := v.Reports[id]
+	switch {
+	case id == v.Self:
+		return v.Local.Version
+	case r.Version == "":
+		return "?"
+	case v.reportPredatesRollback(id):
+		return cmp.Or(v.Run.Turn(id).From, r.Previous, "?") // the member may keep several previous binaries
+	case !v.Healthy(id):
+		return r.Version + " (last known; it does not answer)"
+	case r.HoldsFor != v.Run.ID && v.LastWord(id) == nil && v.checkResult(id) == nil && !v.FetchesByWave():
+		return r.Version + " (last known)"
+	}
+	return r.Version
+}
+
+// reportPredatesRollback reports whether the turn of member shows a local rollback, while its report still describes
+// the binary that was rolled back.
+func (v View) reportPredatesRollback(member string) bool {
+	t := v.Run.Turn(member)
+	return t != nil && t.State == tracking.TurnFailed && t.Reason == reasons.PutBack &&
+		v.Reports[member].Program == t.Digest
+}
