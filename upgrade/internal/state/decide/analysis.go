@@ -91,7 +91,8 @@ func (v View) countVerdicts() (t verdictCount) {
 			t.failed = a
 			continue
 		case a.Verdict == tracking.VerdictDegraded:
-			if t.degraded = append(t.degraded, id); len(t.degraded) == 1 {
+			t.degraded = append(t.degraded, id)
+			if len(t.degraded) == 1 {
 				t.first = a
 			}
 			t.judged, t.leader = t.judged+1, t.leader || a.Leader

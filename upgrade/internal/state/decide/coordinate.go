@@ -45,7 +45,8 @@ func (v View) Coordinate() Step {
 	}
 	if v.Run.Boot != v.Boot {
 		r := v.Draft()
-		if r.Takeover++; v.FetchesByWave() {
+		r.Takeover++
+		if v.FetchesByWave() {
 			r.Fetch.Takeover = r.Takeover
 		}
 		r.Leader, r.Boot = v.Self, v.Boot
@@ -105,7 +106,8 @@ func (v View) eachTurn(judge func(View, tracking.Turn) Step) (all Step) {
 	lines := v.Run.Lines
 	for _, t := range v.Run.Turns {
 		if s := judge(v, t); s.Do == ActSwap {
-			if all, v.Run = s, s.Run; v.Run.Status != tracking.Working || v.Run.Lines-lines >= maxLinesPerSwap {
+			all, v.Run = s, s.Run
+			if v.Run.Status != tracking.Working || v.Run.Lines-lines >= maxLinesPerSwap {
 				break
 			}
 		}

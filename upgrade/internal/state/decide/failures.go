@@ -82,7 +82,8 @@ func (v View) noteFailure(r *tracking.Run, f tracking.Failure) {
 	if r.Wave.Of != r.ID {
 		r.Wave = v.wave()
 	}
-	if f.Text = strings.ToValidUTF8(f.Text[:min(len(f.Text), maxFailureText)], ""); len(r.Wave.Failed) >= maxNamed {
+	f.Text = strings.ToValidUTF8(f.Text[:min(len(f.Text), maxFailureText)], "")
+	if len(r.Wave.Failed) >= maxNamed {
 		f.Text = ""
 	}
 	r.Wave.Failed = append(slices.Clip(r.Wave.Failed), f)

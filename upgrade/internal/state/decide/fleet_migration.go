@@ -43,11 +43,13 @@ func (v View) limitHistory() []string {
 // NoteCommit records an operator's commit of version in r: the version is no longer rejected, and in a fleet no older
 // binary may use the shared data again.
 func (v View) NoteCommit(r *tracking.Run, version string) {
-	if clearRejection(r, version); !v.Fleet {
+	clearRejection(r, version)
+	if !v.Fleet {
 		return
 	}
 	f, limits := &r.Fleet, v.limitHistory()
-	switch f.Before, f.Terms.BakeEnds = (tracking.Archive{}), (time.Time{}); {
+	f.Before, f.Terms.BakeEnds = (tracking.Archive{}), (time.Time{})
+	switch {
 	case !v.tooOld(version):
 		f.Oldest, f.Limits = version, nil
 	case !v.precedes(version, limits[0]): // the NoWayBack of a newer release can still be retracted
@@ -119,7 +121,8 @@ func (v View) DeclareUnchanged(version, by string, note tracking.Note) (*trackin
 		return nil, refusal
 	}
 	r := v.Draft()
-	if r.Waiting = v.Run.Waiting; v.installs(version) {
+	r.Waiting = v.Run.Waiting
+	if v.installs(version) {
 		r = v.Abandon(by, "the schema is declared unchanged")
 		r.SetNote(tracking.RunNote{Of: r.ID, By: by, Cancel: true, Note: note})
 	}

@@ -83,7 +83,8 @@ func (v View) ExcuseMembers(checks []api.Check, r tracking.Rollout) []api.Check 
 		if !blocks(k) || failures > r.MaxFailures && !down[k.Member] && !v.BehindTarget(k.Member) {
 			continue
 		}
-		if checks[i].Severity, checks[i].Skippable = api.Warning, false; why[k.Member] != "" {
+		checks[i].Severity, checks[i].Skippable = api.Warning, false
+		if why[k.Member] != "" {
 			named = append(named, api.Check{
 				ID: api.CheckSkipped, Member: k.Member, Severity: api.Warning, Result: api.Fail, At: v.Now,
 				Title: k.Member + " will be skipped: " + why[k.Member] + ".", Why: "one machine should not stop a fleet",

@@ -59,7 +59,8 @@ func (v View) noteGrant(f *tracking.FleetState, from string) {
 	switch {
 	case v.Run.Kind != tracking.KindRollback:
 		f.Unfinished = withPast(f.Unfinished, v.Brought())
-		if f.Past = withPast(f.Past, from); f.Undone == v.Brought() && f.Undone != f.Target.Version {
+		f.Past = withPast(f.Past, from)
+		if f.Undone == v.Brought() && f.Undone != f.Target.Version {
 			f.Undone = "" // the release is being reinstalled, even if this run does not finish
 		}
 	case v.Run.From == f.Target.Version: // stop catch-ups to this version, even if the rollback does not finish
@@ -87,7 +88,8 @@ func withPast(past []string, version string) []string {
 func (v View) setTarget(r *tracking.Run) {
 	f, was := &r.Fleet, r.Fleet.Target
 	f.SetBy, f.Skip, f.Undone, f.Unfinished, r.Rejected = r.ID, r.Overrides, "", nil, v.Rejected()
-	if f.Terms = (tracking.Terms{Of: r.ID, Chain: r.Chain(), Rules: r.Rules}); r.Rules.BakeTime > 0 {
+	f.Terms = (tracking.Terms{Of: r.ID, Chain: r.Chain(), Rules: r.Rules})
+	if r.Rules.BakeTime > 0 {
 		f.Terms.BakeEnds = v.Now.Add(r.Rules.BakeTime)
 	}
 	clearRejection(r, r.Archive.Version)
@@ -132,7 +134,8 @@ func (v View) WithStored(a tracking.Archive) *tracking.Run {
 	f := &r.Fleet
 	known := append([]string{Before(r.Ran, f.Target.Version)}, f.Past[:min(len(f.Past), 1)]...)
 	i := slices.IndexFunc(known, func(k string) bool { return version.Same(k, a.Version) })
-	switch r.Waiting = v.Run.Waiting; {
+	r.Waiting = v.Run.Waiting
+	switch {
 	case a.Version == "":
 		return nil
 	case version.Same(a.Version, f.Target.Version):

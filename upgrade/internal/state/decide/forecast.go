@@ -24,7 +24,8 @@ func (v View) StatusWaves() *api.Waves {
 		serial = v.serialReason()
 	}
 	f := v.forecast(v.Run.Rules, w, v.due(), serial)
-	if f.Failed = failedMembers(w); v.Run.Status != tracking.Working {
+	f.Failed = failedMembers(w)
+	if v.Run.Status != tracking.Working {
 		f.Left = 0
 	}
 	return f
@@ -90,7 +91,8 @@ func (v View) forecast(rules tracking.Rules, w tracking.Wave, due []string, seri
 		f.Sizes, left = append(f.Sizes, ended+size), left-size
 	}
 	f.Sizes = append(f.Sizes, slices.Repeat([]int{1}, leaders)...)
-	if f.AtOnce = min(width, max(largest, len(v.Run.Turns))); largest > width && serial == "" {
+	f.AtOnce = min(width, max(largest, len(v.Run.Turns)))
+	if largest > width && serial == "" {
 		f.Notes = append(f.Notes, fmt.Sprintf("at most %d at a time: %s", width, why))
 	}
 	if voters > 0 && r.Waves != "" && serial == "" {

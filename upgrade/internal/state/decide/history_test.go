@@ -143,7 +143,8 @@ func TestRollbackNamesWhoGoesElsewhere(t *testing.T) {
 			})
 		}
 		v.report("m3", func(r *tracking.Report) {
-			if r.Checked.Version = where; where == "" {
+			r.Checked.Version = where
+			if where == "" {
 				r.Checked.Target = r.Program
 			}
 		})

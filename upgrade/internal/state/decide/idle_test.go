@@ -34,7 +34,8 @@ func (l *loneMember) does(s Step) {
 	case ActReport:
 		report.Boot, report.Addr, report.Program, report.Version, report.Previous = l.Boot, l.Local.Addr, l.Local.Program, l.Local.Version, l.Local.Previous
 		report.Lacks, report.Rejoin = l.Local.Lacks, l.Local.Rejoin
-		if report.Holds = l.Local.Holds; report.Holds != "" {
+		report.Holds = l.Local.Holds
+		if report.Holds != "" {
 			report.HoldsFor = l.Run.ID
 		}
 		if l.AcceptedTurn() != nil {

@@ -105,7 +105,8 @@ func (v View) judgeLeader(t tracking.Turn) (s Step, ok bool) {
 func (v View) endLeaderTrial(t tracking.Turn, member, typ, text string) Step {
 	r := v.Draft()
 	next := r.Turn(t.Member)
-	if next.LeaderTrial, next.Waiting = 0, nil; next.Budget > 0 {
+	next.LeaderTrial, next.Waiting = 0, nil
+	if next.Budget > 0 {
 		next.Budget = r.Rules.MemberTimeout
 	}
 	r.Add(v.Now, member, typ, text)

@@ -69,7 +69,8 @@ func TestDamagedMemberIsNoSuccessor(t *testing.T) {
 		v.Plan.Forgotten, c.want.Do, c.want.Status = c.forgotten, ActSwap, tracking.Working
 		for _, id := range c.damaged {
 			v.report(id, func(r *tracking.Report) {
-				if r.Standing = (tracking.Standing{Boot: r.Boot, Damaged: "its checksum differs"}); c.earlier {
+				r.Standing = (tracking.Standing{Boot: r.Boot, Damaged: "its checksum differs"})
+				if c.earlier {
 					r.Standing.Boot = "earlier"
 				}
 			})
@@ -110,7 +111,8 @@ func TestLeaderPlanDescribe(t *testing.T) {
 		"an older target":       {plan: LeaderPlan{Earlier: true}, want: none + "it has an earlier version"},
 	} {
 		v := watching()
-		if c.plan.To = "2"; c.edit != nil {
+		c.plan.To = "2"
+		if c.edit != nil {
 			c.edit(&v)
 		}
 		if got := c.plan.Describe(v); !strings.HasPrefix(got, c.want) {

@@ -120,7 +120,8 @@ func (m *model) interpret(w *world, i int, v View, s Step) (d decision) {
 		pd.own = t != nil && (m.runs.all[pd.run].Turn(v.Self) == nil || m.runs.all[pd.run].Turn(v.Self).State != t.State) && s.Run.Status == v.Run.Status
 		d.cancels = s.Run.Status == tracking.Failed && s.Run.Reason == "Cancelled"
 		d.ends = s.Run.Status == tracking.Finished && v.Run.Status == tracking.Working
-		if d.fails = s.Run.Status == tracking.Failed && v.Run.Status == tracking.Working; d.fails {
+		d.fails = s.Run.Status == tracking.Failed && v.Run.Status == tracking.Working
+		if d.fails {
 			d.named = m.namedOnTrial(s.Run.FinalState)
 		}
 		for _, next := range s.Run.Turns {

@@ -224,8 +224,11 @@ func (m *model) requestsRollback(w world, emit func(event, *world)) {
 		then, err := m.view(&w, i, 0).WantBack(tracking.Back{Run: runName(max(runNumber(r.ID)+1, firstBack)), Rules: m.plan.Rules})
 		if err != nil {
 			e.bad = "16: " + err.Error()
-		} else if e.bad = m.setRun(&next, m.runs.id(canonRun(then)), false); then.Back.To != modelDigest[oldBinary] {
-			e.bad = fmt.Sprintf("16: a rollback is to go to %q, which did not run on all members", then.Back.To)
+		} else {
+			e.bad = m.setRun(&next, m.runs.id(canonRun(then)), false)
+			if then.Back.To != modelDigest[oldBinary] {
+				e.bad = fmt.Sprintf("16: a rollback is to go to %q, which did not run on all members", then.Back.To)
+			}
 		}
 		emit(e, &next)
 	}

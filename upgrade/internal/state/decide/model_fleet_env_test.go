@@ -4,7 +4,8 @@ import "github.com/leaderlast/leaderlast/tracking"
 
 // miss makes the others notice that member i has missed its heartbeats.
 func (w *fleetWorld) miss(i int) {
-	if w.m[i].seen = false; int(w.leader) == i {
+	w.m[i].seen = false
+	if int(w.leader) == i {
 		w.leader = -1
 	}
 }

@@ -163,7 +163,8 @@ func (m *fleetModel) intern(r tracking.Run) uint32 {
 		c.Waiting = canonWaiting(w)
 	}
 	m.canonWaves(&c)
-	if c.From = r.From; c.Fleet.Halted != "" {
+	c.From = r.From
+	if c.Fleet.Halted != "" {
 		c.Fleet.Halted = "commits were lost"
 	}
 	for i := range c.Turns {

@@ -158,7 +158,8 @@ func (m *fleetModel) act(w fleetWorld, i int, s fleetStep, by class, emit func(f
 	case ActUndrain:
 		p.drained, p.nonce, p.stale = false, 0, false
 	case ActHandOver:
-		if p.fixed = m.fixed; !m.fixed {
+		p.fixed = m.fixed
+		if !m.fixed {
 			w.leader = int8(memberIndex(s.to))
 		}
 	case ActAccept, ActEndTrial:
@@ -215,7 +216,8 @@ func (m *fleetModel) writeReport(w *fleetWorld, i int, news *reportNews) {
 		r.checked, r.serial = id, r.released || !m.knows(i, *p, targetOf(id-1))
 	}
 	if news != nil {
-		if r.rejoin = news.rejoin; news.last > 0 {
+		r.rejoin = news.rejoin
+		if news.last > 0 {
 			r.last, r.ended, p.trial, p.was = [2]int{id, news.last}, targetOf(id-1), false, 0
 		}
 		if news.withholds && r.checked == id {
@@ -232,7 +234,8 @@ func (m *fleetModel) boot(w fleetWorld, i int) fleetWorld {
 	p.at, p.in, p.seen, p.byTurn = running, true, true, false
 	w.run = m.edit(&w, nextKey{what: "boot", who: i}, func(v View) tracking.Run { return olderRun(v.Run, i) })
 	if r := m.reports.all[p.report]; r.written {
-		if r.boot++; r.rejoin.id > 0 {
+		r.boot++
+		if r.rejoin.id > 0 {
 			r.rejoin.boot++
 		}
 		p.report = m.reports.id(r)

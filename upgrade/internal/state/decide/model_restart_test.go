@@ -146,10 +146,12 @@ func (c restartSearch) successors(w restartWorld, on *tracking.Restart, next fun
 			to, broken := c.apply(from, i, v, s)
 			next(v.Self+" "+string(s.Do), by, to, broken)
 		}
-		if n.leader = i; w.leader < 0 {
+		n.leader = i
+		if w.leader < 0 {
 			next(v.Self+" is elected", byProtocol, n, "")
 		}
-		if n.faults++; w.faults < c.faults && on.InProgress() {
+		n.faults++
+		if w.faults < c.faults && on.InProgress() {
 			next(v.Self+" takes the lead", byOthers, n, "")
 			next(v.Self+" crashes", byOthers, faulty.exit(i), "")
 		}
@@ -168,11 +170,13 @@ func (c restartSearch) successors(w restartWorld, on *tracking.Restart, next fun
 			next(v.Self+" has drained", byProtocol, n, "")
 		default:
 			try(w, byProtocol, Next(v))
-			if v.Local.Restart.Asked = time.Hour; p.nonce != "" && w.faults < c.faults {
+			v.Local.Restart.Asked = time.Hour
+			if p.nonce != "" && w.faults < c.faults {
 				try(faulty, byOthers, Next(v))
 			}
 			// A limit outlasts the lease and Stop.
-			if v.Local.Restart.Elapsed = 3 * time.Hour; w.count(isStopping) == 0 {
+			v.Local.Restart.Elapsed = 3 * time.Hour
+			if w.count(isStopping) == 0 {
 				try(w, byTimeout, Next(v))
 			}
 		}
@@ -272,7 +276,8 @@ func restartBeside(r *tracking.Run) (broken string) {
 	if err != nil {
 		return ""
 	}
-	if next.Restart = nil; len(r.Turns) > 0 || r.GoesBack() || r.Status == tracking.Working || !reflect.DeepEqual(next, r) {
+	next.Restart = nil
+	if len(r.Turns) > 0 || r.GoesBack() || r.Status == tracking.Working || !reflect.DeepEqual(next, r) {
 		return "25: a rolling restart begins beside a run, or changes it"
 	}
 	return ""

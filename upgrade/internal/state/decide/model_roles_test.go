@@ -301,7 +301,8 @@ func (m *model) lastOldVoter(w *world) string {
 func (m *model) roleKind(w *world, k *liveKind) {
 	k.led = w.leader >= 0 && !m.cannotLead(w, int(w.leader))
 	k.undone = k.finished && k.led && m.runOf(w) >= firstBack && !m.anyNew(w)
-	if k.mustUndo = m.release.cannotLead(); k.mustUndo {
+	k.mustUndo = m.release.cannotLead()
+	if k.mustUndo {
 		k.mustFinish = false
 	}
 	crashes := uint8(0)

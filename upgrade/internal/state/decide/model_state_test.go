@@ -282,7 +282,8 @@ func (s reportState) report(i int) tracking.Report {
 	name := memberName(i)
 	r := tracking.Report{Member: name, Addr: "http://" + name, Boot: bootName(i, s.boot), Program: modelDigest[s.bin], Version: modelDigest[s.bin]}
 	r.Keeps = []string{"stray", "old"} // regardless of the member's history
-	if r.Standing = s.standing.of(r.Boot); !s.released {
+	r.Standing = s.standing.of(r.Boot)
+	if !s.released {
 		r.Features, r.FeaturesOf = Features(), r.Boot
 	}
 	if s.trial {

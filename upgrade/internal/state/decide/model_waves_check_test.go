@@ -100,7 +100,8 @@ func (m *fleetModel) count(w *fleetWorld, k int, was *tracking.Turn, r *tracking
 	switch {
 	case !isOpen(was) || n.failed>>k&1 > 0:
 	case is != nil && is.State == tracking.Accepted:
-		if n.accepted++; !released { // an older leader counts no waves
+		n.accepted++
+		if !released { // an older leader counts no waves
 			n.ended++
 		}
 	case is != nil && is.State == tracking.TurnFailed, tolerated:

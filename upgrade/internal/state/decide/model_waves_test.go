@@ -116,7 +116,8 @@ func seeingOnly(v View, member string, next func(View) Step) Step {
 	if s.Do != ActSwap {
 		return s
 	}
-	if s.Run.Wave = whole.Wave; s.Run.ID == whole.ID {
+	s.Run.Wave = whole.Wave
+	if s.Run.ID == whole.ID {
 		s.Run.Rules = whole.Rules
 	}
 	if s.Run.Status != tracking.Working || len(whole.Turns) == 0 {

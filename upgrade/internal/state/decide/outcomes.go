@@ -143,7 +143,8 @@ func (v View) repairRecord() Step {
 		return Step{}
 	}
 	r := v.Draft()
-	if r.Fleet.Outcomes = all; v.Rewound {
+	r.Fleet.Outcomes = all
+	if v.Rewound {
 		v.Halt(&r)
 	} else {
 		r.Waiting = v.Run.Waiting
@@ -153,7 +154,8 @@ func (v View) repairRecord() Step {
 			continue
 		}
 		text := fmt.Sprintf("%s was rolled back to %s, and is not installed again unless it is named", o.Version, o.BackTo)
-		if r.Add(v.Now, v.Self, "member.note", text); wouldUndo(r, o) {
+		r.Add(v.Now, v.Self, "member.note", text)
+		if wouldUndo(r, o) {
 			v.Run = r
 			r = v.removeRestored(text)
 		}

@@ -52,7 +52,8 @@ func (v View) Rejected() (all []string) {
 // clearRejection removes every mark in r that version was rolled back or retracted.
 func clearRejection(r *tracking.Run, version string) {
 	r.Rejected = slices.DeleteFunc(slices.Clone(r.Rejected), func(other string) bool { return other == version })
-	if r.Fleet.Retracted = withoutRetraction(r.Fleet.Retracted, version); r.Fleet.Undone == version {
+	r.Fleet.Retracted = withoutRetraction(r.Fleet.Retracted, version)
+	if r.Fleet.Undone == version {
 		r.Fleet.Undone = ""
 	}
 }

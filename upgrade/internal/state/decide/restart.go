@@ -38,7 +38,8 @@ func (v View) nextInRestart() Step {
 	}
 	if wait := s.Wait; s.Do == ActNothing {
 		s = v.coordinateRestart()
-		if s.Wait = Soonest(wait, v.healthPollInterval()); v.Fleet && v.Leads() {
+		s.Wait = Soonest(wait, v.healthPollInterval())
+		if v.Fleet && v.Leads() {
 			s.Wait = min(s.Wait, 200*time.Millisecond) // a drained member may be waiting
 		}
 	}
@@ -104,7 +105,8 @@ func (v View) fillPending(r *tracking.Restart) {
 	rest := memberIDsWhere(v.Members, func(id string) bool { return id > r.After })
 	r.Total = max(r.Total, r.Done+len(r.Pending)+len(rest))
 	n := min(len(rest), maxListed-len(r.Pending))
-	if r.Pending = append(r.Pending, rest[:n]...); n == len(rest) {
+	r.Pending = append(r.Pending, rest[:n]...)
+	if n == len(rest) {
 		r.After = ""
 	} else if n > 0 {
 		r.After = rest[n-1]
@@ -127,7 +129,8 @@ func (v View) editRestart(edit func(*tracking.Restart)) Step {
 // CancelRestart ends the restart. If a member has the permission to restart, it only prevents further turns.
 func (v View) CancelRestart(by string) Step {
 	s := v.editRestart(func(r *tracking.Restart) { r.Wish, r.CancelledBy = tracking.Cancel, by })
-	if v.Run = s.Run; Permitted(v.Run.Restart.Turn) {
+	v.Run = s.Run
+	if Permitted(v.Run.Restart.Turn) {
 		return s
 	}
 	v.Run.Restart.Turn = nil

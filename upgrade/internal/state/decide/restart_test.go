@@ -56,13 +56,15 @@ func TestRestartBesideReleasedBinary(t *testing.T) {
 		r.Checked = &tracking.Checked{Run: v.Run.ID, Target: "new"}
 		v.Reports[id] = r
 	}
-	if v.Run = Next(v).Run; !v.Run.Restart.InProgress() || v.Run.Restart.Wish != tracking.Cancel {
+	v.Run = Next(v).Run
+	if !v.Run.Restart.InProgress() || v.Run.Restart.Wish != tracking.Cancel {
 		t.Fatalf("a run has not cancelled the restart: %+v", v.Run.Restart)
 	}
 	if turns := v.Coordinate().Run.Turns; len(turns) > 0 {
 		t.Errorf("granted while a member restarts: %+v", turns)
 	}
-	if v.Run.Restart = nil; len(v.Coordinate().Run.Turns) != 1 {
+	v.Run.Restart = nil
+	if len(v.Coordinate().Run.Turns) != 1 {
 		t.Error("the run does not continue after the restart")
 	}
 }

@@ -26,7 +26,8 @@ import (
 func (v View) WantBack(b tracking.Back) (tracking.Run, error) {
 	r := v.Draft()
 	r.Waiting = v.Run.Waiting
-	if b.To = v.versionBeforeRun(); b.To == "" {
+	b.To = v.versionBeforeRun()
+	if b.To == "" {
 		return r, &api.Refusal{Kind: api.NotReady, Reason: reasons.NoPrevious,
 			Message: "there is nothing to roll back to: no version is known to have run on all members before " + r.Archive.Version,
 			Remedy:  "cancel the run; then install a release that brings all members to one version"}

@@ -53,7 +53,8 @@ func (v View) LeadsForward(to string) bool {
 func (v View) WayBack() api.StatusRollback {
 	r := v.Run
 	w := api.StatusRollback{To: v.rollbackTarget(), Members: []string{}, Cannot: []string{}}
-	if w.ByName = v.explicitTargets(w.To); slices.Contains(w.ByName, v.Named) {
+	w.ByName = v.explicitTargets(w.To)
+	if slices.Contains(w.ByName, v.Named) {
 		w.To = v.Named
 	}
 	if w.To == "" {

@@ -213,7 +213,8 @@ func (c *crowd) view(n *node) View {
 func (c *crowd) look(n *node) {
 	v := c.view(n)
 	s, takes := Next(v), 2*time.Millisecond+c.within(6*time.Millisecond)
-	if n.next = (time.Time{}); n == c.leader {
+	n.next = (time.Time{})
+	if n == c.leader {
 		c.decided(v, s)
 		c.rested = c.now.Add(leaderRest)
 		takes += time.Duration(len(c.list)) * 2 * time.Microsecond // it looks through all members
@@ -305,7 +306,8 @@ func (c *crowd) report(n *node, v View) {
 	}
 	r.Member, r.Addr, r.Boot, r.Version, r.Program = n.id, n.local.Addr, n.boot, n.local.Version, n.local.Program
 	r.Features, r.FeaturesOf, r.Rejoin, r.OnTrial = Features(), n.boot, v.Local.Rejoin, ""
-	if r.Holds = n.local.Holds; n.local.OnTrial {
+	r.Holds = n.local.Holds
+	if n.local.OnTrial {
 		r.OnTrial = n.boot
 	}
 	c.reports[n.id] = r
@@ -314,7 +316,8 @@ func (c *crowd) report(n *node, v View) {
 // swap replaces the run of v by r. Besides those that conflict, one in a hundred is lost.
 func (c *crowd) swap(v View, r tracking.Run) bool {
 	if v.Run.Rev != c.run.Rev || c.rng.IntN(100) == 0 {
-		if c.lost++; v.Self == c.leader.id {
+		c.lost++
+		if v.Self == c.leader.id {
 			c.rested = c.now
 		}
 		return false
@@ -324,7 +327,8 @@ func (c *crowd) swap(v View, r tracking.Run) bool {
 }
 
 func (c *crowd) write(r tracking.Run) {
-	if c.swaps++; c.swaps%64 == 0 || r.Status != tracking.Working { // encoding each would take most of the time
+	c.swaps++
+	if c.swaps%64 == 0 || r.Status != tracking.Working { // encoding each would take most of the time
 		c.measure("run", r)
 	}
 	old := c.run

@@ -180,10 +180,12 @@ func (v View) beginWave(r *tracking.Run, first string, due, all int, serial stri
 		return
 	}
 	w.Number++
-	if w.Size, w.Ended = rollout.Size(v.rollout(), w.Number, all), 0; last {
+	w.Size, w.Ended = rollout.Size(v.rollout(), w.Number, all), 0
+	if last {
 		w.Size = 1
 	}
-	if r.Wave = w; !v.InWaves() {
+	r.Wave = w
+	if !v.InWaves() {
 		return
 	}
 	text := fmt.Sprintf("wave %d: %s", w.Number, humanize.Count(min(w.Size, due), "member", "members"))
