@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -119,9 +118,8 @@ func (v View) whyAlarmEnds(t verdictCount) string {
 
 // inUse reports whether a member runs version, or new members of a fleet would install it.
 func (v View) inUse(version string) bool {
-	return v.Fleet && v.Run.Fleet.Target.Version == version || slices.ContainsFunc(v.Members, func(m cluster.Member) bool {
-		return v.runningVersion(string(m.ID)) == version
-	})
+	return v.Fleet && v.Run.Fleet.Target.Version == version ||
+		v.anyMember(func(id string) bool { return v.runningVersion(id) == version })
 }
 
 // PassAlarm carries the canary alarm over to next, the run that replaces the current one, if next is a retry. For any

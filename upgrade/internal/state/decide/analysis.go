@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -137,9 +136,7 @@ func (v View) judgedByClients() bool {
 	if e := v.Run.Analyzed().Evidence; e == nil || judged(e) {
 		return e != nil
 	}
-	return slices.ContainsFunc(v.Members, func(m cluster.Member) bool {
-		return judged(v.analysisOf(string(m.ID))) && v.LastWord(string(m.ID)) != nil
-	})
+	return v.anyMember(func(id string) bool { return judged(v.analysisOf(id)) && v.LastWord(id) != nil })
 }
 
 // nextCanary extends the first wave if it would end without a verdict based on client requests. It then moves a member

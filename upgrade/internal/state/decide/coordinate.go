@@ -2,6 +2,7 @@ package decide
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
@@ -188,12 +189,8 @@ func (v View) coordinateStaging() Step {
 	if id := v.refusedByFleet(); id != "" {
 		return v.FailRun(v.Draft(), id, v.cannotHold(id).Reason, id+" "+v.cannotHold(id).Text)
 	}
-	holding := 0
-	for _, m := range v.Participants() {
-		if v.Holds(v.Reports[string(m.ID)]) {
-			holding++
-		}
-	}
+	holds := func(id string) bool { return v.Holds(v.Reports[id]) }
+	holding := len(memberIDsWhere(v.Participants(), holds))
 	onlyCopy := holding == 1 && v.Local.Unshared
 	switch from := v.Uploader(); {
 	case onlyCopy && v.Local.Waits[""] < sharedStoreTimeout:
@@ -210,8 +207,8 @@ func (v View) coordinateStaging() Step {
 	r.Status, r.Phase, r.Staged = tracking.Staged, "", v.Now
 	on := namesOrCount(memberIDs(v.Members))
 	if v.Fleet {
-		on = namesOrCount(memberIDsWhere(v.Members, func(id string) bool { return v.Holds(v.Reports[id]) }))
-		if lacking := memberIDsWhere(v.Members, func(id string) bool { return !v.Holds(v.Reports[id]) }); len(lacking) > 0 {
+		on = namesOrCount(memberIDsWhere(v.Members, holds))
+		if lacking := memberIDsWhere(v.Members, func(id string) bool { return !holds(id) }); len(lacking) > 0 {
 			on += ", not yet on " + list(lacking, " ")
 		}
 		if onlyCopy {
@@ -328,11 +325,7 @@ func signedBy(a tracking.Archive) string {
 	if a.Unsigned {
 		return "NOT signed, accepted because unsigned archives are allowed here"
 	}
-	s := "signed by"
-	for _, id := range a.SignedBy {
-		s += " " + id
-	}
-	return s
+	return strings.Join(append([]string{"signed by"}, a.SignedBy...), " ")
 }
 
 // By returns " by " followed by who, or "" if who is empty.

@@ -132,13 +132,7 @@ func (v View) commonVersionBefore(now string) string {
 }
 
 // participantIDs returns the IDs of the members that take part in the run.
-func (v View) participantIDs() []string {
-	var ids []string
-	for _, m := range v.Participants() {
-		ids = append(ids, string(m.ID))
-	}
-	return ids
-}
+func (v View) participantIDs() []string { return memberIDs(v.Participants()) }
 
 // healthyIDs returns the ID of the local member, followed by those of the other healthy participants.
 func (v View) healthyIDs() []string {
@@ -165,13 +159,8 @@ func (v View) versionsOn(id string) []string {
 	if id == v.Self {
 		r.Version, r.Previous = v.Local.Version, v.Local.Previous
 	}
-	var all []string
-	for _, version := range append([]string{r.Version, r.Previous}, r.Keeps...) {
-		if version != "" && !slices.Contains(all, version) {
-			all = append(all, version)
-		}
-	}
-	return all
+	all := Union(nil, append([]string{r.Version, r.Previous}, r.Keeps...))
+	return slices.DeleteFunc(all, func(version string) bool { return version == "" })
 }
 
 // sharedVersion returns the version that the local member and all of ids run, or "" if they differ or one is unknown.

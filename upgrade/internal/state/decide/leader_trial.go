@@ -18,8 +18,7 @@ const leaderCrashLimit = 2
 
 // AwaitsLeader reports whether the member of t waits for the trial of a new leader.
 func (v View) AwaitsLeader(t tracking.Turn) bool {
-	unchanged := t.State == tracking.Granted || t.State == tracking.Claimed || t.State == tracking.Prepared
-	return unchanged && t.LeaderTrial != 0 && t.LeaderTrial == v.Run.Takeover
+	return beforeRestart(t) && t.LeaderTrial != 0 && t.LeaderTrial == v.Run.Takeover
 }
 
 // beginLeaderTrial makes the turn that r has just granted to member wait for a leader's trial, if one is due.

@@ -86,9 +86,8 @@ func (v View) awaitsRestart(m cluster.Member) bool {
 // migrated reports whether the release of the run has called NoWayBack. Outside a fleet it needs the reports.
 func (v View) migrated() bool {
 	release := v.Brought()
-	return v.tooOld(v.Run.From) || slices.ContainsFunc(v.Members, func(m cluster.Member) bool {
-		return v.irreversible(string(m.ID)) && v.runningVersion(string(m.ID)) == release
-	})
+	return v.tooOld(v.Run.From) ||
+		v.anyMember(func(id string) bool { return v.irreversible(id) && v.runningVersion(id) == release })
 }
 
 // resumeMigrated resumes a run that the update policy has paused, if the release has since made an irreversible

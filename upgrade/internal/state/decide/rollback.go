@@ -1,7 +1,6 @@
 package decide
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -15,21 +14,15 @@ import (
 
 // AnyRuns reports whether a member is known to run that version.
 func (v View) AnyRuns(version string) bool {
-	for _, m := range v.Members {
-		if id := string(m.ID); version != "" && id == v.Self && v.Local.Version == version || version != "" && id != v.Self && v.Reports[id].Version == version {
-			return true
-		}
-	}
-	return false
+	return version != "" && v.anyMember(func(id string) bool { return v.runningVersion(id) == version })
 }
 
 // TargetVersion returns the version that this run installs on member.
 func (v View) TargetVersion(member string) string {
-	var version string
-	if c := v.checkResult(member); c != nil {
-		version = c.Version
+	if c := v.checkResult(member); c != nil && c.Version != "" {
+		return c.Version
 	}
-	return cmp.Or(version, v.Brought())
+	return v.Brought()
 }
 
 // Committable returns the previous versions that a commit would delete, separated by spaces. own is the local member's
@@ -96,12 +89,7 @@ func (v View) Committable(own string) (kept string, err error) {
 
 // oneVersion reports whether all members are healthy, and report the same version as the local member.
 func (v View) oneVersion() bool {
-	for _, m := range v.Members {
-		if id := string(m.ID); id != v.Self && (v.Reports[id].Version != v.Local.Version || !v.Healthy(id)) {
-			return false
-		}
-	}
-	return true
+	return !v.anyMember(func(id string) bool { return v.runningVersion(id) != v.Local.Version || !v.Healthy(id) })
 }
 
 // mustFinalize reports whether the local member should now delete its previous binary, because an operator has

@@ -162,15 +162,8 @@ func (v View) runningVersion(id string) string {
 
 // anyHas reports whether a member runs or keeps version, or the fleet has its archive.
 func (v View) anyHas(version string) bool {
-	if ArchiveOf(v.Run, version).Digest != "" {
-		return true
-	}
-	for _, m := range v.Members {
-		if slices.Contains(v.versionsOn(string(m.ID)), version) {
-			return true
-		}
-	}
-	return false
+	return ArchiveOf(v.Run, version).Digest != "" ||
+		v.anyMember(func(id string) bool { return slices.Contains(v.versionsOn(id), version) })
 }
 
 // Undone returns the version that a rollback to version to would replace.
@@ -229,7 +222,7 @@ func ByHandOrForward(id, to string) string {
 func (v View) Leavable(cannot []*api.Refusal, without []string) error {
 	if v.Fleet { // a fleet automatically skips members that lack the target
 		for _, refusal := range cannot {
-			if refusedForMissingTarget(refusal) {
+			if LacksTarget(refusal.Reason) {
 				without = Union(without, []string{refusal.Member})
 			}
 		}
@@ -253,11 +246,11 @@ func (v View) Leavable(cannot []*api.Refusal, without []string) error {
 		}
 		return v.Forgettable(slices.DeleteFunc(slices.Clone(without), func(id string) bool { return slices.Contains(stay, id) }))
 	}
-	if !refusedForMissingTarget(first) {
+	if !LacksTarget(first.Reason) {
 		return first
 	}
 	for _, refusal := range cannot {
-		if refusedForMissingTarget(refusal) && !slices.Contains(without, refusal.Member) {
+		if LacksTarget(refusal.Reason) && !slices.Contains(without, refusal.Member) {
 			lacking, why = append(lacking, refusal.Member), append(why, refusal.Message)
 		}
 	}
@@ -269,8 +262,6 @@ func (v View) Leavable(cannot []*api.Refusal, without []string) error {
 	}
 	return &all
 }
-
-func refusedForMissingTarget(refusal *api.Refusal) bool { return LacksTarget(refusal.Reason) }
 
 // LacksTarget reports whether the reason code means that a member has no binary to roll back to.
 func LacksTarget(reason string) bool {

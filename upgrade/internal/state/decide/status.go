@@ -55,7 +55,7 @@ func (v View) StatusRun() *api.StatusRun {
 	switch {
 	case r.Reason == reasons.Cancelled:
 		s.Result = Some("cancelled")
-	case r.Status == tracking.Finished, r.Status == tracking.None && !r.Ended.IsZero() && r.Reason == "":
+	case finished(r):
 		s.Result = Some("finished")
 	case r.Status == tracking.Failed, r.Reason != "":
 		s.Result, s.FailedCheck, s.Message = Some("failed"), Some(v.failedCheck(r.FailedMember)), r.LastState

@@ -80,9 +80,8 @@ func (t *Timers) observeTurns(now time.Time, v *View) {
 		} else {
 			delete(t.wrongBinary, id)
 		}
-		if e := report.Rejoin; turn.State == tracking.Rejoining && v.Healthy(id) && e != nil && e.Trouble == "" &&
-			e.Run == v.Run.ID && e.Attempt == turn.Attempt && e.Boot == turn.NewBoot {
-			t.healthy.track(now, id, e.Boot)
+		if turn.State == tracking.Rejoining && v.Healthy(id) && v.hasRejoinReport(turn) && report.Rejoin.Trouble == "" {
+			t.healthy.track(now, id, report.Rejoin.Boot)
 		} else {
 			delete(t.healthy, id)
 		}

@@ -69,6 +69,11 @@ func (v View) MemberOf(id string) (cluster.Member, bool) {
 	return v.Members[i], true
 }
 
+// anyMember reports whether ok is true for the ID of any member.
+func (v View) anyMember(ok func(id string) bool) bool {
+	return slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return ok(string(m.ID)) })
+}
+
 // Addr returns the API address of member, or "" if the member is unknown.
 func (v View) Addr(member string) string {
 	m, _ := v.MemberOf(member)
