@@ -76,17 +76,17 @@ func (i *Installation) name(ctx context.Context) string {
 	if i.Name == "" && i.shared == "" {
 		ctx, cancel := wait.Within(ctx, lookupTimeout)
 		defer cancel()
-		i.lookUp(ctx)
+		i.loadSharedName(ctx)
 	}
 	host, _ := os.Hostname()
 	machine, _ := os.ReadFile("/etc/machine-id")
-	return cmp.Or(i.Name, i.shared, i.last, derive(host, string(machine), i.Program))
+	return cmp.Or(i.Name, i.shared, i.last, deriveName(host, string(machine), i.Program))
 }
 
-// lookUp finds the name of a cluster or fleet. A cluster stores it only once it has had a run: until then, it may have
+// loadSharedName finds the name of a cluster or fleet. A cluster stores it only once it has had a run: until then, it may have
 // members without this library, which could not read the write.
-func (i *Installation) lookUp(ctx context.Context) {
-	name, mayWrite := derive(i.Fleet, rand.Text()), i.Fleet != ""
+func (i *Installation) loadSharedName(ctx context.Context) {
+	name, mayWrite := deriveName(i.Fleet, rand.Text()), i.Fleet != ""
 	if i.Fleet == "" {
 		members, err := i.Cluster.Members(ctx)
 		if err != nil || len(members) < 2 {
@@ -98,7 +98,7 @@ func (i *Installation) lookUp(ctx context.Context) {
 		}
 		slices.Sort(parts)
 		first, _, _ := strings.Cut(parts[0], " ")
-		name = derive(first, parts...)
+		name = deriveName(first, parts...)
 		run, _, _ := i.Store.Load(ctx, tracking.KeyRun)
 		i.last, mayWrite = name, len(run) > 0
 	}
@@ -111,7 +111,7 @@ func (i *Installation) lookUp(ctx context.Context) {
 	_ = json.Unmarshal(data, &i.shared)
 }
 
-// derive returns label, for people, with a digest that tells installations with the same label apart.
-func derive(label string, parts ...string) string {
+// deriveName returns label, for people, with a digest that tells installations with the same label apart.
+func deriveName(label string, parts ...string) string {
 	return label + "-" + NoticeID(append(parts, label)...)[:8]
 }

@@ -21,7 +21,7 @@ const stuckAfter = 2 * time.Minute
 func messagesOf(r tracking.Run, now time.Time) (all []message, due time.Duration) {
 	if at := r.Fleet.HaltedAt; !at.IsZero() {
 		halt := tracking.Run{Archive: tracking.Archive{Product: r.Archive.Product}} // of no run: it outlasts them
-		all = append(all, notice(halt, "upgrade.waiting", reasons.CommitsLost, stamp(at), at,
+		all = append(all, noticeMessage(halt, "upgrade.waiting", reasons.CommitsLost, stamp(at), at,
 			"the fleet needs manual intervention: "+r.Fleet.Halted+". Next: check the status, then resume."))
 	}
 	if e, ended := r.Ending(); ended && r.Status != tracking.None && r.Told != e.ID {
@@ -29,12 +29,12 @@ func messagesOf(r tracking.Run, now time.Time) (all []message, due time.Duration
 	}
 	for _, l := range slices.Backward(r.Log) {
 		if l.Type == decide.LineAlarmEnded {
-			all = append(all, notice(r, l.Type, "", stamp(l.At), l.At, l.Text))
+			all = append(all, noticeMessage(r, l.Type, "", stamp(l.At), l.At, l.Text))
 			break
 		}
 	}
 	if a := r.Analyzed(); a.Alarm != "" {
-		all = append(all, alarm(r, a))
+		all = append(all, alarmMessage(r, a))
 	}
 	if r.Status != tracking.Working {
 		return all, 0
@@ -44,52 +44,52 @@ func messagesOf(r tracking.Run, now time.Time) (all []message, due time.Duration
 	if why := r.Note().Reason; why != "" {
 		started += " (" + why + ")"
 	}
-	all = append(all, notice(r, "upgrade.started", "", "", r.Started, started))
+	all = append(all, noticeMessage(r, "upgrade.started", "", "", r.Started, started))
 	switch w := r.WaitsFor(); {
 	case r.Wish == tracking.Pause && r.PausedBy == decide.ByAnalysis:
-		all = append(all, notice(r, "upgrade.waiting", reasons.Paused, stamp(r.PausedAt), r.PausedAt,
+		all = append(all, noticeMessage(r, "upgrade.waiting", reasons.Paused, stamp(r.PausedAt), r.PausedAt,
 			title+" is held until the alarm of the canary analysis clears. Next: rollback --now, or resume to overrule it."))
 	case r.Wish == tracking.Pause:
-		all = append(all, notice(r, "upgrade.waiting", reasons.Paused, stamp(r.PausedAt), r.PausedAt,
+		all = append(all, noticeMessage(r, "upgrade.waiting", reasons.Paused, stamp(r.PausedAt), r.PausedAt,
 			title+" is paused"+decide.By(r.PausedBy)+". Next: resume, or cancel."))
 	case w == nil || situation.ReasonOf(w.Reason).Wait != situation.Manual:
 	case now.Sub(w.Since) < stuckAfter:
 		due = stuckAfter - now.Sub(w.Since)
 	default:
-		all = append(all, stuck(r, title, w))
+		all = append(all, stuckMessage(r, title, w))
 	}
 	return all, due
 }
 
-// alarm returns the message for the alarm of the canary analysis a.
-func alarm(r tracking.Run, a tracking.RunAnalysis) message {
-	m := notice(r, "canary.alarm", "", stamp(a.AlarmAt), a.AlarmAt,
+// alarmMessage returns the message for the alarmMessage of the canary analysis a.
+func alarmMessage(r tracking.Run, a tracking.RunAnalysis) message {
+	m := noticeMessage(r, "canary.alarm", "", stamp(a.AlarmAt), a.AlarmAt,
 		a.Alarm+". Next: run status for the evidence and the next steps.")
 	m.Notice.Analysis = a.Evidence
 	return m
 }
 
-// stuck returns the message for a wait that needs a person.
-func stuck(r tracking.Run, title string, w *tracking.Waiting) message {
+// stuckMessage returns the message for a wait that needs a person.
+func stuckMessage(r tracking.Run, title string, w *tracking.Waiting) message {
 	text := fmt.Sprintf("%s needs manual intervention: %s. Next: %s.", title, strings.TrimSuffix(w.Message, "."),
 		situation.ReasonOf(w.Reason).FixOn(w.Member))
-	return notice(r, "upgrade.waiting", w.Reason, stamp(w.Since), w.Since.Add(stuckAfter), text)
+	return noticeMessage(r, "upgrade.waiting", w.Reason, stamp(w.Since), w.Since.Add(stuckAfter), text)
 }
 
-// refusal returns the message for a release that a check has kept from being started as the run r, if it has failed its trial
+// refusedMessage returns the message for a release that a check has kept from being started as the run r, if it has failed its trial
 // start. What the check has seen is left out: the program wrote it, and it may hold secrets.
-func refusal(r tracking.Run, checks []api.Check, now time.Time) (_ message, found bool) {
+func refusedMessage(r tracking.Run, checks []api.Check, now time.Time) (_ message, found bool) {
 	i := slices.IndexFunc(checks, func(c api.Check) bool { return c.ID == "new-program-starts" && c.Result == api.Fail })
 	if i < 0 {
 		return message{}, false
 	}
 	text := fmt.Sprintf("%s was not installed: it failed to start in a probe on %s. Nothing was changed. Next: stage a release that starts.",
 		r.Archive.Version, checks[i].Member)
-	return notice(r, "upgrade.refused", reasons.PrerequisiteFailed, "", now, text), true
+	return noticeMessage(r, "upgrade.refused", reasons.PrerequisiteFailed, "", now, text), true
 }
 
-// notice returns a message about r. Its ID is the same on every member; since tells waits for one reason apart.
-func notice(r tracking.Run, kind, reason, since string, at time.Time, text string) message {
+// noticeMessage returns a message about r. Its ID is the same on every member; since tells waits for one reason apart.
+func noticeMessage(r tracking.Run, kind, reason, since string, at time.Time, text string) message {
 	const maxText = 1000 // bytes
 	if len(text) > maxText {
 		text = strings.ToValidUTF8(text[:maxText], "") + "…"

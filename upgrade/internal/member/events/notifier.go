@@ -59,10 +59,10 @@ type Notifier struct {
 
 // An observation is what matters here of the loop's view.
 type observation struct {
-	run, told string
-	status    tracking.Status
-	leads     bool
-	poll      time.Duration
+	run, notified string
+	status        tracking.Status
+	leads         bool
+	poll          time.Duration
 }
 
 // New returns a Notifier that has read nothing yet.
@@ -101,7 +101,7 @@ func (n *Notifier) Keep(ctx context.Context, r tracking.Run) {
 // Refused takes the error for which the run r could not begin. If that is the fault of the release, it leaves a message.
 func (n *Notifier) Refused(ctx context.Context, r tracking.Run, err error) {
 	if no := new(api.Refusal); errors.As(err, &no) {
-		if m, found := refusal(r, no.Checks, time.Now().UTC()); found {
+		if m, found := refusedMessage(r, no.Checks, time.Now().UTC()); found {
 			n.enqueue(ctx, m)
 		}
 	}
@@ -146,8 +146,8 @@ func (n *Notifier) Run(ctx context.Context) {
 		if seen == nil { // the first observation wakes it again
 			continue
 		}
-		if seen.told != "" && seen.leads { // perhaps by an earlier version
-			n.outbox.remove(seen.told)
+		if seen.notified != "" && seen.leads { // perhaps by an earlier version
+			n.outbox.remove(seen.notified)
 		}
 		pending, err := n.sync(ctx)
 		newest := ""
@@ -155,7 +155,7 @@ func (n *Notifier) Run(ctx context.Context) {
 			if newest = pending[len(pending)-1].ID; newest == refused {
 				continue
 			}
-			err = errors.Join(err, n.round(ctx, pending))
+			err = errors.Join(err, n.deliverAll(ctx, pending))
 		}
 		switch {
 		case err != nil:
@@ -170,8 +170,8 @@ func (n *Notifier) Run(ctx context.Context) {
 	}
 }
 
-// round tries each message once. One that is refused holds up no other, unless the receiver asks for a pause.
-func (n *Notifier) round(ctx context.Context, pending []message) (err error) {
+// deliverAll tries each message once. One that is refused holds up no other, unless the receiver asks for a pause.
+func (n *Notifier) deliverAll(ctx context.Context, pending []message) (err error) {
 	for _, m := range pending {
 		if !n.seen.Load().leads || ctx.Err() != nil {
 			break
@@ -212,7 +212,7 @@ func (n *Notifier) deliver(ctx context.Context, m message) error {
 		if err != nil {
 			return err
 		}
-		n.delivered = last(append(n.delivered, m.ID), maxPending)
+		n.delivered = lastN(append(n.delivered, m.ID), maxPending)
 	}
 	err := n.acknowledge(ctx, m.ID)
 	if err != nil {
@@ -222,9 +222,9 @@ func (n *Notifier) deliver(ctx context.Context, m message) error {
 }
 
 func (n *Notifier) call(ctx context.Context, kind, run string, hook func(context.Context) error) error {
-	call, cancel := wait.Within(ctx, hookTimeout)
+	limited, cancel := wait.Within(ctx, hookTimeout)
 	defer cancel()
-	switch err := hook(call); {
+	switch err := hook(limited); {
 	case err == nil:
 		n.c.Log.Info("notified the application", "type", kind, "run", run)
 	case ctx.Err() != nil:

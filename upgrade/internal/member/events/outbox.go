@@ -44,8 +44,8 @@ func (m *message) UnmarshalJSON(data []byte) error {
 	return json.Unmarshal(data, (*plainMessage)(m))
 }
 
-// stored is the value of recordKey.
-type stored struct {
+// storedOutbox is the value of recordKey.
+type storedOutbox struct {
 	Format  int       `json:"format"`
 	Pending []message `json:"pending"` // oldest first
 	Seen    []string  `json:"seen"`    // IDs of the last messages, delivered or not: none of them is added again
@@ -70,7 +70,7 @@ func (o *outbox) add(m message) bool {
 	if slices.Contains(o.known, m.ID) {
 		return false
 	}
-	o.known, o.added = last(append(o.known, m.ID), maxSeen), last(append(o.added, m), maxPending)
+	o.known, o.added = lastN(append(o.known, m.ID), maxSeen), lastN(append(o.added, m), maxPending)
 	return true
 }
 
@@ -78,7 +78,7 @@ func (o *outbox) remove(id string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if !slices.Contains(o.removed, id) {
-		o.removed = last(append(o.removed, id), maxSeen)
+		o.removed = lastN(append(o.removed, id), maxSeen)
 	}
 }
 
@@ -110,13 +110,13 @@ func (o *outbox) write(ctx context.Context, added []message, removed []string) (
 	if err != nil {
 		return nil, fmt.Errorf("upgrade: read the outbox: %w", err)
 	}
-	var s stored
+	var s storedOutbox
 	var fields map[string]any // with those of later versions
 	if json.Unmarshal(data, &fields) != nil || fields == nil {
 		fields = map[string]any{}
 	}
 	if err := json.Unmarshal(data, &s); err != nil || s.Format > tracking.Format { // empty, damaged or newer
-		s = stored{Format: s.Format}
+		s = storedOutbox{Format: s.Format}
 	}
 	changed, dropped := s.apply(added, removed)
 	if !changed {
@@ -139,10 +139,10 @@ func (o *outbox) write(ctx context.Context, added []message, removed []string) (
 }
 
 // apply changes s. Past maxPending the oldest notices are dropped, and an end only if there is nothing else.
-func (s *stored) apply(added []message, removed []string) (changed bool, dropped []string) {
+func (s *storedOutbox) apply(added []message, removed []string) (changed bool, dropped []string) {
 	for _, m := range added {
 		if !slices.Contains(s.Seen, m.ID) {
-			s.Pending, s.Seen, changed = append(s.Pending, m), last(append(s.Seen, m.ID), maxSeen), true
+			s.Pending, s.Seen, changed = append(s.Pending, m), lastN(append(s.Seen, m.ID), maxSeen), true
 		}
 	}
 	before := len(s.Pending)
@@ -155,4 +155,4 @@ func (s *stored) apply(added []message, removed []string) (changed bool, dropped
 	return changed || len(s.Pending) != before, dropped
 }
 
-func last[T any](all []T, n int) []T { return all[max(0, len(all)-n):] }
+func lastN[T any](all []T, n int) []T { return all[max(0, len(all)-n):] }

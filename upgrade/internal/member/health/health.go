@@ -58,13 +58,13 @@ func (m *Monitor) Ready(ctx context.Context) error { return m.ReadyWithin(ctx, T
 
 // ReadyWithin is Ready for a caller that waits at most patience. If the hook takes longer, its last
 // answer counts, unless that is older than Timeout.
-func (m *Monitor) ReadyWithin(ctx context.Context, patience time.Duration) error {
+func (m *Monitor) ReadyWithin(ctx context.Context, limit time.Duration) error {
 	if err := m.c.Life.Running(); err != nil || m.c.Ready == nil {
 		return err
 	}
-	timeout := time.NewTimer(patience)
+	timeout := time.NewTimer(limit)
 	defer timeout.Stop()
-	call := m.join(ctx)
+	call := m.sharedCall(ctx)
 	select {
 	case <-call.done:
 		return call.err
@@ -77,7 +77,7 @@ func (m *Monitor) ReadyWithin(ctx context.Context, patience time.Duration) error
 	if last := m.returned; last != nil && time.Since(last.at) < Timeout {
 		return last.err
 	}
-	return fmt.Errorf("%w within %v", ErrTimedOut, patience)
+	return fmt.Errorf("%w within %v", ErrTimedOut, limit)
 }
 
 // Failing reports whether the hook returns an error. It waits only briefly, and a slow hook does not count.
@@ -86,9 +86,9 @@ func (m *Monitor) Failing(ctx context.Context) bool {
 	return err != nil && m.c.Life.Running() == nil && !errors.Is(err, ErrTimedOut)
 }
 
-// join returns the call whose answer counts now, and starts one if there is none. The call outlives
+// sharedCall returns the call whose answer counts now, and starts one if there is none. The call outlives
 // ctx: others use its answer too.
-func (m *Monitor) join(ctx context.Context) *call {
+func (m *Monitor) sharedCall(ctx context.Context) *call {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.current != nil && (m.current != m.returned || time.Since(m.returned.at) < MaxAge) {

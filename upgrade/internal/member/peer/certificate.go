@@ -21,16 +21,16 @@ type Certificate struct {
 	From, Until time.Time
 }
 
-// Life is the time for which it was made.
-func (c Certificate) Life() time.Duration { return c.Until.Sub(c.From) }
+// Lifetime is the time for which it was made.
+func (c Certificate) Lifetime() time.Duration { return c.Until.Sub(c.From) }
 
-// certificates are those that members have shown, by address.
-type certificates struct {
+// certificateCache are those that members have shown, by address.
+type certificateCache struct {
 	mu   sync.Mutex
-	seen map[string]shown
+	seen map[string]cachedCertificate
 }
 
-type shown struct {
+type cachedCertificate struct {
 	Certificate
 	err error
 	at  time.Time
@@ -39,7 +39,7 @@ type shown struct {
 // Certificate returns that which the server at the address of m shows to anybody; zero if
 // it speaks no TLS. It may have been seen up to age ago. Nothing is sent to the server,
 // and nothing is believed because of it.
-func (p Client) Certificate(ctx context.Context, m cluster.Member, age time.Duration) (Certificate, error) {
+func (p Client) Certificate(ctx context.Context, m cluster.Member, maxAge time.Duration) (Certificate, error) {
 	u, err := url.Parse(m.Addr)
 	if err != nil || u.Scheme != "https" || u.Hostname() == "" {
 		return Certificate{}, nil
@@ -47,22 +47,22 @@ func (p Client) Certificate(ctx context.Context, m cluster.Member, age time.Dura
 	p.certificates.mu.Lock()
 	last, known := p.certificates.seen[m.Addr]
 	p.certificates.mu.Unlock()
-	if known && time.Since(last.at) < age {
+	if known && time.Since(last.at) < maxAge {
 		return last.Certificate, last.err
 	}
-	now := shown{at: time.Now()}
-	if now.Certificate, now.err = p.look(ctx, u); now.err != nil {
-		now.err = fmt.Errorf("upgrade: inspect the certificate of %s: %w", at(m), now.err)
+	fresh := cachedCertificate{at: time.Now()}
+	if fresh.Certificate, fresh.err = p.inspectCertificate(ctx, u); fresh.err != nil {
+		fresh.err = fmt.Errorf("upgrade: inspect the certificate of %s: %w", nameAndAddr(m), fresh.err)
 	}
 	if ctx.Err() == nil {
 		p.certificates.mu.Lock()
-		p.certificates.seen[m.Addr] = now
+		p.certificates.seen[m.Addr] = fresh
 		p.certificates.mu.Unlock()
 	}
-	return now.Certificate, now.err
+	return fresh.Certificate, fresh.err
 }
 
-func (p Client) look(ctx context.Context, u *url.URL) (c Certificate, err error) {
+func (p Client) inspectCertificate(ctx context.Context, u *url.URL) (c Certificate, err error) {
 	port := u.Port()
 	if port == "" {
 		port = "443"

@@ -13,7 +13,7 @@ import (
 
 // renewBefore is how long before its end a certificate should have been renewed. Automatic renewal
 // comes long before that, even for a certificate that is valid for an hour.
-func renewBefore(c Certificate) time.Duration { return min(14*24*time.Hour, c.Life()/5) }
+func renewBefore(c Certificate) time.Duration { return min(14*24*time.Hour, c.Lifetime()/5) }
 
 // DueCertificates starts to look at the certificates of the healthy members, this one included. The
 // function that it returns waits for that, and gives the end of each that should have been renewed,
@@ -79,13 +79,13 @@ func certificateCheck(member string, c Certificate, run time.Duration, now time.
 		k.Severity, k.Title = api.Blocker, "The certificate of "+member+" has expired."
 	case left < run:
 		k.Severity, k.Title = api.Blocker, "The certificate of "+member+" may expire before the upgrade is over."
-		k.Seen += "; the upgrade may take up to " + briefly(run)
+		k.Seen += "; the upgrade may take up to " + formatDuration(run)
 	}
 	return k
 }
 
-// briefly writes a duration without its trailing zero units.
-func briefly(d time.Duration) string {
+// formatDuration writes a duration without its trailing zero units.
+func formatDuration(d time.Duration) string {
 	text := d.Round(time.Second).String()
 	if short, ok := strings.CutSuffix(text, "m0s"); ok {
 		text = short + "m"

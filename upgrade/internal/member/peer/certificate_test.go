@@ -55,15 +55,15 @@ func TestCertificateOfAMember(t *testing.T) {
 			srv, client := certified(t, end.Add(-24*time.Hour), end)
 			p, m := NewClient(client, ""), cluster.Member{ID: "m3", Addr: srv.URL}
 			got, err := p.Certificate(t.Context(), m, 0)
-			if err != nil || !got.Until.Equal(end) || got.Life() != 24*time.Hour {
+			if err != nil || !got.Until.Equal(end) || got.Lifetime() != 24*time.Hour {
 				t.Errorf("%+v, %v", got, err)
 			}
 			want := "m2 answers at " + strings.TrimPrefix(srv.URL, "https://") + ", which should be the address of m3"
 			if end.Before(now) {
-				want = "its certificate expired on " + end.Format(minute)
+				want = "its certificate expired on " + end.Format(minuteLayout)
 			}
-			if _, err := p.Report(t.Context(), m); err == nil || p.Silent(m) != want {
-				t.Errorf("%q, want %q (%v)", p.Silent(m), want, err)
+			if _, err := p.Report(t.Context(), m); err == nil || p.LastFailure(m) != want {
+				t.Errorf("%q, want %q (%v)", p.LastFailure(m), want, err)
 			}
 			srv.Close()
 			if again, err := p.Certificate(t.Context(), m, time.Minute); err != nil || again != got {
@@ -72,8 +72,8 @@ func TestCertificateOfAMember(t *testing.T) {
 			if _, err := p.Certificate(t.Context(), m, 0); err == nil {
 				t.Error("looks at a server that is gone")
 			}
-			if _, err := p.Report(t.Context(), m); err == nil || !strings.HasPrefix(p.Silent(m), "nothing listens at 127.0.0.1:") {
-				t.Errorf("%q (%v)", p.Silent(m), err)
+			if _, err := p.Report(t.Context(), m); err == nil || !strings.HasPrefix(p.LastFailure(m), "nothing listens at 127.0.0.1:") {
+				t.Errorf("%q (%v)", p.LastFailure(m), err)
 			}
 		})
 	}

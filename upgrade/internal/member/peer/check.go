@@ -47,7 +47,7 @@ func (o *Others) Check(ctx context.Context, v decide.View, opt api.CheckOptions,
 		}
 		found[i] = o.CheckReady(ctx, []cluster.Member{m}, opt.Skip) // every version can say that
 		switch why[i] = "has not reported its check results: " + err.Error(); {
-		case errors.Is(err, errEarlier):
+		case errors.Is(err, errOlderLibrary):
 			why[i] = err.Error()
 		case errors.Is(err, context.DeadlineExceeded):
 			why[i] = fmt.Sprintf("has not reported its check results within %v", checkTimeout)

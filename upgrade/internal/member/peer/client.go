@@ -30,14 +30,14 @@ type Client struct {
 	HTTP *http.Client // nil if there is none
 	Path string       // of the routes, below the address of a member
 
-	certificates *certificates
-	silences     *silences
+	certificates *certificateCache
+	failures     *lastErrors
 }
 
 // NewClient returns a Client that makes its requests with client, which may be nil.
 func NewClient(client *http.Client, path string) Client {
 	p := Client{Path: "/" + strings.Trim(cmp.Or(path, DefaultPath), "/"),
-		certificates: &certificates{seen: map[string]shown{}}, silences: &silences{last: map[cluster.MemberID]error{}}}
+		certificates: &certificateCache{seen: map[string]cachedCertificate{}}, failures: &lastErrors{last: map[cluster.MemberID]error{}}}
 	if client != nil {
 		c := *client
 		// Credentials are for the member that was asked, for nobody else.
@@ -51,29 +51,29 @@ func NewClient(client *http.Client, path string) Client {
 func (p Client) Report(ctx context.Context, m cluster.Member) (api.PeerReport, error) {
 	r, err := p.report(ctx, m)
 	if !errors.Is(err, context.Canceled) {
-		p.silences.note(m.ID, err)
+		p.failures.set(m.ID, err)
 	}
 	return r, err
 }
 
 func (p Client) report(ctx context.Context, m cluster.Member) (api.PeerReport, error) {
 	var r api.PeerReport
-	resp, err := p.ask(ctx, http.MethodGet, m, "report", nil, nil)
+	resp, err := p.do(ctx, http.MethodGet, m, "report", nil, nil)
 	if err != nil {
 		return r, err
 	}
 	defer resp.Body.Close()
 	if err := json.NewDecoder(io.LimitReader(resp.Body, maxPeerReply)).Decode(&r); err != nil {
-		return r, fmt.Errorf("upgrade: %s: its report: %w", at(m), err)
+		return r, fmt.Errorf("upgrade: %s: its report: %w", nameAndAddr(m), err)
 	}
 	if r.Member != string(m.ID) {
-		return r, &otherMember{m, r.Member}
+		return r, &wrongMemberError{m, r.Member}
 	}
 	return r, nil
 }
 
-// errEarlier says that a member runs a version which does not know the question.
-var errEarlier = errors.New("runs an earlier version, which does not support this request")
+// errOlderLibrary says that a member runs a version which does not know the question.
+var errOlderLibrary = errors.New("runs an earlier version, which does not support this request")
 
 // Check has m judge its own machine by opt.
 func (p Client) Check(ctx context.Context, m cluster.Member, opt api.CheckOptions) (api.CheckReport, error) {
@@ -95,21 +95,21 @@ func (p Client) Check(ctx context.Context, m cluster.Member, opt api.CheckOption
 	if opt.Head != nil {
 		text, err := json.Marshal(opt.Head)
 		if err != nil {
-			return r, fmt.Errorf("upgrade: ask %s: %w", at(m), err)
+			return r, fmt.Errorf("upgrade: ask %s: %w", nameAndAddr(m), err)
 		}
 		body, header = bytes.NewReader(text), http.Header{"Content-Type": {"application/json"}}
 	}
-	resp, err := p.ask(ctx, http.MethodPost, m, "check?"+query.Encode(), body, header)
+	resp, err := p.do(ctx, http.MethodPost, m, "check?"+query.Encode(), body, header)
 	var no *api.Refusal
 	if errors.As(err, &no) && no.Kind == api.NotFound {
-		return r, errEarlier
+		return r, errOlderLibrary
 	}
 	if err != nil {
 		return r, err
 	}
 	defer resp.Body.Close()
 	if err := json.NewDecoder(io.LimitReader(resp.Body, maxCheckReply)).Decode(&r); err != nil {
-		return r, fmt.Errorf("upgrade: %s: its checks: %w", at(m), err)
+		return r, fmt.Errorf("upgrade: %s: its checks: %w", nameAndAddr(m), err)
 	}
 	for i := range r.Checks { // whoever it says they are about
 		r.Checks[i].Member = string(m.ID)
@@ -119,7 +119,7 @@ func (p Client) Check(ctx context.Context, m cluster.Member, opt api.CheckOption
 
 // hasCheckRoute reports false if m says that it has no route for Check.
 func (p Client) hasCheckRoute(ctx context.Context, m cluster.Member) bool {
-	resp, err := p.ask(ctx, http.MethodGet, m, "check", nil, nil)
+	resp, err := p.do(ctx, http.MethodGet, m, "check", nil, nil)
 	if err == nil {
 		_ = resp.Body.Close()
 	}
@@ -129,17 +129,17 @@ func (p Client) hasCheckRoute(ctx context.Context, m cluster.Member) bool {
 
 // Nudge makes m read the record again.
 func (p Client) Nudge(ctx context.Context, m cluster.Member) error {
-	resp, err := p.ask(ctx, http.MethodPost, m, "look", nil, nil)
+	resp, err := p.do(ctx, http.MethodPost, m, "look", nil, nil)
 	if err != nil {
 		return err
 	}
 	return resp.Body.Close()
 }
 
-// blob opens the archive d, size bytes long, of m at offset. It ends with an
+// openArchive opens the archive d, size bytes long, of m at offset. It ends with an
 // error where less than blobLeast has come within blobIdle: another member may be faster,
 // and who gets it goes on at the same place.
-func (p Client) blob(ctx context.Context, m cluster.Member, d archive.Digest, offset, size int64) (io.ReadCloser, error) {
+func (p Client) openArchive(ctx context.Context, m cluster.Member, d archive.Digest, offset, size int64) (io.ReadCloser, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	b := &stallReader{cancel: cancel, ctx: ctx}
 	b.timer = time.AfterFunc(blobIdle, func() { cancel(errStalled) })
@@ -148,11 +148,11 @@ func (p Client) blob(ctx context.Context, m cluster.Member, d archive.Digest, of
 	if offset > 0 {
 		header.Set("Range", fmt.Sprintf("bytes=%d-", offset))
 	}
-	resp, err := p.ask(ctx, http.MethodGet, m, "blob/"+string(d), nil, header)
+	resp, err := p.do(ctx, http.MethodGet, m, "blob/"+string(d), nil, header)
 	if err != nil {
 		b.stop()
 		if errors.Is(context.Cause(ctx), errStalled) {
-			err = fmt.Errorf("upgrade: %s: %w", at(m), errStalled)
+			err = fmt.Errorf("upgrade: %s: %w", nameAndAddr(m), errStalled)
 		}
 		return nil, err
 	}
@@ -160,9 +160,9 @@ func (p Client) blob(ctx context.Context, m cluster.Member, d archive.Digest, of
 	want := fmt.Sprintf("bytes %d-%d/%d", offset, size-1, size)
 	switch got := resp.Header.Get("Content-Range"); {
 	case resp.StatusCode == http.StatusPartialContent && got != want:
-		err = fmt.Errorf("upgrade: %s: returns %q of the archive, not %q", at(m), got, want)
+		err = fmt.Errorf("upgrade: %s: returns %q of the archive, not %q", nameAndAddr(m), got, want)
 	case resp.StatusCode == http.StatusOK && resp.ContentLength >= 0 && resp.ContentLength != size:
-		err = fmt.Errorf("upgrade: %s: its archive has %d bytes, not %d", at(m), resp.ContentLength, size)
+		err = fmt.Errorf("upgrade: %s: its archive has %d bytes, not %d", nameAndAddr(m), resp.ContentLength, size)
 	case resp.StatusCode == http.StatusOK && offset > 0: // somebody in between knows no ranges
 		_, err = io.CopyN(io.Discard, b, offset)
 	}
@@ -177,10 +177,10 @@ const (
 	maxPeerReply  = 64 << 10
 	maxCheckReply = 1 << 20
 	blobIdle      = 10 * time.Second
-	blobLeast     = 16 << 10
+	blobMinBytes  = 16 << 10
 )
 
-var errStalled = fmt.Errorf("less than %s arrived in %v", humanize.Bytes(blobLeast), blobIdle)
+var errStalled = fmt.Errorf("less than %s arrived in %v", humanize.Bytes(blobMinBytes), blobIdle)
 
 // stallReader is the archive of another member on its way.
 type stallReader struct {
@@ -193,7 +193,7 @@ type stallReader struct {
 
 func (b *stallReader) Read(p []byte) (int, error) {
 	n, err := b.body.Read(p)
-	if b.n += n; b.n >= blobLeast {
+	if b.n += n; b.n >= blobMinBytes {
 		b.n = 0
 		b.timer.Reset(blobIdle)
 	}
@@ -213,9 +213,9 @@ func (b *stallReader) Close() error {
 	return b.body.Close()
 }
 
-// ask sends a request to m. The error is a *Refusal where m said no. The caller
+// do sends a request to m. The error is a *Refusal where m said no. The caller
 // must close the body of the answer.
-func (p Client) ask(ctx context.Context, method string, m cluster.Member, route string, body io.Reader, header http.Header) (*http.Response, error) {
+func (p Client) do(ctx context.Context, method string, m cluster.Member, route string, body io.Reader, header http.Header) (*http.Response, error) {
 	switch {
 	case p.HTTP == nil:
 		return nil, noClient()
@@ -224,14 +224,14 @@ func (p Client) ask(ctx context.Context, method string, m cluster.Member, route 
 	}
 	r, err := http.NewRequestWithContext(ctx, method, strings.TrimRight(m.Addr, "/")+p.Path+"/"+route, body)
 	if err != nil {
-		return nil, fmt.Errorf("upgrade: ask %s: %w", at(m), err)
+		return nil, fmt.Errorf("upgrade: ask %s: %w", nameAndAddr(m), err)
 	}
 	for k, v := range header {
 		r.Header[k] = v
 	}
 	resp, err := p.HTTP.Do(r)
 	if err != nil {
-		return nil, fmt.Errorf("upgrade: ask %s: %w", at(m), err)
+		return nil, fmt.Errorf("upgrade: ask %s: %w", nameAndAddr(m), err)
 	}
 	if resp.StatusCode/100 != 2 {
 		defer resp.Body.Close()
@@ -240,21 +240,21 @@ func (p Client) ask(ctx context.Context, method string, m cluster.Member, route 
 	return resp, nil
 }
 
-func at(m cluster.Member) string { return fmt.Sprintf("%s (%s)", m.ID, m.Addr) }
+func nameAndAddr(m cluster.Member) string { return fmt.Sprintf("%s (%s)", m.ID, m.Addr) }
 
 // refusalFrom is the refusal in an answer.
 func refusalFrom(m cluster.Member, resp *http.Response) error {
-	var said struct {
+	var body struct {
 		Reason   string
 		Messages []string
 	}
 	text := resp.Status
-	err := json.NewDecoder(io.LimitReader(resp.Body, maxPeerReply)).Decode(&said)
-	if err == nil && len(said.Messages) > 0 {
-		text = said.Messages[0]
+	err := json.NewDecoder(io.LimitReader(resp.Body, maxPeerReply)).Decode(&body)
+	if err == nil && len(body.Messages) > 0 {
+		text = body.Messages[0]
 	}
-	no := &api.Refusal{Kind: api.Unavailable, Reason: cmp.Or(said.Reason, reasons.PeerFailed), Member: string(m.ID),
-		Message: at(m) + ": " + text,
+	no := &api.Refusal{Kind: api.Unavailable, Reason: cmp.Or(body.Reason, reasons.PeerFailed), Member: string(m.ID),
+		Message: nameAndAddr(m) + ": " + text,
 		Remedy:  "look at the log of " + string(m.ID)}
 	switch resp.StatusCode {
 	case http.StatusTooManyRequests, http.StatusServiceUnavailable:

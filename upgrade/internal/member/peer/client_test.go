@@ -61,7 +61,7 @@ func TestDrippingHolder(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			p := NewClient(&http.Client{Transport: c.from}, "")
 			began := time.Now()
-			body, err := p.blob(t.Context(), cluster.Member{ID: "m2", Addr: "http://m2"}, archive.Digest("sha256:00"), 0, c.from.size)
+			body, err := p.openArchive(t.Context(), cluster.Member{ID: "m2", Addr: "http://m2"}, archive.Digest("sha256:00"), 0, c.from.size)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -35,13 +35,13 @@ func (o *Others) Feed(ctx context.Context, m cluster.Member, fresh bool) (f api.
 	if fresh {
 		method = http.MethodPost
 	}
-	resp, err := o.client.ask(ctx, method, m, "feed", nil, nil)
+	resp, err := o.client.do(ctx, method, m, "feed", nil, nil)
 	if err != nil {
 		return f, err
 	}
 	defer resp.Body.Close()
 	if err := json.NewDecoder(io.LimitReader(resp.Body, maxCheckReply)).Decode(&f); err != nil {
-		return f, fmt.Errorf("upgrade: %s: its feed: %w", at(m), err)
+		return f, fmt.Errorf("upgrade: %s: its feed: %w", nameAndAddr(m), err)
 	}
 	return f, nil
 }
@@ -82,7 +82,7 @@ func (o *Others) EndBake(ctx context.Context, members []cluster.Member) (unconfi
 			failed[i] = !answered || a.Error != ""
 			return
 		}
-		resp, err := o.client.ask(ctx, http.MethodDelete, m, "bake", nil, nil)
+		resp, err := o.client.do(ctx, http.MethodDelete, m, "bake", nil, nil)
 		if failed[i] = err != nil; err == nil {
 			resp.Body.Close()
 		}

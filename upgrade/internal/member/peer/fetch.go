@@ -22,15 +22,15 @@ import (
 )
 
 const (
-	pullPause    = 50 * time.Millisecond // after the first trouble with a holder, then ever more
-	pullPauseMax = 5 * time.Second
-	pullNote     = 3 * time.Second // without a byte until others are told of it
+	minRetryDelay = 50 * time.Millisecond // after the first trouble with a holder, then ever more
+	maxRetryDelay = 5 * time.Second
+	reportAfter   = 3 * time.Second // without a byte until others are told of it
 )
 
 // FullPause is how long to wait with an archive after the disk was full although there
 // seemed to be room, fulls times before: to try is to fill it once more.
-func FullPause(fulls int) time.Duration {
-	return backoff.Delay(fulls, time.Minute, 16*time.Minute)
+func FullPause(failures int) time.Duration {
+	return backoff.Delay(failures, time.Minute, 16*time.Minute)
 }
 
 // A Fetcher gets archives from other members into the store of this one.
@@ -47,23 +47,23 @@ type Fetcher struct {
 	Explain func(error) *api.Refusal // why the store has refused the archive
 }
 
-// A puller reads the archive of a run from whoever holds it: where one stops, it
+// A archiveReader reads the archive of a run from whoever holds it: where one stops, it
 // goes on at the same place with another. It ends with an error only when ctx is
 // done. What it reads is compared with nothing.
-type puller struct {
+type archiveReader struct {
 	Fetcher
 	ctx  context.Context
 	run  tracking.Run
 	note func(reason, text string)
 
-	off  int64
-	from string // whose body it is
-	body io.ReadCloser
-	gave map[string]bool // who gave part of it
+	off          int64
+	from         string // whose body it is
+	body         io.ReadCloser
+	contributors map[string]bool // who gave part of it
 
-	known map[string]*source // what is known of the members that were asked
-	since time.Time          // without a byte
-	rand  *rand.Rand         // so that not all members do the same
+	sources      map[string]*source // what is known of the members that were asked
+	lastProgress time.Time          // without a byte
+	rand         *rand.Rand         // so that not all members do the same
 
 	members int // of the cluster
 }
@@ -75,11 +75,11 @@ type source struct {
 	suspect int       // how often it had part in wrong bytes
 }
 
-func (p *puller) Read(b []byte) (int, error) {
+func (p *archiveReader) Read(b []byte) (int, error) {
 	for {
 		left := p.run.Archive.Size - p.off
 		if left <= 0 {
-			p.drop()
+			p.closeBody()
 			return 0, io.EOF
 		}
 		if p.body == nil {
@@ -90,17 +90,17 @@ func (p *puller) Read(b []byte) (int, error) {
 		n, err := p.body.Read(b[:min(int64(len(b)), left)])
 		if n > 0 {
 			p.off += int64(n)
-			p.gave[p.from] = true
-			p.since = time.Now()
-			p.of(p.from).fails = 0
+			p.contributors[p.from] = true
+			p.lastProgress = time.Now()
+			p.source(p.from).fails = 0
 		}
 		if err != nil && p.off < p.run.Archive.Size {
 			if errors.Is(err, io.EOF) {
 				err = io.ErrUnexpectedEOF
 			}
 			p.Log.Info("download of the archive failed, resuming", "run", p.run.ID, "from", p.from, "offset", p.off, "error", err)
-			p.failed(p.from, err)
-			p.drop()
+			p.backOff(p.from, err)
+			p.closeBody()
 		}
 		if n > 0 {
 			return n, nil
@@ -108,69 +108,69 @@ func (p *puller) Read(b []byte) (int, error) {
 	}
 }
 
-func (p *puller) drop() {
+func (p *archiveReader) closeBody() {
 	if p.body != nil {
 		p.body.Close()
 		p.body = nil
 	}
 }
 
-// again begins from the start; wrong says that the bytes were.
-func (p *puller) again(wrong bool) {
-	p.drop()
-	for id := range p.gave {
-		if wrong {
-			h := p.of(id)
+// rewind begins from the start; wrong says that the bytes were.
+func (p *archiveReader) rewind(corrupt bool) {
+	p.closeBody()
+	for id := range p.contributors {
+		if corrupt {
+			h := p.source(id)
 			h.suspect++
-			p.failed(id, archive.ErrDigest)
+			p.backOff(id, archive.ErrDigest)
 		}
 	}
-	p.off, p.gave = 0, map[string]bool{}
+	p.off, p.contributors = 0, map[string]bool{}
 }
 
-func (p *puller) of(id string) *source {
-	if p.known[id] == nil {
-		p.known[id] = &source{}
+func (p *archiveReader) source(id string) *source {
+	if p.sources[id] == nil {
+		p.sources[id] = &source{}
 	}
-	return p.known[id]
+	return p.sources[id]
 }
 
-// failed notes that the member does not give the archive now. It returns false
+// backOff notes that the member does not give the archive now. It returns false
 // if that is nothing to worry about.
-func (p *puller) failed(id string, err error) bool {
-	h := p.of(id)
+func (p *archiveReader) backOff(id string, err error) bool {
+	h := p.source(id)
 	var no *api.Refusal
 	if errors.As(err, &no) && no.Kind == api.Busy {
 		// Not earlier than it says, and not all at once.
-		h.after = no.Until.Add(p.some(pullPause))
+		h.after = no.Until.Add(p.jitter(minRetryDelay))
 		return false
 	}
-	wait := backoff.Delay(h.fails, pullPause, pullPauseMax)
+	wait := backoff.Delay(h.fails, minRetryDelay, maxRetryDelay)
 	h.fails++
-	h.after = time.Now().Add(wait/2 + p.some(wait/2))
+	h.after = time.Now().Add(wait/2 + p.jitter(wait/2))
 	return true
 }
 
 // open asks holders until one gives the archive at off.
-func (p *puller) open() error {
-	var trouble error
+func (p *archiveReader) open() error {
+	var lastErr error
 	for {
-		_, place, err := p.Record.Wait(p.ctx, "")
+		_, position, err := p.Record.Wait(p.ctx, "")
 		var holders []cluster.Member
 		if err == nil {
 			holders, err = p.holders()
 		}
 		if err != nil {
-			trouble = err
+			lastErr = err
 		}
-		next := time.Now().Add(pullPauseMax)
+		next := time.Now().Add(maxRetryDelay)
 		for _, m := range holders {
-			h := p.of(string(m.ID))
+			h := p.source(string(m.ID))
 			if time.Now().Before(h.after) {
 				next = earlier(next, h.after)
 				continue
 			}
-			body, err := p.Peers.blob(p.ctx, m, archive.Digest(p.run.Archive.Digest), p.off, p.run.Archive.Size)
+			body, err := p.Peers.openArchive(p.ctx, m, archive.Digest(p.run.Archive.Digest), p.off, p.run.Archive.Size)
 			if err == nil {
 				p.body, p.from = body, string(m.ID)
 				p.Log.Info("fetching the archive", "run", p.run.ID, "from", m.ID, "offset", p.off, "bytes", p.run.Archive.Size)
@@ -179,8 +179,8 @@ func (p *puller) open() error {
 			if p.ctx.Err() != nil {
 				return context.Cause(p.ctx)
 			}
-			if p.failed(string(m.ID), err) {
-				trouble = err
+			if p.backOff(string(m.ID), err) {
+				lastErr = err
 			}
 			next = earlier(next, h.after)
 		}
@@ -188,44 +188,44 @@ func (p *puller) open() error {
 			return context.Cause(p.ctx)
 		}
 		if len(holders) == 0 && err == nil {
-			trouble = errors.New("no member reports having it")
+			lastErr = errors.New("no member reports having it")
 		}
-		if time.Since(p.since) >= pullNote && trouble != nil {
-			p.tell(trouble)
+		if time.Since(p.lastProgress) >= reportAfter && lastErr != nil {
+			p.reportError(lastErr)
 		}
-		p.pause(place, next)
+		p.pause(position, next)
 	}
 }
 
-// tell says what the trouble is, for others to see.
-func (p *puller) tell(trouble error) {
+// reportError says what the trouble is, for others to see.
+func (p *archiveReader) reportError(lastErr error) {
 	reason := reasons.HoldersDoNotAnswer
 	var no *api.Refusal
-	if errors.As(trouble, &no) {
+	if errors.As(lastErr, &no) {
 		reason = no.Reason
 	}
-	p.note(reason, "cannot fetch the archive: "+trouble.Error())
+	p.note(reason, "cannot fetch the archive: "+lastErr.Error())
 }
 
 // pause waits until next, or until the record changes: others may hold the
 // archive by then. In a large cluster that happens all the time, and each look
 // costs, so it waits a moment in any case.
-func (p *puller) pause(place tracking.Revision, next time.Time) {
+func (p *archiveReader) pause(position tracking.Revision, next time.Time) {
 	wait.For(p.ctx, min(time.Duration(1+p.members)*time.Millisecond, time.Second))
 	ctx, cancel := context.WithDeadline(p.ctx, next)
 	defer cancel()
-	if place == "" {
+	if position == "" {
 		<-ctx.Done()
 		return
 	}
-	if _, _, err := p.Record.Wait(ctx, place); err != nil {
+	if _, _, err := p.Record.Wait(ctx, position); err != nil {
 		<-ctx.Done()
 	}
 }
 
 // holders returns the members that should have the archive, in the order in
 // which to ask them.
-func (p *puller) holders() ([]cluster.Member, error) {
+func (p *archiveReader) holders() ([]cluster.Member, error) {
 	members, err := p.Cluster.Members(p.ctx)
 	if err != nil {
 		return nil, err
@@ -252,7 +252,7 @@ func (p *puller) holders() ([]cluster.Member, error) {
 	}
 	p.rand.Shuffle(len(found), func(i, j int) { found[i], found[j] = found[j], found[i] })
 	slices.SortStableFunc(found, func(a, b cluster.Member) int {
-		return p.of(string(a.ID)).suspect - p.of(string(b.ID)).suspect
+		return p.source(string(a.ID)).suspect - p.source(string(b.ID)).suspect
 	})
 	return found, nil
 }
@@ -265,28 +265,28 @@ func earlier(a, b time.Time) time.Time {
 }
 
 // suspects names the members that gave what is now known to be wrong.
-func (p *puller) suspects() string {
+func (p *archiveReader) suspects() string {
 	var ids []string
-	for id := range p.gave {
+	for id := range p.contributors {
 		ids = append(ids, id)
 	}
 	slices.Sort(ids)
 	return strings.Join(ids, " ")
 }
 
-// some returns a part of d.
-func (p *puller) some(d time.Duration) time.Duration {
+// jitter returns a part of d.
+func (p *archiveReader) jitter(d time.Duration) time.Duration {
 	return time.Duration(p.rand.Int64N(int64(d)))
 }
 
 // Fetch gets the archive into the store, however long that takes. It returns an
 // error only when ctx is done.
 func (f Fetcher) Fetch(ctx context.Context, run tracking.Run, note func(reason, text string)) error {
-	p := &puller{Fetcher: f, ctx: ctx, run: run, note: note, gave: map[string]bool{}, known: map[string]*source{}, since: time.Now()}
+	p := &archiveReader{Fetcher: f, ctx: ctx, run: run, note: note, contributors: map[string]bool{}, sources: map[string]*source{}, lastProgress: time.Now()}
 	// Drawn from who this is and when it began: a simulation can repeat it.
 	p.rand = rand.New(rand.NewPCG(uint64(crc32.ChecksumIEEE([]byte(f.Self))), uint64(f.At.UnixNano())))
-	defer p.drop()
-	for fulls := 0; ; {
+	defer p.closeBody()
+	for failures := 0; ; {
 		err := f.Room(run.Archive.Size)
 		fits := err == nil
 		if fits {
@@ -300,19 +300,19 @@ func (f Fetcher) Fetch(ctx context.Context, run tracking.Run, note func(reason, 
 			return context.Cause(ctx)
 		case errors.Is(err, archive.ErrDigest):
 			note(reasons.WrongBytes, fmt.Sprintf("the archive from %s does not match its digest; retrying", p.suspects()))
-			p.again(true)
+			p.rewind(true)
 			continue
 		case errors.As(err, &no):
 		default:
 			no = f.Explain(err)
 		}
 		note(no.Reason, "cannot store the archive: "+err.Error())
-		delay := pullPauseMax/2 + p.some(pullPauseMax/2)
+		delay := maxRetryDelay/2 + p.jitter(maxRetryDelay/2)
 		if fits && no.Kind == api.NoSpace {
-			delay = FullPause(fulls)
-			fulls++
+			delay = FullPause(failures)
+			failures++
 		}
-		p.again(false)
+		p.rewind(false)
 		wait.For(ctx, delay)
 	}
 }

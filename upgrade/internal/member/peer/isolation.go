@@ -50,7 +50,7 @@ func (o *Others) Diagnose(ctx context.Context, members []cluster.Member, cause e
 		r := answers[i].report
 		if m.Voter {
 			voters++
-			if turnedAway(answers[i].err) {
+			if isRejected(answers[i].err) {
 				refusing = append(refusing, string(m.ID))
 			}
 		}

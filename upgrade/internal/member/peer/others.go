@@ -77,7 +77,7 @@ func (o *Others) WhySilent(m cluster.Member) string {
 	if m.Healthy || string(m.ID) == o.self {
 		return ""
 	}
-	return o.client.Silent(m)
+	return o.client.LastFailure(m)
 }
 
 // VoterAddrs returns host and port of the other voters among members, as far as they are known.

@@ -13,7 +13,7 @@ import (
 
 // Outputs returns by ID what the programs wrote that have failed on those members in the run of v. said has the reports that
 // are at hand; a healthy member without one gets a second to answer. In a fleet the lines are in the reports on record.
-func (o *Others) Outputs(ctx context.Context, v decide.View, failed []cluster.Member, said map[string]api.PeerReport) map[string][]string {
+func (o *Others) Outputs(ctx context.Context, v decide.View, failed []cluster.Member, known map[string]api.PeerReport) map[string][]string {
 	found := map[string][]string{}
 	take := func(id, run string, lines []string) {
 		if run == v.Run.ID {
@@ -23,7 +23,7 @@ func (o *Others) Outputs(ctx context.Context, v decide.View, failed []cluster.Me
 	var ask []cluster.Member
 	for _, m := range failed {
 		id := string(m.ID)
-		switch r, answered := said[id]; {
+		switch r, answered := known[id]; {
 		case o.Relayed():
 			p := v.Reports[id].Presence
 			take(id, p.OutputOf, strings.Split(p.Output, "\n"))

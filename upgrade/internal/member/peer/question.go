@@ -71,7 +71,7 @@ func (p Client) question(ctx context.Context, m cluster.Member, q Question) (r R
 		return r, err
 	}
 	header := http.Header{"Content-Type": {"application/json"}}
-	resp, err := p.ask(ctx, http.MethodPost, m, "question", bytes.NewReader(body), header)
+	resp, err := p.do(ctx, http.MethodPost, m, "question", bytes.NewReader(body), header)
 	if no := (*api.Refusal)(nil); errors.As(err, &no) && no.Kind == api.NotFound {
 		report, err := p.report(ctx, m)
 		return Reply{Boot: report.Boot, Version: report.Version, Unknown: true}, err
@@ -81,7 +81,7 @@ func (p Client) question(ctx context.Context, m cluster.Member, q Question) (r R
 	}
 	defer resp.Body.Close()
 	if err := json.NewDecoder(io.LimitReader(resp.Body, maxPeerReply)).Decode(&r); err != nil {
-		return Reply{}, fmt.Errorf("upgrade: %s: its reply: %w", at(m), err)
+		return Reply{}, fmt.Errorf("upgrade: %s: its reply: %w", nameAndAddr(m), err)
 	}
 	return r, nil
 }

@@ -37,7 +37,7 @@ func (o *Others) RequireAnswer(ctx context.Context, v decide.View, need int64) e
 			forbidding, why = append(forbidding, id), a.err
 		case a.err != nil:
 			down, why = append(down, id), a.err
-			if plain := o.client.Silent(a.member); plain != "" {
+			if plain := o.client.LastFailure(a.member); plain != "" {
 				why = errors.New(plain)
 			}
 		case !slices.Contains(a.report.Reads, tracking.Format):

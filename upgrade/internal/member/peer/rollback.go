@@ -41,7 +41,7 @@ func (o *Others) CheckRollback(ctx context.Context, v decide.View, to string,
 			cannot[i] = datafiles.Restorable(id, nil, to)
 		}
 		if id == onlyVoter && moves && lacksRollbackCheck(report, err) {
-			stuck = cannotHandOver(id, to)
+			stuck = cannotTransferLeadership(id, to)
 		}
 	})
 	return slices.DeleteFunc(cannot, func(no *api.Refusal) bool { return no == nil }), stuck
@@ -69,19 +69,19 @@ func (o *Others) CheckRollbackNow(ctx context.Context, v decide.View, b tracking
 	defer cancel()
 	// A check for the version that it runs touches no file, and shows whether it knows the question.
 	if lacksRollbackCheck(o.checkOne(ctx, only, api.CheckOptions{Here: true, Rollback: v.Reports[id].Version})) {
-		return cannotHandOver(id, b.To)
+		return cannotTransferLeadership(id, b.To)
 	}
 	return nil
 }
 
 // lacksRollbackCheck reports whether an answer is from a member that does not know CheckOptions.Rollback.
 func lacksRollbackCheck(report api.CheckReport, err error) bool {
-	return err == nil && report.Rollback == nil || errors.Is(err, errEarlier)
+	return err == nil && report.Rollback == nil || errors.Is(err, errOlderLibrary)
 }
 
-// cannotHandOver refuses a rollback in which id is the only voter, and runs a version that hands
+// cannotTransferLeadership refuses a rollback in which id is the only voter, and runs a version that hands
 // leadership to no excluded member.
-func cannotHandOver(id, to string) error {
+func cannotTransferLeadership(id, to string) error {
 	return &api.Refusal{Kind: api.Unsupported, Reason: reasons.EarlierVersion, Member: id,
 		Message: id + " is the only voter that would roll back, " +
 			"and runs an earlier version, which cannot transfer leadership to an excluded member",

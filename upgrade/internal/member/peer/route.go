@@ -12,10 +12,10 @@ import (
 
 // Route returns api.StatusAnalysis.Route for the result a. said has the reports that are at hand; a healthy member
 // without one gets a second to answer. own returns the route of this member.
-func (o *Others) Route(ctx context.Context, v decide.View, a tracking.Analysis, said map[string]api.PeerReport,
+func (o *Others) Route(ctx context.Context, v decide.View, a tracking.Analysis, known map[string]api.PeerReport,
 	own func() string) string {
 	m, _ := v.MemberOf(a.Member)
-	switch r, answered := said[a.Member]; {
+	switch r, answered := known[a.Member]; {
 	case v.Fleet, a.Verdict != tracking.VerdictDegraded && a.Verdict != tracking.VerdictFailed:
 		return ""
 	case a.Member == o.self:

@@ -17,13 +17,13 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// silences are why members did not say what they are, by id, when they were asked last.
-type silences struct {
+// lastErrors are why members did not say what they are, by id, when they were asked last.
+type lastErrors struct {
 	mu   sync.Mutex
 	last map[cluster.MemberID]error
 }
 
-func (s *silences) note(id cluster.MemberID, err error) {
+func (s *lastErrors) set(id cluster.MemberID, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err == nil {
@@ -33,43 +33,43 @@ func (s *silences) note(id cluster.MemberID, err error) {
 	s.last[id] = err
 }
 
-// Silent says why m did not answer when it was asked for its report last, for people; ""
+// LastFailure says why m did not answer when it was asked for its report last, for people; ""
 // if it did, or was not asked.
-func (p Client) Silent(m cluster.Member) string {
-	if p.silences == nil {
+func (p Client) LastFailure(m cluster.Member) string {
+	if p.failures == nil {
 		return ""
 	}
-	p.silences.mu.Lock()
-	err := p.silences.last[m.ID]
-	p.silences.mu.Unlock()
+	p.failures.mu.Lock()
+	err := p.failures.last[m.ID]
+	p.failures.mu.Unlock()
 	if err == nil {
 		return ""
 	}
-	return whySilent(m, err)
+	return describeFailure(m, err)
 }
 
-// whySilent puts into words what a member that cannot be reached most often suffers from.
-func whySilent(m cluster.Member, err error) string {
+// describeFailure puts into words what a member that cannot be reached most often suffers from.
+func describeFailure(m cluster.Member, err error) string {
 	where := m.Addr
 	if u, e := url.Parse(m.Addr); e == nil && u.Host != "" {
 		where = u.Host
 	}
 	var (
-		invalid  x509.CertificateInvalidError
-		stranger x509.UnknownAuthorityError
-		name     x509.HostnameError
-		dns      *net.DNSError
-		other    *otherMember
+		invalid   x509.CertificateInvalidError
+		unknownCA x509.UnknownAuthorityError
+		name      x509.HostnameError
+		dns       *net.DNSError
+		other     *wrongMemberError
 	)
 	switch {
 	case errors.As(err, &other):
 		return fmt.Sprintf("%s answers at %s, which should be the address of %s", other.answers, where, m.ID)
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired && invalid.Cert != nil:
 		if time.Now().Before(invalid.Cert.NotBefore) {
-			return "its certificate is not valid before " + invalid.Cert.NotBefore.UTC().Format(minute) + ", by the clock of this member"
+			return "its certificate is not valid before " + invalid.Cert.NotBefore.UTC().Format(minuteLayout) + ", by the clock of this member"
 		}
-		return "its certificate expired on " + invalid.Cert.NotAfter.UTC().Format(minute)
-	case errors.As(err, &stranger):
+		return "its certificate expired on " + invalid.Cert.NotAfter.UTC().Format(minuteLayout)
+	case errors.As(err, &unknownCA):
 		return "its certificate is signed by a CA that this member does not trust"
 	case errors.As(err, &name):
 		return "its certificate does not name " + name.Host
@@ -85,11 +85,11 @@ func whySilent(m cluster.Member, err error) string {
 	return afterLast(err.Error(), "upgrade: ")
 }
 
-const minute = "2006-01-02 15:04 UTC"
+const minuteLayout = "2006-01-02 15:04 UTC"
 
-// turnedAway reports whether err says that the member asked is there, and does not let this
+// isRejected reports whether err says that the member asked is there, and does not let this
 // one in.
-func turnedAway(err error) bool {
+func isRejected(err error) bool {
 	var no *api.Refusal
 	return err != nil && (isAlert(err) || errors.As(err, &no) && no.Kind == api.Forbidden)
 }
@@ -112,13 +112,13 @@ func afterLast(text, mark string) string {
 	return text
 }
 
-// otherMember says that another member answers at an address than the one it is said to
+// wrongMemberError says that another member answers at an address than the one it is said to
 // be of.
-type otherMember struct {
+type wrongMemberError struct {
 	asked   cluster.Member
 	answers string
 }
 
-func (e *otherMember) Error() string {
+func (e *wrongMemberError) Error() string {
 	return fmt.Sprintf("upgrade: at %s, the address of %s, the member %q answers", e.asked.Addr, e.asked.ID, e.answers)
 }

@@ -85,15 +85,15 @@ func (c *Reader) Await(ctx context.Context, timeout time.Duration) {
 		case waiting.Err() == nil: // the store has failed
 			c.Invalidate()
 		}
-		if woken || waiting.Err() != nil || c.concerned() || !c.awaitDebounce(waiting) {
+		if woken || waiting.Err() != nil || c.hasRelevantChange() || !c.awaitDebounce(waiting) {
 			return
 		}
 	}
 }
 
-// concerned reports whether a stale key matters to this member. The reports of others matter only
+// hasRelevantChange reports whether a stale key matters to this member. The reports of others matter only
 // to the leader.
-func (c *Reader) concerned() bool {
+func (c *Reader) hasRelevantChange() bool {
 	if c.allStale || c.leads {
 		return true
 	}

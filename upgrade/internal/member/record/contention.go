@@ -36,12 +36,12 @@ func backoff(v decide.View, took time.Duration) time.Duration {
 	}
 	spread := min(time.Duration(contenders)*swapsApart*max(took, minSwapTime), maxBackoff)
 	// Not random, so that a simulation can be repeated.
-	place := crc32.ChecksumIEEE(fmt.Append(nil, v.Run.Rev, " ", v.Self)) * 2654435761 >> 22
-	return spread * time.Duration(place) >> 10
+	slot := crc32.ChecksumIEEE(fmt.Append(nil, v.Run.Rev, " ", v.Self)) * 2654435761 >> 22
+	return spread * time.Duration(slot) >> 10
 }
 
-// yield waits out the backoff.
-func yield(ctx context.Context, v decide.View, took time.Duration) {
+// waitAfterConflict waits out the backoff.
+func waitAfterConflict(ctx context.Context, v decide.View, took time.Duration) {
 	if pause := backoff(v, took); pause > 0 {
 		wait.For(ctx, pause)
 	}
@@ -61,14 +61,14 @@ func (r *Record) Reread(ctx context.Context, v decide.View) (decide.View, error)
 	return v, nil
 }
 
-// maxEditsAgain is how often an Update tries with the same reports.
-const maxEditsAgain = 10
+// maxEditRetries is how often an Update tries with the same reports.
+const maxEditRetries = 10
 
-// editAgain repeats an Update that has lost its swap, with the run read anew and the rest of v as it is. To read all
+// retryEdit repeats an Update that has lost its swap, with the run read anew and the rest of v as it is. To read all
 // reports may take longer than the time between two swaps of a wave, and a pause would never get through. Unless the
 // swap succeeds, the error wraps tracking.ErrConflict or is that of the store: nothing is refused for old reports.
-func (r *Record) editAgain(ctx context.Context, v decide.View, edit func(decide.View) (*tracking.Run, error)) error {
-	for range maxEditsAgain {
+func (r *Record) retryEdit(ctx context.Context, v decide.View, edit func(decide.View) (*tracking.Run, error)) error {
+	for range maxEditRetries {
 		now, err := r.ReadRun(ctx)
 		if err != nil {
 			return err

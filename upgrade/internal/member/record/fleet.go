@@ -40,8 +40,8 @@ func LastMark(r tracking.Run) string {
 	return ""
 }
 
-// leadsTo reports whether r has come from the swap m, as far as its trail tells.
-func (m mark) leadsTo(r tracking.Run) bool {
+// isAncestorOf reports whether r has come from the swap m, as far as its trail tells.
+func (m mark) isAncestorOf(r tracking.Run) bool {
 	if r.Rev < m.rev {
 		return false
 	}
@@ -57,8 +57,8 @@ func (r *Record) lastSeen() mark {
 	return r.seen
 }
 
-// see notes run as seen, unless a later one is.
-func (r *Record) see(run tracking.Run) {
+// markSeen notes run as seen, unless a later one is.
+func (r *Record) markSeen(run tracking.Run) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if run.Rev > r.seen.rev {

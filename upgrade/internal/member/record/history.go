@@ -61,13 +61,13 @@ func merge(h tracking.History, e tracking.Ending) (_ tracking.History, changed b
 	}
 	old := h.Runs[i]
 	h.Runs = slices.Clone(h.Runs)
-	now := &h.Runs[i]
-	now.Note, now.CancelNote = cmp.Or(old.Note, e.Note), cmp.Or(old.CancelNote, e.CancelNote)
-	now.CancelledBy = cmp.Or(old.CancelledBy, e.CancelledBy)
+	entry := &h.Runs[i]
+	entry.Note, entry.CancelNote = cmp.Or(old.Note, e.Note), cmp.Or(old.CancelNote, e.CancelNote)
+	entry.CancelledBy = cmp.Or(old.CancelledBy, e.CancelledBy)
 	if cutLines(e) > cutLines(old) {
-		now.Cut = e.Cut
+		entry.Cut = e.Cut
 	}
-	return h, *now != old
+	return h, *entry != old
 }
 
 func cutLines(e tracking.Ending) int { return cmp.Or(e.Cut, &tracking.CutWork{}).Total }

@@ -31,7 +31,7 @@ func (r *Record) Members(ctx context.Context, run tracking.Run) ([]cluster.Membe
 	if ask {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.excludedBack = !slices.ContainsFunc(members, func(m cluster.Member) bool {
+		r.excludedHealthy = !slices.ContainsFunc(members, func(m cluster.Member) bool {
 			return !m.Healthy && slices.Contains(run.Forgotten, string(m.ID))
 		})
 	}
@@ -42,7 +42,7 @@ func (r *Record) Members(ctx context.Context, run tracking.Run) ([]cluster.Membe
 func (r *Record) excludedDue() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	due := r.excludedBack || time.Since(r.excludedAskedAt) >= excludedInterval
+	due := r.excludedHealthy || time.Since(r.excludedAskedAt) >= excludedInterval
 	if due {
 		r.excludedAskedAt = time.Now()
 	}

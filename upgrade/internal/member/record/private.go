@@ -13,12 +13,12 @@ import (
 // Private returns an empty Record in memory, in which this member is alone. Nobody can wait on it.
 func (r *Record) Private() *Record {
 	c := r.c
-	c.Store, c.Cluster, c.Fleet = &memory{values: map[string]value{}}, cluster.Single(cluster.MemberID(c.Self), ""), nil
+	c.Store, c.Cluster, c.Fleet = &memoryStore{values: map[string]value{}}, cluster.Single(cluster.MemberID(c.Self), ""), nil
 	c.Leaving = nil // catching up is no run to tell of
 	return New(c)
 }
 
-type memory struct {
+type memoryStore struct {
 	mu     sync.Mutex
 	swaps  int
 	values map[string]value
@@ -29,13 +29,13 @@ type value struct {
 	rev  tracking.Revision
 }
 
-func (m *memory) Load(_ context.Context, key string) ([]byte, tracking.Revision, error) {
+func (m *memoryStore) Load(_ context.Context, key string) ([]byte, tracking.Revision, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.values[key].data, m.values[key].rev, nil
 }
 
-func (m *memory) Swap(_ context.Context, key string, old tracking.Revision, data []byte) (tracking.Revision, error) {
+func (m *memoryStore) Swap(_ context.Context, key string, old tracking.Revision, data []byte) (tracking.Revision, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.values[key].rev != old {
@@ -46,6 +46,6 @@ func (m *memory) Swap(_ context.Context, key string, old tracking.Revision, data
 	return m.values[key].rev, nil
 }
 
-func (*memory) Wait(context.Context, tracking.Revision) ([]string, tracking.Revision, error) {
+func (*memoryStore) Wait(context.Context, tracking.Revision) ([]string, tracking.Revision, error) {
 	return nil, "", errors.ErrUnsupported
 }

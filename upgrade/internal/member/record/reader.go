@@ -138,8 +138,8 @@ func (c *Reader) readRun(ctx context.Context) (decide.View, error) {
 				return v, err
 			}
 		}
-		if c.runRev, c.rewound = rev, v.Fleet && !seen.leadsTo(c.run); v.Fleet && !c.rewound {
-			c.record.see(c.run)
+		if c.runRev, c.rewound = rev, v.Fleet && !seen.isAncestorOf(c.run); v.Fleet && !c.rewound {
+			c.record.markSeen(c.run)
 		}
 		delete(c.stale, tracking.KeyRun)
 	}

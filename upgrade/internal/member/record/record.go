@@ -52,7 +52,7 @@ type Record struct {
 	rivals map[string]rival // by boot ID
 
 	excludedAskedAt time.Time // when the excluded members were last asked for their health
-	excludedBack    bool      // they were all healthy then
+	excludedHealthy bool      // they were all healthy then
 }
 
 // New returns a Record that has read nothing yet.

@@ -22,7 +22,7 @@ func (r *Record) EditReport(ctx context.Context, edit func(*tracking.Report) err
 		if report, err = tracking.DecodeReport(data); err != nil {
 			return err
 		}
-		if rev = stored; r.hasRival(report.Boot, stored) {
+		if rev = stored; r.yieldsToRival(report.Boot, stored) {
 			return fmt.Errorf("upgrade: another process keeps writing the report of %s: two servers have that ID, so change it on one of them", r.c.Self)
 		}
 	}
@@ -53,9 +53,9 @@ func (r *Record) writtenReport() (tracking.Report, tracking.Revision) {
 
 // A rival is another process whose report this one has overwritten.
 type rival struct {
-	rev         tracking.Revision // of its last report, which counts once even if the write over it fails
-	times       int               // that it has written
-	seen, yield time.Time         // when rev was first read; until when the report is left to it
+	rev              tracking.Revision // of its last report, which counts once even if the write over it fails
+	times            int               // that it has written
+	seen, yieldUntil time.Time         // when rev was first read; until when the report is left to it
 }
 
 const (
@@ -66,8 +66,8 @@ const (
 	rivalPause = time.Minute
 )
 
-// hasRival reports whether this process is to leave the report to the process boot, which has written it as rev.
-func (r *Record) hasRival(boot string, rev tracking.Revision) bool {
+// yieldsToRival reports whether this process is to leave the report to the process boot, which has written it as rev.
+func (r *Record) yieldsToRival(boot string, rev tracking.Revision) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if boot == "" || boot == r.c.Boot || r.report.Boot != r.c.Boot {
@@ -78,9 +78,9 @@ func (r *Record) hasRival(boot string, rev tracking.Revision) bool {
 	if rev != other.rev {
 		other.rev, other.times, other.seen = rev, other.times+1, now
 	}
-	yields := now.Before(other.yield)
+	yields := now.Before(other.yieldUntil)
 	if !yields && other.times >= rivalTimes {
-		other.yield = now.Add(rivalPause)
+		other.yieldUntil = now.Add(rivalPause)
 	}
 	r.rivals[boot] = other
 	return yields

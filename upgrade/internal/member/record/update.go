@@ -34,7 +34,7 @@ func (r *Record) Update(ctx context.Context, observe func(context.Context) (deci
 			return err
 		}
 		if err = r.Swap(ctx, v, *next); errors.Is(err, tracking.ErrConflict) && v.InWaves() {
-			err = r.editAgain(ctx, v, edit)
+			err = r.retryEdit(ctx, v, edit)
 		}
 		if err == nil {
 			return nil
@@ -104,7 +104,7 @@ func (r *Record) Swap(ctx context.Context, v decide.View, next tracking.Run) err
 	began := time.Now()
 	rev, err := r.c.Store.Swap(ctx, tracking.KeyRun, v.Rev, data)
 	if errors.Is(err, tracking.ErrConflict) {
-		yield(ctx, v, time.Since(began))
+		waitAfterConflict(ctx, v, time.Since(began))
 	}
 	if err != nil {
 		return fmt.Errorf("upgrade: write the run: %w", err)
@@ -115,7 +115,7 @@ func (r *Record) Swap(ctx context.Context, v decide.View, next tracking.Run) err
 	r.mu.Unlock()
 	r.logChange(old, next)
 	if r.c.Fleet != nil {
-		r.see(next)
+		r.markSeen(next)
 		r.c.Fleet.Swapped(old, next)
 	}
 	return nil
