@@ -19,13 +19,13 @@ import (
 )
 
 const (
-	installationKey = "installation" // in the record; earlier versions leave it alone
+	installationKey = "installation" // key in the record; older library versions ignore it
 	lookupTimeout   = 2 * time.Second
 )
 
 // An Installation adds the name of its server, cluster or fleet to notifications. It is safe for concurrent use.
 type Installation struct {
-	Name    string // as the operator has set it; derived if ""
+	Name    string // set by the operator; derived if ""
 	Fleet   string // "" outside a fleet
 	Program string // path of the binary
 	Cluster cluster.Membership
@@ -36,7 +36,8 @@ type Installation struct {
 	last   string // the last name that the other members would use too
 }
 
-// Notify returns hook with the name in each notice, and in the ID of those that have no run to make it unique.
+// Notify wraps hook to add the installation's name to each notice. If a notice belongs to no run, the name is also
+// hashed into its ID, to make that unique. Notify returns nil if hook is nil.
 func (i *Installation) Notify(hook func(context.Context, api.Notice) error) func(context.Context, api.Notice) error {
 	if hook == nil {
 		return nil
@@ -56,7 +57,7 @@ func (i *Installation) Notify(hook func(context.Context, api.Notice) error) func
 	}
 }
 
-// Ended returns hook with the name in each result.
+// Ended wraps hook to add the installation's name to each result. It returns nil if hook is nil.
 func (i *Installation) Ended(hook endedHook) endedHook {
 	if hook == nil {
 		return nil
@@ -69,7 +70,8 @@ func (i *Installation) Ended(hook endedHook) endedHook {
 
 type endedHook = func(context.Context, tracking.Ending) error
 
-// name falls back on that of this machine, because an outage of the record is also worth a notification.
+// name returns the installation's configured name, or otherwise that of the cluster or fleet. It falls back to a name
+// for this machine, so that notifications also work while the record is unreachable.
 func (i *Installation) name(ctx context.Context) string {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -83,8 +85,9 @@ func (i *Installation) name(ctx context.Context) string {
 	return cmp.Or(i.Name, i.shared, i.last, deriveName(host, string(machine), i.Program))
 }
 
-// loadSharedName finds the name of a cluster or fleet. A cluster stores it only once it has had a run: until then, it may have
-// members without this library, which could not read the write.
+// loadSharedName reads the name of the cluster or fleet from the record, and stores a new one if there is none. A
+// cluster stores it only after its first run, because until then it may have members without this library, which could
+// not read the write.
 func (i *Installation) loadSharedName(ctx context.Context) {
 	name, mayWrite := deriveName(i.Fleet, rand.Text()), i.Fleet != ""
 	if i.Fleet == "" {
@@ -111,7 +114,7 @@ func (i *Installation) loadSharedName(ctx context.Context) {
 	_ = json.Unmarshal(data, &i.shared)
 }
 
-// deriveName returns label, for people, with a digest that tells installations with the same label apart.
+// deriveName returns label with a short hash of parts, which distinguishes installations that have the same label.
 func deriveName(label string, parts ...string) string {
 	return label + "-" + NoticeID(append(parts, label)...)[:8]
 }

@@ -14,13 +14,16 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
-// stuckAfter is how long a wait may last before a person is called. A member that restarts for a moment calls nobody.
+// stuckAfter is how long a run may wait for manual intervention before a notification is sent. A member's brief restart
+// therefore causes none.
 const stuckAfter = 2 * time.Minute
 
-// messagesOf returns what there is to tell of r at the time now, and when there will be more if r stays as it is; 0 for never.
+// messagesOf returns the notifications that apply to r at the time now. due is the time until another one applies if r
+// does not change, or 0 for never.
 func messagesOf(r tracking.Run, now time.Time) (all []message, due time.Duration) {
 	if at := r.Fleet.HaltedAt; !at.IsZero() {
-		halt := tracking.Run{Archive: tracking.Archive{Product: r.Archive.Product}} // of no run: it outlasts them
+		// No run ID, because a halt outlasts runs.
+		halt := tracking.Run{Archive: tracking.Archive{Product: r.Archive.Product}}
 		all = append(all, noticeMessage(halt, "upgrade.waiting", reasons.CommitsLost, stamp(at), at,
 			"the fleet needs manual intervention: "+r.Fleet.Halted+". Next: check the status, then resume."))
 	}
@@ -69,15 +72,15 @@ func alarmMessage(r tracking.Run, a tracking.RunAnalysis) message {
 	return m
 }
 
-// stuckMessage returns the message for a wait that needs a person.
+// stuckMessage returns the notification for a wait that needs manual intervention.
 func stuckMessage(r tracking.Run, title string, w *tracking.Waiting) message {
 	text := fmt.Sprintf("%s needs manual intervention: %s. Next: %s.", title, strings.TrimSuffix(w.Message, "."),
 		situation.ReasonOf(w.Reason).FixOn(w.Member))
 	return noticeMessage(r, "upgrade.waiting", w.Reason, stamp(w.Since), w.Since.Add(stuckAfter), text)
 }
 
-// refusedMessage returns the message for a release that a check has kept from being started as the run r, if it has failed its trial
-// start. What the check has seen is left out: the program wrote it, and it may hold secrets.
+// refusedMessage returns the notification that the run r did not start because its binary failed the probe. found is
+// false if checks contains no such failure. The binary's output is omitted, because it may contain secrets.
 func refusedMessage(r tracking.Run, checks []api.Check, now time.Time) (_ message, found bool) {
 	i := slices.IndexFunc(checks, func(c api.Check) bool { return c.ID == "new-program-starts" && c.Result == api.Fail })
 	if i < 0 {
@@ -88,7 +91,8 @@ func refusedMessage(r tracking.Run, checks []api.Check, now time.Time) (_ messag
 	return noticeMessage(r, "upgrade.refused", reasons.PrerequisiteFailed, "", now, text), true
 }
 
-// noticeMessage returns a message about r. Its ID is the same on every member; since tells waits for one reason apart.
+// noticeMessage returns a notification about r, with an ID that is the same on every member. since distinguishes
+// repeated events of the same kind and reason.
 func noticeMessage(r tracking.Run, kind, reason, since string, at time.Time, text string) message {
 	const maxText = 1000 // bytes
 	if len(text) > maxText {

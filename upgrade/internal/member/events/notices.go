@@ -15,29 +15,31 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// Notices calls the hook Notify. Who sends a notice remembers whether it was delivered. It is safe for concurrent use.
+// Notices sends notifications directly to the Notify hook, with backoff. The caller must track which ones were
+// delivered. It is safe for concurrent use.
 type Notices struct {
 	Product string
-	Hook    func(context.Context, api.Notice) error // of the application; may be nil
+	Hook    func(context.Context, api.Notice) error // the application's hook; may be nil
 	Log     Logger
 
 	mu      sync.Mutex
 	pending map[string]attempt // by ID
 }
 
-// An attempt is the last call for a notice that is not delivered yet.
+// An attempt is the retry state of an undelivered notice.
 type attempt struct {
 	first, next time.Time
 	failures    int
 }
 
-// NoticeID returns the same ID on every member for the same parts.
+// NoticeID hashes parts into a notification ID, which is the same on every member.
 func NoticeID(parts ...string) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q", parts))
 	return fmt.Sprintf("%x", sum[:10])
 }
 
-// Send logs n and calls the hook, unless it is too early to try again. It reports whether n is done with.
+// Send logs n the first time, and calls the hook unless the backoff from an earlier failure is still running. It
+// reports whether n needs no further attempt, because it was delivered or abandoned.
 func (s *Notices) Send(ctx context.Context, n api.Notice) bool {
 	s.mu.Lock()
 	last, again := s.pending[n.ID]
@@ -56,7 +58,7 @@ func (s *Notices) Send(ctx context.Context, n api.Notice) bool {
 	var err error
 	if s.Hook != nil {
 		n.Product, n.At = s.Product, last.first
-		// The caller may be the bake time, which still has to ask for its rollback.
+		// Abandon a hook that hangs: the caller may still have to request a rollback.
 		err = cutoff.Call(ctx, hookTimeout, func(ctx context.Context) error { return s.Hook(ctx, n) })
 	}
 	s.mu.Lock()
@@ -77,13 +79,14 @@ func (s *Notices) Send(ctx context.Context, n api.Notice) bool {
 	return false
 }
 
-// Deliver repeats Send until n is done with, or ctx is done.
+// Deliver repeats Send until n is delivered or abandoned, or ctx is done.
 func (s *Notices) Deliver(ctx context.Context, n api.Notice) {
 	for !s.Send(ctx, n) && wait.For(ctx, minBackoff) == nil {
 	}
 }
 
-// WatchLocal notifies of waits that this member cannot write to the record, until ctx is done.
+// WatchLocal polls current for a wait that this member cannot write to the record, and sends one notification when that
+// wait has lasted stuckAfter. It runs until ctx is done.
 func (s *Notices) WatchLocal(ctx context.Context, current func() (tracking.Run, *tracking.Waiting)) {
 	for sent := (time.Time{}); s.Hook != nil && wait.For(ctx, stuckAfter/4) == nil; {
 		r, w := current()

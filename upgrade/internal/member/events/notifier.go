@@ -15,37 +15,37 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// ErrGivenUp is upgrade.ErrGivenUp.
+// ErrGivenUp is returned by a hook to stop the retries of a notification. It is exported as upgrade.ErrGivenUp.
 var ErrGivenUp = errors.New("given up")
 
 const (
 	hookTimeout   = 30 * time.Second
-	minBackoff    = 5 * time.Second // before the second call; it doubles after each
+	minBackoff    = 5 * time.Second // delay before the first retry; doubles each time
 	maxBackoff    = 10 * time.Minute
 	maxRetryAfter = time.Hour
 
-	// pollPerMember times the size of the cluster, ten at least, is how often a member polls
-	// whether it has come to coordinate while a message is not delivered.
+	// While a message is undelivered, each member polls whether it has become the coordinator. The interval is
+	// pollPerMember times the number of members, counted as at least ten.
 	pollPerMember = time.Second
 )
 
-// A Config says whom a Notifier notifies.
+// A Config holds the hooks that a Notifier calls, and the record that it uses.
 type Config struct {
-	Ended  func(context.Context, tracking.Ending) error // of the application; may be nil
+	Ended  func(context.Context, tracking.Ending) error // the application's hook; may be nil
 	Notify func(context.Context, api.Notice) error      // likewise
 	Store  tracking.Store
 	Record *record.Record
 	Log    Logger
 }
 
-// A Logger takes a message, and keys and values in turn.
+// A Logger logs a message with alternating keys and values.
 type Logger interface {
 	Info(msg string, args ...any)
 	Warn(msg string, args ...any)
 }
 
-// A Notifier calls the hooks for the messages of runs. It does so in a goroutine of its own, so that a hook which hangs delays
-// nothing else.
+// A Notifier delivers the notifications about runs to the application's hooks. It uses its own goroutine, so that a
+// hanging hook delays nothing else.
 type Notifier struct {
 	c      Config
 	outbox outbox
@@ -54,10 +54,10 @@ type Notifier struct {
 	seen    atomic.Pointer[observation] // written by the loop
 	pending atomic.Bool                 // the outbox was not empty when it was read last
 
-	delivered []string // ends that the hook has taken, while the run does not say so yet; only Run uses it
+	delivered []string // runs whose result was delivered, but perhaps not acknowledged; only Run uses it
 }
 
-// An observation is what matters here of the loop's view.
+// An observation is the part of the control loop's view that the Notifier needs.
 type observation struct {
 	run, notified string
 	status        tracking.Status
@@ -92,13 +92,14 @@ func (n *Notifier) Observe(ctx context.Context, v decide.View) (due time.Duratio
 	return due
 }
 
-// Keep puts the messages of r into the outbox. Call it before r is replaced or removed.
+// Keep adds the notifications for r to the outbox, so that they outlive r. Call it before r is replaced or removed.
 func (n *Notifier) Keep(ctx context.Context, r tracking.Run) {
 	all, _ := messagesOf(r, time.Now())
 	n.enqueue(ctx, all...)
 }
 
-// Refused takes the error for which the run r could not begin. If that is the fault of the release, it leaves a message.
+// Refused is called with the error that kept the run r from starting. It queues a notification if the new binary has
+// failed its probe.
 func (n *Notifier) Refused(ctx context.Context, r tracking.Run, err error) {
 	if no := new(api.Refusal); errors.As(err, &no) {
 		if m, found := refusedMessage(r, no.Checks, time.Now().UTC()); found {
@@ -107,6 +108,7 @@ func (n *Notifier) Refused(ctx context.Context, r tracking.Run, err error) {
 	}
 }
 
+// enqueue adds the messages that are new and have a hook to the outbox, and wakes Run.
 func (n *Notifier) enqueue(ctx context.Context, all ...message) {
 	added := false
 	for _, m := range all {
@@ -129,7 +131,7 @@ func (n *Notifier) wake() {
 	}
 }
 
-// Run delivers what is in the outbox while this member coordinates, until ctx is done.
+// Run delivers the messages in the outbox whenever this member is the coordinator, until ctx is done.
 func (n *Notifier) Run(ctx context.Context) {
 	var retry <-chan time.Time
 	var failures int
@@ -146,7 +148,7 @@ func (n *Notifier) Run(ctx context.Context) {
 		if seen == nil { // the first observation wakes it again
 			continue
 		}
-		if seen.notified != "" && seen.leads { // perhaps by an earlier version
+		if seen.notified != "" && seen.leads { // already delivered, perhaps by an older library version
 			n.outbox.remove(seen.notified)
 		}
 		pending, err := n.sync(ctx)
@@ -162,7 +164,7 @@ func (n *Notifier) Run(ctx context.Context) {
 			refused, retry = newest, time.After(backoff.Delay(failures, minBackoff, maxBackoff))
 			failures++
 			wait.For(ctx, retryAfter(err))
-		case n.pending.Load(): // they are another member's to deliver
+		case n.pending.Load(): // another member delivers them
 			refused, failures, retry = "", 0, time.After(seen.poll)
 		default:
 			refused, failures, retry = "", 0, nil
@@ -170,7 +172,8 @@ func (n *Notifier) Run(ctx context.Context) {
 	}
 }
 
-// deliverAll tries each message once. One that is refused holds up no other, unless the receiver asks for a pause.
+// deliverAll tries once to deliver each pending message, and removes it from the outbox on success. A failure does not
+// block later messages, unless the receiver requests a delay.
 func (n *Notifier) deliverAll(ctx context.Context, pending []message) (err error) {
 	for _, m := range pending {
 		if !n.seen.Load().leads || ctx.Err() != nil {
@@ -189,7 +192,8 @@ func (n *Notifier) deliverAll(ctx context.Context, pending []message) (err error
 	return err
 }
 
-// sync returns the pending messages that this process has a hook for.
+// sync writes local changes to the outbox in the record, and returns the pending messages for which this process has a
+// hook.
 func (n *Notifier) sync(ctx context.Context) ([]message, error) {
 	pending, err := n.outbox.sync(ctx)
 	if err != nil && ctx.Err() == nil {
@@ -202,7 +206,8 @@ func (n *Notifier) sync(ctx context.Context) ([]message, error) {
 	return pending, err
 }
 
-// deliver returns nil once m is done with.
+// deliver passes m to the matching hook, and records the delivery of a run's result in that run. It returns nil if m
+// needs no retry.
 func (n *Notifier) deliver(ctx context.Context, m message) error {
 	if m.End == nil {
 		return n.call(ctx, m.Notice.Type, m.Notice.Run, func(ctx context.Context) error { return n.c.Notify(ctx, *m.Notice) })
@@ -221,6 +226,8 @@ func (n *Notifier) deliver(ctx context.Context, m message) error {
 	return err
 }
 
+// call calls hook with a time limit, and logs the result. It returns an error only if the notification should be
+// retried.
 func (n *Notifier) call(ctx context.Context, kind, run string, hook func(context.Context) error) error {
 	limited, cancel := wait.Within(ctx, hookTimeout)
 	defer cancel()
@@ -228,7 +235,7 @@ func (n *Notifier) call(ctx context.Context, kind, run string, hook func(context
 	case err == nil:
 		n.c.Log.Info("notified the application", "type", kind, "run", run)
 	case ctx.Err() != nil:
-		return err // the next process goes on
+		return err // the next process retries
 	case errors.Is(err, ErrGivenUp):
 		n.c.Log.Warn("notification failed, giving up", "type", kind, "run", run, "error", err)
 	default:

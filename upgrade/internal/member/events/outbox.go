@@ -14,18 +14,18 @@ import (
 )
 
 const (
-	recordKey  = "outbox" // earlier versions leave it alone
+	recordKey  = "outbox" // older library versions ignore this key
 	maxPending = 40       // messages; with the longest texts they still fit into a value
 	maxSeen    = 256      // IDs
 )
 
-// A message is for one of the two hooks.
+// A message is a notification for either the Ended or the Notify hook.
 type message struct {
 	ID     string           `json:"id"`
 	End    *tracking.Ending `json:"end,omitempty"`
 	Notice *api.Notice      `json:"notice,omitempty"`
 
-	stored json.RawMessage // as it was read, with the fields of later versions
+	stored json.RawMessage // the original JSON, including unknown fields
 }
 
 type plainMessage message
@@ -44,11 +44,11 @@ func (m *message) UnmarshalJSON(data []byte) error {
 	return json.Unmarshal(data, (*plainMessage)(m))
 }
 
-// storedOutbox is the value of recordKey.
+// storedOutbox is the value under recordKey.
 type storedOutbox struct {
 	Format  int       `json:"format"`
 	Pending []message `json:"pending"` // oldest first
-	Seen    []string  `json:"seen"`    // IDs of the last messages, delivered or not: none of them is added again
+	Seen    []string  `json:"seen"`    // IDs of recent messages, delivered or not, which are not added again
 }
 
 // An outbox holds the messages that are not delivered yet. Its changes are in memory until sync has written them. It is safe
@@ -58,12 +58,12 @@ type outbox struct {
 	log   Logger
 
 	mu      sync.Mutex
-	known   []string  // IDs that add was last called with
-	added   []message // not on record yet
+	known   []string  // IDs recently passed to add
+	added   []message // not yet written to the record
 	removed []string  // likewise
 }
 
-// add reports whether m is new to this process.
+// add queues m for the next sync, unless this process has added it before. It reports whether m is new.
 func (o *outbox) add(m message) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -74,6 +74,7 @@ func (o *outbox) add(m message) bool {
 	return true
 }
 
+// remove queues the removal of a message for the next sync.
 func (o *outbox) remove(id string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -82,8 +83,8 @@ func (o *outbox) remove(id string) {
 	}
 }
 
-// sync writes the changes of this process, and returns what is pending. It returns that also with an error, if only the write
-// has failed: a full disk is no reason to tell nobody.
+// sync writes this process's queued changes to the record, and returns the pending messages. It returns them even if
+// the write fails, so that a full disk does not suppress notifications.
 func (o *outbox) sync(ctx context.Context) ([]message, error) {
 	for {
 		o.mu.Lock()
@@ -105,13 +106,15 @@ func (o *outbox) sync(ctx context.Context) ([]message, error) {
 	}
 }
 
+// write makes one compare-and-swap attempt to add and remove messages in the stored outbox, and returns the pending
+// messages.
 func (o *outbox) write(ctx context.Context, added []message, removed []string) ([]message, error) {
 	data, rev, err := o.store.Load(ctx, recordKey)
 	if err != nil {
 		return nil, fmt.Errorf("upgrade: read the outbox: %w", err)
 	}
 	var s storedOutbox
-	var fields map[string]any // with those of later versions
+	var fields map[string]any // preserves unknown fields
 	if json.Unmarshal(data, &fields) != nil || fields == nil {
 		fields = map[string]any{}
 	}
@@ -138,7 +141,8 @@ func (o *outbox) write(ctx context.Context, added []message, removed []string) (
 	return s.Pending, nil
 }
 
-// apply changes s. Past maxPending the oldest notices are dropped, and an end only if there is nothing else.
+// apply appends the messages in added that are new, and deletes those in removed. Beyond maxPending, it drops the
+// oldest notices, and results of runs only if no notice is left. It returns the dropped IDs.
 func (s *storedOutbox) apply(added []message, removed []string) (changed bool, dropped []string) {
 	for _, m := range added {
 		if !slices.Contains(s.Seen, m.ID) {

@@ -17,30 +17,30 @@ import (
 )
 
 const (
-	Timeout = 5 * time.Second        // of one call of the Ready hook
-	MaxAge  = 500 * time.Millisecond // for so long its answer is used again
+	Timeout = 5 * time.Second        // limit for one call of the Ready hook
+	MaxAge  = 500 * time.Millisecond // how long its result is cached
 )
 
 // ErrTimedOut is wrapped by the error for a Ready hook that has not returned in time. Members with an older library
 // version recognize this text, so it must not change.
 var ErrTimedOut = errors.New("its readiness check has not answered")
 
-// A Config says whom a Monitor asks.
+// A Config holds the hook and components that a Monitor uses.
 type Config struct {
-	Ready   func(context.Context) error // of the application; nil if that is ready as soon as it runs
+	Ready   func(context.Context) error // the application's hook; nil means always ready
 	Cluster cluster.Membership
 	Life    *lifecycle.State
 }
 
-// A Monitor calls the Ready hook, once at a time, even if the hook ignores its context. It is safe
-// for concurrent use.
+// A Monitor calls the Ready hook and caches its result. Calls never overlap, even if the hook ignores its context. It
+// is safe for concurrent use.
 type Monitor struct {
 	c         Config
 	startTook atomic.Int64 // a time.Duration
-	waived    atomic.Bool  // by the run that works
+	waived    atomic.Bool  // the run or rolling restart in progress waives readiness
 
 	mu       sync.Mutex
-	current  *call // under way, or else the last one; nil before the first
+	current  *call // the call in progress, or else the last one; nil before the first
 	returned *call // the last one that has returned; nil before that
 }
 
@@ -50,14 +50,14 @@ type call struct {
 	at   time.Time
 }
 
-// New returns a Monitor that has not asked yet.
+// New returns a Monitor that has not called the hook yet.
 func New(c Config) *Monitor { return &Monitor{c: c} }
 
 // Ready returns why the application is not ready; nil if it is.
 func (m *Monitor) Ready(ctx context.Context) error { return m.ReadyWithin(ctx, Timeout) }
 
-// ReadyWithin is Ready for a caller that waits at most patience. If the hook takes longer, its last
-// answer counts, unless that is older than Timeout.
+// ReadyWithin is like Ready, but waits at most limit. If the hook takes longer, its last result is returned, unless
+// that is older than Timeout.
 func (m *Monitor) ReadyWithin(ctx context.Context, limit time.Duration) error {
 	if err := m.c.Life.Running(); err != nil || m.c.Ready == nil {
 		return err
@@ -86,8 +86,8 @@ func (m *Monitor) Failing(ctx context.Context) bool {
 	return err != nil && m.c.Life.Running() == nil && !errors.Is(err, ErrTimedOut)
 }
 
-// sharedCall returns the call whose answer counts now, and starts one if there is none. The call outlives
-// ctx: others use its answer too.
+// sharedCall returns the call of the Ready hook that is in progress or was completed within MaxAge, and otherwise
+// starts one. The call outlives ctx, because other callers share its result.
 func (m *Monitor) sharedCall(ctx context.Context) *call {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -108,19 +108,18 @@ func (m *Monitor) sharedCall(ctx context.Context) *call {
 	return c
 }
 
-// Waives reports whether the run r goes on with servers that are not ready: the operator has
-// skipped that check, or it is a rollback, which may be the cure.
+// Waives reports whether the run r proceeds even if servers are not ready. It does if the operator has skipped that
+// check, or if r is a rollback, which may be the fix.
 func Waives(r tracking.Run) bool {
 	return r.Kind == tracking.KindRollback || slices.Contains(r.Overrides, precheck.ServerReady)
 }
 
-// Observe notes the run on record, for Waived.
+// Observe records whether the current run r, or its rolling restart, waives readiness. See Waived.
 func (m *Monitor) Observe(r tracking.Run) {
 	inRestart := r.Restart.InProgress() && slices.Contains(r.Restart.Overrides, precheck.ServerReady)
 	m.waived.Store(r.Status == tracking.Working && Waives(r) || inRestart)
 }
 
-// Waived reports whether other members are to count this one as ready whatever its hook says. If
-// the membership takes its health from the members' own reports, a run that waives readiness would
-// otherwise wait for this one.
+// Waived reports whether this member should report itself as ready regardless of its hook, because the current run
+// waives readiness. A membership that derives health from those reports would otherwise make the run wait.
 func (m *Monitor) Waived() bool { return m.c.Life.Running() == nil && m.waived.Load() }

@@ -7,8 +7,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
-// MeasureStart returns once this process is healthy for the first time, or when ctx is done. begin
-// is when the process started; if that is zero, nothing is measured.
+// MeasureStart waits until this process is first healthy, or ctx is done, and stores the time since begin, the start of
+// the process. It does nothing if begin is zero.
 func (m *Monitor) MeasureStart(ctx context.Context, begin time.Time) {
 	for !begin.IsZero() && ctx.Err() == nil {
 		if m.healthy(ctx) {
@@ -19,10 +19,11 @@ func (m *Monitor) MeasureStart(ctx context.Context, begin time.Time) {
 	}
 }
 
-// StartTook returns what MeasureStart has found; 0 before. The next binary gets a multiple of it.
+// StartTook returns how long this process took to become healthy, or 0 if that is not known yet. The next binary's time
+// limit is a multiple of it.
 func (m *Monitor) StartTook() time.Duration { return time.Duration(m.startTook.Load()) }
 
-// healthy asks what is asked of a binary on trial: that it has caught up, and is ready.
+// healthy reports whether this member has caught up with the cluster and is ready, as is required of a binary on trial.
 func (m *Monitor) healthy(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()

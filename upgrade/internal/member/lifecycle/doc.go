@@ -1,6 +1,7 @@
-// Package lifecycle knows whether the engine's loop runs, and whether the server is shutting down. Requests ask it
-// before they begin, and end with the server if they only wait. It stops nothing itself: package turn drains and stops
-// the application, for a restart or an automatic rollback.
+// Package lifecycle tracks whether the engine's control loop is running, and whether the server is shutting down.
+// Request handlers check this before they begin, and stop waiting at shutdown. The package stops nothing itself:
+// package turn drains and stops the application for a restart or an automatic rollback.
 //
-// The loop also reports when it is due again, so that a rollback does not wait for a loop that hangs: see stall.go.
+// The loop also declares a deadline for each step, so that a rollback does not wait for a loop that hangs. See
+// stall.go.
 package lifecycle

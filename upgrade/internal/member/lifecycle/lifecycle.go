@@ -29,7 +29,8 @@ func New(self string) *State {
 	return s
 }
 
-// Begin notes that the loop runs. The server shuts down when ctx is done or end is called.
+// Begin marks the loop as running. The loop calls end when it returns. The server counts as shutting down once ctx is
+// done or end is called.
 func (s *State) Begin(ctx context.Context) (end func()) {
 	s.Expect(0)
 	close(s.begun)
@@ -42,10 +43,10 @@ func (s *State) Begin(ctx context.Context) (end func()) {
 	}
 }
 
-// Begun is closed when the loop begins.
+// Begun returns a channel that is closed when the loop starts.
 func (s *State) Begun() <-chan struct{} { return s.begun }
 
-// Ended is closed when the loop has returned.
+// Ended returns a channel that is closed when the loop has returned.
 func (s *State) Ended() <-chan struct{} { return s.ended }
 
 // Running returns an error unless the loop runs now.
@@ -63,11 +64,11 @@ func (s *State) Running() error {
 	}
 }
 
-// beginTimeout is how long a request waits for the loop: a server may serve a moment earlier.
+// beginTimeout is how long a request waits for the loop to start, since a server may accept requests slightly earlier.
 const beginTimeout = 2 * time.Second
 
-// AwaitRunning returns a refusal unless the loop runs, or begins soon. Without the loop nothing
-// that is staged or started would ever go on.
+// AwaitRunning waits briefly for the control loop to start, and returns a refusal if it is not running. Without the
+// loop, a staged or started run would never make progress.
 func (s *State) AwaitRunning() error {
 	select {
 	case <-s.begun:
@@ -81,7 +82,7 @@ func (s *State) AwaitRunning() error {
 		Remedy:  "try again; if that does not help, make sure that the server calls Run of its Orchestrator"}
 }
 
-// Serving is done once the server shuts down.
+// Serving returns a context that is cancelled when the server shuts down.
 func (s *State) Serving() context.Context { return s.serving }
 
 // ShuttingDown returns a refusal once the server shuts down, and nil before.
@@ -104,7 +105,7 @@ func (s *State) Bound(ctx context.Context) (context.Context, context.CancelFunc)
 	}
 }
 
-// Reader reads from r until the server shuts down.
+// Reader wraps r so that reads fail once the server shuts down.
 func (s *State) Reader(r io.Reader) io.Reader { return reader{r, s} }
 
 type reader struct {

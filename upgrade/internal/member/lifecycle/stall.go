@@ -10,17 +10,18 @@ import (
 const (
 	// stallLimit is how long the loop may be overdue until it counts as stalled.
 	stallLimit = 2 * time.Minute
-	// exitLimit is ample for a process to stop answering after its loop has returned.
+	// exitLimit is how long a process may keep answering after its loop has returned, before it counts as stalled.
 	exitLimit = 30 * time.Second
 )
 
-// Expect notes that the loop begins a step, which has that limit of its own; 0 if it has none.
+// Expect records that the control loop starts a step, and is overdue after limit. A limit of 0 is for steps that should
+// be quick.
 func (s *State) Expect(limit time.Duration) {
 	due := time.Now().Add(limit)
 	s.due.Store(&due)
 }
 
-// Idle notes that the loop may wait for any length of time.
+// Idle records that the control loop may now wait indefinitely without being overdue.
 func (s *State) Idle() { s.due.Store(nil) }
 
 // Overdue returns for how long the present step has outlasted its limit; 0 if it has not.
@@ -31,8 +32,9 @@ func (s *State) Overdue() time.Duration {
 	return 0
 }
 
-// Stalled returns a refusal, and since when it applies, if the loop is overdue: it hangs, has returned, or has never
-// begun. No run can roll this member back then. It takes a second to say so, since the process may have been frozen.
+// Stalled returns a refusal if the control loop is long overdue, because it hangs, has returned or has never started.
+// No run can then roll this member back. since is the missed deadline. Stalled first waits a second for progress, in
+// case the whole process was frozen.
 func (s *State) Stalled() (no *api.Refusal, since time.Time) {
 	due, limit := s.due.Load(), stallLimit
 	select {

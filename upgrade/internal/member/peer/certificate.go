@@ -15,16 +15,15 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 )
 
-// A Certificate is for how long that of a server holds, those that lead to its authority
-// included.
+// A Certificate is the validity period of the certificate that expires first in a server's TLS chain.
 type Certificate struct {
 	From, Until time.Time
 }
 
-// Lifetime is the time for which it was made.
+// Lifetime returns the length of the validity period.
 func (c Certificate) Lifetime() time.Duration { return c.Until.Sub(c.From) }
 
-// certificateCache are those that members have shown, by address.
+// A certificateCache holds the certificates that members have presented, by address.
 type certificateCache struct {
 	mu   sync.Mutex
 	seen map[string]cachedCertificate
@@ -36,9 +35,8 @@ type cachedCertificate struct {
 	at  time.Time
 }
 
-// Certificate returns that which the server at the address of m shows to anybody; zero if
-// it speaks no TLS. It may have been seen up to age ago. Nothing is sent to the server,
-// and nothing is believed because of it.
+// Certificate returns the validity period of the TLS certificate of m, or zero if m does not use TLS. The result may be
+// cached for up to maxAge. No request is sent, and the certificate is not used to establish trust.
 func (p Client) Certificate(ctx context.Context, m cluster.Member, maxAge time.Duration) (Certificate, error) {
 	u, err := url.Parse(m.Addr)
 	if err != nil || u.Scheme != "https" || u.Hostname() == "" {
@@ -62,12 +60,14 @@ func (p Client) Certificate(ctx context.Context, m cluster.Member, maxAge time.D
 	return fresh.Certificate, fresh.err
 }
 
+// inspectCertificate makes a TLS handshake with the server at u, and returns the validity period of the certificate in
+// its chain that expires first.
 func (p Client) inspectCertificate(ctx context.Context, u *url.URL) (c Certificate, err error) {
 	port := u.Port()
 	if port == "" {
 		port = "443"
 	}
-	name := u.Hostname() // the server may choose its certificate by it
+	name := u.Hostname() // the server may select its certificate by name
 	if p.HTTP != nil {
 		if t, ok := p.HTTP.Transport.(*http.Transport); ok {
 			// Clone, because the transport sets this field at its first request.
@@ -78,8 +78,8 @@ func (p Client) inspectCertificate(ctx context.Context, u *url.URL) (c Certifica
 	}
 	d := tls.Dialer{Config: &tls.Config{
 		ServerName: name, MinVersion: tls.VersionTLS12,
-		InsecureSkipVerify: true, // it is only looked at, also where it has expired
-		// A server that wants to see ours ends the handshake after this.
+		InsecureSkipVerify: true, // the certificate is only inspected, even if it has expired
+		// A server that requires a client certificate aborts the handshake after this callback.
 		VerifyPeerCertificate: func(chain [][]byte, _ [][]*x509.Certificate) error {
 			for _, der := range chain {
 				cert, err := x509.ParseCertificate(der)

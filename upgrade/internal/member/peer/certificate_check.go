@@ -11,13 +11,13 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// renewBefore is how long before its end a certificate should have been renewed. Automatic renewal
-// comes long before that, even for a certificate that is valid for an hour.
+// renewBefore returns how long before its expiry c should have been renewed. Automatic renewal happens much earlier,
+// even for a certificate that is valid for an hour.
 func renewBefore(c Certificate) time.Duration { return min(14*24*time.Hour, c.Lifetime()/5) }
 
-// DueCertificates starts to look at the certificates of the healthy members, this one included. The
-// function that it returns waits for that, and gives the end of each that should have been renewed,
-// by ID. What was seen within the last minute is used again.
+// DueCertificates starts inspecting the TLS certificates of the healthy members, including this one. The returned
+// function waits for the result, which maps each member's ID to its expiry if renewal is overdue, and otherwise to nil.
+// Certificates are cached for a minute.
 func (o *Others) DueCertificates(ctx context.Context, members []cluster.Member) func() map[string]*time.Time {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	due := make([]*time.Time, len(members))
@@ -43,9 +43,9 @@ func (o *Others) DueCertificates(ctx context.Context, members []cluster.Member) 
 	})
 }
 
-// CheckCertificates checks the certificates of members, this one included, for a run that may take
-// as long as run. One that expires before that blocks the run: a member that restarts afterwards
-// would not be let in again.
+// CheckCertificates checks the TLS certificates of members, including this one, for an upgrade whose duration is at
+// most run. A certificate that is overdue for renewal is a warning. If it also expires within run, it blocks the
+// upgrade, because a restarted member could not rejoin.
 func (o *Others) CheckCertificates(ctx context.Context, members []cluster.Member, run time.Duration) []api.Check {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -84,7 +84,7 @@ func certificateCheck(member string, c Certificate, run time.Duration, now time.
 	return k
 }
 
-// formatDuration writes a duration without its trailing zero units.
+// formatDuration rounds d to seconds, and formats it without trailing zero units.
 func formatDuration(d time.Duration) string {
 	text := d.Round(time.Second).String()
 	if short, ok := strings.CutSuffix(text, "m0s"); ok {

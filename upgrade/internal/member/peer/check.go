@@ -17,15 +17,15 @@ import (
 )
 
 const (
-	// checkTimeout is the time for another member to check its machine. It is less than the
-	// time for the check of the whole cluster.
+	// checkTimeout is how long another member may take to check its machine. It is shorter than the limit for checking
+	// the whole cluster.
 	checkTimeout = 45 * time.Second
 
-	busyRetry = time.Second // until a member that is busy with other checks is asked again
+	busyRetry = time.Second // delay before asking a member again that is busy with other checks
 )
 
-// Check has the other members of v check their own machines. It also asks those that are unseen.
-// unchecked says by ID why a member has not.
+// Check asks the other healthy members of v to check their machines. It also asks the members in unseen, which respond
+// although the cluster considers them unhealthy. unchecked holds, by ID, why a member has no results.
 func (o *Others) Check(ctx context.Context, v decide.View, opt api.CheckOptions,
 	unseen []string) (checks []api.Check, unchecked map[string]string) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
@@ -45,7 +45,7 @@ func (o *Others) Check(ctx context.Context, v decide.View, opt api.CheckOptions,
 		if found[i] = report.Checks; err == nil {
 			return
 		}
-		found[i] = o.CheckReady(ctx, []cluster.Member{m}, opt.Skip) // every version can say that
+		found[i] = o.CheckReady(ctx, []cluster.Member{m}, opt.Skip) // every library version reports readiness
 		switch why[i] = "has not reported its check results: " + err.Error(); {
 		case errors.Is(err, errOlderLibrary):
 			why[i] = err.Error()
@@ -62,7 +62,7 @@ func (o *Others) Check(ctx context.Context, v decide.View, opt api.CheckOptions,
 	return slices.Concat(found...), unchecked
 }
 
-// checkOne asks m, and again while it is busy with other checks.
+// checkOne asks m to check its machine, and retries while m is busy with other checks.
 func (o *Others) checkOne(ctx context.Context, m cluster.Member, opt api.CheckOptions) (api.CheckReport, error) {
 	for {
 		report, err := o.client.Check(ctx, m, opt)
@@ -73,8 +73,8 @@ func (o *Others) checkOne(ctx context.Context, m cluster.Member, opt api.CheckOp
 	}
 }
 
-// CheckReady checks by their reports whether the other members are ready, and can read their
-// journals. That a member does not answer is left to another check.
+// CheckReady uses the other members' reports to check that they are ready and can read their journals. Unreachable
+// members are reported by a different check.
 func (o *Others) CheckReady(ctx context.Context, members []cluster.Member, skip []string) []api.Check {
 	if !o.Reachable() {
 		return nil
@@ -97,8 +97,8 @@ func (o *Others) CheckReady(ctx context.Context, members []cluster.Member, skip 
 	return slices.DeleteFunc(checks, func(k api.Check) bool { return k.ID == "" })
 }
 
-// awaitReadiness asks m for its report until its Ready hook has answered, which may take longer
-// than one report waits.
+// awaitReadiness returns the report of m. It repeats the request while the report shows that the member's Ready hook
+// has not returned yet.
 func (o *Others) awaitReadiness(ctx context.Context, m cluster.Member) (api.PeerReport, error) {
 	for {
 		ask, cancel := context.WithTimeout(ctx, time.Second)

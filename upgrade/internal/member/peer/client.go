@@ -22,13 +22,13 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// DefaultPath is where the routes for members are, below the address of one.
+// DefaultPath is the URL path under which members serve each other's requests.
 const DefaultPath = "/api/v3/system/upgrade/peer"
 
-// Client asks other members.
+// A Client sends HTTP requests to other members.
 type Client struct {
 	HTTP *http.Client // nil if there is none
-	Path string       // of the routes, below the address of a member
+	Path string       // URL path of the peer routes, relative to a member's address
 
 	certificates *certificateCache
 	failures     *lastErrors
@@ -40,14 +40,14 @@ func NewClient(client *http.Client, path string) Client {
 		certificates: &certificateCache{seen: map[string]cachedCertificate{}}, failures: &lastErrors{last: map[cluster.MemberID]error{}}}
 	if client != nil {
 		c := *client
-		// Credentials are for the member that was asked, for nobody else.
+		// Follow no redirects: the credentials are only for the member that was asked.
 		c.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 		p.HTTP = &c
 	}
 	return p
 }
 
-// Report asks m for its report.
+// Report fetches the report of m, and keeps any failure for LastFailure.
 func (p Client) Report(ctx context.Context, m cluster.Member) (api.PeerReport, error) {
 	r, err := p.report(ctx, m)
 	if !errors.Is(err, context.Canceled) {
@@ -56,6 +56,7 @@ func (p Client) Report(ctx context.Context, m cluster.Member) (api.PeerReport, e
 	return r, err
 }
 
+// report fetches the report of m, and verifies that the answer came from that member.
 func (p Client) report(ctx context.Context, m cluster.Member) (api.PeerReport, error) {
 	var r api.PeerReport
 	resp, err := p.do(ctx, http.MethodGet, m, "report", nil, nil)
@@ -72,13 +73,13 @@ func (p Client) report(ctx context.Context, m cluster.Member) (api.PeerReport, e
 	return r, nil
 }
 
-// errOlderLibrary says that a member runs a version which does not know the question.
+// errOlderLibrary means that a member's library version does not support the request.
 var errOlderLibrary = errors.New("runs an earlier version, which does not support this request")
 
-// Check has m judge its own machine by opt.
+// Check asks m to run the pre-upgrade checks on its machine.
 func (p Client) Check(ctx context.Context, m cluster.Member, opt api.CheckOptions) (api.CheckReport, error) {
 	var r api.CheckReport
-	// Canary analysis is no check of a machine, and released versions refuse an unknown ID.
+	// Canary analysis is not a check of a machine, and older library versions refuse an unknown ID.
 	skip := slices.DeleteFunc(slices.Clone(opt.Skip), func(id string) bool { return id == api.CheckCanary })
 	query := url.Values{"skip": skip}
 	if opt.Probe {
@@ -111,13 +112,13 @@ func (p Client) Check(ctx context.Context, m cluster.Member, opt api.CheckOption
 	if err := json.NewDecoder(io.LimitReader(resp.Body, maxCheckReply)).Decode(&r); err != nil {
 		return r, fmt.Errorf("upgrade: %s: its checks: %w", nameAndAddr(m), err)
 	}
-	for i := range r.Checks { // whoever it says they are about
+	for i := range r.Checks { // don't trust the member IDs in the response
 		r.Checks[i].Member = string(m.ID)
 	}
 	return r, nil
 }
 
-// hasCheckRoute reports false if m says that it has no route for Check.
+// hasCheckRoute reports whether m may support Check. It returns false only if m responds with 404.
 func (p Client) hasCheckRoute(ctx context.Context, m cluster.Member) bool {
 	resp, err := p.do(ctx, http.MethodGet, m, "check", nil, nil)
 	if err == nil {
@@ -136,14 +137,13 @@ func (p Client) Nudge(ctx context.Context, m cluster.Member) error {
 	return resp.Body.Close()
 }
 
-// openArchive opens the archive d, size bytes long, of m at offset. It ends with an
-// error where less than blobLeast has come within blobIdle: another member may be faster,
-// and who gets it goes on at the same place.
+// openArchive starts downloading the archive d, which has size bytes, from m at offset. Reading fails if fewer than
+// blobMinBytes arrive within blobIdle, so that the caller can resume from a faster member.
 func (p Client) openArchive(ctx context.Context, m cluster.Member, d archive.Digest, offset, size int64) (io.ReadCloser, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	b := &stallReader{cancel: cancel, ctx: ctx}
 	b.timer = time.AfterFunc(blobIdle, func() { cancel(errStalled) })
-	// Compressed on the way it would have no offsets.
+	// Compression would invalidate the offsets.
 	header := http.Header{"Accept-Encoding": {"identity"}}
 	if offset > 0 {
 		header.Set("Range", fmt.Sprintf("bytes=%d-", offset))
@@ -163,7 +163,7 @@ func (p Client) openArchive(ctx context.Context, m cluster.Member, d archive.Dig
 		err = fmt.Errorf("upgrade: %s: returns %q of the archive, not %q", nameAndAddr(m), got, want)
 	case resp.StatusCode == http.StatusOK && resp.ContentLength >= 0 && resp.ContentLength != size:
 		err = fmt.Errorf("upgrade: %s: its archive has %d bytes, not %d", nameAndAddr(m), resp.ContentLength, size)
-	case resp.StatusCode == http.StatusOK && offset > 0: // somebody in between knows no ranges
+	case resp.StatusCode == http.StatusOK && offset > 0: // a proxy has ignored the range
 		_, err = io.CopyN(io.Discard, b, offset)
 	}
 	if err != nil {
@@ -182,13 +182,13 @@ const (
 
 var errStalled = fmt.Errorf("less than %s arrived in %v", humanize.Bytes(blobMinBytes), blobIdle)
 
-// stallReader is the archive of another member on its way.
+// A stallReader reads a response body, and cancels the request if data arrives too slowly.
 type stallReader struct {
 	body   io.ReadCloser
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	timer  *time.Timer
-	n      int // bytes since that was set
+	n      int // bytes read since the timer was reset
 }
 
 func (b *stallReader) Read(p []byte) (int, error) {
@@ -213,8 +213,8 @@ func (b *stallReader) Close() error {
 	return b.body.Close()
 }
 
-// do sends a request to m. The error is a *Refusal where m said no. The caller
-// must close the body of the answer.
+// do sends a request to a peer route of m. A status other than 2xx is returned as an *api.Refusal. The caller must
+// close the response body.
 func (p Client) do(ctx context.Context, method string, m cluster.Member, route string, body io.Reader, header http.Header) (*http.Response, error) {
 	switch {
 	case p.HTTP == nil:
@@ -242,7 +242,7 @@ func (p Client) do(ctx context.Context, method string, m cluster.Member, route s
 
 func nameAndAddr(m cluster.Member) string { return fmt.Sprintf("%s (%s)", m.ID, m.Addr) }
 
-// refusalFrom is the refusal in an answer.
+// refusalFrom converts an error response from m into an *api.Refusal.
 func refusalFrom(m cluster.Member, resp *http.Response) error {
 	var body struct {
 		Reason   string

@@ -1,35 +1,38 @@
-// Package peer is everything that asks other members. Client makes one request to one member, Others asks all of them
-// and judges their answers, and Fetcher downloads an archive. Package httpapi has the routes that answer.
+// Package peer sends requests to other members. [Client] makes one request to one member, [Others] queries all members
+// and evaluates their answers, and [Fetcher] downloads an archive. Package httpapi serves these requests.
 //
-//	probe.go              whether an unhealthy member is back; what the members run
-//	require.go            that all answer, read the record, have free space, or have a feature
-//	check.go, rollback.go their checks before an upgrade or a rollback
-//	certificate*.go       when their TLS certificates expire
-//	nudge.go              making them read the record now
-//	isolation.go          why this member cannot read the record
-//	fetch.go              whom to download from, resuming, pauses
-//	relay.go              asking through the record, in a fleet
-//	silent.go             plain words for why a member does not answer
-//	output.go             what a failed program wrote last on another member
-//	route.go              the worst route in the canary analysis of another member
-//	leader.go             who this member tells the others is the leader
+//	probe.go               whether an unhealthy member has recovered; which versions the members run
+//	require.go             requiring that all respond, read the record, have free space, or have a feature
+//	check.go, rollback.go  their checks before an upgrade or a rollback
+//	certificate*.go        when their TLS certificates expire
+//	nudge.go               making them reread the record
+//	isolation.go           why this member cannot read the record
+//	fetch.go               downloading an archive: choice of source, resuming, backoff
+//	feed.go                requests for automatic updates and the bake time
+//	question.go            requests about replicas and leadership
+//	relay.go               sending requests through the record, in a fleet
+//	unreachable.go         explaining why a member is unreachable
+//	output.go              the last output of a binary that failed on another member
+//	route.go               the worst route in another member's canary analysis
+//	leader.go              the leader that this member reports to others
+//	legacy.go              reading the reports of older library versions
 //
 // # Rules
 //
-//   - The cluster may not yet have seen a member that is back: raft can take ten seconds to try it again. So such a
-//     member is probed directly, and people are shown its own answer. Gates use only what the cluster says.
-//   - In a cluster of more than ten the coordinator nudges a member that gets its turn. A nudge permits nothing and may
-//     be lost: the member then finds its turn at its next poll.
-//   - A download is one stream. If it breaks, it goes on at the same place from another member.
-//   - An earlier version may not know a question. It then checks itself once the run has begun, before any member is
-//     changed.
+//   - The cluster may not have noticed that a member has recovered, since raft can take ten seconds to retry it. Such a
+//     member is therefore queried directly, and operators are shown its answer. Gates use only the cluster's view.
+//   - In a cluster of more than ten members, the coordinator nudges a member that gets its turn: it asks that member to
+//     reread the record. A nudge grants no permission and may be lost; the member then finds its turn at its next poll.
+//   - A download is one stream. If it breaks, it resumes at the same offset from another member.
+//   - An older library version may not support a check request. That member then runs its checks once the run has
+//     begun, before any member is changed.
 //
 // # When the record cannot be read
 //
-// A binary on trial asks the others why. It is itself at fault if a quorum answers, one of them has just read the
-// record, and it still cannot; or if they have never let this process in. Otherwise contact is lost, which is no
-// reason to roll back.
+// A binary on trial asks the other members why. The binary is at fault if a quorum responds and one of them has just
+// read the record, or if they have never admitted this process. Otherwise contact is lost, which is no reason to roll
+// back.
 //
-// A member takes itself for removed if its own list of members or that of the leader lacks it, or if a quorum turns
-// away a process that has read the record before. Its trial then goes by the Ready hook alone.
+// A member considers itself removed if it is missing from its own or the leader's list of members, or if a quorum
+// rejects a process that has read the record before. Its trial then depends only on the Ready hook.
 package peer

@@ -29,7 +29,7 @@ func (o *Others) Ask(ctx context.Context, members []cluster.Member) map[string]a
 	return answers
 }
 
-// Feed asks m for the feed as it has it. With fresh, m asks the source first.
+// Feed fetches the copy of the feed that m has. With fresh, m polls the source first.
 func (o *Others) Feed(ctx context.Context, m cluster.Member, fresh bool) (f api.SignedFeed, err error) {
 	method := http.MethodGet
 	if fresh {
@@ -46,7 +46,8 @@ func (o *Others) Feed(ctx context.Context, m cluster.Member, fresh bool) (f api.
 	return f, nil
 }
 
-// RequireFeed is RequireAnswer, and also refuses if a member would ignore the policy p once it leads.
+// RequireFeed returns a refusal if another member fails RequireAnswer, or has a library version that would ignore the
+// update policy p as the leader.
 func (o *Others) RequireFeed(ctx context.Context, v decide.View, p api.FeedPolicy) error {
 	if err := o.RequireAnswer(ctx, v, 0); err != nil {
 		if no := new(api.Refusal); errors.As(err, &no) && no.Reason == reasons.MemberUnhealthy {

@@ -22,34 +22,34 @@ import (
 )
 
 const (
-	minRetryDelay = 50 * time.Millisecond // after the first trouble with a holder, then ever more
+	minRetryDelay = 50 * time.Millisecond // after the first failure of a member; doubles each time
 	maxRetryDelay = 5 * time.Second
-	reportAfter   = 3 * time.Second // without a byte until others are told of it
+	reportAfter   = 3 * time.Second // time without data before a failure is reported
 )
 
-// FullPause is how long to wait with an archive after the disk was full although there
-// seemed to be room, fulls times before: to try is to fill it once more.
+// FullPause returns how long to wait before writing an archive again, after the disk was full although it seemed to
+// have space. failures is the number of earlier such failures. The delay is long, because each attempt fills the disk
+// again.
 func FullPause(failures int) time.Duration {
 	return backoff.Delay(failures, time.Minute, 16*time.Minute)
 }
 
-// A Fetcher gets archives from other members into the store of this one.
+// A Fetcher downloads archives from other members into this member's store.
 type Fetcher struct {
-	Self    string    // id of this member
-	At      time.Time // when it began: not all members do the same at one moment
+	Self    string    // ID of this member
+	At      time.Time // start time of this process; seeds the random choices
 	Peers   Client
-	Record  tracking.Store // says who holds the archive
+	Record  tracking.Store // shows which members hold the archive
 	Cluster cluster.Membership
 	Store   archive.Store
 	Log     interface{ Info(msg string, args ...any) }
 
-	Room    func(size int64) error   // nil: there is room for so many bytes
-	Explain func(error) *api.Refusal // why the store has refused the archive
+	Room    func(size int64) error   // returns nil if size bytes fit into the store
+	Explain func(error) *api.Refusal // converts an error of the store
 }
 
-// A archiveReader reads the archive of a run from whoever holds it: where one stops, it
-// goes on at the same place with another. It ends with an error only when ctx is
-// done. What it reads is compared with nothing.
+// An archiveReader reads the archive of a run from any member that holds it. If one fails, it resumes at the same
+// offset from another. It returns an error only when ctx is done. It does not verify the data.
 type archiveReader struct {
 	Fetcher
 	ctx  context.Context
@@ -57,22 +57,22 @@ type archiveReader struct {
 	note func(reason, text string)
 
 	off          int64
-	from         string // whose body it is
+	from         string // the member that is sending body
 	body         io.ReadCloser
-	contributors map[string]bool // who gave part of it
+	contributors map[string]bool // the members that have sent part of the archive
 
-	sources      map[string]*source // what is known of the members that were asked
-	lastProgress time.Time          // without a byte
-	rand         *rand.Rand         // so that not all members do the same
+	sources      map[string]*source // by member ID
+	lastProgress time.Time          // when data last arrived
+	rand         *rand.Rand         // spreads the members over sources and retry times
 
-	members int // of the cluster
+	members int // size of the cluster
 }
 
-// A source is a member that may give the archive.
+// A source is the retry state of a member that may have the archive.
 type source struct {
 	fails   int
-	after   time.Time // not to be asked before
-	suspect int       // how often it had part in wrong bytes
+	after   time.Time // earliest time of the next request
+	suspect int       // how often it contributed to a corrupt download
 }
 
 func (p *archiveReader) Read(b []byte) (int, error) {
@@ -115,7 +115,7 @@ func (p *archiveReader) closeBody() {
 	}
 }
 
-// rewind begins from the start; wrong says that the bytes were.
+// rewind restarts the download at offset 0. If the data was corrupt, the members that sent it become less preferred.
 func (p *archiveReader) rewind(corrupt bool) {
 	p.closeBody()
 	for id := range p.contributors {
@@ -128,6 +128,7 @@ func (p *archiveReader) rewind(corrupt bool) {
 	p.off, p.contributors = 0, map[string]bool{}
 }
 
+// source returns the retry state of the member id, and creates it if necessary.
 func (p *archiveReader) source(id string) *source {
 	if p.sources[id] == nil {
 		p.sources[id] = &source{}
@@ -135,13 +136,13 @@ func (p *archiveReader) source(id string) *source {
 	return p.sources[id]
 }
 
-// backOff notes that the member does not give the archive now. It returns false
-// if that is nothing to worry about.
+// backOff delays the next request to the member id, which has failed with err. It reports whether that was a real
+// failure, rather than a busy member asking for a delay.
 func (p *archiveReader) backOff(id string, err error) bool {
 	h := p.source(id)
 	var no *api.Refusal
 	if errors.As(err, &no) && no.Kind == api.Busy {
-		// Not earlier than it says, and not all at once.
+		// Obey the requested delay, with jitter.
 		h.after = no.Until.Add(p.jitter(minRetryDelay))
 		return false
 	}
@@ -151,7 +152,8 @@ func (p *archiveReader) backOff(id string, err error) bool {
 	return true
 }
 
-// open asks holders until one gives the archive at off.
+// open tries the members that hold the archive, with backoff, until one starts sending it from the current offset. It
+// fails only when the context is done.
 func (p *archiveReader) open() error {
 	var lastErr error
 	for {
@@ -197,7 +199,7 @@ func (p *archiveReader) open() error {
 	}
 }
 
-// reportError says what the trouble is, for others to see.
+// reportError publishes why the download is not progressing, through the note callback.
 func (p *archiveReader) reportError(lastErr error) {
 	reason := reasons.HoldersDoNotAnswer
 	var no *api.Refusal
@@ -207,9 +209,8 @@ func (p *archiveReader) reportError(lastErr error) {
 	p.note(reason, "cannot fetch the archive: "+lastErr.Error())
 }
 
-// pause waits until next, or until the record changes: others may hold the
-// archive by then. In a large cluster that happens all the time, and each look
-// costs, so it waits a moment in any case.
+// pause waits until next, or until the record changes after position, since more members may then hold the archive. In
+// a large cluster the record changes constantly and is costly to read, so pause always waits a little.
 func (p *archiveReader) pause(position tracking.Revision, next time.Time) {
 	wait.For(p.ctx, min(time.Duration(1+p.members)*time.Millisecond, time.Second))
 	ctx, cancel := context.WithDeadline(p.ctx, next)
@@ -231,7 +232,7 @@ func (p *archiveReader) holders() ([]cluster.Member, error) {
 		return nil, err
 	}
 	v := decide.View{Run: p.run}
-	uploader := v.Uploader() // it holds the archive before it says so
+	uploader := v.Uploader() // it holds the archive before its report shows that
 	p.members = len(members)
 	var found []cluster.Member
 	for _, m := range members {
@@ -264,7 +265,7 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// suspects names the members that gave what is now known to be wrong.
+// suspects returns the space-separated IDs of the members that contributed to the current download.
 func (p *archiveReader) suspects() string {
 	var ids []string
 	for id := range p.contributors {
@@ -274,16 +275,16 @@ func (p *archiveReader) suspects() string {
 	return strings.Join(ids, " ")
 }
 
-// jitter returns a part of d.
+// jitter returns a random duration below d.
 func (p *archiveReader) jitter(d time.Duration) time.Duration {
 	return time.Duration(p.rand.Int64N(int64(d)))
 }
 
-// Fetch gets the archive into the store, however long that takes. It returns an
-// error only when ctx is done.
+// Fetch downloads the archive of run into the store, and retries until it succeeds. It calls note with the cause of
+// each delay. It returns an error only when ctx is done.
 func (f Fetcher) Fetch(ctx context.Context, run tracking.Run, note func(reason, text string)) error {
 	p := &archiveReader{Fetcher: f, ctx: ctx, run: run, note: note, contributors: map[string]bool{}, sources: map[string]*source{}, lastProgress: time.Now()}
-	// Drawn from who this is and when it began: a simulation can repeat it.
+	// The seed is deterministic, so that simulations can be repeated.
 	p.rand = rand.New(rand.NewPCG(uint64(crc32.ChecksumIEEE([]byte(f.Self))), uint64(f.At.UnixNano())))
 	defer p.closeBody()
 	for failures := 0; ; {

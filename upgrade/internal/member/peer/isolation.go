@@ -15,16 +15,16 @@ import (
 // rereadTime is how long a member gets to read the record after a nudge.
 const rereadTime = 250 * time.Millisecond
 
-// An Isolation is what the other members show of why this one cannot read the record. If it is
-// zero, the cluster has an outage: too few members answer, or none of them leads.
+// An Isolation explains why this member cannot read the record. The zero value means an outage of the cluster: too few
+// members respond, or none is the leader.
 type Isolation struct {
 	Removed bool   // the cluster no longer lists this member
-	ShutOut string // why the fault lies with this process: the cluster works without it
+	ShutOut string // why this process is at fault, if the cluster works without it
 }
 
-// Diagnose asks the other members why this one cannot read the record, which has failed with cause.
-// admittedBefore says that this process has read it earlier. If the others refuse such a process,
-// its member was removed. If they refuse a new one, its credentials may as well be wrong.
+// Diagnose queries the other members to find out why this one has failed to read the record with the error cause.
+// admittedBefore reports whether this process has read the record before. If the others reject such a process, its
+// member was removed. If they reject a new process, its credentials may be wrong instead.
 func (o *Others) Diagnose(ctx context.Context, members []cluster.Member, cause error, admittedBefore func() bool) Isolation {
 	self, listed := decide.View{Members: members}.MemberOf(o.self)
 	if !listed || !o.Reachable() {

@@ -8,17 +8,17 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// leaderMaxAge is for how long a member reports the leader that it has seen. It does not ask the
-// membership for a report: that may ask the other members who leads, which would never end.
+// leaderMaxAge is how long a member keeps reporting the leader that it last saw. The value is cached because the
+// membership may query other members' reports to find the leader, which would recurse forever.
 const leaderMaxAge = 2 * time.Second
 
 type leader struct {
 	id      string
-	members []string // of the cluster, if this member is the leader
+	members []string // the IDs of all members, if this member is the leader
 	at      time.Time
 }
 
-// ObserveLeader notes who leads in v, for Leader.
+// ObserveLeader caches the leader of v, for Leader.
 func (o *Others) ObserveLeader(v decide.View) {
 	i := slices.IndexFunc(v.Members, func(m cluster.Member) bool { return m.Leader })
 	if i < 0 {
@@ -37,8 +37,8 @@ func (o *Others) ObserveLeader(v decide.View) {
 // InvalidateLeader makes Leader return nothing until the next ObserveLeader.
 func (o *Others) InvalidateLeader() { o.leader.Store(nil) }
 
-// Leader returns who was seen to lead a moment ago, "" if nobody was. If that is this member, it
-// also returns the IDs of all members.
+// Leader returns the ID of the leader if one was observed within leaderMaxAge, and otherwise "". If the leader is this
+// member, it also returns the IDs of all members.
 func (o *Others) Leader() (id string, members []string) {
 	if l := o.leader.Load(); l != nil && time.Since(l.at) < leaderMaxAge {
 		return l.id, l.members

@@ -9,11 +9,11 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// nudgeTimeout is the time for a nudge of all other members.
+// nudgeTimeout limits the requests of Nudge.
 const nudgeTimeout = time.Second
 
-// Nudge makes the other members read the record now, in the background. A nudge permits nothing,
-// and may be lost.
+// Nudge asks the other members, in the background, to reread the record now. The request grants no permission, and may
+// be lost.
 func (o *Others) Nudge(ctx context.Context, members []cluster.Member) {
 	if o.Relayed() {
 		o.relay.NudgeAll()
@@ -28,8 +28,8 @@ func (o *Others) Nudge(ctx context.Context, members []cluster.Member) {
 	}()
 }
 
-// NudgeGranted nudges the members that have been granted a turn, if this one leads a cluster so
-// large that members poll seldom. It returns how soon to call it again; 0 if there is no need.
+// NudgeGranted asks the members that were granted a turn to reread the record. It acts only on the leader of a large
+// cluster, whose members poll rarely. It returns how soon to call it again, or 0 if there is no need.
 func (o *Others) NudgeGranted(ctx context.Context, v decide.View) (again time.Duration) {
 	if len(v.Members) <= decide.LargeCluster || !v.Leads() || !o.Reachable() {
 		return 0

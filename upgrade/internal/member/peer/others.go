@@ -14,21 +14,21 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// askTimeout is the time for the reports of all other members.
+// askTimeout limits the time for fetching the reports of all other members.
 const askTimeout = 2 * time.Second
 
-// A Logger takes a message, and keys and values in turn.
+// A Logger logs a message with alternating keys and values.
 type Logger interface {
 	Debug(msg string, args ...any)
 }
 
-// Others asks the other members of the cluster. It is safe for concurrent use.
+// Others sends requests to all other members of the cluster. It is safe for concurrent use.
 type Others struct {
 	self   string
 	client Client
 	relay  Relay // nil unless members cannot reach each other
 	log    Logger
-	leader atomic.Pointer[leader] // as this member has seen it last; may be nil
+	leader atomic.Pointer[leader] // the last observed leader; may be nil
 }
 
 // NewOthers returns the Others of the member self. relay may be nil.
@@ -36,10 +36,10 @@ func NewOthers(self string, client Client, relay Relay, log Logger) *Others {
 	return &Others{self: self, client: client, relay: relay, log: log}
 }
 
-// Reachable reports whether this member has a client to ask with.
+// Reachable reports whether this member has an HTTP client for direct requests to other members.
 func (o *Others) Reachable() bool { return o.client.HTTP != nil }
 
-// each calls ask for all other members at the same time, with their index, and waits for that.
+// each calls ask concurrently for every member except this one, with its index in members, and waits for all calls.
 func (o *Others) each(members []cluster.Member, ask func(i int, m cluster.Member)) {
 	var all sync.WaitGroup
 	for i, m := range members {
@@ -72,7 +72,8 @@ func (o *Others) reports(ctx context.Context, members []cluster.Member) []answer
 	return slices.DeleteFunc(answers, func(a answer) bool { return a.member.ID == "" })
 }
 
-// WhySilent says why m did not answer the last request for its report; "" if it did, or there was none.
+// WhySilent explains why the unhealthy member m did not answer the last request for its report. It returns "" if m is
+// healthy, has answered, or was not asked.
 func (o *Others) WhySilent(m cluster.Member) string {
 	if m.Healthy || string(m.ID) == o.self {
 		return ""

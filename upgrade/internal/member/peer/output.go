@@ -11,8 +11,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// Outputs returns by ID what the programs wrote that have failed on those members in the run of v. said has the reports that
-// are at hand; a healthy member without one gets a second to answer. In a fleet the lines are in the reports on record.
+// Outputs returns, by member ID, the last output of the binaries that failed on the given members in the run of v.
+// known holds the reports that were already fetched, and other healthy members get a second to respond. In a fleet, the
+// output is read from the reports in the record.
 func (o *Others) Outputs(ctx context.Context, v decide.View, failed []cluster.Member, known map[string]api.PeerReport) map[string][]string {
 	found := map[string][]string{}
 	take := func(id, run string, lines []string) {

@@ -15,12 +15,12 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// ProbeUnhealthy asks directly the members that the membership calls unhealthy: it may not yet have
-// seen that one is back. That goes for this member too, whose report own returns.
+// ProbeUnhealthy directly queries the members that the cluster considers unhealthy, because it may not have noticed
+// their recovery yet. own returns this member's report.
 //
-// A member for whose report counts returns true becomes healthy in v. The others that answer are
-// returned as unseen. This is for what people are told, and for whether a run may begin. The gates
-// go by the membership alone.
+// A member is marked healthy in v if counts returns true for its report. The others that respond are returned as
+// unseen. The result is for status messages, and for deciding whether a run may start. The gates of a run use only the
+// cluster's view.
 func (o *Others) ProbeUnhealthy(ctx context.Context, v *decide.View, own func(context.Context) (api.PeerReport, error),
 	counts func(api.PeerReport) bool) (unseen []string) {
 	if !slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return !m.Healthy }) {
@@ -73,19 +73,19 @@ func restarting(t *tracking.Turn) bool {
 	return t != nil && (t.State == tracking.Prepared || t.State == tracking.Restarting)
 }
 
-// IsReady counts the members that serve.
+// IsReady reports whether the member is ready to serve. It is a predicate for ProbeUnhealthy.
 func IsReady(r api.PeerReport) bool { return r.Ready }
 
-// IsNotReady counts the members that answer and are not ready. It is for the checks before a run:
-// readiness has a check of its own there, which may be skipped.
+// IsNotReady reports whether the member is not ready. It is the predicate for ProbeUnhealthy in the checks before a
+// run, where readiness has a separate check that may be skipped.
 func IsNotReady(r api.PeerReport) bool { return !r.Ready }
 
-// UnseenFor is how long the membership may take to see a member that is back. Raft tries again
-// after ten seconds at most.
+// UnseenFor is how long the cluster may take to notice that a member has recovered. Raft retries after at most ten
+// seconds.
 const UnseenFor = 12 * time.Second
 
-// DescribeUnseen says that these members serve and the cluster does not reach them. It replaces
-// the text of a refusal or a check by which they do not answer.
+// DescribeUnseen returns a message and a remedy for members that respond to direct requests, although the cluster
+// cannot reach them. These replace the usual text that a member does not answer.
 func DescribeUnseen(v decide.View, unseen []string) (text, remedy string) {
 	if i := slices.IndexFunc(unseen, v.OnTrial); i >= 0 {
 		return unseen[i] + " is still on trial, and its new binary has not rejoined the cluster",
@@ -99,10 +99,10 @@ func DescribeUnseen(v decide.View, unseen []string) (text, remedy string) {
 	return text, "try again shortly; if this persists, check the log of " + ids + ", and that the members reach each other"
 }
 
-// Versions asks the healthy members what they run, writes that into v.Reports, and returns their
-// answers by ID; nil if members cannot be asked. While a run is under way it asks only those that
-// have no report on record. At other times no reports are written, and somebody may have replaced a
-// binary by hand. A member that does not answer within a second stays as it is.
+// Versions asks the healthy members which binaries they run, updates v.Reports, and returns their answers by ID. It
+// returns nil if members cannot be queried. During a run it asks only members without a report in the record. Between
+// runs it asks all, because no reports are written then, and a binary may have been replaced manually. A member that
+// does not respond within a second keeps its old report.
 func (o *Others) Versions(ctx context.Context, v decide.View) map[string]api.PeerReport {
 	if !o.Reachable() && !o.Relayed() {
 		return nil
@@ -135,8 +135,9 @@ func (o *Others) Versions(ctx context.Context, v decide.View) map[string]api.Pee
 	return answers
 }
 
-// Unready returns the healthy members whose readiness check fails; one that is merely slow does not count. answers
-// are those of Versions, and own asks this member. While a run is moving, only its record counts.
+// Unready returns the IDs of the healthy members whose Ready hook fails. A hook that is merely slow does not count.
+// answers is the result of Versions, and own checks this member. Unready returns nil while a run is making progress,
+// because the run tracks readiness.
 func (o *Others) Unready(ctx context.Context, v decide.View, answers map[string]api.PeerReport,
 	own *health.Monitor) (ids []string) {
 	if v.Run.Status == tracking.Staged || decide.Paused(v.Run) != nil && len(v.Run.Turns) == 0 {

@@ -16,16 +16,17 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// A Question is what a member asks another about its replica and its leadership. The zero value only asks for a Reply.
-// Old and new binaries exchange both, so fields are only added.
+// A Question is a request to another member about its replica or its leadership. The zero value only requests a Reply.
+// Old and new binaries exchange both types, so fields may only be added.
 type Question struct {
-	Progress bool `json:"progress,omitempty"` // asks it to catch up with the log, and read the record
+	Progress bool `json:"progress,omitempty"` // asks the receiver to catch up with the log, and read the record
 
-	Traffic  *journal.LeaderBaseline `json:"traffic,omitempty"`  // of the leader, which still has the old binary
+	// The traffic of the leader, which still has the old binary.
+	Traffic  *journal.LeaderBaseline `json:"traffic,omitempty"`
 	Transfer string                  `json:"transfer,omitempty"` // this leader is about to transfer leadership
-	Baseline string                  `json:"baseline,omitempty"` // asks for its Traffic of this run
+	Baseline string                  `json:"baseline,omitempty"` // requests the stored Traffic of this run
 
-	Expect   string `json:"expect,omitempty"`   // asks it to compute its checksum at this marker
+	Expect   string `json:"expect,omitempty"`   // asks the receiver to compute its checksum at this marker
 	Checksum string `json:"checksum,omitempty"` // asks for that checksum, once it is computed
 }
 
@@ -36,17 +37,18 @@ type Reply struct {
 	Standing tracking.Standing `json:"standing,omitzero"`
 
 	Rejections *replica.Rejections `json:"rejections,omitempty"` // nil if its state machine is not observed
-	Checksums  bool                `json:"checksums,omitempty"`  // its state machine offers one
+	Checksums  bool                `json:"checksums,omitempty"`  // its state machine supports checksums
 	Checksum   replica.Checksum    `json:"checksum,omitzero"`
 
 	Traffic *journal.LeaderBaseline `json:"traffic,omitempty"` // see Question.Baseline
 
 	Member  cluster.Member `json:"-"`
-	Unknown bool           `json:"-"` // it does not know the question, so only Boot and Version are set
+	Unknown bool           `json:"-"` // the member does not support questions; only Boot and Version are set
 	Err     error          `json:"-"` // why there is no answer
 }
 
-// Question puts q to the other members at the same time, and returns a Reply for each; none if members cannot be asked.
+// Question sends q to the other members concurrently, and returns a Reply for each. It returns nil if there is no
+// client for direct requests.
 func (o *Others) Question(ctx context.Context, members []cluster.Member, q Question) (replies []Reply) {
 	if !o.Reachable() {
 		return nil
@@ -65,6 +67,8 @@ func (o *Others) Question(ctx context.Context, members []cluster.Member, q Quest
 	return replies
 }
 
+// question sends q to m. If m has an older library version without that route, the Reply is built from its report and
+// marked Unknown.
 func (p Client) question(ctx context.Context, m cluster.Member, q Question) (r Reply, err error) {
 	body, err := json.Marshal(q)
 	if err != nil {

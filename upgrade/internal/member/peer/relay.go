@@ -8,8 +8,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// A Relay stands in for requests where members cannot reach each other: see package fleet. Each method
-// is about all of members at once, and leaves out those that are silent.
+// A Relay carries requests between members that cannot connect to each other; see package fleet. Each method addresses
+// all the given members at once, and omits those that do not answer from its result.
 type Relay interface {
 	Reports(ctx context.Context, members []cluster.Member) map[string]api.PeerReport
 	Check(ctx context.Context, members []cluster.Member, opt api.CheckOptions) map[string]Answer
@@ -17,7 +17,7 @@ type Relay interface {
 	NudgeAll()
 }
 
-// An Answer is what a member has said through a Relay.
+// An Answer is a member's response to a request through a Relay.
 type Answer struct {
 	Report api.CheckReport `json:"report,omitzero"`
 	Error  string          `json:"error,omitempty"`
@@ -26,10 +26,11 @@ type Answer struct {
 // Relayed reports whether members are asked through a Relay.
 func (o *Others) Relayed() bool { return o.relay != nil }
 
-// errNoAnswer says that a member has not answered through the Relay.
+// errNoAnswer means that a member has not answered through the Relay.
 var errNoAnswer = errors.New("no answer in time")
 
-// checker returns a function that gives the result of the check opt of one of members.
+// checker returns a function that gets the check results of one of members. With a Relay, checker first asks all
+// members at once. Otherwise each call of the function sends a request.
 func (o *Others) checker(ctx context.Context, members []cluster.Member,
 	opt api.CheckOptions) func(cluster.Member) (api.CheckReport, error) {
 	if !o.Relayed() {
@@ -44,14 +45,15 @@ func (o *Others) checker(ctx context.Context, members []cluster.Member,
 		case a.Error != "":
 			return a.Report, errors.New(a.Error)
 		}
-		for i := range a.Report.Checks { // whoever it says they are about
+		for i := range a.Report.Checks { // don't trust the member IDs in the answer
 			a.Report.Checks[i].Member = string(m.ID)
 		}
 		return a.Report, nil
 	}
 }
 
-// relayedReports is reports through the Relay.
+// relayedReports gets the members' reports through the Relay, in the order of members. Members without a report are
+// omitted.
 func (o *Others) relayedReports(ctx context.Context, members []cluster.Member) (answers []answer) {
 	reports := o.relay.Reports(ctx, members)
 	for _, m := range members {

@@ -16,10 +16,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// RequireAnswer returns a refusal unless every other member of v answers, reads the format of the
-// record, and has need bytes free for an archive. Nothing is put on record before that is so.
+// RequireAnswer returns a refusal unless every other member of v responds, supports the format of the record, and has
+// need bytes free for an archive. Callers check this before they write to the record.
 func (o *Others) RequireAnswer(ctx context.Context, v decide.View, need int64) error {
-	if v.Alone() || v.Fleet { // a fleet goes on without those that are silent
+	if v.Alone() || v.Fleet { // a fleet continues without unreachable members
 		return nil
 	}
 	if !o.Reachable() {
@@ -91,8 +91,8 @@ func (o *Others) RequireReports(ctx context.Context, v decide.View) (reports []a
 	return reports, nil
 }
 
-// RequireSpace returns a refusal if another member of v reports less than need bytes free. One that
-// reports nothing checks for itself.
+// RequireSpace returns a refusal if another member of v reports less than need bytes free. A member that reports no
+// value passes, and checks its own disk later.
 func (o *Others) RequireSpace(ctx context.Context, v decide.View, need int64) error {
 	if v.Alone() || !o.Reachable() {
 		return nil
@@ -100,6 +100,8 @@ func (o *Others) RequireSpace(ctx context.Context, v decide.View, need int64) er
 	return requireSpace(o.reports(ctx, v.Members), need)
 }
 
+// requireSpace returns a refusal that lists the members in answers that cannot store need bytes, or nil if there are
+// none.
 func requireSpace(answers []answer, need int64) error {
 	var lacking []string
 	first := ""
@@ -130,7 +132,7 @@ func (o *Others) RequirePauseAfter(ctx context.Context, v decide.View) error {
 		if string(m.ID) == o.self || !o.Reachable() || v.Supports(string(m.ID), decide.FeaturePauseAfter) {
 			continue
 		}
-		if o.client.hasCheckRoute(ctx, m) { // the route came with that option, and before the features
+		if o.client.hasCheckRoute(ctx, m) { // the route was added with that option, before features were reported
 			continue
 		}
 		return &api.Refusal{Kind: api.Unsupported, Reason: reasons.EarlierVersion, Member: string(m.ID),

@@ -14,9 +14,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// CheckRollback has the healthy other members check whether they can go to the version to, before
-// that rollback is on record. cannot has a refusal for each that cannot. stuck is a refusal if the
-// rollback would then find no leader to finish it.
+// CheckRollback asks the other healthy members whether they can roll back to the version to, before that rollback is
+// written to the record. cannot holds a refusal for each member that cannot. stuck is a refusal if the rollback would
+// be left without a leader to finish it.
 func (o *Others) CheckRollback(ctx context.Context, v decide.View, to string,
 	l decide.Launch) (cannot []*api.Refusal, stuck error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
@@ -34,10 +34,10 @@ func (o *Others) CheckRollback(ctx context.Context, v decide.View, to string,
 			cannot[i] = refusalIn(report, id)
 			return
 		}
-		// It checks itself once the run has begun. Until then its report has to do.
+		// The member runs its checks once the run has begun. Until then, rely on its report.
 		moves := v.Reports[id].Version != to
 		cannot[i] = v.KnownObstacle(id, to, slices.Contains(l.Forget, id))
-		if cannot[i] == nil && l.RestoreData && moves { // it would go back without its copy
+		if cannot[i] == nil && l.RestoreData && moves { // it would roll back without restoring its data
 			cannot[i] = datafiles.Restorable(id, nil, to)
 		}
 		if id == onlyVoter && moves && lacksRollbackCheck(report, err) {
@@ -47,8 +47,9 @@ func (o *Others) CheckRollback(ctx context.Context, v decide.View, to string,
 	return slices.DeleteFunc(cannot, func(no *api.Refusal) bool { return no == nil }), stuck
 }
 
-// CheckRollbackNow is CheckRollback for the rollback b, which follows an upgrade that still works.
-// Files are changing, so it goes by the reports on record. The members excluded may be left out.
+// CheckRollbackNow returns a refusal if the members cannot carry out the rollback b, which is to follow an upgrade that
+// is still in progress. Their files are still changing, so it relies on the reports in the record. The members in
+// excluded may be left out.
 func (o *Others) CheckRollbackNow(ctx context.Context, v decide.View, b tracking.Back, excluded []string) error {
 	var cannot []*api.Refusal
 	for _, id := range v.PossibleRollback().Cannot {
@@ -67,7 +68,7 @@ func (o *Others) CheckRollbackNow(ctx context.Context, v decide.View, b tracking
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	// A check for the version that it runs touches no file, and shows whether it knows the question.
+	// A check for the member's running version touches no file, and shows whether it supports the request.
 	if lacksRollbackCheck(o.checkOne(ctx, only, api.CheckOptions{Here: true, Rollback: v.Reports[id].Version})) {
 		return cannotTransferLeadership(id, b.To)
 	}
@@ -79,8 +80,8 @@ func lacksRollbackCheck(report api.CheckReport, err error) bool {
 	return err == nil && report.Rollback == nil || errors.Is(err, errOlderLibrary)
 }
 
-// cannotTransferLeadership refuses a rollback in which id is the only voter, and runs a version that hands
-// leadership to no excluded member.
+// cannotTransferLeadership returns the refusal for a rollback in which id is the only voter, and has a library version
+// that cannot transfer leadership to an excluded member.
 func cannotTransferLeadership(id, to string) error {
 	return &api.Refusal{Kind: api.Unsupported, Reason: reasons.EarlierVersion, Member: id,
 		Message: id + " is the only voter that would roll back, " +

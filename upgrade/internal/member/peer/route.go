@@ -10,8 +10,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// Route returns api.StatusAnalysis.Route for the result a. said has the reports that are at hand; a healthy member
-// without one gets a second to answer. own returns the route of this member.
+// Route returns the description of the worst route in the degraded or failed canary analysis a, for
+// api.StatusAnalysis.Route. It gets that from the analyzed member: from own for this member, from a report in known, or
+// by a request of at most a second. In a fleet it returns "".
 func (o *Others) Route(ctx context.Context, v decide.View, a tracking.Analysis, known map[string]api.PeerReport,
 	own func() string) string {
 	m, _ := v.MemberOf(a.Member)

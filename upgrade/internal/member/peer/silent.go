@@ -17,7 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// lastErrors are why members did not say what they are, by id, when they were asked last.
+// lastErrors holds the error of the last report request to each member, if that request failed.
 type lastErrors struct {
 	mu   sync.Mutex
 	last map[cluster.MemberID]error
@@ -33,8 +33,8 @@ func (s *lastErrors) set(id cluster.MemberID, err error) {
 	s.last[id] = err
 }
 
-// LastFailure says why m did not answer when it was asked for its report last, for people; ""
-// if it did, or was not asked.
+// LastFailure returns a readable explanation of why the last request for the report of m failed. It returns "" if that
+// request succeeded, or none was made.
 func (p Client) LastFailure(m cluster.Member) string {
 	if p.failures == nil {
 		return ""
@@ -48,7 +48,8 @@ func (p Client) LastFailure(m cluster.Member) string {
 	return describeFailure(m, err)
 }
 
-// describeFailure puts into words what a member that cannot be reached most often suffers from.
+// describeFailure translates the common causes of a failed request to m, such as TLS, DNS and connection errors, into a
+// short phrase.
 func describeFailure(m cluster.Member, err error) string {
 	where := m.Addr
 	if u, e := url.Parse(m.Addr); e == nil && u.Host != "" {
@@ -87,8 +88,8 @@ func describeFailure(m cluster.Member, err error) string {
 
 const minuteLayout = "2006-01-02 15:04 UTC"
 
-// isRejected reports whether err says that the member asked is there, and does not let this
-// one in.
+// isRejected reports whether err means that the other member is running, but rejects this member's certificate or
+// credentials.
 func isRejected(err error) bool {
 	var no *api.Refusal
 	return err != nil && (isAlert(err) || errors.As(err, &no) && no.Kind == api.Forbidden)
@@ -112,8 +113,7 @@ func afterLast(text, mark string) string {
 	return text
 }
 
-// wrongMemberError says that another member answers at an address than the one it is said to
-// be of.
+// A wrongMemberError reports that a different member responds at a member's address.
 type wrongMemberError struct {
 	asked   cluster.Member
 	answers string

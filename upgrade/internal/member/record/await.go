@@ -10,8 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// Subscribe finds the position in the store from which Await waits, unless that is known. Call it
-// before Read, so that no change between the two is missed.
+// Subscribe records the store's current position, from which Await waits for changes, unless one is already known. Call
+// it before Read, so that no change in between is missed.
 func (c *Reader) Subscribe(ctx context.Context) error {
 	c.record.c.Life.Expect(0) // also after a step that has failed
 	if c.position != "" {
@@ -28,14 +28,14 @@ func (c *Reader) Subscribe(ctx context.Context) error {
 // Cold reports whether the Reader is not subscribed, and has never read a run.
 func (c *Reader) Cold() bool { return c.position == "" && c.run.Format == 0 }
 
-// SetPolling says how Await waits in a large cluster: see decide.View.Polling.
+// SetPolling sets the intervals that Await uses in a large cluster. See decide.View.Polling.
 func (c *Reader) SetPolling(idleFor, pollInterval, debounce time.Duration) {
 	c.idleFor, c.pollInterval, c.debounce = idleFor, pollInterval, debounce
 }
 
-// Await waits for a change of the record that concerns this member, for Wake, or for timeout; 0
-// is none. With a negative timeout it returns at once: this member has just done a step, and may
-// have written the run or its report.
+// Await waits for a change of the record that concerns this member, for Wake, or for timeout, where 0 means no timeout.
+// A negative timeout is for use after a step: Await then returns at once, and marks the run and this member's report as
+// stale.
 func (c *Reader) Await(ctx context.Context, timeout time.Duration) {
 	c.record.c.Life.Idle()
 	defer c.record.c.Life.Expect(0)
@@ -47,7 +47,8 @@ func (c *Reader) Await(ctx context.Context, timeout time.Duration) {
 		c.idle(ctx)
 		return
 	}
-	if turns := len(c.run.Turns); turns > 1 && !c.leads { // or each of them would read every swap of every other
+	// Otherwise each member of a wave would read every write of the others.
+	if turns := len(c.run.Turns); turns > 1 && !c.leads {
 		wait.For(ctx, time.Duration(turns)*readShare)
 	}
 	waiting, cancel := context.WithCancel(ctx)
@@ -124,10 +125,10 @@ func (c *Reader) awaitDebounce(ctx context.Context) bool {
 	return false
 }
 
-// idle waits without following the record: until Wake, until this member leads, or until a poll
-// finds that the run concerns it.
+// idle waits without watching the record, which saves reads in a large cluster. It returns on Wake, when this member
+// becomes the leader, or when a poll finds that the run has ended or involves this member.
 func (c *Reader) idle(ctx context.Context) {
-	defer c.Invalidate() // cheaper than to go through all changes since
+	defer c.Invalidate() // cheaper than processing all the missed changes
 	pollRun := time.NewTicker(c.idleFor)
 	defer pollRun.Stop()
 	var pollLeader <-chan time.Time
@@ -155,7 +156,8 @@ func (c *Reader) idle(ctx context.Context) {
 	}
 }
 
-// staysIdle reports whether the cached run still works, and has nothing for this member.
+// staysIdle reads a summary of the run, and reports whether the same run is still in progress and does not mention this
+// member.
 func (c *Reader) staysIdle(ctx context.Context) bool {
 	data, _, err := c.record.c.Store.Load(ctx, tracking.KeyRun)
 	if err != nil {

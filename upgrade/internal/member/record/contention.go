@@ -12,17 +12,18 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// All turns of a wave swap one value, and members that were granted together get to each step together.
+// All turns of a wave write to one value, and members that got their turns together reach each step together. These
+// constants spread their writes and reads over time.
 const (
 	minSwapTime = 2 * time.Millisecond
-	swapsApart  = 6 // times the length of a swap, for each member that contends
+	swapsApart  = 6 // backoff per contending member, in durations of a swap
 	maxBackoff  = 3 * time.Second
-	readShare   = 3 * time.Millisecond // for each turn in flight, between two reads of a member
+	readShare   = 3 * time.Millisecond // delay between a member's reads, per active turn
 )
 
-// backoff is how long the local member pauses after it has lost a swap from v, which took so long. The pauses
-// of the members that are at the same step spread them over a time in which each can read and swap alone.
-// The leader does not pause: the others wait for its swaps.
+// backoff returns how long this member waits after a conflicting write of the run. took is the duration of that write.
+// The delays spread the members that are at the same step over enough time for each to read and write without a
+// conflict. The leader never waits, because the others depend on its writes.
 func backoff(v decide.View, took time.Duration) time.Duration {
 	own := v.Run.Turn(v.Self)
 	if own == nil || len(v.Run.Turns) < 2 || v.Leads() {
@@ -40,15 +41,15 @@ func backoff(v decide.View, took time.Duration) time.Duration {
 	return spread * time.Duration(slot) >> 10
 }
 
-// waitAfterConflict waits out the backoff.
+// waitAfterConflict sleeps for the backoff after a conflicting write of the run, or until ctx is done.
 func waitAfterConflict(ctx context.Context, v decide.View, took time.Duration) {
 	if pause := backoff(v, took); pause > 0 {
 		wait.For(ctx, pause)
 	}
 }
 
-// Reread returns v with the run as it is now, for a step of the local member's turn that has taken a while.
-// The error wraps tracking.ErrConflict if that step has to be decided anew.
+// Reread returns v with the current run, for use after a slow step of this member's turn. The error wraps
+// tracking.ErrConflict if the turn has changed, so that the step must be decided again.
 func (r *Record) Reread(ctx context.Context, v decide.View) (decide.View, error) {
 	now, err := r.ReadRun(ctx)
 	if err != nil {
@@ -64,9 +65,9 @@ func (r *Record) Reread(ctx context.Context, v decide.View) (decide.View, error)
 // maxEditRetries is how often an Update tries with the same reports.
 const maxEditRetries = 10
 
-// retryEdit repeats an Update that has lost its swap, with the run read anew and the rest of v as it is. To read all
-// reports may take longer than the time between two swaps of a wave, and a pause would never get through. Unless the
-// swap succeeds, the error wraps tracking.ErrConflict or is that of the store: nothing is refused for old reports.
+// retryEdit retries an Update after a conflict during a wave, rereading only the run. Reading all reports can take
+// longer than the interval between a wave's writes, so a request such as pause would never succeed. If edit fails or
+// changes nothing, retryEdit returns tracking.ErrConflict, so that no request is refused because of stale reports.
 func (r *Record) retryEdit(ctx context.Context, v decide.View, edit func(decide.View) (*tracking.Run, error)) error {
 	for range maxEditRetries {
 		now, err := r.ReadRun(ctx)

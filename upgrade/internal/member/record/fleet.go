@@ -11,28 +11,29 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// A Fleet has what a Record needs in a fleet. Both functions are required.
+// A Fleet holds the additional settings of a Record in a fleet. Both functions are required.
 type Fleet struct {
 	MinAvailable func(members int) int
-	Swapped      func(old, next tracking.Run) // is told of each swap of the run by this process
+	Swapped      func(old, next tracking.Run) // called after each write of the run by this process
 	Seen         uint64                       // a revision of the run that an earlier process has read
 	SeenMark     string                       // the random mark of that revision; "" if it is not known
 }
 
 const (
-	maxTrail = 16 // marks in the run
-	// haltLeap is added to the revision when a fleet is halted. So a member that was away meanwhile
-	// does not find the same loss again.
+	maxTrail = 16 // how many marks the run keeps
+	// haltLeap is added to the revision when a fleet is halted, so that a member that was down meanwhile does not
+	// detect the same loss again.
 	haltLeap = 1 << 20
 )
 
-// A mark names one swap of the run.
+// A mark identifies one write of the run. Each write appends a random string to a list in the run, its trail. If a
+// known mark is missing from the trail, the database has lost commits.
 type mark struct {
 	rev    uint64
 	random string // "" if it is not known
 }
 
-// LastMark returns the random mark of the swap that has written r; "" if it has none.
+// LastMark returns the random string that identifies the write of r, or "" if r has none.
 func LastMark(r tracking.Run) string {
 	if trail := r.Fleet.Trail; len(trail) > 0 {
 		return trail[len(trail)-1]
@@ -40,7 +41,8 @@ func LastMark(r tracking.Run) string {
 	return ""
 }
 
-// isAncestorOf reports whether r has come from the swap m, as far as its trail tells.
+// isAncestorOf reports whether r descends from the write m. If it does not, the database has lost that write. A write
+// that is too old for the trail of r counts as an ancestor.
 func (m mark) isAncestorOf(r tracking.Run) bool {
 	if r.Rev < m.rev {
 		return false
@@ -49,15 +51,15 @@ func (m mark) isAncestorOf(r tracking.Run) bool {
 	return m.random == "" || since >= uint64(len(trail)) || trail[uint64(len(trail))-1-since] == m.random
 }
 
-// lastSeen returns the latest swap that this process knows. Call it before the run is loaded: another
-// goroutine may see a later one meanwhile.
+// lastSeen returns the latest write of the run that this process has seen. Call it before loading the run, because
+// another goroutine may see a later write meanwhile.
 func (r *Record) lastSeen() mark {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.seen
 }
 
-// markSeen notes run as seen, unless a later one is.
+// markSeen records run as the latest revision that this process has seen, unless it has seen a later one.
 func (r *Record) markSeen(run tracking.Run) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -66,8 +68,8 @@ func (r *Record) markSeen(run tracking.Run) {
 	}
 }
 
-// extendTrail marks next, which is about to replace the run of v. Whatever is written over lost commits
-// halts the fleet.
+// extendTrail appends a random mark to next, which is about to replace v.Run, so that members can detect if the
+// database loses this write. If v shows that commits were already lost, it also halts the fleet's upgrades.
 func extendTrail(v decide.View, next *tracking.Run) {
 	trail := v.Run.Fleet.Trail
 	if v.Rewound {
@@ -79,8 +81,8 @@ func extendTrail(v decide.View, next *tracking.Run) {
 	next.Fleet.Trail = append(slices.Clone(trail[max(0, len(trail)-maxTrail+1):]), rand.Text()[:6])
 }
 
-// readShared is ReadAll by one cache for all requests. Otherwise each look at the status would read the
-// report of every member.
+// readShared implements ReadAll in a fleet, with one cache for all requests. Without it, each status request would read
+// every member's report.
 func (r *Record) readShared(ctx context.Context) (decide.View, error) {
 	var c *Reader
 	select {
@@ -96,11 +98,11 @@ func (r *Record) readShared(ctx context.Context) (decide.View, error) {
 	if err != nil {
 		c.Invalidate()
 	}
-	v.Reports, v.Codec = maps.Clone(v.Reports), nil // the caller may change the first, and the second is not for two
+	v.Reports, v.Codec = maps.Clone(v.Reports), nil // the caller may modify Reports, and Codec cannot be shared
 	return v, err
 }
 
-// refresh marks as stale all that has changed until now.
+// refresh marks the keys that have changed since the Reader's position as stale, and advances the position.
 func (c *Reader) refresh(ctx context.Context) error {
 	store := c.record.c.Store
 	_, now, err := store.Wait(ctx, "")

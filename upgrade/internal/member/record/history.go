@@ -13,7 +13,7 @@ import (
 
 // History returns the results of the last runs, the latest first. The error is a refusal.
 func (r *Record) History(ctx context.Context) ([]tracking.Ending, error) {
-	// The run first: one that is replaced meanwhile is in the history by then.
+	// Read the run first: if it is replaced meanwhile, the history will contain it.
 	run, err := r.Run(ctx)
 	if err != nil {
 		return nil, err
@@ -53,7 +53,8 @@ func (r *Record) AddToHistory(ctx context.Context, run tracking.Run) {
 	}
 }
 
-// merge returns h with e. If an earlier version has written that entry, it gets the fields which that version does not know.
+// merge returns h with the result e added. If h already has an entry for that run, perhaps from an older library
+// version, merge fills in its missing notes and aborted work.
 func merge(h tracking.History, e tracking.Ending) (_ tracking.History, changed bool) {
 	i := slices.IndexFunc(h.Runs, func(old tracking.Ending) bool { return old.ID == e.ID })
 	if i < 0 {
@@ -70,10 +71,12 @@ func merge(h tracking.History, e tracking.Ending) (_ tracking.History, changed b
 	return h, *entry != old
 }
 
+// cutLines returns how many reports of aborted work the result e has.
 func cutLines(e tracking.Ending) int { return cmp.Or(e.Cut, &tracking.CutWork{}).Total }
 
-// EditRun applies edit to the run with that ID, until the swap succeeds or edit returns false. If another run has
-// replaced it, only the work that edit adds as cut is kept, in the history. found is false if neither has the run.
+// EditRun applies edit to the run with that ID and writes the result, unless edit returns false. It retries on
+// conflicts. If another run has replaced that run, only the aborted work (Run.Cut) that edit adds is kept, in the
+// history. found is false if the run is neither current nor in the history.
 func (r *Record) EditRun(ctx context.Context, id string, edit func(*tracking.Run) bool) (found bool, err error) {
 	err = r.Update(ctx, r.ReadRun, func(v decide.View) (*tracking.Run, error) {
 		if v.Rewound {
@@ -96,7 +99,7 @@ func (r *Record) EditRun(ctx context.Context, id string, edit func(*tracking.Run
 			return merge(h, tracking.Ending{ID: id, Cut: past.Cut})
 		})
 	}
-	if errors.Is(err, tracking.ErrDamaged) { // to try again would not help
+	if errors.Is(err, tracking.ErrDamaged) { // a retry would not help
 		return false, nil
 	}
 	return found, err
@@ -111,6 +114,7 @@ func (r *Record) readHistory(ctx context.Context) (tracking.History, tracking.Re
 	return h, rev, err
 }
 
+// editHistory applies edit to the history, and writes the result if edit reports a change. It retries on conflicts.
 func (r *Record) editHistory(ctx context.Context, edit func(tracking.History) (tracking.History, bool)) error {
 	h, rev, err := r.readHistory(ctx)
 	if err != nil {

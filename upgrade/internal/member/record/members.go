@@ -10,12 +10,12 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// excludedInterval is the time between two questions whether an excluded member is back.
+// excludedInterval is the time between health checks of a member that a run excludes.
 const excludedInterval = 10 * time.Second
 
-// Members returns the members of the cluster. While run works, those that it excludes are seldom
-// asked for their health: one that hangs would delay every step. Once they are back they count for
-// the quorum like any other.
+// Members returns the members of the cluster. While run is in progress, the health of the members that it excludes is
+// checked only rarely, because a hanging member would delay every step. Once they recover, they count toward the quorum
+// like any other.
 func (r *Record) Members(ctx context.Context, run tracking.Run) ([]cluster.Member, error) {
 	excludes := run.Status == tracking.Working && len(run.Forgotten) > 0
 	ask := excludes && r.excludedDue()
@@ -38,7 +38,8 @@ func (r *Record) Members(ctx context.Context, run tracking.Run) ([]cluster.Membe
 	return members, nil
 }
 
-// excludedDue reports whether the excluded members are to be asked now.
+// excludedDue reports whether it is time to check the health of the members that the run excludes. If so, it restarts
+// the interval.
 func (r *Record) excludedDue() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -12,7 +12,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// FreezePlan writes the plan of the run of v: the rules of its start, and today's members.
+// FreezePlan writes the plan of v.Run, which fixes its rules and the current list of members. It does nothing if the
+// run already has a plan, or has been replaced.
 func (r *Record) FreezePlan(ctx context.Context, v decide.View) error {
 	p := tracking.Plan{Run: v.Run.ID, ID: v.Run.Plan, Rules: v.Run.Rules, Forgotten: v.Run.Forgotten, Members: v.PlanMembers()}
 	data, rev, err := r.c.Store.Load(ctx, tracking.KeyPlan)
@@ -37,8 +38,9 @@ func (r *Record) FreezePlan(ctx context.Context, v decide.View) error {
 	return nil
 }
 
-// ExcludeInPlan adds ids to the members that the plan of run excludes, and allows an outage if
-// asked to. It is for the edit of an Update: the error is ErrRetry, or a refusal.
+// ExcludeInPlan adds ids to the members that the plan of run excludes, and permits an outage if allowOutage is set. It
+// is called from the edit function of an Update, so it returns ErrRetry on a conflict. Any other error is an
+// *api.Refusal.
 func (r *Record) ExcludeInPlan(ctx context.Context, run string, ids []string, allowOutage bool) error {
 	data, rev, err := r.c.Store.Load(ctx, tracking.KeyPlan)
 	if err != nil {

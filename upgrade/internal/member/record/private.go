@@ -10,14 +10,15 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// Private returns an empty Record in memory, in which this member is alone. Nobody can wait on it.
+// Private returns an empty in-memory Record whose only member is this one. It does not support waiting for changes.
 func (r *Record) Private() *Record {
 	c := r.c
 	c.Store, c.Cluster, c.Fleet = &memoryStore{values: map[string]value{}}, cluster.Single(cluster.MemberID(c.Self), ""), nil
-	c.Leaving = nil // catching up is no run to tell of
+	c.Leaving = nil // catching up sends no notifications about its run
 	return New(c)
 }
 
+// A memoryStore is an in-memory tracking.Store without Wait.
 type memoryStore struct {
 	mu     sync.Mutex
 	swaps  int

@@ -26,10 +26,10 @@ type Reader struct {
 	codec   tracking.RunCodec
 	run     tracking.Run
 	runRev  tracking.Revision
-	rewound bool // run lacks a swap that this process has seen
+	rewound bool // run lacks a write that this process has seen
 	plan    tracking.Plan
 	reports map[string]tracking.Report
-	members []cluster.Member // whose reports are all cached or marked stale
+	members []cluster.Member // the members whose reports are all cached or marked stale
 
 	matchingPlan string // ID of the plan that is known to list exactly those members
 	size         int    // the most members that Read has seen
@@ -51,7 +51,7 @@ func (r *Record) ReadAll(ctx context.Context) (decide.View, error) {
 	return r.NewReader().read(ctx, true)
 }
 
-// ReadRun returns a view of the run alone, which is enough for an Update of it.
+// ReadRun returns a view that contains only the run, which is enough to pass to Update.
 func (r *Record) ReadRun(ctx context.Context) (decide.View, error) { return r.NewReader().readRun(ctx) }
 
 // Read returns what this member needs for its next decision: the run, the members and its own
@@ -69,13 +69,14 @@ func (c *Reader) Read(ctx context.Context) (decide.View, error) {
 	return v, err
 }
 
-// reportTime is the limit of Read for each member: a new leader reads every report.
+// reportTime is how long Read may take per member, because a new leader reads every report.
 const reportTime = 100 * time.Millisecond
 
-// ReadOwn is Read beside the loop: it leaves a Wake to that.
+// ReadOwn is like Read, for goroutines other than the control loop. It does not consume a pending Wake, or set the
+// loop's deadline.
 func (c *Reader) ReadOwn(ctx context.Context) (decide.View, error) { return c.read(ctx, false) }
 
-// InvalidateOwn makes the next Read ask the store for what this member may just have tried to write.
+// InvalidateOwn makes the next Read reload the run and this member's report, which this member may just have written.
 func (c *Reader) InvalidateOwn() {
 	c.markStale([]string{tracking.KeyRun, tracking.MemberKey(c.record.c.Self)})
 }
@@ -92,12 +93,15 @@ func (c *Reader) markStale(keys []string) {
 		c.allStale = true
 	}
 	for _, k := range keys {
-		if k == tracking.KeyRun || k == tracking.KeyPlan || strings.HasPrefix(k, tracking.KeyMember) { // no step depends on others
+		// No step depends on other keys.
+		if k == tracking.KeyRun || k == tracking.KeyPlan || strings.HasPrefix(k, tracking.KeyMember) {
 			c.stale[k] = true
 		}
 	}
 }
 
+// read returns a view with the run, the members and this member's report. On the leader, or with allReports, it adds
+// the plan and all reports.
 func (c *Reader) read(ctx context.Context, allReports bool) (decide.View, error) {
 	v, err := c.readRun(ctx)
 	if err != nil {
@@ -113,6 +117,8 @@ func (c *Reader) read(ctx context.Context, allReports bool) (decide.View, error)
 	return v, err
 }
 
+// readRun returns a view with only the run, which it reloads if the cached one is stale. In a fleet, it also detects
+// whether the database has lost writes.
 func (c *Reader) readRun(ctx context.Context) (decide.View, error) {
 	v := decide.View{Self: c.record.c.Self, Boot: c.record.c.Boot, Fleet: c.record.c.Fleet != nil}
 	if c.allStale {
@@ -147,8 +153,8 @@ func (c *Reader) readRun(ctx context.Context) (decide.View, error) {
 	return v, nil
 }
 
-// readPlanAndReports completes v. A follower drops the plan and the reports of others from the
-// cache: they would be out of date by the time it leads again.
+// readPlanAndReports adds the plan and all reports to v, reloading the stale ones. Without allReports, a follower gets
+// only its own report, and drops the rest from the cache, since they would be out of date by the time it leads again.
 func (c *Reader) readPlanAndReports(ctx context.Context, v *decide.View, allReports bool) error {
 	c.leads = v.Leads()
 	var changed []string
@@ -177,7 +183,7 @@ func (c *Reader) readPlanAndReports(ctx context.Context, v *decide.View, allRepo
 		}
 		delete(c.stale, tracking.KeyPlan)
 	}
-	if c.plan.Run == v.Run.ID && v.Run.Status != tracking.None { // else it is of an earlier run
+	if c.plan.Run == v.Run.ID && v.Run.Status != tracking.None { // otherwise the plan belongs to an earlier run
 		v.Plan = c.plan
 	}
 	slices.Sort(changed) // so that a simulation can be repeated
@@ -193,7 +199,7 @@ func (c *Reader) readPlanAndReports(ctx context.Context, v *decide.View, allRepo
 		v.AsPlanned = v.Plan.ID != "" && c.matchingPlan == v.Plan.ID
 		return nil
 	}
-	if v.Fleet { // the reports of those who have left are gone, and Wait need not say so
+	if v.Fleet { // the reports of departed members are deleted, which Wait need not report
 		maps.DeleteFunc(c.reports, func(id string, _ tracking.Report) bool { _, member := v.MemberOf(id); return !member })
 	}
 	for _, m := range v.Members {

@@ -14,7 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
 )
 
-// A Config says whose view of which record it is. All fields but Fleet and Leaving are required.
+// A Config identifies the member and the store of a Record. All fields except Fleet and Leaving are required.
 type Config struct {
 	Self    string // ID of this member
 	Boot    string // ID of this process
@@ -22,13 +22,13 @@ type Config struct {
 	Cluster cluster.Membership
 	Life    *lifecycle.State
 	Log     Logger
-	Fleet   *Fleet // nil in any other cluster
+	Fleet   *Fleet // nil outside a fleet
 
 	// Leaving is called with a run that this process is about to replace or remove.
 	Leaving func(context.Context, tracking.Run)
 }
 
-// A Logger takes a message, and keys and values in turn.
+// A Logger logs a message with alternating keys and values.
 type Logger interface {
 	Info(msg string, args ...any)
 	Warn(msg string, args ...any)
@@ -39,15 +39,15 @@ type Logger interface {
 type Record struct {
 	c      Config
 	wakeup chan struct{} // something local has changed
-	shared chan *Reader  // holds the cache of the requests in a fleet, while none uses it
+	shared chan *Reader  // in a fleet, holds the requests' cache while it is not in use
 
 	mu        sync.Mutex
-	run       tracking.Run // as this process wrote it last
+	run       tracking.Run // the last run that this process wrote
 	runRev    tracking.Revision
-	report    tracking.Report // as this process wrote it last
+	report    tracking.Report // the last report that this process wrote
 	reportRev tracking.Revision
-	inHistory string // ID of the run that the history has, or cannot take
-	seen      mark   // the latest swap of the run that this process knows
+	inHistory string // identifies the last result that AddToHistory has handled
+	seen      mark   // the latest write of the run that this process has seen
 
 	rivals map[string]rival // by boot ID
 
@@ -65,8 +65,8 @@ func New(c Config) *Record {
 	return r
 }
 
-// Unavailable returns err as a refusal: its own if it has one, or else that the record cannot be
-// reached.
+// Unavailable returns the *api.Refusal in err if there is one. Otherwise it wraps err in a refusal stating that the
+// record is unreachable.
 func Unavailable(err error) error {
 	var no *api.Refusal
 	if errors.As(err, &no) {
@@ -134,7 +134,7 @@ func (r *Record) Until(ctx context.Context, ok func(tracking.Run) bool) error {
 	}
 }
 
-// Wake ends the loop's Reader.Await, or its next one: something local has changed.
+// Wake signals a local change to the control loop, by making its current or next Reader.Await return.
 func (r *Record) Wake() {
 	select {
 	case r.wakeup <- struct{}{}:

@@ -9,8 +9,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// EditReport writes the report of this member as edit leaves it; nothing if edit fails. Nobody else
-// writes that key, so a conflict is not tried again.
+// EditReport applies edit to this member's report and writes it, unless edit fails. Only this member writes that key,
+// so a conflict is not retried.
 func (r *Record) EditReport(ctx context.Context, edit func(*tracking.Report) error) error {
 	key := tracking.MemberKey(r.c.Self)
 	report, rev := r.writtenReport()
@@ -37,7 +37,7 @@ func (r *Record) EditReport(ctx context.Context, edit func(*tracking.Report) err
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil {
-		r.reportRev = "" // it may have been written all the same
+		r.reportRev = "" // the write may have succeeded anyway
 		return fmt.Errorf("upgrade: write our report: %w", err)
 	}
 	report.Format = tracking.Format
@@ -45,28 +45,32 @@ func (r *Record) EditReport(ctx context.Context, edit func(*tracking.Report) err
 	return nil
 }
 
+// writtenReport returns the last report that this process wrote, and its revision. The revision is "" if the report
+// must be reloaded.
 func (r *Record) writtenReport() (tracking.Report, tracking.Revision) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.report, r.reportRev
 }
 
-// A rival is another process whose report this one has overwritten.
+// A rival is another process that has written this member's report, and may be running with the same member ID.
 type rival struct {
-	rev              tracking.Revision // of its last report, which counts once even if the write over it fails
-	times            int               // that it has written
-	seen, yieldUntil time.Time         // when rev was first read; until when the report is left to it
+	rev              tracking.Revision // its last report, which counts once even if overwriting it fails
+	times            int               // how often it has written the report
+	seen, yieldUntil time.Time         // when rev was first read; until when this process does not write
 }
 
 const (
-	// rivalTimes proves that a rival is alive. Once does not: a successor that has failed leaves its report behind.
+	// rivalTimes is how many writes prove that a rival is alive. One is not enough, because a failed successor leaves
+	// its report behind.
 	rivalTimes = 2
-	// rivalPause is how long a process then leaves its report to the rival. Otherwise the two would write in turn
-	// without a pause.
+	// rivalPause is how long a process then stops writing its report. Otherwise the two would overwrite each other in a
+	// tight loop.
 	rivalPause = time.Minute
 )
 
-// yieldsToRival reports whether this process is to leave the report to the process boot, which has written it as rev.
+// yieldsToRival counts a write of this member's report, at rev, by the process with the ID boot. It reports whether
+// this process should stop writing for now, because that process keeps using the same member ID.
 func (r *Record) yieldsToRival(boot string, rev tracking.Revision) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -100,7 +104,7 @@ func (r *Record) Contested() bool {
 	return false
 }
 
-// forgetRivals drops those that have stopped writing. mu is held.
+// forgetRivals forgets the other processes that have stopped writing this member's report. The caller holds r.mu.
 func (r *Record) forgetRivals() {
 	maps.DeleteFunc(r.rivals, func(_ string, other rival) bool { return time.Since(other.seen) > 2*rivalPause })
 }

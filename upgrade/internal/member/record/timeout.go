@@ -8,17 +8,17 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// loopTimeout is the time for a call of the store that WithLoopTimeout bounds.
+// loopTimeout is the limit that WithLoopTimeout puts on each read or write.
 const loopTimeout = 10 * time.Second
 
-// WithLoopTimeout returns store with a timeout on the loop's reads and writes, whenever onTrial
-// reports true. A store may block until there is a leader, as raft's does. The loop of a binary on
-// trial has to go on then, to find out whether its member was removed or is shut out.
+// WithLoopTimeout wraps store to limit the control loop's reads and writes whenever onTrial reports true. A store may
+// block until there is a leader, as raft's does. A binary on trial must not block, because it has to find out whether
+// its member was removed or is being rejected.
 func WithLoopTimeout(store tracking.Store, onTrial func() bool) tracking.Store {
 	return timeoutStore{store, onTrial}
 }
 
-// ForLoop marks ctx as that of the loop, and not of a request.
+// ForLoop marks ctx as belonging to the control loop, so that the limit of WithLoopTimeout applies.
 func ForLoop(ctx context.Context) context.Context { return context.WithValue(ctx, loopKey{}, true) }
 
 type loopKey struct{}
@@ -28,6 +28,7 @@ type timeoutStore struct {
 	onTrial func() bool
 }
 
+// bound adds loopTimeout to ctx if it belongs to the control loop and the binary is on trial.
 func (s timeoutStore) bound(ctx context.Context) (context.Context, context.CancelFunc) {
 	if ctx.Value(loopKey{}) == nil || !s.onTrial() {
 		return ctx, func() {}

@@ -11,14 +11,13 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// ErrRetry is returned by the edit of an Update that wants to begin again with a new view.
+// ErrRetry is returned by the edit function of an Update to start over with a new view.
 var ErrRetry = errors.New("observe again")
 
-// Update changes the run by compare-and-swap. It calls edit with the view that observe returns,
-// and writes the run that edit returns; nothing if that is nil. If somebody else has written
-// first, it begins again, so edit may be called many times.
+// Update changes the run by compare-and-swap. It calls edit with the view that observe returns, and writes the run that
+// edit returns, unless that is nil. It starts over after a conflict, so edit may be called many times.
 //
-// An error of edit is returned as it is. Any other error is a refusal.
+// An error from edit is returned unchanged. Any other error is an *api.Refusal.
 func (r *Record) Update(ctx context.Context, observe func(context.Context) (decide.View, error),
 	edit func(decide.View) (*tracking.Run, error)) error {
 	for {
@@ -45,8 +44,8 @@ func (r *Record) Update(ctx context.Context, observe func(context.Context) (deci
 	}
 }
 
-// Request is Update for the decision of an operator. In a fleet it sets FleetState.Requested, so that members notice
-// the loss of that decision even after their restart.
+// Request is like Update, for a change that an operator has requested. In a fleet it increments FleetState.Requested,
+// so that members detect the loss of that change even after they restart.
 func (r *Record) Request(ctx context.Context, observe func(context.Context) (decide.View, error),
 	edit func(decide.View) (*tracking.Run, error)) error {
 	return r.Update(ctx, observe, func(v decide.View) (*tracking.Run, error) {
@@ -79,8 +78,8 @@ func (r *Record) Apply(ctx context.Context, v decide.View, s decide.Step) error 
 	return r.Swap(ctx, v, s.Run)
 }
 
-// Swap replaces the run of v by next, and logs the new lines of its transcript. The error wraps
-// tracking.ErrConflict if somebody else has written first; in a wave it returns that after a backoff.
+// Swap replaces v.Run with next by compare-and-swap, and logs the new lines of its transcript. The error wraps
+// tracking.ErrConflict if the run has changed since v. During a wave, Swap backs off before returning that error.
 func (r *Record) Swap(ctx context.Context, v decide.View, next tracking.Run) error {
 	old := v.Run
 	if next.ID != old.ID { // the last chance to keep its result
@@ -121,7 +120,7 @@ func (r *Record) Swap(ctx context.Context, v decide.View, next tracking.Run) err
 	return nil
 }
 
-// Written returns the run as this process wrote it last, and its revision; zero before that.
+// Written returns the last run that this process wrote, and its revision. Both are zero before the first write.
 func (r *Record) Written() (tracking.Run, tracking.Revision) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
