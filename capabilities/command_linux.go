@@ -35,7 +35,7 @@ func (f File) run(ctx context.Context, dst, src string, want set) error {
 		return fmt.Errorf("command %q is empty: %w", f.command(), fs.ErrInvalid)
 	}
 	tool := filepath.Base(words[0])
-	if raisesRights(tool) {
+	if elevatesPrivileges(tool) {
 		if set, _ := unix.PrctlRetInt(unix.PR_GET_NO_NEW_PRIVS, 0, 0, 0, 0); set == 1 {
 			return fmt.Errorf("%s cannot work: %w; let the service manager grant the capabilities instead "+
 				"(AmbientCapabilities= of systemd) and remove them from %s (setcap -r), or unset NoNewPrivileges=",
@@ -50,10 +50,10 @@ func (f File) run(ctx context.Context, dst, src string, want set) error {
 		fmt.Errorf("timed out after %v: %w", commandLimit, context.DeadlineExceeded))
 	defer cancel()
 
-	said := subprocess.Tail{Max: 2 << 10}
+	output := subprocess.Tail{Max: 2 << 10}
 	cmd := exec.CommandContext(ctx, path, append(words[1:], text, dst)...)
 	cmd.Env = append(os.Environ(), "LC_ALL=C") // what is said is looked at below
-	cmd.Stdout, cmd.Stderr = &said, &said
+	cmd.Stdout, cmd.Stderr = &output, &output
 	// Without a terminal nothing can ask a question; a group of its own lets all
 	// of it be ended together.
 	subprocess.OwnSession(cmd)
@@ -65,7 +65,7 @@ func (f File) run(ctx context.Context, dst, src string, want set) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("%s: %w", words[0], context.Cause(ctx))
 	}
-	if s := said.Line(); wantsPassword(s) {
+	if s := output.Line(); wantsPassword(s) {
 		err = ErrPassword
 	} else if s != "" {
 		err = fmt.Errorf("%w: %s", err, s)
@@ -78,16 +78,16 @@ func (f File) run(ctx context.Context, dst, src string, want set) error {
 
 // wantsPassword reports whether that is why a tool has refused, by its last words: those
 // of sudo, and of sudo-rs.
-func wantsPassword(said string) bool {
+func wantsPassword(output string) bool {
 	for _, words := range []string{"password is required", "terminal is required", "interactive authentication is required"} {
-		if strings.Contains(said, words) {
+		if strings.Contains(output, words) {
 			return true
 		}
 	}
 	return false
 }
 
-func raisesRights(tool string) bool {
+func elevatesPrivileges(tool string) bool {
 	switch tool {
 	case "sudo", "doas", "pkexec", "su", "run0":
 		return true
@@ -121,7 +121,7 @@ func (f File) Rule(dst, src string) (string, error) {
 	if len(words) == 0 || strings.HasPrefix(words[0], "-") {
 		return "", nil // an option of sudo that changes who or where: the rule is the operator's
 	}
-	words[0] = absolute(words[0])
+	words[0] = sudoPath(words[0])
 	who := fmt.Sprintf("#%d", os.Geteuid())
 	if u, err := user.LookupId(who[1:]); err == nil {
 		who = u.Username
@@ -134,9 +134,9 @@ func (f File) Rule(dst, src string) (string, error) {
 	return who + " ALL=(root) NOPASSWD: " + strings.Join(words, " "), nil
 }
 
-// absolute finds a tool as sudo would, whose path has the directories that a
+// sudoPath finds a tool as sudo would, whose path has the directories that a
 // user's lacks.
-func absolute(tool string) string {
+func sudoPath(tool string) string {
 	if filepath.IsAbs(tool) {
 		return tool
 	}

@@ -39,7 +39,7 @@ func (f File) copy(ctx context.Context, dst, src string) error {
 	if have.same(want) {
 		return nil
 	}
-	_, err = retry(func() (int, error) {
+	_, err = retryOnEINTR(func() (int, error) {
 		if want.raw == nil {
 			return 0, unix.Lremovexattr(dst, attribute)
 		}
@@ -98,14 +98,14 @@ func (f File) check(ctx context.Context, dst, src string) error {
 	}
 	defer t.Close()
 	err = f.copy(ctx, dst, src)
-	if rerr := removeOwn(t, dst); err == nil {
+	if rerr := removeIfSame(t, dst); err == nil {
 		err = rerr
 	}
 	return err
 }
 
-// removeOwn removes path if it still names t.
-func removeOwn(t *os.File, path string) error {
+// removeIfSame removes path if it still names t.
+func removeIfSame(t *os.File, path string) error {
 	own, err := t.Stat()
 	if err != nil {
 		return err

@@ -104,7 +104,7 @@ func TestDecode(t *testing.T) {
 // TestText compares with what setcap makes of the text.
 func TestText(t *testing.T) {
 	needsRoot(t)
-	tool := absolute("setcap")
+	tool := sudoPath("setcap")
 	_, err := os.Stat(tool)
 	hosttest.Needs(t, err == nil, "setcap")
 	dir := t.TempDir()
@@ -254,7 +254,7 @@ func TestCommand(t *testing.T) {
 				t.Fatal(err)
 			}
 			// Root's setcap by other means than sudo: a copy with the right to.
-			tool, err := os.ReadFile(absolute("setcap"))
+			tool, err := os.ReadFile(sudoPath("setcap"))
 			hosttest.Needs(t, err == nil, "setcap")
 			strong := file(t, dir, "setcap", nil)
 			if err := os.WriteFile(strong, tool, 0o755); err != nil {

@@ -46,7 +46,7 @@ func (s set) same(o set) bool {
 // from a failure, so the attribute is asked for here.
 func read(path string) (set, error) {
 	var p [64]byte
-	n, err := retry(func() (int, error) { return unix.Getxattr(path, attribute, p[:]) })
+	n, err := retryOnEINTR(func() (int, error) { return unix.Getxattr(path, attribute, p[:]) })
 	switch {
 	case errors.Is(err, unix.ENODATA), errors.Is(err, unix.EOPNOTSUPP), errors.Is(err, unix.ENOSYS):
 		return set{}, nil
@@ -137,7 +137,7 @@ func nameOf(c capability.Cap) string {
 	return strconv.Itoa(int(c))
 }
 
-func retry(call func() (int, error)) (n int, err error) {
+func retryOnEINTR(call func() (int, error)) (n int, err error) {
 	for n, err = call(); err == unix.EINTR; n, err = call() {
 	}
 	return n, err

@@ -21,7 +21,7 @@ func TestRule(t *testing.T) {
 	dir := t.TempDir()
 	src := file(t, dir, "src", raw(revision2, 1<<10|1<<13, 0, true, 0))
 	for _, c := range []struct{ command, dst, want string }{
-		{"", "/opt/.server.upgrade", `root ALL=(root) NOPASSWD: ` + absolute("setcap") + ` cap_net_bind_service\,cap_net_raw\=ep /opt/.server.upgrade`},
+		{"", "/opt/.server.upgrade", `root ALL=(root) NOPASSWD: ` + sudoPath("setcap") + ` cap_net_bind_service\,cap_net_raw\=ep /opt/.server.upgrade`},
 		{"sudo -n /x/caps -q", "/opt/a b", `root ALL=(root) NOPASSWD: /x/caps -q cap_net_bind_service\,cap_net_raw\=ep /opt/a\ b`},
 		{"doas setcap", "/opt/a", ""},
 		{"sudo -u other setcap", "/opt/a", ""},

@@ -14,14 +14,14 @@ func Quorum(voters int) int { return max(voters, 0)/2 + 1 }
 // Needed returns how many of the voters among members must be up: MinAvailable if all of
 // them have it, but never more than a Quorum.
 func Needed(members []Member) int {
-	voters, enough, said := 0, 0, true
+	voters, enough, allSet := 0, 0, true
 	for _, m := range members {
 		if m.Voter {
 			voters++
-			enough, said = max(enough, m.MinAvailable), said && m.MinAvailable > 0
+			enough, allSet = max(enough, m.MinAvailable), allSet && m.MinAvailable > 0
 		}
 	}
-	if voters == 0 || !said {
+	if voters == 0 || !allSet {
 		return Quorum(voters)
 	}
 	return min(enough, Quorum(voters))

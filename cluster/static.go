@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// probeTime is how long a Probe may take: Healthy means that a member answered
+// probeTimeout is how long a Probe may take: Healthy means that a member answered
 // within the last second.
-const probeTime = time.Second
+const probeTimeout = time.Second
 
 // Single returns the Membership of a server alone: the only member, the only
 // voter, and always the leader.
@@ -77,7 +77,7 @@ func (s *Static) Members(ctx context.Context) ([]Member, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cluster: members: %w", err)
 	}
-	settle(members, answered)
+	resolveLeader(members, answered)
 	return members, nil
 }
 
@@ -117,7 +117,7 @@ func (s *Static) configured() ([]Member, error) {
 // probe asks about all members at once, and writes the answers into members. It
 // returns which of them have answered.
 func (s *Static) probe(ctx context.Context, members []Member) ([]bool, error) {
-	limit, cancel := context.WithTimeout(ctx, probeTime)
+	limit, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	type answer struct {
 		i   int
@@ -157,8 +157,8 @@ func (s *Static) probe(ctx context.Context, members []Member) ([]bool, error) {
 	return answered, nil
 }
 
-// settle leaves at most one leader.
-func settle(members []Member, answered []bool) {
+// resolveLeader leaves at most one leader.
+func resolveLeader(members []Member, answered []bool) {
 	claims := 0
 	for i, m := range members {
 		if m.Leader && answered[i] {

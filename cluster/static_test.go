@@ -120,17 +120,17 @@ func see(t *testing.T, h cluster.Membership) string {
 func TestStaticView(t *testing.T) {
 	down := errors.New("connection refused")
 	// What a member answers: well, ill, leads, follows; nothing is no answer.
-	answers := func(says map[cluster.MemberID]string) func(context.Context, cluster.Member) (cluster.Member, error) {
+	answers := func(replies map[cluster.MemberID]string) func(context.Context, cluster.Member) (cluster.Member, error) {
 		return func(_ context.Context, m cluster.Member) (cluster.Member, error) {
-			said := says[m.ID]
-			if said == "" {
+			reply := replies[m.ID]
+			if reply == "" {
 				return cluster.Member{Leader: true, Healthy: true}, down
 			}
-			m.Healthy = !strings.Contains(said, "ill")
-			if strings.Contains(said, "leads") {
+			m.Healthy = !strings.Contains(reply, "ill")
+			if strings.Contains(reply, "leads") {
 				m.Leader = true
 			}
-			if strings.Contains(said, "follows") {
+			if strings.Contains(reply, "follows") {
 				m.Leader = false
 			}
 			m.ID, m.Addr, m.Voter = "another", "elsewhere", !m.Voter // not its to say
@@ -139,7 +139,7 @@ func TestStaticView(t *testing.T) {
 	}
 	for _, tc := range []struct {
 		config, want string
-		says         map[cluster.MemberID]string
+		replies      map[cluster.MemberID]string
 	}{
 		{"b c a", "a* b c", nil},
 		{"b c* a", "a b c*", nil},
@@ -157,13 +157,13 @@ func TestStaticView(t *testing.T) {
 		{"a* b c", "a b c", map[cluster.MemberID]string{"a": "leads", "b": "leads", "c": "follows"}},
 		{"a* b c", "a! b c", map[cluster.MemberID]string{"b": "leads", "c": "leads"}},
 	} {
-		probe := answers(tc.says)
-		if tc.says == nil {
+		probe := answers(tc.replies)
+		if tc.replies == nil {
 			probe = nil
 		}
 		for _, h := range statics(tc.config, probe) {
 			if got := see(t, h); got != tc.want {
-				t.Errorf("%s, %v: %s sees %q, want %q", tc.config, tc.says, h.Self(), got, tc.want)
+				t.Errorf("%s, %v: %s sees %q, want %q", tc.config, tc.replies, h.Self(), got, tc.want)
 			}
 		}
 	}

@@ -16,13 +16,13 @@ var ErrFormat = errors.New("written by a newer release")
 // for an empty value, because a running upgrade would be forgotten.
 var ErrDamaged = errors.New("damaged")
 
-// ours is how every value begins that this release writes.
-var ours = fmt.Appendf(nil, `{"format":%d,`, Format)
+// formatPrefix is how every value begins that this release writes.
+var formatPrefix = fmt.Appendf(nil, `{"format":%d,`, Format)
 
 // checkFormat returns the format of a stored value, and an error if this
 // release must not or cannot read it.
 func checkFormat(data []byte) (int, error) {
-	if bytes.HasPrefix(data, ours) && bytes.Count(data, []byte(`"format":`)) == 1 {
+	if bytes.HasPrefix(data, formatPrefix) && bytes.Count(data, []byte(`"format":`)) == 1 {
 		return Format, nil // by far the most; whether it is JSON is found out when it is decoded
 	}
 	var head struct {
@@ -47,8 +47,8 @@ func damaged(key string, err error) error {
 	return fmt.Errorf("tracking: decode %s: %w: %w", key, ErrDamaged, err)
 }
 
-// mayEncode refuses to write a value that was read from a newer release.
-func mayEncode(key string, format int) error {
+// checkWritable refuses to write a value that was read from a newer release.
+func checkWritable(key string, format int) error {
 	if format > Format {
 		return fmt.Errorf("tracking: encode %s: format %d, this binary writes %d: %w", key, format, Format, ErrFormat)
 	}
@@ -76,7 +76,7 @@ func DecodeRun(data []byte) (Run, error) {
 // Encode returns r as the value of KeyRun, in the layout Format. The error
 // wraps ErrFormat if r was read from a newer release.
 func (r Run) Encode() ([]byte, error) {
-	if err := mayEncode(KeyRun, r.Format); err != nil {
+	if err := checkWritable(KeyRun, r.Format); err != nil {
 		return nil, err
 	}
 	r.Format = Format
@@ -101,7 +101,7 @@ func DecodePlan(data []byte) (Plan, error) {
 
 // Encode returns p as the value of KeyPlan. Its errors are those of Run.Encode.
 func (p Plan) Encode() ([]byte, error) {
-	if err := mayEncode(KeyPlan, p.Format); err != nil {
+	if err := checkWritable(KeyPlan, p.Format); err != nil {
 		return nil, err
 	}
 	p.Format = Format
@@ -129,7 +129,7 @@ func DecodeReport(data []byte) (Report, error) {
 
 // Encode returns r as the value of a member's key. Its errors are those of Run.Encode.
 func (r Report) Encode() ([]byte, error) {
-	if err := mayEncode(KeyMember, r.Format); err != nil {
+	if err := checkWritable(KeyMember, r.Format); err != nil {
 		return nil, err
 	}
 	r.Format = Format

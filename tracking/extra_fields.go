@@ -14,8 +14,8 @@ type (
 	plainBack     Back
 )
 
-// nested is decode for an object inside another, where null stands for none.
-func nested(data []byte, v any) (Extra, error) {
+// decodeNested is decode for an object inside another, where null stands for none.
+func decodeNested(data []byte, v any) (Extra, error) {
 	if string(data) == "null" {
 		return "", nil
 	}
@@ -28,7 +28,7 @@ func (a Archive) MarshalJSON() ([]byte, error) { return encode(plainArchive(a)) 
 // UnmarshalJSON implements json.Unmarshaler; it fills a.Extra.
 func (a *Archive) UnmarshalJSON(data []byte) (err error) {
 	*a = Archive{}
-	a.Extra, err = nested(data, (*plainArchive)(a))
+	a.Extra, err = decodeNested(data, (*plainArchive)(a))
 	return err
 }
 
@@ -38,7 +38,7 @@ func (t Turn) MarshalJSON() ([]byte, error) { return encode(plainTurn(t)) }
 // UnmarshalJSON implements json.Unmarshaler; it fills t.Extra.
 func (t *Turn) UnmarshalJSON(data []byte) (err error) {
 	*t = Turn{}
-	t.Extra, err = nested(data, (*plainTurn)(t))
+	t.Extra, err = decodeNested(data, (*plainTurn)(t))
 	return err
 }
 
@@ -48,7 +48,7 @@ func (w Waiting) MarshalJSON() ([]byte, error) { return encode(plainWaiting(w)) 
 // UnmarshalJSON implements json.Unmarshaler; it fills w.Extra.
 func (w *Waiting) UnmarshalJSON(data []byte) (err error) {
 	*w = Waiting{}
-	w.Extra, err = nested(data, (*plainWaiting)(w))
+	w.Extra, err = decodeNested(data, (*plainWaiting)(w))
 	return err
 }
 
@@ -58,7 +58,7 @@ func (l Line) MarshalJSON() ([]byte, error) { return encode(plainLine(l)) }
 // UnmarshalJSON implements json.Unmarshaler; it fills l.Extra.
 func (l *Line) UnmarshalJSON(data []byte) (err error) {
 	*l = Line{}
-	l.Extra, err = nested(data, (*plainLine)(l))
+	l.Extra, err = decodeNested(data, (*plainLine)(l))
 	return err
 }
 
@@ -68,7 +68,7 @@ func (r Rules) MarshalJSON() ([]byte, error) { return encode(plainRules(r)) }
 // UnmarshalJSON implements json.Unmarshaler; it fills r.Extra.
 func (r *Rules) UnmarshalJSON(data []byte) (err error) {
 	*r = Rules{}
-	r.Extra, err = nested(data, (*plainRules)(r))
+	r.Extra, err = decodeNested(data, (*plainRules)(r))
 	return err
 }
 
@@ -78,7 +78,7 @@ func (l LastWord) MarshalJSON() ([]byte, error) { return encode(plainLastWord(l)
 // UnmarshalJSON implements json.Unmarshaler; it fills l.Extra.
 func (l *LastWord) UnmarshalJSON(data []byte) (err error) {
 	*l = LastWord{}
-	l.Extra, err = nested(data, (*plainLastWord)(l))
+	l.Extra, err = decodeNested(data, (*plainLastWord)(l))
 	return err
 }
 
@@ -88,6 +88,6 @@ func (b Back) MarshalJSON() ([]byte, error) { return encode(plainBack(b)) }
 // UnmarshalJSON implements json.Unmarshaler; it fills b.Extra.
 func (b *Back) UnmarshalJSON(data []byte) (err error) {
 	*b = Back{}
-	b.Extra, err = nested(data, (*plainBack)(b))
+	b.Extra, err = decodeNested(data, (*plainBack)(b))
 	return err
 }

@@ -125,7 +125,7 @@ func (f *File) swap(key string, old Revision, value []byte) (Revision, error) {
 		return "", err
 	}
 	if err := f.write(f.path, data, 0o600); err != nil {
-		return "", f.failed(doc, err)
+		return "", f.handleWriteError(doc, err)
 	}
 	f.mu.Lock()
 	f.doc = next
@@ -134,10 +134,10 @@ func (f *File) swap(key string, old Revision, value []byte) (Revision, error) {
 	return revision(next.Counter), nil
 }
 
-// failed finds out what a failed write has left, doc being what was there
+// handleWriteError finds out what a handleWriteError write has left, doc being what was there
 // before. If it is certain that doc is still there, now and after a crash, the
 // File goes on. It returns the error to report.
-func (f *File) failed(doc document, cause error) error {
+func (f *File) handleWriteError(doc document, cause error) error {
 	if !errors.Is(cause, durable.ErrUnsynced) {
 		now, err := readDocument(f.path)
 		// A write that lacks a descriptor fails before its rename. The read may lack one too.
@@ -172,7 +172,7 @@ func (f *File) Wait(ctx context.Context, since Revision) ([]string, Revision, er
 		case err != nil || seen > doc.Counter:
 			return nil, now, nil
 		case seen < doc.Counter:
-			return doc.after(seen), now, nil
+			return doc.changedAfter(seen), now, nil
 		}
 		select {
 		case <-changed:
@@ -189,8 +189,8 @@ func (f *File) wake() {
 
 func revision(n uint64) Revision { return Revision(strconv.FormatUint(n, 10)) }
 
-// after returns the keys that have changed after seen, in order.
-func (d document) after(seen uint64) []string {
+// changedAfter returns the keys that have changed changedAfter seen, in order.
+func (d document) changedAfter(seen uint64) []string {
 	var keys []string
 	for key, e := range d.Keys {
 		if e.rev > seen {

@@ -68,7 +68,7 @@ func (f FleetState) MarshalJSON() ([]byte, error) { return encode(plainFleetStat
 // UnmarshalJSON implements json.Unmarshaler; it fills f.Extra.
 func (f *FleetState) UnmarshalJSON(data []byte) (err error) {
 	*f = FleetState{}
-	f.Extra, err = nested(data, (*plainFleetState)(f))
+	f.Extra, err = decodeNested(data, (*plainFleetState)(f))
 	return err
 }
 

@@ -137,7 +137,7 @@ func DecodeHistory(data []byte) (History, error) {
 
 // Encode returns h as the value of KeyHistory. Its errors are those of Run.Encode.
 func (h History) Encode() ([]byte, error) {
-	if err := mayEncode(KeyHistory, h.Format); err != nil {
+	if err := checkWritable(KeyHistory, h.Format); err != nil {
 		return nil, err
 	}
 	h.Format = Format
@@ -155,6 +155,6 @@ func (e Ending) MarshalJSON() ([]byte, error) { return encode(plainEnding(e)) }
 // UnmarshalJSON implements json.Unmarshaler; it fills e.Extra.
 func (e *Ending) UnmarshalJSON(data []byte) (err error) {
 	*e = Ending{}
-	e.Extra, err = nested(data, (*plainEnding)(e))
+	e.Extra, err = decodeNested(data, (*plainEnding)(e))
 	return err
 }

@@ -42,7 +42,7 @@ func decode(data []byte, v any) (Extra, error) {
 	s := reflect.ValueOf(v).Elem()
 	if knownEnd(data, s.Type()) == len(data) { // the usual case needs only one pass of package json
 		err := json.Unmarshal(data, v)
-		tidyLists(s)
+		nilEmptySlices(s)
 		return "", err
 	}
 	var all map[string]json.RawMessage
@@ -63,7 +63,7 @@ func decode(data []byte, v any) (Extra, error) {
 			return "", fmt.Errorf("%s: %w", name, err)
 		}
 	}
-	tidyLists(s)
+	nilEmptySlices(s)
 	if len(all) == 0 {
 		return "", nil
 	}

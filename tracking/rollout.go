@@ -72,6 +72,6 @@ func (w Wave) MarshalJSON() ([]byte, error) { return encode(plainWave(w)) }
 // UnmarshalJSON implements json.Unmarshaler; it fills w.Extra.
 func (w *Wave) UnmarshalJSON(data []byte) (err error) {
 	*w = Wave{}
-	w.Extra, err = nested(data, (*plainWave)(w))
+	w.Extra, err = decodeNested(data, (*plainWave)(w))
 	return err
 }

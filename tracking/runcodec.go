@@ -111,7 +111,7 @@ func (c *RunCodec) Encode(r Run) ([]byte, error) {
 		if i > 0 {
 			data = append(data, ',')
 		}
-		text := c.text(l)
+		text := c.cachedJSON(l)
 		if text == nil {
 			if text, err = json.Marshal(l); err != nil {
 				return nil, err
@@ -122,8 +122,8 @@ func (c *RunCodec) Encode(r Run) ([]byte, error) {
 	return append(data, "]}"...), nil
 }
 
-// text is how l stood in the last value that was decoded; nil if it did not.
-func (c *RunCodec) text(l Line) []byte {
+// cachedJSON is how l stood in the last value that was decoded; nil if it did not.
+func (c *RunCodec) cachedJSON(l Line) []byte {
 	i, found := slices.BinarySearchFunc(c.lines, l.Seq, func(l Line, seq int) int { return l.Seq - seq })
 	if !found || c.lines[i] != l {
 		return nil

@@ -93,9 +93,9 @@ func fieldNamed(t reflect.Type, name []byte, next int) (int, reflect.Type) {
 	return -1, nil
 }
 
-// tidyLists makes nil of every empty list of the struct v points to: an empty
+// nilEmptySlices makes nil of every empty list of the struct v points to: an empty
 // list and an absent one are the same to every reader.
-func tidyLists(s reflect.Value) {
+func nilEmptySlices(s reflect.Value) {
 	for i := range s.NumField() {
 		if f := s.Field(i); f.Kind() == reflect.Slice && f.Len() == 0 {
 			f.SetZero()

@@ -13,21 +13,21 @@ import (
 
 // What programs have here. None is ever run.
 const (
-	one   = "cap_net_bind_service=ep"
-	other = "cap_net_raw=ep"
+	bindService = "cap_net_bind_service=ep"
+	netRaw      = "cap_net_raw=ep"
 )
 
 var clauses = []clause{
 	{"Copied", "Copy gives dst the capabilities of src",
-		func(ctx context.Context, s Setup) error { return s.copies(ctx, "", one) }},
+		func(ctx context.Context, s Setup) error { return s.checkCopy(ctx, "", bindService) }},
 	{"Exactly", "Copy gives dst exactly the capabilities of src: what it had before is gone",
-		func(ctx context.Context, s Setup) error { return s.copies(ctx, other, one) }},
+		func(ctx context.Context, s Setup) error { return s.checkCopy(ctx, netRaw, bindService) }},
 	{"TakenAway", "Copy gives dst exactly the capabilities of src: none, if that has none",
-		func(ctx context.Context, s Setup) error { return s.copies(ctx, one, "") }},
+		func(ctx context.Context, s Setup) error { return s.checkCopy(ctx, bindService, "") }},
 	{"LeftAlone", "if neither has any, or they are equal already, Copy leaves dst alone and returns nil",
 		func(ctx context.Context, s Setup) error {
-			for _, text := range []string{"", one} {
-				dst, src, err := s.pair(text, text)
+			for _, text := range []string{"", bindService} {
+				dst, src, err := s.createPair(text, text)
 				if err != nil {
 					return err
 				}
@@ -46,7 +46,7 @@ var clauses = []clause{
 		}},
 	{"NothingElse", "Copy changes nothing but the capabilities of dst",
 		func(ctx context.Context, s Setup) error {
-			dst, src, err := s.pair("", one)
+			dst, src, err := s.createPair("", bindService)
 			if err != nil {
 				return err
 			}
@@ -70,46 +70,46 @@ var clauses = []clause{
 		}},
 	{"Failed", "Copy returns an error if dst does not have the capabilities of src afterwards",
 		func(ctx context.Context, s Setup) error {
-			src, err := s.file("server", one)
+			src, err := s.createFile("server", bindService)
 			if err != nil {
 				return err
 			}
-			if err := s.Copier.Copy(ctx, filepath.Join(s.Dir, next), src); err == nil {
+			if err := s.Copier.Copy(ctx, filepath.Join(s.Dir, nextName), src); err == nil {
 				return errors.New("there is no dst, and Copy returns nil")
 			}
 			return nil
 		}},
 	{"CheckPasses", "Check returns nil if Copy is expected to succeed, also where dst does not exist",
 		func(ctx context.Context, s Setup) error {
-			for _, text := range []string{one, ""} {
-				src, err := s.file("server", text)
+			for _, text := range []string{bindService, ""} {
+				src, err := s.createFile("server", text)
 				if err != nil {
 					return err
 				}
-				if err := s.Copier.Check(ctx, filepath.Join(s.Dir, next), src); err != nil {
+				if err := s.Copier.Check(ctx, filepath.Join(s.Dir, nextName), src); err != nil {
 					return fmt.Errorf("src has %q, and Check returns %w", text, err)
 				}
 				if err := os.Remove(src); err != nil {
 					return err
 				}
-				os.Remove(filepath.Join(s.Dir, next)) // if it is there, another clause notices
+				os.Remove(filepath.Join(s.Dir, nextName)) // if it is there, another clause notices
 			}
 			return nil
 		}},
 	{"CheckTells", "Check returns an error where Copy would fail",
 		func(ctx context.Context, s Setup) error {
-			src, err := s.file("server", one)
+			src, err := s.createFile("server", bindService)
 			if err != nil {
 				return err
 			}
-			if err := s.Copier.Check(ctx, filepath.Join(s.Dir, "missing", next), src); err == nil {
+			if err := s.Copier.Check(ctx, filepath.Join(s.Dir, "missing", nextName), src); err == nil {
 				return errors.New("there is no directory for dst, and Check returns nil")
 			}
 			return nil
 		}},
 	{"CheckLeavesNothing", "nothing that Check changes outlives the call",
 		func(ctx context.Context, s Setup) error {
-			src, err := s.file("server", one)
+			src, err := s.createFile("server", bindService)
 			if err != nil {
 				return err
 			}
@@ -117,7 +117,7 @@ var clauses = []clause{
 			if err != nil {
 				return err
 			}
-			_ = s.Copier.Check(ctx, filepath.Join(s.Dir, next), src)
+			_ = s.Copier.Check(ctx, filepath.Join(s.Dir, nextName), src)
 			entries, err := os.ReadDir(s.Dir)
 			if err != nil {
 				return err
@@ -129,7 +129,7 @@ var clauses = []clause{
 		}},
 	{"CheckEqual", "a dst that exists passes if it has the capabilities of src",
 		func(ctx context.Context, s Setup) error {
-			dst, src, err := s.pair(one, one)
+			dst, src, err := s.createPair(bindService, bindService)
 			if err != nil {
 				return err
 			}
@@ -137,8 +137,8 @@ var clauses = []clause{
 		}},
 	{"CheckTaken", "if a dst that exists has others than src, the error wraps fs.ErrExist",
 		func(ctx context.Context, s Setup) error {
-			for _, has := range [][2]string{{"", one}, {other, one}, {one, ""}} {
-				dst, src, err := s.pair(has[0], has[1])
+			for _, has := range [][2]string{{"", bindService}, {netRaw, bindService}, {bindService, ""}} {
+				dst, src, err := s.createPair(has[0], has[1])
 				if err != nil {
 					return err
 				}
@@ -153,7 +153,7 @@ var clauses = []clause{
 		}},
 	{"CheckChangesNothing", "a dst that exists is not changed by Check",
 		func(ctx context.Context, s Setup) error {
-			dst, src, err := s.pair(other, one)
+			dst, src, err := s.createPair(netRaw, bindService)
 			if err != nil {
 				return err
 			}
@@ -166,7 +166,7 @@ var clauses = []clause{
 		}},
 	{"Cancelled", "once ctx is done the error wraps its cause, and a call that begins then changes nothing",
 		func(ctx context.Context, s Setup) error {
-			dst, src, err := s.pair("", one)
+			dst, src, err := s.createPair("", bindService)
 			if err != nil {
 				return err
 			}
@@ -179,20 +179,20 @@ var clauses = []clause{
 			if err := s.Copier.Check(ctx, dst, src); !errors.Is(err, cause) {
 				return fmt.Errorf("the error of Check is %v", err)
 			}
-			return s.has(dst, "")
+			return s.wantCapabilities(dst, "")
 		}},
 }
 
-// copies has a program with the capabilities before be given those of another.
-func (s Setup) copies(ctx context.Context, before, want string) error {
-	dst, src, err := s.pair(before, want)
+// checkCopy has a program with the capabilities before be given those of another.
+func (s Setup) checkCopy(ctx context.Context, before, want string) error {
+	dst, src, err := s.createPair(before, want)
 	if err != nil {
 		return err
 	}
 	if err := s.Copier.Copy(ctx, dst, src); err != nil {
 		return err
 	}
-	return s.has(dst, want)
+	return s.wantCapabilities(dst, want)
 }
 
 // watch returns a function that says how the file has changed since.
@@ -201,8 +201,8 @@ func (s Setup) watch(path string) (func() error, error) {
 	if err != nil {
 		return nil, err
 	}
-	long := time.Now().Add(-time.Hour).Truncate(time.Second) // so that a write shows
-	if err := os.Chtimes(path, long, long); err != nil {
+	past := time.Now().Add(-time.Hour).Truncate(time.Second) // so that a write shows
+	if err := os.Chtimes(path, past, past); err != nil {
 		return nil, err
 	}
 	before, err := os.Lstat(path)
@@ -217,6 +217,6 @@ func (s Setup) watch(path string) (func() error, error) {
 		if !os.SameFile(before, after) || !after.ModTime().Equal(before.ModTime()) || after.Mode() != before.Mode() {
 			return fmt.Errorf("%s was written or replaced", filepath.Base(path))
 		}
-		return s.has(path, text)
+		return s.wantCapabilities(path, text)
 	}, nil
 }

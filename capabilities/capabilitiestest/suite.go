@@ -42,7 +42,7 @@ func TestCopier(t *testing.T, setup func(t *testing.T) Setup) {
 				s.Dir = t.TempDir()
 			}
 			if err := c.check(t.Context(), s.withDefaults()); err != nil {
-				t.Errorf("%v\nthe contract says: %s", err, c.says)
+				t.Errorf("%v\nthe contract says: %s", err, c.contract)
 			}
 		})
 	}
@@ -76,15 +76,15 @@ func setcap(path, text string) error {
 // A clause is one sentence of the contract, and a check that a Copier breaking
 // only this one does not pass.
 type clause struct {
-	name  string
-	says  string
-	check func(ctx context.Context, s Setup) error
+	name     string
+	contract string
+	check    func(ctx context.Context, s Setup) error
 }
 
-const next = ".server.upgrade" // the file that takes the place of server
+const nextName = ".server.upgrade" // the file that takes the place of server
 
-// file makes a program with these capabilities, "" for none.
-func (s Setup) file(name, text string) (string, error) {
+// createFile makes a program with these capabilities, "" for none.
+func (s Setup) createFile(name, text string) (string, error) {
 	path := filepath.Join(s.Dir, name)
 	if err := os.WriteFile(path, []byte("the program "+name), 0o755); err != nil {
 		return "", err
@@ -95,16 +95,16 @@ func (s Setup) file(name, text string) (string, error) {
 	return path, nil
 }
 
-// pair makes two programs with these capabilities, "" for none.
-func (s Setup) pair(dstText, srcText string) (dst, src string, err error) {
-	if src, err = s.file("server", srcText); err == nil {
-		dst, err = s.file(next, dstText)
+// createPair makes two programs with these capabilities, "" for none.
+func (s Setup) createPair(dstText, srcText string) (dst, src string, err error) {
+	if src, err = s.createFile("server", srcText); err == nil {
+		dst, err = s.createFile(nextName, dstText)
 	}
 	return dst, src, err
 }
 
-// has returns an error unless the file has exactly these capabilities.
-func (s Setup) has(path, want string) error {
+// wantCapabilities returns an error unless the file has exactly these capabilities.
+func (s Setup) wantCapabilities(path, want string) error {
 	got, err := s.Text(path)
 	if err == nil && got != want {
 		err = fmt.Errorf("%s has the capabilities %q, want %q", filepath.Base(path), got, want)

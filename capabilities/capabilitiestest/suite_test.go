@@ -11,22 +11,22 @@ import (
 	"github.com/leaderlast/leaderlast/capabilities"
 )
 
-// book is a Copier that writes down what files have, and needs no rights for it.
-type book struct{ has map[string]string }
+// fakeCopier is a Copier that writes down what files have, and needs no rights for it.
+type fakeCopier struct{ has map[string]string }
 
-func (b *book) text(path string) (string, error) {
+func (b *fakeCopier) text(path string) (string, error) {
 	if _, err := os.Stat(path); err != nil {
 		return "", err
 	}
 	return b.has[path], nil
 }
 
-func (b *book) give(path, text string) error {
+func (b *fakeCopier) give(path, text string) error {
 	b.has[path] = text
 	return nil
 }
 
-func (b *book) Copy(ctx context.Context, dst, src string) error {
+func (b *fakeCopier) Copy(ctx context.Context, dst, src string) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -40,7 +40,7 @@ func (b *book) Copy(ctx context.Context, dst, src string) error {
 	return err
 }
 
-func (b *book) Check(ctx context.Context, dst, src string) error {
+func (b *fakeCopier) Check(ctx context.Context, dst, src string) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -59,38 +59,38 @@ func (b *book) Check(ctx context.Context, dst, src string) error {
 	return os.Remove(dst)
 }
 
-func (b *book) setup(c capabilities.Copier) Setup {
+func (b *fakeCopier) setup(c capabilities.Copier) Setup {
 	return Setup{Copier: c, Give: b.give, Text: b.text}
 }
 
 func TestBook(t *testing.T) {
 	TestCopier(t, func(*testing.T) Setup {
-		b := &book{map[string]string{}}
+		b := &fakeCopier{map[string]string{}}
 		return b.setup(b)
 	})
 }
 
 // broken is a book with one of its methods replaced.
 type broken struct {
-	*book
+	*fakeCopier
 	copy, check method
 }
 
 // A method replaces one of the book, which it may call.
-type method func(b *book, ctx context.Context, dst, src string) error
+type method func(b *fakeCopier, ctx context.Context, dst, src string) error
 
 func (b *broken) Copy(ctx context.Context, dst, src string) error {
 	if b.copy != nil {
-		return b.copy(b.book, ctx, dst, src)
+		return b.copy(b.fakeCopier, ctx, dst, src)
 	}
-	return b.book.Copy(ctx, dst, src)
+	return b.fakeCopier.Copy(ctx, dst, src)
 }
 
 func (b *broken) Check(ctx context.Context, dst, src string) error {
 	if b.check != nil {
-		return b.check(b.book, ctx, dst, src)
+		return b.check(b.fakeCopier, ctx, dst, src)
 	}
-	return b.book.Check(ctx, dst, src)
+	return b.fakeCopier.Check(ctx, dst, src)
 }
 
 // brokenCopiers has Copiers that break one clause, and no other.
@@ -98,13 +98,13 @@ var brokenCopiers = []struct {
 	clause, does string
 	copy, check  method
 }{
-	{clause: "Copied", does: "copies onto files only that have some", copy: func(b *book, ctx context.Context, dst, src string) error {
+	{clause: "Copied", does: "copies onto files only that have some", copy: func(b *fakeCopier, ctx context.Context, dst, src string) error {
 		if have, err := b.text(dst); err == nil && have == "" && ctx.Err() == nil {
 			return nil
 		}
 		return b.Copy(ctx, dst, src)
 	}},
-	{clause: "Exactly", does: "adds to what is there", copy: func(b *book, ctx context.Context, dst, src string) error {
+	{clause: "Exactly", does: "adds to what is there", copy: func(b *fakeCopier, ctx context.Context, dst, src string) error {
 		before := b.has[dst]
 		err := b.Copy(ctx, dst, src)
 		if before != "" && b.has[src] != "" && before != b.has[src] {
@@ -112,31 +112,31 @@ var brokenCopiers = []struct {
 		}
 		return err
 	}},
-	{clause: "TakenAway", does: "has nothing to do for a program without any", copy: func(b *book, ctx context.Context, dst, src string) error {
+	{clause: "TakenAway", does: "has nothing to do for a program without any", copy: func(b *fakeCopier, ctx context.Context, dst, src string) error {
 		if b.has[src] == "" {
 			return nil
 		}
 		return b.Copy(ctx, dst, src)
 	}},
-	{clause: "LeftAlone", does: "takes having nothing to do for a failure", copy: func(b *book, ctx context.Context, dst, src string) error {
+	{clause: "LeftAlone", does: "takes having nothing to do for a failure", copy: func(b *fakeCopier, ctx context.Context, dst, src string) error {
 		if have, err := b.text(dst); err == nil && have == b.has[src] {
 			return errors.New("nothing to do")
 		}
 		return b.Copy(ctx, dst, src)
 	}},
-	{clause: "LeftAlone", does: "writes a file that needs nothing", copy: func(b *book, ctx context.Context, dst, src string) error {
+	{clause: "LeftAlone", does: "writes a file that needs nothing", copy: func(b *fakeCopier, ctx context.Context, dst, src string) error {
 		if have, err := b.text(dst); err == nil && have == b.has[src] {
 			return os.Chtimes(dst, time.Now(), time.Now())
 		}
 		return b.Copy(ctx, dst, src)
 	}},
-	{clause: "NothingElse", does: "takes the file from others", copy: func(b *book, ctx context.Context, dst, src string) error {
+	{clause: "NothingElse", does: "takes the file from others", copy: func(b *fakeCopier, ctx context.Context, dst, src string) error {
 		if have, err := b.text(dst); err == nil && have != b.has[src] && ctx.Err() == nil {
 			os.Chmod(dst, 0o700)
 		}
 		return b.Copy(ctx, dst, src)
 	}},
-	{clause: "NothingElse", does: "moves them", copy: func(b *book, ctx context.Context, dst, src string) error {
+	{clause: "NothingElse", does: "moves them", copy: func(b *fakeCopier, ctx context.Context, dst, src string) error {
 		have := b.has[dst]
 		err := b.Copy(ctx, dst, src)
 		if err == nil && have != b.has[src] {
@@ -144,25 +144,25 @@ var brokenCopiers = []struct {
 		}
 		return err
 	}},
-	{clause: "Failed", does: "does not mind that there is no file", copy: func(b *book, ctx context.Context, dst, src string) error {
+	{clause: "Failed", does: "does not mind that there is no file", copy: func(b *fakeCopier, ctx context.Context, dst, src string) error {
 		if err := b.Copy(ctx, dst, src); !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 		return nil
 	}},
-	{clause: "CheckPasses", does: "wants a file to try it on", check: func(b *book, ctx context.Context, dst, src string) error {
+	{clause: "CheckPasses", does: "wants a file to try it on", check: func(b *fakeCopier, ctx context.Context, dst, src string) error {
 		if _, err := b.text(dst); err != nil && ctx.Err() == nil {
 			return err
 		}
 		return b.Check(ctx, dst, src)
 	}},
-	{clause: "CheckTells", does: "does not try", check: func(b *book, ctx context.Context, dst, src string) error {
+	{clause: "CheckTells", does: "does not try", check: func(b *fakeCopier, ctx context.Context, dst, src string) error {
 		if _, err := b.text(dst); err != nil && ctx.Err() == nil {
 			return nil
 		}
 		return b.Check(ctx, dst, src)
 	}},
-	{clause: "CheckLeavesNothing", does: "leaves the file that it was tried on", check: func(b *book, ctx context.Context, dst, src string) error {
+	{clause: "CheckLeavesNothing", does: "leaves the file that it was tried on", check: func(b *fakeCopier, ctx context.Context, dst, src string) error {
 		_, taken := b.text(dst)
 		err := b.Check(ctx, dst, src)
 		if err == nil && taken != nil {
@@ -170,36 +170,36 @@ var brokenCopiers = []struct {
 		}
 		return err
 	}},
-	{clause: "CheckEqual", does: "wants the name for itself", check: func(b *book, ctx context.Context, dst, src string) error {
+	{clause: "CheckEqual", does: "wants the name for itself", check: func(b *fakeCopier, ctx context.Context, dst, src string) error {
 		if _, err := b.text(dst); err == nil && ctx.Err() == nil {
 			return fs.ErrExist
 		}
 		return b.Check(ctx, dst, src)
 	}},
-	{clause: "CheckTaken", does: "fails without a name", check: func(b *book, ctx context.Context, dst, src string) error {
+	{clause: "CheckTaken", does: "fails without a name", check: func(b *fakeCopier, ctx context.Context, dst, src string) error {
 		err := b.Check(ctx, dst, src)
 		if errors.Is(err, fs.ErrExist) {
 			err = errors.New("no")
 		}
 		return err
 	}},
-	{clause: "CheckTaken", does: "does not look where there is nothing to give", check: func(b *book, ctx context.Context, dst, src string) error {
+	{clause: "CheckTaken", does: "does not look where there is nothing to give", check: func(b *fakeCopier, ctx context.Context, dst, src string) error {
 		if b.has[src] == "" {
 			return nil
 		}
 		return b.Check(ctx, dst, src)
 	}},
-	{clause: "CheckChangesNothing", does: "tries it on the file that is there", check: func(b *book, ctx context.Context, dst, src string) error {
+	{clause: "CheckChangesNothing", does: "tries it on the file that is there", check: func(b *fakeCopier, ctx context.Context, dst, src string) error {
 		err := b.Check(ctx, dst, src)
 		if errors.Is(err, fs.ErrExist) {
 			b.has[dst] = b.has[src]
 		}
 		return err
 	}},
-	{clause: "Cancelled", does: "copies for nobody", copy: func(b *book, ctx context.Context, dst, src string) error {
+	{clause: "Cancelled", does: "copies for nobody", copy: func(b *fakeCopier, ctx context.Context, dst, src string) error {
 		return b.Copy(context.WithoutCancel(ctx), dst, src)
 	}},
-	{clause: "Cancelled", does: "does not say why it ended", check: func(b *book, ctx context.Context, dst, src string) error {
+	{clause: "Cancelled", does: "does not say why it ended", check: func(b *fakeCopier, ctx context.Context, dst, src string) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -214,7 +214,7 @@ func TestClauses(t *testing.T) {
 		caught[c.clause] = true
 		t.Run(c.clause+": "+c.does, func(t *testing.T) {
 			for _, clause := range clauses {
-				b := &book{map[string]string{}}
+				b := &fakeCopier{map[string]string{}}
 				s := b.setup(&broken{b, c.copy, c.check})
 				s.Dir = t.TempDir()
 				err := clause.check(t.Context(), s)

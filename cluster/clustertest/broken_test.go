@@ -65,13 +65,13 @@ func change(m cluster.Membership, f func([]cluster.Member) []cluster.Member) fun
 // leads. A cluster of one has only a.
 func brokenClusters() []struct {
 	clause, does string
-	alone        bool
+	standalone   bool
 	at           cluster.MemberID // whose handle is broken, "" for all
 	ruin         func(s *Sim, b *broken)
 } {
 	return []struct {
 		clause, does string
-		alone        bool
+		standalone   bool
 		at           cluster.MemberID
 		ruin         func(s *Sim, b *broken)
 	}{
@@ -243,10 +243,10 @@ func brokenClusters() []struct {
 				return b.Membership.TransferLeadership(ctx, to)
 			}
 		}},
-		{clause: "nobody else", does: "lets go of a cluster of one", alone: true, ruin: func(s *Sim, b *broken) {
+		{clause: "nobody else", does: "lets go of a cluster of one", standalone: true, ruin: func(s *Sim, b *broken) {
 			s.SetTransfer(func(_, _ cluster.MemberID) (cluster.MemberID, error) { return "", nil })
 		}},
-		{clause: "nobody else", does: "fails without a name", alone: true, ruin: func(s *Sim, b *broken) {
+		{clause: "nobody else", does: "fails without a name", standalone: true, ruin: func(s *Sim, b *broken) {
 			s.RefuseTransfers(errors.New("no"))
 		}},
 		{clause: "cancelled", does: "syncs though the context is done", at: "c", ruin: func(s *Sim, b *broken) {
@@ -297,7 +297,7 @@ func TestBrokenClusters(t *testing.T) {
 				var err error
 				synctest.Test(t, func(t *testing.T) {
 					s := NewSim("a", "b", "c")
-					if tc.alone {
+					if tc.standalone {
 						s = NewSim("a")
 					}
 					handles := s.Handles()
@@ -310,7 +310,7 @@ func TestBrokenClusters(t *testing.T) {
 					}
 					ctx, cancel := context.WithTimeout(t.Context(), 24*time.Hour)
 					defer cancel()
-					err = c.check(ctx, group{handles: handles, patience: 10 * time.Second, quiet: 300 * time.Millisecond})
+					err = c.check(ctx, group{handles: handles, timeout: 10 * time.Second, quiet: 300 * time.Millisecond})
 					time.Sleep(2 * time.Hour) // for calls that were given up
 				})
 				if failed, want := err != nil, c.name == tc.clause; failed != want {
@@ -522,7 +522,7 @@ func TestBrokenUnderFaults(t *testing.T) {
 					if f.inject == nil {
 						continue
 					}
-					found, err := c.try(t.Context(), newGroup(c.Members), f, i%2 == 1)
+					found, err := c.testFault(t.Context(), newGroup(c.Members), f, i%2 == 1)
 					if err != nil {
 						t.Errorf("%s: %v", f.hook, err)
 					}
@@ -560,7 +560,7 @@ func TestUnusableHooks(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := newFaulty(defect{})
 			ruin(&c)
-			_, err := c.try(t.Context(), newGroup(c.Members), c.faults()[0], false)
+			_, err := c.testFault(t.Context(), newGroup(c.Members), c.faults()[0], false)
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("got %v, want %q", err, want)
 			}

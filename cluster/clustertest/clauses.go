@@ -22,11 +22,11 @@ func clauses() []clause {
 		{"healthy", "Members that answer are seen as healthy.", healthy},
 		{"own slice", "The caller owns the slice that Members returns.", ownSlice},
 		{"sync", "Sync returns nil on every member of a cluster that is well.", syncs},
-		{"transfer elsewhere", "On a member that does not lead TransferLeadership does nothing.", transferElsewhere},
+		{"transfer elsewhere", "On a member that does not lead TransferLeadership does nothing.", transferOnFollower},
 		{"transfer", "After nil the member does not lead, and another one comes to; errors.ErrUnsupported leaves it leading.", transfer},
 		{"transfer is lasting", "Whoever let go does not take leadership back by itself while another healthy member may have it.", transferLasts},
 		{"transfer to itself", "A transfer to the local member itself changes nothing: nil, or errors.ErrUnsupported if it never can let go.", transferToItself},
-		{"nobody else", "Where there is nobody to let go to, the error wraps errors.ErrUnsupported.", nobodyElse},
+		{"nobody else", "Where there is nobody to let go to, the error wraps errors.ErrUnsupported.", transferWithoutPeers},
 		{"cancelled", "Every call returns promptly once ctx is done; the error wraps its cause.", cancelled},
 		{"transfer cancelled", "A transfer whose ctx was done before it began moves nothing.", transferCancelled},
 		{"concurrent", "Calls may be made concurrently.", concurrent},
@@ -99,8 +99,8 @@ func ids(members []cluster.Member) []cluster.MemberID {
 	return all
 }
 
-// twoLeaders returns an error if a view has more than one.
-func twoLeaders(all []view) error {
+// wantAtMostOneLeader returns an error if a view has more than one.
+func wantAtMostOneLeader(all []view) error {
 	for _, v := range all {
 		leaders := slices.DeleteFunc(slices.Clone(v.members), func(m cluster.Member) bool { return !m.Leader })
 		if len(leaders) > 1 {
@@ -112,7 +112,7 @@ func twoLeaders(all []view) error {
 
 // oneLeader looks all through a transfer.
 func oneLeader(ctx context.Context, g group) error {
-	leader, err := g.agreed(ctx)
+	leader, err := g.awaitLeader(ctx)
 	if err != nil {
 		return nil // that there is one is another clause's
 	}
@@ -130,7 +130,7 @@ func oneLeader(ctx context.Context, g group) error {
 		if err != nil {
 			return err
 		}
-		if err := twoLeaders(all); err != nil {
+		if err := wantAtMostOneLeader(all); err != nil {
 			return err
 		}
 		select {
@@ -142,7 +142,7 @@ func oneLeader(ctx context.Context, g group) error {
 }
 
 func aLeader(ctx context.Context, g group) error {
-	_, err := g.agreed(ctx)
+	_, err := g.awaitLeader(ctx)
 	return err
 }
 

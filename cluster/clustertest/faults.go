@@ -20,9 +20,9 @@ type fault struct {
 
 // A rule is a clause that holds during a fault.
 type rule struct {
-	name, says string
-	needsWrite bool
-	check      func(incident, context.Context) error
+	name, contract string
+	needsWrite     bool
+	check          func(incident, context.Context) error
 }
 
 func (c Cluster) faults() []fault {
@@ -68,7 +68,7 @@ func (c Cluster) untested() (names []string) {
 }
 
 func recovery() rule {
-	return rule{name: "recovery", says: "After a fault, all members are healthy, agree on a leader, and can Sync."}
+	return rule{name: "recovery", contract: "After a fault, all members are healthy, agree on a leader, and can Sync."}
 }
 
 // A violation is a rule that did not hold.
@@ -84,12 +84,12 @@ type incident struct {
 	rest   group
 }
 
-// try applies f to the leader or to a follower. G has c.Members as its handles. An error means that no rule was tested.
-func (c Cluster) try(ctx context.Context, g group, f fault, leader bool) ([]violation, error) {
+// testFault applies f to the leader or to a follower. G has c.Members as its handles. An error means that no rule was tested.
+func (c Cluster) testFault(ctx context.Context, g group, f fault, leader bool) ([]violation, error) {
 	if c.Stall != nil && c.Write == nil {
 		return nil, errors.New("Cluster.Stall needs Cluster.Write: without a new entry, a stalled member is up to date")
 	}
-	victim, err := g.settled(ctx)
+	victim, err := g.awaitSteadyState(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("before the fault: %w", err)
 	}
@@ -100,23 +100,23 @@ func (c Cluster) try(ctx context.Context, g group, f fault, leader bool) ([]viol
 	if !leader {
 		victim = g.other(victim)
 	}
-	in := incident{prompt{victim}, leader, group{patience: g.patience, quiet: g.quiet}}
+	in := incident{timeLimited{victim}, leader, group{timeout: g.timeout, quiet: g.quiet}}
 	for _, h := range g.handles {
 		if h.Self() != victim.Self() {
-			in.rest.handles = append(in.rest.handles, prompt{h})
+			in.rest.handles = append(in.rest.handles, timeLimited{h})
 		}
 	}
-	found, err := c.during(ctx, in, f)
+	found, err := c.checkDuringFault(ctx, in, f)
 	if err != nil {
 		return nil, err
 	}
-	_, err = g.settled(ctx)
+	_, err = g.awaitSteadyState(ctx)
 	found = append(found, violation{recovery(), err})
 	return slices.DeleteFunc(found, func(v violation) bool { return v.err == nil }), nil
 }
 
-// during injects f, commits an entry that the victim misses, and checks the rules of f.
-func (c Cluster) during(ctx context.Context, in incident, f fault) ([]violation, error) {
+// checkDuringFault injects f, commits an entry that the victim misses, and checks the rules of f.
+func (c Cluster) checkDuringFault(ctx context.Context, in incident, f fault) ([]violation, error) {
 	var writer, checks sync.WaitGroup
 	defer writer.Wait()
 	defer f.inject(in.victim.Self())()
@@ -149,15 +149,15 @@ func (c Cluster) during(ctx context.Context, in incident, f fault) ([]violation,
 	return found, nil
 }
 
-// settled returns the leader once all members are up to date and healthy.
-func (g group) settled(ctx context.Context) (cluster.Membership, error) {
+// awaitSteadyState returns the leader once all members are up to date and healthy.
+func (g group) awaitSteadyState(ctx context.Context) (cluster.Membership, error) {
 	if err := g.retry(ctx, func(ctx context.Context) error { return syncs(ctx, g) }); err != nil {
 		return nil, err
 	}
 	if err := healthy(ctx, g); err != nil {
 		return nil, err
 	}
-	return g.agreed(ctx)
+	return g.awaitLeader(ctx)
 }
 
 // callTimeout is how long the engine waits for Members while it tests a new leader.
@@ -171,13 +171,13 @@ func call(ctx context.Context, f func(context.Context) error) error {
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	return group{patience: callTimeout}.bounded(func() error { return f(ctx) })
+	return group{timeout: callTimeout}.bounded(func() error { return f(ctx) })
 }
 
-// A prompt is a Membership whose Members fails after callTimeout.
-type prompt struct{ cluster.Membership }
+// A timeLimited is a Membership whose Members fails after callTimeout.
+type timeLimited struct{ cluster.Membership }
 
-func (p prompt) Members(ctx context.Context) ([]cluster.Member, error) {
+func (p timeLimited) Members(ctx context.Context) ([]cluster.Member, error) {
 	var all []cluster.Member
 	err := call(ctx, func(ctx context.Context) (err error) { all, err = p.Membership.Members(ctx); return err })
 	if err != nil {

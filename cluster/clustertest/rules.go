@@ -24,7 +24,7 @@ func (in incident) unreachable(ctx context.Context) error {
 }
 
 func (in incident) failover(ctx context.Context) error {
-	_, err := in.rest.agreed(ctx)
+	_, err := in.rest.awaitLeader(ctx)
 	return err
 }
 

@@ -103,7 +103,7 @@ func (s *Sim) Elect() cluster.MemberID {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var next cluster.MemberID
-	voters, well := 0, 0
+	voters, healthyVoters := 0, 0
 	for _, m := range s.members {
 		if !m.Voter {
 			continue
@@ -112,12 +112,12 @@ func (s *Sim) Elect() cluster.MemberID {
 		if !m.Healthy {
 			continue
 		}
-		well++
+		healthyVoters++
 		if next == "" || m.Leader {
 			next = m.ID
 		}
 	}
-	if well < cluster.Quorum(voters) {
+	if healthyVoters < cluster.Quorum(voters) {
 		next = ""
 	}
 	s.lead(next)
@@ -182,8 +182,8 @@ func (s *Sim) successor(from, to cluster.MemberID) (cluster.MemberID, error) {
 	return best, nil
 }
 
-// possible returns nil if the leader could let go.
-func (s *Sim) possible(leader cluster.MemberID) error {
+// checkTransferSupported returns nil if the leader could let go.
+func (s *Sim) checkTransferSupported(leader cluster.MemberID) error {
 	err := error(nil)
 	if s.transfer != nil {
 		_, err = s.transfer(leader, leader)
@@ -244,7 +244,7 @@ func (m simMember) TransferLeadership(ctx context.Context, to cluster.MemberID) 
 		return nil
 	}
 	if to == m.id {
-		return m.s.possible(m.id)
+		return m.s.checkTransferSupported(m.id)
 	}
 	decide := m.s.transfer
 	if decide == nil {

@@ -75,12 +75,12 @@ func TestCluster(t *testing.T, newCluster func(t *testing.T) Cluster) {
 					continue
 				}
 				t.Run(f.hook+" "+role, func(t *testing.T) {
-					found, err := c.try(t.Context(), newGroup(c.Members), f, role == "leader")
+					found, err := c.testFault(t.Context(), newGroup(c.Members), f, role == "leader")
 					if err != nil {
 						t.Error(err)
 					}
 					for _, v := range found {
-						t.Errorf("%s: %v\nThe contract: %s", v.name, v.err, v.says)
+						t.Errorf("%s: %v\nThe contract: %s", v.name, v.err, v.contract)
 					}
 				})
 			}
@@ -97,7 +97,7 @@ func (c Cluster) logUntested(t *testing.T) {
 }
 
 func newGroup(handles []cluster.Membership) group {
-	return group{handles: handles, patience: 30 * time.Second, quiet: 300 * time.Millisecond}
+	return group{handles: handles, timeout: 30 * time.Second, quiet: 300 * time.Millisecond}
 }
 
 func testClauses(t *testing.T, newCluster func(t *testing.T) []cluster.Membership) {
@@ -107,7 +107,7 @@ func testClauses(t *testing.T, newCluster func(t *testing.T) []cluster.Membershi
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 			defer cancel()
 			if err := c.check(ctx, newGroup(handles)); err != nil {
-				t.Errorf("%v\nThe contract: %s", err, c.says)
+				t.Errorf("%v\nThe contract: %s", err, c.contract)
 			}
 		})
 	}
@@ -116,15 +116,15 @@ func testClauses(t *testing.T, newCluster func(t *testing.T) []cluster.Membershi
 // A clause is one promise of the contract. It is a function of handles, not of
 // a testing.T, so that it can be tried on clusters that break it.
 type clause struct {
-	name, says string
-	check      func(context.Context, group) error
+	name, contract string
+	check          func(context.Context, group) error
 }
 
 // A group is what a clause works with.
 type group struct {
-	handles  []cluster.Membership
-	patience time.Duration // for what must come about
-	quiet    time.Duration // for what must not
+	handles []cluster.Membership
+	timeout time.Duration // for what must come about
+	quiet   time.Duration // for what must not
 }
 
 // A view is what one member sees.
@@ -171,9 +171,9 @@ func (g group) until(ctx context.Context, ok func([]view) error) error {
 
 // retry calls f until it returns nil, for at most g.patience.
 func (g group) retry(ctx context.Context, f func(context.Context) error) (last error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, g.patience, errPatience)
+	ctx, cancel := context.WithTimeoutCause(ctx, g.timeout, errTimeout)
 	defer cancel()
-	tick := time.NewTicker(g.patience / 1000)
+	tick := time.NewTicker(g.timeout / 1000)
 	defer tick.Stop()
 	for {
 		err := f(ctx)
@@ -186,19 +186,19 @@ func (g group) retry(ctx context.Context, f func(context.Context) error) (last e
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			return fmt.Errorf("after %v still: %w", g.patience, last)
+			return fmt.Errorf("after %v still: %w", g.timeout, last)
 		}
 	}
 }
 
 var (
-	errPatience = errors.New("it takes too long")
-	errHangs    = errors.New("the call does not return")
+	errTimeout = errors.New("it takes too long")
+	errHangs   = errors.New("the call does not return")
 )
 
-// agreed returns the ID of the leader once every handle sees the same one, and
+// awaitLeader returns the ID of the leader once every handle sees the same one, and
 // its handle.
-func (g group) agreed(ctx context.Context) (leader cluster.Membership, err error) {
+func (g group) awaitLeader(ctx context.Context) (leader cluster.Membership, err error) {
 	err = g.until(ctx, func(all []view) error {
 		id := all[0].leader()
 		for _, v := range all {
@@ -227,7 +227,7 @@ func (g group) bounded(f func() error) error {
 	select {
 	case err := <-done:
 		return err
-	case <-time.After(g.patience):
-		return fmt.Errorf("%w within %v", errHangs, g.patience)
+	case <-time.After(g.timeout):
+		return fmt.Errorf("%w within %v", errHangs, g.timeout)
 	}
 }

@@ -19,8 +19,8 @@ func (g group) other(h cluster.Membership) cluster.Membership {
 	return h
 }
 
-// leads returns nil as long as id leads in every view for g.quiet.
-func (g group) leads(ctx context.Context, id cluster.MemberID) error {
+// wantStableLeader returns nil as long as id leads in every view for g.quiet.
+func (g group) wantStableLeader(ctx context.Context, id cluster.MemberID) error {
 	end := time.After(g.quiet)
 	tick := time.NewTicker(g.quiet / 20)
 	defer tick.Stop()
@@ -42,8 +42,8 @@ func (g group) leads(ctx context.Context, id cluster.MemberID) error {
 	}
 }
 
-func transferElsewhere(ctx context.Context, g group) error {
-	leader, err := g.agreed(ctx)
+func transferOnFollower(ctx context.Context, g group) error {
+	leader, err := g.awaitLeader(ctx)
 	if err != nil {
 		return nil // that there is one is another clause's
 	}
@@ -57,17 +57,17 @@ func transferElsewhere(ctx context.Context, g group) error {
 			}
 		}
 	}
-	return g.leads(ctx, leader.Self())
+	return g.wantStableLeader(ctx, leader.Self())
 }
 
 func transfer(ctx context.Context, g group) error {
-	leader, err := g.agreed(ctx)
+	leader, err := g.awaitLeader(ctx)
 	if err != nil || len(g.handles) == 1 {
 		return nil // another clause's
 	}
 	err = leader.TransferLeadership(ctx, g.other(leader).Self())
 	if errors.Is(err, errors.ErrUnsupported) {
-		if err := g.leads(ctx, leader.Self()); err != nil {
+		if err := g.wantStableLeader(ctx, leader.Self()); err != nil {
 			return fmt.Errorf("after errors.ErrUnsupported: %w", err)
 		}
 		return nil
@@ -94,11 +94,11 @@ func transfer(ctx context.Context, g group) error {
 }
 
 func transferLasts(ctx context.Context, g group) error {
-	old, err := g.agreed(ctx)
+	old, err := g.awaitLeader(ctx)
 	if err != nil || len(g.handles) == 1 || old.TransferLeadership(ctx, g.other(old).Self()) != nil {
 		return nil // another clause's
 	}
-	if now, err := g.agreed(ctx); err != nil || now.Self() == old.Self() {
+	if now, err := g.awaitLeader(ctx); err != nil || now.Self() == old.Self() {
 		return nil // likewise
 	}
 	end := time.After(g.quiet)
@@ -123,7 +123,7 @@ func transferLasts(ctx context.Context, g group) error {
 // transferToItself also looks whether the answer is true, by a transfer in
 // earnest.
 func transferToItself(ctx context.Context, g group) error {
-	leader, err := g.agreed(ctx)
+	leader, err := g.awaitLeader(ctx)
 	if err != nil || len(g.handles) == 1 {
 		return nil // another clause's
 	}
@@ -131,7 +131,7 @@ func transferToItself(ctx context.Context, g group) error {
 	if could != nil && !errors.Is(could, errors.ErrUnsupported) {
 		return fmt.Errorf("TransferLeadership of %s to itself: %w", leader.Self(), could)
 	}
-	if err := g.leads(ctx, leader.Self()); err != nil {
+	if err := g.wantStableLeader(ctx, leader.Self()); err != nil {
 		return fmt.Errorf("after a transfer to itself, which returned %v: %w", could, err)
 	}
 	err = leader.TransferLeadership(ctx, g.other(leader).Self())
@@ -141,11 +141,11 @@ func transferToItself(ctx context.Context, g group) error {
 	return nil
 }
 
-func nobodyElse(ctx context.Context, g group) error {
+func transferWithoutPeers(ctx context.Context, g group) error {
 	if len(g.handles) > 1 {
 		return nil
 	}
-	only, err := g.agreed(ctx)
+	only, err := g.awaitLeader(ctx)
 	if err != nil {
 		return nil // that there is one is another clause's
 	}
@@ -176,12 +176,12 @@ func cancelled(ctx context.Context, g group) error {
 }
 
 func transferCancelled(ctx context.Context, g group) error {
-	leader, err := g.agreed(ctx)
+	leader, err := g.awaitLeader(ctx)
 	if err != nil {
 		return nil // that there is one is another clause's
 	}
 	gone, cancel := context.WithCancelCause(ctx)
 	cancel(errCause)
 	_ = leader.TransferLeadership(gone, g.other(leader).Self()) // what it returns is another clause's
-	return g.leads(ctx, leader.Self())
+	return g.wantStableLeader(ctx, leader.Self())
 }

@@ -20,7 +20,7 @@ func TestAddresses(t *testing.T) {
 		asked := 0
 		var log strings.Builder
 		a := &addresses{log: slog.New(slog.NewTextHandler(&log, nil)), known: map[raft.ServerID]*address{},
-			look: func(ctx context.Context, s raft.Server) (string, error) {
+			lookup: func(ctx context.Context, s raft.Server) (string, error) {
 				if _, limited := ctx.Deadline(); !limited || s.ID != "m2" {
 					t.Errorf("asked for %s, with a limit: %v", s.ID, limited)
 				}
@@ -37,18 +37,18 @@ func TestAddresses(t *testing.T) {
 			asked   int
 		}{
 			{failure: errors.New("away"), want: "raft://m2.example.org:7000", asked: 1},
-			{failure: errors.New("away"), after: lookSoon / 2, want: "raft://m2.example.org:7000", asked: 1},
-			{answer: "m2:8080", after: lookSoon, want: "raft://m2.example.org:7000", asked: 2},
-			{answer: "https://m2:8080", after: lookSoon, want: "https://m2:8080", asked: 3},
-			{answer: "https://elsewhere:8080", after: lookAgain / 2, want: "https://m2:8080", asked: 3},
-			{answer: "https://elsewhere:8080", after: lookAgain, want: "https://elsewhere:8080", asked: 4},
-			{failure: errors.New("away"), after: lookAgain, want: "https://elsewhere:8080", asked: 5},
+			{failure: errors.New("away"), after: lookupRetry / 2, want: "raft://m2.example.org:7000", asked: 1},
+			{answer: "m2:8080", after: lookupRetry, want: "raft://m2.example.org:7000", asked: 2},
+			{answer: "https://m2:8080", after: lookupRetry, want: "https://m2:8080", asked: 3},
+			{answer: "https://elsewhere:8080", after: lookupRefresh / 2, want: "https://m2:8080", asked: 3},
+			{answer: "https://elsewhere:8080", after: lookupRefresh, want: "https://elsewhere:8080", asked: 4},
+			{failure: errors.New("away"), after: lookupRefresh, want: "https://elsewhere:8080", asked: 5},
 		} {
 			time.Sleep(step.after)
 			answer, failure = step.answer, step.failure
-			a.of(m2)
+			a.urlOf(m2)
 			synctest.Wait()
-			if got := a.of(m2); got != step.want || asked != step.asked {
+			if got := a.urlOf(m2); got != step.want || asked != step.asked {
 				t.Errorf("step %d: %s after %d look-ups, want %s after %d", i, got, asked, step.want, step.asked)
 			}
 		}
@@ -57,7 +57,7 @@ func TestAddresses(t *testing.T) {
 		}
 		answer, failure = "https://new:8080", nil
 		m2.Address = "m2.example.net:7000"
-		if got := a.of(m2); got != "raft://m2.example.net:7000" {
+		if got := a.urlOf(m2); got != "raft://m2.example.net:7000" {
 			t.Errorf("a member that has moved is still at %s", got)
 		}
 		synctest.Wait()

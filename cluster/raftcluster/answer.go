@@ -13,16 +13,16 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// attemptTime bounds one attempt at the leader, so that one that is frozen is
+// attemptTimeout bounds one attempt at the leader, so that one that is frozen is
 // given up for the next.
-const attemptTime = 5 * time.Second
+const attemptTimeout = 5 * time.Second
 
 // Answer carries out a request of another member's Call, and returns the reply for it. A
 // request for the leader is not passed on by a member that does not lead: the reply says
 // so, and the other member looks for the leader again. The only error is that of ctx.
 // Everything else is in the reply.
 func (m *Member) Answer(ctx context.Context, request []byte) ([]byte, error) {
-	limit, cancel := context.WithTimeoutCause(ctx, attemptTime, fmt.Errorf("%s takes longer than %v: %w", m.c.Local, attemptTime, errAgain))
+	limit, cancel := context.WithTimeoutCause(ctx, attemptTimeout, fmt.Errorf("%s takes longer than %v: %w", m.c.Local, attemptTimeout, errAgain))
 	defer cancel()
 	result, err := m.execute(limit, request)
 	if ctx.Err() != nil {
@@ -40,18 +40,18 @@ func (m *Member) execute(ctx context.Context, request []byte) ([]byte, error) {
 	switch what {
 	case askPing:
 		if index, n := binary.Uvarint(rest); n > 0 { // an earlier release asks without
-			if err := m.stores(ctx, index); err != nil {
+			if err := m.awaitStored(ctx, index); err != nil {
 				return nil, fmt.Errorf("%s has entry %d in its log, and waits for %d: %w; %w", m.c.Local, m.c.Raft.LastIndex(), index, err, errAgain)
 			}
 		}
 		return []byte(m.c.Local), nil
 	case askIndex:
-		index, err := m.settle(ctx)
+		index, err := m.syncAsLeader(ctx)
 		return binary.AppendUvarint(nil, index), err
 	case askLoad, askSwap:
 		s := m.store.Load()
 		if s == nil {
-			return nil, fmt.Errorf("%s leads and has no Store: %w", m.c.Local, errNo)
+			return nil, fmt.Errorf("%s leads and has no Store: %w", m.c.Local, errRefused)
 		}
 		if what == askLoad {
 			return s.load(ctx, string(rest))
@@ -113,7 +113,7 @@ func (m *Member) attempt(ctx context.Context, request []byte) ([]byte, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, attemptTime, fmt.Errorf("no answer for %v: %w", attemptTime, errAgain))
+	ctx, cancel := context.WithTimeoutCause(ctx, attemptTimeout, fmt.Errorf("no answer for %v: %w", attemptTimeout, errAgain))
 	defer cancel()
 	addr, leader := m.c.Raft.LeaderWithID()
 	switch {
@@ -155,7 +155,7 @@ func (m *Member) attempt(ctx context.Context, request []byte) ([]byte, error) {
 // call asks another member.
 func (m *Member) call(ctx context.Context, to raft.Server, request []byte) ([]byte, error) {
 	if m.c.Call == nil {
-		return nil, fmt.Errorf("%s cannot ask %s: Config.Call is required in a cluster of more than one: %w", m.c.Local, to.ID, errNo)
+		return nil, fmt.Errorf("%s cannot ask %s: Config.Call is required in a cluster of more than one: %w", m.c.Local, to.ID, errRefused)
 	}
 	reply, err := m.c.Call(ctx, to, request)
 	if err != nil {

@@ -49,8 +49,8 @@ func TestWrappedStateMachineIsObserved(t *testing.T) {
 		"WrapEntries": func(h *summed) raft.FSM { return WrapEntries(h, new(Machine)) },
 		"in batches":  func(h *summed) raft.FSM { return Wrap(summedBatching{h}) },
 	} {
-		host := new(summed)
-		fsm := wrap(host)
+		app := new(summed)
+		fsm := wrap(app)
 		observer := fsm.(interface{ layer() *wrapped }).layer().replica
 		observer.Expect("marker-new")
 		if batches, ok := fsm.(raft.BatchingFSM); ok {
@@ -61,8 +61,8 @@ func TestWrappedStateMachineIsObserved(t *testing.T) {
 			}
 		}
 		sum, err := observer.Checksum(t.Context(), "marker-new")
-		if err != nil || string(sum.Sum) != "a\nb\n" || host.calls != 1 || host.lines != "a\nb\nc\n" {
-			t.Errorf("%s: sum %q, %v; %d calls; state %q", name, sum.Sum, err, host.calls, host.lines)
+		if err != nil || string(sum.Sum) != "a\nb\n" || app.calls != 1 || app.lines != "a\nb\nc\n" {
+			t.Errorf("%s: sum %q, %v; %d calls; state %q", name, sum.Sum, err, app.calls, app.lines)
 		}
 		if succeeded, failed := observer.Counts(); succeeded != 3 || failed != 1 || observer.Rejections().Indexes[0] != 3 {
 			t.Errorf("%s: %d succeeded; %+v", name, succeeded, observer.Rejections())

@@ -26,7 +26,7 @@ type server struct {
 	snaps  *raft.InmemSnapshotStore
 	trans  *raft.InmemTransport
 	raft   *raft.Raft
-	host   *host
+	app    *appFSM
 	member *raftcluster.Member
 	store  *raftcluster.Store
 }
@@ -149,18 +149,18 @@ func (f *fleet) cut(s *server) {
 // start begins a new life of the server, with nothing in memory.
 func (s *server) start() {
 	s.f.t.Helper()
-	s.host = &host{Machine: new(raftcluster.Machine), gate: make(chan struct{})}
+	s.app = &appFSM{Machine: new(raftcluster.Machine), gate: make(chan struct{})}
 	if !s.f.gated {
 		s.unblock()
 	}
 	var err error
-	if s.raft, err = raft.NewRaft(s.conf, s.host, s.logs, s.logs, s.snaps, s.trans); err != nil {
+	if s.raft, err = raft.NewRaft(s.conf, s.app, s.logs, s.logs, s.snaps, s.trans); err != nil {
 		s.f.t.Fatal(err)
 	}
 	s.member, err = raftcluster.New(raftcluster.Config{
 		Raft:    s.raft,
 		Local:   s.id,
-		Applied: s.host.applied.Load,
+		Applied: s.app.applied.Load,
 		URL:     func(m raft.Server) string { return "https://" + string(m.ID) },
 		Call:    s.call,
 		Probe:   s.f.probe,
@@ -168,13 +168,13 @@ func (s *server) start() {
 	if err != nil {
 		s.f.t.Fatal(err)
 	}
-	s.store, err = raftcluster.NewStore(raftcluster.StoreConfig{Member: s.member, Machine: s.host.Machine, Wrap: wrap})
+	s.store, err = raftcluster.NewStore(raftcluster.StoreConfig{Member: s.member, Machine: s.app.Machine, Wrap: wrap})
 	if err != nil {
 		s.f.t.Fatal(err)
 	}
 }
 
-func (s *server) unblock() { s.host.open.Do(func() { close(s.host.gate) }) }
+func (s *server) unblock() { s.app.open.Do(func() { close(s.app.gate) }) }
 
 // restart ends the server without a word, and begins a new life of it.
 func (s *server) restart() {
@@ -259,8 +259,8 @@ func (f *fleet) others(s *server) []*server {
 	return all
 }
 
-// well waits until s sees everybody as healthy.
-func (s *server) well() {
+// awaitHealthy waits until s sees everybody as healthy.
+func (s *server) awaitHealthy() {
 	s.f.t.Helper()
 	until(s.f.t, "all healthy", func() bool {
 		members, err := s.member.Members(s.f.t.Context())

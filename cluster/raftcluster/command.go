@@ -29,8 +29,8 @@ const (
 	commandSwap    = 1
 )
 
-// errNotOurs is returned, wrapped, for what is no command at all.
-var errNotOurs = errors.New("not a command of this package")
+// errNotCommand is returned, wrapped, for what is no command at all.
+var errNotCommand = errors.New("not a command of this package")
 
 func (c command) encode() []byte {
 	b := make([]byte, 0, len(magic)+2+len(c.id)+2*binary.MaxVarintLen64+len(c.key)+len(c.value))
@@ -49,7 +49,7 @@ func decodeCommand(data []byte) (command, error) {
 	var c command
 	rest, ours := bytes.CutPrefix(data, []byte(magic))
 	if !ours || len(rest) < 2 {
-		return c, fmt.Errorf("%d bytes: %w", len(data), errNotOurs)
+		return c, fmt.Errorf("%d bytes: %w", len(data), errNotCommand)
 	}
 	if rest[0] != commandVersion || rest[1] != commandSwap {
 		return c, fmt.Errorf("command %d in format %d: %w", rest[1], rest[0], tracking.ErrFormat)
@@ -60,12 +60,12 @@ func decodeCommand(data []byte) (command, error) {
 	for _, field := range []*uint64{&c.old, &size} {
 		v, n := binary.Uvarint(rest)
 		if n <= 0 {
-			return c, fmt.Errorf("%d bytes, cut short: %w", len(data), errNotOurs)
+			return c, fmt.Errorf("%d bytes, cut short: %w", len(data), errNotCommand)
 		}
 		*field, rest = v, rest[n:]
 	}
 	if size > uint64(len(rest)) {
-		return c, fmt.Errorf("a key of %d bytes in %d: %w", size, len(data), errNotOurs)
+		return c, fmt.Errorf("a key of %d bytes in %d: %w", size, len(data), errNotCommand)
 	}
 	c.key, c.value = string(rest[:size]), rest[size:]
 	return c, nil

@@ -10,11 +10,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A shown is a server of the configuration. It is sure if every configuration
+// A listedServer is a server of the configuration. It is sure if every configuration
 // that may be in force has it, and has it the same.
-type shown struct {
+type listedServer struct {
 	raft.Server
-	sure bool
+	confirmed bool
 }
 
 // configurations finds out whether the latest configuration is committed. Raft
@@ -25,25 +25,25 @@ type shown struct {
 //
 // A configuration that comes and is committed between two looks is not seen.
 type configurations struct {
-	mu        sync.Mutex
-	committed []raft.Server
-	doubtful  [][]raft.Server // seen since then, the latest last
-	since     time.Time       // when the latest was seen first
-	last      uint64          // index that must be committed, or unknown
+	mu          sync.Mutex
+	committed   []raft.Server
+	unconfirmed [][]raft.Server // seen since then, the latest last
+	since       time.Time       // when the latest was seen first
+	last        uint64          // index that must be committed, or unknown
 }
 
 const unknown = math.MaxUint64
 
-// maxDoubtful bounds how many configurations are kept while none is confirmed.
+// maxUnconfirmed bounds how many configurations are kept while none is confirmed.
 // Raft has at most one in its log that is not committed.
-const maxDoubtful = 8
+const maxUnconfirmed = 8
 
 // A follower stores a configuration just before it counts its entry as the last
 // one of its log. storing is more than enough for what lies between.
-const storing = 10 * time.Millisecond
+const storeDelay = 10 * time.Millisecond
 
 // servers returns everybody who is in the configuration, or may be, by ID.
-func (m *Member) servers() []shown {
+func (m *Member) servers() []listedServer {
 	c := &m.configs
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -52,55 +52,55 @@ func (m *Member) servers() []shown {
 	leads := m.leads()
 	last := m.c.Raft.LastIndex()
 	byID(latest)
-	c.look(latest, leads, last, m.c.Raft.CommitIndex(), time.Now())
-	return c.shown(latest)
+	c.observe(latest, leads, last, m.c.Raft.CommitIndex(), time.Now())
+	return c.list(latest)
 }
 
 func byID(servers []raft.Server) {
 	slices.SortFunc(servers, func(a, b raft.Server) int { return strings.Compare(string(a.ID), string(b.ID)) })
 }
 
-// look needs c.mu. The log ends at last, which is exact if this member leads.
-func (c *configurations) look(latest []raft.Server, leads bool, last, commit uint64, now time.Time) {
-	n := len(c.doubtful)
+// observe needs c.mu. The log ends at last, which is exact if this member leads.
+func (c *configurations) observe(latest []raft.Server, leads bool, last, commit uint64, now time.Time) {
+	n := len(c.unconfirmed)
 	if n == 0 && slices.Equal(latest, c.committed) {
 		return
 	}
-	if n == 0 || !slices.Equal(latest, c.doubtful[n-1]) {
+	if n == 0 || !slices.Equal(latest, c.unconfirmed[n-1]) {
 		// One that is back as it was is in doubt like any other: the one between may have been committed.
-		c.doubtful = append(c.doubtful[max(0, n-maxDoubtful+1):], latest)
+		c.unconfirmed = append(c.unconfirmed[max(0, n-maxUnconfirmed+1):], latest)
 		c.since, c.last = now, unknown
 	}
-	if leads || now.Sub(c.since) >= storing {
+	if leads || now.Sub(c.since) >= storeDelay {
 		// A log that has lost its end, and not this configuration, has it further up.
 		c.last = min(last, c.last)
 	}
 	if commit >= c.last {
-		c.committed, c.doubtful = latest, nil
+		c.committed, c.unconfirmed = latest, nil
 	}
 }
 
-// shown needs c.mu.
-func (c *configurations) shown(latest []raft.Server) []shown {
-	all := make([]shown, 0, len(latest))
-	if len(c.doubtful) == 0 {
+// list needs c.mu.
+func (c *configurations) list(latest []raft.Server) []listedServer {
+	all := make([]listedServer, 0, len(latest))
+	if len(c.unconfirmed) == 0 {
 		for _, s := range latest {
-			all = append(all, shown{s, true})
+			all = append(all, listedServer{s, true})
 		}
 		return all
 	}
 	// The newest comes first: that is what an ID is shown as.
-	possible := append([][]raft.Server{c.committed}, c.doubtful...)
+	possible := append([][]raft.Server{c.committed}, c.unconfirmed...)
 	slices.Reverse(possible)
 	for _, servers := range possible {
 		for _, s := range servers {
-			if slices.ContainsFunc(all, func(o shown) bool { return o.ID == s.ID }) {
+			if slices.ContainsFunc(all, func(o listedServer) bool { return o.ID == s.ID }) {
 				continue
 			}
-			sure := !slices.ContainsFunc(possible, func(other []raft.Server) bool { return !slices.Contains(other, s) })
-			all = append(all, shown{s, sure})
+			confirmed := !slices.ContainsFunc(possible, func(other []raft.Server) bool { return !slices.Contains(other, s) })
+			all = append(all, listedServer{s, confirmed})
 		}
 	}
-	slices.SortFunc(all, func(a, b shown) int { return strings.Compare(string(a.ID), string(b.ID)) })
+	slices.SortFunc(all, func(a, b listedServer) int { return strings.Compare(string(a.ID), string(b.ID)) })
 	return all
 }

@@ -82,11 +82,11 @@ func TestConfigurations(t *testing.T) {
 		for i, l := range looks {
 			now = now.Add(l.after)
 			latest := parse(l.latest)
-			c.look(latest, l.leads, l.last, l.commit, now)
+			c.observe(latest, l.leads, l.last, l.commit, now)
 			got := ""
-			for _, s := range c.shown(latest) {
+			for _, s := range c.list(latest) {
 				got += " " + string(s.ID)
-				if !s.sure {
+				if !s.confirmed {
 					got += "~"
 				}
 			}
@@ -97,9 +97,9 @@ func TestConfigurations(t *testing.T) {
 	}
 	var c configurations
 	for i := range 100 {
-		c.look([]raft.Server{{Address: raft.ServerAddress(strings.Repeat("x", i))}}, true, 9, 0, time.Now())
+		c.observe([]raft.Server{{Address: raft.ServerAddress(strings.Repeat("x", i))}}, true, 9, 0, time.Now())
 	}
-	if n := len(c.doubtful); n > maxDoubtful {
+	if n := len(c.unconfirmed); n > maxUnconfirmed {
 		t.Errorf("%d configurations are kept", n)
 	}
 }

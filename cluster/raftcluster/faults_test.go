@@ -58,8 +58,8 @@ func hookedFleet(t *testing.T) (c clustertest.Cluster) {
 		}
 	}
 	c.Stall = func(id cluster.MemberID) func() {
-		servers[id].host.applying.Lock()
-		return servers[id].host.applying.Unlock
+		servers[id].app.applying.Lock()
+		return servers[id].app.applying.Unlock
 	}
 	c.Write = func(_ context.Context, via cluster.MemberID) error {
 		mu.Lock()

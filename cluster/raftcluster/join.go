@@ -69,10 +69,10 @@ func Join(c JoinConfig) (*Node, error) {
 		return nil, fmt.Errorf("raftcluster: JoinConfig.FSM is a %T: give raft.NewRaft what Wrap returns, and the same here: %w", c.FSM, fs.ErrInvalid)
 	}
 	if c.Logger == nil {
-		c.Logger = silent{}
+		c.Logger = nopLogger{}
 	}
 	fsm := f.layer()
-	if index := lastSnapshot(c.Raft); index > 0 && fsm.snapshots && !fsm.record.began() {
+	if index := lastSnapshot(c.Raft); index > 0 && fsm.snapshots && !fsm.record.originKnown() {
 		return nil, fmt.Errorf("raftcluster: raft did not restore its snapshot of entry %d, and with it the record of upgrades: "+
 			"leave NoSnapshotRestoreOnStart out of the raft.Config, or use WrapEntries, and keep the record where your state is: %w", index, fs.ErrInvalid)
 	}
@@ -83,8 +83,8 @@ func Join(c JoinConfig) (*Node, error) {
 		port = &m.s.exposure
 	}
 	member, err := New(Config{
-		Raft: c.Raft, Local: c.Local, Applied: at.applied, passed: at.passed, exposure: port,
-		Call: p.call, URL: p.addresses.of, Logger: c.Logger, Replica: fsm.replica,
+		Raft: c.Raft, Local: c.Local, Applied: at.applied, appliedThrough: at.appliedThrough, exposure: port,
+		Call: p.call, URL: p.addresses.urlOf, Logger: c.Logger, Replica: fsm.replica,
 	})
 	if err != nil {
 		return nil, err
@@ -97,5 +97,5 @@ func Join(c JoinConfig) (*Node, error) {
 	return &Node{Cluster: member, Tracking: store, PeerClient: &http.Client{Transport: p}}, nil
 }
 
-// errStranger is the error for an address that no member has.
-var errStranger = errors.New("no member")
+// errNoMember is the error for an address that no member has.
+var errNoMember = errors.New("no member")

@@ -106,19 +106,19 @@ func TestStrangersAtThePort(t *testing.T) {
 	t.Parallel()
 	f := newJoined(t, 1)
 	s := f.servers[0]
-	for _, said := range []string{"GET / HTTP/1.1\r\nHost: x\r\n\r\n", "LLpGET / HTTP/1.1\r\nHost: x\r\n\r\n", "L"} {
+	for _, request := range []string{"GET / HTTP/1.1\r\nHost: x\r\n\r\n", "LLpGET / HTTP/1.1\r\nHost: x\r\n\r\n", "L"} {
 		conn, err := net.Dial("tcp", s.addr)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		if _, err := io.WriteString(conn, said); err != nil {
+		if _, err := io.WriteString(conn, request); err != nil {
 			t.Fatal(err)
 		}
 		conn.(*net.TCPConn).CloseWrite()
 		conn.SetDeadline(time.Now().Add(time.Minute))
 		if answer, err := io.ReadAll(conn); len(answer) > 0 || errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("%q is answered with %q, %v", said, answer, err)
+			t.Errorf("%q is answered with %q, %v", request, answer, err)
 		}
 	}
 	s.set("a", "1")

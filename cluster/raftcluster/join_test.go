@@ -123,12 +123,12 @@ func TestNothingIsWrittenBefore(t *testing.T) {
 		t.Errorf("the log has %q, want %q", entries, written)
 	}
 	leader.snapshot()
-	alone, err := json.Marshal(want)
+	plainSnapshot, err := json.Marshal(want)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if data, _ := leader.last(); !bytes.Equal(data, alone) {
-		t.Errorf("the snapshot is %q, want %q", data, alone)
+	if data, _ := leader.last(); !bytes.Equal(data, plainSnapshot) {
+		t.Errorf("the snapshot is %q, want %q", data, plainSnapshot)
 	}
 
 	// It gets that snapshot, since the log before it is gone.

@@ -11,12 +11,12 @@ import (
 type leadership struct {
 	local raft.ServerID
 
-	mu      sync.Mutex
-	leader  raft.ServerID // who was named last, never ""
-	leads   bool          // the local member
-	turns   uint64        // how often one of the two has changed
-	heard   bool          // an observation has come
-	changed chan struct{} // closed at the next observation
+	mu       sync.Mutex
+	leader   raft.ServerID // who was named last, never ""
+	leads    bool          // the local member
+	changes  uint64        // how often one of the two has changed
+	observed bool          // an observation has come
+	changed  chan struct{} // closed at the next observation
 }
 
 // observe has r say whenever its leader changes. All is done in the filter,
@@ -27,31 +27,31 @@ func (l *leadership) observe(r *raft.Raft, local raft.ServerID) {
 	l.changed = make(chan struct{})
 	r.RegisterObserver(raft.NewObserver(nil, false, func(o *raft.Observation) bool {
 		if o, ok := o.Data.(raft.LeaderObservation); ok {
-			l.named(o.LeaderID)
+			l.setObserved(o.LeaderID)
 		}
 		return false
 	}))
 	_, leader := r.LeaderWithID()
-	l.found(leader)
+	l.setInitial(leader)
 }
 
-// found is called with whoever led when the first look was made. What has been
+// setInitial is called with whoever led when the first look was made. What has been
 // observed since is newer.
-func (l *leadership) found(leader raft.ServerID) {
+func (l *leadership) setInitial(leader raft.ServerID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.heard {
+	if !l.observed {
 		l.note(leader)
 	}
 }
 
-// named is called with whoever leads now, "" if nobody is known to. Between two
+// setObserved is called with whoever leads now, "" if nobody is known to. Between two
 // leaders there is a time without one, which alone changes no turn for those
 // that do not lead.
-func (l *leadership) named(leader raft.ServerID) {
+func (l *leadership) setObserved(leader raft.ServerID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.heard = true
+	l.observed = true
 	l.note(leader)
 }
 
@@ -59,7 +59,7 @@ func (l *leadership) named(leader raft.ServerID) {
 func (l *leadership) note(leader raft.ServerID) {
 	leads := leader == l.local
 	if leads != l.leads || leader != "" && leader != l.leader {
-		l.turns++
+		l.changes++
 	}
 	l.leads = leads
 	if leader != "" {
@@ -71,10 +71,10 @@ func (l *leadership) note(leader raft.ServerID) {
 
 // watch returns how often leadership has changed, and a channel that is closed
 // at the next observation.
-func (l *leadership) watch() (turns uint64, changed <-chan struct{}) {
+func (l *leadership) watch() (changes uint64, changed <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.turns, l.changed
+	return l.changes, l.changed
 }
 
 // LeaderChanged returns a channel that is closed when raft next names another leader, or

@@ -25,13 +25,13 @@ import (
 // applied again do no harm. If the record was not restored, the Store says so, and does
 // not take it for an empty one.
 type Machine struct {
-	mu      sync.Mutex // never held while waiting
-	counter uint64     // swaps that were ever done
-	values  map[string]value
-	recent  []done // the last swaps, oldest first
-	newer   error  // why nothing is applied any more
-	origin  origin
-	changed chan struct{} // closed at the next change; nil if nobody waits
+	mu        sync.Mutex // never held while waiting
+	counter   uint64     // swaps that were ever done
+	values    map[string]value
+	recent    []appliedSwap // the last swaps, oldest first
+	formatErr error         // why nothing is applied any more
+	origin    origin
+	changed   chan struct{} // closed at the next change; nil if nobody waits
 }
 
 type value struct {
@@ -39,8 +39,8 @@ type value struct {
 	data []byte // never changed in place
 }
 
-// A done is a swap that was done.
-type done struct {
+// A appliedSwap is a swap that was done.
+type appliedSwap struct {
 	id  commandID
 	rev uint64 // the revision that it wrote
 }
@@ -70,13 +70,13 @@ func (m *Machine) Apply(index uint64, data []byte) any {
 	c, err := decodeCommand(data)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.newer == nil && errors.Is(err, tracking.ErrFormat) {
-		m.newer = fmt.Errorf("log entry %d: %w; the record is updated again when this member runs that release", index, err)
+	if m.formatErr == nil && errors.Is(err, tracking.ErrFormat) {
+		m.formatErr = fmt.Errorf("log entry %d: %w; the record is updated again when this member runs that release", index, err)
 		m.wake()
 	}
 	switch {
-	case m.newer != nil:
-		return outcome{err: m.newer}
+	case m.formatErr != nil:
+		return outcome{err: m.formatErr}
 	case err != nil:
 		return outcome{err: fmt.Errorf("log entry %d: %w", index, err)}
 	}
@@ -85,11 +85,11 @@ func (m *Machine) Apply(index uint64, data []byte) any {
 
 // swap needs m.mu.
 func (m *Machine) swap(c command) outcome {
-	if i := slices.IndexFunc(m.recent, func(d done) bool { return d.id == c.id }); i >= 0 {
+	if i := slices.IndexFunc(m.recent, func(d appliedSwap) bool { return d.id == c.id }); i >= 0 {
 		return outcome{rev: m.recent[i].rev}
 	}
 	v, found := m.values[c.key]
-	m.origin.lacks = m.origin.lacks || c.old > v.rev // revisions of a key grow
+	m.origin.missesWrites = m.origin.missesWrites || c.old > v.rev // revisions of a key grow
 	if v.rev != c.old {
 		return outcome{err: conflict(v.rev, c.old)}
 	}
@@ -98,7 +98,7 @@ func (m *Machine) swap(c command) outcome {
 		m.values = map[string]value{}
 	}
 	m.values[c.key] = value{rev: m.counter, data: bytes.Clone(c.value)}
-	m.recent = append(m.recent[max(0, len(m.recent)-maxRecent+1):], done{c.id, m.counter})
+	m.recent = append(m.recent[max(0, len(m.recent)-maxRecent+1):], appliedSwap{c.id, m.counter})
 	m.wake()
 	return outcome{rev: m.counter}
 }
@@ -120,12 +120,12 @@ func (m *Machine) load(key string) (value, bool, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	v, found := m.values[key]
-	return v, found, m.useless()
+	return v, found, m.checkUsable()
 }
 
-// look returns the keys that have changed after since, how many swaps there
+// changedSince returns the keys that have changed after since, how many swaps there
 // were by now, and a channel that is closed at the next change.
-func (m *Machine) look(since uint64) (keys []string, now uint64, changed <-chan struct{}, err error) {
+func (m *Machine) changedSince(since uint64) (keys []string, now uint64, changed <-chan struct{}, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for key, v := range m.values {
@@ -137,7 +137,7 @@ func (m *Machine) look(since uint64) (keys []string, now uint64, changed <-chan 
 	if m.changed == nil {
 		m.changed = make(chan struct{})
 	}
-	return keys, m.counter, m.changed, m.useless()
+	return keys, m.counter, m.changed, m.checkUsable()
 }
 
 // blank reports whether nothing was ever in m.

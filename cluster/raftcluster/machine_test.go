@@ -68,7 +68,7 @@ func TestMachineGarbage(t *testing.T) {
 		garbage = append(garbage, append([]byte("x"), b...))
 	}
 	for _, b := range garbage {
-		if o := m.Apply(2, b).(outcome); !errors.Is(o.err, errNotOurs) {
+		if o := m.Apply(2, b).(outcome); !errors.Is(o.err, errNotCommand) {
 			t.Errorf("%q: %v", b, o.err)
 		}
 	}
@@ -84,7 +84,7 @@ func TestMachineNewer(t *testing.T) {
 		var m Machine
 		m.Apply(1, swapOf(1, "run", 0, "v"))
 		before := mustSnapshot(t, &m)
-		_, _, changed, _ := m.look(1)
+		_, _, changed, _ := m.changedSince(1)
 		if o := m.Apply(2, []byte(newer)).(outcome); !errors.Is(o.err, tracking.ErrFormat) || !strings.Contains(o.err.Error(), "entry 2") {
 			t.Errorf("%q: %v", newer, o.err)
 		}
@@ -223,8 +223,8 @@ func TestAnswerGarbage(t *testing.T) {
 		"\x02\x01":     tracking.ErrFormat,
 		"\x01\x63":     tracking.ErrFormat,
 		"\x01\x02":     errAgain,
-		"\x01\x03run":  errNo, // no Store yet
-		"\x01\x04junk": errNo,
+		"\x01\x03run":  errRefused, // no Store yet
+		"\x01\x04junk": errRefused,
 	} {
 		reply, err := m.Answer(ctx, []byte(request))
 		if err != nil {
@@ -238,12 +238,12 @@ func TestAnswerGarbage(t *testing.T) {
 		t.Fatal(err)
 	}
 	for request, want := range map[string]error{
-		"\x01\x03a b":            errNo,
+		"\x01\x03a b":            errRefused,
 		"\x01\x03run":            errAgain,
-		"\x01\x04junk":           errNo,
+		"\x01\x04junk":           errRefused,
 		"\x01\x04LLr\x01\x02...": tracking.ErrFormat,
-		"\x01\x04" + string(swapOf(1, "a b", 0, "")):                                       errNo,
-		"\x01\x04" + string(swapOf(1, "run", 0, strings.Repeat("v", tracking.MaxValue+1))): errNo,
+		"\x01\x04" + string(swapOf(1, "a b", 0, "")):                                       errRefused,
+		"\x01\x04" + string(swapOf(1, "run", 0, strings.Repeat("v", tracking.MaxValue+1))): errRefused,
 		"\x01\x04" + string(swapOf(1, "run", 0, "v")):                                      errAgain,
 	} {
 		reply, err := m.Answer(ctx, []byte(request))

@@ -62,9 +62,9 @@ type Config struct {
 	// Replica is set by Join and by package raftnode, which see the calls of the state machine. Leave it nil.
 	Replica *replica.Observer
 
-	// passed reports whether the state machine has everything up to index, also where
+	// appliedThrough reports whether the state machine has everything up to index, also where
 	// Applied names a lower one. Nil if nobody knows more than that.
-	passed func(index uint64) bool
+	appliedThrough func(index uint64) bool
 
 	exposure *exposure // of the port on which Calls arrive; nil if that is the host's own
 }
@@ -89,7 +89,7 @@ func New(c Config) (*Member, error) {
 		}
 	}
 	if c.Logger == nil {
-		c.Logger = silent{}
+		c.Logger = nopLogger{}
 	}
 	m := &Member{c: c}
 	m.leadership.observe(c.Raft, c.Local)
@@ -97,10 +97,10 @@ func New(c Config) (*Member, error) {
 	return m, nil
 }
 
-type silent struct{}
+type nopLogger struct{}
 
-func (silent) Debug(string, ...any) {}
-func (silent) Warn(string, ...any)  {}
+func (nopLogger) Debug(string, ...any) {}
+func (nopLogger) Warn(string, ...any)  {}
 
 // Self implements cluster.Membership.
 func (m *Member) Self() cluster.MemberID { return cluster.MemberID(m.c.Local) }
@@ -123,7 +123,7 @@ func (m *Member) Members(ctx context.Context) ([]cluster.Member, error) {
 	if len(servers) == 0 {
 		return nil, fmt.Errorf("raftcluster: members: %s has no raft configuration; bootstrap the cluster, or add this member to it", m.c.Local)
 	}
-	healthy, err := m.healthy(ctx, servers, reuse)
+	healthy, err := m.healthy(ctx, servers, probeMaxAge)
 	if err != nil {
 		return nil, fmt.Errorf("raftcluster: members: %w", err)
 	}

@@ -18,13 +18,13 @@ func TestMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3, "a-spare")
 		leader := f.leader()
-		leader.well()
+		leader.awaitHealthy()
 		if err := leader.member.TransferLeadership(t.Context(), "m2"); err != nil {
 			t.Fatal(err)
 		}
 		leader = f.leader()
 		for _, s := range f.servers {
-			s.well()
+			s.awaitHealthy()
 			members, err := s.member.Members(t.Context())
 			if err != nil || len(members) != 4 {
 				t.Fatalf("%v, %v", members, err)
@@ -93,7 +93,7 @@ func TestUncommittedConfiguration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
 		leader := f.leader()
-		leader.well()
+		leader.awaitHealthy()
 		for _, o := range f.others(leader) {
 			f.cut(o)
 		}
@@ -158,7 +158,7 @@ func TestNoConfiguration(t *testing.T) {
 		if err := leader.raft.AddNonvoter("m2", s.addr, 0, 0).Error(); err != nil {
 			t.Fatal(err)
 		}
-		s.well()
+		s.awaitHealthy()
 		if got := s.show(); got != " m1* m2?" {
 			t.Errorf("members:%s", got)
 		}
@@ -174,20 +174,20 @@ func TestFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
 		leader := f.leader()
-		leader.well()
-		ill := f.others(leader)[0]
-		ill.logs.full.Store(true)
+		leader.awaitHealthy()
+		victim := f.others(leader)[0]
+		victim.logs.full.Store(true)
 		if _, err := leader.store.Swap(t.Context(), "k", "", []byte("v")); err != nil {
 			t.Fatal(err)
 		}
-		for _, s := range f.others(ill) {
-			until(t, string(s.id)+" knows of the full disk", func() bool { return strings.Contains(s.show(), string(ill.id)+"!") })
+		for _, s := range f.others(victim) {
+			until(t, string(s.id)+" knows of the full disk", func() bool { return strings.Contains(s.show(), string(victim.id)+"!") })
 		}
 		if err := cluster.SafeToStop(members(t, leader), f.others(leader)[1].member.Self()); err == nil {
 			t.Error("another member can be spared")
 		}
-		ill.logs.full.Store(false)
-		leader.well()
+		victim.logs.full.Store(false)
+		leader.awaitHealthy()
 	})
 }
 

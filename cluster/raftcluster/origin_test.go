@@ -43,7 +43,7 @@ func TestNotRestored(t *testing.T) {
 					t.Fatal(err)
 				}
 				write(c.after)
-				kept, err := s.host.Machine.Snapshot()
+				kept, err := s.app.Machine.Snapshot()
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -51,7 +51,7 @@ func TestNotRestored(t *testing.T) {
 				f.elect(s)
 
 				_, rev, err := s.store.Load(t.Context(), "run")
-				if told := err != nil && strings.Contains(err.Error(), "Machine.Restore"); told != c.lost || !c.lost && rev != revs["run"] {
+				if reported := err != nil && strings.Contains(err.Error(), "Machine.Restore"); reported != c.lost || !c.lost && rev != revs["run"] {
 					t.Errorf("Load = %q, %v", rev, err)
 				}
 				_, err = s.store.Swap(t.Context(), "other", "", nil)
@@ -62,7 +62,7 @@ func TestNotRestored(t *testing.T) {
 					return
 				}
 				// What it has to do.
-				if err := s.host.Machine.Restore(kept); err != nil {
+				if err := s.app.Machine.Restore(kept); err != nil {
 					t.Fatal(err)
 				}
 				if _, rev, err := s.store.Load(t.Context(), "run"); err != nil || rev != revs["run"] {

@@ -27,10 +27,10 @@ const (
 	// is for JoinConfig.Upgrades.
 	askPath = "/raftcluster/ask"
 
-	maxAsked  = 2 * tracking.MaxValue // a value and a little more
-	greetTime = 5 * time.Second       // to connect to a member
-	headTime  = 5 * time.Second       // for the head of a request
-	idleTime  = time.Minute           // for which a connection waits for the next one
+	maxCallSize   = 2 * tracking.MaxValue // a value and a little more
+	dialTimeout   = 5 * time.Second       // to connect to a member
+	headerTimeout = 5 * time.Second       // for the head of a request
+	idleTimeout   = time.Minute           // for which a connection waits for the next one
 )
 
 // peers is how this member and the others ask each other: HTTP over connections of
@@ -42,10 +42,10 @@ type peers struct {
 }
 
 func newPeers(c JoinConfig) *peers {
-	p := &peers{c: c, addresses: &addresses{look: c.URL, log: c.Logger, known: map[raft.ServerID]*address{}}}
-	p.transport = &http.Transport{DialContext: p.dial, MaxIdleConnsPerHost: 4, IdleConnTimeout: idleTime}
+	p := &peers{c: c, addresses: &addresses{lookup: c.URL, log: c.Logger, known: map[raft.ServerID]*address{}}}
+	p.transport = &http.Transport{DialContext: p.dial, MaxIdleConnsPerHost: 4, IdleConnTimeout: idleTimeout}
 	for _, s := range p.servers() {
-		p.addresses.of(s) // the sooner it is asked the better
+		p.addresses.urlOf(s) // the sooner it is asked the better
 	}
 	return p
 }
@@ -68,7 +68,7 @@ func (p *peers) dial(_ context.Context, _, host string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	conn, err := p.c.Members.Dial(raft.ServerAddress(addr), greetTime)
+	conn, err := p.c.Members.Dial(raft.ServerAddress(addr), dialTimeout)
 	if err != nil {
 		return nil, err
 	}
@@ -76,44 +76,44 @@ func (p *peers) dial(_ context.Context, _, host string) (net.Conn, error) {
 		conn.Close()
 		return nil, err
 	}
-	return &dialed{Conn: conn}, nil
+	return &dialedConn{Conn: conn}, nil
 }
 
-// A dialed is a connection to a member, which tells whether that one hung up before it
+// A dialedConn is a connection to a member, which tells whether that one hung up before it
 // said anything.
-type dialed struct {
+type dialedConn struct {
 	net.Conn
-	heard  atomic.Bool // something was read
-	hungUp atomic.Bool
+	received atomic.Bool // something was read
+	hungUp   atomic.Bool
 }
 
-func (c *dialed) Read(p []byte) (int, error) {
+func (c *dialedConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	if n > 0 {
-		c.heard.Store(true)
+		c.received.Store(true)
 	}
-	c.ends(err)
+	c.noteHangUp(err)
 	return n, err
 }
 
-func (c *dialed) Write(p []byte) (int, error) {
+func (c *dialedConn) Write(p []byte) (int, error) {
 	n, err := c.Conn.Write(p)
-	c.ends(err)
+	c.noteHangUp(err)
 	return n, err
 }
 
-func (c *dialed) ends(err error) {
+func (c *dialedConn) noteHangUp(err error) {
 	byOther := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
-	if byOther && !c.heard.Load() {
+	if byOther && !c.received.Load() {
 		c.hungUp.Store(true)
 	}
 }
 
 // call is the Call of the Member.
 func (p *peers) call(ctx context.Context, to raft.Server, request []byte) ([]byte, error) {
-	var conn atomic.Pointer[dialed]
+	var conn atomic.Pointer[dialedConn]
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) {
-		if c, ok := got.Conn.(*dialed); ok {
+		if c, ok := got.Conn.(*dialedConn); ok {
 			conn.Store(c)
 		}
 	}})
@@ -130,7 +130,7 @@ func (p *peers) call(ctx context.Context, to raft.Server, request []byte) ([]byt
 		return nil, err
 	}
 	defer res.Body.Close()
-	reply, err := io.ReadAll(io.LimitReader(res.Body, maxAsked))
+	reply, err := io.ReadAll(io.LimitReader(res.Body, maxCallSize))
 	if err == nil && res.StatusCode != http.StatusOK {
 		err = fmt.Errorf("%s: %.200s", res.Status, reply)
 	}
@@ -140,7 +140,7 @@ func (p *peers) call(ctx context.Context, to raft.Server, request []byte) ([]byt
 // RoundTrip has the member whose upgrade API is at the URL of r answer it, on the port of
 // the members. It goes nowhere else.
 func (p *peers) RoundTrip(r *http.Request) (*http.Response, error) {
-	to, below, err := p.at(r.URL)
+	to, below, err := p.resolve(r.URL)
 	if err != nil {
 		if r.Body != nil {
 			r.Body.Close()
@@ -158,11 +158,11 @@ func (p *peers) RoundTrip(r *http.Request) (*http.Response, error) {
 	return res, nil
 }
 
-// at returns the one member whose upgrade API u belongs to, and the path below that.
-func (p *peers) at(u *url.URL) (to raft.Server, below string, err error) {
+// resolve returns the one member whose upgrade API u belongs to, and the path below that.
+func (p *peers) resolve(u *url.URL) (to raft.Server, below string, err error) {
 	var found []string
 	for _, s := range p.servers() {
-		base, err := url.Parse(p.addresses.of(s))
+		base, err := url.Parse(p.addresses.urlOf(s))
 		if err != nil {
 			continue
 		}
@@ -180,7 +180,7 @@ func (p *peers) at(u *url.URL) (to raft.Server, below string, err error) {
 	case 1:
 		return to, below, nil
 	case 0:
-		return to, "", fmt.Errorf("raftcluster: %w has its upgrade API at %s", errStranger, u.Host)
+		return to, "", fmt.Errorf("raftcluster: %w has its upgrade API at %s", errNoMember, u.Host)
 	}
 	return to, "", fmt.Errorf("raftcluster: %s is the upgrade API of %s: JoinConfig.URL must tell members apart: %w",
 		u.Host, strings.Join(found, " and "), errors.ErrUnsupported)
@@ -191,7 +191,7 @@ func (p *peers) serve(m *Member) {
 	mux := http.NewServeMux()
 	mux.Handle("/", p.c.Upgrades)
 	mux.HandleFunc("POST "+askPath, func(w http.ResponseWriter, r *http.Request) {
-		request, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxAsked))
+		request, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxCallSize))
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return
@@ -203,7 +203,7 @@ func (p *peers) serve(m *Member) {
 		}
 		w.Write(reply)
 	})
-	srv := &http.Server{Handler: mux, ReadHeaderTimeout: headTime, IdleTimeout: 2 * idleTime}
+	srv := &http.Server{Handler: mux, ReadHeaderTimeout: headerTimeout, IdleTimeout: 2 * idleTimeout}
 	err := srv.Serve(greeter{p.c.Members, m.c.exposure})
 	p.c.Logger.Debug("stopped answering requests from other members", "because", err)
 	srv.Close()

@@ -92,7 +92,7 @@ func (s *shared) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &undecided{Conn: c, port: s}, nil
+	return &sniffingConn{Conn: c, port: s}, nil
 }
 
 func (s *shared) Close() error {
@@ -100,46 +100,46 @@ func (s *shared) Close() error {
 	return s.StreamLayer.Close()
 }
 
-// An undecided is a connection as raft sees it. One that is a member's ends at once for
+// An sniffingConn is a connection as raft sees it. One that is a member's ends at once for
 // raft, and goes on elsewhere.
-type undecided struct {
+type sniffingConn struct {
 	net.Conn
-	port  *shared
-	begun bool // read by raft's one reader alone
-	gone  atomic.Bool
+	port     *shared
+	sniffed  bool // read by raft's one reader alone
+	diverted atomic.Bool
 }
 
-func (c *undecided) Read(p []byte) (int, error) {
-	if c.gone.Load() {
+func (c *sniffingConn) Read(p []byte) (int, error) {
+	if c.diverted.Load() {
 		return 0, io.EOF
 	}
 	n, err := c.Conn.Read(p)
-	if c.begun || n == 0 {
+	if c.sniffed || n == 0 {
 		return n, err
 	}
-	c.begun = true
+	c.sniffed = true
 	c.port.exposure.accepted(c.port, c.Conn)
 	if p[0] != greeting[0] {
 		return n, err
 	}
-	c.gone.Store(true)
-	c.port.pass(&begun{Conn: c.Conn, first: bytes.Clone(p[:n])})
+	c.diverted.Store(true)
+	c.port.pass(&replayConn{Conn: c.Conn, first: bytes.Clone(p[:n])})
 	return 0, io.EOF
 }
 
-func (c *undecided) Close() error {
-	if c.gone.Load() {
+func (c *sniffingConn) Close() error {
+	if c.diverted.Load() {
 		return nil
 	}
 	return c.Conn.Close()
 }
 
-// passTime is how long a member waits for this one to answer members at all: it does so
+// passTimeout is how long a member waits for this one to answer members at all: it does so
 // from Join on.
-const passTime = 5 * time.Second
+const passTimeout = 5 * time.Second
 
 func (s *shared) pass(c net.Conn) {
-	t := time.NewTimer(passTime)
+	t := time.NewTimer(passTimeout)
 	defer t.Stop()
 	select {
 	case s.calls <- c:
@@ -150,13 +150,13 @@ func (s *shared) pass(c net.Conn) {
 	}
 }
 
-// A begun is a connection of which somebody has read the first bytes.
-type begun struct {
+// A replayConn is a connection of which somebody has read the first bytes.
+type replayConn struct {
 	net.Conn
 	first []byte
 }
 
-func (c *begun) Read(p []byte) (int, error) {
+func (c *replayConn) Read(p []byte) (int, error) {
 	if len(c.first) == 0 {
 		return c.Conn.Read(p)
 	}
@@ -193,8 +193,8 @@ type greeted struct {
 
 func (c *greeted) Read(p []byte) (int, error) {
 	if !c.done {
-		var said [len(greeting)]byte
-		if _, err := io.ReadFull(c.Conn, said[:]); err != nil || string(said[:]) != greeting {
+		var prefix [len(greeting)]byte
+		if _, err := io.ReadFull(c.Conn, prefix[:]); err != nil || string(prefix[:]) != greeting {
 			return 0, io.EOF // who is no member is not even told so
 		}
 		c.done = true

@@ -22,11 +22,11 @@ func (p progress) applied() uint64 {
 	return lastSnapshot(p.raft)
 }
 
-// passed reports whether everything up to index is applied. A snapshot may end with an
+// appliedThrough reports whether everything up to index is applied. A snapshot may end with an
 // entry that is raft's own, and then a leader that was restored from it names an index
 // that no state machine of another member is ever given: the log tells that nothing is
 // missing.
-func (p progress) passed(index uint64) bool {
+func (p progress) appliedThrough(index uint64) bool {
 	// In this order: what comes meanwhile only makes the answer no.
 	from := max(p.fsm.applied.Load(), lastSnapshot(p.raft))
 	if from >= index {

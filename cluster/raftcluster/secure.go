@@ -68,7 +68,7 @@ func (e *exposure) openAt(addr net.Addr) {
 // accepted judges a connection of l from which something was read, so that its handshake is
 // over. Of a type that it does not know it assumes the best.
 func (e *exposure) accepted(l net.Listener, c net.Conn) {
-	if b, ok := c.(*begun); ok {
+	if b, ok := c.(*replayConn); ok {
 		c = b.Conn
 	}
 	switch c := c.(type) {

@@ -70,12 +70,12 @@ func TestListenTLS(t *testing.T) {
 // A layer is one that a host has written. It listens on loopback, whatever it says.
 type layer struct {
 	net.Listener
-	says   net.IP
-	config *tls.Config // nil for plain TCP
-	wraps  bool        // its connections are of a type of its own
+	advertised net.IP
+	config     *tls.Config // nil for plain TCP
+	wraps      bool        // its connections are of a type of its own
 }
 
-func (l layer) Addr() net.Addr { return &net.TCPAddr{IP: l.says, Port: 7000} }
+func (l layer) Addr() net.Addr { return &net.TCPAddr{IP: l.advertised, Port: 7000} }
 
 func (l layer) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
@@ -106,12 +106,12 @@ func TestOpenPort(t *testing.T) {
 		layer layer
 		want  string
 	}{
-		"plain":               {layer{says: net.IPv4zero}, "0.0.0.0:7000"},
-		"TLS for anybody":     {layer{says: net.IPv4zero, config: oneWay}, "0.0.0.0:7000"},
-		"mutual TLS":          {layer{says: net.IPv4zero, config: mutual}, ""},
-		"wrapped connections": {layer{says: net.IPv4zero, config: mutual, wraps: true}, ""},
-		"loopback":            {layer{says: net.IPv6loopback}, ""},
-		"behind a proxy":      {layer{says: net.IPv4(192, 0, 2, 1)}, ""},
+		"plain":               {layer{advertised: net.IPv4zero}, "0.0.0.0:7000"},
+		"TLS for anybody":     {layer{advertised: net.IPv4zero, config: oneWay}, "0.0.0.0:7000"},
+		"mutual TLS":          {layer{advertised: net.IPv4zero, config: mutual}, ""},
+		"wrapped connections": {layer{advertised: net.IPv4zero, config: mutual, wraps: true}, ""},
+		"loopback":            {layer{advertised: net.IPv6loopback}, ""},
+		"behind a proxy":      {layer{advertised: net.IPv4(192, 0, 2, 1)}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -36,8 +36,8 @@ type snapshotDone struct {
 func (m *Machine) Snapshot() ([]byte, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.newer != nil {
-		return nil, fmt.Errorf("raftcluster: snapshot of the record: %w", m.newer)
+	if m.formatErr != nil {
+		return nil, fmt.Errorf("raftcluster: snapshot of the record: %w", m.formatErr)
 	}
 	m.origin.known = true
 	s := snapshot{Format: snapshotFormat, Counter: m.counter, Keys: map[string]snapshotKey{}}
@@ -79,17 +79,17 @@ func (m *Machine) Restore(data []byte) error {
 		}
 		values[key] = value{rev: k.Rev, data: append([]byte{}, k.Value...)}
 	}
-	var recent []done
+	var recent []appliedSwap
 	for _, d := range s.Recent {
 		id, err := hex.DecodeString(d.ID)
 		if err != nil || len(id) != len(commandID{}) {
 			return fmt.Errorf("raftcluster: restore the record: a swap called %q: %w", d.ID, tracking.ErrDamaged)
 		}
-		recent = append(recent, done{commandID(id), d.Rev})
+		recent = append(recent, appliedSwap{commandID(id), d.Rev})
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.counter, m.values, m.recent, m.newer = s.Counter, values, recent, nil
+	m.counter, m.values, m.recent, m.formatErr = s.Counter, values, recent, nil
 	m.origin = origin{known: true}
 	m.wake()
 	return nil

@@ -63,7 +63,7 @@ func NewStore(c StoreConfig) (*Store, error) {
 	if !c.Member.store.CompareAndSwap(nil, s) {
 		return nil, fmt.Errorf("raftcluster: store of %s: %w", c.Member.c.Local, fs.ErrExist)
 	}
-	c.Machine.begins(lastSnapshot(c.Member.c.Raft))
+	c.Machine.setStartSnapshot(lastSnapshot(c.Member.c.Raft))
 	return s, nil
 }
 
@@ -92,9 +92,9 @@ func (s *Store) Load(ctx context.Context, key string) ([]byte, tracking.Revision
 // load is Load on the leader.
 func (s *Store) load(ctx context.Context, key string) ([]byte, error) {
 	if err := tracking.Check(key, nil); err != nil {
-		return nil, fmt.Errorf("%w; %w", err, errNo)
+		return nil, fmt.Errorf("%w; %w", err, errRefused)
 	}
-	if _, err := s.c.Member.settle(ctx); err != nil {
+	if _, err := s.c.Member.syncAsLeader(ctx); err != nil {
 		return nil, err
 	}
 	v, _, err := s.c.Machine.load(key)
@@ -142,7 +142,7 @@ func (s *Store) propose(ctx context.Context, data []byte) ([]byte, error) {
 		err = tracking.Check(c.key, c.value)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("the leader %s: %w; %w", m.c.Local, err, errNo)
+		return nil, fmt.Errorf("the leader %s: %w; %w", m.c.Local, err, errRefused)
 	}
 	if _, _, err := s.c.Machine.load(c.key); err != nil {
 		return nil, fmt.Errorf("the leader %s: %w", m.c.Local, err)
@@ -158,7 +158,7 @@ func (s *Store) propose(ctx context.Context, data []byte) ([]byte, error) {
 	o, ok := future.Response().(outcome)
 	switch {
 	case !ok:
-		return nil, fmt.Errorf("the state machine of %s returned %T, not what Machine.Apply returned: %w", m.c.Local, future.Response(), errNo)
+		return nil, fmt.Errorf("the state machine of %s returned %T, not what Machine.Apply returned: %w", m.c.Local, future.Response(), errRefused)
 	case o.err != nil:
 		return nil, o.err
 	}
@@ -170,54 +170,54 @@ func (s *Store) propose(ctx context.Context, data []byte) ([]byte, error) {
 // Machine has met a command of a newer release, it cannot tell what changes: then Wait
 // returns every second.
 func (s *Store) Wait(ctx context.Context, since tracking.Revision) ([]string, tracking.Revision, error) {
-	from, known := s.parsePlace(since)
+	from, known := s.parsePosition(since)
 	for begin := time.Now(); ; {
 		if ctx.Err() != nil {
 			return nil, "", fmt.Errorf("raftcluster: wait: %w", context.Cause(ctx))
 		}
-		turns, turned := s.c.Member.leadership.watch()
-		keys, counter, changed, err := s.c.Machine.look(from.counter)
-		now := place{counter, turns}.String(s.boot)
+		leaderChanges, leaderChanged := s.c.Member.leadership.watch()
+		keys, counter, changed, err := s.c.Machine.changedSince(from.counter)
+		now := position{counter, leaderChanges}.String(s.boot)
 		var again <-chan time.Time
 		switch {
-		case !known || turns != from.turns || from.counter > counter:
+		case !known || leaderChanges != from.leaderChanges || from.counter > counter:
 			return nil, now, nil
-		case err != nil && time.Since(begin) >= blind:
+		case err != nil && time.Since(begin) >= blindPollInterval:
 			return nil, now, nil
 		case err != nil:
-			again = time.After(blind)
+			again = time.After(blindPollInterval)
 		case len(keys) > 0:
 			return keys, now, nil
 		}
 		select {
 		case <-changed:
-		case <-turned:
+		case <-leaderChanged:
 		case <-again:
 		case <-ctx.Done():
 		}
 	}
 }
 
-const blind = time.Second
+const blindPollInterval = time.Second
 
-// A place is where to wait from: how many swaps there were, and how often the
+// A position is where to wait from: how many swaps there were, and how often the
 // leader had changed as this member saw it since its process began.
-type place struct{ counter, turns uint64 }
+type position struct{ counter, leaderChanges uint64 }
 
-func (p place) String(boot string) tracking.Revision {
-	return tracking.Revision(fmt.Sprintf("%d.%d.%s", p.counter, p.turns, boot))
+func (p position) String(boot string) tracking.Revision {
+	return tracking.Revision(fmt.Sprintf("%d.%d.%s", p.counter, p.leaderChanges, boot))
 }
 
-// parsePlace reads a place of this Store. One of an earlier process is none:
+// parsePosition reads a place of this Store. One of an earlier process is none:
 // nobody knows what it has missed.
-func (s *Store) parsePlace(since tracking.Revision) (place, bool) {
+func (s *Store) parsePosition(since tracking.Revision) (position, bool) {
 	parts := strings.Split(string(since), ".")
 	if len(parts) != 3 || parts[2] != s.boot {
-		return place{}, false
+		return position{}, false
 	}
 	counter, err := strconv.ParseUint(parts[0], 10, 64)
-	turns, err2 := strconv.ParseUint(parts[1], 10, 64)
-	return place{counter, turns}, errors.Join(err, err2) == nil
+	leaderChanges, err2 := strconv.ParseUint(parts[1], 10, 64)
+	return position{counter, leaderChanges}, errors.Join(err, err2) == nil
 }
 
 // revision returns rev as callers see it, "" for none.

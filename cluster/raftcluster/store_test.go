@@ -168,7 +168,7 @@ func TestWaitWakesWithLeadership(t *testing.T) {
 		f := newFleet(t, 3)
 		leader := f.leader()
 		next := f.others(leader)[0]
-		leader.well()
+		leader.awaitHealthy()
 		_, place, err := next.store.Wait(t.Context(), "")
 		if err != nil {
 			t.Fatal(err)
@@ -208,7 +208,7 @@ func TestNewerCommand(t *testing.T) {
 		if err := old.member.Sync(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		old.host.Machine.Apply(99, newer)
+		old.app.Machine.Apply(99, newer)
 		old.swap("run", "w")
 		_, place, err := old.store.Wait(t.Context(), "")
 		if err != nil {
@@ -220,7 +220,7 @@ func TestNewerCommand(t *testing.T) {
 			t.Errorf("Wait, blind: %q, %v after %v; want nil after a second", keys, err, took)
 		}
 
-		leader.host.Machine.Apply(99, newer)
+		leader.app.Machine.Apply(99, newer)
 		for _, s := range f.servers {
 			if _, _, err := s.store.Load(t.Context(), "run"); !errors.Is(err, tracking.ErrFormat) {
 				t.Errorf("%s: Load = %v, want tracking.ErrFormat", s.id, err)
@@ -258,18 +258,18 @@ func TestSilentHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 1)
 		s := f.leader()
-		member, err := raftcluster.New(raftcluster.Config{Raft: s.raft, Local: s.id, Applied: s.host.applied.Load})
+		member, err := raftcluster.New(raftcluster.Config{Raft: s.raft, Local: s.id, Applied: s.app.applied.Load})
 		if err != nil {
 			t.Fatal(err)
 		}
-		store, err := raftcluster.NewStore(raftcluster.StoreConfig{Member: member, Machine: s.host.Machine}) // no Wrap
+		store, err := raftcluster.NewStore(raftcluster.StoreConfig{Member: member, Machine: s.app.Machine}) // no Wrap
 		if err != nil {
 			t.Fatal(err)
 		}
 		if _, err := store.Swap(t.Context(), "run", "", nil); err == nil || errors.Is(err, tracking.ErrConflict) {
 			t.Errorf("Swap = %v", err)
 		}
-		if _, err := raftcluster.NewStore(raftcluster.StoreConfig{Member: member, Machine: s.host.Machine}); !errors.Is(err, fs.ErrExist) {
+		if _, err := raftcluster.NewStore(raftcluster.StoreConfig{Member: member, Machine: s.app.Machine}); !errors.Is(err, fs.ErrExist) {
 			t.Errorf("a second Store: %v, want fs.ErrExist", err)
 		}
 		if _, err := raftcluster.NewStore(raftcluster.StoreConfig{Member: member}); !errors.Is(err, fs.ErrInvalid) {

@@ -34,25 +34,25 @@ func (m *Member) Sync(ctx context.Context) error {
 	if n <= 0 {
 		return fmt.Errorf("raftcluster: sync: the leader answered %d bytes that are not an index", len(reply))
 	}
-	if err := m.applies(ctx, index); err != nil {
+	if err := m.awaitApplied(ctx, index); err != nil {
 		return fmt.Errorf("raftcluster: sync: %s has applied entry %d, and waits for %d: %w", m.c.Local, m.c.Applied(), index, err)
 	}
 	return nil
 }
 
-// applies returns nil once the local state machine has applied the entry at
+// awaitApplied returns nil once the local state machine has applied the entry at
 // index.
-func (m *Member) applies(ctx context.Context, index uint64) error {
-	return m.until(ctx, func() bool { return m.c.Applied() >= index || m.c.passed != nil && m.c.passed(index) })
+func (m *Member) awaitApplied(ctx context.Context, index uint64) error {
+	return m.until(ctx, func() bool { return m.c.Applied() >= index || m.c.appliedThrough != nil && m.c.appliedThrough(index) })
 }
 
-// stores returns nil once the local log has the entry at index.
-func (m *Member) stores(ctx context.Context, index uint64) error {
+// awaitStored returns nil once the local log has the entry at index.
+func (m *Member) awaitStored(ctx context.Context, index uint64) error {
 	return m.until(ctx, func() bool { return m.c.Raft.LastIndex() >= index })
 }
 
-func (m *Member) until(ctx context.Context, there func() bool) error {
-	for attempt := 0; !there(); attempt++ {
+func (m *Member) until(ctx context.Context, reached func() bool) error {
+	for attempt := 0; !reached(); attempt++ {
 		if m.c.Raft.State() == raft.Shutdown {
 			return raft.ErrRaftShutdown
 		}
@@ -74,7 +74,7 @@ type barrier struct {
 // here or elsewhere.
 var errAgain = errors.New("try again")
 
-// settle returns once the local state machine has applied everything that was
+// syncAsLeader returns once the local state machine has applied everything that was
 // committed when settle was called, and the index of the last entry that it has
 // applied. It fails if the local member does not lead.
 //
@@ -84,12 +84,12 @@ var errAgain = errors.New("try again")
 // each leader, never reach the state machine. A Barrier is past both: the first
 // settle of a term writes one, and later ones only where the log ends with
 // entries of raft's own. All others write nothing.
-func (m *Member) settle(ctx context.Context) (uint64, error) {
+func (m *Member) syncAsLeader(ctx context.Context) (uint64, error) {
 	term := m.c.Raft.CurrentTerm()
 	if !m.leads() {
 		return 0, fmt.Errorf("%s does not lead: %w", m.c.Local, errAgain)
 	}
-	passed, known := m.barrier.in(term)
+	passed, known := m.barrier.indexIn(term)
 	if known {
 		if err := m.wait(ctx, m.c.Raft.VerifyLeader); err != nil {
 			return 0, err
@@ -99,7 +99,7 @@ func (m *Member) settle(ctx context.Context) (uint64, error) {
 			return 0, fmt.Errorf("leadership of %s has changed: %w", m.c.Local, errAgain)
 		}
 		commit := m.c.Raft.CommitIndex()
-		if passed >= commit || m.soon(ctx, commit) {
+		if passed >= commit || m.appliedSoon(ctx, commit) {
 			return m.c.Applied(), nil
 		}
 	}
@@ -108,26 +108,26 @@ func (m *Member) settle(ctx context.Context) (uint64, error) {
 		return 0, err
 	}
 	if f, ok := future.(raft.IndexFuture); ok && m.c.Raft.CurrentTerm() == term {
-		m.barrier.pass(term, f.Index())
+		m.barrier.advance(term, f.Index())
 	}
 	return m.c.Applied(), nil
 }
 
-// soon says whether the state machine gets to index within a few milliseconds,
+// appliedSoon says whether the state machine gets to index within a few milliseconds,
 // as it does in a cluster that is busy: a barrier costs more.
-func (m *Member) soon(ctx context.Context, index uint64) bool {
+func (m *Member) appliedSoon(ctx context.Context, index uint64) bool {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Millisecond)
 	defer cancel()
-	return m.applies(ctx, index) == nil
+	return m.awaitApplied(ctx, index) == nil
 }
 
-func (b *barrier) in(term uint64) (index uint64, known bool) {
+func (b *barrier) indexIn(term uint64) (index uint64, known bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.index, b.term == term && b.index > 0
 }
 
-func (b *barrier) pass(term, index uint64) {
+func (b *barrier) advance(term, index uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if term > b.term || term == b.term && index > b.index {

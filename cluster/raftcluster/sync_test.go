@@ -33,7 +33,7 @@ func TestSyncAfterStart(t *testing.T) {
 		follower := f.others(leader)[0]
 		f.gated = true
 		follower.restart()
-		if follower.host.applied.Load() != 0 {
+		if follower.app.applied.Load() != 0 {
 			t.Fatal("the state machine is not blocked")
 		}
 		until(t, "all handed to the state machine", func() bool { return follower.raft.AppliedIndex() >= leader.raft.CommitIndex() })
@@ -43,8 +43,8 @@ func TestSyncAfterStart(t *testing.T) {
 			t.Errorf("Sync of a member that has applied nothing = %v, want the cause of ctx", err)
 		}
 		follower.unblock()
-		if err := follower.member.Sync(t.Context()); err != nil || follower.host.applied.Load() == 0 {
-			t.Errorf("Sync = %v, with %d applied", err, follower.host.applied.Load())
+		if err := follower.member.Sync(t.Context()); err != nil || follower.app.applied.Load() == 0 {
+			t.Errorf("Sync = %v, with %d applied", err, follower.app.applied.Load())
 		}
 	})
 }

@@ -35,15 +35,15 @@ func (m *Member) TransferLeadership(ctx context.Context, to cluster.MemberID) er
 		return nil
 	}
 	servers := m.servers()
-	if !slices.ContainsFunc(servers, m.successor) {
+	if !slices.ContainsFunc(servers, m.isOtherVoter) {
 		return fmt.Errorf("raftcluster: transfer leadership of %s: there is no other voter: %w", m.c.Local, errors.ErrUnsupported)
 	}
 	if to == m.Self() {
 		return nil
 	}
-	if slices.ContainsFunc(servers, func(s shown) bool { return !s.sure }) {
+	if slices.ContainsFunc(servers, func(s listedServer) bool { return !s.confirmed }) {
 		// As after an election, until the leader has committed something. If it cannot, nobody is healthy below.
-		_, _ = m.settle(ctx)
+		_, _ = m.syncAsLeader(ctx)
 		servers = m.servers()
 	}
 	healthy, err := m.healthy(ctx, servers, 0)
@@ -53,7 +53,7 @@ func (m *Member) TransferLeadership(ctx context.Context, to cluster.MemberID) er
 	var best []raft.Server
 	for i, s := range servers {
 		switch {
-		case !healthy[i] || !m.successor(s):
+		case !healthy[i] || !m.isOtherVoter(s):
 		case s.ID == raft.ServerID(to):
 			best = slices.Insert(best, 0, s.Server)
 		default:
@@ -73,7 +73,9 @@ func (m *Member) TransferLeadership(ctx context.Context, to cluster.MemberID) er
 	return fmt.Errorf("raftcluster: transfer leadership of %s: %w", m.c.Local, err)
 }
 
-func (m *Member) successor(s shown) bool { return s.ID != m.c.Local && s.Suffrage == raft.Voter }
+func (m *Member) isOtherVoter(s listedServer) bool {
+	return s.ID != m.c.Local && s.Suffrage == raft.Voter
+}
 
 // electionTime is how long an election may take before nobody waits for it.
 const electionTime = 5 * time.Second
@@ -85,7 +87,7 @@ func (m *Member) transfer(ctx context.Context, s raft.Server) error {
 		err := m.wait(ctx, func() raft.Future { return m.c.Raft.LeadershipTransferToServer(s.ID, s.Address) })
 		switch {
 		case err == nil || errors.Is(err, raft.ErrNotLeader):
-			return m.succeeded(ctx)
+			return m.awaitSuccessor(ctx)
 		case errors.Is(err, raft.ErrLeadershipTransferInProgress), errors.Is(err, raft.ErrEnqueueTimeout):
 			// An earlier attempt, which nothing can end; raft has one place to wait for it, and does not wait.
 		case errors.Is(err, raft.ErrUnsupportedProtocol):
@@ -94,7 +96,7 @@ func (m *Member) transfer(ctx context.Context, s raft.Server) error {
 			return fmt.Errorf("to %s: %w", s.ID, err)
 		}
 		if !m.leads() {
-			return m.succeeded(ctx)
+			return m.awaitSuccessor(ctx)
 		}
 		if wait.For(ctx, backoff.Delay(attempt, 10*time.Millisecond, 200*time.Millisecond)) != nil {
 			return fmt.Errorf("to %s: %w, after: %w", s.ID, context.Cause(ctx), err)
@@ -102,11 +104,11 @@ func (m *Member) transfer(ctx context.Context, s raft.Server) error {
 	}
 }
 
-// succeeded waits until somebody leads. Raft's nil says only that the local
+// awaitSuccessor waits until somebody leads. Raft's nil says only that the local
 // member did not at that moment: if it was elected again, nothing is gained. That
 // the one named here says so itself is not waited for: whoever called looks for
 // that one's takeover in the record.
-func (m *Member) succeeded(ctx context.Context) error {
+func (m *Member) awaitSuccessor(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, electionTime)
 	defer cancel()
 	for {

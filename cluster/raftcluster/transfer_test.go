@@ -47,7 +47,7 @@ func TestTransferPastTheDead(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newProbed(t, tc.probe, 3)
 				leader := f.leader()
-				leader.well()
+				leader.awaitHealthy()
 				wish, next := f.others(leader)[0], f.others(leader)[1]
 				f.kill(wish, tc.frozen)
 				f.freeze(wish.id)
@@ -89,7 +89,7 @@ func TestTransferToNonvoter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 2, "a-spare")
 		leader := f.leader()
-		leader.well()
+		leader.awaitHealthy()
 		term := leader.raft.CurrentTerm()
 		if err := leader.member.TransferLeadership(t.Context(), "a-spare"); err != nil {
 			t.Fatal(err)
@@ -103,7 +103,7 @@ func TestTransferToNonvoter(t *testing.T) {
 
 		f = newFleet(t, 1, "a-spare")
 		leader = f.leader()
-		leader.well()
+		leader.awaitHealthy()
 		for _, to := range []cluster.MemberID{"a-spare", leader.member.Self()} {
 			if err := leader.member.TransferLeadership(t.Context(), to); !errors.Is(err, errors.ErrUnsupported) {
 				t.Errorf("to %s, without another voter: %v, want errors.ErrUnsupported", to, err)
@@ -120,7 +120,7 @@ func TestTransferToNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
 		leader := f.leader()
-		leader.well()
+		leader.awaitHealthy()
 		for _, o := range f.others(leader) {
 			f.freeze(o.id)
 		}
@@ -163,7 +163,7 @@ func TestTransferOfOldProtocol(t *testing.T) {
 		}
 		f.elect(f.servers[0])
 		leader := f.leader()
-		leader.well()
+		leader.awaitHealthy()
 		if err := leader.member.TransferLeadership(t.Context(), cluster.MemberID(f.others(leader)[0].id)); !errors.Is(err, errors.ErrUnsupported) {
 			t.Errorf("TransferLeadership = %v, want errors.ErrUnsupported", err)
 		}
@@ -179,7 +179,7 @@ func TestTransferWaitsForTransfer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newProbed(t, answersAlways, 3)
 		leader := f.leader()
-		leader.well()
+		leader.awaitHealthy()
 		stuck, next := f.others(leader)[0], f.others(leader)[1]
 		f.kill(stuck, true)
 		first := leader.raft.LeadershipTransferToServer(stuck.id, stuck.addr)

@@ -24,32 +24,32 @@ const (
 
 // How it went.
 const (
-	saidDone     = 0
-	saidAgain    = 1 // not now, or not here
-	saidConflict = 2
-	saidNewer    = 3
-	saidNo       = 4
+	statusOK       = 0
+	statusRetry    = 1 // not now, or not here
+	statusConflict = 2
+	statusNewer    = 3
+	statusRefused  = 4
 )
 
-// errNo is the kind of everything that is no use trying again.
-var errNo = errors.New("refused")
+// errRefused is the kind of everything that is no use trying again.
+var errRefused = errors.New("refused")
 
-// said pairs the errors that are told apart with how they are said.
-func said() map[byte]error {
-	return map[byte]error{saidAgain: errAgain, saidConflict: tracking.ErrConflict, saidNewer: tracking.ErrFormat}
+// statusErrors pairs the errors that are told apart with how they are statusErrors.
+func statusErrors() map[byte]error {
+	return map[byte]error{statusRetry: errAgain, statusConflict: tracking.ErrConflict, statusNewer: tracking.ErrFormat}
 }
 
 func encodeReply(result []byte, err error) []byte {
 	if err == nil {
-		return append([]byte{wireVersion, saidDone}, result...)
+		return append([]byte{wireVersion, statusOK}, result...)
 	}
-	how := byte(saidNo)
-	for b, kind := range said() {
+	status := byte(statusRefused)
+	for b, kind := range statusErrors() {
 		if errors.Is(err, kind) {
-			how = b
+			status = b
 		}
 	}
-	return append([]byte{wireVersion, how}, err.Error()...)
+	return append([]byte{wireVersion, status}, err.Error()...)
 }
 
 func decodeReply(reply []byte) ([]byte, error) {
@@ -59,21 +59,21 @@ func decodeReply(reply []byte) ([]byte, error) {
 	if reply[0] != wireVersion {
 		return nil, fmt.Errorf("a reply in format %d: %w", reply[0], tracking.ErrFormat)
 	}
-	if reply[1] == saidDone {
+	if reply[1] == statusOK {
 		return reply[2:], nil
 	}
-	kind, found := said()[reply[1]]
+	kind, found := statusErrors()[reply[1]]
 	if !found {
-		kind = errNo
+		kind = errRefused
 	}
-	return nil, remote{string(reply[2:]), kind}
+	return nil, remoteError{string(reply[2:]), kind}
 }
 
-// A remote is an error of another member, in its words.
-type remote struct {
+// A remoteError is an error of another member, in its words.
+type remoteError struct {
 	text string
 	kind error
 }
 
-func (e remote) Error() string { return e.text }
-func (e remote) Unwrap() error { return e.kind }
+func (e remoteError) Error() string { return e.text }
+func (e remoteError) Unwrap() error { return e.kind }

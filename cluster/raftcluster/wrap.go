@@ -24,21 +24,21 @@ const recordEntry = "leaderlast record"
 // for byte. So members without this package can read them. From then on a snapshot begins
 // with the record. If nothing may be written before your snapshots (if they are database
 // files, for example), use WrapEntries.
-func Wrap(host raft.FSM) raft.FSM {
-	return layered(&wrapped{host: host, record: new(Machine), snapshots: true, replica: replica.New(host, true)})
+func Wrap(app raft.FSM) raft.FSM {
+	return withOptionalMethods(&wrapped{app: app, record: new(Machine), snapshots: true, replica: replica.New(app, true)})
 }
 
 // WrapEntries is Wrap for hosts that keep the record in their own snapshots, which pass
 // through unchanged. Put what record.Snapshot returns anywhere into the snapshot, a table
 // for example. Give it to record.Restore whenever you restore a snapshot, with no data if
 // the snapshot has none.
-func WrapEntries(host raft.FSM, record *Machine) raft.FSM {
-	return layered(&wrapped{host: host, record: record, replica: replica.New(host, false)})
+func WrapEntries(app raft.FSM, record *Machine) raft.FSM {
+	return withOptionalMethods(&wrapped{app: app, record: record, replica: replica.New(app, false)})
 }
 
 // A wrapped is the record and the host's state machine over one log.
 type wrapped struct {
-	host      raft.FSM
+	app       raft.FSM
 	record    *Machine
 	replica   *replica.Observer
 	snapshots bool          // have the record in them
@@ -47,11 +47,11 @@ type wrapped struct {
 
 func (f *wrapped) layer() *wrapped { return f }
 
-// layered returns f with those optional methods that the host has: raft treats a state
+// withOptionalMethods returns f with those optional methods that the host has: raft treats a state
 // machine otherwise that has them.
-func layered(f *wrapped) raft.FSM {
-	_, batches := f.host.(raft.BatchingFSM)
-	_, stores := f.host.(raft.ConfigurationStore)
+func withOptionalMethods(f *wrapped) raft.FSM {
+	_, batches := f.app.(raft.BatchingFSM)
+	_, stores := f.app.(raft.ConfigurationStore)
 	switch {
 	case batches && stores:
 		return batchingConfigured{batching{f}}
@@ -72,7 +72,7 @@ func (f *wrapped) Apply(l *raft.Log) any {
 		f.replica.Marked(l.Data)
 		return f.record.Apply(l.Index, l.Data)
 	}
-	result := f.host.Apply(l)
+	result := f.app.Apply(l)
 	f.replica.Applied(l.Index, result)
 	return result
 }
@@ -81,7 +81,7 @@ type configured struct{ *wrapped }
 
 // StoreConfiguration implements raft.ConfigurationStore.
 func (f configured) StoreConfiguration(index uint64, c raft.Configuration) {
-	f.host.(raft.ConfigurationStore).StoreConfiguration(index, c)
+	f.app.(raft.ConfigurationStore).StoreConfiguration(index, c)
 }
 
 type batching struct{ *wrapped }
@@ -95,7 +95,7 @@ func (f batching) ApplyBatch(logs []*raft.Log) []any {
 		if len(own) == 0 {
 			return
 		}
-		for i, result := range f.host.(raft.BatchingFSM).ApplyBatch(own) {
+		for i, result := range f.app.(raft.BatchingFSM).ApplyBatch(own) {
 			if results[at[i]] = result; own[i].Type == raft.LogCommand {
 				f.replica.Applied(own[i].Index, result)
 			}
@@ -135,18 +135,18 @@ func (f *wrapped) Snapshot() (raft.FSMSnapshot, error) {
 		return nil, err
 	}
 	if !f.snapshots {
-		return f.host.Snapshot()
+		return f.app.Snapshot()
 	}
 	record, err := f.record.Snapshot()
 	if err != nil {
 		return nil, err
 	}
-	host, err := f.host.Snapshot()
+	app, err := f.app.Snapshot()
 	if err != nil || f.record.blank() {
-		return host, err
+		return app, err
 	}
 	head := binary.BigEndian.AppendUint64([]byte(recordHead), uint64(len(record)))
-	return &withRecord{host, append(head, record...)}, nil
+	return &withRecord{app, append(head, record...)}, nil
 }
 
 // A withRecord is a snapshot of the host behind the record.
@@ -168,7 +168,7 @@ func (f *wrapped) Restore(r io.ReadCloser) error {
 	f.applied.Store(0)
 	f.replica.Restoring()
 	if !f.snapshots {
-		return f.host.Restore(r)
+		return f.app.Restore(r)
 	}
 	head := make([]byte, len(recordHead)+8)
 	n, err := io.ReadFull(r, head)
@@ -180,7 +180,7 @@ func (f *wrapped) Restore(r io.ReadCloser) error {
 		if err := f.record.Restore(nil); err != nil {
 			return err
 		}
-		return f.host.Restore(reread{io.MultiReader(bytes.NewReader(head[:n]), r), r})
+		return f.app.Restore(reread{io.MultiReader(bytes.NewReader(head[:n]), r), r})
 	}
 	length := binary.BigEndian.Uint64(size)
 	record, err := io.ReadAll(io.LimitReader(r, int64(min(length, 1<<40))))
@@ -190,7 +190,7 @@ func (f *wrapped) Restore(r io.ReadCloser) error {
 	if err := f.record.Restore(record); err != nil {
 		return err
 	}
-	return f.host.Restore(r)
+	return f.app.Restore(r)
 }
 
 // A reread is a stream whose first bytes are read again.

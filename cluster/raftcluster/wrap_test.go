@@ -94,8 +94,8 @@ func recordLog(index uint64, command []byte) *raft.Log {
 
 // A snapshot has the record in it once there is one, and brings both back.
 func TestWrapSnapshots(t *testing.T) {
-	host := &text{}
-	f := Wrap(host)
+	app := &text{}
+	f := Wrap(app)
 	f.Apply(&raft.Log{Index: 1, Data: []byte("a")})
 	if got := written(t, f); got != "a\n" {
 		t.Errorf("before anything is staged: %q", got)
@@ -136,22 +136,22 @@ func TestWrapSnapshots(t *testing.T) {
 // A host whose snapshots are files keeps the record in them itself.
 func TestWrapEntries(t *testing.T) {
 	var record Machine
-	host := &text{}
-	f := WrapEntries(host, &record)
+	app := &text{}
+	f := WrapEntries(app, &record)
 	f.Apply(recordLog(1, swapOf(1, "run", 0, "v")))
 	f.Apply(&raft.Log{Index: 2, Data: []byte("a")})
 	if got := written(t, f); got != "a\n" || record.blank() {
 		t.Errorf("%q; the record is blank: %v", got, record.blank())
 	}
-	if err := f.Restore(io.NopCloser(strings.NewReader(recordHead))); err != nil || host.lines != recordHead || record.blank() {
-		t.Errorf("restored %q, %v; the record is blank: %v", host.lines, err, record.blank())
+	if err := f.Restore(io.NopCloser(strings.NewReader(recordHead))); err != nil || app.lines != recordHead || record.blank() {
+		t.Errorf("restored %q, %v; the record is blank: %v", app.lines, err, record.blank())
 	}
 }
 
 // What a client has the host write is an entry of the host, whatever it looks like.
 func TestWrapForged(t *testing.T) {
-	host := &text{}
-	f := Wrap(host).(*wrapped)
+	app := &text{}
+	f := Wrap(app).(*wrapped)
 	command := swapOf(1, "run", 0, "v")
 	if got := f.Apply(&raft.Log{Index: 1, Data: command}); got != string(command) || !f.record.blank() {
 		t.Errorf("the host was asked: %v; the record is blank: %v", got == string(command), f.record.blank())
@@ -160,31 +160,31 @@ func TestWrapForged(t *testing.T) {
 
 // Raft asks a state machine what it can do besides. The answer is that of the host.
 func TestWrapOptional(t *testing.T) {
-	for _, host := range []raft.FSM{&text{}, &textConfigured{}, &textBatches{}, &textBatching{}} {
-		f := Wrap(host)
-		_, batches := host.(raft.BatchingFSM)
-		_, stores := host.(raft.ConfigurationStore)
+	for _, app := range []raft.FSM{&text{}, &textConfigured{}, &textBatches{}, &textBatching{}} {
+		f := Wrap(app)
+		_, batches := app.(raft.BatchingFSM)
+		_, stores := app.(raft.ConfigurationStore)
 		if _, ok := f.(raft.BatchingFSM); ok != batches {
-			t.Errorf("%T: BatchingFSM %v, want %v", host, ok, batches)
+			t.Errorf("%T: BatchingFSM %v, want %v", app, ok, batches)
 		}
 		c, ok := f.(raft.ConfigurationStore)
 		if ok != stores {
-			t.Errorf("%T: ConfigurationStore %v, want %v", host, ok, stores)
+			t.Errorf("%T: ConfigurationStore %v, want %v", app, ok, stores)
 		}
 		if ok {
 			c.StoreConfiguration(7, raft.Configuration{})
 		}
 	}
-	host := &textBatching{}
-	f := Wrap(host).(raft.BatchingFSM)
+	app := &textBatching{}
+	f := Wrap(app).(raft.BatchingFSM)
 	f.(raft.ConfigurationStore).StoreConfiguration(7, raft.Configuration{})
 	results := f.ApplyBatch([]*raft.Log{{Index: 8, Data: []byte("a")}, recordLog(9, swapOf(1, "run", 0, "v")), {Index: 10, Data: []byte("b")}})
 	if !slices.Equal(results, []any{"a", any(outcome{rev: 1}), "b"}) {
 		t.Errorf("results %v", results)
 	}
 	f.ApplyBatch([]*raft.Log{recordLog(11, swapOf(2, "run", 1, "w"))})
-	if want := "configuration 7\na\nb\nbatch of 2\n"; host.lines != want {
-		t.Errorf("the host saw %q, want %q", host.lines, want)
+	if want := "configuration 7\na\nb\nbatch of 2\n"; app.lines != want {
+		t.Errorf("the host saw %q, want %q", app.lines, want)
 	}
 	if at := f.(interface{ layer() *wrapped }).layer().applied.Load(); at != 11 {
 		t.Errorf("applied %d, want 11", at)

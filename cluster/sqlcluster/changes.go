@@ -70,11 +70,11 @@ func (h *history) advance(at point, keys []string) {
 	}
 }
 
-func (h *history) place() string { return h.epoch + "." + strconv.FormatInt(h.at.Rev, 10) }
+func (h *history) position() string { return h.epoch + "." + strconv.FormatInt(h.at.Rev, 10) }
 
 // after returns the keys that have changed after a place, if that is known.
-func (h *history) after(place string) (keys []string, known bool) {
-	epoch, number, _ := strings.Cut(place, ".")
+func (h *history) after(position string) (keys []string, known bool) {
+	epoch, number, _ := strings.Cut(position, ".")
 	rev, err := strconv.ParseInt(number, 10, 64)
 	if err != nil || h.epoch == "" || epoch != h.epoch || rev < h.floor || rev > h.at.Rev {
 		return nil, false

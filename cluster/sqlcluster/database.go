@@ -99,7 +99,7 @@ func (d *database) run(ctx context.Context, l lane, s *statement) error {
 	done := make(chan error, 1)
 	go func() {
 		defer cancel()
-		err := d.persist(limit, s)
+		err := d.runWithRetries(limit, s)
 		if err != nil && limit.Err() != nil {
 			err = late()
 		}
@@ -119,12 +119,12 @@ func (d *database) run(ctx context.Context, l lane, s *statement) error {
 	}
 }
 
-// persist repeats s while its failures are of a kind that passes. It looks at the tables only after a failure that they may
+// runWithRetries repeats s while its failures are of a kind that passes. It looks at the tables only after a failure that they may
 // explain, so that a start costs nothing where they exist.
-func (d *database) persist(ctx context.Context, s *statement) error {
+func (d *database) runWithRetries(ctx context.Context, s *statement) error {
 	// Each connection that was idle or kept while the server restarted or failed over fails once.
 	spare := d.pool.db.Stats().Idle + len(d.pool.kept) + 1
-	suspect, looks := false, 0
+	suspect, schemaChecks := false, 0
 	for try := 0; ; try++ {
 		conn, err := d.pool.get(ctx)
 		if err != nil {
@@ -138,14 +138,14 @@ func (d *database) persist(ctx context.Context, s *statement) error {
 			err = d.query(running, conn, s)
 		}
 		code := sqlState(err)
-		unfit := errors.Is(err, errStandby) || code == readOnly
-		if unfit { // after a failover the pool may hold connections to the former primary
+		notPrimary := errors.Is(err, errStandby) || code == readOnly
+		if notPrimary { // after a failover the pool may hold connections to the former primary
 			endSession(running, conn)
 		} else if err == nil {
 			d.expected.Store(true)
 		}
 		answered := err == nil || code != "" || errors.Is(err, sql.ErrNoRows)
-		d.pool.put(conn, answered && !unfit && !isBroken(err) && running.Err() == nil)
+		d.pool.put(conn, answered && !notPrimary && !isBroken(err) && running.Err() == nil)
 		cancel()
 		switch {
 		case err == nil || ctx.Err() != nil:
@@ -156,11 +156,11 @@ func (d *database) persist(ctx context.Context, s *statement) error {
 			}
 		case errors.Is(err, sql.ErrNoRows) || errors.Is(err, errRaced) || code == noTable || code == noSchema,
 			!suspect && strings.HasPrefix(code, accessClass):
-			if suspect, looks = true, looks+1; looks > 5 {
+			if suspect, schemaChecks = true, schemaChecks+1; schemaChecks > 5 {
 				return fmt.Errorf("the tables in schema %s keep changing, or hide their rows from the role: %w", quote(d.schema), err)
 			}
-		case unfit || isBroken(err):
-			s.repeated = s.repeated || !unfit
+		case notPrimary || isBroken(err):
+			s.repeated = s.repeated || !notPrimary
 			if spare--; spare < 0 {
 				return d.explain(err)
 			}

@@ -18,14 +18,14 @@ import (
 
 var errRefused = errors.New("the connection is refused")
 
-// away is a database that cannot be reached.
-type away struct{}
+// unreachable is a database that cannot be reached.
+type unreachable struct{}
 
-func (away) Connect(context.Context) (driver.Conn, error) { return nil, errRefused }
-func (away) Driver() driver.Driver                        { return nil }
+func (unreachable) Connect(context.Context) (driver.Conn, error) { return nil, errRefused }
+func (unreachable) Driver() driver.Driver                        { return nil }
 
-func openAway(t *testing.T) *sql.DB {
-	db := sql.OpenDB(away{})
+func openUnreachable(t *testing.T) *sql.DB {
+	db := sql.OpenDB(unreachable{})
 	t.Cleanup(func() { db.Close() })
 	return db
 }
@@ -49,7 +49,7 @@ func callAll(ctx context.Context, f *Fleet) map[string]error {
 }
 
 func TestEveryCallNamesWhatIsWrongWithTheConfig(t *testing.T) {
-	db := openAway(t)
+	db := openUnreachable(t)
 	for _, c := range []struct {
 		want string
 		f    *Fleet
@@ -72,7 +72,7 @@ func TestEveryCallNamesWhatIsWrongWithTheConfig(t *testing.T) {
 }
 
 func TestEveryCallCarriesTheCauseOfTheDriver(t *testing.T) {
-	for call, err := range callAll(t.Context(), New(openAway(t), Config{})) {
+	for call, err := range callAll(t.Context(), New(openUnreachable(t), Config{})) {
 		if !errors.Is(err, errRefused) {
 			t.Errorf("%s = %v, want %v", call, err, errRefused)
 		}
@@ -80,7 +80,7 @@ func TestEveryCallCarriesTheCauseOfTheDriver(t *testing.T) {
 }
 
 func TestJoinIsRefused(t *testing.T) {
-	f := New(openAway(t), Config{})
+	f := New(openUnreachable(t), Config{})
 	refused := func(id cluster.MemberID, key, want string) {
 		t.Helper()
 		if _, err := f.Join(t.Context(), id, []string{key}).Members(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
@@ -95,7 +95,7 @@ func TestJoinIsRefused(t *testing.T) {
 
 func TestIdleCostAtAnySize(t *testing.T) {
 	for _, n := range []int{1, 3, 100, 300, 301, 1000, 10_000, 100_000} {
-		each := 1 / pause(time.Hour, interval(Config{}.withDefaults().Heartbeat, n)).Seconds()
+		each := 1 / pollDelay(time.Hour, interval(Config{}.withDefaults().Heartbeat, n)).Seconds()
 		if each > 1 || each*float64(n) > 300 {
 			t.Errorf("%d members send %.2f statements a second each, and %.0f in all", n, each, each*float64(n))
 		}
@@ -104,7 +104,7 @@ func TestIdleCostAtAnySize(t *testing.T) {
 
 func TestPollsSlowDownAfterASwap(t *testing.T) {
 	for idle, want := range map[time.Duration]time.Duration{0: fastestPoll, time.Second: 250 * time.Millisecond, time.Minute: time.Second} {
-		if got := pause(idle, time.Second); got != want {
+		if got := pollDelay(idle, time.Second); got != want {
 			t.Errorf("the pause %v after a swap is %v, want %v", idle, got, want)
 		}
 	}
@@ -115,7 +115,7 @@ func TestHistoryIsBoundedAndNeverNamesTooFewKeys(t *testing.T) {
 	h.restart(point{})
 	var places []string
 	for rev := range int64(keptChanges) {
-		places = append(places, h.place())
+		places = append(places, h.position())
 		h.advance(point{Rev: rev + 1}, []string{fmt.Sprint("a", rev), fmt.Sprint("b", rev), fmt.Sprint("c", rev)})
 	}
 	if len(h.changes) > keptChanges+3 {

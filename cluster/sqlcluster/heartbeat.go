@@ -10,8 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 )
 
-// news is what a poll brings.
-type news struct {
+// pollResult is what a poll brings.
+type pollResult struct {
 	Started float64 // when the server was, in seconds
 
 	Record point
@@ -46,7 +46,7 @@ func (p *poller) round(m *membership) error {
 			}
 		case n.Duty:
 			// The heartbeat has arrived. If this fails, the next one brings the duty again.
-			if m.judge(m.ctx) == nil {
+			if m.reapMembers(m.ctx) == nil {
 				_, err = p.poll(ctx, m)
 			}
 			return err
@@ -62,7 +62,7 @@ func (p *poller) round(m *membership) error {
 }
 
 // poll sends the heartbeat of m, if that is not nil, and takes in what has changed. It never makes a row.
-func (p *poller) poll(ctx context.Context, m *membership) (news, error) {
+func (p *poller) poll(ctx context.Context, m *membership) (pollResult, error) {
 	var id cluster.MemberID
 	if m != nil {
 		id = m.id
@@ -92,18 +92,18 @@ func (p *poller) poll(ctx context.Context, m *membership) (news, error) {
 			'Leader', leader,
 			'Leaves', leaves,
 			'Healthy', (SELECT healthy FROM me),
-			'Duty', CASE WHEN leader = $2 THEN EXISTS (SELECT FROM @members m, me WHERE ` + needsJudging + `)
+			'Duty', CASE WHEN leader = $2 THEN EXISTS (SELECT FROM @members m, me WHERE ` + needsReaping + `)
 				ELSE ` + lacksLeader + ` END
 		)::text FROM here, known`,
 		args: []any{string(id), (missedBeats * promise).Seconds(), record.Rev, record.Tag, members.Rev, members.Tag},
 		into: []any{&answer},
 	})
 	if err != nil {
-		return news{}, err
+		return pollResult{}, err
 	}
-	var n news
+	var n pollResult
 	if err := json.Unmarshal(answer, &n); err != nil {
-		return news{}, fmt.Errorf("read the answer to a heartbeat: %w", err)
+		return pollResult{}, fmt.Errorf("read the answer to a heartbeat: %w", err)
 	}
 	evicted := m != nil && m.entered && n.Healthy == nil
 
@@ -124,7 +124,7 @@ func (p *poller) poll(ctx context.Context, m *membership) (news, error) {
 	return n, nil
 }
 
-func (v *view) update(n news) {
+func (v *view) update(n pollResult) {
 	v.at, v.leader = n.Members, n.Leader
 	if n.All || v.healthy == nil {
 		v.healthy = make(map[cluster.MemberID]bool, len(n.Changed))

@@ -116,7 +116,7 @@ func (m *membership) TransferLeadership(ctx context.Context, to cluster.MemberID
 	}
 	err := m.check(ctx)
 	if err == nil {
-		err = m.handOver(ctx, to)
+		err = m.transferLeader(ctx, to)
 	}
 	if err == nil {
 		err = m.poller.refresh(ctx)

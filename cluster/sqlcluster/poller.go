@@ -57,8 +57,8 @@ func interval(heartbeat time.Duration, n int) time.Duration {
 	return max(heartbeat, time.Duration(n)*time.Second/beatsPerSecond)
 }
 
-// pause returns the time between two polls of a process that was last active so long ago.
-func pause(idle, interval time.Duration) time.Duration {
+// pollDelay returns the time between two polls of a process that was last active so long ago.
+func pollDelay(idle, interval time.Duration) time.Duration {
 	return min(max(idle/4, fastestPoll), interval)
 }
 
@@ -69,8 +69,8 @@ func (p *poller) interval() time.Duration {
 	return p.promised
 }
 
-// rouse starts the goroutine, or wakes it. The caller holds p.mu.
-func (p *poller) rouse() {
+// startOrWake starts the goroutine, or wakes it. The caller holds p.mu.
+func (p *poller) startOrWake() {
 	if !p.running {
 		p.running = true
 		go p.loop()
@@ -85,7 +85,7 @@ func (p *poller) loop() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for p.waiters > 0 || p.member.isLive() {
-		due := time.Until(p.last.Add(pause(p.last.Sub(p.active), p.promised)))
+		due := time.Until(p.last.Add(pollDelay(p.last.Sub(p.active), p.promised)))
 		if due > 0 && !p.urgent {
 			p.mu.Unlock()
 			select {
@@ -117,11 +117,11 @@ func (p *poller) join(m *membership) error {
 	}
 	p.member, m.firstRound, p.urgent = m, p.begun+1, true
 	p.db.pool.keepUntil(m.ctx)
-	p.rouse()
+	p.startOrWake()
 	context.AfterFunc(m.ctx, func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.rouse()
+		p.startOrWake()
 	})
 	return nil
 }
@@ -132,7 +132,7 @@ func (p *poller) swapped() {
 	defer p.mu.Unlock()
 	p.active, p.urgent = time.Now(), true
 	if p.running {
-		p.rouse()
+		p.startOrWake()
 	}
 }
 
@@ -144,7 +144,7 @@ func (p *poller) await(ctx context.Context, round int) error {
 	}
 	for p.ended < round {
 		p.waiters++
-		p.rouse()
+		p.startOrWake()
 		end := p.roundEnd
 		p.mu.Unlock()
 		select {
@@ -154,7 +154,7 @@ func (p *poller) await(ctx context.Context, round int) error {
 		p.mu.Lock()
 		p.waiters--
 		if ctx.Err() != nil {
-			p.rouse() // so that it ends, if nobody else waits
+			p.startOrWake() // so that it ends, if nobody else waits
 			return context.Cause(ctx)
 		}
 	}
@@ -183,7 +183,7 @@ func (p *poller) wait(ctx context.Context, since string) (keys []string, now str
 		err = p.awaitFresh(ctx)
 	}
 	for err == nil {
-		if now := p.history.place(); now != since {
+		if now := p.history.position(); now != since {
 			keys, _ := p.history.after(since)
 			return keys, now, nil
 		}

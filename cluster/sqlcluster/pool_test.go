@@ -17,7 +17,7 @@ import (
 
 // A fakeServer answers every statement with an empty row. As with pgx, cancelling a statement breaks its connection.
 type fakeServer struct {
-	away
+	unreachable
 	t       *testing.T
 	db      *sql.DB
 	d       *database

@@ -81,7 +81,7 @@ func (r *reader) acquire() error {
 			return nil
 		}
 		// Those who have waited long ask about as often as they send heartbeats.
-		if err := wait.For(r.ctx, jitter(2*pause(time.Since(began), r.poller.interval()))); err != nil {
+		if err := wait.For(r.ctx, jitter(2*pollDelay(time.Since(began), r.poller.interval()))); err != nil {
 			return fmt.Errorf("wait for one of %d other readers to finish: %w", r.config.Readers, err)
 		}
 	}

@@ -19,7 +19,7 @@ const (
 	isOther      = `m.fleet = $1 AND m.id <> $2`
 	isSilent     = `greatest(m.seen, me.since) + m.silent_after < me.seen`
 	isOverdue    = `greatest(m.seen, me.since) + greatest(m.silent_after, m.evict_after) < me.seen`
-	needsJudging = isOther + ` AND (m.healthy AND ` + isSilent + ` OR ` + isOverdue + `)`
+	needsReaping = isOther + ` AND (m.healthy AND ` + isSilent + ` OR ` + isOverdue + `)`
 	lacksLeader  = `NOT EXISTS (SELECT FROM @members m, me WHERE m.fleet = $1 AND m.id = here.leader AND NOT (` + isSilent + `))`
 )
 
@@ -55,8 +55,8 @@ func (m *membership) enter(ctx context.Context, leaves int64, interval time.Dura
 	return err
 }
 
-// judge has m lead if the leader is silent or gone. If it leads, it marks the silent and evicts the overdue.
-func (m *membership) judge(ctx context.Context) error {
+// reapMembers has m lead if the leader is silent or gone. If it leads, it marks the silent and evicts the overdue.
+func (m *membership) reapMembers(ctx context.Context) error {
 	return m.db.run(ctx, m.db.beats, &statement{
 		// A heartbeat that arrives meanwhile saves its member: the conditions are tried again on a row that has changed.
 		text: `,
@@ -83,8 +83,8 @@ func (f *Fleet) remove(ctx context.Context, id cluster.MemberID) error {
 		SELECT CASE WHEN EXISTS (TABLE head) THEN 'done' ELSE 'again' END FROM here`, string(id), newTag())
 }
 
-// handOver has another healthy member lead if m does: to, if that is one and not late.
-func (m *membership) handOver(ctx context.Context, to cluster.MemberID) error {
+// transferLeader has another healthy member lead if m does: to, if that is one and not late.
+func (m *membership) transferLeader(ctx context.Context, to cluster.MemberID) error {
 	return m.untilCurrent(ctx, `,
 		heir AS (SELECT id FROM @members m WHERE `+isOther+` AND healthy
 			ORDER BY id = $4 AND seen + silent_after > now() DESC, seen DESC LIMIT 1),

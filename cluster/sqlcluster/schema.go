@@ -69,7 +69,7 @@ func (d *database) prepare(ctx context.Context, conn *sql.Conn) error {
 	}
 	if missing := slices.DeleteFunc(tables(), has); len(missing) > 0 {
 		if d.expected.Load() {
-			return d.lost("the table " + tablePrefix + missing[0].name + " is")
+			return d.missingError("the table " + tablePrefix + missing[0].name + " is")
 		}
 		if err := d.create(ctx, conn, hasSchema, missing); err != nil {
 			return err
@@ -106,13 +106,13 @@ func (d *database) checkContents(ctx context.Context, conn *sql.Conn) (complete 
 		err = fmt.Errorf("the tables in schema %s lack primary or foreign keys: wait until the restore of the "+
 			"database has finished, or repeat it", quote(d.schema))
 	case !complete && d.expected.Load():
-		err = d.lost(fmt.Sprintf("the rows of the fleet %q are", d.fleet))
+		err = d.missingError(fmt.Sprintf("the rows of the fleet %q are", d.fleet))
 	}
 	return complete, err
 }
 
-// lost returns the error for a part of an existing fleet that the database lacks. what ends with its verb.
-func (d *database) lost(what string) error {
+// missingError returns the error for a part of an existing fleet that the database lacks. what ends with its verb.
+func (d *database) missingError(what string) error {
 	return fmt.Errorf("%s missing from schema %s, although this member has used the fleet before: restore the "+
 		"database; or, if it is permanently lost, restart one member with <PRODUCT>_NEW_DATABASE=1 in its environment",
 		what, quote(d.schema))

@@ -12,8 +12,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// reborn returns a Memory with a copy of what m holds, after change.
-func reborn(m *Memory, change func(s *memory)) *Memory {
+// restarted returns a Memory with a copy of what m holds, after change.
+func restarted(m *Memory, change func(s *memory)) *Memory {
 	m.state.mu.Lock()
 	defer m.state.mu.Unlock()
 	s := &memory{counter: m.state.counter, values: maps.Clone(m.state.values), log: slices.Clone(m.state.log), changed: make(chan struct{})}
@@ -67,12 +67,12 @@ func TestBrokenRestarts(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					m := NewMemory()
 					restart := func() tracking.Store {
-						if m = reborn(m, b.change); b.wrap != nil {
+						if m = restarted(m, b.change); b.wrap != nil {
 							return b.wrap(m)
 						}
 						return m
 					}
-					err = c.check(t.Context(), m, restart, pair{patience: time.Second})
+					err = c.check(t.Context(), m, restart, pair{timeout: time.Second})
 				})
 				if failed, want := err != nil, c.name == b.clause; failed != want {
 					t.Errorf("clause %q: %v", c.name, err)

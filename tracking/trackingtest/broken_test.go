@@ -317,7 +317,7 @@ func TestBrokenStores(t *testing.T) {
 					ctx, cancel := context.WithTimeout(t.Context(), 24*time.Hour)
 					defer cancel()
 					a, b := broken.make(NewMemory())
-					err = c.check(ctx, pair{a: a, b: b, patience: time.Second, quiet: 50 * time.Millisecond})
+					err = c.check(ctx, pair{a: a, b: b, timeout: time.Second, quiet: 50 * time.Millisecond})
 					time.Sleep(2 * time.Hour) // for calls that were given up
 				})
 				if failed, want := err != nil, c.name == broken.clause; failed != want {

@@ -31,8 +31,8 @@ type faulty struct {
 	fault func(op, key string) (bool, error)
 }
 
-// ask calls fault, and call if it is to be made; it returns the error to report.
-func (f faulty) ask(op, key string, call func() error) error {
+// intercept calls fault, and call if it is to be made; it returns the error to report.
+func (f faulty) intercept(op, key string, call func() error) error {
 	apply, err := f.fault(op, key)
 	if apply {
 		if e := call(); err == nil {
@@ -46,7 +46,7 @@ func (f faulty) ask(op, key string, call func() error) error {
 }
 
 func (f faulty) Load(ctx context.Context, key string) (value []byte, rev tracking.Revision, err error) {
-	err = f.ask(OpLoad, key, func() (err error) {
+	err = f.intercept(OpLoad, key, func() (err error) {
 		value, rev, err = f.s.Load(ctx, key)
 		return err
 	})
@@ -57,7 +57,7 @@ func (f faulty) Load(ctx context.Context, key string) (value []byte, rev trackin
 }
 
 func (f faulty) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (rev tracking.Revision, err error) {
-	err = f.ask(OpSwap, key, func() (err error) {
+	err = f.intercept(OpSwap, key, func() (err error) {
 		rev, err = f.s.Swap(ctx, key, old, value)
 		return err
 	})
@@ -68,7 +68,7 @@ func (f faulty) Swap(ctx context.Context, key string, old tracking.Revision, val
 }
 
 func (f faulty) Wait(ctx context.Context, since tracking.Revision) (keys []string, now tracking.Revision, err error) {
-	err = f.ask(OpWait, "", func() (err error) {
+	err = f.intercept(OpWait, "", func() (err error) {
 		keys, now, err = f.s.Wait(ctx, since)
 		return err
 	})

@@ -22,24 +22,24 @@ func TestRestart(t *testing.T, newStore func(t *testing.T) (s tracking.Store, re
 			s, restart := newStore(t)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			if err := c.check(ctx, s, restart, pair{patience: 10 * time.Second}); err != nil {
-				t.Errorf("%v\nThe contract: %s", err, c.says)
+			if err := c.check(ctx, s, restart, pair{timeout: 10 * time.Second}); err != nil {
+				t.Errorf("%v\nThe contract: %s", err, c.contract)
 			}
 		})
 	}
 }
 
 type restartClause struct {
-	name, says string
-	check      func(ctx context.Context, s tracking.Store, restart func() tracking.Store, p pair) error
+	name, contract string
+	check          func(ctx context.Context, s tracking.Store, restart func() tracking.Store, p pair) error
 }
 
 func restartClauses() []restartClause {
 	return []restartClause{
 		{"values survive", "When Swap returns nil the value is durable, and so is its revision.", valuesSurvive},
 		{"emptied survives", "An emptied key loads as an empty value, with a revision, after a restart too.", emptiedSurvives},
-		{"revisions go on", "No revision is ever issued twice for a key, across restarts.", revisionsGoOn},
-		{"emptied goes on", "No revision is ever issued twice for a key, across emptying and a restart.", emptiedGoesOn},
+		{"revisions go on", "No revision is ever issued twice for a key, across restarts.", freshRevisionsAfterRestart},
+		{"emptied goes on", "No revision is ever issued twice for a key, across emptying and a restart.", freshRevisionsAfterEmptyRestart},
 		{"nothing missed", "No change after a place is missed, if a restart comes between.", restartMissesNothing},
 	}
 }
@@ -56,7 +56,7 @@ func valuesSurvive(ctx context.Context, s tracking.Store, restart func() trackin
 	for range 2 {
 		s = restart()
 		for key, v := range values {
-			if err := holds(ctx, s, key, revs[key], v); err != nil {
+			if err := wantValue(ctx, s, key, revs[key], v); err != nil {
 				return fmt.Errorf("after a restart: %w", err)
 			}
 		}
@@ -70,15 +70,15 @@ func emptiedSurvives(ctx context.Context, s tracking.Store, restart func() track
 		return err
 	}
 	s = restart()
-	if err := holds(ctx, s, "k", revs[1], ""); err != nil {
+	if err := wantValue(ctx, s, "k", revs[1], ""); err != nil {
 		return fmt.Errorf("after a restart: %w", err)
 	}
-	return conflicts(ctx, s, "k", "")
+	return wantConflict(ctx, s, "k", "")
 }
 
-// goesOn swaps values into "k", restarts, swaps more, and wants all revisions
+// wantFreshRevisions swaps values into "k", restarts, swaps more, and wants all revisions
 // to differ and the earlier ones to be refused.
-func goesOn(ctx context.Context, s tracking.Store, restart func() tracking.Store, before, after []string) error {
+func wantFreshRevisions(ctx context.Context, s tracking.Store, restart func() tracking.Store, before, after []string) error {
 	revs, err := swaps(ctx, s, "k", "", before...)
 	if err != nil {
 		return err
@@ -98,23 +98,23 @@ func goesOn(ctx context.Context, s tracking.Store, restart func() tracking.Store
 		}
 	}
 	for _, rev := range revs {
-		if err := conflicts(ctx, s, "k", rev); err != nil {
+		if err := wantConflict(ctx, s, "k", rev); err != nil {
 			return fmt.Errorf("a revision from before the restart: %w", err)
 		}
 	}
 	return nil
 }
 
-func revisionsGoOn(ctx context.Context, s tracking.Store, restart func() tracking.Store, _ pair) error {
-	return goesOn(ctx, s, restart, []string{"A", "B", "C"}, []string{"D", "E", "F", "G"})
+func freshRevisionsAfterRestart(ctx context.Context, s tracking.Store, restart func() tracking.Store, _ pair) error {
+	return wantFreshRevisions(ctx, s, restart, []string{"A", "B", "C"}, []string{"D", "E", "F", "G"})
 }
 
-func emptiedGoesOn(ctx context.Context, s tracking.Store, restart func() tracking.Store, _ pair) error {
-	return goesOn(ctx, s, restart, []string{"A", "B", ""}, []string{"A", "B", "", "A"})
+func freshRevisionsAfterEmptyRestart(ctx context.Context, s tracking.Store, restart func() tracking.Store, _ pair) error {
+	return wantFreshRevisions(ctx, s, restart, []string{"A", "B", ""}, []string{"A", "B", "", "A"})
 }
 
 func restartMissesNothing(ctx context.Context, s tracking.Store, restart func() tracking.Store, p pair) error {
-	since, err := p.here(ctx, s)
+	since, err := p.position(ctx, s)
 	if err != nil {
 		return err
 	}
@@ -125,11 +125,11 @@ func restartMissesNothing(ctx context.Context, s tracking.Store, restart func() 
 	if _, err := swap(ctx, s, "after", "", "value"); err != nil {
 		return err
 	}
-	if err := p.until(ctx, s, since, "before", "after"); err != nil {
+	if err := p.awaitKeys(ctx, s, since, "before", "after"); err != nil {
 		return err
 	}
 	// And from a place of the new life into the next.
-	if since, err = p.here(ctx, s); err != nil {
+	if since, err = p.position(ctx, s); err != nil {
 		return err
 	}
 	_, old, err := s.Load(ctx, "after")
@@ -142,5 +142,5 @@ func restartMissesNothing(ctx context.Context, s tracking.Store, restart func() 
 	if _, err := swap(ctx, s, "after", old, "more"); err != nil {
 		return err
 	}
-	return p.until(ctx, restart(), since, "after")
+	return p.awaitKeys(ctx, restart(), since, "after")
 }

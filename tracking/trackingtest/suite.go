@@ -23,8 +23,8 @@ func TestStore(t *testing.T, newStore func(t *testing.T) (a, b tracking.Store)) 
 			a, b := newStore(t)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			if err := c.check(ctx, pair{a: a, b: b, patience: 10 * time.Second, quiet: 50 * time.Millisecond}); err != nil {
-				t.Errorf("%v\nThe contract: %s", err, c.says)
+			if err := c.check(ctx, pair{a: a, b: b, timeout: 10 * time.Second, quiet: 50 * time.Millisecond}); err != nil {
+				t.Errorf("%v\nThe contract: %s", err, c.contract)
 			}
 		})
 	}
@@ -33,15 +33,15 @@ func TestStore(t *testing.T, newStore func(t *testing.T) (a, b tracking.Store)) 
 // A clause is one promise of the contract. It is a function of stores, not of a
 // testing.T, so that it can be tried on stores that break it.
 type clause struct {
-	name, says string
-	check      func(context.Context, pair) error
+	name, contract string
+	check          func(context.Context, pair) error
 }
 
 // A pair is what a clause works with.
 type pair struct {
-	a, b     tracking.Store
-	patience time.Duration // for what must happen
-	quiet    time.Duration // for what must not
+	a, b    tracking.Store
+	timeout time.Duration // for what must happen
+	quiet   time.Duration // for what must not
 }
 
 // both calls f with each handle and the other one.
@@ -58,14 +58,14 @@ func (p pair) both(f func(s, other tracking.Store) error) error {
 // bounded calls f with a context that is done after p.patience, and gives up on
 // f if it is not back soon after that.
 func (p pair) bounded(ctx context.Context, f func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, p.patience)
+	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
 	done := make(chan error, 1)
 	go func() { done <- f(ctx) }()
 	select {
 	case err := <-done:
 		return err
-	case <-time.After(2 * p.patience):
+	case <-time.After(2 * p.timeout):
 		return errors.New("the call does not return, though its context is done")
 	}
 }
@@ -93,8 +93,8 @@ func swaps(ctx context.Context, s tracking.Store, key string, old tracking.Revis
 	return revs, nil
 }
 
-// holds returns nil if key has this value and revision in s.
-func holds(ctx context.Context, s tracking.Store, key string, rev tracking.Revision, value string) error {
+// wantValue returns nil if key has this value and revision in s.
+func wantValue(ctx context.Context, s tracking.Store, key string, rev tracking.Revision, value string) error {
 	v, r, err := s.Load(ctx, key)
 	switch {
 	case err != nil:
@@ -105,8 +105,8 @@ func holds(ctx context.Context, s tracking.Store, key string, rev tracking.Revis
 	return nil
 }
 
-// conflicts returns nil if a Swap from old is refused as a conflict.
-func conflicts(ctx context.Context, s tracking.Store, key string, old tracking.Revision) error {
+// wantConflict returns nil if a Swap from old is refused as a conflict.
+func wantConflict(ctx context.Context, s tracking.Store, key string, old tracking.Revision) error {
 	_, err := s.Swap(ctx, key, old, []byte("from a revision that is gone"))
 	if !errors.Is(err, tracking.ErrConflict) {
 		return fmt.Errorf("Swap(%q, %q) = %v, want tracking.ErrConflict", key, old, err)

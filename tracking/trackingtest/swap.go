@@ -14,13 +14,13 @@ func swapClauses() []clause {
 	return []clause{
 		{"absent", "A key that never had a value loads as nil and revision \"\".", absent},
 		{"swap then load", "Swap replaces the value; from then on every member loads it, with the revision that Swap returned.", swapThenLoad},
-		{"keys apart", "A Swap of one key leaves the others as they are.", keysApart},
+		{"keys apart", "A Swap of one key leaves the others as they are.", keysIndependent},
 		{"conflict named", "If the revision is not old, the error wraps ErrConflict.", conflictNamed},
 		{"conflict harmless", "If the revision is not old, Swap changes nothing.", conflictHarmless},
 		{"first only once", "\"\" is the revision of a key that never had a value, and of no other.", firstOnce},
 		{"one wins", "Calls are linearizable: of several swaps from one revision exactly one succeeds.", oneWins},
 		{"same value", "A revision identifies one of the values held: the same bytes again are a new one.", sameValue},
-		{"there and back", "No revision is issued twice: A, B and A again is not the first A.", thereAndBack},
+		{"there and back", "No revision is issued twice: A, B and A again is not the first A.", detectsABA},
 		{"swap cancelled", "A call whose ctx was done before it began has no effect, and its error wraps the cause.", swapCancelled},
 		{"load cancelled", "Load returns promptly once ctx is done; the error wraps its cause.", loadCancelled},
 	}
@@ -48,10 +48,10 @@ func swapThenLoad(ctx context.Context, p pair) error {
 			if err != nil {
 				return err
 			}
-			if err := holds(ctx, s, "k", rev, value); err != nil {
+			if err := wantValue(ctx, s, "k", rev, value); err != nil {
 				return err
 			}
-			if err := holds(ctx, other, "k", rev, value); err != nil {
+			if err := wantValue(ctx, other, "k", rev, value); err != nil {
 				return fmt.Errorf("the other handle: %w", err)
 			}
 		}
@@ -59,7 +59,7 @@ func swapThenLoad(ctx context.Context, p pair) error {
 	})
 }
 
-func keysApart(ctx context.Context, p pair) error {
+func keysIndependent(ctx context.Context, p pair) error {
 	one, err := swap(ctx, p.a, "one", "", "1")
 	if err != nil {
 		return err
@@ -68,13 +68,13 @@ func keysApart(ctx context.Context, p pair) error {
 	if err != nil {
 		return err
 	}
-	if err := holds(ctx, p.a, "one", one, "1"); err != nil {
+	if err := wantValue(ctx, p.a, "one", one, "1"); err != nil {
 		return fmt.Errorf("after a swap of another key: %w", err)
 	}
 	if _, err := swap(ctx, p.a, "one", one, "1 again"); err != nil {
 		return fmt.Errorf("after a swap of another key: %w", err)
 	}
-	return holds(ctx, p.a, "two", two, "2")
+	return wantValue(ctx, p.a, "two", two, "2")
 }
 
 func conflictNamed(ctx context.Context, p pair) error {
@@ -82,7 +82,7 @@ func conflictNamed(ctx context.Context, p pair) error {
 	if err != nil {
 		return err
 	}
-	return p.both(func(s, _ tracking.Store) error { return conflicts(ctx, s, "k", revs[0]) })
+	return p.both(func(s, _ tracking.Store) error { return wantConflict(ctx, s, "k", revs[0]) })
 }
 
 func conflictHarmless(ctx context.Context, p pair) error {
@@ -94,7 +94,7 @@ func conflictHarmless(ctx context.Context, p pair) error {
 		if rev, err := s.Swap(ctx, "k", revs[0], []byte("third")); err == nil {
 			return fmt.Errorf("a swap from a stale revision succeeded as %q", rev)
 		}
-		return holds(ctx, p.a, "k", revs[1], "second")
+		return wantValue(ctx, p.a, "k", revs[1], "second")
 	})
 }
 
@@ -104,10 +104,10 @@ func firstOnce(ctx context.Context, p pair) error {
 		return err
 	}
 	return p.both(func(s, _ tracking.Store) error {
-		if err := conflicts(ctx, s, "k", ""); err != nil {
+		if err := wantConflict(ctx, s, "k", ""); err != nil {
 			return err
 		}
-		return holds(ctx, s, "k", rev, "first")
+		return wantValue(ctx, s, "k", rev, "first")
 	})
 }
 
@@ -144,7 +144,7 @@ func oneWins(ctx context.Context, p pair) error {
 		if winner < 0 {
 			return fmt.Errorf("none of %d racing swaps from revision %q succeeded", racers, old)
 		}
-		if err := holds(ctx, p.a, "k", revs[winner], fmt.Sprintf("%d of round %d", winner, round)); err != nil {
+		if err := wantValue(ctx, p.a, "k", revs[winner], fmt.Sprintf("%d of round %d", winner, round)); err != nil {
 			return fmt.Errorf("after a race: %w", err)
 		}
 		old = revs[winner]
@@ -160,18 +160,18 @@ func sameValue(ctx context.Context, p pair) error {
 	if revs[0] == revs[1] {
 		return fmt.Errorf("the same bytes again have the same revision %q", revs[0])
 	}
-	return conflicts(ctx, p.b, "k", revs[0])
+	return wantConflict(ctx, p.b, "k", revs[0])
 }
 
-func thereAndBack(ctx context.Context, p pair) error {
+func detectsABA(ctx context.Context, p pair) error {
 	revs, err := swaps(ctx, p.a, "k", "", "A", "B", "A")
 	if err != nil {
 		return err
 	}
-	if err := conflicts(ctx, p.b, "k", revs[0]); err != nil {
+	if err := wantConflict(ctx, p.b, "k", revs[0]); err != nil {
 		return err
 	}
-	return holds(ctx, p.a, "k", revs[2], "A")
+	return wantValue(ctx, p.a, "k", revs[2], "A")
 }
 
 // errCause stands for why a context is done.
@@ -187,7 +187,7 @@ func swapCancelled(ctx context.Context, p pair) error {
 	if _, err := p.a.Swap(gone, "k", rev, []byte("after")); !errors.Is(err, errCause) {
 		return fmt.Errorf("Swap with a context that is done = %v, want its cause", err)
 	}
-	return holds(ctx, p.a, "k", rev, "before")
+	return wantValue(ctx, p.a, "k", rev, "before")
 }
 
 func loadCancelled(ctx context.Context, p pair) error {

@@ -15,7 +15,7 @@ func emptyClauses() []clause {
 	return []clause{
 		{"emptied", "An emptied key loads as an empty value, with a revision.", emptied},
 		{"emptied is not absent", "An emptied key has a revision: it cannot be swapped from \"\".", emptiedNotAbsent},
-		{"emptying counts on", "No revision is ever issued twice for a key, across emptying.", emptyingCountsOn},
+		{"emptying counts on", "No revision is ever issued twice for a key, across emptying.", freshRevisionsAfterEmptying},
 	}
 }
 
@@ -31,7 +31,7 @@ func emptied(ctx context.Context, p pair) error {
 	if rev == "" || rev == first {
 		return fmt.Errorf("emptying revision %q gave revision %q", first, rev)
 	}
-	return p.both(func(s, _ tracking.Store) error { return holds(ctx, s, "k", rev, "") })
+	return p.both(func(s, _ tracking.Store) error { return wantValue(ctx, s, "k", rev, "") })
 }
 
 func emptiedNotAbsent(ctx context.Context, p pair) error {
@@ -39,14 +39,14 @@ func emptiedNotAbsent(ctx context.Context, p pair) error {
 	if err != nil {
 		return err
 	}
-	if err := conflicts(ctx, p.b, "k", ""); err != nil {
+	if err := wantConflict(ctx, p.b, "k", ""); err != nil {
 		return err
 	}
 	_, err = swap(ctx, p.b, "k", revs[1], "full again")
 	return err
 }
 
-func emptyingCountsOn(ctx context.Context, p pair) error {
+func freshRevisionsAfterEmptying(ctx context.Context, p pair) error {
 	revs, err := swaps(ctx, p.a, "k", "", "A", "B", "", "A", "B", "", "A")
 	if err != nil {
 		return err
@@ -59,7 +59,7 @@ func emptyingCountsOn(ctx context.Context, p pair) error {
 		seen[rev] = i
 	}
 	for _, rev := range revs[:len(revs)-1] {
-		if err := conflicts(ctx, p.b, "k", rev); err != nil {
+		if err := wantConflict(ctx, p.b, "k", rev); err != nil {
 			return fmt.Errorf("a revision from before emptying: %w", err)
 		}
 	}
@@ -88,7 +88,7 @@ func anyBytes(ctx context.Context, p pair) error {
 	if err != nil {
 		return err
 	}
-	return holds(ctx, p.b, "k", rev, string(all))
+	return wantValue(ctx, p.b, "k", rev, string(all))
 }
 
 func largestValue(ctx context.Context, p pair) error {
@@ -97,7 +97,7 @@ func largestValue(ctx context.Context, p pair) error {
 	if err != nil {
 		return err
 	}
-	return holds(ctx, p.b, "k", rev, value)
+	return wantValue(ctx, p.b, "k", rev, value)
 }
 
 func tooLarge(ctx context.Context, p pair) error {
@@ -108,7 +108,7 @@ func tooLarge(ctx context.Context, p pair) error {
 	if _, err := p.a.Swap(ctx, "k", rev, make([]byte, tracking.MaxValue+1)); !errors.Is(err, fs.ErrInvalid) {
 		return fmt.Errorf("Swap to %d bytes = %v, want fs.ErrInvalid", tracking.MaxValue+1, err)
 	}
-	return holds(ctx, p.a, "k", rev, "small")
+	return wantValue(ctx, p.a, "k", rev, "small")
 }
 
 func keysAccepted(ctx context.Context, p pair) error {
@@ -124,7 +124,7 @@ func keysAccepted(ctx context.Context, p pair) error {
 		}
 	}
 	for i, key := range keys {
-		if err := holds(ctx, p.b, key, revs[i], "value of "+key); err != nil {
+		if err := wantValue(ctx, p.b, key, revs[i], "value of "+key); err != nil {
 			return err
 		}
 	}
@@ -156,7 +156,7 @@ func loadedSlice(ctx context.Context, p pair) error {
 		v[i] = '!'
 	}
 	_ = append(v, '!')
-	return p.both(func(s, _ tracking.Store) error { return holds(ctx, s, "k", rev, "value") })
+	return p.both(func(s, _ tracking.Store) error { return wantValue(ctx, s, "k", rev, "value") })
 }
 
 func swappedSlice(ctx context.Context, p pair) error {
@@ -168,5 +168,5 @@ func swappedSlice(ctx context.Context, p pair) error {
 	for i := range value {
 		value[i] = '!'
 	}
-	return p.both(func(s, _ tracking.Store) error { return holds(ctx, s, "k", rev, "value") })
+	return p.both(func(s, _ tracking.Store) error { return wantValue(ctx, s, "k", rev, "value") })
 }

@@ -13,18 +13,18 @@ import (
 // waitClauses is about Wait.
 func waitClauses() []clause {
 	return []clause{
-		{"wait from nowhere", "With \"\" Wait returns at once, with a place to wait from, also in an empty store.", waitFromNowhere},
+		{"wait from nowhere", "With \"\" Wait returns at once, with a place to wait from, also in an empty store.", waitWithoutPosition},
 		{"nothing missed", "No change after the place is missed, whoever made it and however long ago, also if swaps overtake one another.", nothingMissed},
 		{"wakes", "Wait returns once something has changed, through whichever handle.", wakes},
 		{"names keys", "Wait names the keys that may have changed, nil for any.", namesKeys},
-		{"keeps still", "Wait may return without a change, but not over and over.", keepsStill},
-		{"unknown place", "A since that the Store does not know counts as changed.", unknownPlace},
+		{"keeps still", "Wait may return without a change, but not over and over.", blocksWhenIdle},
+		{"unknown place", "A since that the Store does not know counts as changed.", unknownPosition},
 		{"wait cancelled", "When ctx is done Wait returns promptly, and the error wraps its cause.", waitCancelled},
 	}
 }
 
-// here returns the place to wait from now.
-func (p pair) here(ctx context.Context, s tracking.Store) (now tracking.Revision, err error) {
+// position returns the place to wait from now.
+func (p pair) position(ctx context.Context, s tracking.Store) (now tracking.Revision, err error) {
 	err = p.bounded(ctx, func(ctx context.Context) error {
 		_, now, err = s.Wait(ctx, "")
 		return err
@@ -35,8 +35,8 @@ func (p pair) here(ctx context.Context, s tracking.Store) (now tracking.Revision
 	return now, nil
 }
 
-// until waits from since until each key has been named, or any.
-func (p pair) until(ctx context.Context, s tracking.Store, since tracking.Revision, keys ...string) error {
+// awaitKeys waits from since awaitKeys each key has been named, or any.
+func (p pair) awaitKeys(ctx context.Context, s tracking.Store, since tracking.Revision, keys ...string) error {
 	missing := slices.Clone(keys)
 	return p.bounded(ctx, func(ctx context.Context) error {
 		for {
@@ -53,7 +53,7 @@ func (p pair) until(ctx context.Context, s tracking.Store, since tracking.Revisi
 	})
 }
 
-func waitFromNowhere(ctx context.Context, p pair) error {
+func waitWithoutPosition(ctx context.Context, p pair) error {
 	return p.both(func(s, _ tracking.Store) error {
 		for _, full := range []bool{false, true} {
 			if full {
@@ -63,7 +63,7 @@ func waitFromNowhere(ctx context.Context, p pair) error {
 					return err
 				}
 			}
-			now, err := p.here(ctx, s)
+			now, err := p.position(ctx, s)
 			if err != nil {
 				return err
 			}
@@ -83,7 +83,7 @@ func nothingMissed(ctx context.Context, p pair) error {
 			} else if _, err := swap(ctx, by, "zero", old, "value"); err != nil {
 				return err
 			}
-			since, err := p.here(ctx, s)
+			since, err := p.position(ctx, s)
 			if err != nil {
 				return err
 			}
@@ -96,7 +96,7 @@ func nothingMissed(ctx context.Context, p pair) error {
 					return err
 				}
 			}
-			if err := p.until(ctx, s, since, "one", "two"); err != nil {
+			if err := p.awaitKeys(ctx, s, since, "one", "two"); err != nil {
 				return err
 			}
 		}
@@ -108,10 +108,10 @@ func nothingMissed(ctx context.Context, p pair) error {
 	return nothingOvertaken(ctx, p)
 }
 
-// woken makes a change through by while two calls wait on s, and returns once
+// wantWakeUp makes a change through by while two calls wait on s, and returns once
 // both are back. Nothing tells from outside that a call has begun to wait, so
 // that this gives them p.quiet to do so.
-func (p pair) woken(ctx context.Context, s, by tracking.Store) error {
+func (p pair) wantWakeUp(ctx context.Context, s, by tracking.Store) error {
 	_, old, err := by.Load(ctx, "k")
 	if err != nil {
 		return err
@@ -120,7 +120,7 @@ func (p pair) woken(ctx context.Context, s, by tracking.Store) error {
 	if err != nil {
 		return err
 	}
-	since, err := p.here(ctx, s)
+	since, err := p.position(ctx, s)
 	if err != nil {
 		return err
 	}
@@ -144,7 +144,7 @@ func (p pair) woken(ctx context.Context, s, by tracking.Store) error {
 func wakes(ctx context.Context, p pair) error {
 	return p.both(func(s, other tracking.Store) error {
 		for _, by := range []tracking.Store{s, other} {
-			if err := p.woken(ctx, s, by); err != nil {
+			if err := p.wantWakeUp(ctx, s, by); err != nil {
 				return fmt.Errorf("Wait during a change: %w", err)
 			}
 		}
@@ -158,7 +158,7 @@ func namesKeys(ctx context.Context, p pair) error {
 	if _, err := swap(ctx, p.a, "other", "", "value"); err != nil {
 		return err
 	}
-	since, err := p.here(ctx, p.b)
+	since, err := p.position(ctx, p.b)
 	if err != nil {
 		return err
 	}
@@ -181,11 +181,11 @@ func namesKeys(ctx context.Context, p pair) error {
 	return nil
 }
 
-func keepsStill(ctx context.Context, p pair) error {
+func blocksWhenIdle(ctx context.Context, p pair) error {
 	if _, err := swap(ctx, p.a, "k", "", "value"); err != nil {
 		return err
 	}
-	since, err := p.here(ctx, p.b)
+	since, err := p.position(ctx, p.b)
 	if err != nil {
 		return err
 	}
@@ -204,7 +204,7 @@ func keepsStill(ctx context.Context, p pair) error {
 	return nil
 }
 
-func unknownPlace(ctx context.Context, p pair) error {
+func unknownPosition(ctx context.Context, p pair) error {
 	if _, err := swap(ctx, p.a, "k", "", "value"); err != nil {
 		return err
 	}
@@ -224,7 +224,7 @@ func waitCancelled(ctx context.Context, p pair) error {
 	if _, err := swap(ctx, p.a, "k", "", "value"); err != nil {
 		return err
 	}
-	since, err := p.here(ctx, p.a)
+	since, err := p.position(ctx, p.a)
 	if err != nil {
 		return err
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// overtakings is how often that is tried, at another moment each time.
-const overtakings = 20
+// raceAttempts is how often that is tried, at another moment each time.
+const raceAttempts = 20
 
 // nothingOvertaken is about stores whose swaps do not show in the order of their
 // revisions, such as a table with a sequence and a lock for each key: who waits from the
@@ -21,12 +21,12 @@ func nothingOvertaken(ctx context.Context, p pair) error {
 	rand.NewChaCha8([32]byte{}).Read(large) // nothing that can be compressed
 	return p.both(func(s, other tracking.Store) error {
 		began := time.Now()
-		if _, err := forced(ctx, other, "large", large); err != nil {
+		if _, err := overwrite(ctx, other, "large", large); err != nil {
 			return err
 		}
 		took := time.Since(began)
-		for part := range time.Duration(overtakings) {
-			again, err := p.overtaken(ctx, s, other, large, took*part/overtakings)
+		for part := range time.Duration(raceAttempts) {
+			again, err := p.raceSwaps(ctx, s, other, large, took*part/raceAttempts)
 			if err != nil {
 				return err
 			}
@@ -36,15 +36,15 @@ func nothingOvertaken(ctx context.Context, p pair) error {
 	})
 }
 
-// overtaken swaps large into a key through other, and something small into another one so
+// raceSwaps swaps large into a key through other, and something small into another one so
 // much later. It fails if who waits on s, and has seen the second, never hears of the
 // first. It returns how long the first took.
-func (p pair) overtaken(ctx context.Context, s, other tracking.Store, large []byte, later time.Duration) (took time.Duration, err error) {
-	before, err := forced(ctx, other, "large", nil)
+func (p pair) raceSwaps(ctx context.Context, s, other tracking.Store, large []byte, later time.Duration) (took time.Duration, err error) {
+	before, err := overwrite(ctx, other, "large", nil)
 	if err != nil {
 		return 0, err
 	}
-	since, err := p.here(ctx, s)
+	since, err := p.position(ctx, s)
 	if err != nil {
 		return 0, err
 	}
@@ -59,7 +59,7 @@ func (p pair) overtaken(ctx context.Context, s, other tracking.Store, large []by
 		swapped <- outcome{time.Since(began), err}
 	}()
 	time.Sleep(later)
-	if _, err := forced(ctx, s, "small", []byte("value")); err != nil {
+	if _, err := overwrite(ctx, s, "small", []byte("value")); err != nil {
 		return 0, err
 	}
 	err = p.bounded(ctx, func(ctx context.Context) (err error) {
@@ -77,14 +77,14 @@ func (p pair) overtaken(ctx context.Context, s, other tracking.Store, large []by
 	if err != nil || rev != before {
 		return first.took, err // it was not overtaken
 	}
-	if err := p.until(ctx, s, since, "large"); err != nil {
+	if err := p.awaitKeys(ctx, s, since, "large"); err != nil {
 		return 0, fmt.Errorf("a swap of \"large\" was overtaken by one of \"small\", and who has seen that never hears of it: %w", err)
 	}
 	return first.took, nil
 }
 
-// forced swaps value into key, whatever its revision is.
-func forced(ctx context.Context, s tracking.Store, key string, value []byte) (tracking.Revision, error) {
+// overwrite swaps value into key, whatever its revision is.
+func overwrite(ctx context.Context, s tracking.Store, key string, value []byte) (tracking.Revision, error) {
 	_, old, err := s.Load(ctx, key)
 	if err != nil {
 		return "", err

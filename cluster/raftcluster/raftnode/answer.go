@@ -16,7 +16,7 @@ func (n *Node) answerCalls(c *conn) {
 	// One goroutine looks for the next byte, also while an answer is made: its end
 	// is the caller's. Nobody else reads until it has reported.
 	next := make(chan error, 1)
-	look := func(gone func()) bool {
+	peek := func(gone func()) bool {
 		return n.port.tasks.run(func() {
 			_, err := r.Peek(1)
 			if err != nil {
@@ -26,7 +26,7 @@ func (n *Node) answerCalls(c *conn) {
 		})
 	}
 	c.SetReadDeadline(time.Now().Add(2 * idleTime))
-	if !look(func() {}) {
+	if !peek(func() {}) {
 		return
 	}
 	for <-next == nil {
@@ -39,11 +39,11 @@ func (n *Node) answerCalls(c *conn) {
 		c.SetReadDeadline(time.Time{})
 		// A member may have been removed since it connected.
 		if err := n.authorise(c.id); err != nil {
-			n.port.refused(c, err)
+			n.port.logRefusal(c, err)
 			return
 		}
 		ctx, cancel := context.WithCancel(n.port.ctx)
-		if !look(cancel) {
+		if !peek(cancel) {
 			cancel()
 			return
 		}

@@ -23,11 +23,11 @@ const (
 	enqueueTime = 2 * time.Second
 	// attemptTime bounds one call to a leader, which may be frozen.
 	attemptTime = 10 * time.Second
-	// leaderLook is how often an attempt looks whether the leader still leads.
-	leaderLook = 100 * time.Millisecond
-	// retryLeast and retryMost are the pauses between attempts. A new leader ends one.
-	retryLeast = 10 * time.Millisecond
-	retryMost  = 250 * time.Millisecond
+	// leaderPollInterval is how often an attempt looks whether the leader still leads.
+	leaderPollInterval = 100 * time.Millisecond
+	// minRetryDelay and retryMost are the pauses between attempts. A new leader ends one.
+	minRetryDelay = 10 * time.Millisecond
+	maxRetryDelay = 250 * time.Millisecond
 )
 
 // An FSMError is an error with which the host's state machine has answered a command. It
@@ -53,10 +53,10 @@ func (n *Node) Apply(ctx context.Context, command []byte) ([]byte, error) {
 	}
 	var id commandID
 	rand.Read(id[:])
-	born := n.fsm.applied.Load()
+	appliedBefore := n.fsm.applied.Load()
 	tried := false
 	for {
-		o, unsure, err := n.applyOnce(ctx, wrapHost(id, born, command))
+		o, unsure, err := n.applyOnce(ctx, wrapApp(id, appliedBefore, command))
 		tried = tried || unsure
 		switch {
 		case err != nil:
@@ -72,14 +72,14 @@ func (n *Node) Apply(ctx context.Context, command []byte) ([]byte, error) {
 		}
 		// Nothing was sent before, so nothing was applied: this member is only
 		// far behind. Every later index is above that of the refusal.
-		born = binary.BigEndian.Uint64(o.reply)
+		appliedBefore = binary.BigEndian.Uint64(o.reply)
 	}
 }
 
 // applyOnce returns the outcome of an entry, and whether an attempt before the
 // one that had it may have been applied too.
 func (n *Node) applyOnce(ctx context.Context, entry []byte) (o outcome, unsure bool, err error) {
-	r, unsure, err := n.leader(ctx, kindApply, entry)
+	r, unsure, err := n.callLeader(ctx, kindApply, entry)
 	if err != nil {
 		return outcome{}, unsure, err
 	}
@@ -89,14 +89,14 @@ func (n *Node) applyOnce(ctx context.Context, entry []byte) (o outcome, unsure b
 	return outcome{r.body[0], r.body[1:]}, unsure, nil
 }
 
-// leader has the leader do what kind and body say, and returns its answer, which
+// callLeader has the leader do what kind and body say, and returns its answer, which
 // is replyDone or replyFailed. Attempts go on until ctx is done: what is asked
 // for must bear being done twice. The answer may be that to the last of several
 // attempts; unsure says that an earlier one may have been done.
-func (n *Node) leader(ctx context.Context, kind byte, body []byte) (answer reply, unsure bool, err error) {
+func (n *Node) callLeader(ctx context.Context, kind byte, body []byte) (answer reply, unsure bool, err error) {
 	last := errors.New("there is no leader")
 	for attempt := 0; ; attempt++ {
-		pause := backoff.Delay(attempt, retryLeast, retryMost)
+		pause := backoff.Delay(attempt, minRetryDelay, maxRetryDelay)
 		if ctx.Err() != nil {
 			return reply{}, unsure, fmt.Errorf("%w; last attempt: %w", context.Cause(ctx), last)
 		}
@@ -144,7 +144,7 @@ func (n *Node) attempt(ctx context.Context, kind byte, body []byte) (reply, erro
 	ctx, deposed := context.WithCancelCause(ctx)
 	defer deposed(nil)
 	// A frozen leader does not answer, but it is not the leader for long.
-	look := time.NewTicker(leaderLook)
+	look := time.NewTicker(leaderPollInterval)
 	defer look.Stop()
 	type result struct {
 		r   reply
@@ -171,11 +171,11 @@ func (n *Node) attempt(ctx context.Context, kind byte, body []byte) (reply, erro
 
 // applyHere applies an entry of the host if this member leads.
 func (n *Node) applyHere(ctx context.Context, entry []byte) reply {
-	if len(entry) < hostHeader || entry[0] != tagHost {
+	if len(entry) < appHeader || entry[0] != tagApp {
 		return failed(fmt.Errorf("raftnode: not a command: %w", fs.ErrInvalid))
 	}
 	f := n.raft.Apply(entry, enqueueTime)
-	if r := n.settle(ctx, f); r.status != replyDone {
+	if r := n.awaitFuture(ctx, f); r.status != replyDone {
 		return r
 	}
 	o, ok := f.Response().(outcome)
@@ -185,8 +185,8 @@ func (n *Node) applyHere(ctx context.Context, entry []byte) reply {
 	return reply{replyDone, append([]byte{o.status}, o.reply...)}
 }
 
-// settle waits for a future of raft, and says what is known of it.
-func (n *Node) settle(ctx context.Context, f raft.Future) reply {
+// awaitFuture waits for a future of raft, and says what is known of it.
+func (n *Node) awaitFuture(ctx context.Context, f raft.Future) reply {
 	done := make(chan error, 1)
 	go func() { done <- f.Error() }() // no task: a raft that ends may never answer
 	var err error

@@ -50,26 +50,26 @@ type caller struct {
 	port *port
 
 	mu     sync.Mutex
-	idle   map[raft.ServerID][]*line
+	idle   map[raft.ServerID][]*callConn
 	closed bool
 }
 
-// A line is a connection for calls.
-type line struct {
+// A callConn is a connection for calls.
+type callConn struct {
 	*conn
-	r     *bufio.Reader
-	addr  raft.ServerAddress
-	taken bool          // from the pool; guarded by caller.mu
-	quiet chan struct{} // closed when nobody watches it any more
-	alive bool          // what the watch has found, once quiet
+	r         *bufio.Reader
+	addr      raft.ServerAddress
+	taken     bool          // from the pool; guarded by caller.mu
+	watchDone chan struct{} // closed when nobody watches it any more
+	alive     bool          // what the watch has found, once quiet
 }
 
-func newCaller(p *port) *caller { return &caller{port: p, idle: map[raft.ServerID][]*line{}} }
+func newCaller(p *port) *caller { return &caller{port: p, idle: map[raft.ServerID][]*callConn{}} }
 
 // call asks the member to for one thing, over a connection of its own. An error
 // leaves open whether it was done; a *dialError says that it was not.
 func (c *caller) call(ctx context.Context, to raft.Server, kind byte, body []byte) (reply, error) {
-	l, err := c.line(ctx, to)
+	l, err := c.getConn(ctx, to)
 	if err != nil {
 		return reply{}, &dialError{err}
 	}
@@ -94,7 +94,7 @@ type dialError struct{ error }
 
 func (e *dialError) Unwrap() error { return e.error }
 
-func (l *line) ask(kind byte, body []byte) (reply, error) {
+func (l *callConn) ask(kind byte, body []byte) (reply, error) {
 	if err := writeFrame(l, kind, body); err != nil {
 		return reply{}, err
 	}
@@ -102,8 +102,8 @@ func (l *line) ask(kind byte, body []byte) (reply, error) {
 	return reply{status, body}, err
 }
 
-// line returns a connection to the member, one that was kept if that still lives.
-func (c *caller) line(ctx context.Context, to raft.Server) (*line, error) {
+// getConn returns a connection to the member, one that was kept if that still lives.
+func (c *caller) getConn(ctx context.Context, to raft.Server) (*callConn, error) {
 	for {
 		c.mu.Lock()
 		idle := c.idle[to.ID]
@@ -116,8 +116,8 @@ func (c *caller) line(ctx context.Context, to raft.Server) (*line, error) {
 		l.taken = true
 		c.mu.Unlock()
 		l.SetReadDeadline(time.Unix(1, 0)) // ends the watch
-		<-l.quiet
-		if l.alive && !heard(l.raw) && l.addr == to.Address && l.SetReadDeadline(time.Time{}) == nil {
+		<-l.watchDone
+		if l.alive && !hasPendingInput(l.raw) && l.addr == to.Address && l.SetReadDeadline(time.Time{}) == nil {
 			return l, nil
 		}
 		l.Close()
@@ -126,13 +126,13 @@ func (c *caller) line(ctx context.Context, to raft.Server) (*line, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &line{conn: conn, r: bufio.NewReader(conn), addr: to.Address}, nil
+	return &callConn{conn: conn, r: bufio.NewReader(conn), addr: to.Address}, nil
 }
 
 // keep keeps l for the next call, and watches it meanwhile: a member that has
 // been restarted must not cost a call whose fate is unknown.
-func (c *caller) keep(l *line) {
-	l.quiet, l.taken, l.alive = make(chan struct{}), false, false
+func (c *caller) keep(l *callConn) {
+	l.watchDone, l.taken, l.alive = make(chan struct{}), false, false
 	l.SetReadDeadline(time.Now().Add(idleTime))
 	c.mu.Lock()
 	keep := !c.closed && len(c.idle[l.id]) < idleCalls
@@ -144,27 +144,27 @@ func (c *caller) keep(l *line) {
 		c.drop(l)
 		l.Close()
 		if keep {
-			close(l.quiet)
+			close(l.watchDone)
 		}
 	}
 }
 
 // watch ends when l is taken, has been idle for too long, or is closed by the
 // other side.
-func (c *caller) watch(l *line) {
-	defer close(l.quiet)
+func (c *caller) watch(l *callConn) {
+	defer close(l.watchDone)
 	_, err := l.r.Peek(1)
 	var timeout net.Error
-	silent := errors.As(err, &timeout) && timeout.Timeout()
+	timedOut := errors.As(err, &timeout) && timeout.Timeout()
 	if c.drop(l) {
-		l.alive = silent
+		l.alive = timedOut
 		return
 	}
 	l.Close()
 }
 
 // drop takes l out of the pool, and says whether somebody else did so before.
-func (c *caller) drop(l *line) (taken bool) {
+func (c *caller) drop(l *callConn) (taken bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i, other := range c.idle[l.id] {

@@ -16,7 +16,7 @@ func TestCalls(t *testing.T) {
 		var wg sync.WaitGroup
 		for range 8 {
 			wg.Go(func() {
-				if err := a.Ping(limited(t), s.servers[1]); err != nil {
+				if err := a.Ping(testContext(t), s.servers[1]); err != nil {
 					t.Errorf("round %d: %v", round, err)
 				}
 			})

@@ -21,7 +21,7 @@ func (n *Node) Close(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, closeTimeout, fmt.Errorf("timed out after %v: %w", closeTimeout, context.DeadlineExceeded))
 	defer cancel()
 	if n.closing.CompareAndSwap(false, true) {
-		if err := n.abandon(ctx); err != nil {
+		if err := n.shutdown(ctx); err != nil {
 			n.err = fmt.Errorf("raftnode: close %s: %w", n.c.ID, err)
 		}
 		close(n.closed)
@@ -35,8 +35,8 @@ func (n *Node) Close(ctx context.Context) error {
 	}
 }
 
-// abandon closes whatever Open has opened so far.
-func (n *Node) abandon(ctx context.Context) error {
+// shutdown closes whatever Open has opened so far.
+func (n *Node) shutdown(ctx context.Context) error {
 	var errs []error
 	bounded := func(what string, f func() error) bool {
 		done := make(chan error, 1)
@@ -59,10 +59,10 @@ func (n *Node) abandon(ctx context.Context) error {
 	// others, and nothing waits for a member that does not answer.
 	var ended func() error
 	if n.raft != nil {
-		n.finish(ctx)
+		n.flushPending(ctx)
 		ended = n.raft.Shutdown().Error
 	}
-	n.port.cut()
+	n.port.closeConns()
 	n.caller.close()
 	if n.peers != nil {
 		if err := n.peers.Close(); err != nil && !errors.Is(err, http.ErrServerClosed) {
@@ -86,9 +86,9 @@ func (n *Node) abandon(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// finish lets what this leader has begun come to its end: raft forgets to answer
+// flushPending lets what this leader has begun come to its end: raft forgets to answer
 // those that wait for an entry on its way to the state machine when it ends.
-func (n *Node) finish(ctx context.Context) {
+func (n *Node) flushPending(ctx context.Context) {
 	if n.raft.State() != raft.Leader {
 		return
 	}

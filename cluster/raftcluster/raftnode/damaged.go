@@ -18,9 +18,9 @@ func (n *Node) damaged(cause error) error {
 		ErrDamaged, cause, n.c.ID, n.c.Dir)
 }
 
-// readable calls open, which reads files of which any byte may be wrong. The store
+// recoverDamage calls open, which reads files of which any byte may be wrong. The store
 // maps them into memory and trusts them: it panics, or reads beyond their end.
-func (n *Node) readable(open func() error) (err error) {
+func (n *Node) recoverDamage(open func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if p := recover(); p != nil {

@@ -23,7 +23,7 @@ func TestDamaged(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t, nil, "a", "b", "c")
-			if _, err := s.leader().Apply(limited(t), []byte("before")); err != nil {
+			if _, err := s.leader().Apply(testContext(t), []byte("before")); err != nil {
 				t.Fatal(err)
 			}
 			m, leader := s.others()[0], s.leader()
@@ -36,13 +36,13 @@ func TestDamaged(t *testing.T) {
 			if err := os.WriteFile(path, damage(data), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			_, err = raftnode.Open(limited(t), m.config())
+			_, err = raftnode.Open(testContext(t), m.config())
 			if !errors.Is(err, raftnode.ErrDamaged) || !strings.Contains(err.Error(), "Remove "+string(m.id)) || !strings.Contains(err.Error(), "move "+m.dir+" away") {
 				t.Fatal(err)
 			}
 			t.Log(err)
 
-			if err := leader.Remove(limited(t), m.id); err != nil {
+			if err := leader.Remove(testContext(t), m.id); err != nil {
 				t.Fatal(err)
 			}
 			m.dir = t.TempDir()
@@ -50,7 +50,7 @@ func TestDamaged(t *testing.T) {
 				c.Bootstrap, c.Trust = nil, []raft.ServerID{"a", "b", "c"}
 			}
 			m.start()
-			if err := leader.Join(limited(t), m.id, raft.ServerAddress(m.listener.Addr().String()), true); err != nil {
+			if err := leader.Join(testContext(t), m.id, raft.ServerAddress(m.listener.Addr().String()), true); err != nil {
 				t.Fatal(err)
 			}
 			await(t, "what was lost", func() bool { return m.fsm.count("before") == 1 })

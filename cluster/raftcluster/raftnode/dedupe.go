@@ -27,9 +27,9 @@ const (
 	outcomeStale = 3 // not applied: it is no longer known whether it was before
 )
 
-// A memory is the outcomes of the latest commands. It is part of the replicated
+// A outcomeCache is the outcomes of the latest commands. It is part of the replicated
 // state: each member remembers the same.
-type memory struct {
+type outcomeCache struct {
 	order []remembered // by index
 	by    map[commandID]outcome
 	bytes int
@@ -41,7 +41,7 @@ type remembered struct {
 	index uint64
 }
 
-func (m *memory) put(id commandID, index uint64, o outcome) {
+func (m *outcomeCache) put(id commandID, index uint64, o outcome) {
 	if m.by == nil {
 		m.by = map[commandID]outcome{}
 	}
@@ -58,7 +58,7 @@ func (m *memory) put(id commandID, index uint64, o outcome) {
 }
 
 // encode returns m as restore reads it.
-func (m *memory) encode() []byte {
+func (m *outcomeCache) encode() []byte {
 	b := binary.BigEndian.AppendUint64(nil, m.floor)
 	for _, r := range m.order {
 		o := m.by[r.id]
@@ -71,14 +71,14 @@ func (m *memory) encode() []byte {
 	return b
 }
 
-func decodeMemory(b []byte) (*memory, error) {
+func decodeOutcomeCache(b []byte) (*outcomeCache, error) {
 	const fixed = len(commandID{}) + 8 + 1 + 4
 	damaged := errors.New("the list of applied commands is truncated")
 	if len(b) < 8 {
 		return nil, damaged
 	}
 	floor := binary.BigEndian.Uint64(b)
-	m := &memory{}
+	m := &outcomeCache{}
 	for b = b[8:]; len(b) > 0; {
 		if len(b) < fixed {
 			return nil, damaged

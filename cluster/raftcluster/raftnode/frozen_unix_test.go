@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 	proctest.Overlap(4)
 	before := len(goroutines())
 	code := m.Run()
-	if left := gone(before); code == 0 && left != "" {
+	if left := leakedGoroutines(before); code == 0 && left != "" {
 		fmt.Printf("these goroutines outlive the tests:\n%s\n", left)
 		code = 1
 	}
@@ -49,7 +49,7 @@ func help(dir string) int {
 	if err != nil {
 		return 1
 	}
-	c := raftnode.Config{ID: "frozen", Dir: filepath.Join(dir, "raft"), FSM: &counts{}, Raft: quickly()}
+	c := raftnode.Config{ID: "frozen", Dir: filepath.Join(dir, "raft"), FSM: &counts{}, Raft: fastConfig()}
 	for line := range strings.Lines(string(servers)) {
 		id, addr, _ := strings.Cut(strings.TrimSpace(line), " ")
 		c.Bootstrap = append(c.Bootstrap, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(addr)})
@@ -131,7 +131,7 @@ func TestFrozenLeader(t *testing.T) {
 		_, id := a.Raft().LeaderWithID()
 		for _, m := range []*member{a, b} {
 			if m.Raft().State() == raft.Leader {
-				m.Membership().TransferLeadership(limited(t), "frozen")
+				m.Membership().TransferLeadership(testContext(t), "frozen")
 			}
 		}
 		return id == f.id
@@ -140,7 +140,7 @@ func TestFrozenLeader(t *testing.T) {
 	apply := func(command string) time.Duration {
 		t.Helper()
 		begun := time.Now()
-		if _, err := a.Apply(limited(t), []byte(command)); err != nil {
+		if _, err := a.Apply(testContext(t), []byte(command)); err != nil {
 			t.Errorf("%s: %v", command, err)
 		}
 		done = append(done, command)
@@ -157,7 +157,7 @@ func TestFrozenLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	apply("after")
-	s.same(done)
+	s.awaitApplied(done)
 	if err := stop(); err != nil {
 		t.Errorf("the other process: %v", err)
 	}

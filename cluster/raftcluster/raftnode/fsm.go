@@ -18,42 +18,42 @@ import (
 // log: a byte is never given another meaning.
 const (
 	tagRecord = 1 // the record of upgrades: raftcluster.Machine
-	tagHost   = 2 // a command of the host: hostHeader and the command
+	tagApp    = 2 // a command of the host: hostHeader and the command
 )
 
-// hostHeader is the tag, the command's ID, and an index that was applied before
+// appHeader is the tag, the command's ID, and an index that was applied before
 // the command was first sent.
-const hostHeader = 1 + len(commandID{}) + 8
+const appHeader = 1 + len(commandID{}) + 8
 
-// errForeign answers an entry that this program does not know.
-var errForeign = errors.New("raftnode: entry of a kind that this binary does not know")
+// errUnknownEntry answers an entry that this program does not know.
+var errUnknownEntry = errors.New("raftnode: entry of a kind that this binary does not know")
 
 // An fsm is the record and the host's state machine over one log.
 type fsm struct {
-	host    raft.FSM // nil if there is none
+	app     raft.FSM // nil if there is none
 	machine *raftcluster.Machine
 	replica *replica.Observer
 	log     hclog.Logger
 
-	seen    *memory
+	seen    *outcomeCache
 	foreign map[byte]bool // tags that were logged
 	applied atomic.Uint64 // index of the last entry that has taken effect
 }
 
-func newFSM(host raft.FSM, log hclog.Logger) *fsm {
+func newFSM(app raft.FSM, log hclog.Logger) *fsm {
 	return &fsm{
-		host: host, machine: &raftcluster.Machine{}, replica: replica.New(host, true), log: log, seen: &memory{},
+		app: app, machine: &raftcluster.Machine{}, replica: replica.New(app, true), log: log, seen: &outcomeCache{},
 		foreign: map[byte]bool{},
 	}
 }
 
 func wrapRecord(command []byte) []byte { return append([]byte{tagRecord}, command...) }
 
-func wrapHost(id commandID, born uint64, command []byte) []byte {
-	entry := make([]byte, 0, hostHeader+len(command))
-	entry = append(entry, tagHost)
+func wrapApp(id commandID, appliedBefore uint64, command []byte) []byte {
+	entry := make([]byte, 0, appHeader+len(command))
+	entry = append(entry, tagApp)
 	entry = append(entry, id[:]...)
-	entry = binary.BigEndian.AppendUint64(entry, born)
+	entry = binary.BigEndian.AppendUint64(entry, appliedBefore)
 	return append(entry, command...)
 }
 
@@ -64,8 +64,8 @@ func (f *fsm) Apply(l *raft.Log) any {
 	case len(l.Data) > 0 && l.Data[0] == tagRecord:
 		f.replica.Marked(l.Data)
 		return f.machine.Apply(l.Index, l.Data[1:])
-	case len(l.Data) >= hostHeader && l.Data[0] == tagHost:
-		return f.applyHost(l)
+	case len(l.Data) >= appHeader && l.Data[0] == tagApp:
+		return f.applyApp(l)
 	}
 	var tag byte
 	if len(l.Data) > 0 {
@@ -75,30 +75,30 @@ func (f *fsm) Apply(l *raft.Log) any {
 		f.foreign[tag] = true
 		f.log.Error("an entry of the log is of a kind that this binary does not know: it has no effect here; run the same binary on all members before new kinds are written", "index", l.Index, "kind", tag)
 	}
-	return errForeign
+	return errUnknownEntry
 }
 
-func (f *fsm) applyHost(l *raft.Log) outcome {
+func (f *fsm) applyApp(l *raft.Log) outcome {
 	id := commandID(l.Data[1:])
 	if o, ok := f.seen.by[id]; ok {
 		return o
 	}
-	if born := binary.BigEndian.Uint64(l.Data[1+len(id):]); born < f.seen.floor {
+	if appliedBefore := binary.BigEndian.Uint64(l.Data[1+len(id):]); appliedBefore < f.seen.floor {
 		// It may be among the forgotten: those have an index above born.
 		return outcome{outcomeStale, binary.BigEndian.AppendUint64(nil, l.Index)}
 	}
-	o := f.ask(l)
+	o := f.callApp(l)
 	f.seen.put(id, l.Index, o)
 	return o
 }
 
-func (f *fsm) ask(l *raft.Log) outcome {
-	if f.host == nil {
+func (f *fsm) callApp(l *raft.Log) outcome {
+	if f.app == nil {
 		return outcome{outcomeError, []byte("this program has no state machine")}
 	}
 	own := *l
-	own.Data = l.Data[hostHeader:]
-	result := f.host.Apply(&own)
+	own.Data = l.Data[appHeader:]
+	result := f.app.Apply(&own)
 	f.replica.Applied(l.Index, result)
 	switch r := result.(type) {
 	case nil:
@@ -135,8 +135,8 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 		s.head = binary.BigEndian.AppendUint64(s.head, uint64(len(part)))
 		s.head = append(s.head, part...)
 	}
-	if f.host != nil {
-		if s.host, err = f.host.Snapshot(); err != nil {
+	if f.app != nil {
+		if s.app, err = f.app.Snapshot(); err != nil {
 			return nil, err
 		}
 	}
@@ -145,7 +145,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 
 type snapshot struct {
 	head []byte
-	host raft.FSMSnapshot // nil if there is none
+	app  raft.FSMSnapshot // nil if there is none
 }
 
 // Persist implements raft.FSMSnapshot.
@@ -154,16 +154,16 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 		sink.Cancel()
 		return fmt.Errorf("raftnode: write the record's snapshot: %w", err)
 	}
-	if s.host != nil {
-		return s.host.Persist(sink)
+	if s.app != nil {
+		return s.app.Persist(sink)
 	}
 	return sink.Close()
 }
 
 // Release implements raft.FSMSnapshot.
 func (s *snapshot) Release() {
-	if s.host != nil {
-		s.host.Release()
+	if s.app != nil {
+		s.app.Release()
 	}
 }
 
@@ -186,15 +186,15 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 		}
 		parts[i] = part
 	}
-	seen, err := decodeMemory(parts[0])
+	seen, err := decodeOutcomeCache(parts[0])
 	if err != nil {
 		return fmt.Errorf("raftnode: restore: %w", err)
 	}
 	if err := f.machine.Restore(parts[1]); err != nil {
 		return fmt.Errorf("raftnode: restore the record: %w", err)
 	}
-	if f.host != nil {
-		if err := f.host.Restore(r); err != nil {
+	if f.app != nil {
+		if err := f.app.Restore(r); err != nil {
 			return err
 		}
 	}

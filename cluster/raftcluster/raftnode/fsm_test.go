@@ -49,7 +49,7 @@ func (s *sink) Cancel() error { s.cancelled = true; return nil }
 func command(index, id, born uint64, text string) *raft.Log {
 	var c commandID
 	binary.BigEndian.PutUint64(c[:], id)
-	return &raft.Log{Index: index, Data: wrapHost(c, born, []byte(text))}
+	return &raft.Log{Index: index, Data: wrapApp(c, born, []byte(text))}
 }
 
 func applied(t *testing.T, f *fsm, l *raft.Log) outcome {
@@ -64,8 +64,8 @@ func applied(t *testing.T, f *fsm, l *raft.Log) outcome {
 // A command that comes again is answered as the first time, also after a
 // snapshot was restored.
 func TestAgain(t *testing.T) {
-	host := &tally{}
-	f := newFSM(host, hclog.NewNullLogger())
+	app := &tally{}
+	f := newFSM(app, hclog.NewNullLogger())
 	if o := applied(t, f, command(1, 7, 0, "x")); o.status != outcomeReply || string(o.reply) != "1" {
 		t.Errorf("first: %v %q", o.status, o.reply)
 	}
@@ -82,13 +82,13 @@ func TestAgain(t *testing.T) {
 			t.Fatalf("persist: %v, %v, %v", err, to.closed, to.cancelled)
 		}
 		before := f.applied.Load()
-		host = &tally{}
-		f = newFSM(host, hclog.NewNullLogger())
+		app = &tally{}
+		f = newFSM(app, hclog.NewNullLogger())
 		if err := f.Restore(io.NopCloser(&to)); err != nil {
 			t.Fatal(err)
 		}
-		if f.applied.Load() != before || len(host.commands) != 1 {
-			t.Errorf("restored: applied %d, want %d; %q", f.applied.Load(), before, host.commands)
+		if f.applied.Load() != before || len(app.commands) != 1 {
+			t.Errorf("restored: applied %d, want %d; %q", f.applied.Load(), before, app.commands)
 		}
 	}
 }
@@ -96,15 +96,15 @@ func TestAgain(t *testing.T) {
 // What is remembered is bounded, and what may have been forgotten is not applied
 // but refused.
 func TestForgotten(t *testing.T) {
-	host := &tally{}
-	f := newFSM(host, hclog.NewNullLogger())
+	app := &tally{}
+	f := newFSM(app, hclog.NewNullLogger())
 	for i := uint64(1); i <= rememberCommands+10; i++ {
 		applied(t, f, command(i, i, i-1, "x"))
 	}
 	if len(f.seen.by) != rememberCommands || len(f.seen.order) != rememberCommands {
 		t.Errorf("%d and %d are remembered", len(f.seen.by), len(f.seen.order))
 	}
-	n := len(host.commands)
+	n := len(app.commands)
 	next := uint64(rememberCommands + 11)
 	if o := applied(t, f, command(next, 1, 0, "x")); o.status != outcomeStale || binary.BigEndian.Uint64(o.reply) != next {
 		t.Errorf("the first one again: %v %v, want it refused", o.status, o.reply)
@@ -112,16 +112,16 @@ func TestForgotten(t *testing.T) {
 	if o := applied(t, f, command(next+1, 11, 10, "x")); o.status != outcomeReply {
 		t.Errorf("the oldest that is remembered again: %v", o.status)
 	}
-	if len(host.commands) != n {
-		t.Errorf("the host saw %d commands more", len(host.commands)-n)
+	if len(app.commands) != n {
+		t.Errorf("the host saw %d commands more", len(app.commands)-n)
 	}
-	if o := applied(t, f, command(next+2, 1, next, "x")); o.status != outcomeReply || len(host.commands) != n+1 {
+	if o := applied(t, f, command(next+2, 1, next, "x")); o.status != outcomeReply || len(app.commands) != n+1 {
 		t.Errorf("sent again with a later index: %v", o.status)
 	}
 }
 
 func TestRememberedBytes(t *testing.T) {
-	m := &memory{}
+	m := &outcomeCache{}
 	for i := range byte(5) {
 		m.put(commandID{i}, uint64(i), outcome{outcomeReply, make([]byte, rememberBytes*2/3)})
 	}
@@ -133,16 +133,16 @@ func TestRememberedBytes(t *testing.T) {
 // Entries of a program yet to come, or of somebody else, change nothing and do
 // not panic.
 func TestForeign(t *testing.T) {
-	host := &tally{}
-	f := newFSM(host, hclog.NewNullLogger())
-	for i, data := range []string{"", "\x00", "\xff whatever", string([]byte{tagHost}), string(make([]byte, 100)), string([]byte{tagHost, 1, 2})} {
-		if err, _ := f.Apply(&raft.Log{Index: uint64(i + 1), Data: []byte(data)}).(error); !errors.Is(err, errForeign) {
+	app := &tally{}
+	f := newFSM(app, hclog.NewNullLogger())
+	for i, data := range []string{"", "\x00", "\xff whatever", string([]byte{tagApp}), string(make([]byte, 100)), string([]byte{tagApp, 1, 2})} {
+		if err, _ := f.Apply(&raft.Log{Index: uint64(i + 1), Data: []byte(data)}).(error); !errors.Is(err, errUnknownEntry) {
 			t.Errorf("%q: %v", data, err)
 		}
 	}
 	f.Apply(&raft.Log{Index: 10, Data: []byte{tagRecord, 200}})
-	if f.applied.Load() != 10 || len(host.commands) != 0 {
-		t.Errorf("applied %d, the host saw %q", f.applied.Load(), host.commands)
+	if f.applied.Load() != 10 || len(app.commands) != 0 {
+		t.Errorf("applied %d, the host saw %q", f.applied.Load(), app.commands)
 	}
 }
 

@@ -137,7 +137,7 @@ func (m *member) config() raftnode.Config {
 	}
 	m.fsm = &counts{}
 	c := raftnode.Config{
-		ID: string(m.id), Dir: m.dir, Listener: m.listener, TLS: certs, FSM: m.fsm, Bootstrap: m.site.servers, Raft: quickly(),
+		ID: string(m.id), Dir: m.dir, Listener: m.listener, TLS: certs, FSM: m.fsm, Bootstrap: m.site.servers, Raft: fastConfig(),
 		Logger: hclog.New(&hclog.LoggerOptions{Name: string(m.id), Output: m.log, Level: hclog.Debug}),
 	}
 	if m.change != nil {
@@ -146,9 +146,9 @@ func (m *member) config() raftnode.Config {
 	return c
 }
 
-// quickly are raft's defaults but a little faster; much faster ones bring false
+// fastConfig are raft's defaults but a little faster; much faster ones bring false
 // elections on a loaded machine.
-func quickly() *raft.Config {
+func fastConfig() *raft.Config {
 	conf := raft.DefaultConfig()
 	conf.HeartbeatTimeout, conf.ElectionTimeout, conf.LeaderLeaseTimeout = 600*time.Millisecond, 600*time.Millisecond, 400*time.Millisecond
 	conf.CommitTimeout = 5 * time.Millisecond
@@ -157,7 +157,7 @@ func quickly() *raft.Config {
 
 func (m *member) start() {
 	m.site.t.Helper()
-	n, err := raftnode.Open(limited(m.site.t), m.config())
+	n, err := raftnode.Open(testContext(m.site.t), m.config())
 	if err != nil {
 		m.site.t.Fatal(err)
 	}
@@ -169,7 +169,7 @@ func (m *member) stop() {
 	if m.Node == nil {
 		return
 	}
-	if err := m.Close(limited(m.site.t)); err != nil {
+	if err := m.Close(testContext(m.site.t)); err != nil {
 		m.site.t.Errorf("close %s: %v", m.id, err)
 	}
 	m.Node = nil
@@ -216,21 +216,21 @@ func (s *site) transfer(i int) {
 	var err error
 	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
 		leader, to := s.leader(), s.others()[i%2]
-		if err = leader.Membership().TransferLeadership(limited(s.t), to.Membership().Self()); err == nil && s.leader() != leader {
+		if err = leader.Membership().TransferLeadership(testContext(s.t), to.Membership().Self()); err == nil && s.leader() != leader {
 			return
 		}
 	}
 	s.t.Fatalf("leadership was not handed over in a minute: %v", err)
 }
 
-// same waits until every member that runs has seen each command exactly once.
-func (s *site) same(commands []string) {
+// awaitApplied waits until every member that runs has seen each command exactly once.
+func (s *site) awaitApplied(commands []string) {
 	s.t.Helper()
 	for _, m := range s.members {
 		if m.Node == nil {
 			continue
 		}
-		if err := m.Barrier(limited(s.t)); err != nil {
+		if err := m.Barrier(testContext(s.t)); err != nil {
 			s.t.Errorf("%s: %v", m.id, err)
 			continue
 		}
@@ -242,8 +242,8 @@ func (s *site) same(commands []string) {
 	}
 }
 
-// limited is ample time for anything a test does.
-func limited(t *testing.T) context.Context {
+// testContext is ample time for anything a test does.
+func testContext(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	t.Cleanup(cancel)
 	return ctx
@@ -258,9 +258,9 @@ func await(t *testing.T, what string, f func() bool) {
 	}
 }
 
-// gone waits until there are no more goroutines than before, and returns those that are
+// leakedGoroutines waits until there are no more goroutines than before, and returns those that are
 // left: what tests start does not outlive them.
-func gone(before int) string {
+func leakedGoroutines(before int) string {
 	for end := time.Now().Add(30 * time.Second); ; time.Sleep(5 * time.Millisecond) {
 		left := goroutines()
 		if len(left) <= before {

@@ -62,9 +62,9 @@ func LoadTLS(ca, cert, key string) (*tls.Config, error) {
 	return &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: pool}, nil
 }
 
-// errStranger is wrapped by the error that refuses a certificate of the members'
+// errNotMember is wrapped by the error that refuses a certificate of the members'
 // authority: what it names is no member, or not the one that was dialled.
-var errStranger = errors.New("not a member")
+var errNotMember = errors.New("not a member")
 
 // authorise returns nil if id is a member of the cluster as this node knows it.
 func (n *Node) authorise(id raft.ServerID) error {
@@ -83,7 +83,7 @@ func (n *Node) authorise(id raft.ServerID) error {
 	for i, s := range servers {
 		names[i] = string(s.ID)
 	}
-	return fmt.Errorf("certificate names %q, which is %w here; members are %q", id, errStranger, names)
+	return fmt.Errorf("certificate names %q, which is %w here; members are %q", id, errNotMember, names)
 }
 
 // servers are the members: those of raft's latest configuration or, as long as
@@ -106,8 +106,8 @@ func (n *Node) server(id raft.ServerID) (raft.Server, bool) {
 	return raft.Server{}, false
 }
 
-// at returns the members that are to be found at this address.
-func (n *Node) at(addr raft.ServerAddress) []raft.ServerID {
+// membersAt returns the members that are to be found at this address.
+func (n *Node) membersAt(addr raft.ServerAddress) []raft.ServerID {
 	var ids []raft.ServerID
 	for _, s := range n.servers() {
 		if s.Address == addr {

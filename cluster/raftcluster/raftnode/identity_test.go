@@ -43,8 +43,8 @@ func knockFor(wait time.Duration, addr net.Addr, certs *tls.Config, protocols ..
 	return err
 }
 
-// letIn says that the connection was still open when knock lost its patience.
-func letIn(err error) bool {
+// wasAdmitted says that the connection was still open when knock lost its patience.
+func wasAdmitted(err error) bool {
 	var timeout net.Error
 	return errors.As(err, &timeout) && timeout.Timeout()
 }
@@ -85,7 +85,7 @@ func TestCertificates(t *testing.T) {
 			try = awaitRefusal
 		}
 		err := try(a.listener.Addr(), tc.certs, tc.proto...)
-		if letIn(err) != (tc.log == "") {
+		if wasAdmitted(err) != (tc.log == "") {
 			t.Errorf("%s: %v", tc.name, err)
 		}
 		if tc.log != "" {
@@ -118,11 +118,11 @@ func TestOwnCertificate(t *testing.T) {
 	s := prepare(t, nil, "a")
 	c := s.members[0].config()
 	c.TLS, _ = s.ca.TLS("b")
-	if _, err := raftnode.Open(limited(t), c); err == nil || !strings.Contains(err.Error(), `that of member "b", not of "a"`) {
+	if _, err := raftnode.Open(testContext(t), c); err == nil || !strings.Contains(err.Error(), `that of member "b", not of "a"`) {
 		t.Errorf("another's certificate: %v", err)
 	}
 	c.TLS.RootCAs = nil
-	if _, err := raftnode.Open(limited(t), c); err == nil || !strings.Contains(err.Error(), "RootCAs") {
+	if _, err := raftnode.Open(testContext(t), c); err == nil || !strings.Contains(err.Error(), "RootCAs") {
 		t.Errorf("no authority: %v", err)
 	}
 }
@@ -140,10 +140,10 @@ func TestLoadTLS(t *testing.T) {
 	m := s.members[0]
 	m.change = func(c *raftnode.Config) { c.TLS = certs }
 	m.start()
-	if _, err := m.Apply(limited(t), []byte("x")); err != nil {
+	if _, err := m.Apply(testContext(t), []byte("x")); err != nil {
 		t.Error(err)
 	}
-	if err := knock(m.listener.Addr(), certs, "leaderlast-call/1"); !letIn(err) {
+	if err := knock(m.listener.Addr(), certs, "leaderlast-call/1"); !wasAdmitted(err) {
 		t.Errorf("the certificate of %q: %v", m.id, err)
 	}
 }
@@ -152,15 +152,15 @@ func TestLoadTLS(t *testing.T) {
 // once removed.
 func TestJoin(t *testing.T) {
 	s := newSite(t, func(c *raftnode.Config) { c.Raft.TrailingLogs = 0 }, "a", "b", "c")
-	if _, err := s.members[0].Apply(limited(t), []byte("before")); err != nil {
+	if _, err := s.members[0].Apply(testContext(t), []byte("before")); err != nil {
 		t.Fatal(err)
 	}
-	rev, err := s.members[0].Tracking().Swap(limited(t), "run", "", []byte("begun"))
+	rev, err := s.members[0].Tracking().Swap(testContext(t), "run", "", []byte("begun"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, m := range s.members {
-		if err := m.Barrier(limited(t)); err != nil {
+		if err := m.Barrier(testContext(t)); err != nil {
 			t.Fatal(err)
 		}
 		if err := m.Raft().Snapshot().Error(); err != nil {
@@ -169,26 +169,26 @@ func TestJoin(t *testing.T) {
 	}
 	d := s.add("d", func(c *raftnode.Config) { c.Bootstrap, c.Trust = nil, []raft.ServerID{"a", "b", "c"} })
 	d.start()
-	if err := s.members[0].Join(limited(t), "d", raft.ServerAddress(d.listener.Addr().String()), true); err != nil {
+	if err := s.members[0].Join(testContext(t), "d", raft.ServerAddress(d.listener.Addr().String()), true); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := d.Apply(limited(t), []byte("at d")); err != nil {
+	if _, err := d.Apply(testContext(t), []byte("at d")); err != nil {
 		t.Error(err)
 	}
-	s.same([]string{"before", "at d"})
+	s.awaitApplied([]string{"before", "at d"})
 	if stats := d.Raft().Stats(); stats["last_snapshot_index"] == "0" {
 		t.Error("the newcomer got no snapshot")
 	}
-	if value, got, err := d.Tracking().Load(limited(t), "run"); err != nil || string(value) != "begun" || got != rev {
+	if value, got, err := d.Tracking().Load(testContext(t), "run"); err != nil || string(value) != "begun" || got != rev {
 		t.Errorf("the record at d: %q, %q, %v", value, got, err)
 	}
-	if err := s.members[0].Remove(limited(t), "d"); err != nil {
+	if err := s.members[0].Remove(testContext(t), "d"); err != nil {
 		t.Fatal(err)
 	}
 	for _, m := range s.members[:3] {
 		await(t, "refusal at "+string(m.id), func() bool {
 			certs, _ := s.ca.TLS("d")
-			return !letIn(knock(m.listener.Addr(), certs, "leaderlast-call/1"))
+			return !wasAdmitted(knock(m.listener.Addr(), certs, "leaderlast-call/1"))
 		})
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)
@@ -212,7 +212,7 @@ func TestSilentConnections(t *testing.T) {
 		silent = append(silent, c)
 	}
 	certs, _ := s.ca.TLS("b")
-	if err := knock(a.listener.Addr(), certs, "leaderlast-call/1"); !letIn(err) {
+	if err := knock(a.listener.Addr(), certs, "leaderlast-call/1"); !wasAdmitted(err) {
 		t.Errorf("a member was kept out: %v", err)
 	}
 	silent[0].SetReadDeadline(time.Now().Add(3 * time.Second)) // less than a handshake may take

@@ -36,7 +36,7 @@ func (n *Node) change(ctx context.Context, c memberChange) error {
 	if err != nil {
 		return fmt.Errorf("raftnode: change of members: %w", err)
 	}
-	r, _, err := n.leader(ctx, kindMembers, body)
+	r, _, err := n.callLeader(ctx, kindMembers, body)
 	if err == nil && r.status == replyFailed {
 		err = errors.New(string(r.body))
 	}
@@ -57,7 +57,7 @@ func (n *Node) changeHere(ctx context.Context, c memberChange) reply {
 	default:
 		f = n.raft.AddNonvoter(c.ID, c.Address, 0, enqueueTime)
 	}
-	r := n.settle(ctx, f)
+	r := n.awaitFuture(ctx, f)
 	if r.status == replyUnknown && ctx.Err() == nil && n.raft.State() == raft.Leader {
 		r.status = replyFailed // still the leader: it will not have it
 	}

@@ -15,24 +15,24 @@ func TestNamesOfMembers(t *testing.T) {
 		if id := m.Membership().Self(); id != cluster.MemberID(m.id) || id.Check() != nil {
 			t.Errorf("%s calls itself %q", m.id, id)
 		}
-		if _, err := m.Tracking().Swap(limited(t), tracking.MemberKey(string(m.id)), "", []byte(m.id)); err != nil {
+		if _, err := m.Tracking().Swap(testContext(t), tracking.MemberKey(string(m.id)), "", []byte(m.id)); err != nil {
 			t.Error(err)
 		}
 	}
 	for _, m := range s.members {
-		value, _, err := s.members[0].Tracking().Load(limited(t), tracking.MemberKey(string(m.id)))
+		value, _, err := s.members[0].Tracking().Load(testContext(t), tracking.MemberKey(string(m.id)))
 		if err != nil || string(value) != string(m.id) {
 			t.Errorf("%s has written %q: %v", m.id, value, err)
 		}
 	}
 	await(t, "members that are all well", func() bool {
-		all, err := s.members[0].Membership().Members(limited(t))
-		well := 0
+		all, err := s.members[0].Membership().Members(testContext(t))
+		healthy := 0
 		for _, m := range all {
 			if m.Healthy {
-				well++
+				healthy++
 			}
 		}
-		return err == nil && well == len(s.members)
+		return err == nil && healthy == len(s.members)
 	})
 }

@@ -68,7 +68,7 @@ func Open(ctx context.Context, c Config) (*Node, error) {
 	if err := n.open(ctx); err != nil {
 		limit, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
 		defer cancel()
-		return nil, fmt.Errorf("raftnode: open %s: %w", c.ID, errors.Join(err, n.abandon(limit)))
+		return nil, fmt.Errorf("raftnode: open %s: %w", c.ID, errors.Join(err, n.shutdown(limit)))
 	}
 	n.port.start()
 	return n, nil
@@ -78,7 +78,7 @@ func (n *Node) open(ctx context.Context) error {
 	if err := raft.ValidateConfig(n.c.Raft); err != nil {
 		return fmt.Errorf("Config.Raft: %w", err)
 	}
-	if err := n.readable(func() error { return n.openStore(ctx) }); err != nil {
+	if err := n.recoverDamage(func() error { return n.openStore(ctx) }); err != nil {
 		return err
 	}
 	snapshots, err := raft.NewFileSnapshotStoreWithLogger(n.c.Dir, snapshotsKept, n.c.Raft.Logger)
@@ -93,7 +93,7 @@ func (n *Node) open(ctx context.Context) error {
 	if err := n.bootstrap(snapshots); err != nil {
 		return err
 	}
-	err = n.readable(func() error {
+	err = n.recoverDamage(func() error {
 		n.raft, err = raft.NewRaft(n.c.Raft, n.fsm, n.logs, n.store, snapshots, n.transport)
 		if err != nil {
 			return n.damaged(fmt.Errorf("start raft: %w", err)) // its configuration is valid
@@ -107,7 +107,7 @@ func (n *Node) open(ctx context.Context) error {
 	if own, ok := n.server(raft.ServerID(n.c.ID)); ok && string(own.Address) != n.c.Advertise {
 		n.log.Warn("other members dial this member at a different address: correct Advertise, or Join it again", "advertise", n.c.Advertise, "configured", own.Address)
 	}
-	if err := n.upgrades(); err != nil {
+	if err := n.openBackends(); err != nil {
 		return err
 	}
 	n.port.protocols[protoRaft] = s.take
@@ -161,8 +161,8 @@ func (n *Node) bootstrap(snapshots raft.SnapshotStore) error {
 	return nil
 }
 
-// upgrades makes what upgrades need: the membership, and the record.
-func (n *Node) upgrades() error {
+// openBackends makes what upgrades need: the membership, and the record.
+func (n *Node) openBackends() error {
 	var err error
 	n.member, err = raftcluster.New(raftcluster.Config{
 		Raft:    n.raft,

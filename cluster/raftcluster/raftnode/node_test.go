@@ -25,26 +25,26 @@ func TestCluster(t *testing.T) {
 	var commands []string
 	for _, m := range s.members {
 		command := "x from " + string(m.id)
-		reply, err := m.Apply(limited(t), []byte(command))
+		reply, err := m.Apply(testContext(t), []byte(command))
 		if err != nil || string(reply) != "did "+command {
 			t.Errorf("apply at %s: %q, %v", m.id, reply, err)
 		}
-		if err := m.Barrier(limited(t)); err != nil || m.fsm.count(command) != 1 {
+		if err := m.Barrier(testContext(t)); err != nil || m.fsm.count(command) != 1 {
 			t.Errorf("%s does not see its own command after a barrier (%v)", m.id, err)
 		}
 		commands = append(commands, command)
-		if rev, err := m.Tracking().Swap(limited(t), "member/"+string(m.id), "", []byte(command)); err != nil || rev == "" {
+		if rev, err := m.Tracking().Swap(testContext(t), "member/"+string(m.id), "", []byte(command)); err != nil || rev == "" {
 			t.Errorf("swap at %s: %q, %v", m.id, rev, err)
 		}
 	}
-	s.same(commands)
+	s.awaitApplied(commands)
 	for _, m := range s.members {
-		value, _, err := m.Tracking().Load(limited(t), "member/a")
+		value, _, err := m.Tracking().Load(testContext(t), "member/a")
 		if err != nil || string(value) != "x from a" {
 			t.Errorf("load at %s: %q, %v", m.id, value, err)
 		}
 		await(t, "view of three healthy members at "+string(m.id), func() bool {
-			members, err := m.Membership().Members(limited(t))
+			members, err := m.Membership().Members(testContext(t))
 			healthy := 0
 			for _, m := range members {
 				if m.Healthy && m.Voter && strings.HasPrefix(m.Addr, "https://127.") {
@@ -65,7 +65,7 @@ func TestApplyWakesAtElection(t *testing.T) {
 	first.PauseForEver(sync.OnceFunc(func() { close(paused) }))
 	applied := make(chan error, 1)
 	go func() {
-		_, err := first.Apply(limited(t), []byte("x"))
+		_, err := first.Apply(testContext(t), []byte("x"))
 		applied <- err
 	}()
 	<-paused
@@ -75,7 +75,7 @@ func TestApplyWakesAtElection(t *testing.T) {
 	if err := <-applied; err != nil {
 		t.Fatal(err)
 	}
-	s.same([]string{"x"})
+	s.awaitApplied([]string{"x"})
 }
 
 // A cluster for each clause takes its time.
@@ -94,17 +94,17 @@ func TestHostErrors(t *testing.T) {
 	s := newSite(t, nil, "a", "b", "c")
 	for _, m := range s.members {
 		var refused *raftnode.FSMError
-		if _, err := m.Apply(limited(t), []byte("refuse "+m.id)); !errors.As(err, &refused) || refused.Text != "will not refuse "+string(m.id) {
+		if _, err := m.Apply(testContext(t), []byte("refuse "+m.id)); !errors.As(err, &refused) || refused.Text != "will not refuse "+string(m.id) {
 			t.Errorf("%s: %v, want the state machine's error", m.id, err)
 		}
-		if _, err := m.Apply(limited(t), []byte("odd "+m.id)); !errors.As(err, &refused) || !strings.Contains(refused.Text, "a int") {
+		if _, err := m.Apply(testContext(t), []byte("odd "+m.id)); !errors.As(err, &refused) || !strings.Contains(refused.Text, "a int") {
 			t.Errorf("%s: %v, want a word on the odd answer", m.id, err)
 		}
-		if _, err := m.Apply(limited(t), make([]byte, raftnode.MaxCommand+1)); !errors.Is(err, fs.ErrInvalid) {
+		if _, err := m.Apply(testContext(t), make([]byte, raftnode.MaxCommand+1)); !errors.Is(err, fs.ErrInvalid) {
 			t.Errorf("%s, too large: %v", m.id, err)
 		}
 		large := strings.Repeat("x", raftnode.MaxCommand-len("did "))
-		if reply, err := m.Apply(limited(t), []byte(large)); err != nil || len(reply) != raftnode.MaxCommand {
+		if reply, err := m.Apply(testContext(t), []byte(large)); err != nil || len(reply) != raftnode.MaxCommand {
 			t.Errorf("%s, as large as may be: %d bytes, %v", m.id, len(reply), err)
 		}
 	}
@@ -122,7 +122,7 @@ func TestTransferUnderLoad(t *testing.T) {
 			wg.Go(func() {
 				for n := 0; ctx.Err() == nil; n++ {
 					command := fmt.Sprintf("%d/%d/%d", i, w, n)
-					if _, err := m.Apply(limited(t), []byte(command)); err != nil {
+					if _, err := m.Apply(testContext(t), []byte(command)); err != nil {
 						t.Errorf("apply at %s: %v", m.id, err)
 						return
 					}
@@ -146,7 +146,7 @@ func TestTransferUnderLoad(t *testing.T) {
 	}
 	cancel()
 	wg.Wait()
-	s.same(done)
+	s.awaitApplied(done)
 }
 
 // A leader that is cut off in the middle of its work loses nothing that it has
@@ -162,7 +162,7 @@ func TestLeaderGone(t *testing.T) {
 		wg.Go(func() {
 			for n := 0; ctx.Err() == nil; n++ {
 				command := fmt.Sprintf("%d/%d", w, n)
-				if _, err := other.Apply(limited(t), []byte(command)); err != nil {
+				if _, err := other.Apply(testContext(t), []byte(command)); err != nil {
 					t.Errorf("apply: %v", err)
 					return
 				}
@@ -184,7 +184,7 @@ func TestLeaderGone(t *testing.T) {
 	}
 	cancel()
 	wg.Wait()
-	s.same(done)
+	s.awaitApplied(done)
 }
 
 // A member that is closed and opened again, over the same directory and the same
@@ -194,18 +194,18 @@ func TestReopen(t *testing.T) {
 	var done []string
 	apply := func(m *member, command string) {
 		t.Helper()
-		if _, err := m.Apply(limited(t), []byte(command)); err != nil {
+		if _, err := m.Apply(testContext(t), []byte(command)); err != nil {
 			t.Fatal(err)
 		}
 		done = append(done, command)
 	}
 	apply(s.members[0], "one")
-	rev, err := s.members[1].Tracking().Swap(limited(t), "run", "", []byte("begun"))
+	rev, err := s.members[1].Tracking().Swap(testContext(t), "run", "", []byte("begun"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, m := range s.members {
-		if err := m.Barrier(limited(t)); err != nil {
+		if err := m.Barrier(testContext(t)); err != nil {
 			t.Fatal(err)
 		}
 		if err := m.Raft().Snapshot().Error(); err != nil {
@@ -222,11 +222,11 @@ func TestReopen(t *testing.T) {
 	s.leader()
 	for _, m := range s.members {
 		apply(m, "three at "+string(m.id))
-		if value, got, err := m.Tracking().Load(limited(t), "run"); err != nil || string(value) != "begun" || got != rev {
+		if value, got, err := m.Tracking().Load(testContext(t), "run"); err != nil || string(value) != "begun" || got != rev {
 			t.Errorf("%s: %q, %q, %v after the restart", m.id, value, got, err)
 		}
 	}
-	s.same(done)
+	s.awaitApplied(done)
 }
 
 func TestRestartRecord(t *testing.T) {
@@ -263,12 +263,12 @@ func TestLocked(t *testing.T) {
 	// Its listener is as good as before.
 	c.Dir = t.TempDir()
 	c.Bootstrap = []raft.Server{{ID: "a", Address: raft.ServerAddress(c.Listener.Addr().String())}}
-	n, err = raftnode.Open(limited(t), c)
+	n, err = raftnode.Open(testContext(t), c)
 	if err != nil {
 		t.Fatal(err)
 	}
 	other.Node = n
-	if _, err := n.Apply(limited(t), []byte("x")); err != nil {
+	if _, err := n.Apply(testContext(t), []byte("x")); err != nil {
 		t.Error(err)
 	}
 }

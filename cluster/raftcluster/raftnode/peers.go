@@ -47,7 +47,7 @@ func (n *Node) servePeer(w http.ResponseWriter, r *http.Request) {
 	c := r.Context().Value(peerKey{}).(*conn)
 	// A member may have been removed since it connected.
 	if err := n.authorise(c.id); err != nil {
-		n.port.refused(c, err)
+		n.port.logRefusal(c, err)
 		http.Error(w, "not a member", http.StatusForbidden)
 		return
 	}
@@ -103,7 +103,7 @@ func (n *Node) byURL(addr string) (raft.Server, error) {
 	case 1:
 		return found[0], nil
 	case 0:
-		return raft.Server{}, fmt.Errorf("raftnode: %s is %w's upgrade API", addr, errStranger)
+		return raft.Server{}, fmt.Errorf("raftnode: %s is %w's upgrade API", addr, errNotMember)
 	default:
 		return raft.Server{}, fmt.Errorf("raftnode: %s is the upgrade API of both %s and %s: Config.URL must tell members apart: %w", addr, found[0].ID, found[1].ID, errors.ErrUnsupported)
 	}

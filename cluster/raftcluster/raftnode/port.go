@@ -35,14 +35,14 @@ type port struct {
 	ctx    context.Context // ends when all connections are cut
 	cancel context.CancelFunc
 
-	accepting context.Context // ends before ctx, when nothing is accepted any more
-	decline   context.CancelFunc
-	accepted  chan struct{} // closed once the accept loop has ended, nil if none was begun
+	accepting     context.Context // ends before ctx, when nothing is accepted any more
+	stopAccepting context.CancelFunc
+	accepted      chan struct{} // closed once the accept loop has ended, nil if none was begun
 
-	mu      sync.Mutex
-	conns   map[net.Conn]struct{} // all of them, nil once closed
-	half    []net.Conn            // in their handshake, oldest first
-	refusal refusals
+	mu          sync.Mutex
+	conns       map[net.Conn]struct{} // all of them, nil once closed
+	handshaking []net.Conn            // in their handshake, oldest first
+	refusal     refusals
 }
 
 // A conn is a connection to the member id.
@@ -72,7 +72,7 @@ func newPort(l net.Listener, i *identity, log hclog.Logger) *port {
 		conns:     map[net.Conn]struct{}{},
 	}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
-	p.accepting, p.decline = context.WithCancel(p.ctx)
+	p.accepting, p.stopAccepting = context.WithCancel(p.ctx)
 	return p
 }
 
@@ -97,7 +97,7 @@ func (p *port) accept(config *tls.Config) {
 		c, err := p.listener.Accept()
 		if err == nil {
 			failures = 0
-			p.greet(c, config)
+			p.startHandshake(c, config)
 			continue
 		}
 		if p.accepting.Err() != nil {
@@ -116,8 +116,8 @@ func (p *port) accept(config *tls.Config) {
 	}
 }
 
-// greet begins the handshake of c, and ends the oldest if there are too many.
-func (p *port) greet(c net.Conn, config *tls.Config) {
+// startHandshake begins the handshake of c, and ends the oldest if there are too many.
+func (p *port) startHandshake(c net.Conn, config *tls.Config) {
 	p.mu.Lock()
 	if p.conns == nil {
 		p.mu.Unlock()
@@ -125,14 +125,14 @@ func (p *port) greet(c net.Conn, config *tls.Config) {
 		return
 	}
 	p.conns[c] = struct{}{}
-	if len(p.half) >= maxHandshakes {
-		p.half[0].Close() // its handshake fails
-		p.half = p.half[1:]
+	if len(p.handshaking) >= maxHandshakes {
+		p.handshaking[0].Close() // its handshake fails
+		p.handshaking = p.handshaking[1:]
 	}
-	p.half = append(p.half, c)
+	p.handshaking = append(p.handshaking, c)
 	p.mu.Unlock()
 	if !p.tasks.run(func() { p.handshake(c, config) }) {
-		p.settled(c)
+		p.endHandshake(c)
 		p.forget(c)
 		c.Close()
 	}
@@ -143,22 +143,22 @@ func (p *port) handshake(raw net.Conn, config *tls.Config) {
 	defer cancel()
 	t := tls.Server(raw, config)
 	err := t.HandshakeContext(ctx)
-	p.settled(raw)
+	p.endHandshake(raw)
 	if err != nil {
 		p.forget(raw)
 		raw.Close()
 		if p.ctx.Err() == nil {
-			p.refused(raw, err)
+			p.logRefusal(raw, err)
 		}
 		return
 	}
 	state := t.ConnectionState()
 	id, _ := CertificateID(state.PeerCertificates[0]) // the handshake has seen to it
-	p.protocols[state.NegotiatedProtocol](p.own(t, raw, id))
+	p.protocols[state.NegotiatedProtocol](p.newConn(t, raw, id))
 }
 
-// own makes a tracked connection of what a handshake has ended on.
-func (p *port) own(t *tls.Conn, raw net.Conn, id raft.ServerID) *conn {
+// newConn makes a tracked connection of what a handshake has ended on.
+func (p *port) newConn(t *tls.Conn, raw net.Conn, id raft.ServerID) *conn {
 	return &conn{Conn: t, raw: raw, id: id, onDone: func() { p.forget(raw) }}
 }
 
@@ -174,7 +174,7 @@ func (p *port) dial(ctx context.Context, addr raft.ServerAddress, want []raft.Se
 		return nil, fmt.Errorf("raftnode: dial %q at %s for %s: %w", want, addr, protocol, err)
 	}
 	if len(want) == 0 {
-		return fail(fmt.Errorf("no cluster member has this address: %w", errStranger))
+		return fail(fmt.Errorf("no cluster member has this address: %w", errNotMember))
 	}
 	var d net.Dialer
 	raw, err := d.DialContext(ctx, "tcp", string(addr))
@@ -193,22 +193,22 @@ func (p *port) dial(ctx context.Context, addr raft.ServerAddress, want []raft.Se
 	if err := t.HandshakeContext(ctx); err != nil {
 		p.forget(raw)
 		raw.Close()
-		if errors.Is(err, errStranger) {
-			p.refused(raw, err)
+		if errors.Is(err, errNotMember) {
+			p.logRefusal(raw, err)
 		}
 		return fail(err)
 	}
 	id, _ := CertificateID(t.ConnectionState().PeerCertificates[0])
-	return p.own(t, raw, id), nil
+	return p.newConn(t, raw, id), nil
 }
 
-// settled ends the handshake of c.
-func (p *port) settled(c net.Conn) {
+// endHandshake ends the handshake of c.
+func (p *port) endHandshake(c net.Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for i, h := range p.half {
+	for i, h := range p.handshaking {
 		if h == c {
-			p.half = append(p.half[:i], p.half[i+1:]...)
+			p.handshaking = append(p.handshaking[:i], p.handshaking[i+1:]...)
 			return
 		}
 	}
@@ -224,13 +224,13 @@ func (p *port) forget(c net.Conn) {
 // connects waits in the kernel's queue for whoever accepts next, here or in the
 // program after. One that knows none is closed.
 func (p *port) stop(ctx context.Context) error {
-	p.decline()
+	p.stopAccepting()
 	if p.accepted == nil {
 		return nil
 	}
-	l, lives := p.listener.(interface{ SetDeadline(time.Time) error })
+	l, hasDeadline := p.listener.(interface{ SetDeadline(time.Time) error })
 	var err error
-	if lives {
+	if hasDeadline {
 		err = l.SetDeadline(time.Unix(1, 0))
 	} else {
 		err = p.listener.Close()
@@ -243,14 +243,14 @@ func (p *port) stop(ctx context.Context) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	if lives {
+	if hasDeadline {
 		l.SetDeadline(time.Time{}) // fails only on a closed listener
 	}
 	return nil
 }
 
-// cut ends every connection, and dialling.
-func (p *port) cut() {
+// closeConns ends every connection, and dialling.
+func (p *port) closeConns() {
 	p.cancel()
 	p.mu.Lock()
 	conns := p.conns
@@ -261,41 +261,41 @@ func (p *port) cut() {
 	}
 }
 
-// refused logs why somebody was not let in, or not spoken to. Who shows a
+// logRefusal logs why somebody was not let in, or not spoken to. Who shows a
 // certificate that will not do is worth a warning, but strangers must not fill
 // the log. Who only knocks is not.
-func (p *port) refused(c net.Conn, err error) {
+func (p *port) logRefusal(c net.Conn, err error) {
 	var unverified *tls.CertificateVerificationError
-	if !errors.Is(err, errStranger) && !errors.As(err, &unverified) {
+	if !errors.Is(err, errNotMember) && !errors.As(err, &unverified) {
 		p.log.Debug("handshake failed", "remote", c.RemoteAddr(), "error", err)
 		return
 	}
 	p.mu.Lock()
-	log, left := p.refusal.now(time.Now())
+	log, suppressed := p.refusal.allow(time.Now())
 	p.mu.Unlock()
 	if log {
-		p.log.Warn("connection refused", "remote", c.RemoteAddr(), "error", err, "not-logged-before", left)
+		p.log.Warn("connection refused", "remote", c.RemoteAddr(), "error", err, "not-logged-before", suppressed)
 	}
 }
 
 // refusals counts what is not logged: all but refusalBurst at once, and one a
 // second.
 type refusals struct {
-	used float64 // of the burst, as of last
-	last time.Time
-	left int
+	used       float64 // of the burst, as of last
+	last       time.Time
+	suppressed int
 }
 
 const refusalBurst = 20
 
-// now says whether to log, and how many were left out since the last time.
-func (r *refusals) now(t time.Time) (log bool, left int) {
+// allow says whether to log, and how many were left out since the last time.
+func (r *refusals) allow(t time.Time) (log bool, suppressed int) {
 	r.used, r.last = max(0, r.used-t.Sub(r.last).Seconds()), t
 	if r.used+1 > refusalBurst {
-		r.left++
+		r.suppressed++
 		return false, 0
 	}
 	r.used++
-	left, r.left = r.left, 0
-	return true, left
+	suppressed, r.suppressed = r.suppressed, 0
+	return true, suppressed
 }

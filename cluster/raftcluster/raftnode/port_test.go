@@ -65,7 +65,7 @@ func TestPeers(t *testing.T) {
 		t.Errorf("a host that is no member's: %v", err)
 	}
 	certs, _ := s.ca.TLS("stranger")
-	if err := awaitRefusal(s.members[0].listener.Addr(), certs, "leaderlast-peer/1"); letIn(err) {
+	if err := awaitRefusal(s.members[0].listener.Addr(), certs, "leaderlast-peer/1"); wasAdmitted(err) {
 		t.Error("a stranger was let in")
 	}
 	// A member that is restarted is reached again.
@@ -173,7 +173,7 @@ func TestFrozen(t *testing.T) {
 		t.Fatal(err)
 	}
 	relays[others[0].id].freeze()
-	if _, err := leader.Apply(limited(t), []byte("x")); err != nil {
+	if _, err := leader.Apply(testContext(t), []byte("x")); err != nil {
 		t.Errorf("with one of three frozen: %v", err)
 	}
 	relays[others[1].id].freeze()
@@ -188,7 +188,7 @@ func TestFrozen(t *testing.T) {
 		})
 	}
 	begun := time.Now()
-	if err := leader.Close(limited(t)); err != nil {
+	if err := leader.Close(testContext(t)); err != nil {
 		t.Errorf("close: %v", err)
 	}
 	if took := time.Since(begun); took > 2*time.Second { // less than raft would wait for an answer
@@ -266,12 +266,12 @@ func TestSocketsLiveOn(t *testing.T) {
 			s.servers[0].Address = raft.ServerAddress(addr.String())
 			m.start()
 			s.leader()
-			if _, err := m.Apply(limited(t), []byte("x")); err != nil {
+			if _, err := m.Apply(testContext(t), []byte("x")); err != nil {
 				t.Fatal(err)
 			}
 			undo := func() {}
 			if strings.Contains(name, "drained") {
-				if undo, err = sockets.Drain(limited(t)); err != nil {
+				if undo, err = sockets.Drain(testContext(t)); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -284,9 +284,9 @@ func TestSocketsLiveOn(t *testing.T) {
 			defer waiting.Close()
 			undo()
 			m.start()
-			s.same([]string{"x"})
+			s.awaitApplied([]string{"x"})
 			certs, _ := s.ca.TLS("a")
-			if err := knock(addr, certs, "leaderlast-call/1"); !letIn(err) {
+			if err := knock(addr, certs, "leaderlast-call/1"); !wasAdmitted(err) {
 				t.Errorf("after the restart: %v", err)
 			}
 			waiting.SetDeadline(time.Now().Add(10 * time.Second))

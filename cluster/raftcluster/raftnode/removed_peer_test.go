@@ -22,7 +22,7 @@ func TestRemovedAsksPeers(t *testing.T) {
 	trace := &httptrace.ClientTrace{PutIdleConn: func(err error) { kept.Store(err == nil) }}
 	ask := func() int {
 		t.Helper()
-		ctx := httptrace.WithClientTrace(limited(t), trace)
+		ctx := httptrace.WithClientTrace(testContext(t), trace)
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+a.listener.Addr().String(), nil)
 		if err != nil {
 			t.Fatal(err)
@@ -41,7 +41,7 @@ func TestRemovedAsksPeers(t *testing.T) {
 		}
 		return kept.Load()
 	})
-	if err := a.Remove(limited(t), "c"); err != nil {
+	if err := a.Remove(testContext(t), "c"); err != nil {
 		t.Fatal(err)
 	}
 	await(t, "removal at a", func() bool {

@@ -30,7 +30,7 @@ func TestRemovedFallsSilent(t *testing.T) {
 	if err := speak(); err != nil {
 		t.Fatalf("as a member: %v", err)
 	}
-	if err := leader.Remove(limited(t), removed.id); err != nil {
+	if err := leader.Remove(testContext(t), removed.id); err != nil {
 		t.Fatal(err)
 	}
 	await(t, "silence of the removed one", func() bool { return speak() != nil })

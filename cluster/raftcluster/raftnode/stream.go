@@ -70,16 +70,16 @@ func (s *stream) take(c *conn) {
 	}
 	forget := c.onDone
 	c.onDone = func() { forget(); s.node.port.tasks.end() }
-	s.push(quiet{c, s.node.remains(c.id), s.node.port})
+	s.push(raftConn{c, s.node.membershipCheck(c.id), s.node.port})
 }
 
-// farewell is how long a leader that was removed may still speak to its
+// removedLeaderGrace is how long a leader that was removed may still speak to its
 // followers: they have to hear of it.
-const farewell = 5 * time.Second
+const removedLeaderGrace = 5 * time.Second
 
-// remains returns a function that says whether the member id, which was let in,
+// membershipCheck returns a function that says whether the member id, which was let in,
 // still is one. It is for one goroutine at a time.
-func (n *Node) remains(id raft.ServerID) func() error {
+func (n *Node) membershipCheck(id raft.ServerID) func() error {
 	var removed time.Time
 	return func() error {
 		err := n.authorise(id)
@@ -90,30 +90,30 @@ func (n *Node) remains(id raft.ServerID) func() error {
 		if removed.IsZero() {
 			removed = time.Now()
 		}
-		if _, leader := n.raft.LeaderWithID(); leader == id && time.Since(removed) < farewell {
+		if _, leader := n.raft.LeaderWithID(); leader == id && time.Since(removed) < removedLeaderGrace {
 			return nil
 		}
 		return err
 	}
 }
 
-// quiet says that a connection which was closed here has ended. Raft's transport
+// raftConn says that a connection which was closed here has ended. Raft's transport
 // would log everything else as an error, for each connection of each Close. It
 // ends as well where a member speaks that has been removed since it connected.
-type quiet struct {
+type raftConn struct {
 	*conn
-	remains func() error
-	port    *port
+	checkMember func() error
+	port        *port
 }
 
-func (q quiet) Read(p []byte) (int, error) {
+func (q raftConn) Read(p []byte) (int, error) {
 	n, err := q.conn.Read(p)
 	if errors.Is(err, net.ErrClosed) {
 		err = io.EOF
 	}
 	if n > 0 {
-		if no := q.remains(); no != nil {
-			q.port.refused(q.conn, no)
+		if no := q.checkMember(); no != nil {
+			q.port.logRefusal(q.conn, no)
 			return 0, io.EOF
 		}
 	}
@@ -130,7 +130,7 @@ func (s *stream) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn,
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
-	c, err := s.node.port.dial(ctx, addr, s.node.at(addr), protoRaft)
+	c, err := s.node.port.dial(ctx, addr, s.node.membersAt(addr), protoRaft)
 	if err != nil {
 		return nil, err
 	}

@@ -43,7 +43,7 @@ func hookedSite(t *testing.T) (c clustertest.Cluster) {
 		for _, from := range s.members {
 			for i, to := range s.members {
 				if from != to && from != except && to != except {
-					await(t, "connection", func() bool { return from.Ping(limited(t), s.servers[i]) == nil })
+					await(t, "connection", func() bool { return from.Ping(testContext(t), s.servers[i]) == nil })
 				}
 			}
 		}

@@ -23,14 +23,14 @@ const (
 type identity struct {
 	base  *tls.Config
 	roots *x509.CertPool
-	host  *tls.Config // as configured: its own checks come after ours
+	app   *tls.Config // as configured: its own checks come after ours
 	// member returns nil if id is a member. It is asked in every handshake.
 	member func(id raft.ServerID) error
 }
 
 // newIdentity judges what the host configured.
 func newIdentity(own raft.ServerID, c *tls.Config, member func(raft.ServerID) error) (*identity, error) {
-	i := &identity{base: c.Clone(), host: c.Clone(), member: member}
+	i := &identity{base: c.Clone(), app: c.Clone(), member: member}
 	i.roots = c.RootCAs
 	if i.roots == nil {
 		i.roots = c.ClientCAs
@@ -74,31 +74,31 @@ func (i *identity) server(protocols []string) *tls.Config {
 	c.VerifyConnection = func(s tls.ConnectionState) error {
 		id, err := CertificateID(s.PeerCertificates[0])
 		if err != nil {
-			return fmt.Errorf("%w: %w", errStranger, err)
+			return fmt.Errorf("%w: %w", errNotMember, err)
 		}
 		if s.NegotiatedProtocol == "" {
-			return fmt.Errorf("%w: the peer that identifies as %q did not select a protocol by ALPN", errStranger, id)
+			return fmt.Errorf("%w: the peer that identifies as %q did not select a protocol by ALPN", errNotMember, id)
 		}
 		if err := i.member(id); err != nil {
 			return err
 		}
-		return i.approved(s)
+		return i.runAppChecks(s)
 	}
 	return c
 }
 
-// approved asks the host's own checks, of revoked certificates say. A connection
+// runAppChecks asks the host's own checks, of revoked certificates say. A connection
 // is never resumed, so that each is asked about every one.
-func (i *identity) approved(s tls.ConnectionState) error {
+func (i *identity) runAppChecks(s tls.ConnectionState) error {
 	var err error
-	if check := i.host.VerifyPeerCertificate; check != nil {
+	if check := i.app.VerifyPeerCertificate; check != nil {
 		raw := make([][]byte, len(s.PeerCertificates))
 		for n, cert := range s.PeerCertificates {
 			raw[n] = cert.Raw
 		}
 		err = check(raw, s.VerifiedChains)
 	}
-	if check := i.host.VerifyConnection; check != nil && err == nil {
+	if check := i.app.VerifyConnection; check != nil && err == nil {
 		err = check(s)
 	}
 	if err != nil {
@@ -126,15 +126,15 @@ func (i *identity) client(protocol string, want []raft.ServerID) *tls.Config {
 		}
 		id, err := CertificateID(s.PeerCertificates[0])
 		if err != nil {
-			return fmt.Errorf("%w: %w", errStranger, err)
+			return fmt.Errorf("%w: %w", errNotMember, err)
 		}
 		if !slices.Contains(want, id) {
-			return fmt.Errorf("certificate names %q, which is %w that was dialled: want one of %q", id, errStranger, want)
+			return fmt.Errorf("certificate names %q, which is %w that was dialled: want one of %q", id, errNotMember, want)
 		}
 		if s.NegotiatedProtocol != protocol {
 			return fmt.Errorf("member %q does not speak %s", id, protocol)
 		}
-		return i.approved(s)
+		return i.runAppChecks(s)
 	}
 	return c
 }

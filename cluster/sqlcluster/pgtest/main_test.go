@@ -91,9 +91,9 @@ func bouncer(t *testing.T, connections int) string { return bouncerAs(t, "postgr
 // bouncerAs is bouncer with the role as which it logs in.
 func bouncerAs(t *testing.T, role string, connections int) string {
 	t.Helper()
-	program, err := exec.LookPath("pgbouncer")
+	binary, err := exec.LookPath("pgbouncer")
 	if err != nil {
-		program, err = exec.LookPath("/usr/sbin/pgbouncer")
+		binary, err = exec.LookPath("/usr/sbin/pgbouncer")
 	}
 	hosttest.Needs(t, err == nil, "PgBouncer")
 	l := proctest.Listen(t)
@@ -114,7 +114,7 @@ max_client_conn = 300
 server_round_robin = 1
 ignore_startup_parameters = extra_float_digits
 `, serverPort, role, host, port, connections))
-	cmd := exec.Command(program, "--quiet", filepath.Join(dir, "pgbouncer.ini"))
+	cmd := exec.Command(binary, "--quiet", filepath.Join(dir, "pgbouncer.ini"))
 	if os.Geteuid() == 0 {
 		cmd.Args = append(cmd.Args, "--user=nobody")
 	}

@@ -13,9 +13,9 @@ import (
 	"github.com/leaderlast/leaderlast/cluster/raftcluster"
 )
 
-// A host is a server with a raft of its own: its state machine counts the
+// A appFSM is a server with a raft of its own: its state machine counts the
 // entries that it is given, and embeds the Machine.
-type host struct {
+type appFSM struct {
 	*raftcluster.Machine
 	applied atomic.Uint64
 	entries atomic.Uint64
@@ -25,28 +25,28 @@ type host struct {
 	applying sync.Mutex // a test holds it to stall Apply
 }
 
-const ours = 'u' // the kind of entry that is the record's
+const recordTag = 'u' // the kind of entry that is the record's
 
-func wrap(command []byte) []byte { return append([]byte{ours}, command...) }
+func wrap(command []byte) []byte { return append([]byte{recordTag}, command...) }
 
-func (h *host) Apply(l *raft.Log) any {
+func (h *appFSM) Apply(l *raft.Log) any {
 	<-h.gate
 	h.applying.Lock()
 	defer h.applying.Unlock()
 	defer h.applied.Store(l.Index)
 	h.entries.Add(1)
-	if command, found := bytes.CutPrefix(l.Data, []byte{ours}); found {
+	if command, found := bytes.CutPrefix(l.Data, []byte{recordTag}); found {
 		return h.Machine.Apply(l.Index, command)
 	}
 	return nil
 }
 
-func (h *host) Snapshot() (raft.FSMSnapshot, error) {
+func (h *appFSM) Snapshot() (raft.FSMSnapshot, error) {
 	record, err := h.Machine.Snapshot()
-	return hostSnapshot{h.applied.Load(), record}, err
+	return appSnapshot{h.applied.Load(), record}, err
 }
 
-func (h *host) Restore(r io.ReadCloser) error {
+func (h *appFSM) Restore(r io.ReadCloser) error {
 	var applied uint64
 	if _, err := fmt.Fscanf(r, "%d\n", &applied); err != nil {
 		return err
@@ -59,14 +59,14 @@ func (h *host) Restore(r io.ReadCloser) error {
 	return err
 }
 
-type hostSnapshot struct {
+type appSnapshot struct {
 	applied uint64
 	record  []byte
 }
 
-func (s hostSnapshot) Persist(sink raft.SnapshotSink) error {
+func (s appSnapshot) Persist(sink raft.SnapshotSink) error {
 	_, err := fmt.Fprintf(sink, "%d\n%s", s.applied, s.record)
 	return errors.Join(err, sink.Close())
 }
 
-func (hostSnapshot) Release() {}
+func (appSnapshot) Release() {}

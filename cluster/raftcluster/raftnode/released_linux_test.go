@@ -30,7 +30,7 @@ func TestDataOfReleasedCommits(t *testing.T) {
 	t.Parallel()
 	ignoreTerm := cmpopts.IgnoreFields(stored{}, "Term")
 	committest.Each(t, func(t *testing.T, commit string) {
-		program := committest.BuildWith(t, t.TempDir(), commit, "testdata/member.go")
+		binary := committest.BuildWith(t, t.TempDir(), commit, "testdata/member.go")
 		ca, err := democerts.New()
 		if err != nil {
 			t.Fatal(err)
@@ -38,7 +38,7 @@ func TestDataOfReleasedCommits(t *testing.T) {
 		s := &site{t: t, ca: ca}
 		m := s.add("a", func(c *raftnode.Config) { c.Raft.TrailingLogs = 0 })
 
-		first := runReleased(t, program, m.dir)
+		first := runReleased(t, binary, m.dir)
 		want := stored{
 			Commands: map[string]int{"old snapshot": 1, "old log": 1},
 			Record:   map[string]string{"snapshot": "old", "log": "old"},
@@ -52,7 +52,7 @@ func TestDataOfReleasedCommits(t *testing.T) {
 			Commands: map[string]int{"old snapshot": 1, "old log": 1, "new snapshot": 1, "new log": 1},
 			Record:   map[string]string{"snapshot": "new", "log": "new"},
 		}
-		third := runReleased(t, program, m.dir)
+		third := runReleased(t, binary, m.dir)
 		if diff := cmp.Diff(want, third, ignoreTerm); diff != "" {
 			t.Errorf("after the rollback (-want +got):\n%s", diff)
 		}
@@ -62,10 +62,10 @@ func TestDataOfReleasedCommits(t *testing.T) {
 	})
 }
 
-func runReleased(t *testing.T, program, dir string) (found stored) {
+func runReleased(t *testing.T, binary, dir string) (found stored) {
 	t.Helper()
 	var stderr bytes.Buffer
-	cmd := exec.CommandContext(t.Context(), program, dir, "old")
+	cmd := exec.CommandContext(t.Context(), binary, dir, "old")
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err == nil {
@@ -88,7 +88,7 @@ func runCurrent(t *testing.T, m *member) stored {
 	}
 	m.start()
 	defer m.stop()
-	ctx := limited(t)
+	ctx := testContext(t)
 	check(m.Barrier(ctx))
 	found := stored{Commands: maps.Clone(m.fsm.seen), Record: map[string]string{}, Term: m.Raft().CurrentTerm()}
 	replace := func(key string) {

@@ -57,19 +57,19 @@ func TestHostChecks(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				well := other.id != "b"
+				valid := other.id != "b"
 				try := knock
-				if !well {
+				if !valid {
 					try = awaitRefusal
 				}
-				if err := try(a.listener.Addr(), certs, "leaderlast-call/1"); letIn(err) != well {
+				if err := try(a.listener.Addr(), certs, "leaderlast-call/1"); wasAdmitted(err) != valid {
 					t.Errorf("%s knocks: %v", other.id, err)
 				}
 				resp, err := a.PeerClient().Get("https://" + other.listener.Addr().String())
 				if err == nil {
 					resp.Body.Close()
 				}
-				if (err == nil) != well || err != nil && !strings.Contains(err.Error(), "that of b is revoked") {
+				if (err == nil) != valid || err != nil && !strings.Contains(err.Error(), "that of b is revoked") {
 					t.Errorf("%s is dialled: %v", other.id, err)
 				}
 			}
@@ -84,7 +84,7 @@ func TestHostChecks(t *testing.T) {
 // again.
 func TestSnapshotsAreRestored(t *testing.T) {
 	s := prepare(t, func(c *raftnode.Config) { c.Raft.NoSnapshotRestoreOnStart = true }, "a")
-	if _, err := raftnode.Open(limited(t), s.members[0].config()); !errors.Is(err, fs.ErrInvalid) || !strings.Contains(err.Error(), "NoSnapshotRestoreOnStart") {
+	if _, err := raftnode.Open(testContext(t), s.members[0].config()); !errors.Is(err, fs.ErrInvalid) || !strings.Contains(err.Error(), "NoSnapshotRestoreOnStart") {
 		t.Errorf("got %v", err)
 	}
 }

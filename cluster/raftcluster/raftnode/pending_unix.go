@@ -8,9 +8,9 @@ import (
 	"syscall"
 )
 
-// heard reports whether something has come on a connection that nobody has read yet: its
+// hasPendingInput reports whether something has come on a connection that nobody has read yet: its
 // end, too. A read whose deadline is over does not tell: it looks at the deadline first.
-func heard(c net.Conn) (yes bool) {
+func hasPendingInput(c net.Conn) (yes bool) {
 	sc, ok := c.(syscall.Conn)
 	if !ok {
 		return false

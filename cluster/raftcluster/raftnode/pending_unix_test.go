@@ -28,11 +28,11 @@ func TestHeard(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer theirs.Close()
-		if heard(ours) {
+		if hasPendingInput(ours) {
 			t.Errorf("%s: heard before anything was said", name)
 		}
 		do(theirs)
-		for deadline := time.Now().Add(10 * time.Second); !heard(ours); time.Sleep(time.Millisecond) {
+		for deadline := time.Now().Add(10 * time.Second); !hasPendingInput(ours); time.Sleep(time.Millisecond) {
 			if time.Now().After(deadline) {
 				t.Fatalf("%s: not heard", name)
 			}
