@@ -6,63 +6,62 @@ import (
 	"time"
 )
 
-// Errors that say why capabilities cannot be given. They come wrapped, together
-// with what to do.
+// Errors that explain why capabilities cannot be copied. They are returned wrapped, with advice for the operator.
 var (
-	// ErrNoNewPrivileges: the process runs under no-new-privileges, so nothing
-	// it starts can have more rights than itself, sudo included.
+	// ErrNoNewPrivileges means that the process runs with Linux's no_new_privs flag, so no child process can gain
+	// privileges, not even sudo.
 	ErrNoNewPrivileges = errors.New("no-new-privileges is set")
 
-	// ErrPassword: the configured command wants a password, which a server
-	// cannot type.
+	// ErrPassword means that [File.Command] asked for a password, which a server cannot enter.
 	ErrPassword = errors.New("a password is required")
 
-	// ErrNamespaced: the capabilities hold in a user namespace only, and a
-	// configured command cannot write such.
+	// ErrNamespaced means that the capabilities are valid only in a user namespace. [File.Command] cannot write such
+	// capabilities.
 	ErrNamespaced = errors.New("capabilities belong to a user namespace")
 
-	// ErrDiffer: what was read back is not what was to be given.
+	// ErrDiffer means that the capabilities read back after a copy differ from those of the source file.
 	ErrDiffer = errors.New("capabilities differ from those of the source")
 )
 
-// A Copier gives one file the capabilities of another. Implementations must return
-// promptly once ctx is done; the error then wraps its cause, and a call that only
-// begins then changes nothing. Package capabilitiestest tests for everything said
-// here.
+// A Copier copies Linux file capabilities from one file to another. An upgrade uses it to give the new binary the
+// capabilities of the installed one.
+//
+// Implementations must return promptly once ctx is done, with an error that wraps its cause. A call whose ctx is
+// already done changes nothing. Package capabilitiestest tests this contract.
 type Copier interface {
-	// Copy gives dst exactly the capabilities of src, reads them back and
-	// compares. If neither has any, or the operating system knows none, Copy
-	// leaves dst alone and returns nil; so it does if they are equal already.
-	// Writing to dst afterwards, or changing its owner, would undo the copy;
-	// chmod, rename and link keep it. After an error dst may have none, the old
-	// ones or those of src, and must not be put in place.
+	// Copy gives dst exactly the capabilities of src, and verifies them by reading them back. It returns nil without
+	// changing dst if the capabilities are already equal, if neither file has any, or if the operating system does not
+	// support them.
+	//
+	// Writing to dst afterwards, or changing its owner, clears the capabilities; chmod, rename and link keep them.
+	// After an error, dst may have no capabilities, its old ones or those of src, and must not be installed.
 	Copy(ctx context.Context, dst, src string) error
 
-	// Check returns nil if Copy(ctx, dst, src) is expected to succeed, and
-	// otherwise an error that says what is missing. The path dst is the one that
-	// a later Copy will be given, because a rule of sudo may permit that one
-	// alone; if it does not exist it is created for the check and removed again.
-	// A dst that exists is not changed: it passes if it has the capabilities of
-	// src, or else the error wraps fs.ErrExist. Nothing that Check changes
-	// outlives the call. It must not run while dst is being prepared.
+	// Check is a dry run of Copy. It returns nil if Copy(ctx, dst, src) is expected to succeed, and otherwise an error
+	// that explains what is missing. It leaves no changes behind.
+	//
+	// Pass the same dst as to the later Copy, because a sudoers rule may permit only that path. If dst does not exist,
+	// Check creates it temporarily. An existing dst is not changed: it passes if it has the capabilities of src, and
+	// otherwise the error wraps fs.ErrExist. Check must not run while dst is being prepared.
 	Check(ctx context.Context, dst, src string) error
 }
 
-// DefaultCommand is the Command of a File that names none.
+// DefaultCommand is the command that sets capabilities if [File.Command] is empty.
 const DefaultCommand = "sudo -n setcap"
 
-// commandLimit bounds one run of the command, whatever the context says.
+// commandLimit is the timeout for one run of the command, even if the context has a later deadline.
 const commandLimit = 30 * time.Second
 
-// File is the Copier of the files of the operating system. It writes the
-// attribute itself where the process may (root, or CAP_SETFCAP), and otherwise
-// runs Command. The zero File is ready to use. Where the operating system has no
-// file capabilities it does nothing.
+// File is the standard [Copier]. It writes the file's extended attribute directly if the process is root or has
+// CAP_SETFCAP, and otherwise runs Command. The zero value is ready to use. On operating systems without file
+// capabilities it does nothing.
 type File struct {
-	// Command is a command line, split as a shell would and run without one. It
-	// is called with two more arguments, the capabilities in the form of
-	// cap_from_text(3), such as cap_net_bind_service=ep, and the path. It gets no
-	// terminal and no input, and 30 seconds. DefaultCommand if "".
+	// Command is the command line that sets capabilities when the process lacks the permission to do so. If empty,
+	// [DefaultCommand] is used.
+	//
+	// The line is split into words by shell rules, but runs without a shell. Two arguments are appended: the
+	// capabilities in the format of cap_from_text(3), such as cap_net_bind_service=ep, and the path. The command gets
+	// no terminal and no input, and times out after 30 seconds.
 	Command string
 }
 

@@ -18,7 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/subprocess"
 )
 
-// run has the configured command write the set.
+// run executes the configured command to give dst the capabilities want, which were read from src.
 func (f File) run(ctx context.Context, dst, src string, want set) error {
 	text, err := text(src, want)
 	if errors.Is(err, ErrNamespaced) {
@@ -52,13 +52,12 @@ func (f File) run(ctx context.Context, dst, src string, want set) error {
 
 	output := subprocess.Tail{Max: 2 << 10}
 	cmd := exec.CommandContext(ctx, path, append(words[1:], text, dst)...)
-	cmd.Env = append(os.Environ(), "LC_ALL=C") // what is said is looked at below
+	cmd.Env = append(os.Environ(), "LC_ALL=C") // the output is matched against English messages below
 	cmd.Stdout, cmd.Stderr = &output, &output
-	// Without a terminal nothing can ask a question; a group of its own lets all
-	// of it be ended together.
+	// A new session has no terminal, so the command cannot prompt, and its process group can be killed as a whole.
 	subprocess.OwnSession(cmd)
 	cmd.Cancel = func() error { return subprocess.KillGroup(cmd) }
-	cmd.WaitDelay = time.Second // sudo belongs to root: the signal may be refused
+	cmd.WaitDelay = time.Second // sudo runs as root, so killing it may be denied
 	if err = cmd.Run(); !subprocess.Failed(err) {
 		return nil
 	}
@@ -76,8 +75,7 @@ func (f File) run(ctx context.Context, dst, src string, want set) error {
 	return fmt.Errorf("%s: %w", words[0], err)
 }
 
-// wantsPassword reports whether that is why a tool has refused, by its last words: those
-// of sudo, and of sudo-rs.
+// wantsPassword reports whether output is the message of sudo or sudo-rs that a password is required.
 func wantsPassword(output string) bool {
 	for _, words := range []string{"password is required", "terminal is required", "interactive authentication is required"} {
 		if strings.Contains(output, words) {
@@ -95,9 +93,8 @@ func elevatesPrivileges(tool string) bool {
 	return false
 }
 
-// Rule returns the line of sudoers that permits exactly what Copy(ctx, dst, src)
-// runs, for the user of this process. If src has no capabilities, or Command
-// does not begin with sudo, it is "".
+// Rule returns the sudoers line that permits the current user to run exactly the command that Copy(ctx, dst, src) runs.
+// It returns "" if src has no capabilities, or if Command does not begin with sudo.
 func (f File) Rule(dst, src string) (string, error) {
 	s, err := read(src)
 	if err != nil || s.raw == nil {
@@ -119,7 +116,7 @@ func (f File) Rule(dst, src string) (string, error) {
 		words = words[1:]
 	}
 	if len(words) == 0 || strings.HasPrefix(words[0], "-") {
-		return "", nil // an option of sudo that changes who or where: the rule is the operator's
+		return "", nil // other sudo options may change the user or host, so the operator must write the rule
 	}
 	words[0] = sudoPath(words[0])
 	who := fmt.Sprintf("#%d", os.Geteuid())
@@ -134,8 +131,8 @@ func (f File) Rule(dst, src string) (string, error) {
 	return who + " ALL=(root) NOPASSWD: " + strings.Join(words, " "), nil
 }
 
-// sudoPath finds a tool as sudo would, whose path has the directories that a
-// user's lacks.
+// sudoPath returns the absolute path at which sudo would find tool. Sudo searches the sbin directories, which a user's
+// PATH may lack.
 func sudoPath(tool string) string {
 	if filepath.IsAbs(tool) {
 		return tool

@@ -9,8 +9,8 @@ import (
 	"github.com/leaderlast/leaderlast/capabilities"
 )
 
-// A new program gets what the old one has before it takes its place. Here the
-// old one has nothing, so nothing is written and no command is run.
+// A new binary gets the capabilities of the old one before it is installed. Here the old one has none, so nothing is
+// written and no command is run.
 func ExampleFile() {
 	dir, err := os.MkdirTemp("", "example")
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Copy implements Copier.
+// Copy gives the regular file dst exactly the capabilities of src, and verifies the result. See [Copier].
 func (f File) Copy(ctx context.Context, dst, src string) error {
 	if err := f.copy(ctx, dst, src); err != nil {
 		return fmt.Errorf("capabilities: copy to %s: %w", dst, err)
@@ -26,7 +26,7 @@ func (f File) copy(ctx context.Context, dst, src string) error {
 	if err != nil {
 		return err
 	}
-	// Links can have attributes too, and giving them one would look like success.
+	// A symbolic link can have attributes too, so setting them on one would look like success.
 	if info, err := os.Lstat(dst); err != nil {
 		return err
 	} else if !info.Mode().IsRegular() {
@@ -65,7 +65,7 @@ func (f File) copy(ctx context.Context, dst, src string) error {
 	return nil
 }
 
-// Check implements Copier.
+// Check returns an error if [File.Copy] would fail with the same arguments. It leaves no changes behind. See [Copier].
 func (f File) Check(ctx context.Context, dst, src string) error {
 	if err := f.check(ctx, dst, src); err != nil {
 		return fmt.Errorf("capabilities: check %s: %w", dst, err)
@@ -73,6 +73,7 @@ func (f File) Check(ctx context.Context, dst, src string) error {
 	return nil
 }
 
+// check tries the copy on a temporary empty file at dst. An existing dst is only compared with src.
 func (f File) check(ctx context.Context, dst, src string) error {
 	if err := ctx.Err(); err != nil {
 		return context.Cause(ctx)
@@ -82,7 +83,7 @@ func (f File) check(ctx context.Context, dst, src string) error {
 		return err
 	}
 	if _, lerr := os.Lstat(dst); want.raw == nil && errors.Is(lerr, fs.ErrNotExist) {
-		return nil // nothing to give, and nothing to take away
+		return nil // there are no capabilities to set or remove
 	}
 	t, err := os.OpenFile(dst, os.O_RDWR|os.O_CREATE|os.O_EXCL|unix.O_NOFOLLOW, 0o600)
 	if errors.Is(err, fs.ErrExist) {
@@ -104,7 +105,7 @@ func (f File) check(ctx context.Context, dst, src string) error {
 	return err
 }
 
-// removeIfSame removes path if it still names t.
+// removeIfSame removes path if it still refers to the open file t.
 func removeIfSame(t *os.File, path string) error {
 	own, err := t.Stat()
 	if err != nil {

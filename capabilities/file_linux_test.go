@@ -28,7 +28,7 @@ func needsRoot(t *testing.T) {
 	hosttest.Needs(t, os.Geteuid() == 0, "root")
 }
 
-// raw makes an attribute of a revision.
+// raw encodes a security.capability attribute of the given revision.
 func raw(revision uint32, permitted, inheritable uint64, effective bool, root uint32) []byte {
 	w := []uint32{revision, uint32(permitted), uint32(inheritable)}
 	if effective {
@@ -101,7 +101,7 @@ func TestDecode(t *testing.T) {
 	}
 }
 
-// TestText compares with what setcap makes of the text.
+// TestText compares Text with setcap's interpretation of the same text.
 func TestText(t *testing.T) {
 	needsRoot(t)
 	tool := sudoPath("setcap")
@@ -253,7 +253,7 @@ func TestCommand(t *testing.T) {
 			if err := os.Chown(dst, nobody, nobody); err != nil {
 				t.Fatal(err)
 			}
-			// Root's setcap by other means than sudo: a copy with the right to.
+			// Instead of sudo, use a copy of setcap that is itself permitted to set capabilities.
 			tool, err := os.ReadFile(sudoPath("setcap"))
 			hosttest.Needs(t, err == nil, "setcap")
 			strong := file(t, dir, "setcap", nil)
@@ -303,7 +303,7 @@ func commandChild(t *testing.T) {
 		t.Fatal(err)
 	}
 	if role.NNP {
-		// It belongs to a thread, and goes to what that thread starts.
+		// The no_new_privs flag is per thread, and is inherited by the processes that the thread starts.
 		runtime.LockOSThread()
 		if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 			t.Fatal(err)

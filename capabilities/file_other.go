@@ -4,17 +4,17 @@ package capabilities
 
 import "context"
 
-// Copy implements Copier: there is nothing to copy.
+// Copy does nothing, because only Linux has file capabilities. It fails only if ctx is done.
 func (f File) Copy(ctx context.Context, dst, src string) error { return context.Cause(ctx) }
 
-// Check implements Copier.
+// Check does nothing, because only Linux has file capabilities. It fails only if ctx is done.
 func (f File) Check(ctx context.Context, dst, src string) error { return context.Cause(ctx) }
 
-// Rule returns "": there is nothing to permit.
+// Rule returns "", because only Linux has file capabilities and needs a sudoers rule to copy them.
 func (f File) Rule(dst, src string) (string, error) { return "", nil }
 
-// Text returns "": no file has any.
+// Text returns "", because only Linux has file capabilities.
 func Text(path string) (string, error) { return "", nil }
 
-// Equal returns true: no file has any.
+// Equal returns true, because only Linux has file capabilities.
 func Equal(a, b string) (bool, error) { return true, nil }

@@ -1,17 +1,17 @@
 package capabilities
 
-// A Set is a set of capabilities: bit n stands for the one that the kernel gives
-// the number n.
+// A Set is a bit mask of Linux capabilities. Bit n stands for the capability with the kernel's number n.
 type Set uint64
 
-// A Process says which capabilities a process has, and which it can get.
+// A Process describes the Linux capabilities that a process has, and those that it can gain by executing a file.
 type Process struct {
+	// Permitted is the set of capabilities that the process may use.
 	Permitted Set
 
-	// Bounding are those that the file of a program can give it.
+	// Bounding limits the capabilities that the process can gain by executing a file.
 	Bounding Set
 
-	// NoGain says that no file gives it any, since it runs under no-new-privileges
-	// or is being traced.
+	// NoGain reports that executing a file grants no capabilities, because the process has the no_new_privs flag or is
+	// being traced.
 	NoGain bool
 }

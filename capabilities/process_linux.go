@@ -10,8 +10,8 @@ import (
 	"github.com/syndtr/gocapability/capability"
 )
 
-// String returns the names in the form that setcap reads, such as
-// cap_net_bind_service,cap_net_raw; "" if there are none.
+// String returns the names of the capabilities in setcap's format, such as cap_net_bind_service,cap_net_raw. It returns
+// "" for the empty set.
 func (s Set) String() string {
 	var names []string
 	for i := range capability.Cap(64) {
@@ -22,8 +22,8 @@ func (s Set) String() string {
 	return strings.Join(names, ",")
 }
 
-// OfFile returns the capabilities that the file at path gives to a process that runs it,
-// as far as that process may get any.
+// OfFile returns the permitted capabilities of the file at path. A process gains them by executing the file, within the
+// limits that [Process] describes.
 func OfFile(path string) (Set, error) {
 	s, err := read(path)
 	if err != nil {
@@ -47,7 +47,7 @@ func OfProcess() (Process, error) {
 	return p, nil
 }
 
-// parseStatus reads the lines of proc(5) that matter here.
+// parseStatus extracts the capability sets and related flags from the text of /proc/PID/status.
 func parseStatus(text string) (Process, error) {
 	lines := map[string]string{}
 	for line := range strings.Lines(text) {

@@ -11,7 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 )
 
-// What a process has is what the kernel says by another way.
+// OfProcess agrees with another kernel interface.
 func TestOfProcess(t *testing.T) {
 	p, err := OfProcess()
 	if err != nil {
@@ -77,7 +77,7 @@ func TestOfFile(t *testing.T) {
 	}
 }
 
-// NoGain is what the kernel makes of it: under it a file gives nothing.
+// NoGain matches the kernel's behaviour: while it is set, executing a file grants no capabilities.
 func TestNoGain(t *testing.T) {
 	needsRoot(t)
 	tool, err := exec.LookPath("setpriv")

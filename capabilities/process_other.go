@@ -7,10 +7,10 @@ import (
 	"fmt"
 )
 
-// String returns "": nothing has any.
+// String returns "", because only Linux has capabilities.
 func (s Set) String() string { return "" }
 
-// OfFile returns none: no file has any.
+// OfFile returns the empty set, because only Linux has file capabilities.
 func OfFile(path string) (Set, error) { return 0, nil }
 
 // OfProcess returns an error that wraps errors.ErrUnsupported.

@@ -26,24 +26,23 @@ const (
 	effectiveBit = 0x00000001
 )
 
-// A set is the content of the attribute.
+// A set is the decoded security.capability attribute of a file.
 type set struct {
 	raw         []byte // as read; nil if the file has none
 	permitted   uint64
 	inheritable uint64
-	effective   bool // one flag for all
+	effective   bool // applies to all capabilities of the file
 	root        uint32
 }
 
-// same compares what two sets mean; the layout of one may be older.
+// same reports whether s and o grant the same capabilities, even if their attribute revisions differ.
 func (s set) same(o set) bool {
 	return (s.raw == nil) == (o.raw == nil) && s.permitted == o.permitted &&
 		s.inheritable == o.inheritable && s.effective == o.effective && s.root == o.root
 }
 
-// read returns the set of path. A file without any, and a file system that
-// cannot hold any, yield the zero set. gocapability would tell neither apart
-// from a failure, so the attribute is asked for here.
+// read returns the capabilities of path. It returns the zero set if the file has none or its file system does not
+// support them. It reads the attribute directly, because gocapability does not distinguish those cases from a failure.
 func read(path string) (set, error) {
 	var p [64]byte
 	n, err := retryOnEINTR(func() (int, error) { return unix.Getxattr(path, attribute, p[:]) })
@@ -62,6 +61,7 @@ func read(path string) (set, error) {
 	return s, nil
 }
 
+// decode parses the raw security.capability attribute.
 func decode(p []byte) (set, error) {
 	if len(p) < 4 {
 		return set{}, fmt.Errorf("attribute of %d bytes", len(p))
@@ -128,8 +128,7 @@ func text(path string, s set) (string, error) {
 	return strings.Join(clauses, " "), nil
 }
 
-// nameOf gives a capability that is newer than our list its number, which
-// setcap takes as well.
+// nameOf returns the name of c for setcap. If the name is unknown, it returns the number, which setcap also accepts.
 func nameOf(c capability.Cap) string {
 	if name := c.String(); name != "unknown" {
 		return "cap_" + name

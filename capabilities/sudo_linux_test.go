@@ -36,8 +36,7 @@ func TestRule(t *testing.T) {
 	}
 }
 
-// TestSudo has sudo permit one path to an ordinary user, by the line that Rule
-// gives, and nothing else.
+// TestSudo checks that the sudoers line from Rule permits an ordinary user exactly one path.
 func TestSudo(t *testing.T) {
 	if v := os.Getenv("LEADERLAST_TEST_SUDO"); v != "" {
 		var p [3]string
@@ -92,8 +91,8 @@ func TestSudo(t *testing.T) {
 	}
 	_, rest, _ := strings.Cut(out, "rule: ")
 	rule, _, _ := strings.Cut(rest, "\n")
-	// The rule stands in a directory that only the processes started from this
-	// thread see in place of the real one. The thread ends with the test.
+	// The rule's directory replaces the real one only for processes started from this thread, which exits with the
+	// test.
 	rules := t.TempDir()
 	if err := os.WriteFile(filepath.Join(rules, "leaderlast"), []byte(rule+"\n"), 0o440); err != nil {
 		t.Fatal(err)

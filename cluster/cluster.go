@@ -4,9 +4,16 @@ import "context"
 
 // A Member is one server of the cluster, as a Membership last saw it.
 type Member struct {
-	ID     MemberID
-	Addr   string // base URL of its upgrade API, "" if unknown
-	Voter  bool   // counts towards the quorum
+	// ID identifies the member within its cluster.
+	ID MemberID
+
+	// Addr is the base URL of the member's upgrade API, or "" if unknown.
+	Addr string
+
+	// Voter is set if the member counts towards the quorum.
+	Voter bool
+
+	// Leader is set if the member is the current leader, which coordinates upgrades.
 	Leader bool
 
 	// Healthy means reachable, not caught up: the member answered a probe of the local member within about a second,
@@ -17,18 +24,18 @@ type Member struct {
 	// be stricter, and report a member as unhealthy that is not ready, or cannot store the log.
 	Healthy bool
 
-	// MinAvailable is how many voters are enough to serve clients, if that is less than a
-	// quorum: servers without a state of their own vote on nothing. It is 0 if a quorum
-	// is needed. All members of a view have the same value; see Static.MinAvailable.
+	// MinAvailable is the number of voters that must stay up to serve clients, for stateless servers that need fewer
+	// than a quorum. It is 0 if a quorum is needed. All members in one list have the same value. See
+	// [Static.MinAvailable].
 	MinAvailable int
 
-	// OpenPort is the address at which this member accepts other members without
-	// authentication, if other machines can reach it. It is "" if there is none, or that is
-	// not known. Only that of the local member is read: a check warns of it.
+	// OpenPort is the address of this member's peer port, if that port has no authentication and other machines can
+	// reach it. A pre-upgrade check then warns about it. It is "" otherwise, or if unknown. Only the local member's
+	// value is used.
 	OpenPort string
 
-	// Replicated says that this member's data are a replica that others rely on, as in raft or etcd. It is a constant
-	// of the backend, and does not mean caught up. Only that of the local member is read.
+	// Replicated is set if this member's data are a replica that others rely on, as in raft or etcd. It is a constant
+	// of the backend, and does not mean caught up. Only the local member's value is used.
 	//
 	// If it is set, an operator cannot restore an older copy of the data, since the member would forget entries that it
 	// has acknowledged. The automatic restore after a failed trial is refused only if the data contain a file named
@@ -36,10 +43,10 @@ type Member struct {
 	Replicated bool
 }
 
-// Membership is one member's view of its cluster.
+// Membership is one server's view of its cluster: the members, their health and the leader.
 //
-// Implementations must be safe for concurrent use and must return promptly
-// once ctx is done; the error then wraps its cause. Package clustertest tests for everything said here.
+// Implementations must be safe for concurrent use, and must return promptly once ctx is done, with an error that wraps
+// its cause. Package clustertest tests this contract.
 type Membership interface {
 	// Self returns the ID of the local member, which passes MemberID.Check. It
 	// never changes.
@@ -61,17 +68,15 @@ type Membership interface {
 	// waits until ctx is done: the engine recognizes a stalled member by that, and not by an earlier error.
 	Sync(ctx context.Context) error
 
-	// TransferLeadership hands leadership over if the local member leads, and returns nil
-	// once it does not lead any more. On a member that does not lead it does nothing.
+	// TransferLeadership makes the local member step down as the leader, and returns nil once it no longer leads. It
+	// does nothing on a member that is not the leader. A nil error does not prove that another member leads yet; check
+	// Members for that.
 	//
-	// The member to is a wish. A backend that cannot choose lets go, and does not take
-	// leadership back by itself while another healthy member may have it. If the backend
-	// cannot let go, or there is nobody to let go to, the error wraps
-	// errors.ErrUnsupported. A nil error does not prove that another member leads now:
-	// look at Members.
+	// The member to is the preferred successor. A backend that cannot choose one just steps down, and does not reclaim
+	// leadership while another healthy member could lead. If the backend cannot step down, or there is no possible
+	// successor, the error wraps errors.ErrUnsupported.
 	//
-	// A transfer to the local member itself changes nothing. It returns nil if the
-	// backend could let go, and an error that wraps errors.ErrUnsupported if it never
-	// can.
+	// A transfer to the local member changes nothing, and only tests for support. It returns nil if the backend could
+	// step down, and an error that wraps errors.ErrUnsupported if it never can.
 	TransferLeadership(ctx context.Context, to MemberID) error
 }

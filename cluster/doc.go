@@ -1,15 +1,14 @@
-// Package cluster says who is in the cluster: its members, who leads them, who is
-// healthy, and how many may be missing.
+// Package cluster describes the members of a cluster, their health and their leader, and decides whether a member can
+// be stopped safely.
 //
-// A [Membership] is one member's view of its cluster. There are several:
+// A [Membership] is one member's view of its cluster. Choose an implementation:
 //
-//	cluster.Single(id, addr)        a server that is alone
+//	cluster.Single(id, addr)        a standalone server
 //	cluster.Static                  a list of servers from your configuration
-//	package raftcluster             a cluster of hashicorp/raft
-//	one of your own                 package clustertest tests it
+//	package raftcluster             a hashicorp/raft cluster
+//	your own                        test it with package clustertest
 //
-// A Membership only looks. The one method that changes something is
-// TransferLeadership. It does not have to order events, to fence or to elect: an upgrade
-// uses its record for that (package tracking). So a view that is a second old is good
-// enough.
+// A Membership is read-only, except for TransferLeadership. It need not order events, fence old leaders or hold
+// elections, because an upgrade relies on its shared record for that (package tracking). A view that is a second old is
+// therefore good enough.
 package cluster

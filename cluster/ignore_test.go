@@ -7,7 +7,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 )
 
-// Nobody waits for a member that is ignored, and it is not healthy.
+// Members does not wait for an ignored member, and reports it as unhealthy.
 func TestIgnore(t *testing.T) {
 	s := &cluster.Static{Local: cluster.Member{ID: "m1", Voter: true}, Peers: []cluster.Member{{ID: "m2", Voter: true}, {ID: "m3", Voter: true}}}
 	s.Probe = func(ctx context.Context, m cluster.Member) (cluster.Member, error) {

@@ -8,17 +8,15 @@ import (
 	"unicode/utf8"
 )
 
-// A MemberID names a member for as long as it belongs to its cluster. It stays the same
-// over restarts and upgrades. Use whatever your cluster calls the member, host:port for
-// example; Check says if that cannot be used.
+// A MemberID identifies a member for as long as it belongs to its cluster, across restarts and upgrades. Use the name
+// that your cluster already has for it, such as host:port. [MemberID.Check] validates an ID.
 type MemberID string
 
-// MaxMemberID is the highest length of a MemberID in bytes: more than any host:port has.
+// MaxMemberID is the maximum length of a [MemberID] in bytes. It is enough for any host:port.
 const MaxMemberID = 512
 
-// Check returns nil if id can name a member in an upgrade: it is UTF-8 that can be shown,
-// so that an operator can read and type it. Otherwise the error says what is wrong, and
-// wraps fs.ErrInvalid.
+// Check returns an error that wraps [fs.ErrInvalid] if id is not a valid member ID. A valid ID has 1 to [MaxMemberID]
+// bytes of printable UTF-8, so that an operator can read and type it.
 func (id MemberID) Check() error {
 	hidden := strings.IndexFunc(string(id), func(c rune) bool { return !unicode.IsPrint(c) })
 	wrong := ""

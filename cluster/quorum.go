@@ -7,12 +7,12 @@ import (
 	"strings"
 )
 
-// Quorum returns how many of the voters must be up so that the cluster can decide
-// anything: more than half. Without voters it is 1, which is never reached.
+// Quorum returns the smallest majority of the given number of voters. For zero voters it returns 1, which can never be
+// reached.
 func Quorum(voters int) int { return max(voters, 0)/2 + 1 }
 
-// Needed returns how many of the voters among members must be up: MinAvailable if all of
-// them have it, but never more than a Quorum.
+// Needed returns how many of the voters among members must stay up. That is a [Quorum], or the largest
+// [Member.MinAvailable] if every voter sets one and it is lower.
 func Needed(members []Member) int {
 	voters, enough, allSet := 0, 0, true
 	for _, m := range members {
@@ -27,16 +27,16 @@ func Needed(members []Member) int {
 	return min(enough, Quorum(voters))
 }
 
-// A QuorumError says why a member must not be stopped now.
+// A QuorumError reports that stopping a member would leave too few healthy voters. [SafeToStop] returns it.
 type QuorumError struct {
-	ID     MemberID   // whose stop was asked about
-	Voters int        // in the cluster
-	Quorum int        // of them that must be up: Needed
-	Left   int        // that would be up without ID
-	Down   []MemberID // voters that are not healthy now, ID not among them
+	ID     MemberID   // the member that was to be stopped
+	Voters int        // number of voters in the cluster
+	Quorum int        // number of voters that must stay up; see Needed
+	Left   int        // number of healthy voters that would remain
+	Down   []MemberID // voters other than ID that are currently unhealthy
 }
 
-// Error says what would be left, what is needed, and who is missing.
+// Error describes how many voters would remain, how many are needed, and which are unhealthy.
 func (e *QuorumError) Error() string {
 	s := fmt.Sprintf("cluster: stop %s: %d of %d voters would be left, %d are needed", e.ID, e.Left, e.Voters, e.Quorum)
 	switch {
@@ -52,13 +52,11 @@ func (e *QuorumError) Error() string {
 	return s
 }
 
-// SafeToStop returns nil if enough healthy voters are left (see Needed) after id was
-// stopped, and otherwise a *QuorumError. If id is not among members, the error wraps
-// fs.ErrNotExist.
+// SafeToStop returns nil if enough healthy voters (see [Needed]) would remain after stopping the member id, and
+// otherwise a [*QuorumError]. If id is not among members, the error wraps [fs.ErrNotExist].
 //
-// It judges only what members says, which may be old. A voter that is not healthy, or a
-// member without a vote, can always be stopped. A server that is alone can never be
-// stopped safely: do not ask if you have announced that outage.
+// The result is only as current as members. A non-voter or an unhealthy voter can be stopped whenever the cluster has
+// enough healthy voters. A standalone server is never safe to stop, so skip the call if you have accepted that outage.
 func SafeToStop(members []Member, id MemberID) error {
 	if !slices.ContainsFunc(members, func(m Member) bool { return m.ID == id }) {
 		return fmt.Errorf("cluster: stop %s: no such member: %w", id, fs.ErrNotExist)

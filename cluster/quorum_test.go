@@ -40,7 +40,7 @@ func TestSafeToStop(t *testing.T) {
 	}{
 		{"a b c", "a", nil},
 		{"a b c", "c", nil},
-		{"a b! c", "b", nil}, // takes nothing away
+		{"a b! c", "b", nil}, // b is down already
 		{"a b! c", "a", &cluster.QuorumError{ID: "a", Voters: 3, Quorum: 2, Left: 1, Down: []cluster.MemberID{"b"}}},
 		{"a b! c!", "b", &cluster.QuorumError{ID: "b", Voters: 3, Quorum: 2, Left: 1, Down: []cluster.MemberID{"c"}}},
 		{"a", "a", &cluster.QuorumError{ID: "a", Voters: 1, Quorum: 1, Left: 0}},
@@ -50,7 +50,7 @@ func TestSafeToStop(t *testing.T) {
 		{"a b c! d e", "a", nil},
 		{"a b c! d! e", "c", nil},
 		{"a b c! d! e", "a", &cluster.QuorumError{ID: "a", Voters: 5, Quorum: 3, Left: 2, Down: []cluster.MemberID{"c", "d"}}},
-		// Who has no vote does not count, neither for nor against.
+		// Non-voters do not affect the quorum.
 		{"a b c x?", "x", nil},
 		{"a b x? y?", "a", &cluster.QuorumError{ID: "a", Voters: 2, Quorum: 2, Left: 1}},
 		{"a b c x?! y?!", "a", nil},
@@ -82,8 +82,7 @@ func TestQuorumErrorText(t *testing.T) {
 	}
 }
 
-// Servers without a state of their own say how many of them are enough. It counts only
-// where all say so, and never for more than a quorum.
+// MinAvailable applies only if all voters set it, and never exceeds a quorum.
 func TestNeeded(t *testing.T) {
 	for _, tc := range []struct {
 		members string

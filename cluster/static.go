@@ -14,48 +14,45 @@ import (
 // within the last second.
 const probeTimeout = time.Second
 
-// Single returns the Membership of a server alone: the only member, the only
-// voter, and always the leader.
+// Single returns the [Membership] of a standalone server, which is the only voter and always the leader. addr is the
+// base URL of its upgrade API, or "".
 func Single(id MemberID, addr string) *Static {
 	return &Static{Local: Member{ID: id, Addr: addr, Voter: true}}
 }
 
-// A Static is a Membership that is fixed by configuration. It is for clusters without a
-// consensus, or whose consensus does not decide who belongs to them. Configure the same
-// members everywhere, so that all of them see the same leader.
+// A Static is a [Membership] with a fixed, configured list of members. Use it for clusters that have no consensus
+// system, or whose consensus system does not manage membership. Configure the same list on every member, so that all
+// agree on the leader.
 //
 // Do not change a Static once it is in use.
 type Static struct {
-	// Local is this member, Peers are the others, in any order. ID, Addr and Voter are
-	// used as they are. At most one may be marked as Leader; if none is, the voter with
-	// the lowest ID leads. Healthy is ignored.
+	// Local describes this member. Set its ID, Addr and Voter; Healthy is ignored. At most one of Local and Peers may
+	// be marked as Leader. If none is, the voter with the lowest ID leads.
 	Local Member
+
+	// Peers describes the other members, in any order, with the same fields as Local.
 	Peers []Member
 
-	// MinAvailable is how many of the voters are enough to serve the clients. Set it if
-	// each server works by itself, for example over a shared database: there is no quorum
-	// to keep then. Members restart one at a time, or in waves. It is at most a Quorum of the
-	// voters, which is also used if it is zero. A member of an earlier release always
-	// goes by the Quorum.
+	// MinAvailable is the number of voters that must stay up to serve clients. Set it if the servers work independently
+	// and need no quorum, for example over a shared database. Members still restart one at a time, or in waves. It must
+	// not exceed a [Quorum] of the voters, which is the default if it is zero. Older library versions always require a
+	// quorum.
 	MinAvailable int
 
-	// Probe returns m with Healthy as it is now. If the members choose their leader
-	// themselves, it also sets Leader. Other changes are ignored. It is called for all
-	// members at the same time, Local included, and has a second. If it returns an error
-	// or no answer by then, m is not healthy. It must be safe for concurrent use, and
-	// return promptly once ctx is done.
+	// Probe checks the health of m, and returns m with Healthy set. If the members elect their own leader, it also sets
+	// Leader. Other changes are ignored. If Probe is nil, all members count as healthy.
 	//
-	// If Probe is nil, all members are taken to be healthy.
+	// Probe is called concurrently for all members, including Local. If it fails or takes longer than a second, m is
+	// unhealthy. It must return promptly once ctx is done.
 	Probe func(ctx context.Context, m Member) (Member, error)
 }
 
-// Self implements Membership.
+// Self returns the ID of the local member.
 func (s *Static) Self() MemberID { return s.Local.ID }
 
-// Members implements Membership. While leadership moves, several members may say that
-// they lead. Then the view has no leader, so nobody takes the wrong one for it. A member
-// that does not answer leads only if it is configured to, and no other member says that
-// it leads.
+// Members probes the configured members, and returns them sorted by ID. If several claim to be the leader, as during a
+// leadership change, none is marked as Leader. An unresponsive member is the leader only if it is configured as such
+// and no other member claims to lead.
 //
 // The error wraps fs.ErrInvalid if an ID is missing or used twice, if two members are
 // marked as Leader, or if MinAvailable is out of range.
@@ -81,7 +78,8 @@ func (s *Static) Members(ctx context.Context) ([]Member, error) {
 	return members, nil
 }
 
-// configured returns the members by ID, exactly one of the voters as leader.
+// configured validates the configuration, and returns the members sorted by ID. If none is marked as the leader, it
+// marks the first voter.
 func (s *Static) configured() ([]Member, error) {
 	members := append([]Member{s.Local}, s.Peers...)
 	slices.SortFunc(members, func(a, b Member) int { return strings.Compare(string(a.ID), string(b.ID)) })
@@ -114,8 +112,8 @@ func (s *Static) configured() ([]Member, error) {
 	return members, nil
 }
 
-// probe asks about all members at once, and writes the answers into members. It
-// returns which of them have answered.
+// probe calls s.Probe concurrently for all members, and stores the results in members. It reports for each member
+// whether it responded.
 func (s *Static) probe(ctx context.Context, members []Member) ([]bool, error) {
 	limit, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -145,7 +143,7 @@ func (s *Static) probe(ctx context.Context, members []Member) ([]bool, error) {
 				members[a.i].Healthy, members[a.i].Leader = a.m.Healthy, a.m.Leader
 			}
 		case <-limit.Done():
-			// Who has not answered by now does not count. Those who did, do.
+			// Members that have not responded by now stay unhealthy.
 			if ctx.Err() != nil {
 				return nil, context.Cause(ctx)
 			}
@@ -157,7 +155,8 @@ func (s *Static) probe(ctx context.Context, members []Member) ([]bool, error) {
 	return answered, nil
 }
 
-// resolveLeader leaves at most one leader.
+// resolveLeader leaves at most one member marked as the leader. A single claim by a responding member overrides the
+// configuration, and conflicting claims leave no leader.
 func resolveLeader(members []Member, answered []bool) {
 	claims := 0
 	for i, m := range members {
@@ -172,7 +171,7 @@ func resolveLeader(members []Member, answered []bool) {
 	}
 }
 
-// Sync implements Membership. Nothing is replicated here, so it returns at once.
+// Sync returns at once, because a Static replicates nothing. It fails only if ctx is done.
 func (s *Static) Sync(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("cluster: sync: %w", context.Cause(ctx))
@@ -180,8 +179,8 @@ func (s *Static) Sync(ctx context.Context) error {
 	return nil
 }
 
-// TransferLeadership implements Membership. On the leader the error always wraps
-// errors.ErrUnsupported, because configuration does not change while a server runs.
+// TransferLeadership never changes the leader, because the configuration is fixed. On the leader, the error wraps
+// [errors.ErrUnsupported]. On other members it returns nil, or an error if the leader is unknown.
 func (s *Static) TransferLeadership(ctx context.Context, to MemberID) error {
 	members, err := s.Members(ctx)
 	if err != nil {

@@ -57,7 +57,7 @@ func TestStatic(t *testing.T) {
 		"single only": statics("m1", answers),
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel() // it is waiting, for the most part
+			t.Parallel() // the test mostly waits
 			clustertest.TestMembership(t, func(*testing.T) []cluster.Membership { return handles })
 		})
 	}
@@ -92,7 +92,7 @@ func TestStaticWithFaults(t *testing.T) {
 	})
 }
 
-// see returns what the first handle sees, as members writes it, * for a leader.
+// see returns the view of h in the notation of members, with * for the leader.
 func see(t *testing.T, h cluster.Membership) string {
 	t.Helper()
 	all, err := h.Members(t.Context())
@@ -119,7 +119,7 @@ func see(t *testing.T, h cluster.Membership) string {
 
 func TestStaticView(t *testing.T) {
 	down := errors.New("connection refused")
-	// What a member answers: well, ill, leads, follows; nothing is no answer.
+	// replies holds each member's answer to a probe. A member without an entry does not answer.
 	answers := func(replies map[cluster.MemberID]string) func(context.Context, cluster.Member) (cluster.Member, error) {
 		return func(_ context.Context, m cluster.Member) (cluster.Member, error) {
 			reply := replies[m.ID]
@@ -133,7 +133,7 @@ func TestStaticView(t *testing.T) {
 			if strings.Contains(reply, "follows") {
 				m.Leader = false
 			}
-			m.ID, m.Addr, m.Voter = "another", "elsewhere", !m.Voter // not its to say
+			m.ID, m.Addr, m.Voter = "another", "elsewhere", !m.Voter // a probe cannot change these fields
 			return m, nil
 		}
 	}
@@ -147,13 +147,13 @@ func TestStaticView(t *testing.T) {
 		{"a? b?", "a? b?", nil},
 		{"a* b c", "a* b c", map[cluster.MemberID]string{"a": "well", "b": "well", "c": "well"}},
 		{"a* b c", "a* b! c!", map[cluster.MemberID]string{"a": "well", "b": "ill"}},
-		// The leader by configuration stays it while it is down ...
+		// The configured leader remains the leader while it is down ...
 		{"a* b c", "a*! b c", map[cluster.MemberID]string{"b": "well", "c": "well"}},
-		// ... unless the members choose it themselves, and have.
+		// ... unless the members have elected another.
 		{"a* b c", "a! b* c", map[cluster.MemberID]string{"b": "leads", "c": "follows"}},
 		{"a* b c", "a b* c", map[cluster.MemberID]string{"a": "follows", "b": "leads", "c": "follows"}},
 		{"a* b c", "a b c", map[cluster.MemberID]string{"a": "follows", "b": "follows", "c": "follows"}},
-		// Two claims: leadership is on the move.
+		// Two members claim to lead during a leadership change.
 		{"a* b c", "a b c", map[cluster.MemberID]string{"a": "leads", "b": "leads", "c": "follows"}},
 		{"a* b c", "a! b c", map[cluster.MemberID]string{"b": "leads", "c": "leads"}},
 	} {
@@ -169,7 +169,7 @@ func TestStaticView(t *testing.T) {
 	}
 }
 
-// Probes run at once and have a second; one that hangs holds up nobody.
+// Probes run concurrently and time out after a second, even if they hang.
 func TestStaticSlowProbe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		slow := func(ctx context.Context, m cluster.Member) (cluster.Member, error) {
@@ -181,7 +181,7 @@ func TestStaticSlowProbe(t *testing.T) {
 				<-ctx.Done()
 				return m, ctx.Err()
 			case "d":
-				time.Sleep(time.Hour) // deaf to its context
+				time.Sleep(time.Hour) // ignores its context
 			}
 			return m, nil
 		}
@@ -198,7 +198,7 @@ func TestStaticSlowProbe(t *testing.T) {
 		if _, err := h.Members(ctx); !errors.Is(err, cause) || time.Since(begin) != 100*time.Millisecond {
 			t.Errorf("Members = %v after %v, want the cause after 100ms", err, time.Since(begin))
 		}
-		time.Sleep(2 * time.Hour) // for the deaf ones
+		time.Sleep(2 * time.Hour) // let the hanging probes finish
 	})
 }
 
@@ -218,7 +218,7 @@ func TestStaticConfiguration(t *testing.T) {
 	}
 }
 
-// A Static can never let go, so that it says so for itself too.
+// A Static can never step down, so a transfer to itself is unsupported too.
 func TestStaticTransferToItself(t *testing.T) {
 	handles := statics("a b c", nil)
 	if err := handles[0].TransferLeadership(t.Context(), "a"); !errors.Is(err, errors.ErrUnsupported) {
@@ -229,7 +229,7 @@ func TestStaticTransferToItself(t *testing.T) {
 	}
 }
 
-// How many are enough is a matter of configuration, whatever a member answers.
+// MinAvailable comes from the configuration, whatever a probe returns.
 func TestStaticMinAvailable(t *testing.T) {
 	for enough, valid := range map[int]bool{-1: false, 0: true, 1: true, 2: true, 3: false} {
 		for _, handle := range statics("m1 m2 m3?", func(_ context.Context, m cluster.Member) (cluster.Member, error) {
@@ -251,8 +251,7 @@ func TestStaticMinAvailable(t *testing.T) {
 	}
 }
 
-// Where nobody is known to lead, a transfer must not claim that this one does
-// not.
+// While the leader is unknown, a transfer must not report that the local member does not lead.
 func TestStaticTransferUnknown(t *testing.T) {
 	claims := func(_ context.Context, m cluster.Member) (cluster.Member, error) {
 		m.Leader, m.Healthy = true, true
@@ -278,7 +277,7 @@ func TestStaticConcurrent(t *testing.T) {
 	wg.Wait()
 }
 
-// A server alone leads, and cannot let go.
+// A standalone server is the leader, and cannot step down.
 func ExampleSingle() {
 	ctx := context.Background()
 	c := cluster.Single("m1", "https://10.0.0.1:8092")
@@ -290,8 +289,8 @@ func ExampleSingle() {
 	// true
 }
 
-// Three servers behind a load balancer, without a consensus: m1 leads because
-// it comes first, and health is what each answers.
+// Three servers behind a load balancer, without a consensus system. m1 leads because it has the lowest ID, and Probe
+// determines their health.
 func ExampleStatic() {
 	c := &cluster.Static{
 		Local: cluster.Member{ID: "m2", Addr: "https://10.0.0.2:8092", Voter: true},
@@ -300,7 +299,7 @@ func ExampleStatic() {
 			{ID: "m3", Addr: "https://10.0.0.3:8092", Voter: true},
 		},
 		Probe: func(ctx context.Context, m cluster.Member) (cluster.Member, error) {
-			m.Healthy = m.ID != "m3" // a GET of m.Addr, in earnest
+			m.Healthy = m.ID != "m3" // a real probe would send a GET to m.Addr
 			return m, nil
 		},
 	}
@@ -314,7 +313,7 @@ func ExampleStatic() {
 	// m3 leads: false healthy: false
 }
 
-// Two servers over one database: each serves by itself, so one of them is enough.
+// Two servers share a database and serve independently, so one of them is enough.
 func ExampleStatic_minAvailable() {
 	c := &cluster.Static{
 		Local:        cluster.Member{ID: "m1", Addr: "https://10.0.0.1:8092", Voter: true},

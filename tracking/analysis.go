@@ -5,11 +5,20 @@ import "time"
 // An Analysis is the result of canary analysis on one member: how the new binary serves its clients, compared with the
 // previous binary. Its text may name a pattern of the router, but no request path. See docs/canary.md.
 type Analysis struct {
-	Run     string    `json:"run"` // Run.Chain of the upgrade
-	Member  string    `json:"member"`
-	Version string    `json:"version"` // of the new binary
-	Verdict string    `json:"verdict"` // one of the Verdict constants
-	At      time.Time `json:"at"`      // of the measurement
+	// Run identifies the analyzed upgrade by its [Run.Chain].
+	Run string `json:"run"`
+
+	// Member is the ID of the analyzed member.
+	Member string `json:"member"`
+
+	// Version is the version of the new binary.
+	Version string `json:"version"`
+
+	// Verdict is the conclusion of the analysis: one of the Verdict constants, such as [VerdictPassed].
+	Verdict string `json:"verdict"`
+
+	// At is the time of the measurement.
+	At time.Time `json:"at"`
 
 	// Leader is set if the member was judged as the leader. Before is then the traffic of the old leader.
 	Leader bool `json:"leader,omitempty"`
@@ -17,13 +26,17 @@ type Analysis struct {
 	// Text explains the verdict. It continues a sentence that begins with Version, such as "fails 5.2% of its requests".
 	Text string `json:"text"`
 
-	Before Traffic `json:"before"` // up to the last ten minutes of the previous binary
-	After  Traffic `json:"after"`  // up to the last ten minutes of the new one
+	// Before is the traffic that the previous binary served, in up to its last ten minutes.
+	Before Traffic `json:"before"`
 
+	// After is the traffic that the new binary served, in up to the last ten minutes.
+	After Traffic `json:"after"`
+
+	// Extra preserves the JSON fields that this library version does not know.
 	Extra Extra `json:"-"`
 }
 
-// The verdicts of an Analysis.
+// Values of [Analysis.Verdict], the result of comparing a new binary's traffic with that of the previous one.
 const (
 	VerdictPending   = "pending"    // the trial continues until there is enough evidence
 	VerdictPassed    = "passed"     // requests were served as well as before
@@ -34,38 +47,61 @@ const (
 
 // Traffic counts the requests of one member over a period. Health checks and unknown paths are not included.
 type Traffic struct {
-	Seconds  int           `json:"seconds"` // length of the period
-	Requests int64         `json:"requests"`
-	Failed   int64         `json:"failed"`     // with 5xx, a panic, an error or no response
-	Rejected int64         `json:"rejected"`   // with 4xx, or a redirect of a GET
-	Latency  time.Duration `json:"latency_ns"` // geometric mean of the successful requests; 0 if there were none
+	// Seconds is the length of the period.
+	Seconds int `json:"seconds"`
+
+	// Requests is the number of requests in the period.
+	Requests int64 `json:"requests"`
+
+	// Failed counts the requests that ended with a 5xx status, a panic, an error or no response.
+	Failed int64 `json:"failed"`
+
+	// Rejected counts the requests that got a 4xx status, and redirected GET requests.
+	Rejected int64 `json:"rejected"`
+
+	// Latency is the geometric mean duration of the successful requests, or 0 if there were none.
+	Latency time.Duration `json:"latency_ns"`
 
 	// Series divides the period into equal parts, the oldest first. It is omitted from runs and their history.
 	Series []TrafficPoint `json:"series,omitempty"`
 
+	// Extra preserves the JSON fields that this library version does not know.
 	Extra Extra `json:"-"`
 }
 
-// A TrafficPoint is one part of the period of a Traffic, and has the same fields.
+// A TrafficPoint counts the requests in one interval of [Traffic.Series].
 type TrafficPoint struct {
-	Requests int64         `json:"requests"`
-	Failed   int64         `json:"failed,omitempty"`
-	Rejected int64         `json:"rejected,omitempty"`
-	Latency  time.Duration `json:"latency_ns,omitempty"`
+	// Requests is the number of requests in the interval.
+	Requests int64 `json:"requests"`
 
+	// Failed counts the requests that ended with a 5xx status, a panic, an error or no response.
+	Failed int64 `json:"failed,omitempty"`
+
+	// Rejected counts the requests that got a 4xx status, and redirected GET requests.
+	Rejected int64 `json:"rejected,omitempty"`
+
+	// Latency is the geometric mean duration of the successful requests, or 0 if there were none.
+	Latency time.Duration `json:"latency_ns,omitempty"`
+
+	// Extra preserves the JSON fields that this library version does not know.
 	Extra Extra `json:"-"`
 }
 
-// A RunAnalysis is what the coordinator has concluded from the Analysis of each member. It applies only to the run Of,
-// because a binary that does not know this field may carry it into another run.
+// A RunAnalysis is the cluster-wide state of canary analysis in one run. The leader derives it from the [Analysis] of
+// each member.
 type RunAnalysis struct {
+	// Of is the ID of the run that this value belongs to. Ignore the value in any other run: a binary that does not
+	// know it may have carried it over.
 	Of string `json:"of"`
 
 	// Evidence is the Analysis of the member that failed or is degraded, or else of the first that was judged.
 	Evidence *Analysis `json:"evidence,omitempty"`
 
-	// Alarm is set while at least a quarter of the judged members are degraded. AlarmAt is when that began.
-	Alarm   string    `json:"alarm,omitempty"`
+	// Alarm is the message of the alarm that is active while at least a quarter of the analyzed members serve worse
+	// than before their upgrade. It is "" otherwise.
+	Alarm string `json:"alarm,omitempty"`
+
+	// AlarmAt is when the current alarm began.
 	AlarmAt time.Time `json:"alarm_at,omitzero"`
 
 	// Degraded are the first 200 members that have been degraded during the alarm. Each counts as degraded until it
@@ -79,10 +115,12 @@ type RunAnalysis struct {
 	// Deferred are the members that rolled back with VerdictFailed, and get a second turn at the end of the run.
 	Deferred []string `json:"deferred,omitempty"`
 
+	// Extra preserves the JSON fields that this library version does not know.
 	Extra Extra `json:"-"`
 }
 
-// Analyzed returns r.Analysis if that belongs to r, and otherwise an empty one that does.
+// Analyzed returns the state of canary analysis in r. If r.Analysis was left over from another run, it returns an empty
+// state for r instead.
 func (r Run) Analyzed() RunAnalysis {
 	if r.Analysis.Of != r.ID {
 		return RunAnalysis{Of: r.ID}

@@ -7,23 +7,22 @@ import (
 	"fmt"
 )
 
-// ErrFormat is returned, possibly wrapped, for a value that a newer release has written.
-// Do not act on it, and do not write over it.
+// ErrFormat is returned, possibly wrapped, for a value in a newer format than this library version supports. Do not act
+// on such a value, and do not overwrite it.
 var ErrFormat = errors.New("written by a newer release")
 
-// ErrDamaged is returned, possibly wrapped, for stored bytes that no release has written:
-// they were cut short, changed by a failing disk, or edited by hand. They are never taken
-// for an empty value, because a running upgrade would be forgotten.
+// ErrDamaged is returned, possibly wrapped, for corrupt stored data: truncated, altered by a failing disk, or edited
+// manually. Such data are never treated as an empty value, because that would lose a running upgrade.
 var ErrDamaged = errors.New("damaged")
 
-// formatPrefix is how every value begins that this release writes.
+// formatPrefix begins every value that this library version writes.
 var formatPrefix = fmt.Appendf(nil, `{"format":%d,`, Format)
 
-// checkFormat returns the format of a stored value, and an error if this
-// release must not or cannot read it.
+// checkFormat returns the format number of a stored value. The error wraps ErrFormat if the format is too new, and
+// ErrDamaged if the value has none.
 func checkFormat(data []byte) (int, error) {
 	if bytes.HasPrefix(data, formatPrefix) && bytes.Count(data, []byte(`"format":`)) == 1 {
-		return Format, nil // by far the most; whether it is JSON is found out when it is decoded
+		return Format, nil // the common case; decoding validates the JSON later
 	}
 	var head struct {
 		Format json.RawMessage `json:"format"`
@@ -32,7 +31,7 @@ func checkFormat(data []byte) (int, error) {
 		return 0, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	var format int
-	exact := bytes.Contains(data, []byte(`"format"`)) // package json would take "Format" as well
+	exact := bytes.Contains(data, []byte(`"format"`)) // encoding/json would also accept "Format"
 	if err := json.Unmarshal(head.Format, &format); err != nil || format < 1 || !exact {
 		return 0, fmt.Errorf("%w: it has no format", ErrDamaged)
 	}
@@ -42,12 +41,12 @@ func checkFormat(data []byte) (int, error) {
 	return format, nil
 }
 
-// damaged wraps an error of decode, which has read the whole of a value.
+// damaged wraps the error from decoding the value of key in ErrDamaged.
 func damaged(key string, err error) error {
 	return fmt.Errorf("tracking: decode %s: %w: %w", key, ErrDamaged, err)
 }
 
-// checkWritable refuses to write a value that was read from a newer release.
+// checkWritable returns an error if a value was read in a newer format, and so must not be overwritten.
 func checkWritable(key string, format int) error {
 	if format > Format {
 		return fmt.Errorf("tracking: encode %s: format %d, this binary writes %d: %w", key, format, Format, ErrFormat)
@@ -55,9 +54,10 @@ func checkWritable(key string, format int) error {
 	return nil
 }
 
-// DecodeRun reads the value of KeyRun. An empty value is the zero Run. The error wraps
-// ErrFormat or ErrDamaged. The Run is zero then, except for the Format of a newer
-// release: so Encode refuses to write over it.
+// DecodeRun decodes the value stored under [KeyRun]. Empty data yield the zero Run.
+//
+// The error wraps [ErrFormat] or [ErrDamaged]. The returned Run is then zero, except that it keeps a newer Format, so
+// that [Run.Encode] refuses to overwrite the value.
 func DecodeRun(data []byte) (Run, error) {
 	if len(data) == 0 {
 		return Run{}, nil
@@ -73,8 +73,8 @@ func DecodeRun(data []byte) (Run, error) {
 	return r, nil
 }
 
-// Encode returns r as the value of KeyRun, in the layout Format. The error
-// wraps ErrFormat if r was read from a newer release.
+// Encode returns r as JSON in the current [Format], for storing under [KeyRun]. The error wraps [ErrFormat] if r was
+// read in a newer format.
 func (r Run) Encode() ([]byte, error) {
 	if err := checkWritable(KeyRun, r.Format); err != nil {
 		return nil, err
@@ -83,7 +83,7 @@ func (r Run) Encode() ([]byte, error) {
 	return encode(r)
 }
 
-// DecodePlan reads the value of KeyPlan. Its errors are those of DecodeRun.
+// DecodePlan decodes the value stored under [KeyPlan]. It handles empty data and errors like [DecodeRun].
 func DecodePlan(data []byte) (Plan, error) {
 	if len(data) == 0 {
 		return Plan{}, nil
@@ -99,7 +99,7 @@ func DecodePlan(data []byte) (Plan, error) {
 	return p, nil
 }
 
-// Encode returns p as the value of KeyPlan. Its errors are those of Run.Encode.
+// Encode returns p as JSON, for storing under [KeyPlan]. The error wraps [ErrFormat] if p was read in a newer format.
 func (p Plan) Encode() ([]byte, error) {
 	if err := checkWritable(KeyPlan, p.Format); err != nil {
 		return nil, err
@@ -111,7 +111,7 @@ func (p Plan) Encode() ([]byte, error) {
 	return encode(p)
 }
 
-// DecodeReport reads the value of a member's key. Its errors are those of DecodeRun.
+// DecodeReport decodes the value stored under a [MemberKey]. It handles empty data and errors like [DecodeRun].
 func DecodeReport(data []byte) (Report, error) {
 	if len(data) == 0 {
 		return Report{}, nil
@@ -127,7 +127,8 @@ func DecodeReport(data []byte) (Report, error) {
 	return r, nil
 }
 
-// Encode returns r as the value of a member's key. Its errors are those of Run.Encode.
+// Encode returns r as JSON, for storing under the member's [MemberKey]. The error wraps [ErrFormat] if r was read in a
+// newer format.
 func (r Report) Encode() ([]byte, error) {
 	if err := checkWritable(KeyMember, r.Format); err != nil {
 		return nil, err

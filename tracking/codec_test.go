@@ -15,8 +15,7 @@ import (
 
 var at = time.Date(2026, 11, 22, 12, 2, 41, 123456789, time.UTC)
 
-// fill sets every field that v reaches to something that is not zero, but for
-// Extra; a field that is added and not carried by the codec is found out.
+// fill sets every field reachable from v, except Extra, to a non-zero value, to detect fields that the codec drops.
 func fill(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Pointer:
@@ -86,8 +85,7 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
-// Absent and empty are the same, on the way in and on the way out, and no list
-// that clients want is null.
+// Absent and empty lists decode and encode alike, and no list that clients need is null.
 func TestRoundTripEmpty(t *testing.T) {
 	for _, in := range []Run{{}, {Turns: []Turn{}, Log: []Line{}, Overrides: []string{}}} {
 		data, err := in.Encode()
@@ -148,8 +146,8 @@ func same(t *testing.T, got, want []byte) {
 	}
 }
 
-// What a newer release of the same format has added survives a rewrite here, at
-// every depth, digits of large numbers included.
+// Fields that a newer version has added in the same format survive a rewrite, at every depth and without rounding large
+// numbers.
 func TestUnknownFieldsSurvive(t *testing.T) {
 	const since = `"since":"2026-11-22T12:02:41Z"`
 	run := `{"format":1,"rev":7,"takeover":2,"leader":"m1","boot":"b","id":"r","status":"working","lines":2,
@@ -170,7 +168,7 @@ func TestUnknownFieldsSurvive(t *testing.T) {
 	}
 	same(t, data, []byte(run))
 
-	// They stay with what is changed, and go with what is taken away.
+	// Unknown fields stay on a modified object, and disappear with a removed one.
 	r.Status = Finished
 	r.Turns = r.Turns[1:]
 	r.Turn("m3").State = Done
@@ -209,7 +207,7 @@ func TestUnknownFieldsSurvive(t *testing.T) {
 	same(t, data, []byte(report))
 }
 
-// A field that is known but empty does not come back from the extra ones.
+// Extra cannot supply a value for a known field that is empty.
 func TestExtraNeverWins(t *testing.T) {
 	r := Run{ID: "mine", Extra: `{"id":"theirs","reason":"theirs","-":"kept"}`}
 	data, err := r.Encode()
@@ -254,7 +252,7 @@ func TestDamagedValue(t *testing.T) {
 	} {
 		r, err := DecodeRun([]byte(data))
 		if data == `{"format":1,"status":7}` {
-			// Known to a Run alone.
+			// Only a Run has this field.
 		} else if _, err := DecodePlan([]byte(data)); !errors.Is(err, ErrDamaged) {
 			t.Errorf("DecodePlan(%s) = %v, want ErrDamaged", data, err)
 		} else if _, err := DecodeReport([]byte(data)); !errors.Is(err, ErrDamaged) {
@@ -266,7 +264,7 @@ func TestDamagedValue(t *testing.T) {
 	}
 }
 
-// A Run must fit into every Store, whatever was said during it.
+// A Run must fit into every Store, however long its texts are.
 func TestRunFits(t *testing.T) {
 	var r Run
 	for range 3 * maxLog {

@@ -10,8 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// Whenever the power fails, the record of a server alone is whole: it has all swaps that
-// had returned, perhaps the one that was under way, and can be written again.
+// After a power failure at any point, a File is intact and writable. It has every swap that had returned, and perhaps
+// the one in progress.
 func TestFileCrashes(t *testing.T) {
 	const swaps = 4
 	log := crashtest.Trace(t, func(dir string) error {

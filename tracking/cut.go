@@ -4,17 +4,24 @@ import "slices"
 
 const maxCutLines = 8
 
-// CutWork repeats the transcript lines of the type member.cut: the requests, connections and jobs that restarts have
-// aborted. It outlasts the transcript, and its size does not depend on the number of members.
+// CutWork lists the requests, connections and jobs that restarts have aborted. It copies the member.cut events from a
+// run's event log, so that they remain when the log drops old lines. Its size does not depend on the number of members.
 type CutWork struct {
-	Run   string `json:"run"`   // a binary that does not know it keeps it, perhaps in another run
-	Total int    `json:"total"` // lines
-	Lines []Line `json:"lines"` // the first eight, numbered from 1
+	// Run is the ID of the run that this value belongs to. A binary that does not know the value may carry it into
+	// another run.
+	Run string `json:"run"`
 
+	// Total is the number of events about aborted work, including those omitted from Lines.
+	Total int `json:"total"`
+
+	// Lines holds the first eight events, numbered from 1.
+	Lines []Line `json:"lines"`
+
+	// Extra preserves the JSON fields that this library version does not know.
 	Extra Extra `json:"-"`
 }
 
-// CutWork returns what was cut in r; nil if nothing was.
+// CutWork returns the requests, connections and jobs that restarts aborted during r, or nil if there were none.
 func (r Run) CutWork() *CutWork {
 	if r.Cut == nil || r.Cut.Run != r.ID {
 		return nil
@@ -22,7 +29,7 @@ func (r Run) CutWork() *CutWork {
 	return r.Cut
 }
 
-// noteCut adds l to r.Cut, without changing copies of r.
+// noteCut adds l, an event about aborted work, to r.Cut, without changing copies of r.
 func (r *Run) noteCut(l Line) {
 	c := CutWork{Run: r.ID}
 	if old := r.CutWork(); old != nil {

@@ -2,26 +2,37 @@ package tracking
 
 import "slices"
 
-// What may have become of the data of a member that went back to an earlier program.
+// Values of [DataOutcome.Outcome]: what happened to a member's application data when it rolled back.
 const (
-	DataKept      = "kept"      // the copied files are unchanged, or that program has checked that it can read them
-	DataUnchecked = "unchecked" // the newer program may have changed them, and no check has passed
-	DataReplaced  = "replaced"  // by their copy; what was written since was put aside
+	DataKept      = "kept"      // the backed-up files are unchanged, or the previous binary checked it can read them
+	DataUnchecked = "unchecked" // the newer binary may have changed the data, and no check has passed
+	DataReplaced  = "replaced"  // the backup was restored, and the newer data were moved aside
 )
 
-// A DataOutcome is what became of the data of one member.
+// A DataOutcome describes what happened to one member's application data when it rolled back.
 type DataOutcome struct {
-	Run     string `json:"run"` // a program that does not know it keeps it, perhaps in another run
-	Member  string `json:"member"`
-	Outcome string `json:"outcome"`        // DataKept, DataUnchecked or DataReplaced
-	Text    string `json:"text"`           // the same for people
-	Rest    string `json:"rest,omitempty"` // path of the copy that was not used, or of what was put aside
+	// Run is the ID of the run that this value belongs to. A binary that does not know the value may carry it into
+	// another run.
+	Run string `json:"run"`
 
+	// Member is the ID of the member that rolled back.
+	Member string `json:"member"`
+
+	// Outcome is [DataKept], [DataUnchecked] or [DataReplaced].
+	Outcome string `json:"outcome"`
+
+	// Text describes the outcome for the operator.
+	Text string `json:"text"`
+
+	// Rest is the path of the files that are left over: the unused backup, or the data that were moved aside.
+	Rest string `json:"rest,omitempty"`
+
+	// Extra preserves the JSON fields that this library version does not know.
 	Extra Extra `json:"-"`
 }
 
-// NoteData notes d in r, unless the data of another member need more attention: those that were
-// not checked come first, then those that were replaced.
+// NoteData stores d, the effect of a rollback on one member's data, in r.Data. It keeps another member's outcome
+// instead if that needs more attention: [DataUnchecked] ranks highest, then [DataReplaced].
 func (r *Run) NoteData(d DataOutcome) {
 	order := []string{DataKept, DataReplaced, DataUnchecked}
 	if was := r.ownData(); was.Member == d.Member || slices.Index(order, d.Outcome) >= slices.Index(order, was.Outcome) {
@@ -30,7 +41,7 @@ func (r *Run) NoteData(d DataOutcome) {
 	}
 }
 
-// ownData is Data if that belongs to r.
+// ownData returns r.Data, or the zero value if r.Data was left over from another run.
 func (r Run) ownData() DataOutcome {
 	if r.Data.Run != r.ID {
 		return DataOutcome{}

@@ -2,7 +2,7 @@ package tracking
 
 import "testing"
 
-// The end of a run tells of the data that need most attention, and never of those of another run.
+// The result of a run reports the data that need the most attention, and never those of another run.
 func TestNoteData(t *testing.T) {
 	r := Run{ID: "A"}
 	r.Ended = r.Ended.AddDate(2000, 0, 0)
@@ -14,7 +14,7 @@ func TestNoteData(t *testing.T) {
 			t.Errorf("after %s %s: %+v", c.member, c.outcome, e.Data)
 		}
 	}
-	r.ID = "B" // as a program of an earlier version passes it on
+	r.ID = "B" // an older library version carries Data into the next run
 	if e, _ := r.Ending(); e.Data != (DataOutcome{}) {
 		t.Errorf("another run: %+v", e.Data)
 	}

@@ -1,43 +1,44 @@
-// Package tracking is the record of an upgrade: how far it has come. All members share
-// it, so if one of them dies any other can go on.
+// Package tracking defines the record: the upgrade state that all members of a cluster share. Because it is shared, any
+// member can continue an upgrade when another one crashes.
 //
-// [File] is the [Store] for a single server:
+// A [Store] holds the record. [File] is the Store for a standalone server:
 //
 //	store, err := tracking.NewFile("/var/lib/app/upgrade.json")
 //
-// Clusters keep the record in the consensus or database that they already have. Package
-// raftcluster does that for raft. For anything else implement the three methods of
-// [Store], and test them with package trackingtest.
+// Clusters keep the record in the consensus system or database that they already have. Package raftcluster does so for
+// raft, and sqlcluster for PostgreSQL. For another backend, implement the three methods of [Store] and test them with
+// package trackingtest.
 //
-// # What is in the record
+// # Keys
 //
-//	run          status, what the operator wants, and the turns in flight
-//	plan         fixed at the start: who takes part, under which rules
-//	history      how the last runs have ended
-//	feed         the policy for automatic upgrades, and who downloads a release
+// A run is one upgrade or rollback of the whole cluster, and a turn is one member's part of it. The current leader
+// coordinates the run.
+//
+//	run          the status, the operator's desired state, and the active turns
+//	plan         the participating members and the rules, fixed at the start
+//	history      the results of the last runs
+//	feed         the policy for automatic updates, and the downloading member
 //	checksum     a random value, written to mark a position in the replicated log
-//	member/<id>  what that member says of itself, written by it alone
+//	member/<id>  a member's report on itself, written only by that member
 //
-// Every step of a turn is a Swap of run, whoever makes it. Nothing in a member's report
-// permits anything. Otherwise an operator could cancel a run and a member could begin its
-// turn at the same moment, and both would succeed.
+// Every step of a turn is a compare-and-swap of run, whichever member takes it. A member's report never grants a
+// permission. Otherwise an operator's cancellation and the start of a member's turn could race, and both succeed.
 //
-// The run keeps only the newest 48 lines of the transcript. So a Swap costs the same for any
-// number of members.
+// The run keeps only the newest 48 lines of its transcript (event log), so a write costs the same for any number of
+// members.
 //
-// Values are emptied, never deleted. So a revision from before a clean-up can never be
-// taken for a later one, and a member that was away can tell that something was removed.
+// Values are emptied, never deleted. A revision from before a clean-up can therefore never be mistaken for a later one,
+// and a member that was unreachable can detect the removal.
 //
-// # Old and new programs
+// # Compatibility between versions
 //
-// In the middle of an upgrade old and new programs share the record. A Store carries only
-// bytes; this package alone reads and writes what is in them ([Run], [Plan], [Report],
-// [History]).
+// During an upgrade, old and new binaries share the record. A Store holds only bytes; this package encodes and decodes
+// them ([Run], [Plan], [Report], [History]).
 //
-//   - Every object of these values keeps the fields that this release does not know ([Extra]).
+//   - Every object in these values preserves the fields that this library version does not know ([Extra]).
 //   - A value in a newer [Format] is neither used nor overwritten ([ErrFormat]).
 //
-// A [Profile] is the record as clients of the profile API know it.
+// A [Profile] presents the record in the format of Digital Rebar Provision's profile API.
 //
 // # Where released binaries erase new fields
 //

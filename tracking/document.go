@@ -13,22 +13,21 @@ import (
 	"unicode/utf8"
 )
 
-// fileFormat is the layout of the file itself, apart from that of the values.
+// fileFormat is the version of the file's own layout. It is independent of the Format of the values.
 const fileFormat = 1
 
-// A document is what a File holds.
+// A document is the content of a File.
 type document struct {
-	Counter uint64           // of swaps, all keys together
+	Counter uint64           // number of swaps, over all keys
 	Keys    map[string]entry // never changed in place
 }
 
 type entry struct {
-	rev   uint64 // Counter after the swap that made it
+	rev   uint64 // value of Counter after the swap that wrote this entry
 	value []byte
 }
 
-// The file, as JSON. The sum is over the exact bytes of store, so that a disk
-// that gives back something else is found out; a file edited by hand is too.
+// fileJSON is the layout of the file. Sum covers the exact bytes of Store, to detect disk corruption and manual edits.
 type fileJSON struct {
 	Format int             `json:"format"`
 	Sum    string          `json:"sum"` // SHA-256, hexadecimal
@@ -44,7 +43,7 @@ type storeJSON struct {
 type entryJSON struct {
 	Rev  uint64  `json:"rev"`
 	Text *string `json:"text,omitempty"`
-	Data []byte  `json:"data,omitempty"` // what is not UTF-8
+	Data []byte  `json:"data,omitempty"` // used instead of Text if the value is not UTF-8
 }
 
 func (d document) encode() ([]byte, error) {
@@ -101,8 +100,8 @@ func decodeDocument(data []byte) (document, error) {
 	return d, nil
 }
 
-// readDocument reads the file at path. That there is none is an empty document;
-// that there is an empty one is damage.
+// readDocument reads the file at path. A missing file yields an empty document, whereas an empty file counts as
+// damaged.
 func readDocument(path string) (document, error) {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {

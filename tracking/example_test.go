@@ -12,7 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// Load, change, swap; and from the beginning if somebody else was faster.
+// Load, modify and swap, and start over if another writer was faster.
 func ExampleFile() {
 	dir, err := os.MkdirTemp("", "")
 	if err != nil {
@@ -52,8 +52,7 @@ func ExampleFile() {
 	// Output: staged as revision 1
 }
 
-// A watcher takes its place first and loads afterwards, so that no change falls
-// between the two.
+// To watch a store, get the position first and load afterwards, so that no change is missed in between.
 func ExampleStore_wait() {
 	dir, err := os.MkdirTemp("", "")
 	if err != nil {

@@ -14,7 +14,7 @@ type (
 	plainBack     Back
 )
 
-// decodeNested is decode for an object inside another, where null stands for none.
+// decodeNested is like decode, but also accepts null, which stands for an absent nested object.
 func decodeNested(data []byte, v any) (Extra, error) {
 	if string(data) == "null" {
 		return "", nil
@@ -22,70 +22,70 @@ func decodeNested(data []byte, v any) (Extra, error) {
 	return decode(data, v)
 }
 
-// MarshalJSON implements json.Marshaler; it adds a.Extra.
+// MarshalJSON encodes a as JSON, including the unknown fields preserved in a.Extra.
 func (a Archive) MarshalJSON() ([]byte, error) { return encode(plainArchive(a)) }
 
-// UnmarshalJSON implements json.Unmarshaler; it fills a.Extra.
+// UnmarshalJSON decodes data into a, and preserves unknown fields in a.Extra.
 func (a *Archive) UnmarshalJSON(data []byte) (err error) {
 	*a = Archive{}
 	a.Extra, err = decodeNested(data, (*plainArchive)(a))
 	return err
 }
 
-// MarshalJSON implements json.Marshaler; it adds t.Extra.
+// MarshalJSON encodes t as JSON, including the unknown fields preserved in t.Extra.
 func (t Turn) MarshalJSON() ([]byte, error) { return encode(plainTurn(t)) }
 
-// UnmarshalJSON implements json.Unmarshaler; it fills t.Extra.
+// UnmarshalJSON decodes data into t, and preserves unknown fields in t.Extra.
 func (t *Turn) UnmarshalJSON(data []byte) (err error) {
 	*t = Turn{}
 	t.Extra, err = decodeNested(data, (*plainTurn)(t))
 	return err
 }
 
-// MarshalJSON implements json.Marshaler; it adds w.Extra.
+// MarshalJSON encodes w as JSON, including the unknown fields preserved in w.Extra.
 func (w Waiting) MarshalJSON() ([]byte, error) { return encode(plainWaiting(w)) }
 
-// UnmarshalJSON implements json.Unmarshaler; it fills w.Extra.
+// UnmarshalJSON decodes data into w, and preserves unknown fields in w.Extra.
 func (w *Waiting) UnmarshalJSON(data []byte) (err error) {
 	*w = Waiting{}
 	w.Extra, err = decodeNested(data, (*plainWaiting)(w))
 	return err
 }
 
-// MarshalJSON implements json.Marshaler; it adds l.Extra.
+// MarshalJSON encodes l as JSON, including the unknown fields preserved in l.Extra.
 func (l Line) MarshalJSON() ([]byte, error) { return encode(plainLine(l)) }
 
-// UnmarshalJSON implements json.Unmarshaler; it fills l.Extra.
+// UnmarshalJSON decodes data into l, and preserves unknown fields in l.Extra.
 func (l *Line) UnmarshalJSON(data []byte) (err error) {
 	*l = Line{}
 	l.Extra, err = decodeNested(data, (*plainLine)(l))
 	return err
 }
 
-// MarshalJSON implements json.Marshaler; it adds r.Extra.
+// MarshalJSON encodes r as JSON, including the unknown fields preserved in r.Extra.
 func (r Rules) MarshalJSON() ([]byte, error) { return encode(plainRules(r)) }
 
-// UnmarshalJSON implements json.Unmarshaler; it fills r.Extra.
+// UnmarshalJSON decodes data into r, and preserves unknown fields in r.Extra.
 func (r *Rules) UnmarshalJSON(data []byte) (err error) {
 	*r = Rules{}
 	r.Extra, err = decodeNested(data, (*plainRules)(r))
 	return err
 }
 
-// MarshalJSON implements json.Marshaler; it adds l.Extra.
+// MarshalJSON encodes l as JSON, including the unknown fields preserved in l.Extra.
 func (l LastWord) MarshalJSON() ([]byte, error) { return encode(plainLastWord(l)) }
 
-// UnmarshalJSON implements json.Unmarshaler; it fills l.Extra.
+// UnmarshalJSON decodes data into l, and preserves unknown fields in l.Extra.
 func (l *LastWord) UnmarshalJSON(data []byte) (err error) {
 	*l = LastWord{}
 	l.Extra, err = decodeNested(data, (*plainLastWord)(l))
 	return err
 }
 
-// MarshalJSON implements json.Marshaler; it adds b.Extra.
+// MarshalJSON encodes b as JSON, including the unknown fields preserved in b.Extra.
 func (b Back) MarshalJSON() ([]byte, error) { return encode(plainBack(b)) }
 
-// UnmarshalJSON implements json.Unmarshaler; it fills b.Extra.
+// UnmarshalJSON decodes data into b, and preserves unknown fields in b.Extra.
 func (b *Back) UnmarshalJSON(data []byte) (err error) {
 	*b = Back{}
 	b.Extra, err = decodeNested(data, (*plainBack)(b))

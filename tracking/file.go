@@ -19,28 +19,27 @@ import (
 // already: by another process, or by a File of this one.
 var ErrLocked = errors.New("in use")
 
-// A File is the Store of a single server: one file, replaced durably at every
-// Swap. It keeps a copy in memory, so that Load and Wait touch no disk.
+// A File is a [Store] for a standalone server. It keeps all values in one file, which each Swap replaces durably. Load
+// and Wait use a copy in memory.
 //
-// Revisions count the swaps of all keys together, in the file: they go on after
-// a restart. Copying an older file into place takes them back, and with them
-// the promise that none is issued twice.
+// Revisions come from one counter for all keys, which is stored in the file and so survives restarts. Restoring an
+// older copy of the file rewinds the counter, and revisions are then issued twice.
 type File struct {
 	path  string
 	lock  *os.File
-	write func(path string, data []byte, perm fs.FileMode) error // durable.WriteFile, but for tests
+	write func(path string, data []byte, perm fs.FileMode) error // durable.WriteFile, except in tests
 
-	// writing is held while the file is replaced. A channel and not a Mutex, so
-	// that whoever waits for it can give up.
+	// writing is a lock that is held while the file is replaced. It is a channel so that waiting for it can be
+	// cancelled.
 	writing chan struct{}
 
 	mu      sync.Mutex    // never held during I/O
-	doc     document      // what the file holds; its map is never changed in place
+	doc     document      // content of the file; its map is never changed in place
 	changed chan struct{} // closed at the next change
 	broken  error         // why the File can no longer be used
 }
 
-// Load implements Store.
+// Load returns the value of key and its revision, or nil and "" if the key was never written. See [Store].
 func (f *File) Load(ctx context.Context, key string) ([]byte, Revision, error) {
 	if ctx.Err() != nil {
 		return nil, "", fmt.Errorf("tracking: load %s: %w", key, context.Cause(ctx))
@@ -60,12 +59,11 @@ func (f *File) Load(ctx context.Context, key string) ([]byte, Revision, error) {
 	return bytes.Clone(e.value), revision(e.rev), nil
 }
 
-// Swap implements Store. When ctx is done while the file is being written, the
-// error wraps its cause and the write goes on.
+// Swap durably replaces the value of key if its revision is old, and returns the new revision. See [Store]. If ctx is
+// done while the file is being written, the error wraps its cause and the write continues in the background.
 //
-// After an error of the disk that left the file as it was, such as a full disk,
-// the File can be used on. After one that leaves it unknown what a crash would
-// bring back, every call fails until the file is opened anew.
+// The File remains usable after a disk error that left the file unchanged, such as a full disk. If an error leaves it
+// uncertain which content would survive a crash, every call fails until the file is opened again.
 func (f *File) Swap(ctx context.Context, key string, old Revision, value []byte) (Revision, error) {
 	if ctx.Err() != nil {
 		return "", fmt.Errorf("tracking: swap %s: %w", key, context.Cause(ctx))
@@ -100,7 +98,7 @@ func (f *File) Swap(ctx context.Context, key string, old Revision, value []byte)
 	}
 }
 
-// swap needs f.writing.
+// swap performs the compare-and-swap and writes the file. The caller holds f.writing.
 func (f *File) swap(key string, old Revision, value []byte) (Revision, error) {
 	f.mu.Lock()
 	doc, err := f.doc, f.broken
@@ -134,9 +132,8 @@ func (f *File) swap(key string, old Revision, value []byte) (Revision, error) {
 	return revision(next.Counter), nil
 }
 
-// handleWriteError finds out what a handleWriteError write has left, doc being what was there
-// before. If it is certain that doc is still there, now and after a crash, the
-// File goes on. It returns the error to report.
+// handleWriteError returns the error to report for a failed write. It marks f as broken unless the previous content doc
+// is certainly still on disk, and would survive a crash.
 func (f *File) handleWriteError(doc document, cause error) error {
 	if !errors.Is(cause, durable.ErrUnsynced) {
 		now, err := readDocument(f.path)
@@ -154,7 +151,8 @@ func (f *File) handleWriteError(doc document, cause error) error {
 	return err
 }
 
-// Wait implements Store.
+// Wait blocks until a value has changed after the position since. It returns the changed keys and the next position.
+// See [Store].
 func (f *File) Wait(ctx context.Context, since Revision) ([]string, Revision, error) {
 	for {
 		if ctx.Err() != nil {
@@ -181,7 +179,7 @@ func (f *File) Wait(ctx context.Context, since Revision) ([]string, Revision, er
 	}
 }
 
-// wake needs f.mu.
+// wake unblocks all calls of Wait. The caller holds f.mu.
 func (f *File) wake() {
 	close(f.changed)
 	f.changed = make(chan struct{})
@@ -189,7 +187,7 @@ func (f *File) wake() {
 
 func revision(n uint64) Revision { return Revision(strconv.FormatUint(n, 10)) }
 
-// changedAfter returns the keys that have changed changedAfter seen, in order.
+// changedAfter returns the sorted keys that were written after the revision seen.
 func (d document) changedAfter(seen uint64) []string {
 	var keys []string
 	for key, e := range d.Keys {

@@ -12,8 +12,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/durable"
 )
 
-// A disk that fails in a way that leaves open what a crash brings back: nothing
-// is promised any more, and waiters hear of it.
+// If a disk error leaves it uncertain what would survive a crash, all further calls fail, including blocked calls of
+// Wait.
 func TestFileUncertain(t *testing.T) {
 	broken := errors.New("the disk is on fire")
 	for name, write := range map[string]func(path string, data []byte, perm fs.FileMode) error{
@@ -67,7 +67,7 @@ func TestFileUncertain(t *testing.T) {
 	}
 }
 
-// What did not reach the disk does not show, and the revision goes to the next.
+// A failed write is not visible, and the next write gets its revision.
 func TestFileRefused(t *testing.T) {
 	ctx := t.Context()
 	f, err := NewFile(filepath.Join(t.TempDir(), "record.json"))
@@ -92,8 +92,7 @@ func TestFileRefused(t *testing.T) {
 	}
 }
 
-// A write that hangs holds up neither readers nor callers who give up; it ends
-// as it ends.
+// A hanging write blocks neither readers nor cancelled callers, and completes in the background.
 func TestFileSlow(t *testing.T) {
 	f, err := NewFile(filepath.Join(t.TempDir(), "record.json"))
 	if err != nil {
@@ -136,7 +135,7 @@ func TestFileSlow(t *testing.T) {
 			t.Errorf("a Swap that was given up = %v, want its cause", err)
 		}
 	}
-	copy(value, "!!!!!") // the caller has it back
+	copy(value, "!!!!!") // the caller owns the slice again
 	close(release)
 	if _, _, err := f.Wait(t.Context(), since); err != nil {
 		t.Fatal(err)

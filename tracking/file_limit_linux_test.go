@@ -8,8 +8,7 @@ import (
 	"testing"
 )
 
-// The clients that have waited for a restart may take every descriptor. The File goes on
-// when they have left.
+// Clients that queued during a restart may use up all descriptors. The File works again once they have left.
 func TestFileWithoutDescriptors(t *testing.T) {
 	f := open(t, filepath.Join(t.TempDir(), "record.json"))
 	var limit syscall.Rlimit

@@ -10,20 +10,19 @@ import (
 	"github.com/leaderlast/leaderlast/internal/durable"
 )
 
-// NewFile opens the Store in the file at path, which is created by the first
-// Swap; its directory must exist. A path that is a symbolic link is followed
-// now, once. The File holds a lock on path + ".lock", an empty file that stays,
-// until Close or the end of the process; exec in place ends it too, since the
-// descriptor is closed then.
+// NewFile opens the [Store] in the file at path. The directory must exist, and the first Swap creates the file. A
+// symbolic link is resolved once, by NewFile.
 //
-// The error wraps ErrLocked if somebody else has the file open, ErrFormat if a
-// newer release wrote it, ErrDamaged if its content is not whole, and
-// errors.ErrUnsupported where the operating system has no locks. In none of
-// these cases is the file changed.
+// The File locks path + ".lock" until [File.Close], or until the process exits or calls exec. That empty file is never
+// removed.
+//
+// The error wraps [ErrLocked] if the file is in use, [ErrFormat] if its format is too new, [ErrDamaged] if it is
+// corrupt, and [errors.ErrUnsupported] if the operating system has no file locks. In all these cases the file is left
+// unchanged.
 func NewFile(path string) (*File, error) {
 	linked := durable.IsSymlink(path)
 	path, err := resolve(path)
-	if err == nil && linked { // a link that somebody has planted must not put a lock file next to its target
+	if err == nil && linked { // a malicious link must not cause a lock file next to an arbitrary target
 		_, err = readDocument(path)
 	}
 	if err != nil {
@@ -61,7 +60,7 @@ func open(path string) (lock *os.File, doc document, err error) {
 	return lock, doc, nil
 }
 
-// resolve returns the absolute path of the file that path names.
+// resolve returns path as an absolute path without symbolic links. The file need not exist, but its directory must.
 func resolve(path string) (string, error) {
 	abs, err := filepath.Abs(path)
 	if err != nil {
@@ -84,11 +83,11 @@ func resolve(path string) (string, error) {
 	return filepath.Join(dir, filepath.Base(abs)), nil
 }
 
-// Path is where the file lies: an absolute path without links.
+// Path returns the absolute path of the file, with symbolic links resolved.
 func (f *File) Path() string { return f.path }
 
-// Close lets go of the file, after a write that is under way. Every later call,
-// and every Wait, returns an error that wraps fs.ErrClosed, until Reopen.
+// Close waits for a write in progress, and releases the lock on the file. Until [File.Reopen], later calls and any
+// blocked Wait return an error that wraps [fs.ErrClosed].
 func (f *File) Close() error {
 	f.writing <- struct{}{}
 	defer func() { <-f.writing }()
@@ -105,10 +104,10 @@ func (f *File) Close() error {
 	return nil
 }
 
-// Reopen opens the File again after Close, as NewFile would: for a server that
-// let go of it for a successor which came to nothing. What others have written
-// meanwhile is read, and revisions go on. After an error, one of those of NewFile,
-// the File is closed as before. It does nothing to a File that is open.
+// Reopen opens the File again after [File.Close]. It is for a server that released the file for a new process, which
+// then failed to take over. Reopen reads any changes made in the meantime, and revisions continue from there.
+//
+// It returns the same errors as [NewFile], and the File then stays closed. It does nothing if the File is open.
 func (f *File) Reopen() error {
 	f.writing <- struct{}{}
 	defer func() { <-f.writing }()

@@ -22,8 +22,7 @@ func TestFileReopen(t *testing.T) {
 	})
 }
 
-// TestFileReopenOthers: a successor that had the file meanwhile is not written over,
-// and while it has it the File stays closed.
+// Reopen fails while a successor has the file open, and afterwards preserves the successor's writes.
 func TestFileReopenOthers(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "record.json")
 	f := open(t, path)

@@ -92,7 +92,7 @@ func TestFileDamaged(t *testing.T) {
 			if now, err := os.ReadFile(path); err != nil || string(now) != string(data) {
 				t.Errorf("the damaged file has changed: %q, %v", now, err)
 			}
-			// What to do works, and the failed open holds no lock.
+			// The advice in the error works, and the failed open holds no lock.
 			if err := os.Rename(path, path+".away"); err != nil {
 				t.Fatal(err)
 			}
@@ -156,8 +156,7 @@ func TestFileLocked(t *testing.T) {
 	open(t, path)
 }
 
-// The lock keeps out another process, and goes with the process that held it,
-// however that ended.
+// The lock keeps out another process, and is released however its holder exits.
 func TestFileLockedByProcess(t *testing.T) {
 	if path := os.Getenv("TRACKING_TEST_HOLD"); path != "" {
 		if _, err := tracking.NewFile(path); err != nil {

@@ -10,62 +10,98 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 )
 
-// KeyHistory holds the History. It is written when a run has ended, not while one works.
-// A program that does not know it leaves it alone.
+// KeyHistory is the key under which the [History] is stored. It is written only after a run has ended. Binaries that do
+// not know the key ignore it.
 const KeyHistory = "history"
 
 // MaxHistory is how many runs a History keeps.
 const MaxHistory = 20
 
-// A History is the value of KeyHistory: how the last runs have ended, the latest last.
+// A History holds the results of the most recent upgrades and rollbacks. It is stored under [KeyHistory].
 type History struct {
-	Format int      `json:"format"`
-	Runs   []Ending `json:"runs"`
+	// Format is the version of the stored layout. See [Format].
+	Format int `json:"format"`
 
-	Extra Extra `json:"-"` // fields of newer releases, kept
+	// Runs holds up to [MaxHistory] results, oldest first.
+	Runs []Ending `json:"runs"`
+
+	// Extra preserves the JSON fields that this library version does not know.
+	Extra Extra `json:"-"`
 }
 
-// An Ending is how a run has ended.
+// An Ending is the result of a run (an upgrade or rollback) that has finished, failed or been cancelled.
 type Ending struct {
-	ID           string    `json:"id"`      // of the run; no other end has it
-	Product      string    `json:"product"` // as its archive names it
-	Kind         string    `json:"kind"`    // KindUpgrade or KindRollback
-	By           string    `json:"by,omitempty"`
-	From         string    `json:"from"`                // version
-	To           string    `json:"to"`                  // version
-	Started      time.Time `json:"started_at,omitzero"` // zero if it failed before that
-	Ended        time.Time `json:"ended_at"`            //
-	Result       string    `json:"result"`              // EndFinished, EndFailed or EndCancelled
-	Reason       string    `json:"reason,omitempty"`    // why it failed, CamelCase
-	FailedMember string    `json:"failed_member,omitempty"`
-	Text         string    `json:"text"` // one line that says all of it, for people
+	// ID is the ID of the run. No two Endings have the same ID.
+	ID string `json:"id"`
 
-	Data DataOutcome `json:"data,omitzero"` // as in the Run; zero unless the library keeps copies of the data
+	// Product is the product name from the release archive.
+	Product string `json:"product"`
 
-	Analysis *Analysis `json:"analysis,omitempty"` // RunAnalysis.Evidence at the end of the run
+	// Kind is [KindUpgrade] or [KindRollback].
+	Kind string `json:"kind"`
 
-	// Cut is nil if no work was cut. In the history it may still grow after the end of the run.
+	// By identifies the caller that staged or started the run.
+	By string `json:"by,omitempty"`
+
+	// From is the version that ran before the run.
+	From string `json:"from"`
+
+	// To is the version that the run was to install.
+	To string `json:"to"`
+
+	// Started is when the run started, or zero if it failed before its start.
+	Started time.Time `json:"started_at,omitzero"`
+
+	// Ended is when the run ended.
+	Ended time.Time `json:"ended_at"`
+
+	// Result is [EndFinished], [EndFailed] or [EndCancelled].
+	Result string `json:"result"`
+
+	// Reason is a CamelCase code for the cause of a failure.
+	Reason string `json:"reason,omitempty"`
+
+	// FailedMember is the ID of the member on which the run failed, if any.
+	FailedMember string `json:"failed_member,omitempty"`
+
+	// Text summarizes the result in one line, for the operator.
+	Text string `json:"text"`
+
+	// Data describes what a rollback did with the application's data, as in [Run.Data]. It is zero unless the library
+	// backs up the data.
+	Data DataOutcome `json:"data,omitzero"`
+
+	// Analysis is the most relevant result of canary analysis: [RunAnalysis.Evidence] at the end of the run.
+	Analysis *Analysis `json:"analysis,omitempty"`
+
+	// Cut lists the requests, connections and jobs that restarts aborted, or is nil if there were none. In the history
+	// it may still grow after the run has ended.
 	Cut *CutWork `json:"cut,omitempty"`
 
-	Note Note `json:"note,omitzero"` // of By
+	// Note is the comment of the caller that staged or started the run.
+	Note Note `json:"note,omitzero"`
 
+	// CancelledBy identifies the caller that cancelled the run, if any.
 	CancelledBy string `json:"cancelled_by,omitempty"`
-	CancelNote  Note   `json:"cancel_note,omitzero"` // of CancelledBy
+
+	// CancelNote is the comment of the caller that cancelled the run.
+	CancelNote Note `json:"cancel_note,omitzero"`
 
 	// Installation names the server, cluster or fleet. It is set only for the hook Ended, and is never stored.
 	Installation string `json:"installation,omitempty"`
 
+	// Extra preserves the JSON fields that this library version does not know.
 	Extra Extra `json:"-"`
 }
 
-// What may have become of a run: the Result of its Ending.
+// Values of [Ending.Result]: the run succeeded, failed, or was cancelled.
 const (
 	EndFinished  = "finished"
 	EndFailed    = "failed"
 	EndCancelled = "cancelled"
 )
 
-// Took is how long the run has worked.
+// Took returns the duration of the run, or 0 if it never started.
 func (e Ending) Took() time.Duration {
 	if e.Started.IsZero() {
 		return 0
@@ -73,8 +109,8 @@ func (e Ending) Took() time.Duration {
 	return e.Ended.Sub(e.Started)
 }
 
-// Ending returns how r has ended, false if it has not. It is known as long as nothing else
-// is staged, also once r was removed.
+// Ending returns the result of r, or false if r has not ended. The result remains available after r was removed, until
+// another release is staged.
 func (r Run) Ending() (Ending, bool) {
 	if r.ID == "" || r.Ended.IsZero() {
 		return Ending{}, false
@@ -89,37 +125,37 @@ func (r Run) Ending() (Ending, bool) {
 	case r.Reason == reasons.Cancelled, r.wasCancelled():
 		e.Result = EndCancelled
 		e.CancelledBy, e.CancelNote = shorten(oneLine(r.CancelledBy)), r.noteOf(r.CancelledBy, true)
-		e.Text = strings.TrimPrefix(e.Text, "failed: ") // as an earlier version writes it
+		e.Text = strings.TrimPrefix(e.Text, "failed: ") // older library versions write this prefix
 	case r.Reason == "":
 		e.Result = EndFinished
 	}
 	return e, true
 }
 
-// wasCancelled reports whether an operator has ended r, whatever came in between.
+// wasCancelled reports whether an operator cancelled r, even if r then failed for another reason.
 func (r Run) wasCancelled() bool {
 	switch r.Status {
 	case Failed:
 		return r.Wish == Cancel
-	case None: // the wish went with it
+	case None: // removing the run has reset Wish
 		return slices.ContainsFunc(r.Log, func(l Line) bool { return l.Type == "run.cancelling" })
 	}
 	return false
 }
 
-// Has reports whether h tells of the run id.
+// Has reports whether h contains the run with the given ID.
 func (h History) Has(id string) bool {
 	return slices.ContainsFunc(h.Runs, func(e Ending) bool { return e.ID == id })
 }
 
-// With returns h with e as its latest run, and without those for which there is no room.
+// With returns a copy of h with e appended. It drops the oldest runs beyond [MaxHistory].
 func (h History) With(e Ending) History {
 	keep := h.Runs[max(0, len(h.Runs)-(MaxHistory-1)):]
 	h.Runs = append(slices.Clone(keep), e)
 	return h
 }
 
-// DecodeHistory reads the value of KeyHistory. Its errors are those of DecodeRun.
+// DecodeHistory decodes the value stored under [KeyHistory]. It handles empty data and errors like [DecodeRun].
 func DecodeHistory(data []byte) (History, error) {
 	if len(data) == 0 {
 		return History{}, nil
@@ -135,7 +171,8 @@ func DecodeHistory(data []byte) (History, error) {
 	return h, nil
 }
 
-// Encode returns h as the value of KeyHistory. Its errors are those of Run.Encode.
+// Encode returns h as JSON, for storing under [KeyHistory]. The error wraps [ErrFormat] if h was read in a newer
+// format.
 func (h History) Encode() ([]byte, error) {
 	if err := checkWritable(KeyHistory, h.Format); err != nil {
 		return nil, err
@@ -149,10 +186,10 @@ func (h History) Encode() ([]byte, error) {
 
 type plainEnding Ending
 
-// MarshalJSON implements json.Marshaler; it adds e.Extra.
+// MarshalJSON encodes e as JSON, including the unknown fields preserved in e.Extra.
 func (e Ending) MarshalJSON() ([]byte, error) { return encode(plainEnding(e)) }
 
-// UnmarshalJSON implements json.Unmarshaler; it fills e.Extra.
+// UnmarshalJSON decodes data into e, and preserves unknown fields in e.Extra.
 func (e *Ending) UnmarshalJSON(data []byte) (err error) {
 	*e = Ending{}
 	e.Extra, err = decodeNested(data, (*plainEnding)(e))

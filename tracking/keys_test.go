@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// No key of the record has an upper-case letter. Package encoding/json, by which a Gist is
-// read, takes keys that differ in case alone for the same.
+// No JSON key of the record has an upper-case letter, because encoding/json, which decodes a Gist, ignores case.
 func TestKeysAreLowerCase(t *testing.T) {
 	seen := map[reflect.Type]bool{}
 	keys := 0

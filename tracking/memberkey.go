@@ -6,10 +6,9 @@ import (
 	"strings"
 )
 
-// MemberKey returns the key under which the member id keeps its Report. An ID that can be
-// part of a key is used as it is. Any other, such as host:port or one that is too long,
-// is replaced by its hash, together with as much of it as a key can show. All releases
-// share the record, so this must never change.
+// MemberKey returns the key under which the [Report] of the member id is stored. The ID is used as is if that yields a
+// valid key. Any other ID, such as host:port or a very long one, is replaced by a sanitized prefix and its hash. All
+// library versions share the keys, so this mapping must never change.
 func MemberKey(id string) string {
 	key := KeyMember + id
 	if Check(key, nil) == nil {

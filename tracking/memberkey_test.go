@@ -7,7 +7,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// The keys stand here in full: members of all releases have to agree on them.
+// The keys are spelled out, because all library versions must agree on them.
 func TestMemberKey(t *testing.T) {
 	longest := strings.Repeat("n", tracking.MaxKey-len(tracking.KeyMember))
 	taken := map[string]string{}

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// mountSmall returns a directory with room for 64 KiB.
+// mountSmall returns a directory with 64 KiB of free space.
 func mountSmall(t *testing.T) string {
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=64k"); err != nil {

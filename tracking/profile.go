@@ -9,48 +9,72 @@ import (
 // ProfileName is the name under which clients ask for the Profile.
 const ProfileName = "rackn-system-upgrade-tracking"
 
-// A Profile is the record as clients of the profile API see it, drpcli among
-// them. Its keys are those of the profile object of Digital Rebar Provision
-// (models/profile.go, v4.7.0). No list and no map of it is null, which strict
-// clients would refuse.
+// A Profile is the status of an upgrade in the format of Digital Rebar Provision's profile object (models/profile.go,
+// v4.7.0), for clients such as drpcli. The status is in Params; most other fields exist only because the format has
+// them. No slice or map is nil, because strict clients reject null.
 type Profile struct {
-	Available     bool
-	Bundle        string
-	Description   string
+	// Available is always true.
+	Available bool
+
+	// Bundle is unused, and always empty.
+	Bundle string
+
+	// Description is a fixed one-line description of the profile.
+	Description string
+
+	// Documentation is a fixed text that explains the main Params.
 	Documentation string
-	Endpoint      string
-	Errors        []string
-	Meta          map[string]string
-	Name          string
-	Params        map[string]any
-	Partial       bool
-	Profiles      []string
-	ReadOnly      bool
-	Validated     bool
+
+	// Endpoint is unused, and always empty.
+	Endpoint string
+
+	// Errors is unused, and always empty.
+	Errors []string
+
+	// Meta holds the display title of the profile.
+	Meta map[string]string
+
+	// Name is always [ProfileName].
+	Name string
+
+	// Params holds the status of the upgrade, under keys such as [ParamStatus].
+	Params map[string]any
+
+	// Partial is always false.
+	Partial bool
+
+	// Profiles is unused, and always empty.
+	Profiles []string
+
+	// ReadOnly is always true: clients cannot edit the profile.
+	ReadOnly bool
+
+	// Validated is always true.
+	Validated bool
 }
 
-// Names of the Params of a Profile. The first five are the API that existing
-// clients know; the others are ours. None is ever renamed.
+// Keys of [Profile.Params]. Existing Digital Rebar clients know the first five, and this library adds the others. The
+// keys never change.
 const (
 	ParamStatus       = "status"        // staging, staged, working, finished or failed
-	ParamFinalState   = "final-state"   // one line, once finished or failed
-	ParamTranscript   = "transcript"    // list of lines, the newest ones
-	ParamWorkingNode  = "working-node"  // API URL of the member in flight, of the last one afterwards
-	ParamWorkingState = "working-state" // one line about that member
+	ParamFinalState   = "final-state"   // one-line result, once finished or failed
+	ParamTranscript   = "transcript"    // the newest lines of the event log
+	ParamWorkingNode  = "working-node"  // API URL of the member that is upgrading, or upgraded last
+	ParamWorkingState = "working-state" // one-line state of the member in working-node
 
 	ParamRun             = "run"              // id of the run
-	ParamVersion         = "version"          // of the archive
-	ParamFromVersion     = "from-version"     // what ran before
+	ParamVersion         = "version"          // version being installed
+	ParamFromVersion     = "from-version"     // version before the run
 	ParamArchive         = "archive"          // digest of the archive
 	ParamSignedBy        = "signed-by"        // list of key ids, empty if unsigned
-	ParamUnsigned        = "unsigned"         // true if nobody signed and the operator allowed it
+	ParamUnsigned        = "unsigned"         // true if the operator allowed an unsigned archive
 	ParamTranscriptTotal = "transcript-total" // lines written so far, the dropped ones included
 	ParamPhase           = "phase"            // refines the status
-	ParamWaiting         = "waiting"          // one line: why nothing moves now
+	ParamWaiting         = "waiting"          // one line on why the run is waiting
 	ParamReason          = "reason"           // why the run failed, as one word
 	ParamFailedMember    = "failed-member"    // id of the member that failed
-	ParamStartedAt       = "started-at"       // RFC 3339
-	ParamEndedAt         = "ended-at"         // RFC 3339
+	ParamStartedAt       = "started-at"       // start of the run, in RFC 3339
+	ParamEndedAt         = "ended-at"         // end of the run, in RFC 3339
 )
 
 const profileText = `Written by the server while it upgrades itself; it cannot be edited.
@@ -63,12 +87,11 @@ const profileText = `Written by the server while it upgrades itself; it cannot b
 
 An upgrade is started by POST /system/upgrade/run and removed by DELETE /system/upgrade/stage.`
 
-// Profile returns the view of r that clients get, and false if there is
-// nothing to see: no upgrade is staged, and clients are told 404.
+// Profile returns the status of r in Digital Rebar Provision's format. It returns false if no upgrade is staged, which
+// the API reports as 404.
 //
-// Params that have nothing to say are absent: final-state before the end,
-// working-node and working-state before the first turn. Every text is one line.
-// Equal runs give equal Profiles, so that a hash of the JSON can be an ETag.
+// Empty Params are omitted, such as final-state before the end, and working-node and working-state before the first
+// member begins. Every text is one line. Equal runs yield equal Profiles, so a hash of the JSON can serve as an ETag.
 func (r Run) Profile() (Profile, bool) {
 	if r.Status == None {
 		return Profile{}, false
@@ -123,8 +146,8 @@ func (r Run) Profile() (Profile, bool) {
 	}, true
 }
 
-// finalState never returns "": the key must be there at the end, also where
-// whoever ended the run had nothing to add.
+// finalState returns r.FinalState, or builds a summary if that is empty, because clients expect the key after every
+// run.
 func (r Run) finalState() string {
 	if r.FinalState != "" {
 		return r.FinalState
@@ -139,10 +162,9 @@ func (r Run) finalState() string {
 	return b.String()
 }
 
-// working returns the address and the state of the member in flight, else of
-// the last one; twice "" before the first turn. Where several are in flight it
-// is the one whose turn began first. A member whose address nobody knows is
-// called by its id.
+// working returns the address and state of the member that is upgrading, or else of the one upgraded last. Both are ""
+// before the first turn. Of several active turns it picks the oldest. If the address is unknown, it returns the
+// member's ID instead.
 func (r Run) working() (node, state string) {
 	if len(r.Turns) == 0 {
 		node = r.LastAddr
@@ -179,6 +201,7 @@ func (l Line) String() string {
 	return stamp(l.At) + " " + oneLine(l.Member) + ": " + oneLine(l.Text)
 }
 
+// stamp formats t in UTC as RFC 3339. It returns "" for the zero time.
 func stamp(t time.Time) string {
 	if t.IsZero() {
 		return ""

@@ -26,8 +26,8 @@ func TestAdd(t *testing.T) {
 	}
 }
 
-// Runs are copied by value; a line added to one copy must not show in another,
-// not even where their slices share room to grow.
+// Runs are copied by value. A line added to one copy must not appear in another, even if their slices share spare
+// capacity.
 func TestAddLeavesCopies(t *testing.T) {
 	r := Run{Log: make([]Line, 0, 10)}
 	r.Add(at, "", "t", "common")

@@ -2,209 +2,353 @@ package tracking
 
 import "time"
 
-// Keys of the record.
+// Keys under which a [Store] holds the [Plan], the [Run] and each member's [Report].
 const (
 	KeyPlan   = "plan"
 	KeyRun    = "run"
-	KeyMember = "member/" // begins what MemberKey returns
+	KeyMember = "member/" // prefix of the keys that MemberKey returns
 )
 
-// Format is the layout of the record that this release writes. It also reads
-// every older one. Values of a newer one are not touched.
+// Format is the version of the JSON layout in which this package writes values. It also reads all older layouts, and
+// neither uses nor overwrites values in a newer one.
 const Format = 1
 
-// A Status says how far an upgrade is, in the words that clients of the API
-// know.
+// A Status is the overall state of an upgrade or rollback, as shown to API clients.
 type Status string
 
-// The life of an upgrade. Empty where nothing is staged.
+// The statuses of a run, in order.
 const (
-	None     Status = ""
-	Staging  Status = "staging"
-	Staged   Status = "staged"
-	Working  Status = "working"
+	// None means that no release is staged.
+	None Status = ""
+
+	// Staging means that the release archive is being distributed to the members.
+	Staging Status = "staging"
+
+	// Staged means that the archive is distributed, and the run can be started.
+	Staged Status = "staged"
+
+	// Working means that the run has started and not yet ended.
+	Working Status = "working"
+
+	// Finished means that the run has succeeded.
 	Finished Status = "finished"
-	Failed   Status = "failed"
+
+	// Failed means that the run has failed or was cancelled.
+	Failed Status = "failed"
 )
 
-// A Wish is what the operator wants of a working run.
+// A Wish is the desired state of a run in progress: continue, pause or cancel.
 type Wish string
 
-// Wishes.
+// The desired states of a run.
 const (
-	Go     Wish = ""
-	Pause  Wish = "pause" // no member starts; what is in flight is completed
+	// Go lets the run continue.
+	Go Wish = ""
+
+	// Pause lets members that are upgrading finish, but no other member begins.
+	Pause Wish = "pause"
+
+	// Cancel aborts the run.
 	Cancel Wish = "cancel"
 )
 
-// A State is where the turn of one member stands.
+// A State is the progress of one member's [Turn], its part of an upgrade or rollback.
 type State string
 
-// The states of a turn, in their order; a turn that fails goes to TurnFailed
-// from any of them.
+// The states of a turn, in order.
 const (
-	Pending    State = "pending" // never stored: the member has no turn yet
-	Granted    State = "granted"
-	Claimed    State = "claimed"
-	Prepared   State = "prepared"
+	// Pending means that the member is waiting for its turn. It is never stored.
+	Pending State = "pending"
+
+	// Granted means that the leader has permitted the member to begin.
+	Granted State = "granted"
+
+	// Claimed means that the member has begun its turn, and may change its files.
+	Claimed State = "claimed"
+
+	// Prepared means that the new binary is written next to the installed one.
+	Prepared State = "prepared"
+
+	// Restarting means that the leader has permitted the member to restart.
 	Restarting State = "restarting"
-	Rejoining  State = "rejoining"
-	Accepted   State = "accepted" // gate C held; the member writes its last word
-	Done       State = "done"     // never stored in a turn: the last word of the member
-	Skipped    State = "skipped"  // likewise
+
+	// Rejoining means that the new binary is running, and has yet to prove healthy.
+	Rejoining State = "rejoining"
+
+	// Accepted means that the leader found the new binary healthy. The member then reports its result in a [LastWord].
+	Accepted State = "accepted"
+
+	// Done means that the member has completed its turn. It is stored in a [LastWord], never in a [Turn].
+	Done State = "done"
+
+	// Skipped means that the run left the member out. It is never stored in a [Turn].
+	Skipped State = "skipped"
+
+	// TurnFailed means that the member's turn has failed. It can follow any state.
 	TurnFailed State = "failed"
 )
 
-// What a run is for: its Kind.
+// Values of [Run.Kind]: a run installs a new release, or restores the previous version.
 const (
 	KindUpgrade  = "upgrade"
-	KindRollback = "rollback" // to the previous version
+	KindRollback = "rollback"
 )
 
-// A Run is the value of KeyRun. It holds everything that decides what may happen next:
-// every step of a turn is a swap of it, whoever makes the step. Its size does not depend
-// on the number of members.
+// A Run is the shared state of one upgrade or rollback of the whole cluster. It is stored under [KeyRun].
+//
+// It holds everything that determines what may happen next, so every step of every member is a compare-and-swap of this
+// value. Its size does not depend on the number of members.
 type Run struct {
-	Format   int    `json:"format"`
-	Rev      uint64 `json:"rev"`      // grows with every swap, also across emptying
-	Takeover uint64 `json:"takeover"` // grows whenever another process begins to coordinate
-	Leader   string `json:"leader"`   // member that coordinates, "" if none did yet
-	Boot     string `json:"boot"`     // boot id of the coordinating process
+	// Format is the version of the stored layout. See [Format].
+	Format int `json:"format"`
 
-	ID          string    `json:"id"`
-	Kind        string    `json:"kind,omitempty"` // KindUpgrade or KindRollback
-	Status      Status    `json:"status"`
-	Wish        Wish      `json:"wish,omitempty"`
-	Phase       string    `json:"phase,omitempty"` // refines Status, where there is more to say
-	Archive     Archive   `json:"archive"`
-	By          string    `json:"by,omitempty"` // principal that staged or started
-	From        string    `json:"from,omitempty"`
-	CancelledBy string    `json:"cancelled_by,omitempty"`
-	PausedBy    string    `json:"paused_by,omitempty"` // while Wish is Pause
-	PausedAt    time.Time `json:"paused_at,omitzero"`
-	RetryOf     string    `json:"retry_of,omitempty"` // id of the failed run that this one goes on with
-	Origin      string    `json:"origin,omitempty"`   // id of the first of the runs that go on with one another; "" in that one
+	// Rev increases with every write of this value, and is not reset when a run is removed.
+	Rev uint64 `json:"rev"`
 
-	// RollbackOf is the ID of the run that a rollback undoes; "" if it is not known. If
-	// that run went on with an earlier one, it is the first of them. From is then the
-	// version that is undone. Archive has only the Product, and the Version to go back
-	// to, as the member knows it that has begun the run.
+	// Takeover increases whenever another process begins to coordinate the run.
+	Takeover uint64 `json:"takeover"`
+
+	// Leader is the ID of the member that coordinates the run, or "" if none has yet.
+	Leader string `json:"leader"`
+
+	// Boot is the boot ID of the coordinating process. See [Report.Boot].
+	Boot string `json:"boot"`
+
+	// ID uniquely identifies the run.
+	ID string `json:"id"`
+
+	// Kind is [KindUpgrade] or [KindRollback].
+	Kind string `json:"kind,omitempty"`
+
+	// Status is the overall state of the run.
+	Status Status `json:"status"`
+
+	// Wish is the desired state of the run: continue, pause or cancel.
+	Wish Wish `json:"wish,omitempty"`
+
+	// Phase optionally refines Status. For example, "untouched" marks a finished rollback that had nothing to undo.
+	Phase string `json:"phase,omitempty"`
+
+	// Archive describes the release that the run installs.
+	Archive Archive `json:"archive"`
+
+	// By identifies the caller that staged or started the run.
+	By string `json:"by,omitempty"`
+
+	// From is the version that ran before the run.
+	From string `json:"from,omitempty"`
+
+	// CancelledBy identifies the caller that cancelled the run, if any.
+	CancelledBy string `json:"cancelled_by,omitempty"`
+
+	// PausedBy identifies the caller that paused the run. It is valid while Wish is [Pause].
+	PausedBy string `json:"paused_by,omitempty"`
+
+	// PausedAt is when the run was paused.
+	PausedAt time.Time `json:"paused_at,omitzero"`
+
+	// RetryOf is the ID of the failed run that this run retries, if any.
+	RetryOf string `json:"retry_of,omitempty"`
+
+	// Origin is the ID of the first run in a series of retries. It is "" in that first run. See [Run.Chain].
+	Origin string `json:"origin,omitempty"`
+
+	// RollbackOf is the ID of the upgrade that this rollback undoes, or "" if unknown. If that upgrade was retried, it
+	// is the ID of the first attempt.
+	//
+	// In a rollback, From is the version being undone. Archive has only the Product and the Version to restore, as
+	// known to the member that started the rollback.
 	RollbackOf string `json:"rollback_of,omitempty"`
 
-	// What was decided at the start. The coordinator makes the Plan of it, with the members
-	// of that moment.
-	Plan      string   `json:"plan,omitempty"` // its id
-	Rules     Rules    `json:"rules,omitzero"`
+	// Plan is the ID of the plan that was chosen at the start. The leader builds the stored [Plan] from this ID, Rules,
+	// Forgotten and the membership at that time.
+	Plan string `json:"plan,omitempty"`
+
+	// Rules holds the limits and options that were chosen at the start.
+	Rules Rules `json:"rules,omitzero"`
+
+	// Forgotten lists the members that an operator has excluded from the run with --forget.
 	Forgotten []string `json:"forgotten,omitempty"`
 
-	Staged  time.Time `json:"staged_at,omitzero"`
+	// Staged is when the status became [Staged], after the archive was distributed.
+	Staged time.Time `json:"staged_at,omitzero"`
+
+	// Started is when the run was started.
 	Started time.Time `json:"started_at,omitzero"`
-	Ended   time.Time `json:"ended_at,omitzero"`
 
-	// Members that came or went since the plan was frozen.
+	// Ended is when the run finished or failed.
+	Ended time.Time `json:"ended_at,omitzero"`
+
+	// Joined lists the members that joined the cluster after the plan was fixed.
 	Joined []string `json:"joined,omitempty"`
-	Left   []string `json:"left,omitempty"`
 
-	Stalled []string `json:"stalled,omitempty"` // members of a fleet that did not get on with their turn, and get no other
+	// Left lists the members that left the cluster after the plan was fixed.
+	Left []string `json:"left,omitempty"`
 
-	Turns   []Turn   `json:"turns,omitempty"`
+	// Stalled lists the fleet members that made no progress when it was their turn to upgrade. They get no second turn.
+	Stalled []string `json:"stalled,omitempty"`
+
+	// Turns holds the progress of the members that are currently upgrading.
+	Turns []Turn `json:"turns,omitempty"`
+
+	// Waiting explains why the run is not progressing, or is nil. See also [Run.WaitsFor].
 	Waiting *Waiting `json:"waiting,omitempty"`
-	Wave    Wave     `json:"wave,omitzero"`
-	Fetch   Fetch    `json:"fetch,omitzero"`
 
-	FinalState   string   `json:"final_state,omitempty"`
-	Reason       string   `json:"reason,omitempty"`        // why it failed, CamelCase
-	FailedMember string   `json:"failed_member,omitempty"` // whose turn failed
-	LastMember   string   `json:"last_member,omitempty"`   // the member worked on last
-	LastAddr     string   `json:"last_addr,omitempty"`     // its API URL
-	LastState    string   `json:"last_state,omitempty"`    // one line
-	Overrides    []string `json:"overrides,omitempty"`     // ids of checks that were skipped
+	// Wave is the progress of a run that upgrades members in batches.
+	Wave Wave `json:"wave,omitzero"`
 
-	Removed time.Time `json:"removed_at,omitzero"` // when the run became a tombstone
+	// Fetch lists the members that may download the release now, if [Rollout.FetchByWave] is in effect.
+	Fetch Fetch `json:"fetch,omitzero"`
 
-	// Committed is when the way back was given up, by CommittedBy: no member keeps the
-	// previous program any more.
-	Committed   time.Time `json:"committed_at,omitzero"`
-	CommittedBy string    `json:"committed_by,omitempty"`
+	// FinalState summarizes the result for the operator, once the run has ended.
+	FinalState string `json:"final_state,omitempty"`
 
-	// Ran are the versions that have run on all members, the latest last; two at most. It
-	// is passed on from run to run. A rollback goes to the last of them that is not what
-	// all members run now.
-	Ran []string `json:"ran,omitempty"`
+	// Reason is a CamelCase code for the cause of a failure.
+	Reason string `json:"reason,omitempty"`
 
-	// Rejected are the last versions that were rolled back before this run, and not installed successfully since.
-	// A rollback goes to one of them only if a person names it.
-	Rejected []string `json:"rejected,omitempty"`
+	// FailedMember is the ID of the member on which the run failed, if any.
+	FailedMember string `json:"failed_member,omitempty"`
 
-	// Back is a rollback that begins by itself once this run has ended, which is being
-	// cancelled for it.
-	Back Back `json:"back,omitzero"`
+	// LastMember is the ID of the member that was upgrading most recently.
+	LastMember string `json:"last_member,omitempty"`
 
-	// Objections are the causes for which the update policy has paused a run, each after the ID of that run and a
-	// space. An operator who resumes the run overrules them.
-	Objections []string `json:"objections,omitempty"`
+	// LastAddr is the API URL of LastMember.
+	LastAddr string `json:"last_addr,omitempty"`
 
-	// Told is the ID of the run whose end the host was told of. A program that does not
-	// know this field keeps it, perhaps in another run.
-	Told string `json:"told,omitempty"`
+	// LastState describes the state of LastMember in one line.
+	LastState string `json:"last_state,omitempty"`
 
-	// Notes are what By and CancelledBy have said: see SetNote.
-	Notes []RunNote `json:"notes,omitempty"`
-
-	// Data says what became of the data of a member that went back: see NoteData. The transcript
-	// says so of each.
-	Data DataOutcome `json:"data,omitzero"`
-
-	Fleet FleetState `json:"fleet,omitzero"`
-
-	Analysis RunAnalysis `json:"analysis,omitzero"` // read it with Analyzed
-	Cut      *CutWork    `json:"cut,omitempty"`     // read it with CutWork
-
-	Restart *Restart `json:"rolling_restart,omitempty"` // the last rolling restart since this run began
-
-	Lines int    `json:"lines"` // transcript lines ever written for this run
-	Log   []Line `json:"log,omitempty"`
-
-	Extra Extra `json:"-"` // fields of newer releases, kept
-}
-
-// Back is a rollback that was asked for while an upgrade worked, with everything that was
-// decided then. It counts only for the run Of: a program that does not know this field
-// keeps it, perhaps in another run.
-type Back struct {
-	Of        string   `json:"of"`  // id of the run that is cancelled for it
-	Run       string   `json:"run"` // id that the rollback will have
-	To        string   `json:"to"`  // version that all members go to
-	By        string   `json:"by,omitempty"`
-	Plan      string   `json:"plan,omitempty"`
-	Rules     Rules    `json:"rules,omitzero"`
-	Forgotten []string `json:"forgotten,omitempty"`
+	// Overrides lists the IDs of the pre-upgrade checks that were skipped.
 	Overrides []string `json:"overrides,omitempty"`
 
+	// Removed is when the run was removed. It remains as a tombstone with the status [None].
+	Removed time.Time `json:"removed_at,omitzero"`
+
+	// Committed is when the upgrade was finalized with "upgrade commit". Members then delete their previous binaries,
+	// so a rollback is no longer possible.
+	Committed time.Time `json:"committed_at,omitzero"`
+
+	// CommittedBy identifies the caller that finalized the upgrade.
+	CommittedBy string `json:"committed_by,omitempty"`
+
+	// Ran lists the last versions that have run on all members: at most two, oldest first. It is carried from each run
+	// to the next. A rollback restores the last entry that differs from the version that all members run now.
+	Ran []string `json:"ran,omitempty"`
+
+	// Rejected lists the last versions that were rolled back before this run, and not installed successfully since. A
+	// rollback restores one of them only if an operator names it.
+	Rejected []string `json:"rejected,omitempty"`
+
+	// Back is a queued rollback, which starts automatically once the cancellation of this run is complete.
+	Back Back `json:"back,omitzero"`
+
+	// Objections lists the causes for which the update policy has paused a run, each as "<run ID> <cause>". An operator
+	// overrules them by resuming the run.
+	Objections []string `json:"objections,omitempty"`
+
+	// Told is the ID of the run whose result has been reported to the application. It is an ID rather than a flag,
+	// because a binary that does not know this field may carry it into another run.
+	Told string `json:"told,omitempty"`
+
+	// Notes holds the comments of the callers that started and cancelled the run. See [Run.SetNote].
+	Notes []RunNote `json:"notes,omitempty"`
+
+	// Data describes what a rollback did with the application's data, on the member that needs the most attention. See
+	// [Run.NoteData]. Log has the outcome for each member.
+	Data DataOutcome `json:"data,omitzero"`
+
+	// Fleet is the state that a fleet of identical replicas carries from run to run. It is zero in other clusters.
+	Fleet FleetState `json:"fleet,omitzero"`
+
+	// Analysis is the state of canary analysis. It may be left over from another run, so read it with [Run.Analyzed].
+	Analysis RunAnalysis `json:"analysis,omitzero"`
+
+	// Cut lists the requests, connections and jobs that restarts aborted. It may be left over from another run, so read
+	// it with [Run.CutWork].
+	Cut *CutWork `json:"cut,omitempty"`
+
+	// Restart is the last rolling restart since this run began, or nil.
+	Restart *Restart `json:"rolling_restart,omitempty"`
+
+	// Lines counts all events of this run, including those that Log has dropped.
+	Lines int `json:"lines"`
+
+	// Log is the transcript: the newest 48 events of the run, oldest first. See [Run.Add].
+	Log []Line `json:"log,omitempty"`
+
+	// Extra preserves the JSON fields that this library version does not know.
 	Extra Extra `json:"-"`
 }
 
-// GoesBack reports whether a rollback begins by itself once r has been cancelled.
+// Back is a queued rollback. It was requested during an upgrade, and starts with the options stored here once that
+// upgrade has been cancelled.
+type Back struct {
+	// Of is the ID of the upgrade that is being cancelled. Ignore the rollback in any other run: a binary that does not
+	// know it may have carried it over.
+	Of string `json:"of"`
+
+	// Run is the ID that the rollback will have.
+	Run string `json:"run"`
+
+	// To is the version that all members will roll back to.
+	To string `json:"to"`
+
+	// By identifies the caller that requested the rollback.
+	By string `json:"by,omitempty"`
+
+	// Plan is the ID of the rollback's [Plan].
+	Plan string `json:"plan,omitempty"`
+
+	// Rules holds the limits and options of the rollback.
+	Rules Rules `json:"rules,omitzero"`
+
+	// Forgotten lists the members that the operator has excluded from the rollback.
+	Forgotten []string `json:"forgotten,omitempty"`
+
+	// Overrides lists the IDs of the checks that the rollback skips.
+	Overrides []string `json:"overrides,omitempty"`
+
+	// Extra preserves the JSON fields that this library version does not know.
+	Extra Extra `json:"-"`
+}
+
+// GoesBack reports whether a rollback is queued to start automatically once r has been cancelled.
 func (r Run) GoesBack() bool { return r.Back.Of != "" && r.Back.Of == r.ID }
 
-// Archive says what is installed.
+// Archive describes the release archive that a run installs.
 type Archive struct {
-	Digest   string   `json:"digest"` // of the archive
-	Sums     string   `json:"sums"`   // of sha256sums
-	Size     int64    `json:"size"`   // bytes
-	Product  string   `json:"product"`
-	Version  string   `json:"version"`
-	Counter  uint64   `json:"counter"`
+	// Digest is the digest of the archive file.
+	Digest string `json:"digest"`
+
+	// Sums is the digest of the sha256sums file in the archive.
+	Sums string `json:"sums"`
+
+	// Size is the size of the archive file in bytes.
+	Size int64 `json:"size"`
+
+	// Product is the name of the product that the release belongs to.
+	Product string `json:"product"`
+
+	// Version is the version of the release.
+	Version string `json:"version"`
+
+	// Counter is a number that increases with each release, to prevent downgrades.
+	Counter uint64 `json:"counter"`
+
+	// SignedBy lists the IDs of the keys that signed the archive.
 	SignedBy []string `json:"signed_by,omitempty"`
-	Unsigned bool     `json:"unsigned,omitempty"`
 
-	Expires time.Time `json:"expires,omitzero"` // for display: each member goes by the archive itself
+	// Unsigned is set if the archive has no signature, and the operator allowed that.
+	Unsigned bool `json:"unsigned,omitempty"`
 
+	// Expires is when the release expires. It is for display only: each member checks the date in the archive itself.
+	Expires time.Time `json:"expires,omitzero"`
+
+	// Extra preserves the JSON fields that this library version does not know.
 	Extra Extra `json:"-"`
 }
 
-// Chain is the ID of the first run, if r goes on with an earlier one; otherwise the ID of
-// r.
+// Chain returns an ID that a run shares with all its retries: the ID of the first attempt.
 func (r Run) Chain() string {
 	if r.Origin != "" {
 		return r.Origin
@@ -212,273 +356,472 @@ func (r Run) Chain() string {
 	return r.ID
 }
 
-// A Turn is the part of one member in a run. The record has it only while that member is
-// being upgraded.
+// A Turn is one member's part of an upgrade or rollback, in which it replaces its binary and restarts. It is stored
+// only while that member is upgrading.
 type Turn struct {
-	Member  string        `json:"member"`
-	Addr    string        `json:"addr,omitempty"`
-	Attempt int           `json:"attempt"`
-	State   State         `json:"state"`
-	Since   time.Time     `json:"since"`            // for display
-	Began   time.Time     `json:"began"`            // of the turn, for display
-	Budget  time.Duration `json:"budget"`           // left, at the last rewrite; 0 once the member was given up
-	OldBoot string        `json:"old_boot"`         // of the process that claimed
-	NewBoot string        `json:"new_boot"`         // of the process that rejoined
-	Asked   string        `json:"asked,omitempty"`  // nonce of the restart question
-	Answer  string        `json:"answer,omitempty"` // the nonce that was granted
-	Digest  string        `json:"digest"`           // the program the member must run
-	From    string        `json:"from"`             // version before
+	// Member is the ID of the member that is upgrading.
+	Member string `json:"member"`
 
-	// Left and Back are when the old program stopped serving and the new one rejoined, for display.
+	// Addr is the base URL of the member's upgrade API, if known.
+	Addr string `json:"addr,omitempty"`
+
+	// Attempt counts the member's attempts at this turn, from 1.
+	Attempt int `json:"attempt"`
+
+	// State is the step that the member has reached.
+	State State `json:"state"`
+
+	// Since is when State was reached. It is for display only.
+	Since time.Time `json:"since"`
+
+	// Began is when the turn began. It is for display only.
+	Began time.Time `json:"began"`
+
+	// Budget is the time that was left for this turn when the field was last updated. It is 0 once the run has stopped
+	// waiting for the member.
+	Budget time.Duration `json:"budget"`
+
+	// OldBoot identifies the member's process before the restart, which claimed the turn. See [Report.Boot].
+	OldBoot string `json:"old_boot"`
+
+	// NewBoot identifies the member's process after the restart. See [Report.Boot].
+	NewBoot string `json:"new_boot"`
+
+	// Asked is a nonce that the member writes to request permission to restart.
+	Asked string `json:"asked,omitempty"`
+
+	// Answer is the nonce from Asked for which the leader has permitted the restart.
+	Answer string `json:"answer,omitempty"`
+
+	// Digest is the digest of the binary that the member must run after the turn.
+	Digest string `json:"digest"`
+
+	// From is the version that the member ran before the turn.
+	From string `json:"from"`
+
+	// Left is when the old binary stopped serving. It is for display only.
 	Left time.Time `json:"left_at,omitzero"`
+
+	// Back is when the new binary rejoined the cluster. It is for display only.
 	Back time.Time `json:"back_at,omitzero"`
 
-	// Confirm is how long the new program has, from its start, to become healthy. After
-	// that the member puts the previous one back. 0 if that is not known.
+	// Confirm is how long the new binary has, from its start, to become healthy before the member rolls back. It is 0
+	// if unknown.
 	Confirm time.Duration `json:"confirm,omitempty"`
 
-	// Waiting takes the place of that of the Run while several turns are in flight.
+	// Waiting explains why this turn is not progressing. It replaces [Run.Waiting] while several members are upgrading.
 	Waiting *Waiting `json:"waiting,omitempty"`
-	Zone    string   `json:"zone,omitempty"` // of the member at its grant
 
-	// Canary is set for the first wave, or the first member, if others follow. Its trial lasts until there is evidence.
+	// Zone is the member's availability zone at the time when the turn was granted.
+	Zone string `json:"zone,omitempty"`
+
+	// Canary is set for the first member or first wave of a run, if others follow. A canary's new binary stays on
+	// probation until canary analysis has enough evidence.
 	Canary bool `json:"canary,omitempty"`
 
-	// Yields is set by a leader that obeys Report.Busy, so a busy member may give this turn back.
+	// Yields is set if the leader honors [Report.Busy], so that a busy member may give up this turn and get another
+	// later.
 	Yields bool `json:"yields,omitempty"`
 
 	// Verdict is VerdictFailed if canary analysis has caused the rollback that failed this turn.
 	Verdict string `json:"verdict,omitempty"`
 
-	// LeaderTrial keeps the last voter on its binary until a leader with the new one has passed its trial. It counts
-	// only while it equals Run.Takeover, so a leader that does not know it ends the wait.
+	// LeaderTrial makes the last voter keep its old binary until another member has proven that the new binary works as
+	// the leader. It applies only while it equals [Run.Takeover], so the wait ends under a leader that does not know
+	// this field.
 	LeaderTrial uint64 `json:"leader_trial,omitempty"`
 
-	// Leadership that stands in the way of the restart.
-	To        string `json:"to,omitempty"`        // member that it is being handed to
-	Handovers int    `json:"handovers,omitempty"` // how often that was tried
+	// To is the ID of the member to which this member is transferring leadership before it restarts.
+	To string `json:"to,omitempty"`
 
+	// Handovers counts the attempts to transfer leadership away from this member.
+	Handovers int `json:"handovers,omitempty"`
+
+	// Reason is a CamelCase code for the cause of a failure.
 	Reason string `json:"reason,omitempty"`
-	Text   string `json:"text,omitempty"` // one line for the operator
 
+	// Text describes the state of the turn in one line, for the operator.
+	Text string `json:"text,omitempty"`
+
+	// Extra preserves the JSON fields that this library version does not know.
 	Extra Extra `json:"-"`
 }
 
-// Waiting says why a run does not move on.
+// Waiting explains why an upgrade or rollback is not progressing.
 type Waiting struct {
-	Gate    string    `json:"gate,omitempty"` // A, B or C
-	Reason  string    `json:"reason"`
-	Member  string    `json:"member,omitempty"`
-	Because []string  `json:"because_of,omitempty"`
-	Message string    `json:"message"`
-	Since   time.Time `json:"since"`
-	Until   time.Time `json:"until,omitzero"`
-	Owner   string    `json:"until_owner,omitempty"`
-	Do      string    `json:"do,omitempty"`
+	// Gate names the check that blocks a member, if any: "A" (admission, before its turn), "B" (before its restart) or
+	// "C" (health of its new binary).
+	Gate string `json:"gate,omitempty"`
 
+	// Reason is a CamelCase code for the cause of the wait, such as QuorumAtRisk.
+	Reason string `json:"reason"`
+
+	// Member is the ID of the member that the wait concerns, if any.
+	Member string `json:"member,omitempty"`
+
+	// Because lists the IDs of the members that cause the wait, such as unhealthy ones.
+	Because []string `json:"because_of,omitempty"`
+
+	// Message explains the wait to the operator.
+	Message string `json:"message"`
+
+	// Since is when the wait began.
+	Since time.Time `json:"since"`
+
+	// Until is when the wait ends or times out, or zero if that is unknown.
+	Until time.Time `json:"until,omitzero"`
+
+	// Owner describes the limit that determines Until, such as "StopTimeout".
+	Owner string `json:"until_owner,omitempty"`
+
+	// Do advises the operator what to do about the wait.
+	Do string `json:"do,omitempty"`
+
+	// Extra preserves the JSON fields that this library version does not know.
 	Extra Extra `json:"-"`
 }
 
-// A Line is one line of the transcript, written in the swap that it reports.
+// A Line is one event in the transcript (event log) of a run. It is stored in the same write as the change that it
+// reports.
 type Line struct {
-	Seq    int       `json:"seq"` // from 1, in its run
-	At     time.Time `json:"at"`
-	Member string    `json:"member,omitempty"`
-	Type   string    `json:"type"` // member.prepared, run.started, ...
-	Text   string    `json:"text"`
+	// Seq numbers the events of a run, from 1.
+	Seq int `json:"seq"`
 
+	// At is the time of the event.
+	At time.Time `json:"at"`
+
+	// Member is the ID of the member that the event concerns, if any.
+	Member string `json:"member,omitempty"`
+
+	// Type is the kind of event, such as member.prepared or run.started.
+	Type string `json:"type"`
+
+	// Text describes the event for the operator.
+	Text string `json:"text"`
+
+	// Extra preserves the JSON fields that this library version does not know.
 	Extra Extra `json:"-"`
 }
 
-// A Plan is the value of KeyPlan. It is fixed when the run starts, before the first turn.
+// A Plan lists the members and rules of an upgrade or rollback. It is fixed before the first member begins, and is
+// stored under [KeyPlan].
 type Plan struct {
-	Format  int      `json:"format"`
-	Run     string   `json:"run"`
-	ID      string   `json:"id"`      // hash over archive, members and policy
-	Members []string `json:"members"` // empty in a large fleet
-	Rules   Rules    `json:"rules"`
+	// Format is the version of the stored layout. See [Format].
+	Format int `json:"format"`
 
-	// Forgotten are members that are gone for good, by the word of an operator:
-	// nobody waits for them, and they get no turn.
+	// Run is the ID of the run that the plan belongs to.
+	Run string `json:"run"`
+
+	// ID identifies the plan by a hash of the archive, the members and the policy.
+	ID string `json:"id"`
+
+	// Members lists the IDs of the participating members. It is empty in a large fleet.
+	Members []string `json:"members"`
+
+	// Rules holds the limits and options of the run.
+	Rules Rules `json:"rules"`
+
+	// Forgotten lists the members that an operator has declared permanently lost. The run neither waits for them nor
+	// upgrades them.
 	Forgotten []string `json:"forgotten,omitempty"`
 
-	Extra Extra `json:"-"` // fields of newer releases, kept
-}
-
-// Rules are the limits and options of a run. They are copied into the plan, so that a
-// coordinator of another release keeps to them.
-type Rules struct {
-	// MaxUnavailable is 1 for ever. Earlier versions obey it, and with 2 would restart two of three voters
-	// together. Waves are in Rollout, which they ignore.
-	MaxUnavailable int           `json:"max_unavailable"`
-	MemberTimeout  time.Duration `json:"member_timeout"`
-	RestartLease   time.Duration `json:"restart_lease"`
-	MinHealthy     time.Duration `json:"min_healthy"`
-
-	// AllowOutage lets a member restart although no quorum is left without it. Nobody can
-	// write until it is back.
-	AllowOutage bool `json:"allow_outage,omitempty"`
-
-	// PauseAfter pauses the run once this many members have had their turn. After that it
-	// is 0 in the Run.
-	PauseAfter int `json:"pause_after,omitempty"`
-
-	// RestoreData has each member of a rollback replace its data by the copy that belongs to
-	// the kept program, and put them aside.
-	RestoreData bool `json:"restore_data,omitempty"`
-
-	// BakeTime is how long each member watches the new version after an upgrade has ended.
-	BakeTime time.Duration `json:"bake_time,omitempty"`
-
-	Rollout Rollout `json:"rollout,omitzero"`
-
+	// Extra preserves the JSON fields that this library version does not know.
 	Extra Extra `json:"-"`
 }
 
-// A Report is the value of MemberKey(id): what that member says of itself,
-// written by it alone. Nothing in it permits anything.
-type Report struct {
-	Format   int       `json:"format"`
-	Member   string    `json:"member"`
-	Addr     string    `json:"addr,omitempty"`
-	Zone     string    `json:"zone,omitempty"`
-	Boot     string    `json:"boot"`
-	Version  string    `json:"version"`
-	Program  string    `json:"program"` // digest of what runs
-	Platform string    `json:"platform"`
-	Formats  []int     `json:"formats"`             // record formats it reads
-	Writes   int       `json:"writes,omitempty"`    // the one it writes
-	Previous string    `json:"previous,omitempty"`  // version of the program that is kept beside it
-	Revoked  []string  `json:"revoked,omitempty"`   // keys that signed that one, and are not trusted there any more
-	Keeps    []string  `json:"keeps,omitempty"`     // versions of the programs that are kept beside that one
-	Holds    string    `json:"holds,omitempty"`     // sums of the release that is held and was verified there
-	HoldsFor string    `json:"holds_for,omitempty"` // id of the run that Holds was said in
-	Lacks    *Lack     `json:"lacks,omitempty"`     // what keeps it from holding the release
-	Checked  *Checked  `json:"checked,omitempty"`
-	Rejoin   *Rejoin   `json:"rejoin,omitempty"`
-	Last     *LastWord `json:"last,omitempty"`
-	At       time.Time `json:"at"`
+// Rules are the limits and options of an upgrade or rollback. They are stored in the [Plan], so that they still apply
+// if a member with another version becomes the leader.
+type Rules struct {
+	// MaxUnavailable is the number of members that older library versions restart at once. It is always 1, because with
+	// 2 they would restart two of three voters together. Batches are configured in Rollout, which those versions
+	// ignore.
+	MaxUnavailable int `json:"max_unavailable"`
 
-	// OnTrial is the boot ID of the process whose program is on trial, with or without a
-	// turn. It counts only if it is Boot: a program that does not know this field keeps it.
+	// MemberTimeout is the time limit for upgrading one member.
+	MemberTimeout time.Duration `json:"member_timeout"`
+
+	// RestartLease is how long a member's permission to restart remains valid.
+	RestartLease time.Duration `json:"restart_lease"`
+
+	// MinHealthy is how long a new binary must stay healthy before it is accepted.
+	MinHealthy time.Duration `json:"min_healthy"`
+
+	// AllowOutage lets a member restart even if the others do not form a quorum. The cluster then accepts no writes
+	// until the member returns.
+	AllowOutage bool `json:"allow_outage,omitempty"`
+
+	// PauseAfter pauses the run once this many members have been upgraded. It is then reset to 0 in [Run.Rules].
+	PauseAfter int `json:"pause_after,omitempty"`
+
+	// RestoreData makes each member of a rollback restore the data backup that belongs to the previous binary. The
+	// current data are moved aside.
+	RestoreData bool `json:"restore_data,omitempty"`
+
+	// BakeTime is the period after an upgrade in which failures of the new version still trigger a rollback.
+	BakeTime time.Duration `json:"bake_time,omitempty"`
+
+	// Rollout sets how many members upgrade at a time, and how many may fail.
+	Rollout Rollout `json:"rollout,omitzero"`
+
+	// Extra preserves the JSON fields that this library version does not know.
+	Extra Extra `json:"-"`
+}
+
+// A Report is the state that a member publishes about itself, under its [MemberKey]. Only that member writes it. A
+// Report is informational: all permissions are stored in the [Run].
+type Report struct {
+	// Format is the version of the stored layout. See [Format].
+	Format int `json:"format"`
+
+	// Member is the ID of the reporting member.
+	Member string `json:"member"`
+
+	// Addr is the base URL of the member's upgrade API, if known.
+	Addr string `json:"addr,omitempty"`
+
+	// Zone is the member's availability zone, if configured.
+	Zone string `json:"zone,omitempty"`
+
+	// Boot is the boot ID of the reporting process: a random ID that changes with every start of the server.
+	Boot string `json:"boot"`
+
+	// Version is the version of the running binary.
+	Version string `json:"version"`
+
+	// Program is the digest of the running binary.
+	Program string `json:"program"`
+
+	// Platform names the operating system and architecture of the running binary.
+	Platform string `json:"platform"`
+
+	// Formats lists the versions of the stored layout that the member can read. See [Format].
+	Formats []int `json:"formats"`
+
+	// Writes is the version of the stored layout that the member writes.
+	Writes int `json:"writes,omitempty"`
+
+	// Previous is the version of the previous binary, which the member keeps for a rollback.
+	Previous string `json:"previous,omitempty"`
+
+	// Revoked lists the keys that signed the previous binary, and that the member no longer trusts.
+	Revoked []string `json:"revoked,omitempty"`
+
+	// Keeps lists the versions of the binaries that the member keeps in addition to Previous.
+	Keeps []string `json:"keeps,omitempty"`
+
+	// Holds identifies the release that the member has fetched and verified, by its [Archive.Sums].
+	Holds string `json:"holds,omitempty"`
+
+	// HoldsFor is the ID of the run for which Holds was reported.
+	HoldsFor string `json:"holds_for,omitempty"`
+
+	// Lacks explains why the member does not have the release archive of a run, or is nil.
+	Lacks *Lack `json:"lacks,omitempty"`
+
+	// Checked is the result of the member's pre-upgrade checks, or nil.
+	Checked *Checked `json:"checked,omitempty"`
+
+	// Rejoin is the member's health after its restart into a new binary, or nil.
+	Rejoin *Rejoin `json:"rejoin,omitempty"`
+
+	// Last is the result of the member's most recent upgrade or rollback, or nil.
+	Last *LastWord `json:"last,omitempty"`
+
+	// At is when the report was written.
+	At time.Time `json:"at"`
+
+	// OnTrial equals Boot while the running binary is on probation and not yet accepted, even outside a run. Any other
+	// value is stale: a binary that does not know this field preserves it.
 	OnTrial string `json:"on_trial,omitempty"`
 
-	// NoWayBack is the boot ID of a process whose binary has ruled out a rollback. It also counts only if it is Boot.
+	// NoWayBack equals Boot if the running binary has forbidden rollbacks, typically before an irreversible migration.
+	// Any other value is stale.
 	NoWayBack string `json:"no_way_back,omitempty"`
 
-	// Features name what the program of the process FeaturesOf can do. They count only if that
-	// is Boot: a program that does not know these two fields keeps them as they are.
-	Features   []string `json:"features,omitempty"`
-	FeaturesOf string   `json:"features_of,omitempty"`
+	// Features lists the library features that the member's binary supports. It is valid only if FeaturesOf equals
+	// Boot, because a binary that does not know these two fields preserves them.
+	Features []string `json:"features,omitempty"`
 
-	// ProgramPath is where its program lies. It is on record for the time when the member hangs, and cannot be asked.
+	// FeaturesOf is the boot ID of the process that wrote Features.
+	FeaturesOf string `json:"features_of,omitempty"`
+
+	// ProgramPath is the path of the member's binary. It is stored so that it is available when the member hangs and
+	// cannot be queried.
 	ProgramPath string `json:"program_path,omitempty"`
 
-	Presence Presence `json:"presence,omitzero"` // in a fleet
-	Busy     Busy     `json:"busy,omitzero"`
+	// Presence is the member's live state, such as its readiness. It is set only in fleets.
+	Presence Presence `json:"presence,omitzero"`
+
+	// Busy is set while the application postpones the member's restart.
+	Busy Busy `json:"busy,omitzero"`
+
+	// Standing reports problems of the member as a replica or as the leader during a run.
 	Standing Standing `json:"standing,omitzero"`
 
-	// Analysis is that of the last upgrade of this member. It counts only if AnalysisOf is Boot.
-	Analysis   *Analysis `json:"analysis,omitempty"`
-	AnalysisOf string    `json:"analysis_of,omitempty"`
+	// Analysis is the result of canary analysis for the member's last upgrade. It is valid only if AnalysisOf equals
+	// Boot.
+	Analysis *Analysis `json:"analysis,omitempty"`
+
+	// AnalysisOf is the boot ID of the process that wrote Analysis.
+	AnalysisOf string `json:"analysis_of,omitempty"`
 
 	// FailedNextUpgrade lists the versions that the member has rolled back because they failed the next-upgrade check.
 	FailedNextUpgrade []string `json:"failed_next_upgrade,omitempty"`
 
-	Extra Extra `json:"-"` // fields of newer releases, kept
-}
-
-// Busy says that the application puts off the restart of a member. It counts only if Boot is that of the Report.
-type Busy struct {
-	Run    string        `json:"run"` // that works, or that has set the target of a fleet
-	Boot   string        `json:"boot"`
-	Reason string        `json:"reason"` // in the words of the application
-	Limit  time.Duration `json:"limit"`  // BusyTimeout of the member
-	Until  time.Time     `json:"until"`  // when that expires, for display
-
+	// Extra preserves the JSON fields that this library version does not know.
 	Extra Extra `json:"-"`
 }
 
-// A Lack says why a member does not hold the release of a run.
-type Lack struct {
-	Run    string `json:"run"`
-	Reason string `json:"reason"` // CamelCase
-	Text   string `json:"text"`
+// Busy reports that the application is postponing a member's restart.
+type Busy struct {
+	// Run is the ID of the run in progress, or of the run that set a fleet's target version.
+	Run string `json:"run"`
 
-	// Refused says that the member will not take the release, and does not try again.
-	// Otherwise it goes on trying.
+	// Boot identifies the busy process. The value is stale unless this equals [Report.Boot].
+	Boot string `json:"boot"`
+
+	// Reason is the application's explanation of why it is busy.
+	Reason string `json:"reason"`
+
+	// Limit is how long the member may postpone its restart (BusyTimeout).
+	Limit time.Duration `json:"limit"`
+
+	// Until is when Limit expires. It is for display only.
+	Until time.Time `json:"until"`
+
+	// Extra preserves the JSON fields that this library version does not know.
+	Extra Extra `json:"-"`
+}
+
+// A Lack explains why a member does not have the release archive of a run.
+type Lack struct {
+	// Run is the ID of the run whose archive is missing.
+	Run string `json:"run"`
+
+	// Reason is a CamelCase code for the cause.
+	Reason string `json:"reason"`
+
+	// Text explains the cause to the operator.
+	Text string `json:"text"`
+
+	// Refused is set if the member has rejected the release, and will not fetch it again. Otherwise it keeps trying.
 	Refused bool `json:"refused,omitempty"`
 
+	// Extra preserves the JSON fields that this library version does not know.
 	Extra Extra `json:"-"`
 }
 
-// Checked is what a member has found before any member was changed: its prerequisites,
-// and the answer of the new program to a probe.
+// Checked is the result of a member's pre-upgrade checks, which run before any member is changed. They cover the
+// machine's prerequisites and a brief test start of the new binary.
 type Checked struct {
-	Run    string `json:"run"`
-	Target string `json:"target"` // digest of the program this member must run
+	// Run is the ID of the run for which the member was checked.
+	Run string `json:"run"`
 
-	Version string `json:"version,omitempty"` // of that program, if it is not that of the archive
+	// Target is the digest of the binary that this member must install.
+	Target string `json:"target"`
 
-	// Waves says that both the program that has checked and its target can have a turn beside others.
+	// Version is the version of the binary to install, if it differs from that of the archive.
+	Version string `json:"version,omitempty"`
+
+	// Waves is set if both the running binary and the one to install support upgrading several members at once.
 	Waves bool `json:"waves,omitempty"`
 
 	// Traffic is set if the member has client traffic by which canary analysis can judge its new binary.
 	Traffic bool `json:"traffic,omitempty"`
 
-	// FromArchive is set if a member of a fleet does not keep the target of a rollback, and installs its archive.
+	// FromArchive is set if a fleet member lacks the binary that a rollback restores, and will install it from its
+	// archive.
 	FromArchive bool `json:"from_archive,omitempty"`
 
+	// Reason is a CamelCase code for the cause of a failure.
 	Reason string `json:"reason,omitempty"`
-	Text   string `json:"text,omitempty"`  // what is wrong; "" if nothing
-	Check  string `json:"check,omitempty"` // that fails, by its id, if it is but one
 
+	// Text describes the failure, or is "" if all checks passed.
+	Text string `json:"text,omitempty"`
+
+	// Check is the ID of the failed check, if exactly one failed.
+	Check string `json:"check,omitempty"`
+
+	// Extra preserves the JSON fields that this library version does not know.
 	Extra Extra `json:"-"`
 }
 
-// A Rejoin shows how a member is after its restart: that the process Boot runs Program,
-// has applied everything that was committed when it came back, and serves. Trouble says
-// what is missing.
+// A Rejoin is a member's health report after it has restarted into a new binary. Unless Trouble is set, the member is
+// serving, and has applied everything that the cluster had committed when it returned.
 type Rejoin struct {
-	Run     string `json:"run"`
-	Attempt int    `json:"attempt"`
-	Boot    string `json:"boot"`
-	Program string `json:"program"`
-	Reason  string `json:"reason,omitempty"`
-	Trouble string `json:"trouble,omitempty"` // "" while all is well
+	// Run is the ID of the run in which the member restarted.
+	Run string `json:"run"`
 
-	// Soaking says that a member has not been healthy for MinHealthy yet, by its own clock. The clock of the
-	// coordinator is not enough: a member that is stuck or dead cannot report that.
+	// Attempt is the [Turn.Attempt] in which the member restarted.
+	Attempt int `json:"attempt"`
+
+	// Boot identifies the new process. See [Report.Boot].
+	Boot string `json:"boot"`
+
+	// Program is the digest of the binary that the new process runs.
+	Program string `json:"program"`
+
+	// Reason is a CamelCase code for Trouble.
+	Reason string `json:"reason,omitempty"`
+
+	// Trouble explains why the member is not healthy, or is "" if it is.
+	Trouble string `json:"trouble,omitempty"`
+
+	// Soaking is set until the member has been healthy for [Rules.MinHealthy] by its own clock. The leader's clock is
+	// not enough, because a member that hangs or has crashed cannot report its failure.
 	Soaking bool `json:"soaking,omitempty"`
 
-	// AnalyzedUntil is set while canary analysis prolongs the trial, and is the latest end of that. Soaking is then
-	// set too.
+	// AnalyzedUntil is set while canary analysis delays the acceptance of the new binary, and is the latest end of that
+	// delay. Soaking is then set too.
 	AnalyzedUntil time.Time `json:"analyzed_until,omitzero"`
 
-	// PutBackAt is when that process puts the previous program back, unless it is healthy
-	// by then; zero if it does not.
+	// PutBackAt is when the member will roll back to its previous binary unless it is healthy by then. It is zero if
+	// there is no such deadline.
 	PutBackAt time.Time `json:"put_back_at,omitzero"`
 
+	// Extra preserves the JSON fields that this library version does not know.
 	Extra Extra `json:"-"`
 }
 
-// A LastWord is how a member says that its turn has ended. If it loses the new binary later in the run, it changes
-// State to TurnFailed.
+// A LastWord is the result that a member reports at the end of its part of an upgrade or rollback. If the member loses
+// the new binary later in the run, it changes State to [TurnFailed].
 type LastWord struct {
-	Run     string        `json:"run"`
-	Attempt int           `json:"attempt"`
-	State   State         `json:"state"` // Done, Skipped or TurnFailed
-	Version string        `json:"version"`
-	Program string        `json:"program"`
-	Reason  string        `json:"reason,omitempty"`
-	Text    string        `json:"text,omitempty"`
-	Took    time.Duration `json:"took"`
-	Away    time.Duration `json:"away"` // not reachable
+	// Run is the ID of the run that the result belongs to.
+	Run string `json:"run"`
 
-	// Began, Left and Back are those of its Turn.
+	// Attempt is the [Turn.Attempt] that produced the result.
+	Attempt int `json:"attempt"`
+
+	// State is the result: [Done], [Skipped] or [TurnFailed].
+	State State `json:"state"`
+
+	// Version is the version that the member ran at the end of its turn.
+	Version string `json:"version"`
+
+	// Program is the digest of the binary that the member ran at the end of its turn.
+	Program string `json:"program"`
+
+	// Reason is a CamelCase code for the cause of a failure.
+	Reason string `json:"reason,omitempty"`
+
+	// Text explains the result to the operator.
+	Text string `json:"text,omitempty"`
+
+	// Took is the duration of the member's turn.
+	Took time.Duration `json:"took"`
+
+	// Away is how long clients could not reach the member during its restart.
+	Away time.Duration `json:"away"`
+
+	// Began is when the member's turn began.
 	Began time.Time `json:"began,omitzero"`
-	Left  time.Time `json:"left_at,omitzero"`
-	Back  time.Time `json:"back_at,omitzero"`
 
+	// Left is when the old binary stopped serving.
+	Left time.Time `json:"left_at,omitzero"`
+
+	// Back is when the new binary rejoined the cluster.
+	Back time.Time `json:"back_at,omitzero"`
+
+	// Extra preserves the JSON fields that this library version does not know.
 	Extra Extra `json:"-"`
 }

@@ -5,38 +5,71 @@ import "time"
 // A Restart is a rolling restart: the members start their running binary again, one at a time. It is stored beside the
 // last run, whose other fields it does not change. Its size does not depend on the number of members.
 type Restart struct {
-	ID      string    `json:"id"`
-	Status  Status    `json:"status"`         // Working, Finished or Failed
-	Wish    Wish      `json:"wish,omitempty"` // Go or Cancel
-	By      string    `json:"by,omitempty"`
-	Note    Note      `json:"note,omitzero"`
-	Started time.Time `json:"started_at"`
-	Ended   time.Time `json:"ended_at,omitzero"`
+	// ID uniquely identifies the rolling restart.
+	ID string `json:"id"`
 
+	// Status is [Working], [Finished] or [Failed].
+	Status Status `json:"status"`
+
+	// Wish is the desired state: [Go] to continue, or [Cancel].
+	Wish Wish `json:"wish,omitempty"`
+
+	// By identifies the caller that requested the restart.
+	By string `json:"by,omitempty"`
+
+	// Note is the comment of the caller that requested the restart.
+	Note Note `json:"note,omitzero"`
+
+	// Started is when the rolling restart began.
+	Started time.Time `json:"started_at"`
+
+	// Ended is when the rolling restart finished or failed.
+	Ended time.Time `json:"ended_at,omitzero"`
+
+	// CancelledBy identifies the caller that cancelled the restart, if any.
 	CancelledBy string `json:"cancelled_by,omitempty"`
 
-	Rules     Rules    `json:"rules"`
-	Overrides []string `json:"overrides,omitempty"` // IDs of the checks that are skipped
-	Named     []string `json:"named,omitempty"`     // the members that the request names; empty if it is for all
+	// Rules holds the limits and options of the restart.
+	Rules Rules `json:"rules"`
 
-	// Pending are the next members, including the one that has the turn. If there are too many to list, the members
-	// whose IDs sort after After are pending too.
+	// Overrides lists the IDs of the checks that are skipped.
+	Overrides []string `json:"overrides,omitempty"`
+
+	// Named lists the members that the caller asked to restart. It is empty if all members restart.
+	Named []string `json:"named,omitempty"`
+
+	// Pending lists the members that have yet to restart, including the current one. See also After.
 	Pending []string `json:"pending,omitempty"`
-	After   string   `json:"after,omitempty"`
 
-	Done  int `json:"done"`  // members that were restarted
-	Total int `json:"total"` // members that are done or pending
+	// After is set if too many members are pending to list them. Those whose IDs sort after it are then pending too.
+	After string `json:"after,omitempty"`
 
-	// Turn passes through Granted, Prepared (drained, and requesting its restart), Restarting, Rejoining and Accepted.
-	// After a failure it is the turn that has failed, if any.
-	Turn    *Turn    `json:"turn,omitempty"`
+	// Done is the number of members that have restarted.
+	Done int `json:"done"`
+
+	// Total is the number of members that have restarted or are pending.
+	Total int `json:"total"`
+
+	// Turn is the progress of the member that is restarting. It passes through Granted, Prepared (drained, and
+	// requesting its restart), Restarting, Rejoining and Accepted. After a failure it is the failed turn, if any.
+	Turn *Turn `json:"turn,omitempty"`
+
+	// Waiting explains why the restart is not progressing, or is nil.
 	Waiting *Waiting `json:"waiting,omitempty"`
 
-	Reason string   `json:"reason,omitempty"` // why it failed, in CamelCase; "Cancelled" after a cancellation
-	Result string   `json:"result,omitempty"` // how it ended, for the operator
-	Do     string   `json:"do,omitempty"`     // what the operator should do after a failure
-	Cut    *CutWork `json:"cut,omitempty"`    // requests, connections and jobs that it has aborted
+	// Reason is a CamelCase code for the cause of a failure, or "Cancelled" after a cancellation.
+	Reason string `json:"reason,omitempty"`
 
+	// Result describes how the restart ended, for the operator.
+	Result string `json:"result,omitempty"`
+
+	// Do advises the operator what to do after a failure.
+	Do string `json:"do,omitempty"`
+
+	// Cut lists the requests, connections and jobs that the restart has aborted, or is nil.
+	Cut *CutWork `json:"cut,omitempty"`
+
+	// Extra preserves the JSON fields that this library version does not know.
 	Extra Extra `json:"-"`
 }
 

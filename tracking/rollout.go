@@ -1,75 +1,97 @@
 package tracking
 
-// A Rollout says how many members a run upgrades at a time, and what it tolerates. The zero value is one at
-// a time, and the first failure ends the run. Members that hold a quorum always go one at a time.
+// A Rollout sets how many members upgrade at a time, and how many may fail. The zero value upgrades one member at a
+// time, and stops at the first failure. Members that form a quorum, such as raft voters, always upgrade one at a time.
 type Rollout struct {
-	// Waves are the sizes of the waves, as numbers or as shares of all members, rounded up: "1,5%,25%".
-	// The first wave is the canary, and the last size repeats.
+	// Waves lists the sizes of the batches of members that upgrade together, as numbers or as percentages of all
+	// members, rounded up: "1,5%,25%". The first batch is the canary, and the last size repeats.
 	Waves string `json:"waves,omitempty"`
 
-	// ByZone upgrades one zone after the other, and never touches two at once.
+	// ByZone upgrades one availability zone at a time.
 	ByZone bool `json:"by_zone,omitempty"`
 
 	// MaxDown is how many members may be out of service at a time, for whatever reason: a number, or a share
 	// of all members such as "10%", rounded down and at least one.
 	MaxDown string `json:"max_down,omitempty"`
 
-	// MaxFailures is how many members may fail before the run does. A canary may not. In a request, zero
-	// stands for the default of the server, and a negative number for none.
+	// MaxFailures is the number of failed members that a run tolerates. A failed canary always aborts the run. In a
+	// request, zero selects the server's default, and a negative number tolerates no failure.
 	MaxFailures int `json:"max_failures,omitempty"`
 
 	// FetchByWave has the members of a fleet fetch and check the release in the order of their waves, while earlier
 	// waves run. It takes effect when the release is staged. Do not use it for a release that calls NoWayBack.
 	FetchByWave bool `json:"fetch_by_wave,omitempty"`
 
+	// Extra preserves the JSON fields that this library version does not know.
 	Extra Extra `json:"-"`
 }
 
-// A Wave is how far a run with a Rollout has come. It counts only for the run Of: a program that does not
-// know this field keeps it, perhaps in another run.
+// A Wave is the progress of a run that upgrades members in batches (waves), as set by its [Rollout].
 type Wave struct {
-	Of     string `json:"of"`
-	Number int    `json:"number,omitempty"` // from 1; 0 before the first grant
-	Size   int    `json:"size,omitempty"`
-	Ended  int    `json:"ended,omitempty"` // turns of this wave that were accepted, or have failed
+	// Of is the ID of the run that this value belongs to. Ignore the value in any other run: a binary that does not
+	// know it may have carried it over.
+	Of string `json:"of"`
 
-	// Failed are the members that have failed within Rollout.MaxFailures, in all waves. They get no other turn.
+	// Number is the number of the current wave, from 1. It is 0 before the first member begins.
+	Number int `json:"number,omitempty"`
+
+	// Size is the number of members in the current wave.
+	Size int `json:"size,omitempty"`
+
+	// Ended counts the members of the current wave that have succeeded or failed.
+	Ended int `json:"ended,omitempty"`
+
+	// Failed lists the failures that [Rollout.MaxFailures] has tolerated, in all waves. These members are not tried
+	// again.
 	Failed []Failure `json:"failed,omitempty"`
 
 	// Lost is the member of a fleet that stopped its heartbeats after its restart in this rollback.
 	Lost string `json:"lost,omitempty"`
 
-	// Next are the members of a large fleet whose turns come soon. They look for their grant more often.
+	// Next lists the members of a large fleet that will upgrade soon. They poll the database more often.
 	Next []string `json:"next,omitempty"`
 
+	// Extra preserves the JSON fields that this library version does not know.
 	Extra Extra `json:"-"`
 }
 
-// Fetch says which members may fetch a release that was staged with Rollout.FetchByWave. It counts only for the
-// run Of, and members obey it only while Takeover is that of the run: a binary that does not know this field keeps it.
+// Fetch lists the members that may download a release that was staged with [Rollout.FetchByWave]. A binary that does
+// not know this value preserves it, so members obey it only while Of and Takeover match the run.
 type Fetch struct {
-	Of       string   `json:"of"`
-	Takeover uint64   `json:"takeover"`
-	Members  []string `json:"members,omitempty"`
+	// Of is the ID of the run that the list belongs to.
+	Of string `json:"of"`
 
+	// Takeover is the [Run.Takeover] of the leader that maintains the list.
+	Takeover uint64 `json:"takeover"`
+
+	// Members holds the IDs of the members that may download now.
+	Members []string `json:"members,omitempty"`
+
+	// Extra preserves the JSON fields that this library version does not know.
 	Extra Extra `json:"-"`
 }
 
-// A Failure is that of one member, after which the run has gone on.
+// A Failure records that one member failed to upgrade, and that the run continued without it.
 type Failure struct {
+	// Member is the ID of the failed member.
 	Member string `json:"member"`
-	Reason string `json:"reason"`
-	Text   string `json:"text,omitempty"`
 
+	// Reason is a CamelCase code for the cause.
+	Reason string `json:"reason"`
+
+	// Text explains the failure to the operator.
+	Text string `json:"text,omitempty"`
+
+	// Extra preserves the JSON fields that this library version does not know.
 	Extra Extra `json:"-"`
 }
 
 type plainWave Wave
 
-// MarshalJSON implements json.Marshaler; it adds w.Extra.
+// MarshalJSON encodes w as JSON, including the unknown fields preserved in w.Extra.
 func (w Wave) MarshalJSON() ([]byte, error) { return encode(plainWave(w)) }
 
-// UnmarshalJSON implements json.Unmarshaler; it fills w.Extra.
+// UnmarshalJSON decodes data into w, and preserves unknown fields in w.Extra.
 func (w *Wave) UnmarshalJSON(data []byte) (err error) {
 	*w = Wave{}
 	w.Extra, err = decodeNested(data, (*plainWave)(w))

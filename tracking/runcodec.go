@@ -6,22 +6,21 @@ import (
 	"slices"
 )
 
-// A RunCodec decodes values of KeyRun one after the other, and encodes the next,
-// as DecodeRun and Run.Encode do. Each value holds the newest lines of the
-// transcript, most of which the one before held as well: a RunCodec reads and
-// writes those once. The zero value is ready. It is not safe for concurrent use.
+// A RunCodec is a faster [DecodeRun] and [Run.Encode] for successive values of [KeyRun]. Those values share most lines
+// of their event log, so the codec caches the lines instead of converting them again. The zero value is ready to use.
+// It is not safe for concurrent use.
 type RunCodec struct {
-	raw   []byte // the lines of the last value, as they stood there
-	ends  []int  // of each line in raw
+	raw   []byte // JSON of the transcript lines in the last decoded value
+	ends  []int  // end offset of each line in raw
 	lines []Line
 }
 
-// logField begins the transcript, which comes last where nothing of a newer
-// release is kept. Within a string of JSON its quotes would be escaped.
+// logField begins the transcript, which is the last field unless the run has unknown fields. It cannot occur inside a
+// JSON string, where its quotes would be escaped.
 var logField = []byte(`,"log":[`)
 
-// cutLog returns the value of KeyRun in data without its transcript, and the
-// elements of that; false if the transcript does not come last.
+// cutLog splits an encoded run into the JSON object without its transcript, and the elements of the transcript array.
+// It returns false if the transcript is not the last field.
 func cutLog(data []byte) (run, lines []byte, found bool) {
 	head, lines, found := bytes.Cut(data, logField)
 	lines, ended := bytes.CutSuffix(lines, []byte("]}"))
@@ -31,7 +30,7 @@ func cutLog(data []byte) (run, lines []byte, found bool) {
 	return slices.Concat(head, []byte{'}'}), lines, true
 }
 
-// Decode is DecodeRun.
+// Decode is like [DecodeRun], but reuses the log lines that data shares with the previously decoded value.
 func (c *RunCodec) Decode(data []byte) (Run, error) {
 	head, raw, found := cutLog(data)
 	if !found {
@@ -47,7 +46,8 @@ func (c *RunCodec) Decode(data []byte) (Run, error) {
 	return DecodeRun(data)
 }
 
-// read makes raw, the elements of a list of lines, what c remembers.
+// read replaces the cache with raw, the elements of a transcript array, decoding only the lines that are not cached
+// yet. It reports whether it could parse them.
 func (c *RunCodec) read(raw []byte) bool {
 	for dropped := range c.ends {
 		from := 0
@@ -75,7 +75,8 @@ func (c *RunCodec) read(raw []byte) bool {
 	return ok
 }
 
-// add decodes the lines in raw, which stands at offset at.
+// add decodes the lines in raw and appends them to the cache. at is the offset of raw in c.raw. add reports whether it
+// could parse them.
 func (c *RunCodec) add(raw []byte, at int) bool {
 	for more := true; more; {
 		n := objectEnd(raw)
@@ -86,7 +87,7 @@ func (c *RunCodec) add(raw []byte, at int) bool {
 		c.lines = append(c.lines, l)
 		c.ends = append(c.ends, at+n)
 		if more = n < len(raw); more {
-			if raw[n] != ',' { // or a space, which nobody writes here
+			if raw[n] != ',' { // perhaps white space, which the encoder never writes
 				return false
 			}
 			raw, at = raw[n+1:], at+n+1
@@ -95,7 +96,7 @@ func (c *RunCodec) add(raw []byte, at int) bool {
 	return true
 }
 
-// Encode is r.Encode.
+// Encode is like [Run.Encode], but reuses the JSON of the log lines that r shares with the last decoded value.
 func (c *RunCodec) Encode(r Run) ([]byte, error) {
 	if r.Extra != "" || len(r.Log) == 0 {
 		return r.Encode()
@@ -122,7 +123,7 @@ func (c *RunCodec) Encode(r Run) ([]byte, error) {
 	return append(data, "]}"...), nil
 }
 
-// cachedJSON is how l stood in the last value that was decoded; nil if it did not.
+// cachedJSON returns the encoding of l from the last decoded value, or nil if that did not contain l.
 func (c *RunCodec) cachedJSON(l Line) []byte {
 	i, found := slices.BinarySearchFunc(c.lines, l.Seq, func(l Line, seq int) int { return l.Seq - seq })
 	if !found || c.lines[i] != l {

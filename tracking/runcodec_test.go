@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// A RunCodec says what DecodeRun and Encode say, of every value in a row.
+// A RunCodec agrees with DecodeRun and Run.Encode on every value of a sequence.
 func TestRunCodec(t *testing.T) {
 	at := time.Date(2026, 1, 2, 3, 4, 5, 6, time.UTC)
 	r := Run{ID: "R", Status: Working, Archive: Archive{Version: "2"}, Turns: []Turn{{Member: "m1", State: Claimed}}}

@@ -1,21 +1,30 @@
 package tracking
 
-// A Standing is what a member of a cluster reports about its replica and its leadership while a run is under way. It
-// is zero if there is nothing to report, and counts only if Boot is that of the Report.
+// A Standing reports a member's problems as a replica or as the leader during an upgrade or rollback. It is zero if
+// there are none.
 type Standing struct {
+	// Boot identifies the reporting process. The value is stale unless this equals [Report.Boot].
 	Boot string `json:"boot"`
 
-	Stalled bool   `json:"stalled,omitempty"` // it reads the record, but has stopped applying the log
-	Damaged string `json:"damaged,omitempty"` // why its replica may differ from the others
+	// Stalled is set if the member can read the shared upgrade state, but has stopped applying the replicated log.
+	Stalled bool `json:"stalled,omitempty"`
 
-	// NoRollback says why its new binary may not be rolled back without an operator.
+	// Damaged explains why the member's replica may differ from the others, or is "".
+	Damaged string `json:"damaged,omitempty"`
+
+	// NoRollback explains why the member's new binary must not be rolled back automatically, or is "".
 	NoRollback string `json:"no_rollback,omitempty"`
 
-	// What its new binary has done as the leader in the run Run. LeaderFailure continues a sentence that begins with
-	// the version.
-	Run           string `json:"run,omitempty"`
-	LeaderCrashes int    `json:"leader_crashes,omitempty"`
+	// Run is the ID of the run that LeaderCrashes and LeaderFailure refer to.
+	Run string `json:"run,omitempty"`
+
+	// LeaderCrashes counts the crashes of the member's new binary while it was the leader.
+	LeaderCrashes int `json:"leader_crashes,omitempty"`
+
+	// LeaderFailure describes how the new binary failed as the leader. It continues a sentence that begins with the
+	// version.
 	LeaderFailure string `json:"leader_failure,omitempty"`
 
+	// Extra preserves the JSON fields that this library version does not know.
 	Extra Extra `json:"-"`
 }

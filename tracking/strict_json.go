@@ -35,8 +35,8 @@ func knownEnd(data []byte, t reflect.Type) int {
 	})
 }
 
-// objectEnd returns the length of the JSON object that data begins with, -1 if
-// it has no end. It leaves it to package json whether that is JSON.
+// objectEnd returns the length of the JSON object at the start of data, or -1 if it finds no end. It does not validate
+// the syntax.
 func objectEnd(data []byte) int {
 	if len(data) == 0 || data[0] != '{' {
 		return -1
@@ -44,9 +44,9 @@ func objectEnd(data []byte) int {
 	return walk(data, func(_, _ []byte) bool { return true })
 }
 
-// walk follows the JSON object or list that data begins with and returns where
-// it ends; -1 if it does not, a name of the object has an escape, or name says
-// false of one. rest is the text after that name.
+// walk scans the JSON object or array at the start of data, and returns its length. It calls name with each top-level
+// key and the text after that key. It returns -1 if the value is incomplete, a key contains an escape, or name returns
+// false.
 func walk(data []byte, name func(name, rest []byte) bool) int {
 	depth, key := 0, false
 	for i := 0; i < len(data); i++ {
@@ -80,8 +80,8 @@ func walk(data []byte, name func(name, rest []byte) bool) int {
 	return -1
 }
 
-// fieldNamed returns the index and type of the field of t that has name in JSON, -1 if
-// there is none. It looks from index next on, and then from the first.
+// fieldNamed returns the index and type of the field of t with the given JSON name, or -1 if there is none. The search
+// starts at index next and wraps around.
 func fieldNamed(t reflect.Type, name []byte, next int) (int, reflect.Type) {
 	for n := range t.NumField() {
 		i := (next + n) % t.NumField()
@@ -93,8 +93,7 @@ func fieldNamed(t reflect.Type, name []byte, next int) (int, reflect.Type) {
 	return -1, nil
 }
 
-// nilEmptySlices makes nil of every empty list of the struct v points to: an empty
-// list and an absent one are the same to every reader.
+// nilEmptySlices sets every empty slice field of the struct s to nil, so that empty and absent lists decode alike.
 func nilEmptySlices(s reflect.Value) {
 	for i := range s.NumField() {
 		if f := s.Field(i); f.Kind() == reflect.Slice && f.Len() == 0 {

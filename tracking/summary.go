@@ -5,20 +5,25 @@ import (
 	"fmt"
 )
 
-// A Gist is the part of a Run that a member needs as long as it has nothing to do in it.
-// Decoding it costs much less than DecodeRun.
+// A Gist is a summary of a [Run], from which a member can see whether the run currently involves it. Decoding it is
+// much cheaper than [DecodeRun].
 type Gist struct {
-	ID     string `json:"id"`
+	// ID is the ID of the run.
+	ID string `json:"id"`
+
+	// Status is the overall state of the run.
 	Status Status `json:"status"`
 
+	// Turns lists each Member that is currently upgrading, and the member To which it is transferring leadership, if
+	// any.
 	Turns []struct {
 		Member string `json:"member"`
 		To     string `json:"to"`
 	} `json:"turns"`
 }
 
-// DecodeGist reads a Gist from the value of KeyRun. Its errors are those of DecodeRun,
-// but it may not notice damage in the transcript.
+// DecodeGist decodes only a summary of the value stored under [KeyRun]. It returns the same errors as [DecodeRun], but
+// may miss corruption in the event log.
 func DecodeGist(data []byte) (Gist, error) {
 	if len(data) == 0 {
 		return Gist{}, nil
@@ -43,8 +48,8 @@ func decodeGist(data []byte) (Gist, error) {
 	return g, nil
 }
 
-// Names reports whether member has a turn, or is to take leadership over from a member
-// that has one.
+// Names reports whether the run currently involves member: it is upgrading, or is to take over leadership from a member
+// that is.
 func (g Gist) Names(member string) bool {
 	for _, t := range g.Turns {
 		if t.Member == member || t.To == member {

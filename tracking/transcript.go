@@ -15,15 +15,11 @@ const (
 	maxText = 400 // bytes of the text of a line
 )
 
-// Add appends a line to the transcript of r. Its number is one more than that
-// of the line before; r keeps the newest 48 lines and counts all of them in
-// Lines. Whatever would not be printed as it stands (control characters, line
-// ends, marks that change the direction of writing, bytes that are not UTF-8)
-// is escaped, since text may come from a program that is being replaced and
-// ends on terminals. A text of more than 400 bytes is cut and ends in "…".
-// A line of the type member.cut is also added to r.Cut.
+// Add appends an event to r.Log, with the next sequence number. The log keeps the newest 48 events, and r.Lines counts
+// all of them. An event of type member.cut is also added to r.Cut. Earlier copies of r are not changed.
 //
-// Copies of a Run made before the call do not change.
+// The text may come from a binary that is being replaced, and is shown on terminals. Add therefore escapes control
+// characters, line breaks, bidirectional marks and invalid UTF-8. It truncates a text of more than 400 bytes with "…".
 func (r *Run) Add(at time.Time, member, typ, text string) {
 	r.Lines++
 	keep := r.Log[max(0, len(r.Log)-(maxLog-1)):]
@@ -35,9 +31,8 @@ func (r *Run) Add(at time.Time, member, typ, text string) {
 	}
 }
 
-// Turn returns the turn of member, nil if it has none in flight. The Turn is
-// the one in r.Turns, which copies of a Run share: change it only in a Run that
-// is yours alone, such as one fresh from DecodeRun.
+// Turn returns the progress of member, or nil if member is not currently upgrading. The result points into r.Turns,
+// which copies of a Run share. Modify it only if r is not shared, as after [DecodeRun].
 func (r Run) Turn(member string) *Turn {
 	for i := range r.Turns {
 		if r.Turns[i].Member == member {
@@ -47,8 +42,8 @@ func (r Run) Turn(member string) *Turn {
 	return nil
 }
 
-// WaitsFor returns what r waits for; nil if nothing. Where several turns wait, it is the first that is held up by
-// more than the time for which a program has to be healthy.
+// WaitsFor returns the reason why r is not progressing, or nil if there is none. If several members are waiting, it
+// prefers the first that waits for something other than the routine [Rules.MinHealthy] period.
 func (r Run) WaitsFor() *Waiting {
 	w := r.Waiting
 	for _, t := range r.Turns {
@@ -59,7 +54,7 @@ func (r Run) WaitsFor() *Waiting {
 	return w
 }
 
-// oneLine returns s with everything escaped that does not print as itself.
+// oneLine returns s with all unprintable characters and invalid UTF-8 escaped.
 func oneLine(s string) string {
 	var b strings.Builder
 	for len(s) > 0 {
@@ -78,7 +73,7 @@ func oneLine(s string) string {
 	return b.String()
 }
 
-// shorten cuts s, at the beginning of a character, to maxText bytes.
+// shorten truncates s to at most maxText bytes, at a character boundary, and marks the cut with "…".
 func shorten(s string) string {
 	const end = "…"
 	if len(s) <= maxText {

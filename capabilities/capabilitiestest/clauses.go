@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// What programs have here. None is ever run.
+// Capabilities of the test files, which are never executed.
 const (
 	bindService = "cap_net_bind_service=ep"
 	netRaw      = "cap_net_raw=ep"
@@ -58,7 +58,7 @@ var clauses = []clause{
 			if err != nil {
 				return err
 			}
-			_ = s.Copier.Copy(ctx, dst, src) // what it returns is another clause's
+			_ = s.Copier.Copy(ctx, dst, src) // another clause checks the result
 			after, err := os.Stat(dst)
 			if err != nil {
 				return err
@@ -92,7 +92,7 @@ var clauses = []clause{
 				if err := os.Remove(src); err != nil {
 					return err
 				}
-				os.Remove(filepath.Join(s.Dir, nextName)) // if it is there, another clause notices
+				os.Remove(filepath.Join(s.Dir, nextName)) // another clause reports a leftover file
 			}
 			return nil
 		}},
@@ -183,7 +183,7 @@ var clauses = []clause{
 		}},
 }
 
-// checkCopy has a program with the capabilities before be given those of another.
+// checkCopy checks that Copy changes the capabilities of dst from before to want, which are those of src.
 func (s Setup) checkCopy(ctx context.Context, before, want string) error {
 	dst, src, err := s.createPair(before, want)
 	if err != nil {
@@ -195,13 +195,13 @@ func (s Setup) checkCopy(ctx context.Context, before, want string) error {
 	return s.wantCapabilities(dst, want)
 }
 
-// watch returns a function that says how the file has changed since.
+// watch records the state of the file at path, and returns a function that fails if the file has changed since.
 func (s Setup) watch(path string) (func() error, error) {
 	text, err := s.Text(path)
 	if err != nil {
 		return nil, err
 	}
-	past := time.Now().Add(-time.Hour).Truncate(time.Second) // so that a write shows
+	past := time.Now().Add(-time.Hour).Truncate(time.Second) // so that a write changes the modification time
 	if err := os.Chtimes(path, past, past); err != nil {
 		return nil, err
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/leaderlast/leaderlast/capabilities/capabilitiestest"
 )
 
-// The test of a capabilities.Copier is one call. It runs as root, so that files can
-// be given something to copy.
+// Testing a capabilities.Copier takes one call. The test runs as root, so that it can give the source files
+// capabilities.
 func ExampleTestCopier() {
 	_ = func(t *testing.T) {
 		capabilitiestest.TestCopier(t, func(t *testing.T) capabilitiestest.Setup {

@@ -11,29 +11,30 @@ import (
 	"github.com/leaderlast/leaderlast/capabilities"
 )
 
-// A Setup is a Copier, and the files that it is tried on. Copier is required.
+// A Setup gives [TestCopier] the implementation to test and the environment to test it in. Only Copier is required.
 type Setup struct {
+	// Copier is the implementation under test.
 	Copier capabilities.Copier
 
-	// Dir is an empty directory where the Copier may work, on a file system as the
-	// programs are on; one of the test if "". It is asked for the file .server.upgrade
-	// in it, as a rule of sudo may permit one alone.
+	// Dir is an empty directory for the test files, on the same kind of file system as the real binaries. If "", a
+	// temporary directory is used. The destination of the copies is named .server.upgrade, because a sudoers rule may
+	// permit only one path.
 	Dir string
 
-	// Give gives a new file capabilities by other means than the Copier, in the form
-	// that setcap reads, "" for none. If it is nil setcap does, which takes root.
+	// Give sets the capabilities of a new test file without using the Copier. The text is in setcap's format, or "" for
+	// none. If Give is nil, setcap is run, which requires root.
 	Give func(path, text string) error
 
-	// Text returns what a file has, in the same form, "" if it has none;
-	// capabilities.Text if nil.
+	// Text returns the capabilities of a file in setcap's format, or "" if it has none. If nil, [capabilities.Text] is
+	// used.
 	Text func(path string) (string, error)
 }
 
-// TestCopier tests that a Copier keeps its contract. It calls setup once for each
-// clause.
+// TestCopier tests that an implementation meets the contract of [capabilities.Copier]. It calls setup once for each
+// subtest.
 //
-// What no test can provoke from outside is up to the author of the Copier: that
-// capabilities which did not arrive are noticed, although nothing has failed.
+// One rule cannot be tested from outside, and is left to the implementer: Copy must detect missing capabilities even if
+// writing them reported success.
 func TestCopier(t *testing.T, setup func(t *testing.T) Setup) {
 	for _, c := range clauses {
 		t.Run(c.name, func(t *testing.T) {
@@ -58,7 +59,8 @@ func (s Setup) withDefaults() Setup {
 	return s
 }
 
-// setcap looks for the tool where the path of a user does not lead, too.
+// setcap runs setcap(8) to give path the capabilities in text. It falls back to /usr/sbin, which a user's PATH may
+// lack.
 func setcap(path, text string) error {
 	if text == "" {
 		return nil // a new file has none
@@ -73,17 +75,16 @@ func setcap(path, text string) error {
 	return nil
 }
 
-// A clause is one sentence of the contract, and a check that a Copier breaking
-// only this one does not pass.
+// A clause is one rule of the Copier contract, with a check that detects its violation.
 type clause struct {
 	name     string
 	contract string
 	check    func(ctx context.Context, s Setup) error
 }
 
-const nextName = ".server.upgrade" // the file that takes the place of server
+const nextName = ".server.upgrade" // the new binary that replaces "server"
 
-// createFile makes a program with these capabilities, "" for none.
+// createFile creates an executable in s.Dir with the capabilities in text ("" for none), and returns its path.
 func (s Setup) createFile(name, text string) (string, error) {
 	path := filepath.Join(s.Dir, name)
 	if err := os.WriteFile(path, []byte("the program "+name), 0o755); err != nil {
@@ -95,7 +96,7 @@ func (s Setup) createFile(name, text string) (string, error) {
 	return path, nil
 }
 
-// createPair makes two programs with these capabilities, "" for none.
+// createPair creates the destination and source files of a copy, with the given capabilities ("" for none).
 func (s Setup) createPair(dstText, srcText string) (dst, src string, err error) {
 	if src, err = s.createFile("server", srcText); err == nil {
 		dst, err = s.createFile(nextName, dstText)

@@ -11,7 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/capabilities"
 )
 
-// fakeCopier is a Copier that writes down what files have, and needs no rights for it.
+// fakeCopier is a Copier that keeps capabilities in a map, and so needs no privileges.
 type fakeCopier struct{ has map[string]string }
 
 func (b *fakeCopier) text(path string) (string, error) {
@@ -70,13 +70,13 @@ func TestBook(t *testing.T) {
 	})
 }
 
-// broken is a book with one of its methods replaced.
+// broken is a fakeCopier with one of its methods replaced.
 type broken struct {
 	*fakeCopier
 	copy, check method
 }
 
-// A method replaces one of the book, which it may call.
+// A method replaces a method of fakeCopier, and may call the original.
 type method func(b *fakeCopier, ctx context.Context, dst, src string) error
 
 func (b *broken) Copy(ctx context.Context, dst, src string) error {
@@ -207,7 +207,7 @@ var brokenCopiers = []struct {
 	}},
 }
 
-// Each clause must notice what breaks it, and nothing else.
+// Each clause must detect its own violation, and no other.
 func TestClauses(t *testing.T) {
 	caught := map[string]bool{}
 	for _, c := range brokenCopiers {

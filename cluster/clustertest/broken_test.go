@@ -15,7 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 )
 
-// A broken Membership does one thing wrong: what is not nil replaces the method.
+// A broken is a Membership with one defect. Each non-nil function replaces the corresponding method.
 type broken struct {
 	cluster.Membership
 	self     func() cluster.MemberID
@@ -52,7 +52,7 @@ func (b *broken) TransferLeadership(ctx context.Context, to cluster.MemberID) er
 	return b.Membership.TransferLeadership(ctx, to)
 }
 
-// change returns a members that changes what m sees.
+// change returns a Members function that applies f to the view of m.
 func change(m cluster.Membership, f func([]cluster.Member) []cluster.Member) func(context.Context) ([]cluster.Member, error) {
 	return func(ctx context.Context) ([]cluster.Member, error) {
 		members, err := m.Members(ctx)
@@ -311,7 +311,7 @@ func TestBrokenClusters(t *testing.T) {
 					ctx, cancel := context.WithTimeout(t.Context(), 24*time.Hour)
 					defer cancel()
 					err = c.check(ctx, group{handles: handles, timeout: 10 * time.Second, quiet: 300 * time.Millisecond})
-					time.Sleep(2 * time.Hour) // for calls that were given up
+					time.Sleep(2 * time.Hour) // let abandoned calls finish
 				})
 				if failed, want := err != nil, c.name == tc.clause; failed != want {
 					t.Errorf("clause %q: %v", c.name, err)
@@ -535,7 +535,7 @@ func TestBrokenUnderFaults(t *testing.T) {
 				if !failed && d.rule != "" {
 					t.Error("no rule failed")
 				}
-				time.Sleep(2 * time.Hour) // for calls that were given up
+				time.Sleep(2 * time.Hour) // let abandoned calls finish
 			})
 		})
 	}

@@ -33,6 +33,7 @@ func clauses() []clause {
 	}
 }
 
+// self checks that each member's ID is valid, unique and stable.
 func self(ctx context.Context, g group) error {
 	seen := map[cluster.MemberID]bool{}
 	for _, h := range g.handles {
@@ -58,6 +59,7 @@ func self(ctx context.Context, g group) error {
 	return nil
 }
 
+// allListed checks that every member lists every member exactly once.
 func allListed(ctx context.Context, g group) error {
 	return g.until(ctx, func(all []view) error {
 		for _, v := range all {
@@ -78,6 +80,7 @@ func allListed(ctx context.Context, g group) error {
 	})
 }
 
+// sorted checks that Members returns the members sorted by ID.
 func sorted(ctx context.Context, g group) error {
 	all, err := g.views(ctx)
 	if err != nil {
@@ -99,7 +102,7 @@ func ids(members []cluster.Member) []cluster.MemberID {
 	return all
 }
 
-// wantAtMostOneLeader returns an error if a view has more than one.
+// wantAtMostOneLeader returns an error if any view has several leaders.
 func wantAtMostOneLeader(all []view) error {
 	for _, v := range all {
 		leaders := slices.DeleteFunc(slices.Clone(v.members), func(m cluster.Member) bool { return !m.Leader })
@@ -110,16 +113,16 @@ func wantAtMostOneLeader(all []view) error {
 	return nil
 }
 
-// oneLeader looks all through a transfer.
+// oneLeader checks that no view has two leaders at any time during a leadership transfer.
 func oneLeader(ctx context.Context, g group) error {
 	leader, err := g.awaitLeader(ctx)
 	if err != nil {
-		return nil // that there is one is another clause's
+		return nil // another clause reports a missing leader
 	}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		_ = leader.TransferLeadership(ctx, g.other(leader).Self()) // what it returns is another clause's
+		_ = leader.TransferLeadership(ctx, g.other(leader).Self()) // another clause checks the result
 	}()
 	defer func() { <-done }()
 	end := time.After(g.quiet)
@@ -141,11 +144,13 @@ func oneLeader(ctx context.Context, g group) error {
 	}
 }
 
+// aLeader checks that all members come to agree on a leader.
 func aLeader(ctx context.Context, g group) error {
 	_, err := g.awaitLeader(ctx)
 	return err
 }
 
+// healthy waits until every view has a voter and shows all members as healthy.
 func healthy(ctx context.Context, g group) error {
 	return g.until(ctx, func(all []view) error {
 		for _, v := range all {
@@ -166,6 +171,7 @@ func healthy(ctx context.Context, g group) error {
 	})
 }
 
+// ownSlice checks that modifying the result of Members does not affect later calls.
 func ownSlice(ctx context.Context, g group) error {
 	for _, h := range g.handles {
 		before, err := h.Members(ctx)
@@ -187,6 +193,7 @@ func ownSlice(ctx context.Context, g group) error {
 	return nil
 }
 
+// syncs checks that Sync succeeds on every member.
 func syncs(ctx context.Context, g group) error {
 	for _, h := range g.handles {
 		err := g.bounded(func() error { return h.Sync(ctx) })
@@ -197,6 +204,7 @@ func syncs(ctx context.Context, g group) error {
 	return nil
 }
 
+// concurrent checks that Sync, Members and Self can be called from several goroutines.
 func concurrent(ctx context.Context, g group) error {
 	errs := make([]error, 4*len(g.handles))
 	var wg sync.WaitGroup
@@ -204,7 +212,7 @@ func concurrent(ctx context.Context, g group) error {
 		h := g.handles[i%len(g.handles)]
 		wg.Go(func() {
 			for range 10 {
-				_ = h.Sync(ctx) // what it returns is another clause's
+				_ = h.Sync(ctx) // another clause checks the result
 				if _, errs[i] = h.Members(ctx); errs[i] != nil || h.Self() == "" {
 					return
 				}

@@ -15,7 +15,7 @@ import (
 func TestSim(t *testing.T) {
 	for name, ids := range map[string][]cluster.MemberID{"three": {"m2", "m3", "m1"}, "five": {"e", "d", "c", "b", "a"}, "one": {"m1"}} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel() // it is waiting, for the most part
+			t.Parallel() // the test mostly waits
 			clustertest.TestCluster(t, func(t *testing.T) clustertest.Cluster {
 				s := clustertest.NewSim(ids...)
 				c := clustertest.Cluster{Members: s.Handles()}
@@ -124,7 +124,7 @@ func TestSimKnobs(t *testing.T) {
 	}
 }
 
-// Sync waits without holding up the time of a bubble.
+// A blocked Sync does not stop the clock of a synctest bubble.
 func TestSimSync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := clustertest.NewSim("m1", "m2", "m3")

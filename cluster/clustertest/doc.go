@@ -1,7 +1,6 @@
-// Package clustertest tests implementations of cluster.Membership, and has a
-// cluster in memory for the tests of what uses one.
+// Package clustertest tests implementations of [cluster.Membership]. It also provides [Sim], an in-memory cluster for
+// testing code that uses a Membership.
 //
-// TestCluster is the definition of the contract. Call it from a test of the
-// implementation's own package; it needs nothing but the standard library.
-// TestMembership is the part that stops, cuts off and stalls no member.
+// [TestCluster] defines the contract. Call it from a test in the implementation's package; it needs only the standard
+// library. [TestMembership] is the subset that injects no faults.
 package clustertest

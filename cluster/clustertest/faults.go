@@ -80,11 +80,12 @@ type violation struct {
 // An incident is a cluster in which one member has a fault.
 type incident struct {
 	victim cluster.Membership
-	led    bool // the victim, before the fault
+	led    bool // the victim was the leader before the fault
 	rest   group
 }
 
-// testFault applies f to the leader or to a follower. G has c.Members as its handles. An error means that no rule was tested.
+// testFault injects f into the leader or a follower, and returns the rules that were violated during or after the
+// fault. The handles of g must be c.Members. An error means that no rule was tested.
 func (c Cluster) testFault(ctx context.Context, g group, f fault, leader bool) ([]violation, error) {
 	if c.Stall != nil && c.Write == nil {
 		return nil, errors.New("Cluster.Stall needs Cluster.Write: without a new entry, a stalled member is up to date")

@@ -11,6 +11,7 @@ import (
 
 func (in incident) isVictim(m cluster.Member) bool { return m.ID == in.victim.Self() }
 
+// unreachable checks that the other members list the victim as an unhealthy voter, and each other as healthy.
 func (in incident) unreachable(ctx context.Context) error {
 	wrong := func(m cluster.Member) bool { return !m.Voter || m.Healthy == in.isVictim(m) }
 	return in.rest.until(ctx, func(all []view) error {
@@ -23,6 +24,7 @@ func (in incident) unreachable(ctx context.Context) error {
 	})
 }
 
+// failover checks that the members other than the victim agree on a leader among themselves.
 func (in incident) failover(ctx context.Context) error {
 	_, err := in.rest.awaitLeader(ctx)
 	return err
@@ -32,6 +34,7 @@ func (in incident) majoritySyncs(ctx context.Context) error {
 	return in.rest.retry(ctx, func(ctx context.Context) error { return syncs(ctx, in.rest) })
 }
 
+// isolatedView checks that Members on the cut-off victim fails or shows no healthy peer, and does not hang.
 func (in incident) isolatedView(ctx context.Context) error {
 	return in.rest.retry(ctx, func(ctx context.Context) error {
 		members, err := in.victim.Members(ctx)
@@ -52,6 +55,7 @@ func (in incident) sync(ctx context.Context) error {
 	return in.rest.bounded(func() error { return in.victim.Sync(ctx) })
 }
 
+// isolatedSync checks that Sync on the cut-off victim fails, and does not hang.
 func (in incident) isolatedSync(ctx context.Context) error {
 	if err := in.sync(ctx); err == nil || errors.Is(err, errHangs) {
 		return fmt.Errorf("Sync of %s = %v, want an error by the time ctx is done", in.victim.Self(), err)
@@ -59,6 +63,7 @@ func (in incident) isolatedSync(ctx context.Context) error {
 	return nil
 }
 
+// stalledView checks that Members works on the stalled victim, and sets Replicated for it.
 func (in incident) stalledView(ctx context.Context) error {
 	return in.rest.retry(ctx, func(ctx context.Context) error {
 		members, err := in.victim.Members(ctx)
@@ -69,7 +74,8 @@ func (in incident) stalledView(ctx context.Context) error {
 	})
 }
 
-// stalledSync retries on a leader, whose entry may not be committed yet, and after errors such as those of an election.
+// stalledSync checks that Sync on the stalled victim blocks until its context is done. It retries on a leader, whose
+// entry may not be committed yet, and after errors such as those of an election.
 func (in incident) stalledSync(ctx context.Context) error {
 	var early error
 	err := in.rest.retry(ctx, func(ctx context.Context) error {

@@ -11,10 +11,9 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 )
 
-// A Sim is a cluster in memory, for tests. It has no goroutines, no clock and
-// no elections of its own: everything that happens to it is asked for. It can
-// be used in a testing/synctest bubble; make it there. All methods are safe for
-// concurrent use.
+// A Sim is an in-memory cluster for tests. It has no goroutines, clock or automatic elections, and changes only when
+// the test calls its methods. It works with testing/synctest if it is created inside the bubble. All methods are safe
+// for concurrent use.
 type Sim struct {
 	mu       sync.Mutex // never held while waiting
 	members  []cluster.Member
@@ -35,11 +34,11 @@ func NewSim(ids ...cluster.MemberID) *Sim {
 	return s
 }
 
-// Member returns the Membership that the member id would hold, also while it is
-// not healthy and before it has joined. All of them see the same.
+// Member returns the Membership of the member id, even if that member is unhealthy or has not been added yet. All
+// members have the same view.
 func (s *Sim) Member(id cluster.MemberID) cluster.Membership { return simMember{s, id} }
 
-// Handles returns the Membership of every member, by ID.
+// Handles returns the Membership of every member, sorted by ID.
 func (s *Sim) Handles() []cluster.Membership {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -50,8 +49,7 @@ func (s *Sim) Handles() []cluster.Membership {
 	return all
 }
 
-// Add adds m, or changes the member of that ID into it. A member added as
-// Leader takes leadership from whoever has it.
+// Add adds m to the cluster, or replaces the member with the same ID. If m.Leader is set, m becomes the only leader.
 func (s *Sim) Add(m cluster.Member) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -69,7 +67,7 @@ func (s *Sim) Add(m cluster.Member) {
 	s.wake()
 }
 
-// Remove removes a member; a leader leaves the cluster without one.
+// Remove removes the member id. Removing the leader leaves the cluster without one.
 func (s *Sim) Remove(id cluster.MemberID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -77,8 +75,8 @@ func (s *Sim) Remove(id cluster.MemberID) {
 	s.wake()
 }
 
-// SetHealthy says whether a member answers. A leader that does not goes on
-// being shown as the leader until Lead or Elect gives the cluster another one.
+// SetHealthy marks the member id as healthy or unhealthy. An unhealthy leader remains the leader until [Sim.Lead] or
+// [Sim.Elect] replaces it.
 func (s *Sim) SetHealthy(id cluster.MemberID, healthy bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -88,7 +86,7 @@ func (s *Sim) SetHealthy(id cluster.MemberID, healthy bool) {
 	s.wake()
 }
 
-// Lead gives leadership to a member, or with "" to nobody.
+// Lead makes the member id the leader. With "", the cluster has no leader.
 func (s *Sim) Lead(id cluster.MemberID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -96,9 +94,8 @@ func (s *Sim) Lead(id cluster.MemberID) {
 	s.wake()
 }
 
-// Elect does what an election does: if the leader is gone or not healthy and
-// the healthy voters form a quorum, the one of them with the lowest ID leads.
-// Without a quorum nobody does. It returns the leader, "" if there is none.
+// Elect simulates an election, and returns the leader. A healthy leader stays, and otherwise the healthy voter with the
+// lowest ID wins. If the healthy voters do not form a quorum, the cluster has no leader and Elect returns "".
 func (s *Sim) Elect() cluster.MemberID {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -135,23 +132,22 @@ func (s *Sim) RefuseTransfers(err error) {
 	s.SetTransfer(func(from, _ cluster.MemberID) (cluster.MemberID, error) { return from, err })
 }
 
-// SetTransfer has f decide what a transfer by the leader from comes to: who
-// leads afterwards, "" for nobody, and what TransferLeadership returns. So a
-// transfer can pick somebody else than was wished for, move leadership and
-// report an error, or return nil and move nothing. F must not call s. If f is
-// nil, leadership goes to the member wished for if it is a healthy voter, else
-// to the healthy voter with the lowest ID; without one it is unsupported.
+// SetTransfer lets f decide the outcome of the leader's calls of TransferLeadership. f returns the new leader ("" for
+// none) and the error for the caller. It can thus pick another member than requested, move leadership but report an
+// error, or report success and move nothing. f must not call methods of s.
 //
-// Of a transfer by the leader to itself f decides only whether it is possible:
-// nothing moves, and an error is returned if it wraps errors.ErrUnsupported. If
-// f is nil it is possible where there is another voter, healthy or not.
+// If f is nil, leadership goes to the requested member if that is a healthy voter, and otherwise to the healthy voter
+// with the lowest ID. If there is none, the error wraps [errors.ErrUnsupported].
+//
+// A transfer of the leader to itself never moves leadership, and returns the error of f only if that wraps
+// errors.ErrUnsupported. If f is nil, it succeeds if there is another voter, healthy or not.
 func (s *Sim) SetTransfer(f func(from, to cluster.MemberID) (leader cluster.MemberID, err error)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.transfer = f
 }
 
-// The rest needs s.mu.
+// The following methods of Sim require s.mu to be held.
 
 func (s *Sim) index(id cluster.MemberID) int {
 	return slices.IndexFunc(s.members, func(m cluster.Member) bool { return m.ID == id })
@@ -168,7 +164,8 @@ func (s *Sim) wake() {
 	s.changed = make(chan struct{})
 }
 
-// successor is the default of SetTransfer.
+// successor chooses the next leader if SetTransfer was not used: to if it is a healthy voter, and otherwise the first
+// other healthy voter.
 func (s *Sim) successor(from, to cluster.MemberID) (cluster.MemberID, error) {
 	best := cluster.MemberID("")
 	for _, m := range s.members {
@@ -182,7 +179,7 @@ func (s *Sim) successor(from, to cluster.MemberID) (cluster.MemberID, error) {
 	return best, nil
 }
 
-// checkTransferSupported returns nil if the leader could let go.
+// checkTransferSupported returns an error that wraps errors.ErrUnsupported if the leader can never step down.
 func (s *Sim) checkTransferSupported(leader cluster.MemberID) error {
 	err := error(nil)
 	if s.transfer != nil {
@@ -213,7 +210,7 @@ func (m simMember) Members(ctx context.Context) ([]cluster.Member, error) {
 	return slices.Clone(m.s.members), nil
 }
 
-// Sync waits until the member is healthy and somebody leads.
+// Sync waits until the member is healthy and the cluster has a healthy leader.
 func (m simMember) Sync(ctx context.Context) error {
 	for {
 		if ctx.Err() != nil {

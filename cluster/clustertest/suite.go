@@ -12,10 +12,9 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 )
 
-// TestMembership tests what cluster.Membership says. It calls newCluster once
-// per clause for the handles of all members of a running cluster, in any order:
-// three of them to test an implementation fully, or one for a server alone.
-// newCluster cleans up with t.Cleanup.
+// TestMembership tests that an implementation meets the contract of [cluster.Membership] in a healthy cluster. It calls
+// newCluster once per subtest for the Memberships of all members of a running cluster, in any order. Return three for a
+// full test, or one for a standalone server. newCluster should clean up with t.Cleanup.
 //
 // A cluster is given 30 seconds to find a leader and to become healthy.
 //
@@ -88,7 +87,8 @@ func TestCluster(t *testing.T, newCluster func(t *testing.T) Cluster) {
 	})
 }
 
-// logUntested does not skip: some hooks make no sense for a backend, and a CI may reject skipped tests.
+// logUntested logs the rules for which c lacks a hook. It does not skip the test: some hooks make no sense for a
+// backend, and a CI may reject skipped tests.
 func (c Cluster) logUntested(t *testing.T) {
 	t.Helper()
 	if names := c.untested(); len(names) > 0 {
@@ -113,18 +113,18 @@ func testClauses(t *testing.T, newCluster func(t *testing.T) []cluster.Membershi
 	}
 }
 
-// A clause is one promise of the contract. It is a function of handles, not of
-// a testing.T, so that it can be tried on clusters that break it.
+// A clause is one rule of the Membership contract. Its check returns an error instead of using a testing.T, so that it
+// can itself be tested on broken clusters.
 type clause struct {
 	name, contract string
 	check          func(context.Context, group) error
 }
 
-// A group is what a clause works with.
+// A group holds the members under test, and the time limits of the checks.
 type group struct {
 	handles []cluster.Membership
-	timeout time.Duration // for what must come about
-	quiet   time.Duration // for what must not
+	timeout time.Duration // how long to wait for an expected state
+	quiet   time.Duration // how long to watch for an event that must not happen
 }
 
 // A view is what one member sees.
@@ -143,7 +143,7 @@ func (v view) leader() cluster.MemberID {
 	return ""
 }
 
-// views asks every handle once.
+// views returns the result of Members on each member.
 func (g group) views(ctx context.Context) ([]view, error) {
 	var all []view
 	for _, h := range g.handles {
@@ -156,9 +156,8 @@ func (g group) views(ctx context.Context) ([]view, error) {
 	return all, nil
 }
 
-// until asks again and again until ok returns nil for the views, and otherwise
-// reports its last word. Membership has nothing to wait on, and members may
-// need time to hear of a change.
+// until polls the views of all members until ok accepts them. On timeout it returns the last error. It polls because a
+// Membership has no change notification, and members may learn of a change late.
 func (g group) until(ctx context.Context, ok func([]view) error) error {
 	return g.retry(ctx, func(ctx context.Context) error {
 		all, err := g.views(ctx)
@@ -169,7 +168,7 @@ func (g group) until(ctx context.Context, ok func([]view) error) error {
 	})
 }
 
-// retry calls f until it returns nil, for at most g.patience.
+// retry calls f until it returns nil, for at most g.timeout.
 func (g group) retry(ctx context.Context, f func(context.Context) error) (last error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, g.timeout, errTimeout)
 	defer cancel()
@@ -196,8 +195,7 @@ var (
 	errHangs   = errors.New("the call does not return")
 )
 
-// awaitLeader returns the ID of the leader once every handle sees the same one, and
-// its handle.
+// awaitLeader waits until all members agree on a leader, and returns the leader's Membership.
 func (g group) awaitLeader(ctx context.Context) (leader cluster.Membership, err error) {
 	err = g.until(ctx, func(all []view) error {
 		id := all[0].leader()
@@ -220,7 +218,7 @@ func (g group) awaitLeader(ctx context.Context) (leader cluster.Membership, err 
 	return leader, err
 }
 
-// bounded calls f, and gives up on it after g.patience.
+// bounded calls f, and fails with errHangs if f has not returned after g.timeout.
 func (g group) bounded(f func() error) error {
 	done := make(chan error, 1)
 	go func() { done <- f() }()

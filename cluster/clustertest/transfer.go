@@ -9,7 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 )
 
-// other returns a handle that is not h, and h where there is none.
+// other returns a member other than h, or h if it is the only one.
 func (g group) other(h cluster.Membership) cluster.Membership {
 	for _, o := range g.handles {
 		if o.Self() != h.Self() {
@@ -19,7 +19,7 @@ func (g group) other(h cluster.Membership) cluster.Membership {
 	return h
 }
 
-// wantStableLeader returns nil as long as id leads in every view for g.quiet.
+// wantStableLeader checks that id remains the leader in every view for g.quiet.
 func (g group) wantStableLeader(ctx context.Context, id cluster.MemberID) error {
 	end := time.After(g.quiet)
 	tick := time.NewTicker(g.quiet / 20)
@@ -42,10 +42,11 @@ func (g group) wantStableLeader(ctx context.Context, id cluster.MemberID) error 
 	}
 }
 
+// transferOnFollower checks that TransferLeadership does nothing on members that do not lead.
 func transferOnFollower(ctx context.Context, g group) error {
 	leader, err := g.awaitLeader(ctx)
 	if err != nil {
-		return nil // that there is one is another clause's
+		return nil // another clause reports a missing leader
 	}
 	for _, h := range g.handles {
 		if h.Self() == leader.Self() {
@@ -60,10 +61,12 @@ func transferOnFollower(ctx context.Context, g group) error {
 	return g.wantStableLeader(ctx, leader.Self())
 }
 
+// transfer checks that TransferLeadership either moves leadership, or reports errors.ErrUnsupported and changes
+// nothing.
 func transfer(ctx context.Context, g group) error {
 	leader, err := g.awaitLeader(ctx)
 	if err != nil || len(g.handles) == 1 {
-		return nil // another clause's
+		return nil // other clauses cover these cases
 	}
 	err = leader.TransferLeadership(ctx, g.other(leader).Self())
 	if errors.Is(err, errors.ErrUnsupported) {
@@ -75,7 +78,7 @@ func transfer(ctx context.Context, g group) error {
 	if err != nil {
 		return fmt.Errorf("TransferLeadership of %s: %w", leader.Self(), err)
 	}
-	// Its own view comes first: nil is returned once it does not lead.
+	// The old leader's own view must change at once, since nil means that it no longer leads.
 	members, err := leader.Members(ctx)
 	if err != nil {
 		return err
@@ -93,10 +96,11 @@ func transfer(ctx context.Context, g group) error {
 	})
 }
 
+// transferLasts checks that a leader that has stepped down does not reclaim leadership.
 func transferLasts(ctx context.Context, g group) error {
 	old, err := g.awaitLeader(ctx)
 	if err != nil || len(g.handles) == 1 || old.TransferLeadership(ctx, g.other(old).Self()) != nil {
-		return nil // another clause's
+		return nil // other clauses cover these cases
 	}
 	if now, err := g.awaitLeader(ctx); err != nil || now.Self() == old.Self() {
 		return nil // likewise
@@ -120,12 +124,12 @@ func transferLasts(ctx context.Context, g group) error {
 	}
 }
 
-// transferToItself also looks whether the answer is true, by a transfer in
-// earnest.
+// transferToItself checks that a leader's transfer to itself changes nothing, and correctly predicts whether a real
+// transfer is supported.
 func transferToItself(ctx context.Context, g group) error {
 	leader, err := g.awaitLeader(ctx)
 	if err != nil || len(g.handles) == 1 {
-		return nil // another clause's
+		return nil // other clauses cover these cases
 	}
 	could := leader.TransferLeadership(ctx, leader.Self())
 	if could != nil && !errors.Is(could, errors.ErrUnsupported) {
@@ -141,13 +145,14 @@ func transferToItself(ctx context.Context, g group) error {
 	return nil
 }
 
+// transferWithoutPeers checks that a transfer in a cluster of one reports errors.ErrUnsupported.
 func transferWithoutPeers(ctx context.Context, g group) error {
 	if len(g.handles) > 1 {
 		return nil
 	}
 	only, err := g.awaitLeader(ctx)
 	if err != nil {
-		return nil // that there is one is another clause's
+		return nil // another clause reports a missing leader
 	}
 	if err := only.TransferLeadership(ctx, only.Self()); !errors.Is(err, errors.ErrUnsupported) {
 		return fmt.Errorf("TransferLeadership of the only member = %v, want errors.ErrUnsupported", err)
@@ -155,9 +160,10 @@ func transferWithoutPeers(ctx context.Context, g group) error {
 	return nil
 }
 
-// errCause stands for why a context is done.
+// errCause is the cause with which the checks cancel a context.
 var errCause = errors.New("the caller has changed its mind")
 
+// cancelled checks that every call with a cancelled context returns the cause.
 func cancelled(ctx context.Context, g group) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	cancel(errCause)
@@ -175,13 +181,14 @@ func cancelled(ctx context.Context, g group) error {
 	return nil
 }
 
+// transferCancelled checks that a transfer with a cancelled context does not change the leader.
 func transferCancelled(ctx context.Context, g group) error {
 	leader, err := g.awaitLeader(ctx)
 	if err != nil {
-		return nil // that there is one is another clause's
+		return nil // another clause reports a missing leader
 	}
 	gone, cancel := context.WithCancelCause(ctx)
 	cancel(errCause)
-	_ = leader.TransferLeadership(gone, g.other(leader).Self()) // what it returns is another clause's
+	_ = leader.TransferLeadership(gone, g.other(leader).Self()) // another clause checks the result
 	return g.wantStableLeader(ctx, leader.Self())
 }

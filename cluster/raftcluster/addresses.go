@@ -11,16 +11,16 @@ import (
 )
 
 const (
-	lookupTimeout = 5 * time.Second  // for one look-up
-	lookupRefresh = 30 * time.Second // after one that told
-	lookupRetry   = time.Second      // after one that did not
+	lookupTimeout = 5 * time.Second  // time limit for one lookup
+	lookupRefresh = 30 * time.Second // delay after a successful lookup
+	lookupRetry   = time.Second      // delay after a failed lookup
 )
 
-// addresses are the base URLs of the members' upgrade APIs, as the host looks them up.
-// Nobody waits for a look-up. Until one has told, a member is at its address in raft, under
-// a scheme by which members find it, and no operator's client sends its credentials.
+// addresses caches the base URLs of the members' upgrade APIs, which JoinConfig.URL looks up in the background. Until a
+// lookup succeeds, a member's URL is its raft address with the scheme raft://. Members can reach that URL, and no
+// operator's client sends credentials to it.
 type addresses struct {
-	lookup func(context.Context, raft.Server) (string, error) // nil if there is none
+	lookup func(context.Context, raft.Server) (string, error) // JoinConfig.URL; may be nil
 	log    Logger
 
 	mu    sync.Mutex
@@ -28,14 +28,14 @@ type addresses struct {
 }
 
 type address struct {
-	raftAddr raft.ServerAddress // raft's, when url was looked up
-	url      string             // "" if none was told yet
-	next     time.Time          // when to look again
+	raftAddr raft.ServerAddress // the member's raft address when url was looked up
+	url      string             // "" until a lookup has succeeded
+	next     time.Time          // when the next lookup is due
 	inFlight bool
-	failed   bool // the last time
+	failed   bool // the last lookup failed
 }
 
-// urlOf returns the base URL of s as it is known now.
+// urlOf returns the cached base URL of s without blocking, and starts a lookup if one is due.
 func (a *addresses) urlOf(s raft.Server) string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -54,7 +54,7 @@ func (a *addresses) urlOf(s raft.Server) string {
 	return k.url
 }
 
-// refresh looks s up. A look-up that fails leaves what was known.
+// refresh looks up the URL of s and stores it in k. A failed lookup keeps the previous URL.
 func (a *addresses) refresh(s raft.Server, k *address) {
 	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 	defer cancel()

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Nobody waits for a look-up; one that fails is tried again, and takes nothing back.
+// Lookups never block the caller. A failed lookup is retried, and keeps the known URL.
 func TestAddresses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var answer string
@@ -28,7 +28,7 @@ func TestAddresses(t *testing.T) {
 				return answer, failure
 			}}
 		m2 := raft.Server{ID: "m2", Address: "m2.example.org:7000"}
-		// Each line: what the host says, how long ago the last look was, and what is known a moment later.
+		// Each step has the application's answer, the time since the last lookup, and the URL expected a moment later.
 		for i, step := range []struct {
 			answer  string
 			failure error
@@ -52,7 +52,7 @@ func TestAddresses(t *testing.T) {
 				t.Errorf("step %d: %s after %d look-ups, want %s after %d", i, got, asked, step.want, step.asked)
 			}
 		}
-		if n := strings.Count(log.String(), "level=WARN"); n != 2 { // away; and away again, after it had told
+		if n := strings.Count(log.String(), "level=WARN"); n != 2 { // the first failure, and the first after a success
 			t.Errorf("%d warnings, want 2:\n%s", n, log.String())
 		}
 		answer, failure = "https://new:8080", nil

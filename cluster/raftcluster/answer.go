@@ -13,14 +13,14 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// attemptTimeout bounds one attempt at the leader, so that one that is frozen is
-// given up for the next.
+// attemptTimeout limits one request to the leader, so that a frozen leader does not block a retry at its successor.
 const attemptTimeout = 5 * time.Second
 
-// Answer carries out a request of another member's Call, and returns the reply for it. A
-// request for the leader is not passed on by a member that does not lead: the reply says
-// so, and the other member looks for the leader again. The only error is that of ctx.
-// Everything else is in the reply.
+// Answer handles a request that another member has sent with its [Call] function, and returns the reply to send back.
+// It returns an error only if ctx is done; all other failures are encoded in the reply.
+//
+// A follower does not forward requests that are meant for the leader. Its reply makes the sender look for the leader
+// again.
 func (m *Member) Answer(ctx context.Context, request []byte) ([]byte, error) {
 	limit, cancel := context.WithTimeoutCause(ctx, attemptTimeout, fmt.Errorf("%s takes longer than %v: %w", m.c.Local, attemptTimeout, errAgain))
 	defer cancel()
@@ -31,7 +31,7 @@ func (m *Member) Answer(ctx context.Context, request []byte) ([]byte, error) {
 	return encodeReply(result, err), nil
 }
 
-// execute carries out a request here.
+// execute decodes a request, carries it out on the local member, and returns the result.
 func (m *Member) execute(ctx context.Context, request []byte) ([]byte, error) {
 	if len(request) < 2 || request[0] != wireVersion {
 		return nil, fmt.Errorf("%s does not know this request: %w", m.c.Local, tracking.ErrFormat)
@@ -39,7 +39,7 @@ func (m *Member) execute(ctx context.Context, request []byte) ([]byte, error) {
 	what, rest := request[1], request[2:]
 	switch what {
 	case askPing:
-		if index, n := binary.Uvarint(rest); n > 0 { // an earlier release asks without
+		if index, n := binary.Uvarint(rest); n > 0 { // older library versions send no index
 			if err := m.awaitStored(ctx, index); err != nil {
 				return nil, fmt.Errorf("%s has entry %d in its log, and waits for %d: %w; %w", m.c.Local, m.c.Raft.LastIndex(), index, err, errAgain)
 			}
@@ -61,20 +61,18 @@ func (m *Member) execute(ctx context.Context, request []byte) ([]byte, error) {
 	return nil, fmt.Errorf("%s does not know requests of kind %d: %w", m.c.Local, what, tracking.ErrFormat)
 }
 
-// errHungUp is the error of a Call to a member that accepts the connection and closes it
-// without an answer. A server with raft alone does that: it does not know these requests.
+// errHungUp is returned by a Call if the member accepts the connection and closes it without a reply. A raft server
+// without this package does so, because it does not know these requests.
 var errHungUp = errors.New("it closed the connection, as a version without leaderlast does")
 
-// maxHungUp is how often in a row a leader has to do that until it is believed: one that
-// just ends may do it too.
+// maxHungUp is how many consecutive hang-ups show that the leader lacks this package. One is not enough, because a
+// leader that is shutting down may hang up too.
 const maxHungUp = 3
 
-// onLeader has the leader carry out a request, wherever it is, and goes on
-// trying until ctx is done. The request must be one that does no harm if it is
-// carried out twice. Only askIndex is given up where the leader runs a version that
-// cannot answer: a server that starts waits for it, and would wait in vain.
+// onLeader runs an idempotent request on the current leader, and retries temporary failures until ctx is done. If the
+// leader lacks this package, only askIndex fails early, because a starting server would otherwise wait for it in vain.
 func (m *Member) onLeader(ctx context.Context, request []byte) ([]byte, error) {
-	var last error // that tells more than the end of ctx
+	var last error // the last error, which is more informative than that of ctx
 	hungUp := 0
 	for attempt := 0; ; attempt++ {
 		changed := m.LeaderChanged()
@@ -108,7 +106,8 @@ func (m *Member) onLeader(ctx context.Context, request []byte) ([]byte, error) {
 	}
 }
 
-// attempt makes one attempt at whoever leads now.
+// attempt runs the request once on the current leader, which may be the local member. It stops waiting if the leader
+// changes.
 func (m *Member) attempt(ctx context.Context, request []byte) ([]byte, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
@@ -152,7 +151,7 @@ func (m *Member) attempt(ctx context.Context, request []byte) ([]byte, error) {
 	}
 }
 
-// call asks another member.
+// call sends a request to another member through Config.Call, and decodes the reply.
 func (m *Member) call(ctx context.Context, to raft.Server, request []byte) ([]byte, error) {
 	if m.c.Call == nil {
 		return nil, fmt.Errorf("%s cannot ask %s: Config.Call is required in a cluster of more than one: %w", m.c.Local, to.ID, errRefused)
@@ -168,10 +167,9 @@ func (m *Member) call(ctx context.Context, to raft.Server, request []byte) ([]by
 	return result, nil
 }
 
-// ping returns nil if the member s answers, is s, and has in its log what is
-// known here to be committed: one that cannot write its log any more, as on a
-// full disk, answers for long, and is no part of a quorum. ctx is how long it may
-// take to catch up.
+// ping checks that s responds, has the expected ID, and has stored every entry that is locally known to be committed. A
+// member that cannot write its log, as on a full disk, keeps responding but does not contribute to a quorum. ctx limits
+// how long s may take to catch up.
 func (m *Member) ping(ctx context.Context, s raft.Server) error {
 	request := binary.AppendUvarint([]byte{wireVersion, askPing}, m.c.Raft.CommitIndex())
 	id, err := m.call(ctx, s, request)

@@ -13,8 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster/raftcluster"
 )
 
-// A appFSM is a server with a raft of its own: its state machine counts the
-// entries that it is given, and embeds the Machine.
+// An appFSM is the state machine of a manually wired application. It counts its entries, and embeds the Machine.
 type appFSM struct {
 	*raftcluster.Machine
 	applied atomic.Uint64
@@ -25,7 +24,7 @@ type appFSM struct {
 	applying sync.Mutex // a test holds it to stall Apply
 }
 
-const recordTag = 'u' // the kind of entry that is the record's
+const recordTag = 'u' // marks the log entries of the record
 
 func wrap(command []byte) []byte { return append([]byte{recordTag}, command...) }
 

@@ -17,6 +17,7 @@ type Checksummer interface {
 
 var _ replica.Checksummer = Checksummer(nil)
 
-// Replica is how package upgrade learns what the state machine does with the log. Applications do not call it. A
-// cluster.Membership that wraps a Member must embed the Member, or its replica is not judged.
+// Replica returns the observer through which package upgrade sees the state machine's rejected entries and checksums.
+// Applications do not call it. A [cluster.Membership] that wraps a Member must embed the Member, or its replica is not
+// checked.
 func (m *Member) Replica() *replica.Observer { return m.c.Replica }

@@ -31,7 +31,7 @@ type server struct {
 	store  *raftcluster.Store
 }
 
-// Logs are on a disk that may be full.
+// logs is a log store that can simulate a full disk.
 type logs struct {
 	*raft.InmemStore
 	full atomic.Bool
@@ -56,7 +56,7 @@ type fleet struct {
 
 	mu     sync.Mutex
 	call   func(ctx context.Context, from, to *server, request []byte) ([]byte, error)
-	frozen map[raft.ServerID]bool // answer nothing that we ask
+	frozen map[raft.ServerID]bool // these members answer no Call
 }
 
 func newFleet(t *testing.T, voters int, nonvoters ...raft.ServerID) *fleet {
@@ -107,7 +107,7 @@ func (f *fleet) newServer(id raft.ServerID) *server {
 	s.addr, s.trans = raft.NewInmemTransportWithTimeout("at-"+raft.ServerAddress(id), 150*time.Millisecond)
 	s.conf = raft.DefaultConfig()
 	s.conf.LocalID = id
-	// Long, so that no leader is lost on a machine with other things to do; elect is for those who cannot wait.
+	// Long, so that a loaded machine causes no election. Tests call elect to avoid the wait.
 	s.conf.HeartbeatTimeout = 2 * time.Second
 	s.conf.ElectionTimeout = 2 * time.Second
 	s.conf.LeaderLeaseTimeout = 2 * time.Second
@@ -146,7 +146,7 @@ func (f *fleet) cut(s *server) {
 	}
 }
 
-// start begins a new life of the server, with nothing in memory.
+// start starts the server with empty memory, as a new process would.
 func (s *server) start() {
 	s.f.t.Helper()
 	s.app = &appFSM{Machine: new(raftcluster.Machine), gate: make(chan struct{})}
@@ -176,7 +176,7 @@ func (s *server) start() {
 
 func (s *server) unblock() { s.app.open.Do(func() { close(s.app.gate) }) }
 
-// restart ends the server without a word, and begins a new life of it.
+// restart stops the server abruptly, and starts it again.
 func (s *server) restart() {
 	s.f.t.Helper()
 	if err := s.raft.Shutdown().Error(); err != nil {
@@ -218,7 +218,7 @@ func (f *fleet) freeze(id raft.ServerID) {
 	f.frozen[id] = true
 }
 
-// until waits for what nothing reports.
+// until polls ok until it returns true.
 func until(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	for end := time.Now().Add(time.Minute); !ok(); time.Sleep(2 * time.Millisecond) {
@@ -259,7 +259,7 @@ func (f *fleet) others(s *server) []*server {
 	return all
 }
 
-// awaitHealthy waits until s sees everybody as healthy.
+// awaitHealthy waits until s sees all members as healthy.
 func (s *server) awaitHealthy() {
 	s.f.t.Helper()
 	until(s.f.t, "all healthy", func() bool {

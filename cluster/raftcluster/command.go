@@ -9,18 +9,16 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// A command is one swap as an entry of the log: magic, commandVersion, what to
-// do, its ID, the revision that is replaced, the length of the key, the key,
-// and the rest is the value.
+// A command is one compare-and-swap as a raft log entry. It is encoded as magic, commandVersion, the operation, the ID,
+// the expected revision, the length of the key, the key and the value.
 type command struct {
 	id    commandID
-	old   uint64 // 0 if there was none
+	old   uint64 // expected revision; 0 for a new key
 	key   string
 	value []byte
 }
 
-// A commandID is one swap, however often it is proposed: which Store made it,
-// and a number.
+// A commandID identifies a swap across repeated proposals. It consists of the ID of the Store and a sequence number.
 type commandID [24]byte
 
 const (
@@ -29,7 +27,7 @@ const (
 	commandSwap    = 1
 )
 
-// errNotCommand is returned, wrapped, for what is no command at all.
+// errNotCommand is returned, wrapped, for data that are not an encoded command.
 var errNotCommand = errors.New("not a command of this package")
 
 func (c command) encode() []byte {
@@ -43,8 +41,8 @@ func (c command) encode() []byte {
 	return append(b, c.value...)
 }
 
-// decodeCommand reads a command; its value is a part of data. The error wraps
-// tracking.ErrFormat for a command of a newer release.
+// decodeCommand decodes a command, whose value aliases data. The error wraps tracking.ErrFormat for a command of a
+// newer library version.
 func decodeCommand(data []byte) (command, error) {
 	var c command
 	rest, ours := bytes.CutPrefix(data, []byte(magic))

@@ -10,25 +10,23 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A listedServer is a server of the configuration. It is sure if every configuration
-// that may be in force has it, and has it the same.
+// A listedServer is a server from a raft configuration. It is confirmed if it appears unchanged in every configuration
+// that may be in effect.
 type listedServer struct {
 	raft.Server
 	confirmed bool
 }
 
-// configurations finds out whether the latest configuration is committed. Raft
-// does not tell: GetConfiguration returns the latest one, and its Index is 0.
-// But the entry of a configuration that was seen has an index of at most the
-// last one in the log at that moment; once that is committed, so is the
-// configuration, unless it has changed again.
+// configurations tracks whether raft's latest configuration is committed. Raft does not expose this: GetConfiguration
+// returns the latest one with an Index of 0. However, the entry of a configuration cannot be after the last log index
+// at the time when it was seen. Once that index is committed, so is the configuration, unless it has changed again.
 //
-// A configuration that comes and is committed between two looks is not seen.
+// A configuration that appears and is committed between two observations goes unnoticed.
 type configurations struct {
 	mu          sync.Mutex
 	committed   []raft.Server
-	unconfirmed [][]raft.Server // seen since then, the latest last
-	since       time.Time       // when the latest was seen first
+	unconfirmed [][]raft.Server // configurations seen since the committed one, oldest first
+	since       time.Time       // when the latest configuration was first seen
 	last        uint64          // index that must be committed, or unknown
 }
 
@@ -38,16 +36,16 @@ const unknown = math.MaxUint64
 // Raft has at most one in its log that is not committed.
 const maxUnconfirmed = 8
 
-// A follower stores a configuration just before it counts its entry as the last
-// one of its log. storing is more than enough for what lies between.
+// storeDelay is a generous bound on the time between a follower storing a configuration and advancing its last log
+// index to that entry.
 const storeDelay = 10 * time.Millisecond
 
-// servers returns everybody who is in the configuration, or may be, by ID.
+// servers returns all servers that are or may be in the effective raft configuration, sorted by ID.
 func (m *Member) servers() []listedServer {
 	c := &m.configs
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	// In this order: what is in the log was there when the latest was stored.
+	// Read the configuration before the last index, so that the index covers its entry.
 	latest := slices.Clone(m.c.Raft.GetConfiguration().Configuration().Servers)
 	leads := m.leads()
 	last := m.c.Raft.LastIndex()
@@ -60,19 +58,20 @@ func byID(servers []raft.Server) {
 	slices.SortFunc(servers, func(a, b raft.Server) int { return strings.Compare(string(a.ID), string(b.ID)) })
 }
 
-// observe needs c.mu. The log ends at last, which is exact if this member leads.
+// observe records the latest configuration, and marks it as committed once the commit index covers its entry. last is
+// the last log index, which is exact only on the leader. The caller holds c.mu.
 func (c *configurations) observe(latest []raft.Server, leads bool, last, commit uint64, now time.Time) {
 	n := len(c.unconfirmed)
 	if n == 0 && slices.Equal(latest, c.committed) {
 		return
 	}
 	if n == 0 || !slices.Equal(latest, c.unconfirmed[n-1]) {
-		// One that is back as it was is in doubt like any other: the one between may have been committed.
+		// A return to the committed configuration is unconfirmed too, since the one in between may have been committed.
 		c.unconfirmed = append(c.unconfirmed[max(0, n-maxUnconfirmed+1):], latest)
 		c.since, c.last = now, unknown
 	}
 	if leads || now.Sub(c.since) >= storeDelay {
-		// A log that has lost its end, and not this configuration, has it further up.
+		// If the log was truncated and this configuration survived, its entry is at or before the new end.
 		c.last = min(last, c.last)
 	}
 	if commit >= c.last {
@@ -80,7 +79,7 @@ func (c *configurations) observe(latest []raft.Server, leads bool, last, commit 
 	}
 }
 
-// list needs c.mu.
+// list returns the servers of all configurations that may be in effect, sorted by ID. The caller holds c.mu.
 func (c *configurations) list(latest []raft.Server) []listedServer {
 	all := make([]listedServer, 0, len(latest))
 	if len(c.unconfirmed) == 0 {
@@ -89,7 +88,7 @@ func (c *configurations) list(latest []raft.Server) []listedServer {
 		}
 		return all
 	}
-	// The newest comes first: that is what an ID is shown as.
+	// Start with the newest configuration, whose entry for an ID wins.
 	possible := append([][]raft.Server{c.committed}, c.unconfirmed...)
 	slices.Reverse(possible)
 	for _, servers := range possible {

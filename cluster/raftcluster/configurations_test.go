@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// What is shown of configurations as they come and go; ~ is not sure.
+// The listed servers follow configuration changes. ~ marks an unconfirmed server.
 func TestConfigurations(t *testing.T) {
 	parse := func(line string) []raft.Server {
 		var all []raft.Server

@@ -13,8 +13,8 @@ import (
 	"github.com/leaderlast/leaderlast/cluster/raftcluster"
 )
 
-// A settings server has a raft of its own: its entries are JSON, its state is a
-// map. What it adds for upgrades is marked.
+// settings is the state machine of a server that already uses raft. Its entries are JSON, and its state is a map. The
+// additions for upgrades are marked.
 type settings struct {
 	mu      sync.Mutex
 	values  map[string]string
@@ -68,7 +68,7 @@ func (s *settings) Restore(r io.ReadCloser) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.values, s.applied = st.Values, st.Applied
-	return s.record.Restore(st.Record) // added; nothing, in a snapshot from before
+	return s.record.Restore(st.Record) // added; empty in older snapshots
 }
 
 // Applied is added.
@@ -91,10 +91,9 @@ func (p persist) Persist(sink raft.SnapshotSink) error {
 
 func (persist) Release() {}
 
-// A server with a raft of its own, alone here, keeps the record of its upgrades
-// in its own log.
+// A server that already uses raft, here as a cluster of one, stores its upgrade state in its own log.
 func Example() {
-	// What is there already.
+	// The existing raft setup.
 	fsm := &settings{values: map[string]string{}}
 	conf := raft.DefaultConfig()
 	conf.LocalID = "m1"
@@ -114,7 +113,7 @@ func Example() {
 	}
 	defer func() { r.Shutdown().Error() }()
 
-	// What is added.
+	// The additions for upgrades.
 	member, err := raftcluster.New(raftcluster.Config{
 		Raft:    r,
 		Local:   conf.LocalID,
@@ -154,8 +153,7 @@ func Example() {
 	// m1 https://m1.example.org:8092 leads: true healthy: true <nil>
 }
 
-// A Machine alone: commands are opaque, and what it does not know it leaves
-// alone.
+// A Machine ignores entries that are not its commands.
 func ExampleMachine() {
 	var m raftcluster.Machine
 	m.Apply(7, []byte("an entry of the host, by mistake"))

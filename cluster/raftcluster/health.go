@@ -13,27 +13,26 @@ import (
 
 const (
 	probeTimeout = time.Second            // how long a member has to answer
-	probeMaxAge  = 500 * time.Millisecond // how long an answer is used for others who ask
+	probeMaxAge  = 500 * time.Millisecond // how long other callers may reuse a result
 )
 
-// health is who answered lately.
+// health caches the latest health probe of each member.
 type health struct {
 	mu      sync.Mutex
 	answers map[raft.ServerID]*probeResult
 }
 
-// An probeResult is that of one member, or that it did not answer.
+// A probeResult is the outcome of one health probe, which may still be running.
 type probeResult struct {
 	from    raft.Server
-	done    chan struct{} // closed once the rest is there
+	done    chan struct{} // closed once healthy and at are set
 	healthy bool
 	at      time.Time
 }
 
-// healthy returns which of servers are well now: those that are sure to belong
-// to the cluster, and have answered. Answers that are older than atMost are not
-// used, and if there is one, all are asked anew, at once, so that nobody's is
-// much older than another's. Whoever asks meanwhile gets the same answers.
+// healthy reports for each of servers whether its membership is confirmed and it answered a probe. It reuses results
+// younger than maxAge. If any result is too old, it probes all members again, concurrently, so that the results have a
+// similar age. Concurrent callers share the probes.
 func (m *Member) healthy(ctx context.Context, servers []listedServer, maxAge time.Duration) ([]bool, error) {
 	needsProbe := func(s listedServer) bool { return m.needsProbe(s) && !cluster.Ignored(ctx, cluster.MemberID(s.ID)) }
 	answers := make([]*probeResult, len(servers))
@@ -77,10 +76,10 @@ func (m *Member) healthy(ctx context.Context, servers []listedServer, maxAge tim
 	return healthy, nil
 }
 
+// needsProbe reports whether the health of s depends on a probe: s is another member, and its membership is confirmed.
 func (m *Member) needsProbe(s listedServer) bool { return s.ID != m.c.Local && s.confirmed }
 
-// recent says whether a is one of s, and is still to come, or came no longer
-// ago than atMost.
+// recent reports whether a is a probe of s that is still running, or finished less than maxAge ago. a may be nil.
 func (a *probeResult) recent(s raft.Server, maxAge time.Duration) bool {
 	if a == nil || a.from != s {
 		return false
@@ -93,7 +92,8 @@ func (a *probeResult) recent(s raft.Server, maxAge time.Duration) bool {
 	}
 }
 
-// runProbe fills in a. It outlives whoever wanted to know: others wait for it too.
+// runProbe probes a.from and stores the result in a. It does not use a caller's context, because several callers may
+// wait for the result.
 func (m *Member) runProbe(a *probeResult) {
 	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
 	defer cancel()
@@ -101,7 +101,7 @@ func (m *Member) runProbe(a *probeResult) {
 	go func() { healthy <- m.probe(ctx, a.from) == nil }()
 	select {
 	case a.healthy = <-healthy:
-	case <-ctx.Done(): // and the probe may be deaf to that
+	case <-ctx.Done(): // the probe may ignore its context
 	}
 	a.at = time.Now()
 	close(a.done)
@@ -109,7 +109,7 @@ func (m *Member) runProbe(a *probeResult) {
 
 var errUnhealthy = errors.New("reports that it is unhealthy")
 
-// probe returns nil if s is well.
+// probe returns nil if s is healthy according to Config.Probe or, by default, a ping.
 func (m *Member) probe(ctx context.Context, s raft.Server) error {
 	if m.c.Probe == nil {
 		return m.ping(ctx, s)

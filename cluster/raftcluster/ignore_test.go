@@ -9,7 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 )
 
-// A member that hangs holds nobody up who was told to ignore it.
+// A hanging member does not delay a caller that ignores it.
 func TestIgnoredIsNotAsked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newProbed(t, func(ctx context.Context, m cluster.Member) (cluster.Member, error) {
@@ -24,7 +24,7 @@ func TestIgnoredIsNotAsked(t *testing.T) {
 			members, err := m1.member.Members(ctx)
 			return err == nil && members[1].Healthy
 		})
-		time.Sleep(time.Minute) // no answer is used any more
+		time.Sleep(time.Minute) // let the cached probes expire
 		begin := time.Now()
 		members, err := m1.member.Members(ctx)
 		if err != nil || len(members) != 3 || !members[1].Healthy || members[2].Healthy || time.Since(begin) > 500*time.Millisecond {

@@ -10,48 +10,60 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A JoinConfig says how Join joins a server to upgrades. All but URL and Logger are
-// required.
+// A JoinConfig describes an existing raft server to [Join]. All fields except URL and Logger are required.
 type JoinConfig struct {
-	Raft  *raft.Raft    // the host's; Join does not start or stop it
-	Local raft.ServerID // as in the raft.Config
-	FSM   raft.FSM      // of Wrap or WrapEntries, as Raft was given it
-	Logs  raft.LogStore // as Raft was given it
+	// Raft is the application's raft instance. Join neither starts nor stops it.
+	Raft *raft.Raft
 
-	// Members is the port on which members ask each other, and nobody else: that of
-	// ListenTLS, ListenTCP or Share, or one of your own. It dials the addresses in raft's
-	// configuration. It must accept as long as this member takes part, so do not use a
-	// listener that a drain closes. When it is closed, Node has ended.
+	// Local is the ID of this server, the same as raft.Config.LocalID.
+	Local raft.ServerID
+
+	// FSM is the result of [Wrap] or [WrapEntries] that was passed to raft.NewRaft.
+	FSM raft.FSM
+
+	// Logs is the log store that was passed to raft.NewRaft.
+	Logs raft.LogStore
+
+	// Members is the stream layer for requests between members, and must be reachable only by them. Use the toMembers
+	// result of [ListenTLS], [ListenTCP] or [Share], or your own layer. It must dial the addresses in raft's
+	// configuration.
+	//
+	// It must accept connections as long as this member runs, so do not use a listener that closes when clients are
+	// drained. Closing it stops the [Node].
 	Members raft.StreamLayer
 
-	// Upgrades answers what other members ask of this one for upgrades. Use Peers of an
-	// httpserver.Server, or a handler of package httpapi whose Authorize permits only
-	// httpapi.RightPeer.
+	// Upgrades serves the upgrade requests of other members. Use the Peers handler of an httpserver.Server, or a
+	// handler of package httpapi whose Authorize permits only httpapi.RightPeer.
 	Upgrades http.Handler
 
-	// URL looks up where operators reach the upgrade API of a member, by a base URL such
-	// as https://m2.example.org:8080. It may ask over the network: it has five seconds,
-	// and runs in the background. It is called again after half a minute, or one second
-	// after an error.
+	// URL looks up the base URL at which operators reach a member's upgrade API, such as https://m2.example.org:8080.
+	// It runs in the background with a timeout of five seconds, so it may use the network. It is called again after 30
+	// seconds, or one second after an error.
 	//
-	// Members do not need it to reach each other. A member whose URL is not known is
-	// shown by its address in raft, as raft://10.0.0.2:7000. If URL is nil, operators use
-	// each member from its own machine.
+	// Members do not need it to reach each other. A member without a known URL is shown with its raft address, as
+	// raft://10.0.0.2:7000. If URL is nil, operators can reach a member only from that member's machine.
 	URL func(ctx context.Context, s raft.Server) (string, error)
 
-	Logger Logger // nothing is logged if nil
+	// Logger receives diagnostic messages. If nil, nothing is logged.
+	Logger Logger
 }
 
-// A Node is a server's part in upgrades. Give its fields to the fields of upgrade.Config
-// with the same names. It needs no closing: it ends with JoinConfig.Members.
+// A Node holds the backends that a raft server needs for upgrades. Assign its fields to the fields of upgrade.Config
+// with the same names. It needs no closing, and stops when [JoinConfig.Members] is closed.
 type Node struct {
-	Cluster    *Member
-	Tracking   *Store
-	PeerClient *http.Client // reaches the JoinConfig.Upgrades of other members, by their cluster.Member.Addr
+	// Cluster lists the members of the raft cluster, and transfers leadership.
+	Cluster *Member
+
+	// Tracking stores the shared upgrade state in the raft log.
+	Tracking *Store
+
+	// PeerClient sends requests to the [JoinConfig.Upgrades] handler of other members, addressed by their
+	// cluster.Member.Addr.
+	PeerClient *http.Client
 }
 
-// Join makes everything that upgrades need of your cluster. The error wraps fs.ErrInvalid
-// if a field of c is missing or wrong.
+// Join creates the upgrade backends for an existing raft server, and starts serving the requests of other members. It
+// does not change the raft configuration. The error wraps [fs.ErrInvalid] if a field of c is missing or invalid.
 func Join(c JoinConfig) (*Node, error) {
 	for _, field := range []struct {
 		name    string

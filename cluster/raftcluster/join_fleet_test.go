@@ -19,8 +19,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 )
 
-// A kv is the state machine of a server as they are written everywhere: it knows nothing
-// of this package.
+// A kv is a typical application state machine, which knows nothing of this package.
 type kv struct {
 	mu     sync.Mutex
 	values map[string]string
@@ -69,7 +68,7 @@ type joiner struct {
 	conf  *raft.Config
 	logs  *raft.InmemStore
 	snaps *raft.InmemSnapshotStore
-	plain bool // runs the program from before, without this package
+	plain bool // runs an older binary without this package
 
 	refused bool  // Join is to fail
 	err     error // of Join
@@ -82,7 +81,7 @@ type joiner struct {
 type joined struct {
 	t       *testing.T
 	servers []*joiner
-	join    func(*raftcluster.JoinConfig) // if it is not nil, has its way with it
+	join    func(*raftcluster.JoinConfig) // modifies the configuration, if not nil
 
 	listen func(addr string) (toRaft, toMembers raft.StreamLayer, err error) // in place of ListenTCP, if it is not nil
 }
@@ -104,11 +103,11 @@ func (f *joined) begin(members int) {
 		freeport.Release(free)
 		s.conf = raft.DefaultConfig()
 		s.conf.LocalID = s.id
-		// Long, so that no leader is lost on a machine with other things to do.
+		// Long, so that a loaded machine causes no election.
 		s.conf.HeartbeatTimeout, s.conf.ElectionTimeout, s.conf.LeaderLeaseTimeout = 10*time.Second, 10*time.Second, 10*time.Second
 		s.conf.CommitTimeout = 5 * time.Millisecond
 		s.conf.LogOutput = io.Discard
-		s.conf.TrailingLogs = 1 // who missed more than the last entry is sent a snapshot; an InmemStore must not become empty
+		s.conf.TrailingLogs = 1 // a member that missed more gets a snapshot; an InmemStore must not become empty
 		f.servers = append(f.servers, s)
 		conf.Servers = append(conf.Servers, raft.Server{ID: s.id, Address: raft.ServerAddress(s.addr)})
 	}
@@ -147,7 +146,7 @@ func (f *joined) port(addr string) (toRaft, toMembers raft.StreamLayer) {
 	return toRaft, toMembers
 }
 
-// start begins a new life of s, with nothing in memory.
+// start starts s with empty memory, as a new process would.
 func (s *joiner) start() {
 	t := s.f.t
 	t.Helper()
@@ -179,8 +178,8 @@ func (s *joiner) start() {
 	s.err = err
 }
 
-// startBehind starts s once the leader tries to send it a snapshot. Until then entries may
-// be on their way that the leader has read before it cut its log: s would catch up by those.
+// startBehind starts s once the leader tries to send it a snapshot. Before that, entries that the leader read before
+// truncating its log may be in transit, and s would catch up from those.
 func (s *joiner) startBehind() {
 	t := s.f.t
 	t.Helper()
@@ -230,7 +229,7 @@ func (f *joined) elect(s *joiner) {
 	asked := time.Time{}
 	until(f.t, string(s.id)+" leads, and all know", func() bool {
 		if s.raft.State() != raft.Leader && time.Since(asked) > 5*time.Second {
-			asked = time.Now() // an election may be lost where the machine has other things to do
+			asked = time.Now() // an election may be lost on a loaded machine
 			if err := transport.TimeoutNow(s.id, raft.ServerAddress(s.addr), request, &raft.TimeoutNowResponse{}); err != nil {
 				f.t.Log(err)
 			}

@@ -35,7 +35,7 @@ func (s *joiner) ask(url string) (string, error) {
 	return fmt.Sprint(res.StatusCode, " ", string(body)), err
 }
 
-// addr is that of the member id, as s shows it.
+// addrOf returns the address of the member id in the view of s.
 func (s *joiner) addrOf(id raft.ServerID) string {
 	s.f.t.Helper()
 	members, err := s.node.Cluster.Members(s.f.t.Context())
@@ -50,7 +50,7 @@ func (s *joiner) addrOf(id raft.ServerID) string {
 	return ""
 }
 
-// Members reach each other over raft's port, whatever the look-up for operators says.
+// Members reach each other over raft's port, whatever JoinConfig.URL returns.
 func TestPeerClient(t *testing.T) {
 	t.Parallel()
 	urls := func(tell func(raft.Server) (string, error)) func(c *raftcluster.JoinConfig) {
@@ -64,7 +64,7 @@ func TestPeerClient(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		tell func(raft.Server) (string, error)
-		addr string // that is waited for
+		addr string // the address to wait for
 		want string
 	}{
 		"no look-up": {want: "200 m2/x/y"},
@@ -101,7 +101,7 @@ func TestPeerClient(t *testing.T) {
 	}
 }
 
-// Who is no member gets nothing out of the port, and raft goes on.
+// A client that is not a member gets no response, and raft keeps working.
 func TestStrangersAtThePort(t *testing.T) {
 	t.Parallel()
 	f := newJoined(t, 1)
@@ -125,7 +125,7 @@ func TestStrangersAtThePort(t *testing.T) {
 	synced(t, s)
 }
 
-// What is missing or wrong is refused by its name.
+// The error of Join names the missing or invalid field.
 func TestJoinRefuses(t *testing.T) {
 	t.Parallel()
 	f := newJoined(t, 1)

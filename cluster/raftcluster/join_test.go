@@ -33,7 +33,7 @@ func TestJoinMembership(t *testing.T) {
 	})
 }
 
-// It moves large values, and has the processors for itself.
+// This test moves large values, so it does not run in parallel.
 func TestJoinStore(t *testing.T) {
 	trackingtest.TestStore(t, func(t *testing.T) (a, b tracking.Store) {
 		f := newJoined(t, 3)
@@ -76,13 +76,13 @@ func synced(t *testing.T, s *joiner) {
 	}
 }
 
-// Until something is staged a server writes what it wrote before it had this package, and
-// members that do not have it yet live on with it, whoever leads and whatever they are sent.
+// Until a release is staged, the log and snapshots are the same as without this package. Members that lack the package
+// keep working, whichever member leads.
 func TestNothingIsWrittenBefore(t *testing.T) {
 	t.Parallel()
 	f := newJoined(t, 3)
 	leader, away := f.servers[0], f.servers[2]
-	away.plain = true // the upgrade that brings the package in, by hand
+	away.plain = true // the manual upgrade that adds the package has not reached it
 	away.restart()
 	want := map[string]string{}
 	var written []string
@@ -137,7 +137,7 @@ func TestNothingIsWrittenBefore(t *testing.T) {
 	if _, index := away.last(); index == 0 {
 		t.Error("no snapshot was installed")
 	}
-	// And what it writes is read here, entries and snapshots.
+	// The other members can read its entries and snapshots too.
 	f.elect(away)
 	leader.stop()
 	set(away, "d", "e")
@@ -150,8 +150,8 @@ func TestNothingIsWrittenBefore(t *testing.T) {
 	}
 }
 
-// A member is in sync once its state machine has all that was committed, whatever it began
-// from. Plain snapshots do not say how far they go, and the last entries may be raft's own.
+// Sync returns once the state machine has all committed commands, however it started. Plain snapshots do not contain
+// their index, and the last entries may be internal to raft.
 func TestSyncWithoutACount(t *testing.T) {
 	t.Parallel()
 	barrier := func(t *testing.T, s *joiner) {
@@ -213,7 +213,7 @@ func TestSyncWithoutACount(t *testing.T) {
 					t.Errorf("%s is in sync with %v, and the leader has %v", s.id, got, want)
 				}
 			}
-			// While clients write: whatever was acknowledged before is there.
+			// Under concurrent writes, every write acknowledged before Sync is visible after it.
 			for i := range 20 {
 				key := fmt.Sprint("k", i)
 				leader.set(key, "v")

@@ -6,22 +6,21 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// leadership is what raft's observations say about who leads. They are hints:
-// whoever is woken by one looks for himself.
+// leadership tracks the leader through raft's observations. They are only hints: a woken goroutine must check raft's
+// state itself.
 type leadership struct {
 	local raft.ServerID
 
 	mu       sync.Mutex
-	leader   raft.ServerID // who was named last, never ""
-	leads    bool          // the local member
-	changes  uint64        // how often one of the two has changed
-	observed bool          // an observation has come
+	leader   raft.ServerID // the last known leader; not reset while there is none
+	leads    bool          // the local member is the leader
+	changes  uint64        // how often leader or leads has changed
+	observed bool          // an observation has arrived
 	changed  chan struct{} // closed at the next observation
 }
 
-// observe has r say whenever its leader changes. All is done in the filter,
-// which raft calls in its own loop: there is no channel that could be full, so
-// that nothing is dropped, and nothing here blocks, so that raft is not held up.
+// observe subscribes to the leader changes of r. It handles them in the observer's filter, which raft calls
+// synchronously, so that no full channel can drop one. The filter never blocks, so it does not delay raft.
 func (l *leadership) observe(r *raft.Raft, local raft.ServerID) {
 	l.local = local
 	l.changed = make(chan struct{})
@@ -35,8 +34,7 @@ func (l *leadership) observe(r *raft.Raft, local raft.ServerID) {
 	l.setInitial(leader)
 }
 
-// setInitial is called with whoever led when the first look was made. What has been
-// observed since is newer.
+// setInitial records the leader that was read at startup, unless an observation has arrived, which is newer.
 func (l *leadership) setInitial(leader raft.ServerID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -45,9 +43,8 @@ func (l *leadership) setInitial(leader raft.ServerID) {
 	}
 }
 
-// setObserved is called with whoever leads now, "" if nobody is known to. Between two
-// leaders there is a time without one, which alone changes no turn for those
-// that do not lead.
+// setObserved records the leader from an observation, or "" if there is none. On a follower, the gap between two
+// leaders does not count as a change.
 func (l *leadership) setObserved(leader raft.ServerID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -55,7 +52,7 @@ func (l *leadership) setObserved(leader raft.ServerID) {
 	l.note(leader)
 }
 
-// note needs l.mu.
+// note updates the leader and the change count, and wakes all waiters. The caller holds l.mu.
 func (l *leadership) note(leader raft.ServerID) {
 	leads := leader == l.local
 	if leads != l.leads || leader != "" && leader != l.leader {
@@ -77,9 +74,8 @@ func (l *leadership) watch() (changes uint64, changed <-chan struct{}) {
 	return l.changes, l.changed
 }
 
-// LeaderChanged returns a channel that is closed when raft next names another leader, or
-// none. It is for a host that forwards its own writes to the leader: take the channel
-// before an attempt, and try again as soon as it is closed.
+// LeaderChanged returns a channel that is closed when raft next reports another leader, or none. Use it when forwarding
+// your own writes to the leader: get the channel before each attempt, and retry as soon as it is closed.
 func (m *Member) LeaderChanged() <-chan struct{} {
 	_, changed := m.leadership.watch()
 	return changed

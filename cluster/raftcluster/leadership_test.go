@@ -2,8 +2,7 @@ package raftcluster
 
 import "testing"
 
-// The first look may be overtaken by an observation, and must not undo it: the
-// next change would be taken for none, and wake nobody.
+// The initial read of the leader must not overwrite a newer observation. Otherwise the next change would go unnoticed.
 func TestLeadershipOvertaken(t *testing.T) {
 	l := leadership{local: "m1", changed: make(chan struct{})}
 	l.setObserved("m2") // after raft was asked, and before its answer was noted

@@ -10,28 +10,25 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// A Machine is the record of package tracking as a replicated state machine. The host
-// embeds it in its own. The zero value is an empty record, ready for use. All methods are
-// safe for concurrent use.
+// A Machine is the replicated state machine that holds the shared upgrade state (the record). The application embeds it
+// in its own raft.FSM. The zero value is empty and ready to use. All methods are safe for concurrent use.
 //
-//   - Give Apply every command that a Store has proposed, in the order of the log, and
-//     return what Apply returns. StoreConfig.Wrap marks these commands among the entries
-//     of your log.
-//   - Keep what Snapshot returns in your snapshot, and give it to Restore.
+//   - Pass every command that a [Store] has proposed to [Machine.Apply], in log order, and return the result.
+//     [StoreConfig.Wrap] marks these commands among your own entries.
+//   - Store the result of [Machine.Snapshot] in your snapshot, and pass it to [Machine.Restore].
 //
-// With NoSnapshotRestoreOnStart raft restores nothing at a start, and begins after its
-// last snapshot. If you set it because your own state is on disk, also keep on disk what
-// Snapshot returned, and give it to Restore before you make the raft. Entries that are
-// applied again do no harm. If the record was not restored, the Store says so, and does
-// not take it for an empty one.
+// With NoSnapshotRestoreOnStart, raft restores nothing at startup, and replays only the entries after its last
+// snapshot. If you set it because your state is on disk, keep the result of Snapshot on disk too, and pass it to
+// Restore before raft.NewRaft. Applying entries again is harmless. If the record was not restored, the Store returns
+// errors rather than treat it as empty.
 type Machine struct {
 	mu        sync.Mutex // never held while waiting
-	counter   uint64     // swaps that were ever done
+	counter   uint64     // number of successful swaps
 	values    map[string]value
 	recent    []appliedSwap // the last swaps, oldest first
-	formatErr error         // why nothing is applied any more
+	formatErr error         // set by a command in a newer format; stops all further commands
 	origin    origin
-	changed   chan struct{} // closed at the next change; nil if nobody waits
+	changed   chan struct{} // closed at the next change; nil if there are no waiters
 }
 
 type value struct {
@@ -39,33 +36,30 @@ type value struct {
 	data []byte // never changed in place
 }
 
-// A appliedSwap is a swap that was done.
+// An appliedSwap records a successful swap, for deduplication.
 type appliedSwap struct {
 	id  commandID
 	rev uint64 // the revision that it wrote
 }
 
-// maxRecent is how many swaps are remembered, so that one proposed again is
-// answered with what it did. It is part of the state: every release must
-// forget at the same entry.
+// maxRecent is how many swaps are remembered, so that a repeated proposal gets its original result. It affects the
+// replicated state, so it must be the same in every library version.
 const maxRecent = 256
 
-// A outcome is what Apply returns for a command that was understood.
+// An outcome is the result of Machine.Apply.
 type outcome struct {
 	rev uint64
-	err error // tracking.ErrConflict, wrapped, or nil
+	err error // nil, or why the command was rejected, such as tracking.ErrConflict
 }
 
-// Apply applies the command in the log entry at index. It never panics, and its effect
-// depends only on the commands before and this one. Return its result from your own
-// Apply: Swap at the proposing member waits for it.
+// Apply applies the command data from the raft log entry at index. It is deterministic, and never panics. Return its
+// result from your own Apply, because [Store.Swap] waits for it.
 //
-// Bytes that are no command change nothing. A command of a newer release changes nothing
-// here either, but it has changed the record on other members. So from then on this
-// Machine applies nothing any more and fails to Snapshot, and as a leader its Store
-// answers tracking.ErrFormat. Nothing is lost: raft keeps the log while there is no
-// snapshot, and the program that knows the command reads it from there. This never
-// happens if each release proposes only commands that the one before it knows.
+// Data that are not a command change nothing. A command in a newer format also changes nothing here, but has changed
+// the state of other members. The Machine therefore stops: it applies no further commands, Snapshot fails, and as the
+// leader its Store returns [tracking.ErrFormat]. Nothing is lost, because raft keeps the log while there is no
+// snapshot, and a newer binary replays it. This never happens if each release proposes only commands that its
+// predecessor knows.
 func (m *Machine) Apply(index uint64, data []byte) any {
 	c, err := decodeCommand(data)
 	m.mu.Lock()
@@ -83,7 +77,7 @@ func (m *Machine) Apply(index uint64, data []byte) any {
 	return m.swap(c)
 }
 
-// swap needs m.mu.
+// swap applies a compare-and-swap, or returns the original result if c was applied recently. The caller holds m.mu.
 func (m *Machine) swap(c command) outcome {
 	if i := slices.IndexFunc(m.recent, func(d appliedSwap) bool { return d.id == c.id }); i >= 0 {
 		return outcome{rev: m.recent[i].rev}
@@ -107,7 +101,7 @@ func conflict(is, old uint64) error {
 	return fmt.Errorf("revision %q, not %q: %w", revision(is), revision(old), tracking.ErrConflict)
 }
 
-// wake needs m.mu.
+// wake notifies the goroutines that wait for a change. The caller holds m.mu.
 func (m *Machine) wake() {
 	if m.changed != nil {
 		close(m.changed)
@@ -123,8 +117,8 @@ func (m *Machine) load(key string) (value, bool, error) {
 	return v, found, m.checkUsable()
 }
 
-// changedSince returns the keys that have changed after since, how many swaps there
-// were by now, and a channel that is closed at the next change.
+// changedSince returns the keys written after the revision since, the current revision, and a channel that is closed at
+// the next change.
 func (m *Machine) changedSince(since uint64) (keys []string, now uint64, changed <-chan struct{}, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -140,7 +134,7 @@ func (m *Machine) changedSince(since uint64) (keys []string, now uint64, changed
 	return keys, m.counter, m.changed, m.checkUsable()
 }
 
-// blank reports whether nothing was ever in m.
+// blank reports whether no key was ever written.
 func (m *Machine) blank() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -15,7 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// swapOf returns a command; n tells it from others.
+// swapOf returns an encoded command whose ID is derived from n.
 func swapOf(n uint64, key string, old uint64, value string) []byte {
 	c := command{key: key, old: old, value: []byte(value)}
 	binary.BigEndian.PutUint64(c.id[16:], n)
@@ -43,7 +43,7 @@ func TestCommand(t *testing.T) {
 	}
 }
 
-// What is no command, whole or in part, changes nothing and does not panic.
+// Malformed and truncated commands change nothing and do not panic.
 func TestMachineGarbage(t *testing.T) {
 	var m Machine
 	m.Apply(1, swapOf(1, "run", 0, "v"))
@@ -77,8 +77,7 @@ func TestMachineGarbage(t *testing.T) {
 	}
 }
 
-// A command of a newer release has done something elsewhere. Nothing may go on
-// from a record without it.
+// A command in a newer format has taken effect on other members, so a Machine must not continue without it.
 func TestMachineNewer(t *testing.T) {
 	for _, newer := range []string{"LLr\x01\x02...", "LLr\x02\x01..."} {
 		var m Machine
@@ -98,7 +97,7 @@ func TestMachineNewer(t *testing.T) {
 		if _, _, err := m.load("run"); !errors.Is(err, tracking.ErrFormat) {
 			t.Errorf("load = %v, want tracking.ErrFormat", err)
 		}
-		// A snapshot of a member that knows the command makes it whole again.
+		// A snapshot from a member that knows the command repairs the Machine.
 		if err := m.Restore([]byte(before)); err != nil {
 			t.Fatal(err)
 		}
@@ -151,8 +150,7 @@ func TestMachineDeterministic(t *testing.T) {
 	}
 }
 
-// A repeated command is answered with what it did; one that is forgotten is
-// still not done twice.
+// A repeated command gets its original result. Even a forgotten one is not applied twice.
 func TestMachineRepeated(t *testing.T) {
 	var m Machine
 	first := swapOf(1, "run", 0, "v")
@@ -194,13 +192,13 @@ func TestRestoreRefuses(t *testing.T) {
 	if err := m.Restore(nil); err != nil || mustSnapshot(t, &m) != `{"format":1,"counter":0,"keys":{}}` {
 		t.Errorf("nothing: %v, %s", err, mustSnapshot(t, &m))
 	}
-	// What a later release adds to this format is no reason to refuse.
+	// Unknown fields in the same format are accepted.
 	if err := m.Restore([]byte(`{"format":1,"counter":7,"keys":{"run":{"rev":7,"value":"dg==","more":1}},"more":{}}`)); err != nil {
 		t.Error(err)
 	}
 }
 
-// Answer takes anything.
+// Answer tolerates malformed requests.
 func TestAnswerGarbage(t *testing.T) {
 	_, trans := raft.NewInmemTransport("")
 	logs := raft.NewInmemStore()

@@ -12,65 +12,70 @@ import (
 	"github.com/leaderlast/leaderlast/internal/replica"
 )
 
-// A Call carries request to Member.Answer of another server, and brings back the reply.
-// It is the host's own transport. Only members may be able to use it, because it can
-// write the record.
+// A Call delivers request to [Member.Answer] on the server to, and returns the reply. The application implements it
+// with its own transport. Only members must be able to use that transport, because requests can write the upgrade
+// state.
 //
-// Any error means "no answer": the request may or may not have been carried out, and is
-// repeated if that does no harm. A Call must be safe for concurrent use, and return
-// promptly once ctx is done. A request and a reply have up to tracking.MaxValue bytes and
-// a little more.
+// Any error means that there was no answer: the request may or may not have been carried out, and is retried if that is
+// harmless. A Call must be safe for concurrent use, and return promptly once ctx is done. Requests and replies can be
+// slightly larger than tracking.MaxValue bytes.
 type Call func(ctx context.Context, to raft.Server, request []byte) ([]byte, error)
 
 // A Logger takes a message and alternating keys and values. Both hclog.Logger
 // and *slog.Logger are Loggers.
 type Logger interface {
+	// Debug logs a routine event, with alternating keys and values.
 	Debug(msg string, args ...any)
+	// Warn logs a problem that may need an operator's attention, with alternating keys and values.
 	Warn(msg string, args ...any)
 }
 
-// A Config says how a Member is made. Raft, Local and Applied are required.
+// A Config configures a [Member] for [New]. Raft, Local and Applied are required.
 type Config struct {
-	Raft  *raft.Raft    // the host's; New does not start or stop it
-	Local raft.ServerID // as in the raft.Config
+	// Raft is the application's raft instance. New neither starts nor stops it.
+	Raft *raft.Raft
 
-	// Applied returns the index of the last log entry that the host's own state machine
-	// has applied. Count only what its Apply is given (raft.LogCommand), in the same way
-	// on all members. Set the index at the end of Apply, and keep it in the snapshot, so
-	// that Restore brings it back. Do not use raft's AppliedIndex: it also counts entries
-	// that are still in the queue of the state machine. Applied must be quick, and safe
-	// for concurrent use.
+	// Local is the ID of this server, the same as raft.Config.LocalID.
+	Local raft.ServerID
+
+	// Applied returns the index of the last log entry that the application's state machine has applied. It must be
+	// fast, and safe for concurrent use.
+	//
+	// Count only the entries passed to Apply (raft.LogCommand), in the same way on all members. Set the index at the
+	// end of Apply, and save and restore it with your snapshots. Do not use raft's AppliedIndex, which includes entries
+	// that are only queued.
 	Applied func() uint64
 
-	// Call is required in a cluster of more than one.
+	// Call sends a request to another member. It is required if the cluster has more than one.
 	Call Call
 
 	// URL returns the base URL of a member's upgrade API, "" if it is not
 	// known. If URL is nil no member has one.
 	URL func(raft.Server) string
 
-	// Probe returns m with Healthy as it is now; what else it changes is
-	// ignored. It is asked about all members but the local one at once, and has
-	// a second: an error or no answer by then means that m is not healthy. An
-	// answer is used for half a second. It must be safe for concurrent use.
+	// Probe checks the health of m, and returns m with Healthy set. Other changes are ignored. If Probe is nil, a
+	// member is healthy if it answers a ping through Call.
 	//
-	// If Probe is nil a member is healthy that answers a Call.
+	// Probe is called concurrently for all members except the local one. If it fails or takes longer than a second, m
+	// is unhealthy. A result is cached for half a second.
 	Probe func(ctx context.Context, m cluster.Member) (cluster.Member, error)
 
-	Logger Logger // nothing is logged if nil
+	// Logger receives diagnostic messages. If nil, nothing is logged.
+	Logger Logger
 
-	// Replica is set by Join and by package raftnode, which see the calls of the state machine. Leave it nil.
+	// Replica observes the state machine, to detect a release that applies the log wrongly. Leave it nil: only [Join]
+	// and package raftnode set it.
 	Replica *replica.Observer
 
-	// appliedThrough reports whether the state machine has everything up to index, also where
-	// Applied names a lower one. Nil if nobody knows more than that.
+	// appliedThrough reports whether the state machine has applied everything up to index, even if Applied returns a
+	// lower index. It may be nil.
 	appliedThrough func(index uint64) bool
 
-	exposure *exposure // of the port on which Calls arrive; nil if that is the host's own
+	exposure *exposure // whether the port for Calls is unauthenticated; nil if the application serves it
 }
 
-// A Member is the cluster.Membership of one server of a raft cluster. It has goroutines
-// only while it is asked, and needs no closing. All methods are safe for concurrent use.
+// A Member implements [cluster.Membership] for one server of a raft cluster. It runs goroutines only in response to
+// calls, and needs no closing. All methods are safe for concurrent use.
 type Member struct {
 	c          Config
 	leadership leadership
@@ -80,8 +85,8 @@ type Member struct {
 	store      atomic.Pointer[Store]
 }
 
-// New returns the Member of c.Local. The error wraps fs.ErrInvalid if a field
-// of c is missing.
+// New returns the [cluster.Membership] of the raft server that c describes. Most applications use [Join] instead. The
+// error wraps [fs.ErrInvalid] if a required field is missing.
 func New(c Config) (*Member, error) {
 	for field, missing := range map[string]bool{"Raft": c.Raft == nil, "Local": c.Local == "", "Applied": c.Applied == nil} {
 		if missing {
@@ -93,7 +98,7 @@ func New(c Config) (*Member, error) {
 	}
 	m := &Member{c: c}
 	m.leadership.observe(c.Raft, c.Local)
-	m.servers() // what it sees first is in doubt; the sooner it has seen it the better
+	m.servers() // the first configuration starts out unconfirmed, so observe it early
 	return m, nil
 }
 
@@ -102,16 +107,14 @@ type nopLogger struct{}
 func (nopLogger) Debug(string, ...any) {}
 func (nopLogger) Warn(string, ...any)  {}
 
-// Self implements cluster.Membership.
+// Self returns the raft server ID of the local member.
 func (m *Member) Self() cluster.MemberID { return cluster.MemberID(m.c.Local) }
 
-// Members implements cluster.Membership. The members are those of raft's latest
-// configuration.
+// Members returns the servers of raft's latest configuration with their health, sorted by ID.
 //
-// While that is not known to be committed, the members of the one before are listed as
-// well, and every member that is not the same in both counts as not healthy: nobody
-// should be stopped then. This is also so for a new Member, and for one that has lost its
-// leader, until a leader has confirmed a configuration.
+// Until that configuration is known to be committed, the members of the previous one are listed too. Members that
+// differ between the two count as unhealthy, so that no member is stopped meanwhile. This also applies to a new Member,
+// and to one that has lost its leader, until a leader has confirmed a configuration.
 //
 // The local member is healthy unless its raft is shut down. Before the cluster is
 // bootstrapped there are no members, and Members returns an error.
@@ -141,7 +144,7 @@ func (m *Member) Members(ctx context.Context) ([]cluster.Member, error) {
 	return members, nil
 }
 
-// member returns what the configuration says about s.
+// member converts s to a cluster.Member, without setting Leader and Healthy.
 func (m *Member) member(s raft.Server) cluster.Member {
 	member := cluster.Member{ID: cluster.MemberID(s.ID), Voter: s.Suffrage == raft.Voter}
 	if m.c.URL != nil {
@@ -150,9 +153,8 @@ func (m *Member) member(s raft.Server) cluster.Member {
 	return member
 }
 
-// leader returns the one leader that is known, "" if none is. A member that is
-// about to step down is named as leader by its raft a little longer than it is
-// one.
+// leader returns the ID of the current leader, or "" if unknown. It also checks the local state, because raft briefly
+// keeps naming a member that has stepped down.
 func (m *Member) leader() raft.ServerID {
 	_, leader := m.c.Raft.LeaderWithID()
 	if leader == m.c.Local && !m.leads() {

@@ -39,9 +39,8 @@ func TestMembers(t *testing.T) {
 	})
 }
 
-// However often somebody looks, a member is asked now and then; one that hangs
-// holds nobody up for longer than a second, and one that says it is not well is
-// not. The local member is not asked.
+// Probe results are cached, and a hanging probe times out after a second. A member that reports itself unhealthy is
+// listed as such. The local member is not probed.
 func TestProbes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var asked atomic.Int32
@@ -56,12 +55,12 @@ func TestProbes(t *testing.T) {
 				m.Healthy = true
 			case "m4":
 				if hangs.Load() {
-					<-hang // deaf to its context
+					<-hang // ignores its context
 				}
 			case "m5":
 				return cluster.Member{Healthy: true}, errors.New("connection refused")
 			}
-			m.Voter, m.Leader = true, true // not its to say
+			m.Voter, m.Leader = true, true // a probe cannot change these fields
 			return m, nil
 		}, 1, "m2", "m3", "m4", "m5")
 		t.Cleanup(func() { close(hang) })
@@ -88,7 +87,7 @@ func TestProbes(t *testing.T) {
 	})
 }
 
-// A change that has no quorum to be committed is shown, and not as healthy.
+// A member from a configuration that cannot be committed is listed as unhealthy.
 func TestUncommittedConfiguration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -121,7 +120,7 @@ func TestUncommittedConfiguration(t *testing.T) {
 		f.connect()
 		f.leader()
 		for _, s := range f.servers {
-			until(t, "one that is committed", func() bool { // which of the two is for the election to say
+			until(t, "one that is committed", func() bool { // the election decides which of the two
 				members, err := s.member.Members(t.Context())
 				if err != nil {
 					t.Fatal(err)
@@ -168,8 +167,7 @@ func TestNoConfiguration(t *testing.T) {
 	})
 }
 
-// A member whose log cannot grow answers, and is not well: it is no part of a
-// quorum. It is as soon as it has caught up.
+// A member that responds but cannot append to its log is unhealthy until it has caught up.
 func TestFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)

@@ -7,15 +7,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// An origin is what is known of how a Machine began. Raft does not tell whether it
-// has restored the snapshot that it began from.
+// An origin detects a Machine that was not restored from the snapshot that raft started from. Raft does not report
+// whether it restored that snapshot.
 type origin struct {
-	known        bool   // a snapshot was made of the Machine, or restored into it
-	snapshot     uint64 // index of the one that raft has, and the Machine knows nothing of
-	missesWrites bool   // a command has replaced what was never there
+	known        bool   // Snapshot or Restore has been called
+	snapshot     uint64 // index of a raft snapshot that the Machine has not seen
+	missesWrites bool   // a command expected a revision that the Machine never had
 }
 
-// setStartSnapshot says that raft has a snapshot up to index, 0 if it has none.
+// setStartSnapshot records the index of the snapshot that raft started from, or 0 if none, unless m has already written
+// or restored a snapshot.
 func (m *Machine) setStartSnapshot(index uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -24,18 +25,19 @@ func (m *Machine) setStartSnapshot(index uint64) {
 	}
 }
 
-// originKnown reports whether it is known how m began. Raft has a snapshot that m knows nothing of
-// only under NoSnapshotRestoreOnStart.
+// originKnown reports whether m has written or restored a snapshot. Only with NoSnapshotRestoreOnStart can raft have a
+// snapshot that m has not seen.
 func (m *Machine) originKnown() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.origin.known
 }
 
-// checkUsable returns why m cannot speak for the record, nil if it can. It needs m.mu.
+// checkUsable returns an error if the state of m may be incomplete, because it was not restored or has met a command in
+// a newer format. The caller holds m.mu.
 //
-// A host may have passed Restore over where its snapshot was older than its use of
-// this package. Then all commands are in the log, and fit.
+// An application may skip Restore for a snapshot that predates its use of this package. That is accepted if the log has
+// commands and their revisions are consistent.
 func (m *Machine) checkUsable() error {
 	if o := m.origin; m.formatErr == nil && o.snapshot > 0 && (o.missesWrites || m.counter == 0) {
 		return fmt.Errorf("the record was not restored, and raft began from a snapshot of entry %d: the server has to call Machine.Restore at each start, with empty data if it has none, before it creates the raft instance, even with raft's NoSnapshotRestoreOnStart: %w", o.snapshot, errRefused)
@@ -43,7 +45,7 @@ func (m *Machine) checkUsable() error {
 	return m.formatErr
 }
 
-// lastSnapshot returns the index of the snapshot that r made or was given last.
+// lastSnapshot returns the index of the last snapshot that r has taken or received, or 0 if there is none.
 func lastSnapshot(r *raft.Raft) uint64 {
 	index, _ := strconv.ParseUint(r.Stats()["last_snapshot_index"], 10, 64)
 	return index

@@ -8,8 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// A host that has its state on disk may tell raft to restore no snapshot. Its record
-// is not taken for an empty one then.
+// With NoSnapshotRestoreOnStart, a record that was not restored is not treated as empty.
 func TestNotRestored(t *testing.T) {
 	for name, c := range map[string]struct {
 		before, after []string // keys that are written before the snapshot, and after it
@@ -18,7 +17,7 @@ func TestNotRestored(t *testing.T) {
 		"all of it":                {before: []string{"run"}, lost: true},
 		"the beginning":            {before: []string{"run"}, after: []string{"plan", "run"}, lost: true},
 		"a snapshot from before":   {after: []string{"run", "plan", "run"}},
-		"nothing was ever written": {lost: true}, // who can tell
+		"nothing was ever written": {lost: true}, // indistinguishable from a lost record
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -61,7 +60,7 @@ func TestNotRestored(t *testing.T) {
 				if !c.lost {
 					return
 				}
-				// What it has to do.
+				// Follow the advice in the error.
 				if err := s.app.Machine.Restore(kept); err != nil {
 					t.Fatal(err)
 				}

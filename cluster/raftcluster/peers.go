@@ -27,14 +27,14 @@ const (
 	// is for JoinConfig.Upgrades.
 	askPath = "/raftcluster/ask"
 
-	maxCallSize   = 2 * tracking.MaxValue // a value and a little more
+	maxCallSize   = 2 * tracking.MaxValue // a value plus ample overhead
 	dialTimeout   = 5 * time.Second       // to connect to a member
-	headerTimeout = 5 * time.Second       // for the head of a request
-	idleTimeout   = time.Minute           // for which a connection waits for the next one
+	headerTimeout = 5 * time.Second       // to read the header of a request
+	idleTimeout   = time.Minute           // until an idle connection is closed
 )
 
-// peers is how this member and the others ask each other: HTTP over connections of
-// JoinConfig.Members, for the record and for upgrades alike.
+// peers is the HTTP client and server for requests between members, over JoinConfig.Members. It carries both Calls and
+// upgrade requests.
 type peers struct {
 	c         JoinConfig
 	addresses *addresses
@@ -45,7 +45,7 @@ func newPeers(c JoinConfig) *peers {
 	p := &peers{c: c, addresses: &addresses{lookup: c.URL, log: c.Logger, known: map[raft.ServerID]*address{}}}
 	p.transport = &http.Transport{DialContext: p.dial, MaxIdleConnsPerHost: 4, IdleConnTimeout: idleTimeout}
 	for _, s := range p.servers() {
-		p.addresses.urlOf(s) // the sooner it is asked the better
+		p.addresses.urlOf(s) // start the lookup early
 	}
 	return p
 }
@@ -54,11 +54,11 @@ func (p *peers) servers() []raft.Server {
 	return p.c.Raft.GetConfiguration().Configuration().Servers
 }
 
-// hostOf is the host of URLs in here for the member at addr, which may be anything.
+// hostOf encodes a raft address, which may be any string, as a valid URL host name.
 func hostOf(addr raft.ServerAddress) string { return hex.EncodeToString([]byte(addr)) }
 
-// dial connects to the member at hostOf. Raft's layers know no context: who does not wait
-// any longer leaves the connection to the next request.
+// dial connects to the member whose address hostOf has encoded in host, and sends the greeting. Raft's stream layers
+// take no context, so a cancelled request leaves the connection to the next one.
 func (p *peers) dial(_ context.Context, _, host string) (net.Conn, error) {
 	name, _, err := net.SplitHostPort(host)
 	if err != nil {
@@ -79,8 +79,7 @@ func (p *peers) dial(_ context.Context, _, host string) (net.Conn, error) {
 	return &dialedConn{Conn: conn}, nil
 }
 
-// A dialedConn is a connection to a member, which tells whether that one hung up before it
-// said anything.
+// A dialedConn is an outgoing connection that records whether the peer closed it before sending any data.
 type dialedConn struct {
 	net.Conn
 	received atomic.Bool // something was read
@@ -102,6 +101,7 @@ func (c *dialedConn) Write(p []byte) (int, error) {
 	return n, err
 }
 
+// noteHangUp sets c.hungUp if err shows that the peer closed the connection before sending any data.
 func (c *dialedConn) noteHangUp(err error) {
 	byOther := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 	if byOther && !c.received.Load() {
@@ -109,7 +109,7 @@ func (c *dialedConn) noteHangUp(err error) {
 	}
 }
 
-// call is the Call of the Member.
+// call implements Call by posting the request to askPath on the member to.
 func (p *peers) call(ctx context.Context, to raft.Server, request []byte) ([]byte, error) {
 	var conn atomic.Pointer[dialedConn]
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) {
@@ -121,7 +121,7 @@ func (p *peers) call(ctx context.Context, to raft.Server, request []byte) ([]byt
 	if err != nil {
 		return nil, err
 	}
-	r.Header["Idempotency-Key"] = nil // is not sent: what a Member asks may be asked twice
+	r.Header["Idempotency-Key"] = nil // lets net/http retry the request; the header is not sent
 	res, err := p.transport.RoundTrip(r)
 	if c := conn.Load(); err != nil && c != nil && c.hungUp.Load() {
 		return nil, errHungUp
@@ -137,8 +137,8 @@ func (p *peers) call(ctx context.Context, to raft.Server, request []byte) ([]byt
 	return reply, err
 }
 
-// RoundTrip has the member whose upgrade API is at the URL of r answer it, on the port of
-// the members. It goes nowhere else.
+// RoundTrip sends r over the members' port to the member whose upgrade API has the URL of r. It fails for any other
+// URL.
 func (p *peers) RoundTrip(r *http.Request) (*http.Response, error) {
 	to, below, err := p.resolve(r.URL)
 	if err != nil {
@@ -158,7 +158,8 @@ func (p *peers) RoundTrip(r *http.Request) (*http.Response, error) {
 	return res, nil
 }
 
-// resolve returns the one member whose upgrade API u belongs to, and the path below that.
+// resolve returns the member whose upgrade API contains u, and the path of u relative to that API. It fails unless
+// exactly one member matches.
 func (p *peers) resolve(u *url.URL) (to raft.Server, below string, err error) {
 	var found []string
 	for _, s := range p.servers() {
@@ -168,7 +169,7 @@ func (p *peers) resolve(u *url.URL) (to raft.Server, below string, err error) {
 		}
 		rest, ok := strings.CutPrefix(u.Path, strings.TrimRight(base.Path, "/"))
 		looked := base.Scheme == u.Scheme && base.Host == u.Host && ok && strings.HasPrefix(rest, "/")
-		if !looked && u.Host != string(s.Address) { // which it was called before the look-up told
+		if !looked && u.Host != string(s.Address) { // URLs from before the first lookup have the raft address
 			continue
 		}
 		if !looked {

@@ -13,18 +13,17 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// greeting is what a connection between members begins with. Raft's own begin with the
-// kind of a request, a small number (rpcAppendEntries and its kin of raft 1.7.3), so one
-// port has room for both. A browser cannot say it, whatever page it shows.
+// greeting begins every connection for requests between members. Raft's own connections begin with a small RPC type
+// number (rpcAppendEntries and others in raft 1.7.3), so both can share a port. No web page can make a browser send the
+// greeting.
 const greeting = "LLp\x01"
 
-// ListenTCP opens raft's port and splits it as Share does. It has the arguments of
-// raft.NewTCPTransport: where to listen, and the address at which the others find this
-// member, if that is another one.
+// ListenTCP opens a plain TCP port for raft, and splits it with [Share] into one layer for raft's transport and one for
+// [JoinConfig.Members]. As in raft.NewTCPTransport, bind is the address to listen on, and advertise is the address that
+// other members dial, if it differs.
 //
-// The port asks nobody who they are. Whoever reaches it can write raft's log, read and write
-// the record, and download the staged archive. So "upgrade check" warns unless bind is a
-// loopback address. Prefer [ListenTLS].
+// The port has no authentication. Anyone who can reach it can write raft's log, read and write the upgrade state, and
+// download the staged archive, so "upgrade check" warns unless bind is a loopback address. Prefer [ListenTLS].
 func ListenTCP(bind string, advertise net.Addr) (toRaft, toMembers raft.StreamLayer, err error) {
 	t, err := listen(bind, advertise)
 	if err != nil {
@@ -47,7 +46,7 @@ func listen(bind string, advertise net.Addr) (tcp, error) {
 	return t, nil
 }
 
-// tcp is plain TCP, as raft has it: its own raft.TCPStreamLayer cannot be made elsewhere.
+// tcp is a plain TCP stream layer like raft.TCPStreamLayer, which cannot be constructed outside package raft.
 type tcp struct {
 	net.Listener
 	advertise net.Addr
@@ -64,10 +63,9 @@ func (tcp) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn, error
 	return net.DialTimeout("tcp", string(addr), timeout)
 }
 
-// Share makes two layers of l, which may speak TLS: one for raft.NewNetworkTransport, and
-// one for JoinConfig.Members. So members ask each other on the port that raft has
-// already, at the addresses that raft knows, and l decides who may connect. If the layer
-// for raft is closed, as when raft ends, both are closed.
+// Share multiplexes l into two layers: toRaft for raft.NewNetworkTransport, and toMembers for [JoinConfig.Members].
+// Requests between members then use raft's existing port and addresses, and l, which may use TLS, controls who can
+// connect. Closing toRaft, as raft does at shutdown, closes both.
 func Share(l raft.StreamLayer) (toRaft, toMembers raft.StreamLayer) {
 	s := &shared{StreamLayer: l, calls: make(chan net.Conn), closed: make(chan struct{})}
 	if t, plain := l.(tcp); plain {
@@ -76,17 +74,18 @@ func Share(l raft.StreamLayer) (toRaft, toMembers raft.StreamLayer) {
 	return s, members{s}
 }
 
+// shared is raft's side of a port that Share has split.
 type shared struct {
 	raft.StreamLayer
-	calls  chan net.Conn // of members, on their way to who answers them
+	calls  chan net.Conn // connections diverted from raft to members.Accept
 	once   sync.Once
 	closed chan struct{}
 
 	exposure exposure
 }
 
-// Accept returns a connection whose first byte decides whose it is. Whoever accepts it
-// reads that, so nobody waits for a client that says nothing but raft, as ever.
+// Accept returns the next connection without reading from it. Raft's first Read routes the connection, so a silent
+// client cannot block the accept loop.
 func (s *shared) Accept() (net.Conn, error) {
 	c, err := s.StreamLayer.Accept()
 	if err != nil {
@@ -100,12 +99,12 @@ func (s *shared) Close() error {
 	return s.StreamLayer.Close()
 }
 
-// An sniffingConn is a connection as raft sees it. One that is a member's ends at once for
-// raft, and goes on elsewhere.
+// A sniffingConn is an accepted connection as raft sees it. If it begins with the first byte of the greeting, it is
+// diverted to the members' layer, and raft reads EOF.
 type sniffingConn struct {
 	net.Conn
 	port     *shared
-	sniffed  bool // read by raft's one reader alone
+	sniffed  bool // used only by raft's single reader
 	diverted atomic.Bool
 }
 
@@ -134,10 +133,10 @@ func (c *sniffingConn) Close() error {
 	return c.Conn.Close()
 }
 
-// passTimeout is how long a member waits for this one to answer members at all: it does so
-// from Join on.
+// passTimeout is how long a diverted connection waits to be accepted. Accepting begins only with Join.
 const passTimeout = 5 * time.Second
 
+// pass hands c to members.Accept. It closes c if the port closes or passTimeout expires first.
 func (s *shared) pass(c net.Conn) {
 	t := time.NewTimer(passTimeout)
 	defer t.Stop()
@@ -150,7 +149,7 @@ func (s *shared) pass(c net.Conn) {
 	}
 }
 
-// A replayConn is a connection of which somebody has read the first bytes.
+// A replayConn is a connection that first returns the bytes that were already read from it.
 type replayConn struct {
 	net.Conn
 	first []byte
@@ -165,7 +164,7 @@ func (c *replayConn) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// members is the side of a shared port that is the members'.
+// members is the side of a shared port that carries requests between members.
 type members struct{ s *shared }
 
 func (m members) Accept() (net.Conn, error) {
@@ -195,7 +194,7 @@ func (c *greeted) Read(p []byte) (int, error) {
 	if !c.done {
 		var prefix [len(greeting)]byte
 		if _, err := io.ReadFull(c.Conn, prefix[:]); err != nil || string(prefix[:]) != greeting {
-			return 0, io.EOF // who is no member is not even told so
+			return 0, io.EOF // a client that is not a member gets no response
 		}
 		c.done = true
 		c.port.exposure.accepted(c.port, c.Conn)
@@ -203,7 +202,7 @@ func (c *greeted) Read(p []byte) (int, error) {
 	return c.Conn.Read(p)
 }
 
-// A greeter accepts connections of members.
+// A greeter is a listener whose connections must begin with the greeting.
 type greeter struct {
 	net.Listener
 	exposure *exposure

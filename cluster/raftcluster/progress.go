@@ -2,19 +2,18 @@ package raftcluster
 
 import "github.com/hashicorp/raft"
 
-// progress is how far a wrapped state machine is. Its own count begins anew with each
-// process and each snapshot that it restores, since a plain snapshot says nothing of it.
-// Raft knows more: its last snapshot is counted only after the state machine has written
-// or restored it (restoreSnapshot, installSnapshot, restoreUserSnapshot and takeSnapshot
-// of raft 1.7.3).
+// progress determines how much of the log a wrapped state machine has applied. The wrapper's own index resets at each
+// start and restore, because the application's snapshots do not contain it. Raft's last snapshot index fills that gap:
+// it advances only after the state machine has written or restored the snapshot (restoreSnapshot, installSnapshot,
+// restoreUserSnapshot and takeSnapshot in raft 1.7.3).
 type progress struct {
 	raft *raft.Raft
 	fsm  *wrapped
 	logs raft.LogStore
 }
 
-// applied returns an index up to which all is applied: that of the last command, or of
-// the snapshot where none has followed it.
+// applied returns the index of the last applied command or, if none has followed the last snapshot, the index of that
+// snapshot.
 func (p progress) applied() uint64 {
 	if own := p.fsm.applied.Load(); own > 0 {
 		return own
@@ -22,12 +21,11 @@ func (p progress) applied() uint64 {
 	return lastSnapshot(p.raft)
 }
 
-// appliedThrough reports whether everything up to index is applied. A snapshot may end with an
-// entry that is raft's own, and then a leader that was restored from it names an index
-// that no state machine of another member is ever given: the log tells that nothing is
-// missing.
+// appliedThrough reports whether every command up to index has been applied. A leader that was restored from a snapshot
+// may name the index of an internal raft entry, which no state machine ever sees. The log then shows whether any
+// command is missing.
 func (p progress) appliedThrough(index uint64) bool {
-	// In this order: what comes meanwhile only makes the answer no.
+	// Read these first, so that concurrent progress can only cause a false negative.
 	from := max(p.fsm.applied.Load(), lastSnapshot(p.raft))
 	if from >= index {
 		return true

@@ -12,15 +12,15 @@ import (
 	"github.com/leaderlast/leaderlast/internal/mtls"
 )
 
-// ListenTLS is ListenTCP with mutual TLS: it lets in only those who have a certificate of
-// the members' authority. That authority must sign for nobody else.
+// ListenTLS is like [ListenTCP], but uses mutual TLS. It admits any client with a certificate from the members' CA, so
+// use that CA for nothing else.
 //
-// c.RootCAs is that authority, for clients too unless there are ClientCAs. c.Certificates is
-// the certificate of this member. It must be valid for servers and for clients, and name
-// the host of this member's address in raft, or c.ServerName. c.ClientAuth is ignored, also in
-// the result of c.GetConfigForClient. The error wraps fs.ErrInvalid if the authority or the certificate is missing.
+// c.RootCAs is that CA, and also verifies clients unless c.ClientCAs is set. c.Certificates holds this member's
+// certificate. It must allow server and client authentication, and name the host of this member's raft address, or
+// c.ServerName. c.ClientAuth is ignored, also in the result of c.GetConfigForClient. The error wraps fs.ErrInvalid if
+// the CA or the certificate is missing.
 //
-// Members with and without TLS do not understand each other.
+// Members with and without TLS cannot communicate.
 func ListenTLS(bind string, advertise net.Addr, c *tls.Config) (toRaft, toMembers raft.StreamLayer, err error) {
 	if c, err = mtls.Config(c); err != nil {
 		return nil, nil, fmt.Errorf("raftcluster: listen on %s: %w", bind, err)
@@ -44,12 +44,11 @@ func (s secure) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn, 
 	return tls.DialWithDialer(&net.Dialer{Timeout: timeout}, "tcp", string(addr), s.config)
 }
 
-// An exposure records that the members' port lets strangers in, for cluster.Member.OpenPort.
-// Of the port of ListenTCP that is known at once. Of a host's own layer it is learned from
-// the connections that it accepts.
+// An exposure records that the members' port accepts unauthenticated connections, for cluster.Member.OpenPort. For
+// ListenTCP that is known from the start. For an application's own layer it is inferred from accepted connections.
 type exposure struct{ addr atomic.Pointer[string] }
 
-// openPort returns the address of the port, or "" if it is not known to be open. e may be nil.
+// openPort returns the address of the port if it is known to be unauthenticated, and otherwise "". e may be nil.
 func (e *exposure) openPort() string {
 	if e == nil || e.addr.Load() == nil {
 		return ""
@@ -57,7 +56,7 @@ func (e *exposure) openPort() string {
 	return *e.addr.Load()
 }
 
-// openAt records that anybody is let in at addr, unless only this machine reaches that.
+// openAt records that addr accepts unauthenticated connections, unless it is a loopback address.
 func (e *exposure) openAt(addr net.Addr) {
 	if a, ok := addr.(*net.TCPAddr); ok && !a.IP.IsLoopback() {
 		text := a.String()
@@ -65,8 +64,8 @@ func (e *exposure) openAt(addr net.Addr) {
 	}
 }
 
-// accepted judges a connection of l from which something was read, so that its handshake is
-// over. Of a type that it does not know it assumes the best.
+// accepted marks the port of l as unauthenticated if c is plain TCP, or TLS without a client certificate. Other
+// connection types are assumed to be secure. Call it after the first read, when the handshake is complete.
 func (e *exposure) accepted(l net.Listener, c net.Conn) {
 	if b, ok := c.(*replayConn); ok {
 		c = b.Conn
@@ -80,7 +79,7 @@ func (e *exposure) accepted(l net.Listener, c net.Conn) {
 	default:
 		return
 	}
-	// Any other address of a layer may be that of a proxy, which it only advertises.
+	// Use the layer's address only if it is a wildcard. Any other may be the advertised address of a proxy.
 	if a, ok := l.Addr().(*net.TCPAddr); ok && a.IP.IsUnspecified() {
 		e.openAt(a)
 	}

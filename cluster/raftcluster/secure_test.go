@@ -31,7 +31,7 @@ func certified(t *testing.T) *tls.Config {
 	return c
 }
 
-// Only who has a certificate of the authority is answered, whatever ClientAuth says.
+// Only clients with a certificate from the CA are served, regardless of ClientAuth.
 func TestListenTLS(t *testing.T) {
 	t.Parallel()
 	own, foreign := certified(t), certified(t)
@@ -67,7 +67,7 @@ func TestListenTLS(t *testing.T) {
 	}
 }
 
-// A layer is one that a host has written. It listens on loopback, whatever it says.
+// A layer is an application's own stream layer. It listens on loopback, whatever address it advertises.
 type layer struct {
 	net.Listener
 	advertised net.IP
@@ -96,7 +96,7 @@ func (l layer) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn, e
 	return c, err
 }
 
-// A member reports its own port as open if the connections of the host's layer show that.
+// A member reports its port as open if the application's layer accepts unauthenticated connections.
 func TestOpenPort(t *testing.T) {
 	t.Parallel()
 	oneWay := certified(t)

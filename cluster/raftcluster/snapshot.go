@@ -8,9 +8,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// A snapshot is what a Machine writes. Members of the old and of the new
-// release send each other theirs, so its format changes only in releases after
-// the one that has learned to read it.
+// A snapshot is the serialized state of a Machine. Old and new binaries exchange snapshots, so a new format may be
+// written only after an earlier release can read it.
 type snapshot struct {
 	Format  int                    `json:"format"`
 	Counter uint64                 `json:"counter"`
@@ -30,9 +29,9 @@ type snapshotDone struct {
 	Rev uint64 `json:"rev"`
 }
 
-// Snapshot returns everything that is in m. If m has met a command of a newer release,
-// the error wraps tracking.ErrFormat: let your own snapshot fail, too. Equal Machines
-// give equal bytes.
+// Snapshot returns the serialized state of m, for the application to include in its raft snapshot. Equal states yield
+// equal bytes. If m has met a command in a newer format, the error wraps [tracking.ErrFormat], and your own snapshot
+// must fail too.
 func (m *Machine) Snapshot() ([]byte, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -54,10 +53,9 @@ func (m *Machine) Snapshot() ([]byte, error) {
 	return data, nil
 }
 
-// Restore replaces everything in m with a snapshot. No data means an empty record: give
-// that if your own snapshot is older than your use of this package. The error wraps
-// tracking.ErrFormat if a newer release has written data, and tracking.ErrDamaged if no
-// release has. m does not change then.
+// Restore replaces the state of m with data from [Machine.Snapshot]. Empty data reset m; pass them if your snapshot
+// predates your use of this package. The error wraps [tracking.ErrFormat] if the format is too new, and
+// [tracking.ErrDamaged] if the data are corrupt. After an error, m is unchanged.
 func (m *Machine) Restore(data []byte) error {
 	s := snapshot{Format: snapshotFormat}
 	if len(data) > 0 {

@@ -18,34 +18,33 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// A StoreConfig says how a Store is made. Member and Machine are required.
+// A StoreConfig configures a [Store] for [NewStore]. Member and Machine are required.
 type StoreConfig struct {
+	// Member is the local member, through which the Store reaches raft and the leader.
 	Member *Member
 
-	// Machine is the one that the host's own state machine embeds.
+	// Machine holds the stored values. It must be the one that the application's state machine embeds.
 	Machine *Machine
 
-	// Wrap makes an entry of the host's log out of a command: a kind of command of its
-	// own, which the host's state machine unwraps and gives to Machine.Apply. If Wrap is
-	// nil, the command is the entry.
+	// Wrap encodes a command of the Store as an entry of the application's raft log. The application's state machine
+	// must recognize such entries, unwrap them and call [Machine.Apply]. If Wrap is nil, the command itself is the
+	// entry.
 	Wrap func(command []byte) []byte
 
-	extensions []byte // of the entries
+	extensions []byte // raft.Log.Extensions of the proposed entries
 }
 
-// A Store is the tracking.Store of one server of a raft cluster. Each member has one, on
-// its own Machine. Make it with NewStore. The leader carries out all calls, which reach
-// it through Config.Call; only Wait watches the local Machine.
+// A Store implements [tracking.Store] on a raft log. Each member creates one with [NewStore], for its own [Machine].
+// Load and Swap are forwarded to the leader through [Config.Call], whereas Wait watches the local Machine.
 //
-// Load and Swap wait during elections, until ctx is done. If a leader is lost before it
-// has told the result of a Swap, the Swap is proposed again under the same ID. So it is
-// done once, and reports what it did. Only if hundreds of others were done meanwhile, it
-// is forgotten and reports tracking.ErrConflict.
+// Load and Swap wait during elections, until ctx is done. If the leader is lost before it reports the result of a Swap,
+// the Swap is proposed again with the same ID. It is applied only once, and returns its original result. If hundreds of
+// other swaps intervene, that result is forgotten and the retry reports [tracking.ErrConflict].
 type Store struct {
 	c     StoreConfig
-	id    [16]byte // of this Store, in this process
+	id    [16]byte // random ID of this Store in this process
 	swaps atomic.Uint64
-	boot  string // the ID as part of a place
+	boot  string // prefix of id that marks the positions returned by Wait
 }
 
 // NewStore returns the Store of c.Member, which can have only one. The error wraps
@@ -67,7 +66,8 @@ func NewStore(c StoreConfig) (*Store, error) {
 	return s, nil
 }
 
-// Load implements tracking.Store.
+// Load reads the value of key and its revision from the leader. It returns nil and "" if the key was never written. See
+// [tracking.Store].
 func (s *Store) Load(ctx context.Context, key string) ([]byte, tracking.Revision, error) {
 	if ctx.Err() != nil {
 		return nil, "", fmt.Errorf("raftcluster: load %s: %w", key, context.Cause(ctx))
@@ -89,7 +89,7 @@ func (s *Store) Load(ctx context.Context, key string) ([]byte, tracking.Revision
 	return append([]byte{}, reply[n:]...), revision(rev), nil
 }
 
-// load is Load on the leader.
+// load serves a Load request on the leader, and returns the encoded revision and value.
 func (s *Store) load(ctx context.Context, key string) ([]byte, error) {
 	if err := tracking.Check(key, nil); err != nil {
 		return nil, fmt.Errorf("%w; %w", err, errRefused)
@@ -104,7 +104,8 @@ func (s *Store) load(ctx context.Context, key string) ([]byte, error) {
 	return append(binary.AppendUvarint(nil, v.rev), v.data...), nil
 }
 
-// Swap implements tracking.Store.
+// Swap replaces the value of key through the raft log if its revision is old, and returns the new revision. See
+// [tracking.Store].
 func (s *Store) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
 	if ctx.Err() != nil {
 		return "", fmt.Errorf("raftcluster: swap %s: %w", key, context.Cause(ctx))
@@ -133,8 +134,8 @@ func (s *Store) Swap(ctx context.Context, key string, old tracking.Revision, val
 	return revision(rev), nil
 }
 
-// propose is Swap on the leader. What this release does not know does not get
-// into the log.
+// propose serves a Swap request on the leader: it commits the command in data, and returns the encoded new revision.
+// Commands that this library version does not know never reach the log.
 func (s *Store) propose(ctx context.Context, data []byte) ([]byte, error) {
 	m := s.c.Member
 	c, err := decodeCommand(data)
@@ -165,10 +166,12 @@ func (s *Store) propose(ctx context.Context, data []byte) ([]byte, error) {
 	return binary.AppendUvarint(nil, o.rev), nil
 }
 
-// Wait implements tracking.Store. It also returns when the local member begins or ceases
-// to lead, or learns of another leader, so that a new leader looks at once. If the
-// Machine has met a command of a newer release, it cannot tell what changes: then Wait
-// returns every second.
+// Wait blocks until a value has changed after the position since. It returns the changed keys and the next position.
+// See [tracking.Store].
+//
+// It also returns when the local member gains or loses leadership, or learns of another leader, so that a new leader
+// acts at once. A [Machine] that has met a command in a newer format cannot detect changes, and Wait then returns every
+// second.
 func (s *Store) Wait(ctx context.Context, since tracking.Revision) ([]string, tracking.Revision, error) {
 	from, known := s.parsePosition(since)
 	for begin := time.Now(); ; {
@@ -198,18 +201,19 @@ func (s *Store) Wait(ctx context.Context, since tracking.Revision) ([]string, tr
 	}
 }
 
+// blindPollInterval is how often Wait returns while the Machine cannot detect changes.
 const blindPollInterval = time.Second
 
-// A position is where to wait from: how many swaps there were, and how often the
-// leader had changed as this member saw it since its process began.
+// A position is the point from which Wait continues: the number of swaps, and of leader changes that this process has
+// seen.
 type position struct{ counter, leaderChanges uint64 }
 
 func (p position) String(boot string) tracking.Revision {
 	return tracking.Revision(fmt.Sprintf("%d.%d.%s", p.counter, p.leaderChanges, boot))
 }
 
-// parsePosition reads a place of this Store. One of an earlier process is none:
-// nobody knows what it has missed.
+// parsePosition decodes a position that this Store has issued. It rejects those of an earlier process, because the
+// changes since then are unknown.
 func (s *Store) parsePosition(since tracking.Revision) (position, bool) {
 	parts := strings.Split(string(since), ".")
 	if len(parts) != 3 || parts[2] != s.boot {

@@ -17,11 +17,10 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// isSwap says whether a request is one; loads and syncs do no harm anywhere.
+// isSwap reports whether request is a swap, the only kind that changes state.
 func isSwap(request []byte) bool { return bytes.Contains(request, []byte("LLr")) }
 
-// The leader has done the swap, and nobody hears of it: it is proposed again,
-// done once, and reported as done.
+// If the reply to a swap is lost, the swap is proposed again, applied once, and reported as successful.
 func TestLostReply(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -57,8 +56,8 @@ func TestLostReply(t *testing.T) {
 	})
 }
 
-// The leader goes down with a swap that may still be committed. Whatever became
-// of it, it is done once, and the caller hears the truth.
+// The leader fails with a swap that may still be committed. The swap is applied once, and the caller gets its true
+// result.
 func TestLeadershipLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -72,7 +71,7 @@ func TestLeadershipLost(t *testing.T) {
 		var once atomic.Bool
 		f.setCall(func(ctx context.Context, _, to *server, request []byte) ([]byte, error) {
 			if isSwap(request) && once.CompareAndSwap(false, true) {
-				f.cut(to) // what it appends now nobody else gets
+				f.cut(to) // its new entries reach no other member
 			}
 			return to.member.Answer(ctx, request)
 		})
@@ -117,7 +116,7 @@ func TestForwardedOnce(t *testing.T) {
 	})
 }
 
-// Nobody leads when the call begins.
+// There is no leader when the call begins.
 func TestWaitsOutElection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -130,7 +129,7 @@ func TestWaitsOutElection(t *testing.T) {
 			t.Error(err)
 		}
 
-		// And without a quorum until ctx is done.
+		// Without a quorum, the call waits until ctx is done.
 		f.kill(f.others(leader)[1], false)
 		changed := errors.New("the caller has changed its mind")
 		ctx, cancel := context.WithCancelCause(t.Context())
@@ -141,7 +140,7 @@ func TestWaitsOutElection(t *testing.T) {
 	})
 }
 
-// A leader that is frozen is given up when there is another one.
+// A call to a frozen leader is abandoned once there is a new leader.
 func TestFrozenLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -162,7 +161,7 @@ func TestFrozenLeader(t *testing.T) {
 	})
 }
 
-// A new leader looks at once, whatever it missed between two calls.
+// Wait returns on a new leader, even if leadership changed between two calls.
 func TestWaitWakesWithLeadership(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -195,8 +194,7 @@ func TestWaitWakesWithLeadership(t *testing.T) {
 	})
 }
 
-// A member whose program does not know what is in the log is of no use as a
-// leader, and does no harm as a follower.
+// A member that does not know a command in the log fails requests as the leader, and is harmless as a follower.
 func TestNewerCommand(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -232,7 +230,7 @@ func TestNewerCommand(t *testing.T) {
 	})
 }
 
-// A place from before a restart is none: who led meanwhile nobody knows.
+// A position from before a restart is unknown, because leader changes may have been missed.
 func TestWaitFromEarlierLife(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 1)
@@ -253,7 +251,7 @@ func TestWaitFromEarlierLife(t *testing.T) {
 	})
 }
 
-// A host whose state machine does not return what the Machine said.
+// The application's state machine does not return the result of Machine.Apply.
 func TestSilentHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 1)
@@ -281,7 +279,7 @@ func TestSilentHost(t *testing.T) {
 	})
 }
 
-// Once its raft is shut down, a member of a cluster that is gone says so.
+// Calls report that the member's raft has been shut down.
 func TestShutDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 1)

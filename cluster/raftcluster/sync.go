@@ -14,14 +14,12 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
-// Sync implements cluster.Membership. A member that leads confirms that it does, and
-// waits for its own state machine. Any other asks the leader how far its state machine
-// has to come, and waits for that. Sync does not use the commit index of the local raft,
-// which is 0 after a start. It waits during elections. It does not wait for a leader that
-// runs the version from before this package: nobody answers there.
+// Sync waits until the local state machine has applied everything that the cluster had committed at the time of the
+// call. It waits through elections, but fails early if the leader's binary lacks this package.
 //
-// Raft does not tell when an entry is applied. So Sync looks again after 1 ms, and then
-// less and less often, down to every 50 ms.
+// A leader first confirms its leadership, and a follower asks the leader for the index to reach. The local commit index
+// is not used, because it is 0 after a start. Raft does not signal applied entries, so Sync polls at intervals that
+// grow from 1 ms to 50 ms.
 func (m *Member) Sync(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("raftcluster: sync: %w", context.Cause(ctx))
@@ -51,6 +49,7 @@ func (m *Member) awaitStored(ctx context.Context, index uint64) error {
 	return m.until(ctx, func() bool { return m.c.Raft.LastIndex() >= index })
 }
 
+// until polls reached with backoff until it returns true. It fails if raft shuts down or ctx is done.
 func (m *Member) until(ctx context.Context, reached func() bool) error {
 	for attempt := 0; !reached(); attempt++ {
 		if m.c.Raft.State() == raft.Shutdown {
@@ -63,27 +62,23 @@ func (m *Member) until(ctx context.Context, reached func() bool) error {
 	return nil
 }
 
-// A barrier is the last one that this member wrote as leader.
+// A barrier records the last raft Barrier that this member completed as the leader.
 type barrier struct {
 	mu    sync.Mutex
-	term  uint64 // in which
-	index uint64 // what the state machine has gone through at least
+	term  uint64 // term in which it was written
+	index uint64 // the state machine has processed the log at least up to here
 }
 
-// errAgain is wrapped by errors after which the same request may be made again,
-// here or elsewhere.
+// errAgain marks temporary errors, after which the request may be retried on this or another member.
 var errAgain = errors.New("try again")
 
-// syncAsLeader returns once the local state machine has applied everything that was
-// committed when settle was called, and the index of the last entry that it has
-// applied. It fails if the local member does not lead.
+// syncAsLeader waits until the local state machine has applied everything that was committed at the time of the call,
+// and returns the applied index. It fails if the local member is not the leader.
 //
-// What is committed and what the state machine has seen cannot be compared as
-// they are. The commit index of a new leader may lag until an entry of its own
-// term is committed, and entries that are raft's own, such as the first one of
-// each leader, never reach the state machine. A Barrier is past both: the first
-// settle of a term writes one, and later ones only where the log ends with
-// entries of raft's own. All others write nothing.
+// The commit index and the applied index cannot simply be compared. A new leader's commit index may lag until an entry
+// of its own term is committed, and raft's internal entries never reach the state machine. A Barrier solves both
+// problems. The first call in a term writes one, and later calls only if the state machine does not reach the commit
+// index promptly, as when the log ends with internal entries.
 func (m *Member) syncAsLeader(ctx context.Context) (uint64, error) {
 	term := m.c.Raft.CurrentTerm()
 	if !m.leads() {
@@ -113,20 +108,22 @@ func (m *Member) syncAsLeader(ctx context.Context) (uint64, error) {
 	return m.c.Applied(), nil
 }
 
-// appliedSoon says whether the state machine gets to index within a few milliseconds,
-// as it does in a cluster that is busy: a barrier costs more.
+// appliedSoon reports whether the state machine reaches index within a few milliseconds. In a busy cluster it usually
+// does, which saves a Barrier.
 func (m *Member) appliedSoon(ctx context.Context, index uint64) bool {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Millisecond)
 	defer cancel()
 	return m.awaitApplied(ctx, index) == nil
 }
 
+// indexIn returns the index of the last barrier, and whether that was written in term.
 func (b *barrier) indexIn(term uint64) (index uint64, known bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.index, b.term == term && b.index > 0
 }
 
+// advance records a completed barrier, unless a later one is already known.
 func (b *barrier) advance(term, index uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -135,13 +132,11 @@ func (b *barrier) advance(term, index uint64) {
 	}
 }
 
-// enqueueTime is how long raft has to take an entry. It takes none while its
-// loop is held up by a disk.
+// enqueueTime is how long raft may take to accept an entry. It accepts none while its loop waits for the disk.
 const enqueueTime = time.Second
 
-// wait makes a future and waits for it. An error of raft may mean anything,
-// from "does not lead" to "may still be committed": it wraps errAgain too. When
-// ctx is done, what was begun goes on.
+// wait starts a raft operation with begin, and waits for its result. Raft's errors range from "not the leader" to "may
+// still be committed", so all of them are wrapped in errAgain. If ctx is done first, the operation continues.
 func (m *Member) wait(ctx context.Context, begin func() raft.Future) error {
 	done := make(chan error, 1)
 	go func() { done <- begin().Error() }()

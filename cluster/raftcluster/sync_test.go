@@ -23,8 +23,8 @@ func (s *server) swap(key, value string) {
 	}
 }
 
-// After a start a member has applied as much as it knows to be committed:
-// nothing. Nor is it enough that raft has handed all to the state machine.
+// After a start, the local applied and commit indexes are both 0, which must not satisfy Sync. Nor must entries that
+// are only queued for the state machine.
 func TestSyncAfterStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -49,7 +49,7 @@ func TestSyncAfterStart(t *testing.T) {
 	})
 }
 
-// The same on a server alone, which leads before it has applied its log.
+// Sync also waits on a standalone server, which leads before it has applied its log.
 func TestSyncAfterStartAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 1)
@@ -77,7 +77,7 @@ func TestSyncAfterStartAlone(t *testing.T) {
 	})
 }
 
-// Looking costs no entries, once a leader has written its barrier.
+// Reads append no entries once the leader has written its barrier.
 func TestReadsWriteNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -131,14 +131,13 @@ func TestLoadOfDeposedLeader(t *testing.T) {
 	})
 }
 
-// A listener calls what it is for each message that is logged.
+// A listener is a Logger that calls the function with each message.
 type listener func(text string)
 
 func (l listener) Debug(msg string, args ...any) { l(fmt.Sprint(msg, args)) }
 func (l listener) Warn(msg string, args ...any)  { l(fmt.Sprint(msg, args)) }
 
-// While the leader runs the version from before this package, a member does not wait in vain
-// for what nobody can tell it. Whoever has to wait for the leader learns why.
+// Sync fails early while the leader lacks this package. Calls that must wait for the leader report the reason.
 func TestSyncWithALeaderThatLacksThePackage(t *testing.T) {
 	t.Parallel()
 	loading, stop := context.WithCancel(t.Context())

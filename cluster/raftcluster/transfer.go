@@ -14,19 +14,16 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
-// TransferLeadership implements cluster.Membership. It chooses the successor itself,
-// because raft looks only at the log and may pick a dead member. The successor is to, or
-// else another voter of the latest configuration; it must answer when it is asked. If it
-// does not take over, the next one is tried.
+// TransferLeadership transfers raft leadership from the local member to a healthy voter, preferably to. It does nothing
+// on a follower. It probes the candidates and tries them in turn, because raft's own choice considers only the log and
+// may be a dead member.
 //
-// It returns nil once another member leads, or once nobody leads and either ctx is done
-// or it takes longer than an election should.
+// It returns nil once another member leads. It also returns nil if the local member has stepped down, and ctx is done
+// or the election takes unusually long.
 //
-// The error wraps errors.ErrUnsupported if there is no other voter, or if raft's
-// ProtocolVersion is below 3. If there are voters but none answers, it does not, because
-// that may change. After a failed attempt raft accepts no entries for a while: up to the
-// timeout of its transport, if the successor has accepted the connection and then said
-// nothing.
+// The error wraps [errors.ErrUnsupported] if there is no other voter, or if raft's ProtocolVersion is below 3. It does
+// not if the other voters are merely unresponsive, because that may change. After a failed attempt, raft accepts no
+// entries for a while: up to its transport's timeout, if the successor accepted the connection and then hung.
 func (m *Member) TransferLeadership(ctx context.Context, to cluster.MemberID) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("raftcluster: transfer leadership of %s: %w", m.c.Local, context.Cause(ctx))
@@ -42,7 +39,8 @@ func (m *Member) TransferLeadership(ctx context.Context, to cluster.MemberID) er
 		return nil
 	}
 	if slices.ContainsFunc(servers, func(s listedServer) bool { return !s.confirmed }) {
-		// As after an election, until the leader has committed something. If it cannot, nobody is healthy below.
+		// After an election, the configuration is unconfirmed until the leader commits an entry. If that fails, no
+		// member is healthy below.
 		_, _ = m.syncAsLeader(ctx)
 		servers = m.servers()
 	}
@@ -77,11 +75,11 @@ func (m *Member) isOtherVoter(s listedServer) bool {
 	return s.ID != m.c.Local && s.Suffrage == raft.Voter
 }
 
-// electionTime is how long an election may take before nobody waits for it.
+// electionTime is how long awaitSuccessor waits for a new leader.
 const electionTime = 5 * time.Second
 
-// transfer returns nil if s, or anybody else, leads now in place of the local
-// member.
+// transfer asks raft to transfer leadership to s, and returns nil if the local member no longer leads. The new leader
+// need not be s.
 func (m *Member) transfer(ctx context.Context, s raft.Server) error {
 	for attempt := 0; ; attempt++ {
 		err := m.wait(ctx, func() raft.Future { return m.c.Raft.LeadershipTransferToServer(s.ID, s.Address) })
@@ -89,7 +87,8 @@ func (m *Member) transfer(ctx context.Context, s raft.Server) error {
 		case err == nil || errors.Is(err, raft.ErrNotLeader):
 			return m.awaitSuccessor(ctx)
 		case errors.Is(err, raft.ErrLeadershipTransferInProgress), errors.Is(err, raft.ErrEnqueueTimeout):
-			// An earlier attempt, which nothing can end; raft has one place to wait for it, and does not wait.
+			// An earlier transfer is pending and cannot be cancelled. Raft queues only one and rejects others, so
+			// retry.
 		case errors.Is(err, raft.ErrUnsupportedProtocol):
 			return fmt.Errorf("to %s: %w, set raft's ProtocolVersion to 3: %w", s.ID, raft.ErrUnsupportedProtocol, errors.ErrUnsupported)
 		default:
@@ -104,10 +103,9 @@ func (m *Member) transfer(ctx context.Context, s raft.Server) error {
 	}
 }
 
-// awaitSuccessor waits until somebody leads. Raft's nil says only that the local
-// member did not at that moment: if it was elected again, nothing is gained. That
-// the one named here says so itself is not waited for: whoever called looks for
-// that one's takeover in the record.
+// awaitSuccessor waits for the election after a transfer, and fails if the local member wins it. Raft's nil error shows
+// only that the member had stepped down at that moment. The new leader is not asked to confirm, because the caller
+// watches for its takeover in the record.
 func (m *Member) awaitSuccessor(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, electionTime)
 	defer cancel()
@@ -123,7 +121,7 @@ func (m *Member) awaitSuccessor(ctx context.Context) error {
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return nil // it does not lead, which is all that nil says
+			return nil // the local member does not lead, which is all that nil promises
 		}
 	}
 }

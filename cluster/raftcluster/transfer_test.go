@@ -19,7 +19,7 @@ func answersAlways(_ context.Context, m cluster.Member) (cluster.Member, error) 
 	return m, nil
 }
 
-// kill ends a server. Whoever asks it is refused, or if it is frozen waits.
+// kill stops a server. Calls to it then fail or, if frozen is set, hang.
 func (f *fleet) kill(s *server, frozen bool) {
 	f.t.Helper()
 	if err := s.raft.Shutdown().Error(); err != nil {
@@ -30,8 +30,8 @@ func (f *fleet) kill(s *server, frozen bool) {
 	}
 }
 
-// The wish is dead or frozen: if that is known it is not tried, and otherwise
-// the next voter gets leadership.
+// If the preferred successor is dead or frozen, another voter gets leadership. A successor known to be unhealthy is not
+// tried.
 func TestTransferPastTheDead(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
@@ -115,7 +115,7 @@ func TestTransferToNonvoter(t *testing.T) {
 	})
 }
 
-// Nobody answers now: that is no reason to give up for ever.
+// If no voter responds, the error is temporary rather than errors.ErrUnsupported.
 func TestTransferToNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -137,8 +137,8 @@ func TestTransferToNobody(t *testing.T) {
 	})
 }
 
-// Raft hands nothing over under a protocol version below 3, and that does not
-// change while it runs: the member goes last as it is.
+// Raft cannot transfer leadership below protocol version 3, so the transfer is unsupported and the leader restarts
+// without one.
 func TestTransferOfOldProtocol(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fleet{t: t, probe: answersAlways, frozen: map[raft.ServerID]bool{}}
@@ -148,7 +148,7 @@ func TestTransferOfOldProtocol(t *testing.T) {
 		var conf raft.Configuration
 		for _, id := range []raft.ServerID{"m1", "m2"} {
 			s := f.newServer(id)
-			s.conf.ProtocolVersion, s.conf.LocalID = 2, raft.ServerID(s.addr) // as it has to be there
+			s.conf.ProtocolVersion, s.conf.LocalID = 2, raft.ServerID(s.addr) // version 2 requires this ID
 			s.id = s.conf.LocalID
 			f.servers = append(f.servers, s)
 			conf.Servers = append(conf.Servers, raft.Server{ID: s.id, Address: s.addr})
@@ -173,8 +173,7 @@ func TestTransferOfOldProtocol(t *testing.T) {
 	})
 }
 
-// An earlier attempt is under way, and raft has but one: the next one waits for
-// it, as long as ctx allows.
+// Raft runs one transfer at a time, so a second one waits for the first until ctx is done.
 func TestTransferWaitsForTransfer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newProbed(t, answersAlways, 3)

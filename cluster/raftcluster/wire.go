@@ -7,34 +7,32 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// What one member asks another through Call is wireVersion, one byte that says
-// what, and what belongs to it; the answer is wireVersion, one byte that says
-// how it went, and the result, or the text of an error. Old and new programs
-// ask each other in the middle of an upgrade: a request that a program does not
-// know is answered as newer, and whoever asked sees tracking.ErrFormat.
+// wireVersion is the first byte of every request and reply of a Call. A request continues with a kind byte and its
+// argument, and a reply with a status byte and the result or error text. Old and new binaries call each other during an
+// upgrade: an unknown request gets statusNewer, which the caller sees as tracking.ErrFormat.
 const wireVersion = 1
 
-// What is asked.
+// Kinds of request.
 const (
-	askPing  = 1 // are you there, and does your log reach this index? answered with the ID
-	askIndex = 2 // up to where must a state machine come?
-	askLoad  = 3 // a key
-	askSwap  = 4 // a command
+	askPing  = 1 // wait until the log has the given index, and return the member's ID
+	askIndex = 2 // return the index that a state machine must reach to be up to date
+	askLoad  = 3 // load the given key
+	askSwap  = 4 // propose the given command
 )
 
-// How it went.
+// Statuses of a reply.
 const (
 	statusOK       = 0
-	statusRetry    = 1 // not now, or not here
+	statusRetry    = 1 // retry later, or on another member
 	statusConflict = 2
 	statusNewer    = 3
 	statusRefused  = 4
 )
 
-// errRefused is the kind of everything that is no use trying again.
+// errRefused marks permanent errors, which are not worth a retry.
 var errRefused = errors.New("refused")
 
-// statusErrors pairs the errors that are told apart with how they are statusErrors.
+// statusErrors maps reply statuses to the errors that callers can distinguish.
 func statusErrors() map[byte]error {
 	return map[byte]error{statusRetry: errAgain, statusConflict: tracking.ErrConflict, statusNewer: tracking.ErrFormat}
 }
@@ -69,7 +67,7 @@ func decodeReply(reply []byte) ([]byte, error) {
 	return nil, remoteError{string(reply[2:]), kind}
 }
 
-// A remoteError is an error of another member, in its words.
+// A remoteError is an error from another member. It has that member's text, and wraps the error for the reply's status.
 type remoteError struct {
 	text string
 	kind error

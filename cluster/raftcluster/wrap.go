@@ -12,43 +12,41 @@ import (
 	"github.com/leaderlast/leaderlast/internal/replica"
 )
 
-// recordEntry marks the entries of the record among those of the host. It is in their
-// Extensions, which raft keeps for layers such as this one: whatever a client can have
-// the host write into Data is an entry of the host.
+// recordEntry distinguishes the log entries of the record from the application's. It is stored in raft.Log.Extensions,
+// which raft reserves for middleware, so a client that controls an entry's Data cannot forge it.
 const recordEntry = "leaderlast record"
 
-// Wrap returns a state machine for raft.NewRaft that has the record of upgrades beside
-// the state of the host. The host sees only its own entries and snapshots.
+// Wrap returns a state machine for raft.NewRaft that stores the shared upgrade state alongside the application's state
+// machine app, which sees only its own entries and snapshots.
 //
-// Until something is staged, log and snapshots are what the host alone would write, byte
-// for byte. So members without this package can read them. From then on a snapshot begins
-// with the record. If nothing may be written before your snapshots (if they are database
-// files, for example), use WrapEntries.
+// Until a release is staged, the log and snapshots are byte for byte what app would write, so members without this
+// package can read them. From then on, each snapshot begins with the upgrade state. If your snapshots cannot have a
+// prefix, for example because they are database files, use [WrapEntries].
 func Wrap(app raft.FSM) raft.FSM {
 	return withOptionalMethods(&wrapped{app: app, record: new(Machine), snapshots: true, replica: replica.New(app, true)})
 }
 
-// WrapEntries is Wrap for hosts that keep the record in their own snapshots, which pass
-// through unchanged. Put what record.Snapshot returns anywhere into the snapshot, a table
-// for example. Give it to record.Restore whenever you restore a snapshot, with no data if
-// the snapshot has none.
+// WrapEntries is like [Wrap], but passes snapshots through unchanged, so the application must save the upgrade state
+// itself. Store the result of record.Snapshot anywhere in your snapshot, for example in a table. Pass it to
+// record.Restore whenever you restore a snapshot, or pass nil if the snapshot has none.
 func WrapEntries(app raft.FSM, record *Machine) raft.FSM {
 	return withOptionalMethods(&wrapped{app: app, record: record, replica: replica.New(app, false)})
 }
 
-// A wrapped is the record and the host's state machine over one log.
+// A wrapped is a raft.FSM that dispatches each log entry to the record or to the application's state machine.
 type wrapped struct {
 	app       raft.FSM
 	record    *Machine
 	replica   *replica.Observer
-	snapshots bool          // have the record in them
+	snapshots bool          // snapshots are prefixed with the record
 	applied   atomic.Uint64 // index of the last command since the start, or since a snapshot was restored
 }
 
+// layer returns f. It lets Join find f inside the types that withOptionalMethods returns.
 func (f *wrapped) layer() *wrapped { return f }
 
-// withOptionalMethods returns f with those optional methods that the host has: raft treats a state
-// machine otherwise that has them.
+// withOptionalMethods returns f with exactly the optional interfaces that the application's state machine implements,
+// because they change how raft calls it.
 func withOptionalMethods(f *wrapped) raft.FSM {
 	_, batches := f.app.(raft.BatchingFSM)
 	_, stores := f.app.(raft.ConfigurationStore)
@@ -67,7 +65,7 @@ func isRecord(l *raft.Log) bool { return string(l.Extensions) == recordEntry }
 
 // Apply implements raft.FSM.
 func (f *wrapped) Apply(l *raft.Log) any {
-	defer f.applied.Store(l.Index) // once it really is
+	defer f.applied.Store(l.Index) // only after the entry has taken effect
 	if isRecord(l) {
 		f.replica.Marked(l.Data)
 		return f.record.Apply(l.Index, l.Data)
@@ -90,7 +88,7 @@ type batching struct{ *wrapped }
 func (f batching) ApplyBatch(logs []*raft.Log) []any {
 	results := make([]any, len(logs))
 	var own []*raft.Log
-	var at []int // where they are in logs
+	var at []int // index in logs of each entry of own
 	flush := func() {
 		if len(own) == 0 {
 			return
@@ -107,7 +105,7 @@ func (f batching) ApplyBatch(logs []*raft.Log) []any {
 			own, at = append(own, l), append(at, i)
 			continue
 		}
-		if f.replica.IsMarker(l.Data) { // each member has other batches
+		if f.replica.IsMarker(l.Data) { // members batch differently, so apply all earlier entries before the checksum
 			flush()
 			f.replica.Marked(l.Data)
 		}
@@ -125,8 +123,8 @@ func (f batchingConfigured) StoreConfiguration(index uint64, c raft.Configuratio
 	configured{f.wrapped}.StoreConfiguration(index, c)
 }
 
-// A snapshot with a record in it begins with recordHead, eight bytes that say how long the
-// record is, and the record. What the host writes follows.
+// recordHead begins a snapshot that contains the record. The record's length in eight bytes, the record and the
+// application's snapshot follow.
 const recordHead = "leaderlast record before a snapshot 1\n"
 
 // Snapshot implements raft.FSM.
@@ -149,7 +147,7 @@ func (f *wrapped) Snapshot() (raft.FSMSnapshot, error) {
 	return &withRecord{app, append(head, record...)}, nil
 }
 
-// A withRecord is a snapshot of the host behind the record.
+// A withRecord is the application's snapshot, prefixed with the record.
 type withRecord struct {
 	raft.FSMSnapshot
 	head []byte

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A text is the state machine of a host: all that it was ever given, one line each.
+// A text is an application state machine that stores each entry as a line.
 type text struct{ lines string }
 
 func (h *text) Apply(l *raft.Log) any {
@@ -92,7 +92,7 @@ func recordLog(index uint64, command []byte) *raft.Log {
 	return &raft.Log{Index: index, Data: command, Extensions: []byte(recordEntry)}
 }
 
-// A snapshot has the record in it once there is one, and brings both back.
+// A snapshot contains the record once there is one, and restores both it and the application's state.
 func TestWrapSnapshots(t *testing.T) {
 	app := &text{}
 	f := Wrap(app)
@@ -133,7 +133,7 @@ func TestWrapSnapshots(t *testing.T) {
 	}
 }
 
-// A host whose snapshots are files keeps the record in them itself.
+// An application whose snapshots are files stores the record in them itself.
 func TestWrapEntries(t *testing.T) {
 	var record Machine
 	app := &text{}
@@ -148,7 +148,7 @@ func TestWrapEntries(t *testing.T) {
 	}
 }
 
-// What a client has the host write is an entry of the host, whatever it looks like.
+// An entry written for a client goes to the application, even if its data look like a command of the record.
 func TestWrapForged(t *testing.T) {
 	app := &text{}
 	f := Wrap(app).(*wrapped)
@@ -158,7 +158,7 @@ func TestWrapForged(t *testing.T) {
 	}
 }
 
-// Raft asks a state machine what it can do besides. The answer is that of the host.
+// The wrapper implements the same optional raft interfaces as the application's state machine.
 func TestWrapOptional(t *testing.T) {
 	for _, app := range []raft.FSM{&text{}, &textConfigured{}, &textBatches{}, &textBatching{}} {
 		f := Wrap(app)

@@ -21,8 +21,8 @@ const uploadExpires = `now() + interval '10 minutes'`
 
 // archives implements archive.Store.
 //
-// Each Put writes a row of its own, which gets its digest only when it is complete. A row without a digest is invisible, and is
-// swept away once nobody writes or reads it.
+// Each Put writes its own row, which gets its digest only when it is complete. A row without a digest is invisible, and
+// sweep removes it once it has no writer or reader.
 type archives struct{ *Fleet }
 
 var errAbandoned = errors.New("the database no longer has the upload, after a long pause or a failover: try again")
@@ -44,6 +44,8 @@ func (a archives) Put(ctx context.Context, want archive.Digest, r io.Reader) (ar
 	return "", fmt.Errorf("sqlcluster: store an archive: %w", err)
 }
 
+// upload stores the content of r in chunks under id, and then makes the archive visible under its digest. If want is
+// set, the digest must match it.
 func (a archives) upload(ctx context.Context, id string, want archive.Digest, r io.Reader) (archive.Digest, error) {
 	step := func(text string, args ...any) error {
 		var ok bool
@@ -88,7 +90,8 @@ func (a archives) upload(ctx context.Context, id string, want archive.Digest, r 
 	if want != "" && want != got {
 		return "", fmt.Errorf("have %s, want %s: %w", got, want, archive.ErrDigest)
 	}
-	// The chunks are counted, since a failover may have lost some. The new copy replaces earlier ones, which may have rotted.
+	// Verify the total size, since a failover may have lost chunks. The new copy replaces earlier ones, which may be
+	// corrupt.
 	return got, step(`,
 		complete AS (UPDATE @archives SET digest = $3, size = $4::bigint, expires = now()
 			WHERE id = $2 AND $4 = (SELECT coalesce(sum(length(data)), 0) FROM @chunks WHERE archive = $2) RETURNING id),
@@ -96,7 +99,8 @@ func (a archives) upload(ctx context.Context, id string, want archive.Digest, r 
 		SELECT EXISTS (TABLE complete) FROM here`, string(got), size)
 }
 
-// fill reads until buffer is full or r has ended. Unlike io.ReadFull it tells the end of r from an io.ErrUnexpectedEOF of r.
+// fill reads until buffer is full or r has ended. Unlike io.ReadFull, it distinguishes the end of r from an
+// io.ErrUnexpectedEOF returned by r.
 func fill(ctx context.Context, r io.Reader, buffer []byte) ([]byte, error) {
 	filled := 0
 	for filled < len(buffer) && ctx.Err() == nil {
@@ -112,7 +116,7 @@ func fill(ctx context.Context, r io.Reader, buffer []byte) ([]byte, error) {
 
 func (a archives) Delete(ctx context.Context, d archive.Digest) error {
 	if !d.Valid() {
-		d = "" // it names nothing, and may be no text that PostgreSQL takes
+		d = "" // an invalid digest matches nothing, and PostgreSQL may reject it as text
 	}
 	err := a.db.run(ctx, a.db.work, &statement{
 		text: `, hidden AS (UPDATE @archives SET digest = NULL WHERE fleet = $1 AND digest = $2) SELECT true FROM here`,
@@ -125,8 +129,8 @@ func (a archives) Delete(ctx context.Context, d archive.Digest) error {
 	return nil
 }
 
-// sweep removes the archives that were deleted, replaced or abandoned, unless somebody still reads them. What one sweep fails
-// to remove is left to the next.
+// sweep removes deleted, replaced and abandoned archives that have no reader. It ignores errors, since the next sweep
+// tries again.
 func (a archives) sweep(ctx context.Context) {
 	_ = a.db.run(ctx, a.db.work, &statement{
 		text: `,

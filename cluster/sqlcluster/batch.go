@@ -7,8 +7,8 @@ const (
 	batchTime = 500 * time.Millisecond // the record's statements wait about this long for one batch
 )
 
-// nextBatch returns how many chunks the next statement carries, after one with so many chunks has taken that long.
-// The batch at most doubles, and shrinks at once.
+// nextBatch returns how many chunks the next statement should carry to last about batchTime, given the size and
+// duration of the previous one. The batch at most doubles, but shrinks at once.
 func nextBatch(chunks int64, took time.Duration) int64 {
 	return max(1, min(2*chunks, maxBatch, chunks*int64(batchTime)/int64(max(took, 1))))
 }

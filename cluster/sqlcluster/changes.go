@@ -7,21 +7,22 @@ import (
 	"strings"
 )
 
-// keptChanges is how many changes of the record, and of the membership, are remembered. Who is further behind reads all anew.
+// keptChanges is the length of the change logs of the record and of the membership. A process that is further behind
+// rereads everything.
 const keptChanges = 8192
 
-// newTag returns a text that is never drawn again.
+// newTag returns a unique random string.
 func newTag() string { return rand.Text()[:16] }
 
-// A point is a moment in the history of the record or of the membership. Rev counts commits, and may be reached again after
-// some were lost. Tag tells those apart.
+// A point is a position in the history of the record or of the membership. Rev counts commits, and can repeat after the
+// database has lost some. The random Tag distinguishes such repeats.
 type point struct {
 	Rev int64
 	Tag string
 }
 
-// logChange is the part of a statement that logs the change for which its table head has raised a counter. names is SQL for an
-// array of what has changed.
+// logChange returns SQL that appends to the change log of topic, and drops the oldest entry. The statement must have a
+// CTE named head with the new rev and tag. names is SQL for the array of changed keys or members.
 func logChange(topic, names string) string {
 	return `,
 	logged AS (INSERT INTO @changes (fleet, topic, rev, tag, names) SELECT $1, '` + topic + `', rev, tag, ` + names + ` FROM head),
@@ -29,34 +30,35 @@ func logChange(topic, names string) string {
 		AND rev = (SELECT rev FROM head) - ` + strconv.Itoa(keptChanges) + `)`
 }
 
-// isLogged is SQL for whether the log has a point, and with it all that came after.
+// isLogged returns an SQL condition that holds if the change log of topic contains the given point, and thus all later
+// changes.
 func isLogged(topic, rev, tag string) string {
 	return `EXISTS (SELECT FROM @changes WHERE fleet = $1 AND topic = '` + topic + `' AND rev = ` + rev + ` AND tag = ` + tag + `)`
 }
 
-// namesAfter is a query for the names of what has changed after a revision.
+// namesAfter returns an SQL query for the keys or members that have changed after rev.
 func namesAfter(topic, rev string) string {
 	return `SELECT DISTINCT unnest(names) AS name FROM @changes WHERE fleet = $1 AND topic = '` + topic + `' AND rev > ` + rev
 }
 
-// A history is what this process has heard of changes of the record. All its calls of Wait are answered from it.
+// A history holds the changes of the record that this process has polled. It serves all calls of Wait.
 //
-// A place to wait from is an epoch and a revision. The epoch is drawn anew whenever the history has a gap, so that every place
-// from before, or from another process, counts as "any key has changed".
+// A position for Wait consists of an epoch and a revision. The epoch is renewed whenever the history has a gap, so that
+// older positions, and those of other processes, yield "any key may have changed".
 type history struct {
 	epoch   string // "" until the database has answered
 	at      point
-	floor   int64    // the oldest revision that changes goes back to
+	floor   int64    // changes is complete after this revision
 	changes []change // oldest first
 }
 
-// A change says that a key was written at rev, or since the poll before.
+// A change records that key was written between the previous poll and rev.
 type change struct {
 	rev int64
 	key string
 }
 
-// restart forgets all that was before at.
+// restart discards the history, and begins a new epoch at the given point.
 func (h *history) restart(at point) { *h = history{epoch: newTag(), at: at, floor: at.Rev} }
 
 // advance notes that keys have changed up to at.
@@ -70,9 +72,10 @@ func (h *history) advance(at point, keys []string) {
 	}
 }
 
+// position returns the current end of the history, in the form that Wait returns.
 func (h *history) position() string { return h.epoch + "." + strconv.FormatInt(h.at.Rev, 10) }
 
-// after returns the keys that have changed after a place, if that is known.
+// after returns the keys that have changed after position. known is false if the history does not cover that position.
 func (h *history) after(position string) (keys []string, known bool) {
 	epoch, number, _ := strings.Cut(position, ".")
 	rev, err := strconv.ParseInt(number, 10, 64)

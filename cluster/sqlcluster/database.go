@@ -25,14 +25,14 @@ type database struct {
 
 	expected atomic.Bool // the fleet is known to have existed, so its tables and rows are not created again
 
-	beats lane // for what the poller asks, and changes of the membership
+	beats lane // for polls and membership changes
 	work  lane // for the record and the archives
 }
 
-// A lane is the right to use one connection of the pool.
+// A lane serializes statements, so that they use at most one connection of the pool.
 type lane struct {
 	taken chan struct{}
-	limit time.Duration // for a statement, with its wait for the lane and its repetitions
+	limit time.Duration // timeout of a statement, including its wait for the lane and its retries
 }
 
 func newDatabase(db *sql.DB, c Config) *database {
@@ -47,10 +47,11 @@ func newDatabase(db *sql.DB, c Config) *database {
 	return d
 }
 
-// A statement is SQL that yields one row, and does no harm if it is repeated.
+// A statement is idempotent SQL that yields one row.
 //
-// Its text continues withHere, and selects from here. "@" stands for the schema and the prefix of the tables, $1 is the name of
-// the fleet, and args begin at $2. After an error, args and into may still be in use: neither change the one nor read the other.
+// Its text is appended to withHere, and selects from the CTE named here. "@" stands for the schema and table prefix, $1
+// is the name of the fleet, and args begin at $2. After an error, the statement may still be running, so do not modify
+// args or read into.
 type statement struct {
 	text string
 	args []any
@@ -62,17 +63,18 @@ type statement struct {
 	repeated bool // set if a connection broke, so that an earlier attempt may have taken effect
 }
 
-// withHere begins every statement. The table here has the fleet's counters, or no row if the database is not fit for
-// use.
+// withHere begins every statement. It defines a CTE named here, which has the fleet's counters, or no row if the
+// database is unusable.
 const withHere = `WITH here AS (
 	SELECT f.rev, f.tag, f.leader, f.leaves, h.rev AS record_rev, h.tag AS record_tag FROM @fleets f, @heads h
 	WHERE f.fleet = $1 AND h.fleet = $1 AND NOT pg_is_in_recovery()
 		AND (SELECT max(needs) FROM @version) <= ` + schemaVersion + ` AND ` + hasKeys + `)`
 
-// run runs s on a lane.
+// run executes s on the lane l, within the lane's time limit.
 //
-// The end of ctx ends the wait for s, but not s: drivers cancel a statement by giving up its connection. Nor does run wait for
-// a driver that overlooks the deadline, as lib/pq does if the network is silent. The lane is taken until the driver returns.
+// If ctx is done, run returns but s continues, because drivers cancel a statement by discarding its connection. run
+// also returns on time if the driver misses the deadline, as lib/pq does when packets are dropped. The lane stays
+// occupied until the driver returns.
 func (d *database) run(ctx context.Context, l lane, s *statement) error {
 	if err := errors.Join(d.invalid, context.Cause(ctx)); err != nil {
 		return err
@@ -119,8 +121,8 @@ func (d *database) run(ctx context.Context, l lane, s *statement) error {
 	}
 }
 
-// runWithRetries repeats s while its failures are of a kind that passes. It looks at the tables only after a failure that they may
-// explain, so that a start costs nothing where they exist.
+// runWithRetries executes s, and retries after transient failures. It checks or creates the tables only after a failure
+// that they could explain, so startup costs nothing extra if they exist.
 func (d *database) runWithRetries(ctx context.Context, s *statement) error {
 	// Each connection that was idle or kept while the server restarted or failed over fails once.
 	spare := d.pool.db.Stats().Idle + len(d.pool.kept) + 1
@@ -187,12 +189,12 @@ func (d *database) query(ctx context.Context, conn *sql.Conn, s *statement) erro
 	return cmp.Or(s.rows(rows), rows.Err())
 }
 
-// expand puts the names of the tables into text.
+// expand replaces each "@" in text with the schema and table prefix.
 func (d *database) expand(text string) string {
 	return strings.ReplaceAll(text, "@", quote(d.schema)+"."+tablePrefix)
 }
 
 func quote(identifier string) string { return `"` + strings.ReplaceAll(identifier, `"`, `""`) + `"` }
 
-// jitter returns between half of d and d, so that those who have collided do not meet again.
+// jitter returns a random duration between d/2 and d, so that conflicting processes retry at different times.
 func jitter(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }

@@ -1,5 +1,6 @@
-// Package sqlcluster keeps a fleet in PostgreSQL: its members, its record and its archives. It implements
-// upgrade.Fleet over a *sql.DB, and imports no driver. Give it a pool of its own, which the application cannot exhaust:
+// Package sqlcluster coordinates the upgrades of a fleet of identical servers through PostgreSQL. It stores their
+// membership, their shared upgrade state (the record) and release archives. It implements upgrade.Fleet over a *sql.DB,
+// and imports no driver. Give it its own pool, which the application cannot exhaust:
 //
 //	fleetDB, err := sql.Open("pgx", os.Getenv("DATABASE_URL"))
 //	...
@@ -7,10 +8,10 @@
 //
 // # The database
 //
-// It is tested with PostgreSQL 15, through pgx's stdlib and lib/pq. Everything is a single statement with a deadline, so a process
-// that freezes holds no lock, and nothing needs a session. Any default isolation level will do. A standby is refused. Behind
-// PgBouncer in transaction mode the driver must not prepare statements ahead, as for the host's own queries: add
-// default_query_exec_mode=exec (pgx) or binary_parameters=yes (lib/pq) to the URL.
+// The package is tested with PostgreSQL 15, through pgx's stdlib and lib/pq. Every operation is a single statement with
+// a deadline, so a frozen process holds no lock, and no session state is needed. Any default isolation level works. A
+// standby is refused. Behind PgBouncer in transaction mode, disable prepared statements as for the application's own
+// queries: add default_query_exec_mode=exec (pgx) or binary_parameters=yes (lib/pq) to the URL.
 //
 // A Fleet uses at most two connections at a time: one for heartbeats, and one for the record and the archives. A pool
 // of one works too, though heartbeats then wait for whatever else uses it. lib/pq cannot abandon a connection whose
@@ -34,8 +35,8 @@
 //   - Every 30 seconds the member takes a free connection and then returns the kept one, so that ConnMaxLifetime
 //     applies. While none is free, the kept one outlives that limit.
 //   - SetMaxOpenConns and Close take effect with the next statement.
-//   - Drivers close the connection of a cancelled statement. So while the pool is exhausted, a statement may run for
-//     30 seconds past its deadline. Its caller still gets an error in time.
+//   - Drivers close the connection of a cancelled statement. So while the pool is exhausted, a statement may run for 30
+//     seconds past its deadline. Its caller still gets an error in time.
 //   - A connection that breaks or leads to a standby is replaced, but database/sql may give its slot to the
 //     application.
 //
@@ -54,47 +55,50 @@
 //	GRANT USAGE ON SCHEMA leaderlast TO app;
 //	GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA leaderlast TO app;
 //
-// Whoever can write these tables can write the record. All fleets of a schema share them:
+// Anyone who can write these tables can write the record. All fleets of a schema share them:
 //
-//	upgrade_version   the version of the tables, and the oldest one that a program needs to know to use them
-//	upgrade_fleets    for each fleet: its leader, and the counter of changes of its membership
-//	upgrade_members   for each member: its keys, its last heartbeat, and after how long it is silent and is evicted
-//	upgrade_heads     for each fleet: the counter of changes of its record
+//	upgrade_version   the version of the tables, and the minimum version that a binary must support
+//	upgrade_fleets    for each fleet: its leader, and a counter of membership changes
+//	upgrade_members   for each member: its keys, last heartbeat, and timeouts for health and eviction
+//	upgrade_heads     for each fleet: a counter of record changes
 //	upgrade_record    the keys of the record, with revision and value
-//	upgrade_changes   which keys and which members the last 8192 changes of each kind were about
-//	upgrade_archives  the archives, and uploads that are under way
-//	upgrade_chunks    their bytes, in pieces of 256 KiB
-//	upgrade_readers   who reads an archive now
+//	upgrade_changes   the keys and members affected by the last 8192 changes of each kind
+//	upgrade_archives  the archives, and uploads in progress
+//	upgrade_chunks    their bytes, in chunks of 256 KiB
+//	upgrade_readers   the current readers of archives
 //
-// Tables of a later version are used as long as they say that this program can, and are refused otherwise.
+// Tables of a later version are used if they declare themselves compatible with this binary, and are refused otherwise.
 //
 // # Heartbeats
 //
-// An idle member sends one statement in each interval. It is its heartbeat, and brings the keys and the members that have changed
-// since the last one, so its size does not depend on that of the fleet. Members, and all calls of Wait, are answered from that.
+// An idle member sends one statement per interval. That statement is its heartbeat, and returns only the keys and
+// members that have changed since the last one, so its size does not depend on the size of the fleet. Members and Wait
+// are served from its result.
 //
-// The interval is Config.Heartbeat, or a 240th of a second for each member if that is longer: by default 1.25s up to 300 members,
-// 4.2s at 1,000 and 42s at 10,000. A process that has just swapped or come to lead is likely to be answered soon. It polls after a
-// quarter of the time that has passed since, from 25ms up to the interval.
+// The interval is [Config.Heartbeat], or 1/240 second per member if that is longer: by default 1.25s up to 300 members,
+// 4.2s at 1,000 and 42s at 10,000. A process that has just written the record or become the leader polls faster,
+// because others are likely to react. Its delay is a quarter of the time since that event, from 25ms up to the
+// interval.
 //
-// # Silence and leadership
+// # Failure detection and leadership
 //
-// Only the database's clock counts. Each heartbeat says when its member is silent: after four of its own intervals. So members need
-// not agree on the interval. The leader marks the silent, and evicts them after their Config.Evict, with their keys. Whoever finds the
-// leader silent takes its place.
+// Only the database's clock is used. Each heartbeat sets its member's own timeout of four intervals, so members need
+// not agree on the interval. The leader marks members that exceed their timeout as unhealthy, and evicts them with
+// their keys after their [Config.Evict]. If the leader exceeds its timeout, the first member to notice takes over.
 //
-// A member judges only time in which its own heartbeats have arrived without a gap of two intervals. So an outage of the database
-// silences nobody, and one that starts among the long dead leads after four intervals, and evicts them after Config.Evict.
+// A member counts against others only the time in which its own heartbeats have arrived without a gap of two intervals.
+// A database outage therefore makes no member unhealthy. A member that starts when all others are long dead becomes the
+// leader after four intervals, and evicts them after Config.Evict.
 //
-// A heartbeat never makes a row. Joining is a statement of its own, which does nothing if anybody has left since the poll before it.
-// So nothing that was under way undoes a Leave.
+// A heartbeat never creates a row. Joining is a separate statement, which does nothing if any member has left since the
+// preceding poll. A statement in progress therefore cannot undo a Leave.
 //
 // # Revisions
 //
-// A swap raises its fleet's counter in the same statement, so revisions become visible in their order. Each also draws a random tag,
-// which is part of the revision: after a failover that has lost commits the counter repeats itself, but no revision does. A poll
-// names the counter and the tag that it saw last. If the log does not have those, Wait reports that any key may have changed, and
-// all members are read anew. Wait also reports that whenever the server is another one, or has restarted.
+// A swap increments its fleet's counter in the same statement, so revisions become visible in order. Each revision also
+// has a random tag, which keeps it unique when a failover loses commits and the counter repeats. A poll sends the last
+// counter and tag that it saw. If the change log lacks them, Wait reports that any key may have changed, and all
+// members are reread. Wait reports the same after the database server has changed or restarted.
 //
 // # Archives
 //
@@ -107,14 +111,14 @@
 // # Files
 //
 //	fleet.go       Config and Fleet
-//	database.go    running a statement: the two connections, deadlines, repetitions
+//	database.go    running a statement: the two connections, deadlines, retries
 //	pool.go        getting a connection, keeping one, and ending a read-only one
 //	errors.go      what the errors of the database mean, and what to do about them
-//	schema.go      making and checking the tables
+//	schema.go      creating and checking the tables
 //	changes.go     the log of changes, in the database and in memory
 //	record.go      Load and Swap
-//	poller.go      when to poll, and who waits for it
-//	heartbeat.go   the poll itself, and what a member does about its answer
+//	poller.go      scheduling polls, and waiting for them
+//	heartbeat.go   the poll itself, and acting on its result
 //	membership.go  Join, Leave and the view of a member
 //	roster.go      the statements that change the membership
 //	archives.go    storing, listing and removing archives

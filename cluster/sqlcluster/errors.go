@@ -25,7 +25,7 @@ const (
 	duplicateSchema      = "42P06"
 	duplicateTable       = "42P07"
 
-	accessClass   = "42" // a name or a right is missing
+	accessClass   = "42" // includes undefined objects and missing privileges
 	shutdownClass = "57P"
 )
 
@@ -60,14 +60,14 @@ func sqlState(err error) string {
 	return ""
 }
 
-// isBroken reports whether err says that a connection has ended.
+// isBroken reports whether err means that the connection was lost.
 func isBroken(err error) bool {
 	var network *net.OpError
 	return errors.Is(err, driver.ErrBadConn) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
 		errors.As(err, &network) || strings.HasPrefix(sqlState(err), shutdownClass)
 }
 
-// explain adds what to do about err, if that is known.
+// explain adds advice for the operator to known errors, and returns others unchanged.
 func (d *database) explain(err error) error {
 	switch code := sqlState(err); {
 	case code == noPrivilege:

@@ -13,24 +13,26 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// Config says where a fleet keeps its rows, and at what pace. The zero Config is ready to use.
+// Config sets where a [Fleet] stores its rows, and how it detects failed members. The zero value is ready to use.
 type Config struct {
-	// Name tells apart the fleets that share the tables. It has at most 200 bytes. The default is "default".
-	// Give each environment its own, so that a disk image or a database dump of one cannot affect another.
+	// Name distinguishes the fleets that share the tables. It has at most 200 bytes. The default is "default". Give
+	// each environment its own, so that a disk image or a database dump of one cannot affect another.
 	Name string
 
-	// Schema holds the tables. It is taken as it is, upper case included, and has at most 63 bytes. The default is "leaderlast".
+	// Schema is the PostgreSQL schema of the tables. It is case-sensitive, and has at most 63 bytes. The default is
+	// "leaderlast".
 	Schema string
 
-	// Heartbeat is the time between two heartbeats of this member, at least 10ms. A large fleet stretches it, so that it sends
-	// no more than 240 a second. A member is silent once it has missed four. The default is 1.25s.
+	// Heartbeat is the interval between this member's heartbeats. A member that misses four is unhealthy. The default
+	// is 1.25s, and the minimum is 10ms. Large fleets lengthen the interval, to send at most 240 heartbeats per second
+	// in total.
 	Heartbeat time.Duration
 
-	// Evict is how long after its last heartbeat this member is removed: longer than any restart takes, and at least four times
-	// Heartbeat. The default is five minutes.
+	// Evict is how long after its last heartbeat this member is removed from the fleet. It must be longer than any
+	// restart, and at least four times Heartbeat. The default is five minutes.
 	Evict time.Duration
 
-	// Readers is how many archives are read from the database at a time, in the whole fleet. The default is 4.
+	// Readers limits concurrent downloads of archives from the database, across the whole fleet. The default is 4.
 	Readers int
 }
 
@@ -65,15 +67,17 @@ func (c Config) check() error {
 	return fmt.Errorf("bad setting: Config.%s: %w", wrong, fs.ErrInvalid)
 }
 
-// A Fleet is one process's handle on a fleet in PostgreSQL. It implements upgrade.Fleet, and is safe for concurrent use.
+// A Fleet connects one server to a group of identical replicas that coordinate their upgrades through PostgreSQL. It
+// implements upgrade.Fleet, and is safe for concurrent use.
 type Fleet struct {
 	config Config
 	db     *database
 	poller *poller
 }
 
-// New returns a handle on the fleet that c names in db, which stays the caller's to close. It does not talk to the database.
-// If c is not valid, every call of the Fleet fails with an error that names the field and wraps fs.ErrInvalid.
+// New returns a [Fleet] that stores its state in db. It does not access the database yet, and the caller remains
+// responsible for closing db. If c is invalid, every operation of the Fleet fails with an error that names the field
+// and wraps [fs.ErrInvalid].
 func New(db *sql.DB, c Config) *Fleet {
 	c = c.withDefaults()
 	d := newDatabase(db, c)
@@ -88,9 +92,9 @@ func (f *Fleet) Name() string { return f.config.Name }
 // journal shows that it was a member before.
 func (f *Fleet) ExpectRecord() { f.db.expected.Store(true) }
 
-// Record returns the record of the fleet. It works with or without Join.
+// Record returns the store for the fleet's shared upgrade state. It works with or without [Fleet.Join].
 func (f *Fleet) Record() tracking.Store { return record{f} }
 
-// Archives returns the archives that all members share. Open waits while Config.Readers others read. Its context also bounds
-// the reads that follow.
+// Archives returns the store for release archives that all members share. Its Open method blocks while [Config.Readers]
+// other readers are active. The context passed to Open also applies to the reads that follow.
 func (f *Fleet) Archives() archive.Store { return archives{f} }

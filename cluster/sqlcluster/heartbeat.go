@@ -10,12 +10,12 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 )
 
-// pollResult is what a poll brings.
+// A pollResult is the database's response to a poll.
 type pollResult struct {
-	Started float64 // when the server was, in seconds
+	Started float64 // start time of the database server, in Unix seconds
 
 	Record point
-	Keys   []string // that have changed; nil if that is not known
+	Keys   []string // changed keys of the record; nil if unknown
 
 	Members point
 	All     bool                       // Changed is the whole fleet
@@ -23,13 +23,14 @@ type pollResult struct {
 	Leader  cluster.MemberID
 	Leaves  int64 // how often Leave has been called
 
-	Healthy *bool // what the row of this member says; nil if it has none
-	Duty    bool  // this member has somebody to judge, or a leader to replace
+	Healthy *bool // this member's health in its row; nil if it has no row
+	Duty    bool  // this member must call reapMembers
 }
 
-// round polls, and does what the answer asks of the member m, which may be nil. In an idle fleet that is one statement.
+// round polls the database once, and then does what the result requires of m: joining, handling missed heartbeats of
+// others, or sweeping archives. m may be nil. In an idle fleet, a round is one statement.
 func (p *poller) round(m *membership) error {
-	ctx := context.Background() // a round serves many, and each statement has its deadline
+	ctx := context.Background() // a round serves many callers, and each statement has its own deadline
 	for range 10 {
 		if !m.isLive() {
 			_, err := p.poll(ctx, nil)
@@ -40,12 +41,12 @@ func (p *poller) round(m *membership) error {
 		case err != nil:
 			return err
 		case !m.entered || n.Healthy == nil || !*n.Healthy:
-			// With m.ctx, so that it does not begin after the end of that. Who has left since the poll is covered by n.Leaves.
+			// Use m.ctx, so that a stopped member does not join. n.Leaves guards against a Leave since the poll.
 			if err := m.enter(m.ctx, n.Leaves, p.promised); err != nil && m.isLive() {
 				return err
 			}
 		case n.Duty:
-			// The heartbeat has arrived. If this fails, the next one brings the duty again.
+			// The heartbeat itself has succeeded. If reaping fails, the next poll sets Duty again.
 			if m.reapMembers(m.ctx) == nil {
 				_, err = p.poll(ctx, m)
 			}
@@ -61,7 +62,8 @@ func (p *poller) round(m *membership) error {
 	return errors.New("could not join yet, since other members keep leaving")
 }
 
-// poll sends the heartbeat of m, if that is not nil, and takes in what has changed. It never makes a row.
+// poll sends the heartbeat of m, unless m is nil, and updates the cached history and membership. It never creates a
+// member's row.
 func (p *poller) poll(ctx context.Context, m *membership) (pollResult, error) {
 	var id cluster.MemberID
 	if m != nil {
@@ -72,7 +74,8 @@ func (p *poller) poll(ctx context.Context, m *membership) (pollResult, error) {
 	promise := interval(p.config.Heartbeat, len(p.view.healthy))
 	var answer []byte
 	err := p.db.run(ctx, p.db.beats, &statement{
-		// A member has been in touch since its last gap of more than two intervals, or since the server started.
+		// The column since marks the start of uninterrupted heartbeats. A gap of more than two intervals resets it, and
+		// so does a restart of the server.
 		text: `,
 		me AS (UPDATE @members SET seen = now(), silent_after = make_interval(secs => $3::float8),
 			since = CASE WHEN seen + silent_after / 2 < now() THEN now() ELSE greatest(since, pg_postmaster_start_time()) END
@@ -110,7 +113,8 @@ func (p *poller) poll(ctx context.Context, m *membership) (pollResult, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.promised = promise
-	// The keys of an evicted member went with it. Another server may lack a commit that a Load has seen, and no poll.
+	// Eviction deletes a member's keys without logging them. After a failover, the server may lack a commit that only a
+	// Load has seen.
 	if n.Keys == nil || evicted || n.Started != p.started {
 		p.history.restart(n.Record)
 	} else {
@@ -124,6 +128,7 @@ func (p *poller) poll(ctx context.Context, m *membership) (pollResult, error) {
 	return n, nil
 }
 
+// update applies the membership changes from a poll to v.
 func (v *view) update(n pollResult) {
 	v.at, v.leader = n.Members, n.Leader
 	if n.All || v.healthy == nil {

@@ -15,19 +15,20 @@ import (
 // membership implements cluster.Membership.
 type membership struct {
 	*Fleet
-	ctx        context.Context // of Join
+	ctx        context.Context // the context passed to Join
 	id         cluster.MemberID
 	keys       []string
-	refused    error // why it has not joined, and never will
-	firstRound int   // of the poller, that sends its heartbeat
+	refused    error // the permanent error that prevented joining, if any
+	firstRound int   // number of the first poller round that sends its heartbeat
 
 	// These belong to the poller's goroutine.
 	entered bool      // it has written its row
 	swept   time.Time // when it last swept the archives
 }
 
-// Join makes id a member and sends its heartbeats, in the background, until ctx is done. It returns at once. keys are those of
-// the record that are removed with the member. A Fleet joins at most once.
+// Join adds the member id to the fleet, and returns its view of the membership. It returns at once, and sends
+// heartbeats in the background until ctx is done. keys lists the keys of [Fleet.Record] to delete when the member
+// leaves or is evicted. A Fleet can join only once.
 func (f *Fleet) Join(ctx context.Context, id cluster.MemberID, keys []string) cluster.Membership {
 	m := &membership{Fleet: f, ctx: ctx, id: id, keys: slices.Clone(keys), swept: time.Now()}
 	m.refused = errors.Join(f.db.invalid, id.Check())
@@ -40,8 +41,8 @@ func (f *Fleet) Join(ctx context.Context, id cluster.MemberID, keys []string) cl
 	return m
 }
 
-// Leave removes the member id and its keys at once, and hands its leadership on. It is no error if there is no such member. End
-// the context of its Join first, or it joins again.
+// Leave immediately removes the member id and its keys from the fleet. If it was the leader, another member takes over.
+// An unknown id is not an error. Cancel the context of the member's [Fleet.Join] first, or it will join again.
 func (f *Fleet) Leave(ctx context.Context, id cluster.MemberID) error {
 	err := id.Check()
 	if err == nil {
@@ -53,10 +54,10 @@ func (f *Fleet) Leave(ctx context.Context, id cluster.MemberID) error {
 	return nil
 }
 
-// isLive reports whether there is a member, and it sends heartbeats.
+// isLive reports whether m is non-nil and still sends heartbeats.
 func (m *membership) isLive() bool { return m != nil && m.ctx.Err() == nil }
 
-// check returns why a call cannot begin.
+// check returns an error if m could not join, has stopped its heartbeats, or ctx is done.
 func (m *membership) check(ctx context.Context) error {
 	if !m.isLive() && ctx.Err() == nil {
 		return fmt.Errorf("member %s has stopped its heartbeats: %w", m.id, context.Cause(m.ctx))
@@ -75,6 +76,7 @@ func (m *membership) Members(ctx context.Context) ([]cluster.Member, error) {
 	return members, nil
 }
 
+// list returns the members from the latest poll, unsorted. It waits for a poll that includes m itself.
 func (m *membership) list(ctx context.Context) ([]cluster.Member, error) {
 	p := m.poller
 	p.mu.Lock()
@@ -86,7 +88,7 @@ func (m *membership) list(ctx context.Context) ([]cluster.Member, error) {
 		if err := p.await(ctx, round); err != nil {
 			return nil, err
 		}
-		// Otherwise it was evicted, and the round that is under way joins again.
+		// If m is missing, it was evicted, and the current round joins again.
 		if _, listed := p.view.healthy[m.id]; listed {
 			break
 		}
@@ -112,7 +114,7 @@ func (m *membership) Sync(ctx context.Context) error {
 
 func (m *membership) TransferLeadership(ctx context.Context, to cluster.MemberID) error {
 	if to.Check() != nil {
-		to = "" // a wish for nobody
+		to = "" // no preferred successor
 	}
 	err := m.check(ctx)
 	if err == nil {

@@ -10,33 +10,33 @@ import (
 )
 
 const (
-	missedBeats    = 4   // make a member silent
-	beatsPerSecond = 240 // of a whole fleet, at most
+	missedBeats    = 4   // missed heartbeats after which a member is unhealthy
+	beatsPerSecond = 240 // maximum for a whole fleet
 	fastestPoll    = 25 * time.Millisecond
-	sweepEvery     = 240 // intervals, at which the leader removes what is left of archives
+	sweepEvery     = 240 // heartbeat intervals between the leader's sweeps of archives
 )
 
-// A poller asks the database for news, in rounds, on behalf of all in this process who want to know. Its goroutine runs while
-// the process is a member or somebody waits.
+// A poller polls the database for changes, in numbered rounds, on behalf of all callers in this process. Its goroutine
+// runs while the process is a member or a caller is waiting.
 type poller struct {
 	db     *database
 	config Config
-	wake   chan struct{} // has the goroutine think again about when the next round is due
+	wake   chan struct{} // makes the goroutine recompute when the next round is due
 
 	mu       sync.Mutex
 	running  bool
 	member   *membership // nil before Join
 	waiters  int
-	begun    int           // rounds
-	ended    int           // rounds
+	begun    int           // number of rounds started
+	ended    int           // number of rounds completed
 	roundEnd chan struct{} // closed and replaced when a round ends
-	err      error         // of the last round
+	err      error         // result of the last round
 	urgent   bool          // the next round is due at once
 	last     time.Time     // when the last round began
-	active   time.Time     // when this process last swapped, or came to lead
+	active   time.Time     // when this process last swapped, or became the leader
 	promised time.Duration // the interval that the last heartbeat has announced
 
-	started float64 // tells apart the servers that have answered
+	started float64 // start time of the database server, to detect a restart or failover
 	history history
 	view    view
 }
@@ -57,7 +57,8 @@ func interval(heartbeat time.Duration, n int) time.Duration {
 	return max(heartbeat, time.Duration(n)*time.Second/beatsPerSecond)
 }
 
-// pollDelay returns the time between two polls of a process that was last active so long ago.
+// pollDelay returns the time between two polls of a process that has been inactive for idle. It grows from fastestPoll
+// to interval.
 func pollDelay(idle, interval time.Duration) time.Duration {
 	return min(max(idle/4, fastestPoll), interval)
 }
@@ -81,6 +82,7 @@ func (p *poller) startOrWake() {
 	}
 }
 
+// loop runs each round when it is due, until there is neither a live member nor a waiter.
 func (p *poller) loop() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -108,7 +110,7 @@ func (p *poller) loop() {
 	p.running = false
 }
 
-// join has rounds send the heartbeats of m, from now until its context is done. It fails if there has been a member before.
+// join starts sending the heartbeats of m, until its context is done. It fails if a member has joined before.
 func (p *poller) join(m *membership) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -126,7 +128,8 @@ func (p *poller) join(m *membership) error {
 	return nil
 }
 
-// swapped notes a swap of this process. Its waiters hear of it at once, and others are likely to answer it soon.
+// swapped is called after this process has written the record. It triggers a poll for local waiters, and speeds up
+// later polls, since other members are likely to react.
 func (p *poller) swapped() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -136,8 +139,8 @@ func (p *poller) swapped() {
 	}
 }
 
-// await returns once the round with that number has ended, with the error of the latest one. The caller holds p.mu, which is
-// released meanwhile.
+// await waits until the given round has completed, and returns the error of the latest round. The caller holds p.mu,
+// which is released while waiting.
 func (p *poller) await(ctx context.Context, round int) error {
 	if err := errors.Join(p.db.invalid, context.Cause(ctx)); err != nil {
 		return err
@@ -154,26 +157,27 @@ func (p *poller) await(ctx context.Context, round int) error {
 		p.mu.Lock()
 		p.waiters--
 		if ctx.Err() != nil {
-			p.startOrWake() // so that it ends, if nobody else waits
+			p.startOrWake() // lets the goroutine exit if this was the last waiter
 			return context.Cause(ctx)
 		}
 	}
 	return p.err
 }
 
-// awaitFresh is await for a round that begins after the call, and at once.
+// awaitFresh requests an immediate round that begins after the call, and waits for it. The caller holds p.mu.
 func (p *poller) awaitFresh(ctx context.Context) error {
 	p.urgent = p.urgent || ctx.Err() == nil
 	return p.await(ctx, p.begun+1)
 }
 
+// refresh polls the database now, and waits for the result.
 func (p *poller) refresh(ctx context.Context) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.awaitFresh(ctx)
 }
 
-// wait is tracking.Store's Wait.
+// wait implements tracking.Store.Wait: it blocks until a poll shows a change after the position since.
 func (p *poller) wait(ctx context.Context, since string) (keys []string, now string, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -23,10 +23,10 @@ const (
 // A reader reads one stored copy of an archive, in batches of chunks, while it holds one of the fleet's slots.
 type reader struct {
 	archives
-	ctx      context.Context // of Open
+	ctx      context.Context // the context passed to Open
 	holder   string          // names this reader in its slot
 	digest   archive.Digest
-	id       string // of the copy
+	id       string // row ID of the stored copy
 	size     int64
 	offset   int64
 	data     []byte // the chunks that were fetched last
@@ -51,7 +51,8 @@ func (a archives) Open(ctx context.Context, d archive.Digest) (io.ReadSeekCloser
 	return r, r.size, nil
 }
 
-// acquire waits for a slot. The first time it also chooses the copy.
+// acquire waits for one of the fleet's limited reader slots, and leases it. The first call also selects the stored copy
+// of the archive.
 func (r *reader) acquire() error {
 	for began := time.Now(); ; {
 		var (
@@ -80,7 +81,7 @@ func (r *reader) acquire() error {
 			r.id, r.size = id, size
 			return nil
 		}
-		// Those who have waited long ask about as often as they send heartbeats.
+		// Back off to about the heartbeat interval.
 		if err := wait.For(r.ctx, jitter(2*pollDelay(time.Since(began), r.poller.interval()))); err != nil {
 			return fmt.Errorf("wait for one of %d other readers to finish: %w", r.config.Readers, err)
 		}
@@ -146,6 +147,7 @@ func (r *reader) Read(p []byte) (int, error) {
 	return r.read(p)
 }
 
+// read reads from the current offset without verifying the digest, and fetches chunks as needed.
 func (r *reader) read(p []byte) (int, error) {
 	if r.offset >= r.size {
 		return 0, io.EOF
@@ -176,7 +178,7 @@ func (r *reader) Seek(offset int64, whence int) (int64, error) {
 	return offset, nil
 }
 
-// Close gives the slot back. It never fails: the lease would expire by itself.
+// Close releases the reader's slot. It never fails, because the lease expires anyway.
 func (r *reader) Close() error {
 	if !r.closed {
 		r.closed = true
@@ -185,6 +187,7 @@ func (r *reader) Close() error {
 	return nil
 }
 
+// release frees the reader's slot, and sweeps the archive if it was deleted while being read.
 func (r *reader) release() {
 	var deleted bool
 	ctx := context.WithoutCancel(r.ctx)

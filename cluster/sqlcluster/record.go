@@ -35,12 +35,12 @@ func (r record) Swap(ctx context.Context, key string, old tracking.Revision, val
 		return "", err
 	}
 	if old != "" && tracking.Check(string(old), nil) != nil {
-		old = "foreign" // none of ours, and perhaps no text that PostgreSQL takes
+		old = "foreign" // this store never issued it, and PostgreSQL may reject it as text
 	}
 	var rev string
 	tag := newTag()
-	// The lock on the counter is held until the commit, so revisions become visible in their order. The first comparison spares
-	// most conflicts that lock. The one that counts is made on the row itself.
+	// The lock on the counter is held until the commit, so revisions become visible in order. The first comparison lets
+	// most conflicts fail without taking that lock. The decisive comparison is on the row itself.
 	s := &statement{
 		text: `,
 		found AS (SELECT coalesce((SELECT revision FROM @record WHERE fleet = $1 AND key = $2), '') AS revision FROM here),

@@ -14,7 +14,8 @@ import (
 
 // This file has the statements that change the membership. Each first raises the counter in the fleet's row, which orders them.
 
-// Conditions on a member m, as the member me with the ID $2 judges it. Only time counts in which me was in touch itself.
+// SQL conditions on a member m, as seen by the member me with the ID $2. They count only the time in which the
+// heartbeats of me were arriving.
 const (
 	isOther      = `m.fleet = $1 AND m.id <> $2`
 	isSilent     = `greatest(m.seen, me.since) + m.silent_after < me.seen`
@@ -23,16 +24,16 @@ const (
 	lacksLeader  = `NOT EXISTS (SELECT FROM @members m, me WHERE m.fleet = $1 AND m.id = here.leader AND NOT (` + isSilent + `))`
 )
 
-// isCurrent holds for the fleet's row f if no other change has come between the start of the statement and its lock on f. Without
-// it a statement would decide on members as they were before that change.
+// isCurrent is an SQL condition that the fleet's row f has not changed between the start of the statement and its lock
+// on f. Without it, a statement could act on a stale list of members.
 const isCurrent = `f.fleet = $1 AND f.rev = here.rev`
 
-// removeKeys is the part of a statement that removes the keys of the members in its table gone.
+// removeKeys is SQL that deletes the record keys of the members in the statement's CTE named gone.
 const removeKeys = `,
 	emptied AS (DELETE FROM @record WHERE fleet = $1 AND key = ANY (ARRAY(SELECT unnest(keys) FROM gone)))`
 
-// enter writes the row of m as healthy, and has it lead if nobody does. It does nothing if there has been a Leave since the
-// count leaves was read: that may have been its own.
+// enter inserts or updates the row of m as healthy, and makes m the leader if there is none. It does nothing if the
+// fleet's count of Leave calls no longer equals leaves, because m itself may have left.
 func (m *membership) enter(ctx context.Context, leaves int64, interval time.Duration) error {
 	var entered bool
 	err := m.db.run(ctx, m.db.beats, &statement{
@@ -55,10 +56,11 @@ func (m *membership) enter(ctx context.Context, leaves int64, interval time.Dura
 	return err
 }
 
-// reapMembers has m lead if the leader is silent or gone. If it leads, it marks the silent and evicts the overdue.
+// reapMembers handles missed heartbeats. It makes m the leader if the leader has timed out or is gone. As the leader, m
+// marks timed-out members as unhealthy, and evicts those past their Config.Evict.
 func (m *membership) reapMembers(ctx context.Context) error {
 	return m.db.run(ctx, m.db.beats, &statement{
-		// A heartbeat that arrives meanwhile saves its member: the conditions are tried again on a row that has changed.
+		// A concurrent heartbeat saves its member, because PostgreSQL re-evaluates the conditions on a changed row.
 		text: `,
 		me AS (SELECT since, seen FROM @members WHERE fleet = $1 AND id = $2 AND healthy),
 		head AS (UPDATE @fleets f SET rev = f.rev + 1, tag = $3, leader = $2 FROM here
@@ -72,7 +74,7 @@ func (m *membership) reapMembers(ctx context.Context) error {
 	})
 }
 
-// remove deletes a member and its keys. If it has led, the healthy member that was heard last takes over.
+// remove deletes a member and its keys. If it was the leader, the healthy member with the latest heartbeat takes over.
 func (f *Fleet) remove(ctx context.Context, id cluster.MemberID) error {
 	return f.untilCurrent(ctx, `,
 		head AS (UPDATE @fleets f SET rev = f.rev + 1, tag = $3, leaves = f.leaves + 1, leader = CASE WHEN f.leader <> $2 THEN f.leader
@@ -83,7 +85,8 @@ func (f *Fleet) remove(ctx context.Context, id cluster.MemberID) error {
 		SELECT CASE WHEN EXISTS (TABLE head) THEN 'done' ELSE 'again' END FROM here`, string(id), newTag())
 }
 
-// transferLeader has another healthy member lead if m does: to, if that is one and not late.
+// transferLeader makes another healthy member the leader, if m leads. It prefers to, provided that its heartbeat is
+// current.
 func (m *membership) transferLeader(ctx context.Context, to cluster.MemberID) error {
 	return m.untilCurrent(ctx, `,
 		heir AS (SELECT id FROM @members m WHERE `+isOther+` AND healthy
@@ -94,7 +97,8 @@ func (m *membership) transferLeader(ctx context.Context, to cluster.MemberID) er
 			WHEN $4 = $2 OR EXISTS (TABLE head) THEN 'done' ELSE 'again' END FROM here`, string(m.id), newTag(), string(to))
 }
 
-// untilCurrent repeats a statement that answers "again" because another change of the membership came between.
+// untilCurrent runs a statement that changes the membership, and retries with backoff while it returns "again" because
+// of a concurrent change.
 func (f *Fleet) untilCurrent(ctx context.Context, text string, args ...any) error {
 	ctx, cancel := wait.Within(ctx, f.db.work.limit)
 	defer cancel()

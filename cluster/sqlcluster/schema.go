@@ -8,23 +8,23 @@ import (
 	"strings"
 )
 
-// schemaVersion is that of the tables below. A later version that only adds to them leaves the column needs as it is, so that
-// older programs go on working: during an upgrade they run side by side, and a rollback brings them back.
+// schemaVersion is the version of the tables below. A later version that only adds to them leaves the column needs
+// unchanged, so that older binaries keep working during an upgrade and after a rollback.
 const schemaVersion = "1"
 
-// tablePrefix keeps the tables apart from the host's own, if they share a schema.
+// tablePrefix distinguishes the tables from the application's, if they share a schema.
 const tablePrefix = "upgrade_"
 
 type table struct{ name, definition string }
 
-// tables returns all tables, in the order in which they are made. doc.go says what they hold.
+// tables returns all tables in the order of their creation. doc.go describes their contents.
 func tables() []table {
 	return []table{
 		{"version", `(version integer PRIMARY KEY, needs integer NOT NULL)`},
 		{"fleets", `(fleet text PRIMARY KEY, rev bigint NOT NULL, tag text NOT NULL, leader text NOT NULL, leaves bigint NOT NULL)`},
 		{"heads", `(fleet text PRIMARY KEY, rev bigint NOT NULL, tag text NOT NULL)`},
 		{"changes", `(fleet text, topic text, rev bigint, tag text NOT NULL, names text[] NOT NULL, PRIMARY KEY (fleet, topic, rev))`},
-		// With room in each page and no index on the times, a heartbeat touches no index.
+		// With free space in each page and no index on the times, a heartbeat touches no index.
 		{"members", `(fleet text, id text, keys text[] NOT NULL, healthy boolean NOT NULL, since timestamptz NOT NULL,
 			seen timestamptz NOT NULL, silent_after interval NOT NULL, evict_after interval NOT NULL, PRIMARY KEY (fleet, id))
 			WITH (fillfactor = 50)`},
@@ -78,7 +78,7 @@ func (d *database) prepare(ctx context.Context, conn *sql.Conn) error {
 	if complete, err := d.checkContents(ctx, conn); complete || err != nil {
 		return err
 	}
-	// ON CONFLICT alone would wait for whoever is changing the row.
+	// Without NOT EXISTS, ON CONFLICT would wait for a transaction that is changing the row.
 	_, err = conn.ExecContext(ctx, d.expand(`WITH
 		v AS (INSERT INTO @version SELECT `+schemaVersion+`, `+schemaVersion+`
 			WHERE NOT EXISTS (SELECT FROM @version) ON CONFLICT DO NOTHING),
@@ -132,8 +132,8 @@ func (d *database) checkVersion(ctx context.Context, conn *sql.Conn) error {
 	return err
 }
 
-// create makes tables in one transaction, which is what a text of several statements without arguments is. Of two processes
-// that do so at once, one fails at the first name and looks again.
+// create creates the missing tables, and the schema if necessary. A script without arguments runs as one transaction.
+// If two processes race, one gets errRaced and checks the tables again.
 func (d *database) create(ctx context.Context, conn *sql.Conn, hasSchema bool, missing []table) error {
 	script, grant := "", "GRANT USAGE, CREATE ON SCHEMA "+quote(d.schema)+" TO <role>"
 	if !hasSchema {
@@ -143,14 +143,15 @@ func (d *database) create(ctx context.Context, conn *sql.Conn, hasSchema bool, m
 	for _, t := range missing {
 		script += d.expand("CREATE TABLE @" + t.name + " " + t.definition + ";\n")
 	}
-	// If only some tables were dropped, the log must not say that nothing has changed.
+	// If only some tables were dropped, invalidate the change log, so that all members reread the state.
 	script += d.expand(`DELETE FROM @changes; UPDATE @fleets SET tag = tag || '+'; UPDATE @heads SET tag = tag || '+'`)
 	_, err := conn.ExecContext(ctx, script)
 	switch sqlState(err) {
 	case duplicateKey, duplicateObject, duplicateSchema, duplicateTable:
 		return fmt.Errorf("%w: %w", errRaced, err)
 	case noPrivilege:
-		return fmt.Errorf("the tables are missing, and to create them the role needs %s: %v", grant, err) // not wrapped: it is explained
+		// Not wrapped, so that explain adds no second advice.
+		return fmt.Errorf("the tables are missing, and to create them the role needs %s: %v", grant, err)
 	}
 	return err
 }

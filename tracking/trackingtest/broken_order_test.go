@@ -10,9 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// A sequence is a Store as many would write it first on a database: a swap takes the next
-// number of a sequence, under a lock for its key, and shows once it is committed. Who waits
-// asks for the highest number that shows. One swap after the other, nothing is wrong with it.
+// A sequence is a naive Store on a database. A swap takes the next number of a sequence under a per-key lock, and
+// becomes visible at its commit. Wait uses the highest visible number. It is correct only while swaps do not overlap.
 type sequence struct {
 	mu    sync.Mutex // never held while waiting
 	next  uint64
@@ -61,7 +60,7 @@ func (s *sequence) Swap(ctx context.Context, key string, old tracking.Revision, 
 	s.next++
 	rev := s.next
 	s.mu.Unlock()
-	time.Sleep(time.Duration(len(data)) * time.Microsecond) // the more, the longer a commit takes
+	time.Sleep(time.Duration(len(data)) * time.Microsecond) // larger values take longer to commit
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.rows[key], s.shows = value{rev, data}, max(s.shows, rev)

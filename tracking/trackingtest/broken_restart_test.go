@@ -12,7 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// restarted returns a Memory with a copy of what m holds, after change.
+// restarted returns a copy of m to which change has been applied.
 func restarted(m *Memory, change func(s *memory)) *Memory {
 	m.state.mu.Lock()
 	defer m.state.mu.Unlock()

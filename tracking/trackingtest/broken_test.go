@@ -14,7 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// A broken Store does one thing wrong: what is not nil replaces the method.
+// A broken is a Store with one defect. Each non-nil function replaces the corresponding method.
 type broken struct {
 	tracking.Store
 	load func(ctx context.Context, key string) ([]byte, tracking.Revision, error)
@@ -52,13 +52,13 @@ func force(ctx context.Context, s tracking.Store, key string, value []byte) (tra
 	return s.Swap(ctx, key, rev, value)
 }
 
-// A brokenStore breaks one clause, so that no other may notice.
+// A brokenStore violates exactly one clause.
 type brokenStore struct {
 	clause, does string
 	make         func(m *Memory) (a, b tracking.Store)
 }
 
-// same is two handles that are one.
+// same returns b as both handles.
 func same(b broken) (tracking.Store, tracking.Store) { return b, b }
 
 // brokenSwaps has at least one store for each clause but those about Wait.
@@ -260,8 +260,8 @@ func brokenSwaps() []brokenStore {
 	}
 }
 
-// newForgetful returns a Store whose revisions come from here: again, given
-// what a key has held, says which of those revisions to issue again, -1 for none.
+// newForgetful returns a Store that reuses revisions. Given the past values of a key, again returns the index of the
+// revision to reuse, or -1 for a new one.
 func newForgetful(m *Memory, again func(held []value, v []byte) int) broken {
 	var mu sync.Mutex
 	held := map[string][]value{}
@@ -318,7 +318,7 @@ func TestBrokenStores(t *testing.T) {
 					defer cancel()
 					a, b := broken.make(NewMemory())
 					err = c.check(ctx, pair{a: a, b: b, timeout: time.Second, quiet: 50 * time.Millisecond})
-					time.Sleep(2 * time.Hour) // for calls that were given up
+					time.Sleep(2 * time.Hour) // let abandoned calls finish
 				})
 				if failed, want := err != nil, c.name == broken.clause; failed != want {
 					t.Errorf("clause %q: %v", c.name, err)

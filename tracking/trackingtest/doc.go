@@ -1,7 +1,6 @@
-// Package trackingtest tests implementations of tracking.Store, and has a Store
-// in memory and a faulty one for the tests of what uses a Store.
+// Package trackingtest tests implementations of [tracking.Store]. It also provides the test doubles [Memory] and
+// [Faulty], for code that uses a Store.
 //
-// TestStore and TestRestart are the definition of the contract: an
-// implementation that passes both can carry upgrades. Call them from a test of
-// the implementation's own package; they need nothing but the standard library.
+// [TestStore] and [TestRestart] define the contract: an implementation that passes both is fit for upgrades. Call them
+// from a test in the implementation's package. They need only the standard library.
 package trackingtest

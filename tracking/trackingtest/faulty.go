@@ -7,21 +7,19 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// Operations that Faulty names.
+// Operation names that [Faulty] passes to its fault function, one for each method of a Store.
 const (
 	OpLoad = "load"
 	OpSwap = "swap"
 	OpWait = "wait"
 )
 
-// Faulty returns a Store that asks fault before every call of s: whether to
-// make the call at all, and the error to report in place of its result. Op is
-// one of OpLoad, OpSwap and OpWait; key is "" for a Wait.
+// Faulty wraps s to inject errors. Before each call, fault decides whether the call reaches s (apply), and which error
+// replaces its result. The op is [OpLoad], [OpSwap] or [OpWait], and key is "" for a Wait.
 //
-// A swap that is applied and reports an error is a reply lost on the network,
-// the case that code which trusts errors gets wrong. A call that is neither
-// made nor has an error to report fails too. Fault must be safe for concurrent
-// use; it may wait, for ctx of its own.
+// Returning true with an error simulates a lost reply: a swap takes effect although it reports a failure. Returning
+// false fails the call even with a nil error. The fault function must be safe for concurrent use. It may block, but
+// needs its own context for that.
 func Faulty(s tracking.Store, fault func(op, key string) (apply bool, err error)) tracking.Store {
 	return faulty{s, fault}
 }
@@ -31,7 +29,7 @@ type faulty struct {
 	fault func(op, key string) (bool, error)
 }
 
-// intercept calls fault, and call if it is to be made; it returns the error to report.
+// intercept consults f.fault, runs call if permitted, and returns the error to report.
 func (f faulty) intercept(op, key string, call func() error) error {
 	apply, err := f.fault(op, key)
 	if apply {

@@ -11,9 +11,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// A Memory is a tracking.Store in memory, for tests. It waits on channels only,
-// so that time passes in a testing/synctest bubble while somebody waits; make
-// it inside the bubble. Make one with NewMemory.
+// A Memory is an in-memory [tracking.Store] for tests. Create one with [NewMemory]. It blocks only on channels, so it
+// works with testing/synctest if it is created inside the bubble.
 type Memory struct{ state *memory }
 
 type memory struct {
@@ -39,12 +38,11 @@ func NewMemory() *Memory {
 	return &Memory{state: &memory{values: map[string]value{}, changed: make(chan struct{})}}
 }
 
-// Handle returns another handle on the same store, as another member, or the
-// same one after a restart, would hold it. Everything is shared; it is there so
-// that tests can wrap the handles of members differently, in Faulty for one.
+// Handle returns another handle that shares all state with m, to represent another member or a restarted one. Tests can
+// wrap each handle differently, for example with [Faulty].
 func (m *Memory) Handle() *Memory { return &Memory{state: m.state} }
 
-// Load implements tracking.Store.
+// Load returns the value of key and its revision, or nil and "" if the key was never written. See [tracking.Store].
 func (m *Memory) Load(ctx context.Context, key string) ([]byte, tracking.Revision, error) {
 	if ctx.Err() != nil {
 		return nil, "", fmt.Errorf("trackingtest: load %s: %w", key, context.Cause(ctx))
@@ -62,7 +60,7 @@ func (m *Memory) Load(ctx context.Context, key string) ([]byte, tracking.Revisio
 	return bytes.Clone(v.data), revision(v.rev), nil
 }
 
-// Swap implements tracking.Store.
+// Swap replaces the value of key if its revision is old, and returns the new revision. See [tracking.Store].
 func (m *Memory) Swap(ctx context.Context, key string, old tracking.Revision, data []byte) (tracking.Revision, error) {
 	if ctx.Err() != nil {
 		return "", fmt.Errorf("trackingtest: swap %s: %w", key, context.Cause(ctx))
@@ -88,7 +86,8 @@ func (m *Memory) Swap(ctx context.Context, key string, old tracking.Revision, da
 	return revision(s.counter), nil
 }
 
-// Wait implements tracking.Store.
+// Wait blocks until a value has changed after the position since. It returns the changed keys and the next position.
+// See [tracking.Store].
 func (m *Memory) Wait(ctx context.Context, since tracking.Revision) ([]string, tracking.Revision, error) {
 	s := m.state
 	for {
@@ -103,7 +102,7 @@ func (m *Memory) Wait(ctx context.Context, since tracking.Revision) ([]string, t
 			if c.rev <= seen || err != nil {
 				break
 			}
-			if s.values[c.key].rev == c.rev { // else it has been named
+			if s.values[c.key].rev == c.rev { // otherwise a later change has already added the key
 				keys = append(keys, c.key)
 			}
 		}

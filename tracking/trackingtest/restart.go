@@ -11,11 +11,11 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// TestRestart tests what tracking.Store says about restarts. It calls newStore
-// once per clause for an empty store and a function that ends it and returns
-// what the same member holds after its restart: for a file, close and open
-// again; for a cluster, a restart of all of it. The store given first is not
-// used any more once restart has been called; restart may be called repeatedly.
+// TestRestart tests that a [tracking.Store] keeps its values and revisions across restarts.
+//
+// It calls newStore once per subtest, for an empty store and a restart function. That function shuts the store down and
+// returns the same member's store after a restart: it reopens a file, or restarts a whole cluster. It may be called
+// repeatedly, and the previous store is not used afterwards.
 func TestRestart(t *testing.T, newStore func(t *testing.T) (s tracking.Store, restart func() tracking.Store)) {
 	for _, c := range restartClauses() {
 		t.Run(c.name, func(t *testing.T) {
@@ -44,6 +44,7 @@ func restartClauses() []restartClause {
 	}
 }
 
+// valuesSurvive checks that values and their revisions are unchanged after restarts.
 func valuesSurvive(ctx context.Context, s tracking.Store, restart func() tracking.Store, _ pair) error {
 	values := map[string]string{"plan": "text", "run": "<&>\u2028 \x00", "member/m1": "\xff\xfe"}
 	revs := map[string]tracking.Revision{}
@@ -64,6 +65,7 @@ func valuesSurvive(ctx context.Context, s tracking.Store, restart func() trackin
 	return nil
 }
 
+// emptiedSurvives checks that an emptied key keeps its revision after a restart.
 func emptiedSurvives(ctx context.Context, s tracking.Store, restart func() tracking.Store, _ pair) error {
 	revs, err := swaps(ctx, s, "k", "", "full", "")
 	if err != nil {
@@ -76,8 +78,8 @@ func emptiedSurvives(ctx context.Context, s tracking.Store, restart func() track
 	return wantConflict(ctx, s, "k", "")
 }
 
-// wantFreshRevisions swaps values into "k", restarts, swaps more, and wants all revisions
-// to differ and the earlier ones to be refused.
+// wantFreshRevisions writes the values before, restarts, and writes the values after. It checks that no earlier
+// revision is issued again or accepted by Swap.
 func wantFreshRevisions(ctx context.Context, s tracking.Store, restart func() tracking.Store, before, after []string) error {
 	revs, err := swaps(ctx, s, "k", "", before...)
 	if err != nil {
@@ -113,6 +115,7 @@ func freshRevisionsAfterEmptyRestart(ctx context.Context, s tracking.Store, rest
 	return wantFreshRevisions(ctx, s, restart, []string{"A", "B", ""}, []string{"A", "B", "", "A"})
 }
 
+// restartMissesNothing checks that Wait reports every change after a position from before a restart.
 func restartMissesNothing(ctx context.Context, s tracking.Store, restart func() tracking.Store, p pair) error {
 	since, err := p.position(ctx, s)
 	if err != nil {
@@ -128,7 +131,7 @@ func restartMissesNothing(ctx context.Context, s tracking.Store, restart func() 
 	if err := p.awaitKeys(ctx, s, since, "before", "after"); err != nil {
 		return err
 	}
-	// And from a place of the new life into the next.
+	// Repeat with a position from the restarted store, across a second restart.
 	if since, err = p.position(ctx, s); err != nil {
 		return err
 	}

@@ -10,13 +10,13 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// TestStore tests what tracking.Store says, but for restarts. It calls newStore
-// once per clause for two handles on one empty store, as two members of a
-// cluster would hold them; a store with one user gives the same handle twice.
-// newStore cleans up with t.Cleanup.
+// TestStore tests that an implementation meets the contract of [tracking.Store], except for durability, which
+// [TestRestart] covers.
 //
-// A clause may take a while to find that something does not happen, but a
-// correct store passes all of them in less than a second of waiting.
+// It calls newStore once per subtest for two handles on one empty store, as two members of a cluster would have. A
+// single-user store returns the same handle twice. newStore should clean up with t.Cleanup.
+//
+// Some subtests wait to see that nothing happens. For a correct store, that takes less than a second in total.
 func TestStore(t *testing.T, newStore func(t *testing.T) (a, b tracking.Store)) {
 	for _, c := range storeClauses() {
 		t.Run(c.name, func(t *testing.T) {
@@ -30,21 +30,21 @@ func TestStore(t *testing.T, newStore func(t *testing.T) (a, b tracking.Store)) 
 	}
 }
 
-// A clause is one promise of the contract. It is a function of stores, not of a
-// testing.T, so that it can be tried on stores that break it.
+// A clause is one rule of the Store contract. Its check returns an error instead of using a testing.T, so that it can
+// itself be tested on broken stores.
 type clause struct {
 	name, contract string
 	check          func(context.Context, pair) error
 }
 
-// A pair is what a clause works with.
+// A pair holds two handles on the store under test, and the time limits of the checks.
 type pair struct {
 	a, b    tracking.Store
-	timeout time.Duration // for what must happen
-	quiet   time.Duration // for what must not
+	timeout time.Duration // how long to wait for an expected event
+	quiet   time.Duration // how long to watch for an event that must not happen
 }
 
-// both calls f with each handle and the other one.
+// both calls f twice, with the two handles in either order.
 func (p pair) both(f func(s, other tracking.Store) error) error {
 	if err := f(p.a, p.b); err != nil {
 		return fmt.Errorf("first handle: %w", err)
@@ -55,8 +55,7 @@ func (p pair) both(f func(s, other tracking.Store) error) error {
 	return nil
 }
 
-// bounded calls f with a context that is done after p.patience, and gives up on
-// f if it is not back soon after that.
+// bounded calls f with a context that expires after p.timeout. It fails if f has not returned after twice that time.
 func (p pair) bounded(ctx context.Context, f func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
@@ -70,7 +69,7 @@ func (p pair) bounded(ctx context.Context, f func(context.Context) error) error 
 	}
 }
 
-// swap is a Swap that must succeed.
+// swap calls s.Swap, and adds the arguments to any error.
 func swap(ctx context.Context, s tracking.Store, key string, old tracking.Revision, value string) (tracking.Revision, error) {
 	rev, err := s.Swap(ctx, key, old, []byte(value))
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// swapClauses is the compare-and-swap itself.
+// swapClauses returns the rules for Load and compare-and-swap.
 func swapClauses() []clause {
 	return []clause{
 		{"absent", "A key that never had a value loads as nil and revision \"\".", absent},
@@ -26,6 +26,7 @@ func swapClauses() []clause {
 	}
 }
 
+// absent checks that a key that was never written loads as nil, without a revision.
 func absent(ctx context.Context, p pair) error {
 	return p.both(func(s, _ tracking.Store) error {
 		v, rev, err := s.Load(ctx, "never")
@@ -77,6 +78,7 @@ func keysIndependent(ctx context.Context, p pair) error {
 	return wantValue(ctx, p.a, "two", two, "2")
 }
 
+// conflictNamed checks that a swap from a stale revision fails with ErrConflict.
 func conflictNamed(ctx context.Context, p pair) error {
 	revs, err := swaps(ctx, p.a, "k", "", "first", "second")
 	if err != nil {
@@ -85,6 +87,7 @@ func conflictNamed(ctx context.Context, p pair) error {
 	return p.both(func(s, _ tracking.Store) error { return wantConflict(ctx, s, "k", revs[0]) })
 }
 
+// conflictHarmless checks that a swap from a stale revision changes nothing.
 func conflictHarmless(ctx context.Context, p pair) error {
 	revs, err := swaps(ctx, p.a, "k", "", "first", "second")
 	if err != nil {
@@ -98,6 +101,7 @@ func conflictHarmless(ctx context.Context, p pair) error {
 	})
 }
 
+// firstOnce checks that a swap from the revision "" fails once the key exists.
 func firstOnce(ctx context.Context, p pair) error {
 	rev, err := swap(ctx, p.a, "k", "", "first")
 	if err != nil {
@@ -111,6 +115,7 @@ func firstOnce(ctx context.Context, p pair) error {
 	})
 }
 
+// oneWins checks that exactly one of several concurrent swaps from the same revision succeeds.
 func oneWins(ctx context.Context, p pair) error {
 	var old tracking.Revision
 	for round := range 5 {
@@ -152,6 +157,7 @@ func oneWins(ctx context.Context, p pair) error {
 	return nil
 }
 
+// sameValue checks that writing the same bytes again yields a new revision.
 func sameValue(ctx context.Context, p pair) error {
 	revs, err := swaps(ctx, p.a, "k", "", "same", "same")
 	if err != nil {
@@ -163,6 +169,7 @@ func sameValue(ctx context.Context, p pair) error {
 	return wantConflict(ctx, p.b, "k", revs[0])
 }
 
+// detectsABA checks that an old revision stays invalid after the key returns to its old value.
 func detectsABA(ctx context.Context, p pair) error {
 	revs, err := swaps(ctx, p.a, "k", "", "A", "B", "A")
 	if err != nil {
@@ -174,7 +181,7 @@ func detectsABA(ctx context.Context, p pair) error {
 	return wantValue(ctx, p.a, "k", revs[2], "A")
 }
 
-// errCause stands for why a context is done.
+// errCause is the cause with which the checks cancel a context.
 var errCause = errors.New("the caller has changed its mind")
 
 func swapCancelled(ctx context.Context, p pair) error {

@@ -26,7 +26,7 @@ func TestMemoryRestart(t *testing.T) {
 	})
 }
 
-// Time passes in a bubble while somebody waits.
+// A blocked Wait does not stop the clock of a synctest bubble.
 func TestMemoryInBubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := trackingtest.NewMemory()
@@ -97,8 +97,7 @@ func TestFaulty(t *testing.T) {
 	}
 }
 
-// A member's test of its own store: the second reply to a swap is lost on the
-// network, and the caller must look before it tries again.
+// The reply to the second swap is lost on the network, so the caller must load the value before it retries.
 func ExampleFaulty() {
 	n := 0
 	s := trackingtest.Faulty(trackingtest.NewMemory(), func(op, key string) (bool, error) {

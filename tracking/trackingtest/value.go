@@ -10,7 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// emptyClauses is what stands in for deleting.
+// emptyClauses returns the rules for emptying a key, which replaces deletion.
 func emptyClauses() []clause {
 	return []clause{
 		{"emptied", "An emptied key loads as an empty value, with a revision.", emptied},
@@ -19,6 +19,7 @@ func emptyClauses() []clause {
 	}
 }
 
+// emptied checks that an emptied key loads as an empty value with a new revision.
 func emptied(ctx context.Context, p pair) error {
 	first, err := swap(ctx, p.a, "k", "", "full")
 	if err != nil {
@@ -34,6 +35,7 @@ func emptied(ctx context.Context, p pair) error {
 	return p.both(func(s, _ tracking.Store) error { return wantValue(ctx, s, "k", rev, "") })
 }
 
+// emptiedNotAbsent checks that an emptied key cannot be swapped from the revision "".
 func emptiedNotAbsent(ctx context.Context, p pair) error {
 	revs, err := swaps(ctx, p.a, "k", "", "full", "")
 	if err != nil {
@@ -66,7 +68,7 @@ func freshRevisionsAfterEmptying(ctx context.Context, p pair) error {
 	return nil
 }
 
-// valueClauses is about the keys and the bytes.
+// valueClauses returns the rules for valid keys and values, and for the ownership of slices.
 func valueClauses() []clause {
 	return []clause{
 		{"any bytes", "A value is bytes of any kind.", anyBytes},
@@ -79,6 +81,7 @@ func valueClauses() []clause {
 	}
 }
 
+// anyBytes checks that a value can contain every byte.
 func anyBytes(ctx context.Context, p pair) error {
 	all := make([]byte, 0, 512)
 	for c := range 256 {
@@ -143,6 +146,7 @@ func keysRefused(ctx context.Context, p pair) error {
 	return nil
 }
 
+// loadedSlice checks that modifying the result of Load does not affect the store.
 func loadedSlice(ctx context.Context, p pair) error {
 	rev, err := swap(ctx, p.a, "k", "", "value")
 	if err != nil {
@@ -159,6 +163,7 @@ func loadedSlice(ctx context.Context, p pair) error {
 	return p.both(func(s, _ tracking.Store) error { return wantValue(ctx, s, "k", rev, "value") })
 }
 
+// swappedSlice checks that modifying the argument of Swap afterwards does not affect the store.
 func swappedSlice(ctx context.Context, p pair) error {
 	value := []byte("value")
 	rev, err := p.a.Swap(ctx, "k", "", value)

@@ -10,7 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// waitClauses is about Wait.
+// waitClauses returns the rules for Wait.
 func waitClauses() []clause {
 	return []clause{
 		{"wait from nowhere", "With \"\" Wait returns at once, with a place to wait from, also in an empty store.", waitWithoutPosition},
@@ -23,7 +23,7 @@ func waitClauses() []clause {
 	}
 }
 
-// position returns the place to wait from now.
+// position returns the current position of s, for a later Wait.
 func (p pair) position(ctx context.Context, s tracking.Store) (now tracking.Revision, err error) {
 	err = p.bounded(ctx, func(ctx context.Context) error {
 		_, now, err = s.Wait(ctx, "")
@@ -35,7 +35,7 @@ func (p pair) position(ctx context.Context, s tracking.Store) (now tracking.Revi
 	return now, nil
 }
 
-// awaitKeys waits from since awaitKeys each key has been named, or any.
+// awaitKeys calls Wait, starting at since, until it has reported all keys as changed. A nil result covers every key.
 func (p pair) awaitKeys(ctx context.Context, s tracking.Store, since tracking.Revision, keys ...string) error {
 	missing := slices.Clone(keys)
 	return p.bounded(ctx, func(ctx context.Context) error {
@@ -53,6 +53,7 @@ func (p pair) awaitKeys(ctx context.Context, s tracking.Store, since tracking.Re
 	})
 }
 
+// waitWithoutPosition checks that Wait from "" returns a position at once, whether or not the store is empty.
 func waitWithoutPosition(ctx context.Context, p pair) error {
 	return p.both(func(s, _ tracking.Store) error {
 		for _, full := range []bool{false, true} {
@@ -75,6 +76,7 @@ func waitWithoutPosition(ctx context.Context, p pair) error {
 	})
 }
 
+// nothingMissed checks that Wait reports changes that were made before the call, through either handle.
 func nothingMissed(ctx context.Context, p pair) error {
 	err := p.both(func(s, other tracking.Store) error {
 		for _, by := range []tracking.Store{s, other} {
@@ -108,9 +110,8 @@ func nothingMissed(ctx context.Context, p pair) error {
 	return nothingOvertaken(ctx, p)
 }
 
-// wantWakeUp makes a change through by while two calls wait on s, and returns once
-// both are back. Nothing tells from outside that a call has begun to wait, so
-// that this gives them p.quiet to do so.
+// wantWakeUp checks that a write through by wakes two calls of Wait on s. It cannot observe when they begin to block,
+// so it allows p.quiet for that.
 func (p pair) wantWakeUp(ctx context.Context, s, by tracking.Store) error {
 	_, old, err := by.Load(ctx, "k")
 	if err != nil {
@@ -141,6 +142,7 @@ func (p pair) wantWakeUp(ctx context.Context, s, by tracking.Store) error {
 	return errors.Join(<-changed[0], <-changed[1])
 }
 
+// wakes checks that a write through either handle wakes a blocked Wait.
 func wakes(ctx context.Context, p pair) error {
 	return p.both(func(s, other tracking.Store) error {
 		for _, by := range []tracking.Store{s, other} {
@@ -152,8 +154,8 @@ func wakes(ctx context.Context, p pair) error {
 	})
 }
 
-// namesKeys lets a handle hear late of what was there before: what it names
-// first need not be the key that has changed last.
+// namesKeys checks that Wait reports the key that changed. A handle may learn of earlier changes late, so it may report
+// other keys first.
 func namesKeys(ctx context.Context, p pair) error {
 	if _, err := swap(ctx, p.a, "other", "", "value"); err != nil {
 		return err
@@ -175,7 +177,7 @@ func namesKeys(ctx context.Context, p pair) error {
 			named, since = append(named, keys), now
 		}
 	})
-	if err != nil && len(named) > 0 { // what does not wake at all is another clause's
+	if err != nil && len(named) > 0 { // another clause reports a Wait that never wakes
 		return fmt.Errorf("Wait names %q after a change of \"k\", and then: %w", named, err)
 	}
 	return nil
@@ -204,6 +206,7 @@ func blocksWhenIdle(ctx context.Context, p pair) error {
 	return nil
 }
 
+// unknownPosition checks that Wait returns for a position that the store never issued.
 func unknownPosition(ctx context.Context, p pair) error {
 	if _, err := swap(ctx, p.a, "k", "", "value"); err != nil {
 		return err
@@ -235,14 +238,14 @@ func waitCancelled(ctx context.Context, p pair) error {
 			return fmt.Errorf("Wait from %q with a context that is done = %v, want its cause", from, err)
 		}
 	}
-	// And one that is done in the middle.
+	// Cancel the context while Wait is blocked.
 	return p.bounded(ctx, func(ctx context.Context) error {
 		ctx, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)
 		stop := time.AfterFunc(p.quiet, func() { cancel(errCause) })
 		defer stop.Stop()
 		for {
-			// A return without a change is allowed, and may cross the end of ctx: what counts is a call that begins after it.
+			// A spurious return may race with the cancellation, so only a call that begins after it must fail.
 			done := ctx.Err() != nil
 			_, now, err := p.a.Wait(ctx, since)
 			switch {

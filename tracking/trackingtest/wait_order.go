@@ -9,16 +9,15 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// raceAttempts is how often that is tried, at another moment each time.
+// raceAttempts is how often nothingOvertaken races two swaps, each time with another delay.
 const raceAttempts = 20
 
-// nothingOvertaken is about stores whose swaps do not show in the order of their
-// revisions, such as a table with a sequence and a lock for each key: who waits from the
-// newest revision that shows misses what comes to light below it. A swap of a large value
-// takes a while. Somewhere in the middle of it a small one overtakes it, and is seen.
+// nothingOvertaken checks that Wait misses no change when a fast, small swap overtakes a slow, large one. It detects
+// stores whose swaps become visible out of revision order, such as a table with a sequence and per-key locks. There,
+// waiting from the newest visible revision misses a lower one that is committed later.
 func nothingOvertaken(ctx context.Context, p pair) error {
 	large := make([]byte, tracking.MaxValue/2)
-	rand.NewChaCha8([32]byte{}).Read(large) // nothing that can be compressed
+	rand.NewChaCha8([32]byte{}).Read(large) // incompressible
 	return p.both(func(s, other tracking.Store) error {
 		began := time.Now()
 		if _, err := overwrite(ctx, other, "large", large); err != nil {
@@ -36,9 +35,8 @@ func nothingOvertaken(ctx context.Context, p pair) error {
 	})
 }
 
-// raceSwaps swaps large into a key through other, and something small into another one so
-// much later. It fails if who waits on s, and has seen the second, never hears of the
-// first. It returns how long the first took.
+// raceSwaps writes large through other and, after the delay later, a small value to another key through s. It fails if
+// Wait on s reports the small write but never the large one. It returns the duration of the large write.
 func (p pair) raceSwaps(ctx context.Context, s, other tracking.Store, large []byte, later time.Duration) (took time.Duration, err error) {
 	before, err := overwrite(ctx, other, "large", nil)
 	if err != nil {

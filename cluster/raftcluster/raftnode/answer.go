@@ -8,13 +8,13 @@ import (
 	"time"
 )
 
-// answerCalls answers the calls that another member makes on c, one at a time,
-// until that closes it. A caller that goes away ends what it asked for.
+// answerCalls serves another member's calls on c, one at a time, until c is closed. If the caller disconnects, its
+// current call is cancelled.
 func (n *Node) answerCalls(c *conn) {
 	defer c.Close()
 	r := bufio.NewReader(c)
-	// One goroutine looks for the next byte, also while an answer is made: its end
-	// is the caller's. Nobody else reads until it has reported.
+	// A goroutine peeks at the next byte, also while a call is served, to detect a disconnect. Nothing else reads from
+	// r until it has sent to next.
 	next := make(chan error, 1)
 	peek := func(gone func()) bool {
 		return n.port.tasks.run(func() {
@@ -60,7 +60,7 @@ func (n *Node) answerCalls(c *conn) {
 	}
 }
 
-// answer does what a member asks for. It never asks another one in turn.
+// answer serves one call on the local member. It never forwards the call.
 func (n *Node) answer(ctx context.Context, kind byte, body []byte) reply {
 	switch kind {
 	case kindAsk:

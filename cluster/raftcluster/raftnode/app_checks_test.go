@@ -14,8 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode"
 )
 
-// A host that knows of revoked certificates is asked by whoever accepts and by
-// whoever dials, whichever of the two hooks of package tls it has.
+// Both of the application's certificate checks run on the accepting and on the dialling side.
 func TestHostChecks(t *testing.T) {
 	revoked := func(cert *x509.Certificate) error {
 		if id, _ := raftnode.CertificateID(cert); id != "b" {
@@ -80,8 +79,7 @@ func TestHostChecks(t *testing.T) {
 	}
 }
 
-// Raft would begin without the record, and without the commands it must not apply
-// again.
+// NoSnapshotRestoreOnStart is refused, because the node would start without the record and the outcome cache.
 func TestSnapshotsAreRestored(t *testing.T) {
 	s := prepare(t, func(c *raftnode.Config) { c.Raft.NoSnapshotRestoreOnStart = true }, "a")
 	if _, err := raftnode.Open(testContext(t), s.members[0].config()); !errors.Is(err, fs.ErrInvalid) || !strings.Contains(err.Error(), "NoSnapshotRestoreOnStart") {

@@ -14,32 +14,31 @@ import (
 	"github.com/leaderlast/leaderlast/internal/backoff"
 )
 
-// MaxCommand is the highest size in bytes of a command of the host, and of a reply of its
-// state machine. Raft works best with much smaller ones.
+// MaxCommand is the maximum size in bytes of a command for [Node.Apply], and of the state machine's reply. Raft works
+// best with much smaller commands.
 const MaxCommand = 1 << 20
 
 const (
-	// enqueueTime is how long raft's main loop may take to take a command.
+	// enqueueTime is how long raft's main loop may take to accept a command.
 	enqueueTime = 2 * time.Second
 	// attemptTime bounds one call to a leader, which may be frozen.
 	attemptTime = 10 * time.Second
-	// leaderPollInterval is how often an attempt looks whether the leader still leads.
+	// leaderPollInterval is how often a pending call checks whether its target is still the leader.
 	leaderPollInterval = 100 * time.Millisecond
-	// minRetryDelay and retryMost are the pauses between attempts. A new leader ends one.
+	// minRetryDelay and maxRetryDelay bound the backoff between attempts. A leader change ends the delay early.
 	minRetryDelay = 10 * time.Millisecond
 	maxRetryDelay = 250 * time.Millisecond
 )
 
-// An FSMError is an error with which the host's state machine has answered a command. It
-// is the same on every member. Only its text is sent over the network.
+// An FSMError is returned by [Node.Apply] if the application's state machine returned an error for the command. Text is
+// the message of that error, which is all that is sent over the network. It is the same on every member.
 type FSMError struct{ Text string }
 
-// Error returns the text.
+// Error returns the message of the state machine's error.
 func (e *FSMError) Error() string { return e.Text }
 
-// Apply applies a command of the host. It works on any member, and returns the answer of
-// the host's state machine: a reply, or an *FSMError. While nobody leads it waits and
-// tries again, until ctx is done.
+// Apply replicates command through raft, and returns the reply of the application's state machine, or its error as an
+// [*FSMError]. It works on any member. While there is no leader, it retries until ctx is done.
 //
 // A command is applied at most once, even if the connection is lost on the way. If ctx is
 // done first, the error wraps its cause. The command may then have been applied, or be
@@ -70,14 +69,14 @@ func (n *Node) Apply(ctx context.Context, command []byte) ([]byte, error) {
 		case tried:
 			return nil, fmt.Errorf("raftnode: apply: more than %d other commands came between two attempts: it is not known whether this one was applied", rememberCommands)
 		}
-		// Nothing was sent before, so nothing was applied: this member is only
-		// far behind. Every later index is above that of the refusal.
+		// No earlier attempt can have been applied, so this member is merely far behind. Retry with the index of the
+		// refusal, which precedes any later entry.
 		appliedBefore = binary.BigEndian.Uint64(o.reply)
 	}
 }
 
-// applyOnce returns the outcome of an entry, and whether an attempt before the
-// one that had it may have been applied too.
+// applyOnce commits entry through the leader, and returns its outcome. unsure reports that an earlier attempt, whose
+// reply was lost, may have been applied too.
 func (n *Node) applyOnce(ctx context.Context, entry []byte) (o outcome, unsure bool, err error) {
 	r, unsure, err := n.callLeader(ctx, kindApply, entry)
 	if err != nil {
@@ -89,10 +88,8 @@ func (n *Node) applyOnce(ctx context.Context, entry []byte) (o outcome, unsure b
 	return outcome{r.body[0], r.body[1:]}, unsure, nil
 }
 
-// callLeader has the leader do what kind and body say, and returns its answer, which
-// is replyDone or replyFailed. Attempts go on until ctx is done: what is asked
-// for must bear being done twice. The answer may be that to the last of several
-// attempts; unsure says that an earlier one may have been done.
+// callLeader sends an idempotent call to the leader, and retries until it gets replyDone or replyFailed, or ctx is
+// done. unsure reports that an earlier attempt may have taken effect.
 func (n *Node) callLeader(ctx context.Context, kind byte, body []byte) (answer reply, unsure bool, err error) {
 	last := errors.New("there is no leader")
 	for attempt := 0; ; attempt++ {
@@ -126,7 +123,8 @@ func (n *Node) callLeader(ctx context.Context, kind byte, body []byte) (answer r
 	}
 }
 
-// attempt asks whoever leads now, itself or another member.
+// attempt makes the call once on the current leader, which may be the local member. It stops waiting if the leader
+// changes.
 func (n *Node) attempt(ctx context.Context, kind byte, body []byte) (reply, error) {
 	_, id := n.raft.LeaderWithID()
 	switch id {
@@ -169,7 +167,7 @@ func (n *Node) attempt(ctx context.Context, kind byte, body []byte) (reply, erro
 	}
 }
 
-// applyHere applies an entry of the host if this member leads.
+// applyHere commits an application entry through the local raft, which must be the leader.
 func (n *Node) applyHere(ctx context.Context, entry []byte) reply {
 	if len(entry) < appHeader || entry[0] != tagApp {
 		return failed(fmt.Errorf("raftnode: not a command: %w", fs.ErrInvalid))
@@ -185,10 +183,11 @@ func (n *Node) applyHere(ctx context.Context, entry []byte) reply {
 	return reply{replyDone, append([]byte{o.status}, o.reply...)}
 }
 
-// awaitFuture waits for a future of raft, and says what is known of it.
+// awaitFuture waits for a raft operation, and converts its result to a reply: done, rejected without effect
+// (replyNotLeader), or unknown.
 func (n *Node) awaitFuture(ctx context.Context, f raft.Future) reply {
 	done := make(chan error, 1)
-	go func() { done <- f.Error() }() // no task: a raft that ends may never answer
+	go func() { done <- f.Error() }() // not in tasks, because a raft that shuts down may never answer
 	var err error
 	select {
 	case err = <-done:
@@ -207,7 +206,6 @@ func (n *Node) awaitFuture(ctx context.Context, f raft.Future) reply {
 	}
 }
 
-// Barrier returns once this member has applied everything that was committed in the
-// cluster when it was called. So what you read from the state machine after that is not
-// older. It works on any member.
+// Barrier waits until this member has applied everything that the cluster had committed at the time of the call. Call
+// it before reading the state machine to avoid stale reads. It works on any member.
 func (n *Node) Barrier(ctx context.Context) error { return n.member.Sync(ctx) }

@@ -13,28 +13,28 @@ import (
 )
 
 const (
-	// idleCalls are the connections kept to one member for its next call.
+	// idleCalls is the maximum number of idle connections to one member.
 	idleCalls = 4
-	// idleTime is how long they are kept. Who accepts keeps them for longer.
+	// idleTime is how long the caller keeps an idle connection. The accepting side keeps it longer.
 	idleTime = time.Minute
 	// frameTime is how long a frame may take once its first byte has come, and
 	// how long a reply may wait for a caller that does not read.
 	frameTime = 10 * time.Second
 )
 
-// What is asked by a call.
+// Kinds of call.
 const (
 	kindAsk     = 1 // raftcluster.Member.Answer
-	kindApply   = 2 // a command of the host, to the leader
-	kindMembers = 3 // a change of members, to the leader
+	kindApply   = 2 // an application command, for the leader
+	kindMembers = 3 // a membership change, for the leader
 )
 
-// How a call is answered.
+// Statuses of a reply.
 const (
-	replyDone      = 1 // the body is what came of it
-	replyFailed    = 2 // the body is an error's text: it was tried, or will never do
+	replyDone      = 1 // the body is the result
+	replyFailed    = 2 // the call failed permanently; the body is the error text
 	replyNotLeader = 3 // nothing was done: ask the leader
-	replyUnknown   = 4 // it may have been done, or be done later; the body says why
+	replyUnknown   = 4 // the call may have taken effect, or may still do so; the body is the reason
 )
 
 // A reply is the answer to one call.
@@ -45,7 +45,7 @@ type reply struct {
 
 func failed(err error) reply { return reply{replyFailed, []byte(err.Error())} }
 
-// caller makes calls, and keeps connections for the next ones.
+// A caller sends calls to other members, and pools the idle connections.
 type caller struct {
 	port *port
 
@@ -59,15 +59,15 @@ type callConn struct {
 	*conn
 	r         *bufio.Reader
 	addr      raft.ServerAddress
-	taken     bool          // from the pool; guarded by caller.mu
-	watchDone chan struct{} // closed when nobody watches it any more
-	alive     bool          // what the watch has found, once quiet
+	taken     bool          // getConn has taken it from the pool; guarded by caller.mu
+	watchDone chan struct{} // closed when caller.watch returns
+	alive     bool          // watch found it still open; valid once watchDone is closed
 }
 
 func newCaller(p *port) *caller { return &caller{port: p, idle: map[raft.ServerID][]*callConn{}} }
 
-// call asks the member to for one thing, over a connection of its own. An error
-// leaves open whether it was done; a *dialError says that it was not.
+// call sends one request to the member to, on a connection that it uses exclusively, and returns the reply. After a
+// *dialError the request was not sent. After any other error it may have taken effect.
 func (c *caller) call(ctx context.Context, to raft.Server, kind byte, body []byte) (reply, error) {
 	l, err := c.getConn(ctx, to)
 	if err != nil {
@@ -89,11 +89,12 @@ func (c *caller) call(ctx context.Context, to raft.Server, kind byte, body []byt
 	return r, nil
 }
 
-// A dialError is that of a call which never left.
+// A dialError reports that a call failed before its request was sent.
 type dialError struct{ error }
 
 func (e *dialError) Unwrap() error { return e.error }
 
+// ask writes one request and reads its reply.
 func (l *callConn) ask(kind byte, body []byte) (reply, error) {
 	if err := writeFrame(l, kind, body); err != nil {
 		return reply{}, err
@@ -102,7 +103,7 @@ func (l *callConn) ask(kind byte, body []byte) (reply, error) {
 	return reply{status, body}, err
 }
 
-// getConn returns a connection to the member, one that was kept if that still lives.
+// getConn returns a pooled connection to the member if one is still open, and otherwise dials a new one.
 func (c *caller) getConn(ctx context.Context, to raft.Server) (*callConn, error) {
 	for {
 		c.mu.Lock()
@@ -129,8 +130,8 @@ func (c *caller) getConn(ctx context.Context, to raft.Server) (*callConn, error)
 	return &callConn{conn: conn, r: bufio.NewReader(conn), addr: to.Address}, nil
 }
 
-// keep keeps l for the next call, and watches it meanwhile: a member that has
-// been restarted must not cost a call whose fate is unknown.
+// keep returns l to the pool, and watches for the peer closing it. Otherwise a member's restart would fail the next
+// call, with an unknown outcome.
 func (c *caller) keep(l *callConn) {
 	l.watchDone, l.taken, l.alive = make(chan struct{}), false, false
 	l.SetReadDeadline(time.Now().Add(idleTime))
@@ -149,8 +150,8 @@ func (c *caller) keep(l *callConn) {
 	}
 }
 
-// watch ends when l is taken, has been idle for too long, or is closed by the
-// other side.
+// watch blocks until the idle connection l is taken from the pool, times out, or is closed by the peer. It closes l
+// unless it was taken.
 func (c *caller) watch(l *callConn) {
 	defer close(l.watchDone)
 	_, err := l.r.Peek(1)
@@ -163,7 +164,7 @@ func (c *caller) watch(l *callConn) {
 	l.Close()
 }
 
-// drop takes l out of the pool, and says whether somebody else did so before.
+// drop removes l from the pool, and reports whether getConn had already taken it.
 func (c *caller) drop(l *callConn) (taken bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -175,7 +176,7 @@ func (c *caller) drop(l *callConn) (taken bool) {
 	return l.taken
 }
 
-// close drops the connections that are kept.
+// close closes the idle connections, and stops pooling.
 func (c *caller) close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// Connections are kept for the next call, few of them; one whose member has been
-// restarted is not used again, so that no call fails for it.
+// A few connections are pooled. One to a member that has restarted is not reused, so no call fails because of it.
 func TestCalls(t *testing.T) {
 	s := newSite(t, nil, "a", "b")
 	a, b := s.members[0], s.members[1]

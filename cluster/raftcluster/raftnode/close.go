@@ -10,13 +10,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Close ends the node: it stops accepting, cuts all connections, and closes raft and its
-// store. It does not hand leadership over; call Membership().TransferLeadership before.
+// Close shuts the node down: it stops accepting, closes all connections, and closes raft and its store. It does not
+// transfer leadership; call Membership().TransferLeadership first.
 //
-// It waits until everything that Open has started has ended, but only until ctx is done,
-// and at most ten seconds. Then the error says what has not ended. The program may be
-// replaced all the same: nothing that was acknowledged is lost. The store is left open if
-// raft has not ended by then. A second Close waits for the first.
+// Close waits for everything that [Open] has started, until ctx is done and for at most ten seconds. After a timeout,
+// the error names the parts that are still running, and the store stays open if raft is among them. The process can
+// safely restart even then, because no acknowledged write is lost. A second Close waits for the first.
 func (n *Node) Close(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, closeTimeout, fmt.Errorf("timed out after %v: %w", closeTimeout, context.DeadlineExceeded))
 	defer cancel()
@@ -55,8 +54,8 @@ func (n *Node) shutdown(ctx context.Context) error {
 	if err := n.port.stop(ctx); err != nil {
 		errs = append(errs, fmt.Errorf("stop accepting: %w", err))
 	}
-	// Raft first knows that it ends, then loses its connections: it tries no
-	// others, and nothing waits for a member that does not answer.
+	// Begin raft's shutdown before closing its connections, so that it neither dials again nor waits for an
+	// unresponsive member.
 	var ended func() error
 	if n.raft != nil {
 		n.flushPending(ctx)
@@ -86,8 +85,8 @@ func (n *Node) shutdown(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// flushPending lets what this leader has begun come to its end: raft forgets to answer
-// those that wait for an entry on its way to the state machine when it ends.
+// flushPending lets a leader apply its pending commands, for at most finishTimeout. At shutdown, raft never answers
+// callers whose entries are still queued for the state machine.
 func (n *Node) flushPending(ctx context.Context) {
 	if n.raft.State() != raft.Leader {
 		return

@@ -18,58 +18,60 @@ import (
 )
 
 const (
-	// transportTimeout bounds an exchange of raft's. It is also how long writes
-	// may be refused after a transfer of leadership to a frozen member.
+	// transportTimeout limits one raft RPC. It is also how long writes may be refused after a leadership transfer to a
+	// frozen member.
 	transportTimeout = 2500 * time.Millisecond
-	// lockTimeout is how long a predecessor may take to let go of the store.
+
+	// lockTimeout is how long the previous process may take to release the store.
 	lockTimeout = 5 * time.Second
+
 	// closeTimeout bounds Close if its context does not.
 	closeTimeout = 10 * time.Second
+
 	// finishTimeout bounds how long Close waits for commands under way.
 	finishTimeout = time.Second
-	// snapshotsKept are the latest ones.
+
+	// snapshotsKept is the number of snapshots retained on disk.
 	snapshotsKept = 2
 )
 
-// A Config is what a Node needs. ID, Dir, Listener and TLS are required.
+// A Config configures a raft [Node] for [Open]. ID, Dir, Listener and TLS are required.
 type Config struct {
-	ID  string // of this member, for ever
-	Dir string // of this node alone; made if it is not there
+	// ID identifies this member in the cluster. It must never change.
+	ID string
 
-	// Listener is a TCP listener, new or inherited from the previous program; see Listen.
-	// It stays yours: Close stops accepting but leaves it open, so that the next program,
-	// or the next node of this process, can use it. A listener without a SetDeadline
-	// method is closed instead.
+	// Dir is the directory for this node's raft log and snapshots. It must not be shared, and is created if necessary.
+	Dir string
+
+	// Listener accepts TCP connections from other members. It may be inherited from the previous process; see [Listen].
+	// The caller keeps ownership: [Node.Close] stops accepting but leaves it open for the next process or Node. A
+	// listener without a SetDeadline method is closed instead.
 	Listener net.Listener
 
 	// Advertise is the host:port at which the others dial this member; the
 	// listener's own address if "".
 	Advertise string
 
-	// TLS has the certificate of this member, which names it (MemberURI), and as RootCAs
-	// the authority of all members' certificates. Certificates must be valid for servers
-	// and for clients. GetCertificate and GetClientCertificate may be used in place of
-	// Certificates.
+	// TLS configures mutual TLS between members. Its certificate must identify this member with a [MemberURI], and
+	// allow server and client authentication. RootCAs is the CA of all members. GetCertificate and GetClientCertificate
+	// may replace Certificates.
 	//
-	// VerifyPeerCertificate and VerifyConnection are called for every member before it is
-	// let in or spoken to. GetConfigForClient is not used, nor is ClientCAs if there are
-	// RootCAs.
+	// VerifyPeerCertificate and VerifyConnection are called for both incoming and outgoing connections.
+	// GetConfigForClient is ignored, and so is ClientCAs if RootCAs is set.
 	TLS *tls.Config
 
-	// FSM is the host's state machine; nil if only the record is needed. It gets only the
-	// commands of Apply, each at most once. raft.BatchingFSM and raft.ConfigurationStore
-	// are ignored. It answers with a []byte of at most MaxCommand bytes, an error, or
-	// nil.
+	// FSM is the application's state machine, or nil if raft stores only the upgrade state. It receives only the
+	// commands passed to [Node.Apply], each at most once. Its Apply must return a []byte of at most [MaxCommand] bytes,
+	// an error, or nil. raft.BatchingFSM and raft.ConfigurationStore are ignored.
 	FSM raft.FSM
 
-	// Bootstrap is the list of members of a new cluster, with this one among them. It is
-	// the same on all of them, and ignored once there is state on disk. A member that is
-	// added to a running cluster has no Bootstrap: another member calls Join.
+	// Bootstrap lists the members of a new cluster, including this one. It must be the same on all of them, and is
+	// ignored once there is state on disk. To add this member to a running cluster, leave it empty and call [Node.Join]
+	// on another member.
 	Bootstrap []raft.Server
 
-	// Trust names members that this node lets in although its configuration does not have
-	// them yet: those that add this one to the cluster, or that have joined while this
-	// one was away.
+	// Trust lists members that may connect although they are not in this node's raft configuration yet: those that will
+	// add this node to the cluster, or that joined while it was down.
 	Trust []raft.ServerID
 
 	// Raft is raft's configuration; raft.DefaultConfig if nil. LocalID is set
@@ -77,19 +79,20 @@ type Config struct {
 	// the record lives in memory and in snapshots.
 	Raft *raft.Config
 
-	// URL returns the base URL of a member's upgrade API; https:// and the
-	// member's address if nil. PeerClient finds members by its host and port.
+	// URL returns the base URL of a member's upgrade API. If nil, that is "https://" followed by the member's raft
+	// address. [Node.PeerClient] identifies members by the host and port of this URL.
 	URL func(raft.Server) string
 
-	// Peers is served to members on this port, over HTTP/1.1. Nobody else reaches it.
-	// PeerID tells which member asks.
+	// Peers serves HTTP/1.1 requests from other members on Listener. Only authenticated members can reach it, and
+	// [PeerID] identifies the sender.
 	Peers http.Handler
 
-	// Probe returns another member with Healthy as it is now. If it is nil, a
-	// member is healthy that answers a call within a second.
+	// Probe checks the health of another member, and returns it with Healthy set. If Probe is nil, a member is healthy
+	// if it answers a ping within a second.
 	Probe func(context.Context, cluster.Member) (cluster.Member, error)
 
-	Logger hclog.Logger // hclog's default, named raftnode, if nil
+	// Logger receives the node's log messages. If nil, hclog's default logger is used, with the name raftnode.
+	Logger hclog.Logger
 }
 
 func (c Config) withDefaults() (Config, error) {

@@ -13,8 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode"
 )
 
-// A member whose data are damaged says so by name, and what to do; done so, it has
-// everything again.
+// Open reports damaged data with instructions, and following them restores the member.
 func TestDamaged(t *testing.T) {
 	for name, damage := range map[string]func(data []byte) []byte{
 		"overwritten":            func(data []byte) []byte { return bytes.Repeat([]byte("x"), len(data)) },

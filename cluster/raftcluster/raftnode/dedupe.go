@@ -5,35 +5,34 @@ import (
 	"errors"
 )
 
-// Bounds of what is remembered of commands that were applied, so that one sent
-// again after a lost reply is not applied again.
+// Limits of the outcomeCache, which prevents a command from being applied twice when it is resent after a lost reply.
 const (
 	rememberCommands = 4096
-	rememberBytes    = 1 << 20 // of replies, one more always fits
+	rememberBytes    = 1 << 20 // total size of the replies; the newest is always kept
 )
 
-// A commandID tells one command from all others.
+// A commandID is the random ID of a command, which stays the same across retries.
 type commandID [16]byte
 
-// An outcome is what the host's state machine made of a command.
+// An outcome is the result of a command from the application's state machine.
 type outcome struct {
 	status byte // one of the outcomes below
 	reply  []byte
 }
 
 const (
-	outcomeReply = 1 // the reply is the host's
-	outcomeError = 2 // the reply is the text of the host's error
-	outcomeStale = 3 // not applied: it is no longer known whether it was before
+	outcomeReply = 1 // reply is the application's reply
+	outcomeError = 2 // reply is the text of the application's error
+	outcomeStale = 3 // not applied, because the cache can no longer rule out a duplicate
 )
 
-// A outcomeCache is the outcomes of the latest commands. It is part of the replicated
-// state: each member remembers the same.
+// An outcomeCache holds the outcomes of the latest commands, for deduplication. It is part of the replicated state, and
+// identical on all members.
 type outcomeCache struct {
-	order []remembered // by index
+	order []remembered // in log order
 	by    map[commandID]outcome
 	bytes int
-	floor uint64 // index of the latest command forgotten
+	floor uint64 // log index of the last evicted command
 }
 
 type remembered struct {
@@ -41,6 +40,7 @@ type remembered struct {
 	index uint64
 }
 
+// put caches the outcome of a command, and evicts the oldest ones beyond the limits.
 func (m *outcomeCache) put(id commandID, index uint64, o outcome) {
 	if m.by == nil {
 		m.by = map[commandID]outcome{}
@@ -57,7 +57,7 @@ func (m *outcomeCache) put(id commandID, index uint64, o outcome) {
 	}
 }
 
-// encode returns m as restore reads it.
+// encode serializes m for a snapshot. decodeOutcomeCache is its inverse.
 func (m *outcomeCache) encode() []byte {
 	b := binary.BigEndian.AppendUint64(nil, m.floor)
 	for _, r := range m.order {

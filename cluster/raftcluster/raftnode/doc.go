@@ -1,6 +1,6 @@
-// Package raftnode is a complete member of a raft cluster, for servers that have none. It
-// has store, transport and state machine, and keeps the record of upgrades in the same
-// log. A server that already runs hashicorp/raft takes package raftcluster instead.
+// Package raftnode provides a complete raft node for servers that have no consensus layer. It includes the log store,
+// the transport and the state machine, and keeps the shared upgrade state in the same log. A server that already uses
+// hashicorp/raft needs package raftcluster instead.
 //
 //	node, err := raftnode.Open(ctx, raftnode.Config{
 //		ID: "m1", Dir: "/var/lib/app/raft", Listener: l, TLS: tls,
@@ -8,10 +8,9 @@
 //	})
 //	reply, err := node.Apply(ctx, command) // on any member
 //
-// The host writes a raft.FSM. Its commands go through [Node.Apply], and each is applied
-// once. For upgrades, give Membership, Tracking and PeerClient of the [Node] to
-// upgrade.Config, and Close to its Stop. docs/cluster.md shows it, and
-// examples/raftserver is a whole server.
+// The application implements a raft.FSM, and submits commands with [Node.Apply]. Each is applied once. For upgrades,
+// pass the Membership, Tracking and PeerClient of the [Node] to upgrade.Config, and use [Node.Close] as its Stop hook.
+// See docs/cluster.md, and examples/raftserver for a complete server.
 //
 // # Versions of raft
 //
@@ -22,15 +21,13 @@
 //
 //	go get github.com/hashicorp/raft-boltdb/v2@v2.3.0
 //
-// # Who may connect
+// # Authentication
 //
-// A Node has one TCP port, with TLS 1.3 and certificates on both sides. It carries raft's
-// own traffic, calls between members, and HTTP between their orchestrators.
+// A Node has one TCP port, with mutual TLS 1.3. It carries raft's own traffic, calls between members, and their HTTP
+// requests for upgrades.
 //
-// A certificate names its member (see [MemberURI]). It is not enough that the same
-// authority has signed it: the member must be in raft's latest configuration, or in
-// Config.Trust. This is checked in each handshake, at each call and each request, and for
-// everything that arrives over a connection of raft. So a member that is removed is cut
-// off. A leader that removes itself is cut off a few seconds later, so that its followers
-// hear of it.
+// A certificate identifies its member (see [MemberURI]). A signature from the right CA is not enough: the member must
+// also be in raft's latest configuration, or in [Config.Trust]. This is checked at each handshake, call and request,
+// and at each read from a raft connection, so a removed member is cut off. A leader that removes itself has a few more
+// seconds to inform its followers.
 package raftnode

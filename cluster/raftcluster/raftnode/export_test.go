@@ -24,8 +24,7 @@ func (n *Node) Idle() int {
 	return idle
 }
 
-// PauseForEver keeps time from ending the pauses between attempts at the leader. Each
-// pause calls begun.
+// PauseForEver makes the delays between attempts at the leader infinite. Each delay calls begun.
 func (n *Node) PauseForEver(begun func()) {
 	n.after = func(time.Duration) <-chan time.Time { begun(); return nil }
 }

@@ -7,11 +7,10 @@ import (
 	"io"
 )
 
-// maxFrame is more than any request or reply: a value of the record in whatever
-// encoding, or a command of MaxCommand.
+// maxFrame is the size limit of a frame's body. It exceeds any encoded value of the record, and MaxCommand.
 const maxFrame = 4 << 20
 
-// frameHeader is the length of the rest, and what it is.
+// frameHeader is the size of a frame's header: the length of the body, and the kind.
 const frameHeader = 4 + 1
 
 var errFrame = errors.New("too large for a call between members")
@@ -28,8 +27,7 @@ func writeFrame(w io.Writer, kind byte, body []byte) error {
 	return err
 }
 
-// readFrame reads what writeFrame wrote. It allocates as bytes arrive: a length
-// alone costs nothing.
+// readFrame reads one frame. It allocates memory as bytes arrive, so a false length cannot waste any.
 func readFrame(r io.Reader) (kind byte, body []byte, err error) {
 	var header [frameHeader]byte
 	if _, err := io.ReadFull(r, header[:]); err != nil {

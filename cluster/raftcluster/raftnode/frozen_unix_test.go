@@ -81,9 +81,8 @@ func help(dir string) int {
 	return 0
 }
 
-// A leader that is stopped, and so keeps its connections and never answers, costs
-// commands of others no more than an election; when it goes on, nothing is done
-// twice.
+// A suspended leader keeps its connections and never answers. It delays the commands of other members by at most an
+// election, and none is applied twice when it resumes.
 func TestFrozenLeader(t *testing.T) {
 	s := prepare(t, nil, "a", "b", "frozen")
 	f := s.members[2]

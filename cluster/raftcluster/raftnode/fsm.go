@@ -14,21 +14,21 @@ import (
 	"github.com/leaderlast/leaderlast/internal/replica"
 )
 
-// The first byte of an entry says whose it is. Old and new programs share the
-// log: a byte is never given another meaning.
+// The first byte of a log entry is a tag that selects its state machine. Old and new binaries share the log, so a tag
+// must never change its meaning.
 const (
 	tagRecord = 1 // the record of upgrades: raftcluster.Machine
-	tagApp    = 2 // a command of the host: hostHeader and the command
+	tagApp    = 2 // an application command, which follows a header of appHeader bytes
 )
 
-// appHeader is the tag, the command's ID, and an index that was applied before
-// the command was first sent.
+// appHeader is the size of an application entry's header: the tag, the command's ID, and an index that was applied
+// before the command was first sent.
 const appHeader = 1 + len(commandID{}) + 8
 
-// errUnknownEntry answers an entry that this program does not know.
+// errUnknownEntry is the result of an entry whose tag this binary does not know.
 var errUnknownEntry = errors.New("raftnode: entry of a kind that this binary does not know")
 
-// An fsm is the record and the host's state machine over one log.
+// An fsm is a raft.FSM that dispatches each log entry to the record or to the application's state machine.
 type fsm struct {
 	app     raft.FSM // nil if there is none
 	machine *raftcluster.Machine
@@ -36,7 +36,7 @@ type fsm struct {
 	log     hclog.Logger
 
 	seen    *outcomeCache
-	foreign map[byte]bool // tags that were logged
+	foreign map[byte]bool // unknown tags that have been logged
 	applied atomic.Uint64 // index of the last entry that has taken effect
 }
 
@@ -47,8 +47,10 @@ func newFSM(app raft.FSM, log hclog.Logger) *fsm {
 	}
 }
 
+// wrapRecord returns the log entry for a command of the upgrade record.
 func wrapRecord(command []byte) []byte { return append([]byte{tagRecord}, command...) }
 
+// wrapApp returns the log entry for an application command. See appHeader.
 func wrapApp(id commandID, appliedBefore uint64, command []byte) []byte {
 	entry := make([]byte, 0, appHeader+len(command))
 	entry = append(entry, tagApp)
@@ -59,7 +61,7 @@ func wrapApp(id commandID, appliedBefore uint64, command []byte) []byte {
 
 // Apply implements raft.FSM.
 func (f *fsm) Apply(l *raft.Log) any {
-	defer f.applied.Store(l.Index) // once it really is
+	defer f.applied.Store(l.Index) // only after the entry has taken effect
 	switch {
 	case len(l.Data) > 0 && l.Data[0] == tagRecord:
 		f.replica.Marked(l.Data)
@@ -78,13 +80,15 @@ func (f *fsm) Apply(l *raft.Log) any {
 	return errUnknownEntry
 }
 
+// applyApp applies an application entry at most once. A duplicate gets the cached outcome, and an entry too old to
+// check gets outcomeStale.
 func (f *fsm) applyApp(l *raft.Log) outcome {
 	id := commandID(l.Data[1:])
 	if o, ok := f.seen.by[id]; ok {
 		return o
 	}
 	if appliedBefore := binary.BigEndian.Uint64(l.Data[1+len(id):]); appliedBefore < f.seen.floor {
-		// It may be among the forgotten: those have an index above born.
+		// The cache has evicted commands applied since this one was first sent, so it may be a duplicate.
 		return outcome{outcomeStale, binary.BigEndian.AppendUint64(nil, l.Index)}
 	}
 	o := f.callApp(l)
@@ -92,6 +96,7 @@ func (f *fsm) applyApp(l *raft.Log) outcome {
 	return o
 }
 
+// callApp passes the command in l to the application's state machine, and converts the result to an outcome.
 func (f *fsm) callApp(l *raft.Log) outcome {
 	if f.app == nil {
 		return outcome{outcomeError, []byte("this program has no state machine")}
@@ -115,8 +120,8 @@ func (f *fsm) callApp(l *raft.Log) outcome {
 	}
 }
 
-// A snapshot is the header, two parts of the given lengths, and whatever the host
-// writes.
+// snapshotMagic begins a snapshot. It is followed by the applied index, the outcome cache and the record (each prefixed
+// with its length), and the application's snapshot.
 const snapshotMagic = "leaderlast raft snapshot 1\n"
 
 // Snapshot implements raft.FSM.
@@ -203,7 +208,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	return nil
 }
 
-// readPart reads a length and as many bytes.
+// readPart reads one length-prefixed part of a snapshot.
 func readPart(r io.Reader) ([]byte, error) {
 	var length [8]byte
 	if _, err := io.ReadFull(r, length[:]); err != nil {

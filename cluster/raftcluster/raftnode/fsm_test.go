@@ -61,8 +61,7 @@ func applied(t *testing.T, f *fsm, l *raft.Log) outcome {
 	return o
 }
 
-// A command that comes again is answered as the first time, also after a
-// snapshot was restored.
+// A repeated command gets its original result, also after a snapshot was restored.
 func TestAgain(t *testing.T) {
 	app := &tally{}
 	f := newFSM(app, hclog.NewNullLogger())
@@ -93,8 +92,7 @@ func TestAgain(t *testing.T) {
 	}
 }
 
-// What is remembered is bounded, and what may have been forgotten is not applied
-// but refused.
+// The outcome cache is bounded, and a command that may have been evicted is refused.
 func TestForgotten(t *testing.T) {
 	app := &tally{}
 	f := newFSM(app, hclog.NewNullLogger())
@@ -130,8 +128,7 @@ func TestRememberedBytes(t *testing.T) {
 	}
 }
 
-// Entries of a program yet to come, or of somebody else, change nothing and do
-// not panic.
+// Unknown entries change nothing and do not panic.
 func TestForeign(t *testing.T) {
 	app := &tally{}
 	f := newFSM(app, hclog.NewNullLogger())
@@ -146,7 +143,7 @@ func TestForeign(t *testing.T) {
 	}
 }
 
-// No state machine of the host: the record is all there is.
+// Without an application state machine, the node holds only the record.
 func TestNoHost(t *testing.T) {
 	f := newFSM(nil, hclog.NewNullLogger())
 	if o := applied(t, f, command(1, 1, 0, "x")); o.status != outcomeError {
@@ -166,7 +163,7 @@ func TestNoHost(t *testing.T) {
 	}
 }
 
-// A snapshot that is cut off anywhere is refused, and never half taken for whole.
+// A snapshot that is truncated at any point is refused.
 func TestDamagedSnapshot(t *testing.T) {
 	f := newFSM(nil, hclog.NewNullLogger())
 	applied(t, f, command(1, 1, 0, "x"))

@@ -30,7 +30,7 @@ type site struct {
 	servers []raft.Server
 }
 
-// A member is one place of a cluster; what runs there comes and goes.
+// A member is one server of a site. It outlives restarts of its Node.
 type member struct {
 	*raftnode.Node
 	site     *site
@@ -54,8 +54,7 @@ func newSite(t *testing.T, change func(*raftnode.Config), ids ...raft.ServerID) 
 	return s
 }
 
-// elect has the first member stand for election now, as if a leader had asked it to:
-// who waits for one waits for most of a second.
+// elect makes the first member start an election now, as if a leader had asked it to. That saves most of a second.
 func (s *site) elect() {
 	s.t.Helper()
 	m := s.members[0]
@@ -67,7 +66,7 @@ func (s *site) elect() {
 	}
 }
 
-// speaker is a connection to a member on which the test speaks raft, as another one.
+// speaker returns a raft transport to the member to, on which the test poses as the member as.
 func (s *site) speaker(as raft.ServerID, to *member) *raft.NetworkTransport {
 	s.t.Helper()
 	certs, err := s.ca.TLS(as)
@@ -97,8 +96,7 @@ func (o *one) Dial(raft.ServerAddress, time.Duration) (net.Conn, error) {
 	return c, nil
 }
 
-// prepare makes what members need to start. The test runs beside others: it waits for
-// most of the time.
+// prepare creates the members without starting them. It marks the test as parallel, since it mostly waits.
 func prepare(t *testing.T, change func(*raftnode.Config), ids ...raft.ServerID) *site {
 	t.Helper()
 	t.Parallel()
@@ -146,8 +144,8 @@ func (m *member) config() raftnode.Config {
 	return c
 }
 
-// fastConfig are raft's defaults but a little faster; much faster ones bring false
-// elections on a loaded machine.
+// fastConfig returns raft's defaults with slightly shorter timeouts. Much shorter ones cause spurious elections on a
+// loaded machine.
 func fastConfig() *raft.Config {
 	conf := raft.DefaultConfig()
 	conf.HeartbeatTimeout, conf.ElectionTimeout, conf.LeaderLeaseTimeout = 600*time.Millisecond, 600*time.Millisecond, 400*time.Millisecond
@@ -209,8 +207,7 @@ func (s *site) others() []*member {
 	return others
 }
 
-// transfer hands leadership to one of the others. A leader that has just been
-// elected first has to learn who is well.
+// transfer moves leadership to one of the followers. A newly elected leader must first learn which are healthy.
 func (s *site) transfer(i int) {
 	s.t.Helper()
 	var err error
@@ -242,7 +239,7 @@ func (s *site) awaitApplied(commands []string) {
 	}
 }
 
-// testContext is ample time for anything a test does.
+// testContext returns a context with ample time for any step of a test.
 func testContext(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	t.Cleanup(cancel)
@@ -258,8 +255,7 @@ func await(t *testing.T, what string, f func() bool) {
 	}
 }
 
-// leakedGoroutines waits until there are no more goroutines than before, and returns those that are
-// left: what tests start does not outlive them.
+// leakedGoroutines waits until there are no more goroutines than before. On timeout it returns their stacks.
 func leakedGoroutines(before int) string {
 	for end := time.Now().Add(30 * time.Second); ; time.Sleep(5 * time.Millisecond) {
 		left := goroutines()
@@ -272,15 +268,15 @@ func leakedGoroutines(before int) string {
 	}
 }
 
-// goroutines returns the stacks of all but those that wait for raft's word on an entry: a
-// raft that ends gives none on what it had passed to a state machine that hangs.
+// goroutines returns all stacks except those that wait for a raft future. After shutdown, raft never answers for
+// entries that it had passed to a hanging state machine.
 func goroutines() []string {
 	stacks := make([]byte, 1<<20)
 	all := strings.Split(string(stacks[:runtime.Stack(stacks, true)]), "\n\n")
 	return slices.DeleteFunc(all, func(stack string) bool { return strings.Contains(stack, "raft.(*deferError).Error(") })
 }
 
-// lines keeps what is logged.
+// lines collects log output.
 type lines struct {
 	mu sync.Mutex
 	b  bytes.Buffer

@@ -48,8 +48,8 @@ func CertificateID(cert *x509.Certificate) (raft.ServerID, error) {
 	return raft.ServerID(id), nil
 }
 
-// LoadTLS returns the Config.TLS of a member from files, PEM or DER: its certificate, its
-// key, and in ca the authority of all members' certificates.
+// LoadTLS returns a configuration for [Config.TLS] from three PEM or DER files: the certificate of the members' CA,
+// this member's certificate, and its private key.
 func LoadTLS(ca, cert, key string) (*tls.Config, error) {
 	pair, err := certfile.Pair(cert, key)
 	if err != nil {
@@ -62,11 +62,11 @@ func LoadTLS(ca, cert, key string) (*tls.Config, error) {
 	return &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: pool}, nil
 }
 
-// errNotMember is wrapped by the error that refuses a certificate of the members'
-// authority: what it names is no member, or not the one that was dialled.
+// errNotMember is wrapped by the error for a certificate from the right CA that identifies no member, or not the member
+// that was dialled.
 var errNotMember = errors.New("not a member")
 
-// authorise returns nil if id is a member of the cluster as this node knows it.
+// authorise returns nil if id is a member of the cluster as this node knows it, or is listed in Config.Trust.
 func (n *Node) authorise(id raft.ServerID) error {
 	servers := n.servers()
 	for _, s := range servers {
@@ -86,8 +86,7 @@ func (n *Node) authorise(id raft.ServerID) error {
 	return fmt.Errorf("certificate names %q, which is %w here; members are %q", id, errNotMember, names)
 }
 
-// servers are the members: those of raft's latest configuration or, as long as
-// there is none, of Config.Bootstrap.
+// servers returns the members of raft's latest configuration, or Config.Bootstrap until there is one.
 func (n *Node) servers() []raft.Server {
 	if f := n.raft.GetConfiguration(); f.Error() == nil {
 		if servers := f.Configuration().Servers; len(servers) > 0 {
@@ -106,7 +105,7 @@ func (n *Node) server(id raft.ServerID) (raft.Server, bool) {
 	return raft.Server{}, false
 }
 
-// membersAt returns the members that are to be found at this address.
+// membersAt returns the IDs of the members that have the address addr.
 func (n *Node) membersAt(addr raft.ServerAddress) []raft.ServerID {
 	var ids []raft.ServerID
 	for _, s := range n.servers() {

@@ -43,7 +43,7 @@ func knockFor(wait time.Duration, addr net.Addr, certs *tls.Config, protocols ..
 	return err
 }
 
-// wasAdmitted says that the connection was still open when knock lost its patience.
+// wasAdmitted reports whether the connection was still open when knock timed out.
 func wasAdmitted(err error) bool {
 	var timeout net.Error
 	return errors.As(err, &timeout) && timeout.Timeout()
@@ -94,15 +94,14 @@ func TestCertificates(t *testing.T) {
 	}
 }
 
-// Who is dialled must be who answers: an address of the configuration at which
-// another member sits is not spoken to.
+// A dial fails if a different member answers at the configured address.
 func TestDialledIsWhoAnswers(t *testing.T) {
 	s := prepare(t, nil, "a", "b", "c")
 	s.servers[1].Address, s.servers[2].Address = s.servers[2].Address, s.servers[1].Address
 	for _, m := range s.members {
 		m.start()
 	}
-	// Who dials whom depends on who stands for election.
+	// The direction of the dial depends on which member stands for election.
 	await(t, "word on the wrong one", func() bool {
 		var log string
 		for _, m := range s.members {
@@ -198,7 +197,7 @@ func TestJoin(t *testing.T) {
 	}
 }
 
-// Connections that say nothing keep nobody out, and are ended.
+// Silent connections do not keep members out, and are closed.
 func TestSilentConnections(t *testing.T) {
 	s := newSite(t, nil, "a", "b")
 	a := s.members[0]

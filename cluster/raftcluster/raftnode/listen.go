@@ -7,14 +7,12 @@ import (
 	"os"
 )
 
-// Listen returns a TCP listener whose socket stays open when the program is replaced.
-// Pass the File method of the process's restart.Sockets, and a name by which the next
-// program finds the socket. If that is bound to another address than addr, it is closed, and
-// a new one is opened.
+// Listen returns a TCP listener for [Config.Listener] whose socket stays open when the server restarts for an upgrade.
+// Pass the File method of the process's restart.Sockets, and a name under which the next process inherits the socket.
+// An inherited socket that is not bound to addr is closed and replaced.
 //
-// Config.Listener also takes one of (*restart.Sockets).Listen. But that stops accepting
-// while clients are drained, so members that connect at that moment have to wait, and the
-// drain waits for them. The one of Listen is open until Close.
+// A listener from (*restart.Sockets).Listen also works, but stops accepting while clients are drained. Members that
+// connect then have to wait, and the drain waits for them. The listener from this function accepts until Close.
 func Listen(ctx context.Context, file func(name string, open func() (*os.File, error)) (*os.File, error), name, addr string) (net.Listener, error) {
 	for moved := false; ; moved = true {
 		fresh := false
@@ -31,7 +29,7 @@ func Listen(ctx context.Context, file func(name string, open func() (*os.File, e
 		if err != nil {
 			return nil, fmt.Errorf("raftnode: listen on %s: %w", addr, err)
 		}
-		// The listener has a descriptor of its own; that of f is what is passed on.
+		// The listener duplicates the descriptor. The next process inherits that of f.
 		l, err := net.FileListener(f)
 		if err != nil {
 			f.Close()
@@ -45,8 +43,8 @@ func Listen(ctx context.Context, file func(name string, open func() (*os.File, e
 	}
 }
 
-// differs reports whether addr is known to name another address than the one that is bound.
-// A host name is not looked up: members wait meanwhile.
+// differs reports whether addr is known to differ from the bound address. It does not resolve host names, which would
+// keep other members waiting.
 func differs(bound net.Addr, addr string) bool {
 	have, ok := bound.(*net.TCPAddr)
 	host, service, err := net.SplitHostPort(addr)

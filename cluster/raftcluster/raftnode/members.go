@@ -16,9 +16,9 @@ type memberChange struct {
 	Voter   bool               `json:"voter,omitempty"`
 }
 
-// Join adds the server id to the cluster, as a voter or not. The others reach it at addr.
-// It works on any member, waits while nobody leads, and may be repeated. Start the new
-// server with an empty Config.Bootstrap, and with the members in Config.Trust.
+// Join adds the server id with the raft address addr to the cluster, as a voter or non-voter. It works on any existing
+// member, waits while there is no leader, and is idempotent. Start the new server with an empty [Config.Bootstrap], and
+// with the existing members in [Config.Trust].
 func (n *Node) Join(ctx context.Context, id raft.ServerID, addr raft.ServerAddress, voter bool) error {
 	if id == "" || addr == "" {
 		return fmt.Errorf("raftnode: join %q at %q: both are required", id, addr)
@@ -31,6 +31,7 @@ func (n *Node) Remove(ctx context.Context, id raft.ServerID) error {
 	return n.change(ctx, memberChange{ID: id})
 }
 
+// change sends a membership change to the leader, and waits for the result.
 func (n *Node) change(ctx context.Context, c memberChange) error {
 	body, err := json.Marshal(c)
 	if err != nil {
@@ -46,7 +47,7 @@ func (n *Node) change(ctx context.Context, c memberChange) error {
 	return nil
 }
 
-// changeHere makes the change if this member leads.
+// changeHere applies a membership change through the local raft, which must be the leader.
 func (n *Node) changeHere(ctx context.Context, c memberChange) reply {
 	var f raft.IndexFuture
 	switch {
@@ -59,7 +60,7 @@ func (n *Node) changeHere(ctx context.Context, c memberChange) reply {
 	}
 	r := n.awaitFuture(ctx, f)
 	if r.status == replyUnknown && ctx.Err() == nil && n.raft.State() == raft.Leader {
-		r.status = replyFailed // still the leader: it will not have it
+		r.status = replyFailed // still the leader, so raft has rejected the change
 	}
 	return r
 }

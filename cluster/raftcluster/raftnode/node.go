@@ -19,12 +19,12 @@ import (
 	"github.com/leaderlast/leaderlast/cluster/raftcluster"
 )
 
-// A Node is a member of a raft cluster, with everything that it needs. All
-// methods may be called concurrently.
+// A Node is a running member of a raft cluster, including its log store, transport and state machine. Create one with
+// [Open]. All methods are safe for concurrent use.
 type Node struct {
 	c     Config
 	log   hclog.Logger
-	after func(time.Duration) <-chan time.Time // time.After, but for tests
+	after func(time.Duration) <-chan time.Time // time.After, except in tests
 
 	fsm       *fsm
 	store     *raftboltdb.BoltStore
@@ -43,13 +43,14 @@ type Node struct {
 
 	closing atomic.Bool
 	closed  chan struct{}
-	err     error // of Close, once closed
+	err     error // result of Close; valid once closed is closed
 }
 
-// Open starts a member: it opens its store, joins the others in raft, and serves them. It
-// does not wait for a leader. If another process still holds the store after five
-// seconds, the error says so. If the data in Config.Dir cannot be read, the error wraps
-// ErrDamaged and says what to do.
+// Open starts a raft node: it opens the store, starts raft, and serves the other members. It does not wait for a
+// leader.
+//
+// Open fails if another process still locks the store after five seconds. If the data in [Config.Dir] are unreadable,
+// the error wraps [ErrDamaged] and explains the repair.
 func Open(ctx context.Context, c Config) (*Node, error) {
 	c, err := c.withDefaults()
 	if err != nil {
@@ -74,6 +75,8 @@ func Open(ctx context.Context, c Config) (*Node, error) {
 	return n, nil
 }
 
+// open opens the stores, starts raft, and registers the protocols of the port. After an error, the caller must call
+// shutdown.
 func (n *Node) open(ctx context.Context) error {
 	if err := raft.ValidateConfig(n.c.Raft); err != nil {
 		return fmt.Errorf("Config.Raft: %w", err)
@@ -96,7 +99,7 @@ func (n *Node) open(ctx context.Context) error {
 	err = n.recoverDamage(func() error {
 		n.raft, err = raft.NewRaft(n.c.Raft, n.fsm, n.logs, n.store, snapshots, n.transport)
 		if err != nil {
-			return n.damaged(fmt.Errorf("start raft: %w", err)) // its configuration is valid
+			return n.damaged(fmt.Errorf("start raft: %w", err)) // the configuration was validated above
 		}
 		return nil
 	})
@@ -119,7 +122,7 @@ func (n *Node) open(ctx context.Context) error {
 	return nil
 }
 
-// openStore opens the log and raft's own variables.
+// openStore opens the Bolt database that serves as raft's log store and stable store.
 func (n *Node) openStore(ctx context.Context) error {
 	if err := os.MkdirAll(n.c.Dir, 0o700); err != nil {
 		return err
@@ -146,6 +149,8 @@ func (n *Node) openStore(ctx context.Context) error {
 	return err
 }
 
+// bootstrap writes the initial raft configuration from Config.Bootstrap, unless that is empty or the node already has
+// state.
 func (n *Node) bootstrap(snapshots raft.SnapshotStore) error {
 	if len(n.c.Bootstrap) == 0 {
 		return nil
@@ -161,7 +166,7 @@ func (n *Node) bootstrap(snapshots raft.SnapshotStore) error {
 	return nil
 }
 
-// openBackends makes what upgrades need: the membership, and the record.
+// openBackends creates the membership and the record store that upgrades use.
 func (n *Node) openBackends() error {
 	var err error
 	n.member, err = raftcluster.New(raftcluster.Config{
@@ -181,7 +186,7 @@ func (n *Node) openBackends() error {
 	return err
 }
 
-// ask carries a request to the leader's raftcluster.Member.
+// ask implements raftcluster.Call: it delivers request to the raftcluster.Member of the server to.
 func (n *Node) ask(ctx context.Context, to raft.Server, request []byte) ([]byte, error) {
 	r, err := n.caller.call(ctx, to, kindAsk, request)
 	if err != nil {
@@ -193,13 +198,12 @@ func (n *Node) ask(ctx context.Context, to raft.Server, request []byte) ([]byte,
 	return r.body, nil
 }
 
-// Raft returns the node's raft. Do not apply commands through it: the state machine would
-// not get them. Use Apply.
+// Raft returns the underlying raft instance. Do not apply commands through it, because they would not reach your state
+// machine. Use [Node.Apply].
 func (n *Node) Raft() *raft.Raft { return n.raft }
 
-// Membership returns the cluster as this member sees it.
+// Membership returns this member's view of the cluster, for upgrade.Config.Cluster.
 func (n *Node) Membership() *raftcluster.Member { return n.member }
 
-// Tracking returns the record of upgrades, kept in the log beside the host's
-// state.
+// Tracking returns the store that keeps the shared upgrade state in the raft log, for upgrade.Config.Tracking.
 func (n *Node) Tracking() *raftcluster.Store { return n.record }

@@ -18,8 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 )
 
-// Three members elect a leader, and the record and the host's commands work from
-// each of them.
+// Three members elect a leader, and the record and the application's commands work from each of them.
 func TestCluster(t *testing.T) {
 	s := newSite(t, nil, "a", "b", "c")
 	var commands []string
@@ -56,7 +55,7 @@ func TestCluster(t *testing.T) {
 	}
 }
 
-// A write that waits for a leader goes on when there is one, not when its pause is over.
+// A write that waits for a leader continues as soon as one is elected, without finishing its backoff.
 func TestApplyWakesAtElection(t *testing.T) {
 	s := prepare(t, nil, "a", "b", "c")
 	first := s.members[0]
@@ -78,7 +77,7 @@ func TestApplyWakesAtElection(t *testing.T) {
 	s.awaitApplied([]string{"x"})
 }
 
-// A cluster for each clause takes its time.
+// Starting a cluster for each clause is slow.
 func TestRecord(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -244,7 +243,7 @@ func TestRestartRecord(t *testing.T) {
 	})
 }
 
-// A second process that opens the store is told why it cannot.
+// A second process that opens the store gets an error that explains the lock.
 func TestLocked(t *testing.T) {
 	s := newSite(t, nil, "a")
 	other := s.add("a", nil)
@@ -260,7 +259,7 @@ func TestLocked(t *testing.T) {
 	if !errors.Is(err, os.ErrDeadlineExceeded) || !strings.Contains(err.Error(), "another process") {
 		t.Errorf("%v, %v: want the lock's timeout", n, err)
 	}
-	// Its listener is as good as before.
+	// Its listener is still usable.
 	c.Dir = t.TempDir()
 	c.Bootstrap = []raft.Server{{ID: "a", Address: raft.ServerAddress(c.Listener.Addr().String())}}
 	n, err = raftnode.Open(testContext(t), c)

@@ -43,6 +43,7 @@ func (n *Node) servePeers() {
 	n.port.tasks.run(func() { n.peers.Serve(q) })
 }
 
+// servePeer passes a request to Config.Peers if its sender is still a member and the node is not closing.
 func (n *Node) servePeer(w http.ResponseWriter, r *http.Request) {
 	c := r.Context().Value(peerKey{}).(*conn)
 	// A member may have been removed since it connected.
@@ -56,15 +57,14 @@ func (n *Node) servePeer(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer n.port.tasks.end()
-	state := c.ConnectionState() // older releases of net/http know nothing of a connection that is not their own
+	state := c.ConnectionState() // older versions of net/http set r.TLS only for a *tls.Conn
 	r.TLS = &state
 	n.c.Peers.ServeHTTP(w, r)
 }
 
-// PeerClient returns a client for the Peers of other members. The host and port of a
-// request's URL must be those of a member's upgrade API (Config.URL); otherwise the
-// request fails. It goes over mutual TLS to the raft address of that member, whether the
-// URL says http or https.
+// PeerClient returns an HTTP client that reaches the [Config.Peers] handler of other members. A request fails unless
+// its host and port match a member's [Config.URL]. It is sent to that member's raft address over mutual TLS, whether
+// its scheme is http or https.
 func (n *Node) PeerClient() *http.Client { return n.client }
 
 func (n *Node) newPeerClient() *http.Client {
@@ -109,7 +109,7 @@ func (n *Node) byURL(addr string) (raft.Server, error) {
 	}
 }
 
-// hostPort is what net/http dials for u.
+// hostPort returns the address that net/http dials for u, with the scheme's default port if u has none.
 func hostPort(u *url.URL) string {
 	port := u.Port()
 	if port == "" {

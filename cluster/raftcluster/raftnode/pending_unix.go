@@ -8,8 +8,8 @@ import (
 	"syscall"
 )
 
-// hasPendingInput reports whether something has come on a connection that nobody has read yet: its
-// end, too. A read whose deadline is over does not tell: it looks at the deadline first.
+// hasPendingInput reports, without blocking, whether c has unread data or was closed by the peer. A Read with an
+// expired deadline cannot detect this, because it checks the deadline first.
 func hasPendingInput(c net.Conn) (yes bool) {
 	sc, ok := c.(syscall.Conn)
 	if !ok {

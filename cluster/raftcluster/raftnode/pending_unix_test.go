@@ -10,8 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 )
 
-// The watch of a kept connection may be ended after the other side has closed it, and
-// before the watch has noticed: such a connection must not carry the next call.
+// A pooled connection may be taken after the peer has closed it, but before watch has noticed. It must not carry the
+// next call.
 func TestHeard(t *testing.T) {
 	l := proctest.Listen(t)
 	for name, do := range map[string]func(net.Conn){

@@ -15,33 +15,33 @@ import (
 )
 
 const (
-	// handshakeTime is how long who connects may take to say who it is.
+	// handshakeTime is the time limit for a TLS handshake.
 	handshakeTime = 5 * time.Second
-	// maxHandshakes are under way at once; one more ends the oldest, so that
-	// connections that say nothing cannot keep a member out.
+	// maxHandshakes limits concurrent incoming handshakes. A further one aborts the oldest, so that silent connections
+	// cannot keep a member out.
 	maxHandshakes = 64
 )
 
-// A port is one listening socket, and all connections through it or dialled from
-// here. Everybody on them has shown a certificate that names a member.
+// A port manages a node's listener, and all its incoming and outgoing connections. It authenticates every peer with a
+// member certificate.
 type port struct {
 	listener net.Listener
 	identity *identity
 	log      hclog.Logger
-	// protocols take connections over, by ALPN, each in a goroutine of tasks.
+	// protocols maps ALPN names to connection handlers, which run in goroutines of tasks.
 	protocols map[string]func(*conn)
 
 	tasks  *tasks
-	ctx    context.Context // ends when all connections are cut
+	ctx    context.Context // cancelled by closeConns
 	cancel context.CancelFunc
 
-	accepting     context.Context // ends before ctx, when nothing is accepted any more
+	accepting     context.Context // cancelled by stop, before ctx
 	stopAccepting context.CancelFunc
-	accepted      chan struct{} // closed once the accept loop has ended, nil if none was begun
+	accepted      chan struct{} // closed when the accept loop exits; nil before start
 
 	mu          sync.Mutex
-	conns       map[net.Conn]struct{} // all of them, nil once closed
-	handshaking []net.Conn            // in their handshake, oldest first
+	conns       map[net.Conn]struct{} // all open connections; nil after closeConns
+	handshaking []net.Conn            // incoming connections in their handshake, oldest first
 	refusal     refusals
 }
 
@@ -54,8 +54,7 @@ type conn struct {
 	onDone func()
 }
 
-// Close closes the connection at once: no farewell, which could block on a peer
-// that does not read.
+// Close closes the connection without a TLS close_notify alert, which could block on a peer that does not read.
 func (c *conn) Close() error {
 	err := c.raw.Close()
 	c.once.Do(c.onDone)
@@ -76,7 +75,7 @@ func newPort(l net.Listener, i *identity, log hclog.Logger) *port {
 	return p
 }
 
-// start accepts until stop.
+// start accepts connections in the background until stop is called.
 func (p *port) start() {
 	names := make([]string, 0, len(p.protocols))
 	for name := range p.protocols {
@@ -138,6 +137,7 @@ func (p *port) startHandshake(c net.Conn, config *tls.Config) {
 	}
 }
 
+// handshake authenticates an incoming connection, and passes it to the handler of the negotiated protocol.
 func (p *port) handshake(raw net.Conn, config *tls.Config) {
 	ctx, cancel := context.WithTimeout(p.ctx, handshakeTime)
 	defer cancel()
@@ -153,16 +153,16 @@ func (p *port) handshake(raw net.Conn, config *tls.Config) {
 		return
 	}
 	state := t.ConnectionState()
-	id, _ := CertificateID(state.PeerCertificates[0]) // the handshake has seen to it
+	id, _ := CertificateID(state.PeerCertificates[0]) // the handshake has validated the certificate
 	p.protocols[state.NegotiatedProtocol](p.newConn(t, raw, id))
 }
 
-// newConn makes a tracked connection of what a handshake has ended on.
+// newConn wraps an authenticated connection, so that closing it removes it from p.conns.
 func (p *port) newConn(t *tls.Conn, raw net.Conn, id raft.ServerID) *conn {
 	return &conn{Conn: t, raw: raw, id: id, onDone: func() { p.forget(raw) }}
 }
 
-// dial connects to one of want at addr. The error says who and why.
+// dial opens a TLS connection to addr for the given protocol. The peer must authenticate as one of the members in want.
 func (p *port) dial(ctx context.Context, addr raft.ServerAddress, want []raft.ServerID, protocol string) (*conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -202,7 +202,7 @@ func (p *port) dial(ctx context.Context, addr raft.ServerAddress, want []raft.Se
 	return p.newConn(t, raw, id), nil
 }
 
-// endHandshake ends the handshake of c.
+// endHandshake removes c from the list of handshakes in progress.
 func (p *port) endHandshake(c net.Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -214,15 +214,15 @@ func (p *port) endHandshake(c net.Conn) {
 	}
 }
 
+// forget removes c from the connections that closeConns will close.
 func (p *port) forget(c net.Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.conns, c)
 }
 
-// stop ends accepting. The listener stays open if it knows deadlines: who
-// connects waits in the kernel's queue for whoever accepts next, here or in the
-// program after. One that knows none is closed.
+// stop ends the accept loop, and waits for it. A listener that supports deadlines stays open, so new connections wait
+// in the kernel's queue for the next node or process. Any other listener is closed.
 func (p *port) stop(ctx context.Context) error {
 	p.stopAccepting()
 	if p.accepted == nil {
@@ -249,7 +249,7 @@ func (p *port) stop(ctx context.Context) error {
 	return nil
 }
 
-// closeConns ends every connection, and dialling.
+// closeConns closes all connections, and aborts current and future dials.
 func (p *port) closeConns() {
 	p.cancel()
 	p.mu.Lock()
@@ -261,9 +261,8 @@ func (p *port) closeConns() {
 	}
 }
 
-// logRefusal logs why somebody was not let in, or not spoken to. Who shows a
-// certificate that will not do is worth a warning, but strangers must not fill
-// the log. Who only knocks is not.
+// logRefusal logs why a connection was rejected. An unacceptable certificate is a warning, rate-limited so that
+// outsiders cannot flood the log. Other handshake failures are logged at the debug level.
 func (p *port) logRefusal(c net.Conn, err error) {
 	var unverified *tls.CertificateVerificationError
 	if !errors.Is(err, errNotMember) && !errors.As(err, &unverified) {
@@ -278,17 +277,16 @@ func (p *port) logRefusal(c net.Conn, err error) {
 	}
 }
 
-// refusals counts what is not logged: all but refusalBurst at once, and one a
-// second.
+// refusals rate-limits warnings to one per second, with bursts of refusalBurst, and counts the suppressed ones.
 type refusals struct {
-	used       float64 // of the burst, as of last
+	used       float64 // consumed part of the burst, as of last
 	last       time.Time
 	suppressed int
 }
 
 const refusalBurst = 20
 
-// allow says whether to log, and how many were left out since the last time.
+// allow reports whether a warning may be logged at t and, if so, how many were suppressed since the last one.
 func (r *refusals) allow(t time.Time) (log bool, suppressed int) {
 	r.used, r.last = max(0, r.used-t.Sub(r.last).Seconds()), t
 	if r.used+1 > refusalBurst {

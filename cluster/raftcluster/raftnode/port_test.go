@@ -20,7 +20,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// peers answers who asks, and sends back what it is sent.
+// peers returns a handler that reports the caller's ID and echoes the request.
 func peers(self string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		id, ok := raftnode.PeerID(r)
@@ -33,8 +33,7 @@ func peers(self string) http.Handler {
 	})
 }
 
-// Every member reaches every other's handler by the URL of its upgrade API, and
-// nobody else does.
+// Only members can reach a member's handler, by the URL of its upgrade API.
 func TestPeers(t *testing.T) {
 	s := newSite(t, func(c *raftnode.Config) {
 		c.Peers = peers(c.ID)
@@ -237,8 +236,8 @@ func (s *sticky) Apply(l *raft.Log) any {
 	return s.counts.Apply(l)
 }
 
-// Over the sockets of package restart, in both ways: the node closes, the socket
-// lives on, and who connects meanwhile is served by the next one.
+// With both kinds of listener from package restart, the socket outlives the node, and the next node serves clients that
+// connect in between.
 func TestSocketsLiveOn(t *testing.T) {
 	for name, listen := range map[string]func(*restart.Sockets) (net.Listener, error){
 		"File": func(s *restart.Sockets) (net.Listener, error) {
@@ -276,7 +275,7 @@ func TestSocketsLiveOn(t *testing.T) {
 				}
 			}
 			m.stop()
-			// The kernel takes it, the next node answers it.
+			// The kernel queues the connection, and the next node serves it.
 			waiting, err := net.Dial("tcp", addr.String())
 			if err != nil {
 				t.Fatal(err)

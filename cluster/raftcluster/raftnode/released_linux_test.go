@@ -23,8 +23,8 @@ type stored struct {
 	Term     uint64 // once it leads
 }
 
-// An upgrade opens the log, the snapshots and the term that a released program has written,
-// and after a rollback that program opens ours. .ci/run also runs this with a newer raft.
+// An upgrade opens the log, the snapshots and the term that an older library version has written, and after a rollback
+// that version opens ours. .ci/run also runs this with a newer raft.
 func TestDataOfReleasedCommits(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()

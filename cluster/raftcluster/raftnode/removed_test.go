@@ -6,8 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A member that is removed says nothing in raft any more, over the connections
-// either that it had before.
+// A removed member can send no raft requests, even on existing connections.
 func TestRemovedFallsSilent(t *testing.T) {
 	s := newSite(t, nil, "a", "b", "c", "d")
 	leader := s.leader()

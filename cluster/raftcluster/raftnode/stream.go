@@ -24,7 +24,7 @@ func newQueue(addr net.Addr) *queue {
 	return &queue{addr: addr, conns: make(chan net.Conn), done: make(chan struct{})}
 }
 
-// push hands c to whoever accepts, and closes it if nobody does any more.
+// push hands c to Accept, or closes c if the queue is closed.
 func (q *queue) push(c net.Conn) {
 	select {
 	case q.conns <- c:
@@ -49,13 +49,13 @@ func (q *queue) Close() error {
 
 func (q *queue) Addr() net.Addr { return q.addr }
 
-// An address is a host:port as others dial it, maybe a name.
+// An address is the advertised host:port as a net.Addr. The host may be a DNS name.
 type address string
 
 func (address) Network() string  { return "tcp" }
 func (a address) String() string { return string(a) }
 
-// A stream is raft's way through the port.
+// A stream implements raft.StreamLayer on the node's port.
 type stream struct {
 	*queue
 	node *Node
@@ -73,12 +73,11 @@ func (s *stream) take(c *conn) {
 	s.push(raftConn{c, s.node.membershipCheck(c.id), s.node.port})
 }
 
-// removedLeaderGrace is how long a leader that was removed may still speak to its
-// followers: they have to hear of it.
+// removedLeaderGrace is how long a removed leader may keep sending to its followers, which must learn of the removal.
 const removedLeaderGrace = 5 * time.Second
 
-// membershipCheck returns a function that says whether the member id, which was let in,
-// still is one. It is for one goroutine at a time.
+// membershipCheck returns a function that fails once id is no longer a member. A removed leader passes for another
+// removedLeaderGrace. The function is not safe for concurrent use.
 func (n *Node) membershipCheck(id raft.ServerID) func() error {
 	var removed time.Time
 	return func() error {
@@ -97,9 +96,8 @@ func (n *Node) membershipCheck(id raft.ServerID) func() error {
 	}
 }
 
-// raftConn says that a connection which was closed here has ended. Raft's transport
-// would log everything else as an error, for each connection of each Close. It
-// ends as well where a member speaks that has been removed since it connected.
+// A raftConn is an incoming raft connection that reports EOF if its peer has been removed from the cluster. It also
+// reports a local close as EOF, because raft's transport would log an error for each connection at every shutdown.
 type raftConn struct {
 	*conn
 	checkMember func() error
@@ -120,13 +118,13 @@ func (q raftConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Dial implements raft.StreamLayer. Raft tells the address alone: the member must
-// be one that the configuration has there.
+// Dial implements raft.StreamLayer. Raft passes only an address, so the peer must authenticate as a member that has
+// this address in the configuration.
 func (s *stream) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeoutCause(context.Background(), timeout, fmt.Errorf("no connection within %v: %w", timeout, context.DeadlineExceeded))
 	defer cancel()
 	select {
-	case <-s.node.opened: // before that there is no configuration to ask
+	case <-s.node.opened: // the configuration is not available earlier
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}

@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// tasks are the goroutines of a node. Unlike a sync.WaitGroup they can be closed
-// to newcomers, and waited for with a bound.
+// tasks tracks the goroutines of a node. Unlike a sync.WaitGroup, it can refuse new tasks, and waiting can be
+// cancelled.
 type tasks struct {
 	mu     sync.Mutex
 	n      int
@@ -16,7 +16,7 @@ type tasks struct {
 
 func newTasks() *tasks { return &tasks{idle: make(chan struct{})} }
 
-// begin counts a task, and says whether it may run at all. It ends with end.
+// begin registers a task, or returns false if t is closed. After true, the caller must call end.
 func (t *tasks) begin() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

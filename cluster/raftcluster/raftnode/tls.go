@@ -10,25 +10,25 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// What a connection is for, by ALPN. A node of another release that speaks
-// something else under the same name must take a new one.
+// ALPN names of the protocols on the port. An incompatible change to a protocol requires a new name.
 const (
 	protoRaft = "leaderlast-raft/1"
 	protoCall = "leaderlast-call/1"
 	protoPeer = "leaderlast-peer/1"
 )
 
-// identity makes the two sides' TLS configurations. Chains are verified against
-// the members' authority alone, names by member ids: hosts do not count.
+// identity builds the TLS configurations for accepting and dialling. Chains are verified only against the members' CA,
+// and peers are identified by member ID rather than host name.
 type identity struct {
 	base  *tls.Config
 	roots *x509.CertPool
-	app   *tls.Config // as configured: its own checks come after ours
+	app   *tls.Config // the application's configuration, whose checks run after ours
 	// member returns nil if id is a member. It is asked in every handshake.
 	member func(id raft.ServerID) error
 }
 
-// newIdentity judges what the host configured.
+// newIdentity validates that c has a CA and that its certificates identify the member own, and derives the base TLS
+// configuration from it.
 func newIdentity(own raft.ServerID, c *tls.Config, member func(raft.ServerID) error) (*identity, error) {
 	i := &identity{base: c.Clone(), app: c.Clone(), member: member}
 	i.roots = c.RootCAs
@@ -57,15 +57,14 @@ func newIdentity(own raft.ServerID, c *tls.Config, member func(raft.ServerID) er
 	i.base.MinVersion = tls.VersionTLS13
 	i.base.MaxVersion = 0
 	i.base.GetConfigForClient = nil
-	i.base.VerifyPeerCertificate = nil // approved calls it, with the chains of both sides
-	// A connection lives for long: what a resumption would save is not worth a
-	// handshake that leaves certificates out.
+	i.base.VerifyPeerCertificate = nil // runAppChecks calls it with the verified chains, on both sides
+	// Connections are long-lived, so session resumption saves little, and it would skip the exchange of certificates.
 	i.base.SessionTicketsDisabled = true
 	i.base.ClientSessionCache = nil
 	return i, nil
 }
 
-// server is the accepting side's.
+// server returns the TLS configuration for incoming connections, which admits only members.
 func (i *identity) server(protocols []string) *tls.Config {
 	c := i.base.Clone()
 	c.ClientAuth = tls.RequireAndVerifyClientCert
@@ -87,8 +86,8 @@ func (i *identity) server(protocols []string) *tls.Config {
 	return c
 }
 
-// runAppChecks asks the host's own checks, of revoked certificates say. A connection
-// is never resumed, so that each is asked about every one.
+// runAppChecks calls the application's VerifyPeerCertificate and VerifyConnection, which may check for revocation.
+// Sessions are never resumed, so they see every connection.
 func (i *identity) runAppChecks(s tls.ConnectionState) error {
 	var err error
 	if check := i.app.VerifyPeerCertificate; check != nil {
@@ -107,11 +106,11 @@ func (i *identity) runAppChecks(s tls.ConnectionState) error {
 	return nil
 }
 
-// client is the dialling side's, for a connection to one of want.
+// client returns the TLS configuration for dialling. The peer must be one of the members in want.
 func (i *identity) client(protocol string, want []raft.ServerID) *tls.Config {
 	c := i.base.Clone()
 	c.NextProtos = []string{protocol}
-	c.InsecureSkipVerify = true // of host names: the chain is verified below
+	c.InsecureSkipVerify = true // skips the host name check; the chain is verified below
 	c.VerifyConnection = func(s tls.ConnectionState) error {
 		opts := x509.VerifyOptions{Roots: i.roots, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}
 		if c.Time != nil {

@@ -6,10 +6,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A transport is raft's, save that no pipeline of it blocks for ever. Raft (1.7.3)
-// sends on a pipeline for a while after it has stopped to read the answers, which it
-// does at those with a newer term; once the pipeline is full, the sender never comes to
-// see that it is to end, nor does raft then.
+// A transport is a raft.NetworkTransport whose pipelines cannot block forever. Raft 1.7.3 stops reading a pipeline's
+// responses when it sees a newer term, but keeps sending for a while. If the pipeline fills up, the sender never sees
+// its stop signal, and raft cannot shut down.
 type transport struct {
 	*raft.NetworkTransport
 }
@@ -25,8 +24,8 @@ func (t transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAdd
 
 type pipeline struct{ raft.AppendPipeline }
 
-// AppendEntries closes a pipeline that has taken nothing for as long as an answer
-// may take: raft makes another one then, if it is still to send.
+// AppendEntries sends a request, and closes the pipeline if that blocks for transportTimeout. Raft opens a new one if
+// it has more to send.
 func (p pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	t := time.AfterFunc(transportTimeout, func() { p.Close() })
 	defer t.Stop()

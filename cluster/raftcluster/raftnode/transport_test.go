@@ -9,7 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// fullPipeline takes nothing, until it is closed.
+// fullPipeline blocks every send until it is closed.
 type fullPipeline struct {
 	raft.AppendPipeline
 	closed chan struct{}
@@ -25,7 +25,7 @@ func (p fullPipeline) Close() error {
 	return nil
 }
 
-// Who sends on a pipeline whose answers nobody reads comes back.
+// A send returns even if the pipeline's responses are never read.
 func TestFullPipeline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, begun := pipeline{fullPipeline{closed: make(chan struct{})}}, time.Now()

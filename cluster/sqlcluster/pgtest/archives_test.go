@@ -44,7 +44,7 @@ func wantChunks(t *testing.T, c sqlcluster.Config, want int) {
 	}
 }
 
-// waiting calls read, and returns once it has been refused a slot. The result waits for its end.
+// waiting starts read, and returns once it has been refused a slot. The returned function waits for its result.
 func waiting(t *testing.T, s *spy, read func() error) func() error {
 	t.Helper()
 	s.take()

@@ -127,7 +127,7 @@ func TestIdleMemberSendsOneStatementPerHeartbeat(t *testing.T) {
 		}
 		return err
 	})
-	// A slow machine only makes fewer. A new leader asks more often at first.
+	// A slow machine only sends fewer. A new leader polls more often at first.
 	if limit := int(time.Since(began)/c.Heartbeat) + 8; len(all) > limit {
 		t.Errorf("%d statements, want at most %d", len(all), limit)
 	}
@@ -159,7 +159,8 @@ func TestHeartbeatOfALargeFleet(t *testing.T) {
 		t.Errorf("%d heartbeats have brought %d bytes", len(statements), received)
 	}
 
-	// PostgreSQL compiles a statement that it expects to be costly, which takes seconds. It must not for one who is far behind.
+	// PostgreSQL compiles a statement that it expects to be costly, which takes seconds. That must not happen for a
+	// member that is far behind.
 	execute(t, `INSERT INTO leaderlast.upgrade_changes SELECT $1, topic, -n, 'tag', ARRAY['invented-' || n]
 		FROM generate_series(1, 8192) n, unnest('{record,members}'::text[]) topic`, c.Name)
 	execute(t, `ANALYZE leaderlast.upgrade_changes, leaderlast.upgrade_members`)

@@ -21,12 +21,13 @@ var names atomic.Int64
 // unique returns a name for a fleet, a schema or a role that no other test has.
 func unique() string { return fmt.Sprint("test", names.Add(1)) }
 
-// quick is the Config of a new fleet in which silence and eviction come soon.
+// quick returns the Config of a new fleet with short heartbeat and eviction timeouts.
 func quick() sqlcluster.Config {
 	return sqlcluster.Config{Name: unique(), Heartbeat: 250 * time.Millisecond, Evict: 3 * time.Second}
 }
 
-// still is the Config of a new fleet in which nobody falls silent. Its members poll by themselves only after a swap, or as the leader.
+// still returns the Config of a new fleet in which no member times out. Its members poll automatically only after a
+// swap, or as the leader.
 func still() sqlcluster.Config { return sqlcluster.Config{Name: unique(), Heartbeat: time.Hour} }
 
 func must(t *testing.T, err error) {
@@ -46,7 +47,7 @@ func wantError(t *testing.T, err error, parts ...string) {
 	}
 }
 
-// until asks until ok returns nil.
+// until calls ok until it returns nil.
 func until(t *testing.T, ok func() error) {
 	t.Helper()
 	for end := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
@@ -94,7 +95,7 @@ func wantValue(t *testing.T, f *sqlcluster.Fleet, key, want string) {
 	}
 }
 
-// place returns where f would wait from now.
+// place returns the current position of f for Wait.
 func place(t *testing.T, f *sqlcluster.Fleet) tracking.Revision {
 	t.Helper()
 	_, now, err := f.Record().Wait(t.Context(), "")
@@ -139,7 +140,8 @@ func join(t *testing.T, f *sqlcluster.Fleet, id cluster.MemberID) member {
 	return m
 }
 
-// sees returns nil if the view of m is as wanted: IDs, with "*" after that of the leader and "?" after those of the silent.
+// sees returns nil if the view of m matches want: a list of IDs, with "*" after the leader and "?" after unhealthy
+// members.
 func (m member) sees(ctx context.Context, want string) error {
 	members, err := m.Members(ctx)
 	var ids []string

@@ -84,8 +84,8 @@ func urlOf(user, addr string) string {
 	return "postgres://" + user + "@" + addr + "/postgres?sslmode=disable"
 }
 
-// bouncer starts a PgBouncer in transaction mode before the shared server, and returns its address. It hands out its connections
-// to the server in turn, so that nobody keeps a session by luck.
+// bouncer starts a PgBouncer in transaction mode in front of the shared server, and returns its address. It uses its
+// server connections round-robin, so that no client keeps a session by chance.
 func bouncer(t *testing.T, connections int) string { return bouncerAs(t, "postgres", connections) }
 
 // bouncerAs is bouncer with the role as which it logs in.
@@ -135,7 +135,7 @@ ignore_startup_parameters = extra_float_digits
 	return addr
 }
 
-// A wire leads to the shared server, and can fail.
+// A wire is a TCP proxy to the shared server that can simulate network faults.
 type wire struct {
 	addr string
 
@@ -196,7 +196,7 @@ func (w *wire) carry(from, to net.Conn) {
 	}
 }
 
-// lead has new connections go to another server.
+// lead directs new connections to another server.
 func (w *wire) lead(to string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -60,7 +60,7 @@ func TestOnlyTimeInTouchIsJudged(t *testing.T) {
 	a := join(t, sqlcluster.New(admin, c), "a")
 	a.wantView(t, "a old*")
 
-	// A gap in its own heartbeats starts the judge's time anew.
+	// A gap in a member's own heartbeats resets the time that it counts against others.
 	inTouchSince := func() (since time.Time) {
 		must(t, admin.QueryRow(`SELECT since FROM leaderlast.upgrade_members WHERE fleet = $1 AND id = 'a'`, c.Name).Scan(&since))
 		return since
@@ -85,7 +85,7 @@ func TestMembersNeedNotAgreeOnTheHeartbeat(t *testing.T) {
 	begin(t)
 	slow := still()
 	fast := sqlcluster.Config{Name: slow.Name, Heartbeat: 100 * time.Millisecond, Evict: 400 * time.Millisecond}
-	// The slow member ends before a joins. Otherwise it would take the leadership for good if a is late.
+	// The slow member stops before a joins. Otherwise it would take the leadership permanently if a is late.
 	join(t, sqlcluster.New(admin, slow), "slow").end(t)
 	execute(t, `UPDATE leaderlast.upgrade_fleets SET leader = '' WHERE fleet = $1`, slow.Name)
 	a := join(t, sqlcluster.New(admin, fast), "a")

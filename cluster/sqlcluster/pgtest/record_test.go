@@ -30,7 +30,7 @@ func TestWaitNamesJustTheKeysThatHaveChanged(t *testing.T) {
 	wantChanged(t, b, third, "own")
 }
 
-// With a heartbeat of an hour, nothing but the faster polls can bring the news in time.
+// With a heartbeat of an hour, only the faster polls can report the change in time.
 func TestWhoHasSwappedOrComeToLeadHearsOfAnswersSoon(t *testing.T) {
 	begin(t)
 	c := still()
@@ -109,7 +109,7 @@ func testFailover(t *testing.T, primary *localpg.Server) {
 		_, _, err = standby.Record().Load(t.Context(), "k")
 		wantError(t, err, "standby", "primary")
 	}
-	// A pool that has worked comes to lead to the standby, and then to the primary again.
+	// A working pool is redirected to the standby, and then to the primary again.
 	w := newWire(t)
 	w.lead(primary.Addr())
 	moved := sqlcluster.New(open(t, "pgx", urlOf("postgres", w.addr)), c)

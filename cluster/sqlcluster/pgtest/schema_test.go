@@ -180,7 +180,8 @@ func TestErrorNamesTheOptionForPgBouncer(t *testing.T) {
 	begin(t)
 	url, c := urlOf("postgres", bouncer(t, 1)), still()
 	wantValue(t, sqlcluster.New(open(t, "pgx", url), c), "k", "")
-	if _, _, err := sqlcluster.New(open(t, "pgx", url), c).Record().Load(t.Context(), "k"); err != nil { // since 1.24 it copes by itself
+	// PgBouncer 1.24 and later need no option.
+	if _, _, err := sqlcluster.New(open(t, "pgx", url), c).Record().Load(t.Context(), "k"); err != nil {
 		wantError(t, err, "default_query_exec_mode=exec")
 	}
 }

@@ -40,7 +40,7 @@ const (
 	polling  = "'Duty'"
 )
 
-// once has around called for the next statement with that part. It decides when the statement is sent, and what its error is.
+// once intercepts the next statement that contains part. around decides when it is sent, and which error it returns.
 func (s *spy) once(part string, around func(send func() error) error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -67,7 +67,7 @@ func (s *spy) hold(t *testing.T, part string) (arrived chan struct{}, release fu
 	return arrived, release
 }
 
-// take returns what has passed since the last call.
+// take returns the statements and the number of received bytes since the last call.
 func (s *spy) take() (statements []string, received int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

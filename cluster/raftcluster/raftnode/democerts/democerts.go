@@ -1,7 +1,6 @@
-// Package democerts makes certificates of members for demos and tests. Keys are
-// made where the authority is and lie about unprotected: a cluster that matters
-// gets its certificates from an authority of its own, with the same URI in them
-// (raftnode.MemberURI).
+// Package democerts creates member certificates for demos and tests. It generates all private keys on the CA's machine,
+// and does not protect them. A production cluster should get its certificates from its own CA, with the same
+// [raftnode.MemberURI] in them.
 package democerts
 
 import (
@@ -19,16 +18,15 @@ import (
 	"github.com/leaderlast/leaderlast/internal/localca"
 )
 
-// An Authority signs the certificates of one demo's members.
+// An Authority is a throwaway certificate authority for the members of a demo cluster.
 type Authority struct {
-	// Addresses are others of this machine that members listen on, besides 127.0.0.1
-	// and ::1. They are named by the certificates that are made from now on.
+	// Addresses lists IP addresses to include in new certificates, in addition to 127.0.0.1 and ::1.
 	Addresses []net.IP
 
 	ca *localca.Authority
 }
 
-// New makes an authority.
+// New creates a certificate authority with a new key.
 func New() (*Authority, error) {
 	ca, err := localca.New()
 	if err != nil {
@@ -37,7 +35,7 @@ func New() (*Authority, error) {
 	return &Authority{ca: ca}, nil
 }
 
-// Member makes a certificate that names the member id, and its key, as PEM.
+// Member issues a certificate for the member id, and returns it with its private key, both as PEM.
 func (a *Authority) Member(id raft.ServerID) (cert, key []byte, err error) {
 	if cert, key, err = a.ca.Issue(string(id), []*url.URL{raftnode.MemberURI(id)}, a.Addresses); err != nil {
 		return nil, nil, fmt.Errorf("democerts: member %s: %w", id, err)
@@ -48,8 +46,8 @@ func (a *Authority) Member(id raft.ServerID) (cert, key []byte, err error) {
 // PEM returns the authority's own certificate.
 func (a *Authority) PEM() []byte { return a.ca.PEM() }
 
-// TLS makes a certificate for the member id and returns it as raftnode.Config.TLS
-// takes it.
+// TLS issues a certificate for the member id, and returns a configuration for [raftnode.Config.TLS] that uses it and
+// trusts a.
 func (a *Authority) TLS(id raft.ServerID) (*tls.Config, error) {
 	cert, key, err := a.Member(id)
 	if err != nil {
