@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 )
 
 // ErrFormat is returned, possibly wrapped, for a value in a newer format than this library version supports. Do not act
@@ -54,23 +55,33 @@ func checkWritable(key string, format int) error {
 	return nil
 }
 
+// decodeValue decodes the value of key into a T, which must be a struct with the fields Format and Extra. After an
+// error the result is zero, except that it keeps a Format that is too new.
+func decodeValue[T any](key string, data []byte) (T, error) {
+	var zero T
+	if len(data) == 0 {
+		return zero, nil
+	}
+	var v T
+	fields := reflect.ValueOf(&v).Elem()
+	if format, err := checkFormat(data); err != nil {
+		fields.FieldByName("Format").SetInt(int64(format))
+		return v, fmt.Errorf("tracking: decode %s: %w", key, err)
+	}
+	extra, err := decode(data, &v)
+	if err != nil {
+		return zero, damaged(key, err)
+	}
+	extraOf(fields).SetString(string(extra))
+	return v, nil
+}
+
 // DecodeRun decodes the value stored under [KeyRun]. Empty data yield the zero Run.
 //
 // The error wraps [ErrFormat] or [ErrDamaged]. The returned Run is then zero, except that it keeps a newer Format, so
 // that [Run.Encode] refuses to overwrite the value.
 func DecodeRun(data []byte) (Run, error) {
-	if len(data) == 0 {
-		return Run{}, nil
-	}
-	format, err := checkFormat(data)
-	if err != nil {
-		return Run{Format: format}, fmt.Errorf("tracking: decode %s: %w", KeyRun, err)
-	}
-	var r Run
-	if r.Extra, err = decode(data, &r); err != nil {
-		return Run{}, damaged(KeyRun, err)
-	}
-	return r, nil
+	return decodeValue[Run](KeyRun, data)
 }
 
 // Encode returns r as JSON in the current [Format], for storing under [KeyRun]. The error wraps [ErrFormat] if r was
@@ -85,18 +96,7 @@ func (r Run) Encode() ([]byte, error) {
 
 // DecodePlan decodes the value stored under [KeyPlan]. It handles empty data and errors like [DecodeRun].
 func DecodePlan(data []byte) (Plan, error) {
-	if len(data) == 0 {
-		return Plan{}, nil
-	}
-	format, err := checkFormat(data)
-	if err != nil {
-		return Plan{Format: format}, fmt.Errorf("tracking: decode %s: %w", KeyPlan, err)
-	}
-	var p Plan
-	if p.Extra, err = decode(data, &p); err != nil {
-		return Plan{}, damaged(KeyPlan, err)
-	}
-	return p, nil
+	return decodeValue[Plan](KeyPlan, data)
 }
 
 // Encode returns p as JSON, for storing under [KeyPlan]. The error wraps [ErrFormat] if p was read in a newer format.
@@ -113,18 +113,7 @@ func (p Plan) Encode() ([]byte, error) {
 
 // DecodeReport decodes the value stored under a [MemberKey]. It handles empty data and errors like [DecodeRun].
 func DecodeReport(data []byte) (Report, error) {
-	if len(data) == 0 {
-		return Report{}, nil
-	}
-	format, err := checkFormat(data)
-	if err != nil {
-		return Report{Format: format}, fmt.Errorf("tracking: decode %s: %w", KeyMember, err)
-	}
-	var r Report
-	if r.Extra, err = decode(data, &r); err != nil {
-		return Report{}, damaged(KeyMember, err)
-	}
-	return r, nil
+	return decodeValue[Report](KeyMember, data)
 }
 
 // Encode returns r as JSON, for storing under the member's [MemberKey]. The error wraps [ErrFormat] if r was read in a

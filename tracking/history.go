@@ -2,7 +2,6 @@ package tracking
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -157,18 +156,7 @@ func (h History) With(e Ending) History {
 
 // DecodeHistory decodes the value stored under [KeyHistory]. It handles empty data and errors like [DecodeRun].
 func DecodeHistory(data []byte) (History, error) {
-	if len(data) == 0 {
-		return History{}, nil
-	}
-	format, err := checkFormat(data)
-	if err != nil {
-		return History{Format: format}, fmt.Errorf("tracking: decode %s: %w", KeyHistory, err)
-	}
-	var h History
-	if h.Extra, err = decode(data, &h); err != nil {
-		return History{}, damaged(KeyHistory, err)
-	}
-	return h, nil
+	return decodeValue[History](KeyHistory, data)
 }
 
 // Encode returns h as JSON, for storing under [KeyHistory]. The error wraps [ErrFormat] if h was read in a newer

@@ -1,6 +1,7 @@
 package tracking
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -167,11 +168,7 @@ func (r Run) finalState() string {
 // member's ID instead.
 func (r Run) working() (node, state string) {
 	if len(r.Turns) == 0 {
-		node = r.LastAddr
-		if node == "" {
-			node = r.LastMember
-		}
-		return node, r.LastState
+		return cmp.Or(r.LastAddr, r.LastMember), r.LastState
 	}
 	t := r.Turns[0]
 	for _, other := range r.Turns[1:] {
@@ -179,10 +176,7 @@ func (r Run) working() (node, state string) {
 			t = other
 		}
 	}
-	node = t.Addr
-	if node == "" {
-		node = t.Member
-	}
+	node = cmp.Or(t.Addr, t.Member)
 	state = t.Member + " " + string(t.State)
 	if t.Text != "" {
 		state += ": " + t.Text

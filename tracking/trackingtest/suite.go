@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -114,8 +115,5 @@ func wantConflict(ctx context.Context, s tracking.Store, key string, old trackin
 }
 
 func storeClauses() []clause {
-	all := swapClauses()
-	all = append(all, emptyClauses()...)
-	all = append(all, valueClauses()...)
-	return append(all, waitClauses()...)
+	return slices.Concat(swapClauses(), emptyClauses(), valueClauses(), waitClauses())
 }

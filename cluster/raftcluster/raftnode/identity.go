@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/hashicorp/raft"
@@ -74,10 +75,8 @@ func (n *Node) authorise(id raft.ServerID) error {
 			return nil
 		}
 	}
-	for _, known := range n.c.Trust {
-		if known == id {
-			return nil
-		}
+	if slices.Contains(n.c.Trust, id) {
+		return nil
 	}
 	names := make([]string, len(servers))
 	for i, s := range servers {

@@ -5,7 +5,9 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -77,11 +79,7 @@ func newPort(l net.Listener, i *identity, log hclog.Logger) *port {
 
 // start accepts connections in the background until stop is called.
 func (p *port) start() {
-	names := make([]string, 0, len(p.protocols))
-	for name := range p.protocols {
-		names = append(names, name)
-	}
-	config := p.identity.server(names)
+	config := p.identity.server(slices.Collect(maps.Keys(p.protocols)))
 	p.accepted = make(chan struct{})
 	go func() {
 		defer close(p.accepted)
@@ -206,12 +204,7 @@ func (p *port) dial(ctx context.Context, addr raft.ServerAddress, want []raft.Se
 func (p *port) endHandshake(c net.Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for i, h := range p.handshaking {
-		if h == c {
-			p.handshaking = append(p.handshaking[:i], p.handshaking[i+1:]...)
-			return
-		}
-	}
+	p.handshaking = slices.DeleteFunc(p.handshaking, func(h net.Conn) bool { return h == c })
 }
 
 // forget removes c from the connections that closeConns will close.
