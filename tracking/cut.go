@@ -36,7 +36,8 @@ func (r *Run) noteCut(l Line) {
 		c = *old
 	}
 	c.Total++
-	if l.Seq = c.Total; len(c.Lines) < maxCutLines {
+	l.Seq = c.Total
+	if len(c.Lines) < maxCutLines {
 		c.Lines = append(slices.Clip(c.Lines), l)
 	}
 	r.Cut = &c

@@ -131,7 +131,8 @@ func TestProfileParams(t *testing.T) {
 			m[k] = v
 		}
 		for i := 0; i < len(more); i += 2 {
-			if m[more[i].(string)] = more[i+1]; more[i+1] == nil {
+			m[more[i].(string)] = more[i+1]
+			if more[i+1] == nil {
 				delete(m, more[i].(string))
 			}
 		}

@@ -213,7 +213,8 @@ func concurrent(ctx context.Context, g group) error {
 		wg.Go(func() {
 			for range 10 {
 				_ = h.Sync(ctx) // another clause checks the result
-				if _, errs[i] = h.Members(ctx); errs[i] != nil || h.Self() == "" {
+				_, errs[i] = h.Members(ctx)
+				if errs[i] != nil || h.Self() == "" {
 					return
 				}
 			}

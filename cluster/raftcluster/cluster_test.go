@@ -154,7 +154,8 @@ func (s *server) start() {
 		s.unblock()
 	}
 	var err error
-	if s.raft, err = raft.NewRaft(s.conf, s.app, s.logs, s.logs, s.snaps, s.trans); err != nil {
+	s.raft, err = raft.NewRaft(s.conf, s.app, s.logs, s.logs, s.snaps, s.trans)
+	if err != nil {
 		s.f.t.Fatal(err)
 	}
 	s.member, err = raftcluster.New(raftcluster.Config{

@@ -156,7 +156,8 @@ func (s *joiner) start() {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if s.raft, err = raft.NewRaft(s.conf, s.kv, s.logs, s.logs, s.snaps, transport); err != nil {
+		s.raft, err = raft.NewRaft(s.conf, s.kv, s.logs, s.logs, s.snaps, transport)
+		if err != nil {
 			t.Fatal(err)
 		}
 		return
@@ -165,14 +166,16 @@ func (s *joiner) start() {
 	var err error
 	transport := raft.NewNetworkTransportWithConfig(transportConfig(toRaft))
 	fsm := raftcluster.Wrap(s.kv)
-	if s.raft, err = raft.NewRaft(s.conf, fsm, s.logs, s.logs, s.snaps, transport); err != nil {
+	s.raft, err = raft.NewRaft(s.conf, fsm, s.logs, s.logs, s.snaps, transport)
+	if err != nil {
 		t.Fatal(err)
 	}
 	c := raftcluster.JoinConfig{Raft: s.raft, Local: s.id, FSM: fsm, Logs: s.logs, Members: toMembers, Upgrades: http.NotFoundHandler()}
 	if s.f.join != nil {
 		s.f.join(&c)
 	}
-	if s.node, err = raftcluster.Join(c); err != nil && !s.refused {
+	s.node, err = raftcluster.Join(c)
+	if err != nil && !s.refused {
 		t.Fatal(err)
 	}
 	s.err = err

@@ -31,7 +31,8 @@ func TestMembers(t *testing.T) {
 			}
 			for i, id := range []cluster.MemberID{"a-spare", "m1", "m2", "m3"} {
 				want := cluster.Member{ID: id, Addr: "https://" + string(id), Voter: i > 0, Leader: id == leader.member.Self(), Healthy: true}
-				if want.Replicated = id == s.member.Self(); members[i] != want {
+				want.Replicated = id == s.member.Self()
+				if members[i] != want {
 					t.Errorf("%s sees %+v, want %+v", s.id, members[i], want)
 				}
 			}

@@ -94,7 +94,8 @@ func (f batching) ApplyBatch(logs []*raft.Log) []any {
 			return
 		}
 		for i, result := range f.app.(raft.BatchingFSM).ApplyBatch(own) {
-			if results[at[i]] = result; own[i].Type == raft.LogCommand {
+			results[at[i]] = result
+			if own[i].Type == raft.LogCommand {
 				f.replica.Applied(own[i].Index, result)
 			}
 		}

@@ -141,7 +141,8 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 		s.head = append(s.head, part...)
 	}
 	if f.app != nil {
-		if s.app, err = f.app.Snapshot(); err != nil {
+		s.app, err = f.app.Snapshot()
+		if err != nil {
 			return nil, err
 		}
 	}

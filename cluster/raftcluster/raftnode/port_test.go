@@ -258,7 +258,8 @@ func TestSocketsLiveOn(t *testing.T) {
 			s := prepare(t, nil, "a")
 			m := s.members[0]
 			m.listener.Close()
-			if m.listener, err = listen(sockets); err != nil {
+			m.listener, err = listen(sockets)
+			if err != nil {
 				t.Fatal(err)
 			}
 			addr := m.listener.Addr()

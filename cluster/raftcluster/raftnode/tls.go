@@ -120,7 +120,8 @@ func (i *identity) client(protocol string, want []raft.ServerID) *tls.Config {
 			opts.Intermediates.AddCert(cert)
 		}
 		var err error
-		if s.VerifiedChains, err = s.PeerCertificates[0].Verify(opts); err != nil {
+		s.VerifiedChains, err = s.PeerCertificates[0].Verify(opts)
+		if err != nil {
 			return &tls.CertificateVerificationError{UnverifiedCertificates: s.PeerCertificates, Err: err}
 		}
 		id, err := CertificateID(s.PeerCertificates[0])

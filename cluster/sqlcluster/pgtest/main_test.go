@@ -207,7 +207,8 @@ func (w *wire) lead(to string) {
 func (w *wire) setCut(cut bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.cut = cut; cut {
+	w.cut = cut
+	if cut {
 		for _, c := range w.conns {
 			c.Close()
 		}

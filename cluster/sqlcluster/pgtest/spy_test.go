@@ -122,7 +122,8 @@ func (c spyConn) QueryContext(ctx context.Context, text string, args []driver.Na
 		answer = spyRows{columns: rows.Columns()}
 		for {
 			row := make([]driver.Value, len(answer.columns))
-			if answer.err = rows.Next(row); answer.err != nil {
+			answer.err = rows.Next(row)
+			if answer.err != nil {
 				return rows.Close()
 			}
 			answer.rows = append(answer.rows, c.spy.receive(row))
