@@ -126,7 +126,7 @@ func TestStaticView(t *testing.T) {
 			if reply == "" {
 				return cluster.Member{Leader: true, Healthy: true}, down
 			}
-			m.Healthy = !strings.Contains(reply, "ill")
+			m.Healthy = !strings.Contains(reply, "unhealthy")
 			if strings.Contains(reply, "leads") {
 				m.Leader = true
 			}
@@ -145,10 +145,10 @@ func TestStaticView(t *testing.T) {
 		{"b c* a", "a b c*", nil},
 		{"b c a?", "a? b* c", nil},
 		{"a? b?", "a? b?", nil},
-		{"a* b c", "a* b c", map[cluster.MemberID]string{"a": "well", "b": "well", "c": "well"}},
-		{"a* b c", "a* b! c!", map[cluster.MemberID]string{"a": "well", "b": "ill"}},
+		{"a* b c", "a* b c", map[cluster.MemberID]string{"a": "healthy", "b": "healthy", "c": "healthy"}},
+		{"a* b c", "a* b! c!", map[cluster.MemberID]string{"a": "healthy", "b": "unhealthy"}},
 		// The configured leader remains the leader while it is down ...
-		{"a* b c", "a*! b c", map[cluster.MemberID]string{"b": "well", "c": "well"}},
+		{"a* b c", "a*! b c", map[cluster.MemberID]string{"b": "healthy", "c": "healthy"}},
 		// ... unless the members have elected another.
 		{"a* b c", "a! b* c", map[cluster.MemberID]string{"b": "leads", "c": "follows"}},
 		{"a* b c", "a b* c", map[cluster.MemberID]string{"a": "follows", "b": "leads", "c": "follows"}},

@@ -190,7 +190,7 @@ func TestProfileWorking(t *testing.T) {
 		run  Run
 		node any
 	}{
-		"nobody yet":     {Run{}, nil},
+		"no turn yet":    {Run{}, nil},
 		"no address":     {Run{Turns: []Turn{{Member: "m1"}}}, "m1"},
 		"last, no addr":  {Run{LastMember: "m1"}, "m1"},
 		"two, by begin":  {Run{Turns: []Turn{{Member: "m1", Began: at.Add(1)}, {Member: "m2", Began: at}}}, "m2"},

@@ -112,7 +112,7 @@ var brokenCopiers = []struct {
 		}
 		return err
 	}},
-	{clause: "TakenAway", does: "has nothing to do for a program without any", copy: func(b *fakeCopier, ctx context.Context, dst, src string) error {
+	{clause: "TakenAway", does: "ignores a source without capabilities", copy: func(b *fakeCopier, ctx context.Context, dst, src string) error {
 		if b.has[src] == "" {
 			return nil
 		}
@@ -196,7 +196,7 @@ var brokenCopiers = []struct {
 		}
 		return err
 	}},
-	{clause: "Cancelled", does: "copies for nobody", copy: func(b *fakeCopier, ctx context.Context, dst, src string) error {
+	{clause: "Cancelled", does: "copies after cancellation", copy: func(b *fakeCopier, ctx context.Context, dst, src string) error {
 		return b.Copy(context.WithoutCancel(ctx), dst, src)
 	}},
 	{clause: "Cancelled", does: "does not say why it ended", check: func(b *fakeCopier, ctx context.Context, dst, src string) error {

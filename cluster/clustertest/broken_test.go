@@ -189,13 +189,13 @@ func brokenClusters() []struct {
 				return errors.New("not the leader")
 			}
 		}},
-		{clause: "transfer", does: "returns before it has let go", at: "a", ruin: func(s *Sim, b *broken) {
+		{clause: "transfer", does: "returns before it has stepped down", at: "a", ruin: func(s *Sim, b *broken) {
 			s.SetTransfer(func(from, _ cluster.MemberID) (cluster.MemberID, error) { return from, nil })
 		}},
-		{clause: "transfer", does: "lets go and leaves the cluster without a leader", at: "a", ruin: func(s *Sim, b *broken) {
+		{clause: "transfer", does: "steps down and leaves the cluster without a leader", at: "a", ruin: func(s *Sim, b *broken) {
 			s.SetTransfer(func(_, _ cluster.MemberID) (cluster.MemberID, error) { return "", nil })
 		}},
-		{clause: "transfer", does: "moves, and says that it cannot", at: "a", ruin: func(s *Sim, b *broken) {
+		{clause: "transfer", does: "moves, and reports that it cannot", at: "a", ruin: func(s *Sim, b *broken) {
 			s.SetTransfer(func(_, to cluster.MemberID) (cluster.MemberID, error) { return to, errors.ErrUnsupported })
 		}},
 		{clause: "transfer", does: "fails as it likes", at: "a", ruin: func(s *Sim, b *broken) {
@@ -210,7 +210,7 @@ func brokenClusters() []struct {
 				return err
 			}
 		}},
-		{clause: "transfer to itself", does: "takes itself for no wish at all, and lets go", at: "a", ruin: func(s *Sim, b *broken) {
+		{clause: "transfer to itself", does: "really steps down", at: "a", ruin: func(s *Sim, b *broken) {
 			b.transfer = func(ctx context.Context, to cluster.MemberID) error {
 				if to == "a" {
 					to = "b"
@@ -226,7 +226,7 @@ func brokenClusters() []struct {
 				return b.Membership.TransferLeadership(ctx, to)
 			}
 		}},
-		{clause: "transfer to itself", does: "can let go, and says that it cannot", at: "a", ruin: func(s *Sim, b *broken) {
+		{clause: "transfer to itself", does: "can step down, and reports that it cannot", at: "a", ruin: func(s *Sim, b *broken) {
 			b.transfer = func(ctx context.Context, to cluster.MemberID) error {
 				if ctx.Err() == nil && to == "a" {
 					return errors.ErrUnsupported
@@ -234,7 +234,7 @@ func brokenClusters() []struct {
 				return b.Membership.TransferLeadership(ctx, to)
 			}
 		}},
-		{clause: "transfer to itself", does: "can never let go, and says that it can", at: "a", ruin: func(s *Sim, b *broken) {
+		{clause: "transfer to itself", does: "can never step down, and reports that it can", at: "a", ruin: func(s *Sim, b *broken) {
 			s.RefuseTransfers(errors.ErrUnsupported)
 			b.transfer = func(ctx context.Context, to cluster.MemberID) error {
 				if ctx.Err() == nil && to == "a" {
@@ -243,7 +243,7 @@ func brokenClusters() []struct {
 				return b.Membership.TransferLeadership(ctx, to)
 			}
 		}},
-		{clause: "nobody else", does: "lets go of a cluster of one", standalone: true, ruin: func(s *Sim, b *broken) {
+		{clause: "nobody else", does: "steps down in a cluster of one", standalone: true, ruin: func(s *Sim, b *broken) {
 			s.SetTransfer(func(_, _ cluster.MemberID) (cluster.MemberID, error) { return "", nil })
 		}},
 		{clause: "nobody else", does: "fails without a name", standalone: true, ruin: func(s *Sim, b *broken) {
@@ -257,7 +257,7 @@ func brokenClusters() []struct {
 				return b.Membership.Members(context.WithoutCancel(ctx))
 			}
 		}},
-		{clause: "cancelled", does: "syncs for an hour, whatever the context says", at: "c", ruin: func(s *Sim, b *broken) {
+		{clause: "cancelled", does: "syncs for an hour, ignoring the context", at: "c", ruin: func(s *Sim, b *broken) {
 			b.sync = func(ctx context.Context) error {
 				if ctx.Err() != nil {
 					time.Sleep(time.Hour)

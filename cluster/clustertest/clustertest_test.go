@@ -79,7 +79,7 @@ func TestSimKnobs(t *testing.T) {
 		{"transfer to a wish", func() error { return s.Member("b").TransferLeadership(ctx, "c") }, " a b c*"},
 		{"transfer to the unhealthy", func() error { s.SetHealthy("b", false); return s.Member("c").TransferLeadership(ctx, "b") }, " a* b! c"},
 		{"transfer elsewhere", func() error { return s.Member("c").TransferLeadership(ctx, "c") }, " a* b! c"},
-		{"transfer of nobody", func() error { return s.Member("x").TransferLeadership(ctx, "c") }, " a* b! c"},
+		{"transfer by a non-member", func() error { return s.Member("x").TransferLeadership(ctx, "c") }, " a* b! c"},
 		{"add", func() error { s.Add(cluster.Member{ID: "aa", Healthy: true}); return nil }, " a* aa? b! c"},
 		{"change", func() error { s.Add(cluster.Member{ID: "b", Voter: true, Healthy: true, Leader: true}); return nil }, " a aa? b* c"},
 		{"remove", func() error { s.Remove("aa"); return nil }, " a b* c"},
