@@ -12,7 +12,7 @@ import (
 
 func installRelease(d *drill) { d.install("1.1.0") }
 
-func noWayBackScenes() []adviceScene {
+func irreversibleScenes() []adviceScene {
 	during := func(d *drill) {
 		d.inject(migrates, "", "1.1.0")
 		beginUnready(d)
@@ -47,7 +47,7 @@ func noWayBackScenes() []adviceScene {
 			advice: "manual; rollback; FILE --skip-check server-ready; unstage",
 			enter: func(d *drill) {
 				beginUnready(d)
-				spoilPrevious("m2", "")(d)
+				corruptPrevious("m2", "")(d)
 				d.settle()
 			}},
 		{name: "NoWayBack after the run", code: CodeFailed, advice: "manual; FILE --skip-check server-ready; unstage",
@@ -64,8 +64,8 @@ func noWayBackScenes() []adviceScene {
 	}
 }
 
-// spoilPrevious replaces the previous binary of a member. An empty content removes it.
-func spoilPrevious(id, content string) func(*drill) {
+// corruptPrevious replaces the previous binary of a member. An empty content removes it.
+func corruptPrevious(id, content string) func(*drill) {
 	return func(d *drill) { d.machine(id).Spoil(".kvd.previous", content) }
 }
 
@@ -83,11 +83,11 @@ func rollbackScenes() []adviceScene {
 		{name: "rolled back", advice: "commit",
 			enter: despite(func(*drill) {})},
 		{reason: reasons.NoPrevious, code: CodeFailed, advice: "FILE; retry --forget m3; unstage",
-			enter: despite(spoilPrevious("m3", ""))},
+			enter: despite(corruptPrevious("m3", ""))},
 		{reason: reasons.PreviousIsRunning, code: CodeFailed, advice: "FILE; retry --forget m3; unstage",
-			enter: despite(spoilPrevious("m3", enginetest.Script("1.1.0")))},
+			enter: despite(corruptPrevious("m3", enginetest.Script("1.1.0")))},
 		{reason: reasons.PreviousChanged, code: CodeFailed, advice: "manual; FILE; retry --forget m3; unstage",
-			enter: despite(spoilPrevious("m3", enginetest.Script("0.9.0")))},
+			enter: despite(corruptPrevious("m3", enginetest.Script("0.9.0")))},
 		{reason: reasons.DataNotReadable, code: CodeFailed, advice: "FILE; unstage",
 			enter: despite(func(d *drill) { d.inject(failsRead, "m3", "1.1.0") })},
 		{reason: reasons.RestartFailed, name: "in a rollback", code: CodeFailed, advice: "manual; retry; unstage",
@@ -108,15 +108,15 @@ func refusalScenes() []adviceScene {
 	soaking := func(d *drill) { d.begin("1.1.0"); d.reach(reasons.Soaking) }
 	return []adviceScene{
 		{reason: reasons.NoPrevious, name: "refused", refused: "rollback", advice: "rollback --to 1.0.0 --forget m3",
-			enter: upgraded(spoilPrevious("m3", ""))},
+			enter: upgraded(corruptPrevious("m3", ""))},
 		{reason: reasons.NoPrevious, name: "refused, standalone", on: standalone, refused: "rollback", advice: "FILE",
-			enter: upgraded(spoilPrevious("m1", ""))},
+			enter: upgraded(corruptPrevious("m1", ""))},
 		{reason: reasons.PreviousChanged, name: "refused", refused: "rollback",
 			advice: "rollback --to 1.0.0 --forget m3",
-			enter:  upgraded(spoilPrevious("m3", enginetest.Script("0.9.0")))},
+			enter:  upgraded(corruptPrevious("m3", enginetest.Script("0.9.0")))},
 		{reason: reasons.PreviousIsRunning, name: "refused", refused: "rollback",
 			advice: "rollback --to 1.0.0 --forget m1",
-			enter:  upgraded(spoilPrevious("m1", enginetest.Script("1.1.0")))},
+			enter:  upgraded(corruptPrevious("m1", enginetest.Script("1.1.0")))},
 		{reason: reasons.Committed, on: clusterOfTwo, refused: "rollback --allow-outage",
 			advice: "FILE --allow-outage",
 			enter: func(d *drill) {

@@ -32,7 +32,7 @@ type adviceScene struct {
 const manualStep = "manual"
 
 func adviceScenes(t *testing.T) []adviceScene {
-	return slices.Concat(waitScenes(), failureScenes(), trustScenes(t), noWayBackScenes(), rollbackScenes(),
+	return slices.Concat(waitScenes(), failureScenes(), trustScenes(t), irreversibleScenes(), rollbackScenes(),
 		refusalScenes(), dataScenes(), restScenes(), fleetScenes(), feedScenes(), leaderScenes())
 }
 

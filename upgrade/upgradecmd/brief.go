@@ -29,7 +29,7 @@ type sizedClient struct {
 
 func (c sizedClient) Status(ctx context.Context) (api.Status, error) {
 	status, err := c.client.Status(ctx)
-	c.note(len(status.Members))
+	c.recordSize(len(status.Members))
 	if err == nil {
 		c.s.warnNoteLost(status)
 	}
@@ -38,17 +38,17 @@ func (c sizedClient) Status(ctx context.Context) (api.Status, error) {
 
 func (c sizedClient) Check(ctx context.Context, o api.CheckOptions) (api.CheckReport, error) {
 	report, err := c.client.Check(ctx, o)
-	c.note(len(report.Members))
+	c.recordSize(len(report.Members))
 	return report, err
 }
 
 func (c sizedClient) Plan(ctx context.Context, o api.CheckOptions) (api.PlanReport, error) {
 	plan, err := c.client.Plan(ctx, o)
-	c.note(len(plan.Steps))
+	c.recordSize(len(plan.Steps))
 	return plan, err
 }
 
-func (c sizedClient) note(members int) {
+func (c sizedClient) recordSize(members int) {
 	if members > 0 {
 		c.s.size.Store(int64(members))
 	}

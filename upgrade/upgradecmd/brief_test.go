@@ -89,7 +89,7 @@ func TestEveryScreenFitsAtTenThousand(t *testing.T) {
 			"finished": c.status("finished", c.n, 0, false), "tolerated": c.status("finished", c.n, 0, true),
 		} {
 			fits("status, "+state, statusOf(v, s), statusOf(plain, s))
-			fits("question, "+state, nil, append(backOf(s).text(s), screen.WhoseTurn(s), cancelMeans(s), screen.RunningText(s),
+			fits("question, "+state, nil, append(previewRollback(s).text(s), screen.MemberStatesText(s), cancelConsequences(s), screen.RunningText(s),
 				strings.Join(situation.RollbackWarnings(s), " ")))
 			if situation.Ended(s) {
 				fits("result, "+state, screen.EndingText(v, s), screen.EndingText(plain, s))

@@ -68,7 +68,7 @@ func heldThenFinished(s *script) {
 
 func TestGoldenCanary(t *testing.T) {
 	status, watch := []string{"upgrade", "status", "--exit-code"}, []string{"upgrade", "status", "--watch"}
-	failed := withAnalysis(analyzed("m3", tracking.VerdictFailed), putBack)
+	failed := withAnalysis(analyzed("m3", tracking.VerdictFailed), m3RolledBack)
 	few, hostile := analyzed("m2", tracking.VerdictDegraded), analyzed("m2\x1b[2J", tracking.VerdictDegraded)
 	few.Alarm, few.Deferred = "", []string{"m3"}
 	hostile.Alarm, hostile.Evidence.Text, hostile.Evidence.Verdict = "a\x1b[31m\"", "b\nnext  rm", "new\a"

@@ -95,10 +95,10 @@ func refuseForget(s *script) {
 		Messages: []string{"m2 answers; only a member that is permanently removed can be excluded"}, Reason: "NotGone", Remedy: "retry without excluding it"}}
 }
 
-// stillBack keeps a rollback where it is.
-func stillBack(s *script) { s.AtOnce = nil }
+// rollbackInProgress keeps a rollback where it is.
+func rollbackInProgress(s *script) { s.AtOnce = nil }
 
-func refuseBack(s *script) {
+func refuseRollback(s *script) {
 	s.Refuse = map[string]httpapi.Error{"rollback": {Model: "system", Key: "upgrade", Type: string(upgrade.NotReady), Code: 409, Member: "m3",
 		Messages: []string{"there is nothing to roll back to on m3"}, Reason: "NoPrevious", Remedy: "build the older code as a newer release, and install that"}}
 }
@@ -108,8 +108,8 @@ func refuseCommit(s *script) {
 		Messages: []string{"no member keeps a previous binary"}, Reason: "NothingToCommit"}}
 }
 
-// backFails ends a rollback at its second member.
-func backFails(s *script) {
+// rollbackFails ends a rollback at its second member.
+func rollbackFails(s *script) {
 	for i, c := range s.Back {
 		if m := c.Members["m3"]; m["state"] == "restarting" {
 			s.Back = append(s.Back[:i:i], change{After: "10s",
@@ -142,8 +142,8 @@ func isRemoved(s *script) {
 // m3Down takes the member away whose turn failed.
 func m3Down(s *script) { s.Begin.Members["m3"]["healthy"] = false }
 
-// putBack is how a server tells that m3 has put its program back.
-func putBack(s *script) {
+// m3RolledBack is how a server tells that m3 has put its program back.
+func m3RolledBack(s *script) {
 	why := "rolled back to 4.11.2: 4.12.0 exited 3 times within 1m0s of its start"
 	s.Begin.Status["final_state"] = "failed: m3 " + why + ". Now: m1 4.11.2, m2 4.12.0, m3 4.11.2. " +
 		"Next: stage a release without that fault, of which the log of m3 may say more; or retry without the check failed-before, to try the same one again on m3."
@@ -155,8 +155,8 @@ func putBack(s *script) {
 		"text": strings.Replace(why, "rolled back to", "put back", 1)}
 }
 
-// byHand is how a server tells that somebody has put another program in place on m3.
-func byHand(s *script) {
+// replacedManually is how a server tells that somebody has put another program in place on m3.
+func replacedManually(s *script) {
 	s.Begin.Run["reason"], s.Begin.Run["failed_member"] = "WrongDigest", "m3"
 	s.Begin.Members["m3"]["reason"], s.Begin.Members["m3"]["version"] = "WrongDigest", "4.11.3"
 }
@@ -188,9 +188,9 @@ func olderRelease(s *script) {
 	}
 }
 
-// putsBack is how a watch sees that. The member that is asked hears of m3 a moment
+// m3RollsBack is how a watch sees that. The member that is asked hears of m3 a moment
 // after the end.
-func putsBack(s *script) {
+func m3RollsBack(s *script) {
 	why := "rolled back to 4.11.2: 4.12.0 exited 3 times within 1m0s of its start"
 	end := &s.Run[len(s.Run)-1]
 	end.Status["final_state"] = "failed: m3 " + why + ". Now: m1 4.11.2, m2 4.12.0, m3 4.11.2. Next: stage a release without that fault."
@@ -204,11 +204,11 @@ func putsBack(s *script) {
 
 // neverHeard leaves it at that.
 func neverHeard(s *script) {
-	putsBack(s)
+	m3RollsBack(s)
 	s.Run = s.Run[:len(s.Run)-1]
 }
 
-func putBackDown(s *script) { putBack(s); m3Down(s) }
+func m3RolledBackAndDown(s *script) { m3RolledBack(s); m3Down(s) }
 
 // twoVoters is a cluster that can spare nobody.
 func twoVoters(result upgrade.Result) func(*script) {
@@ -235,8 +235,8 @@ func isForgotten(s *script) {
 		"reason": "Forgotten", "message": "declared permanently removed by an operator"}
 }
 
-// m2Ill is a wait of which the record says since when.
-func m2Ill(s *script) {
+// m2Unhealthy is a wait of which the record says since when.
+func m2Unhealthy(s *script) {
 	s.Begin.Members["m2"]["unhealthy_since"] = "@-220s"
 	s.Begin.Members["m3"]["message"] = s.Begin.Status["waiting"].(map[string]any)["message"]
 }

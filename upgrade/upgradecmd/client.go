@@ -53,12 +53,12 @@ func (s *session) connect(ctx context.Context) (client, error) {
 		return nil, usagef("%s", strings.TrimPrefix(err.Error(), newClientPrefix))
 	}
 	s.reporter.Doing("connecting to " + term.Clean(s.endpoints[0]))
-	config, err := s.reach(ctx, s.options, Target{Endpoints: s.endpoints})
+	config, err := s.clientConfig(ctx, s.options, Target{Endpoints: s.endpoints})
 	if err != nil {
 		return nil, err
 	}
 	if config.Silent == nil {
-		config.Silent = s.unanswered
+		config.Silent = s.reportSlowServer
 	}
 	config.Note = s.note()
 	c, err := httpapi.NewClient(config)
@@ -68,8 +68,8 @@ func (s *session) connect(ctx context.Context) (client, error) {
 	return sizedClient{c, s}, nil
 }
 
-// unanswered says on stderr which server does not answer, and who is asked in its place.
-func (s *session) unanswered(server, next string) {
+// reportSlowServer says on stderr which server does not answer, and who is asked in its place.
+func (s *session) reportSlowServer(server, next string) {
 	text := "no response yet from " + term.Clean(server)
 	if next != "" {
 		text += "; asking " + term.Clean(next) + " too"
@@ -77,17 +77,17 @@ func (s *session) unanswered(server, next string) {
 	s.reporter.Aside(func() { _, _ = io.WriteString(s.err, text+"\n") })
 }
 
-// connectAlone is connect for a command that takes no words: alone says so.
-func (s *session) connectAlone(ctx context.Context, args []string, alone string) (client, error) {
+// connectNoArgs is connect for a command that takes no words: alone says so.
+func (s *session) connectNoArgs(ctx context.Context, args []string, usage string) (client, error) {
 	if len(args) > 0 {
-		return nil, usagef("%s", alone)
+		return nil, usagef("%s", usage)
 	}
 	return s.connect(ctx)
 }
 
 // begin is connectAlone, and reads the status before anything is done.
-func (s *session) begin(ctx context.Context, args []string, alone string) (client, api.Status, error) {
-	c, err := s.connectAlone(ctx, args, alone)
+func (s *session) begin(ctx context.Context, args []string, usage string) (client, api.Status, error) {
+	c, err := s.connectNoArgs(ctx, args, usage)
 	if err != nil {
 		return nil, api.Status{}, err
 	}
@@ -98,8 +98,8 @@ func (s *session) begin(ctx context.Context, args []string, alone string) (clien
 	return c, before, err
 }
 
-// reach says how to get to a server.
-func (t *tree) reach(ctx context.Context, o options, target Target) (httpapi.ClientConfig, error) {
+// clientConfig says how to get to a server.
+func (t *tree) clientConfig(ctx context.Context, o options, target Target) (httpapi.ClientConfig, error) {
 	config := httpapi.ClientConfig{Servers: target.Endpoints, CAFile: o.caFile}
 	if o.caFile != "" {
 		if _, err := certfile.Pool(o.caFile); err != nil {
@@ -117,9 +117,9 @@ func (t *tree) reach(ctx context.Context, o options, target Target) (httpapi.Cli
 	if t.Connect != nil {
 		config, err := t.Connect(ctx, target)
 		if err != nil {
-			return config, noLogin(err)
+			return config, loginError(err)
 		}
-		if config.CAFile == "" && goesByFile(config.HTTP) {
+		if config.CAFile == "" && supportsCAFile(config.HTTP) {
 			config.CAFile = o.caFile
 		}
 		return config, nil
@@ -127,9 +127,9 @@ func (t *tree) reach(ctx context.Context, o options, target Target) (httpapi.Cli
 	return config, nil
 }
 
-// goesByFile reports whether a client can be told of --ca-file. A host whose connections are
+// supportsCAFile reports whether a client can be told of --ca-file. A host whose connections are
 // of another kind has heard of it.
-func goesByFile(c *http.Client) bool {
+func supportsCAFile(c *http.Client) bool {
 	return c == nil || c.Transport == nil || certfile.Plain(c.Transport) != nil
 }
 

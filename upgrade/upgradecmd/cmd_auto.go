@@ -53,7 +53,7 @@ The default bake time is the server's, or 1h. "status" explains delays.`)
 }
 
 func runAuto(ctx context.Context, s *session, args []string) error {
-	p, err := policyFlags(s.cmd, s.asked)
+	p, err := policyFlags(s.cmd, s.runOptions)
 	switch {
 	case err != nil:
 		return err
@@ -69,7 +69,7 @@ func runAuto(ctx context.Context, s *session, args []string) error {
 		if err := s.confirmPolicy(ctx, c, p); err != nil {
 			return err
 		}
-		s.ifLeft("Whether the policy was set is not known.", "Check:  "+s.tree.hint(s.cmd, "auto"))
+		s.onInterrupt("Whether the policy was set is not known.", "Check:  "+s.tree.hint(s.cmd, "auto"))
 		_, err = c.SetPolicy(ctx, p)
 	}
 	if no := asRefusal(err); no != nil && no.Reason == reasons.BadRequest {
@@ -152,11 +152,11 @@ func (s *session) confirmPolicy(ctx context.Context, c client, next api.FeedPoli
 	if len(changes) > 0 {
 		s.warn("the new policy " + strings.Join(changes, "; ") + ". Omitted flags are reset to their defaults.")
 	}
-	if len(changes) == 0 || !acts(next) || !s.asks() {
+	if len(changes) == 0 || !acts(next) || !s.interactive() {
 		return nil
 	}
-	return s.confirm(ctx, consent{question: "Apply the new policy? [y/N] ",
-		stays: "repeat the command with the flags that you want to keep"})
+	return s.confirm(ctx, confirmation{question: "Apply the new policy? [y/N] ",
+		ifDeclined: "repeat the command with the flags that you want to keep"})
 }
 
 // restrictionsOf returns the settings of p by flag name, with the documented defaults for omitted ones.

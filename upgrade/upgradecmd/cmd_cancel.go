@@ -62,17 +62,17 @@ func runCancel(ctx context.Context, s *session, args []string) error {
 		return s.tooLateToCancel(before)
 	}
 	if situation.PendingRollback(before) != nil {
-		return &api.Refusal{Kind: api.Conflict, Reason: reasons.Cancelling, Message: screen.GoesBackText(before),
+		return &api.Refusal{Kind: api.Conflict, Reason: reasons.Cancelling, Message: screen.PendingRollbackText(before),
 			Remedy: "wait until the rollback has started, then cancel it"}
 	}
 	working := before.Status == string(tracking.Working) && before.Run != nil
 	if working {
-		s.stay(func(v term.View) []string { return screen.HeldUpLines(v, before) })
+		s.printText(func(v term.View) []string { return screen.HeldUpLines(v, before) })
 		if err := s.confirmCancel(ctx, before); err != nil {
 			return err
 		}
 	}
-	s.ifLeft("Whether it was removed is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
+	s.onInterrupt("Whether it was removed is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	if !working {
 		s.unused("no run is in progress, so the history gets no entry", "reason")
 		s.reporter.Doing("removing")
@@ -122,18 +122,18 @@ func removedText(s api.Status) string {
 // confirmCancel has the operator type the name of the run that is cancelled.
 func (s *session) confirmCancel(ctx context.Context, before api.Status) error {
 	name := term.ShortRun(before.Run.ID)
-	return s.confirm(ctx, consent{
-		unasked:  "run " + name + " is running; confirmation is required to cancel it",
-		to:       "To confirm without a terminal",
-		means:    []string{"Run " + name + " is running" + screen.WhoseTurn(before) + ".", cancelMeans(before)},
-		question: "Cancel it? Type the run's name, " + name + ": ",
-		word:     []string{name, before.Run.ID},
-		not:      "is not the name of the run, " + name,
-		stays:    "the " + situation.Kind(before.Run) + " continues; watch it:  " + s.tree.hint(s.cmd, "status", "--watch"),
+	return s.confirm(ctx, confirmation{
+		required:     "run " + name + " is running; confirmation is required to cancel it",
+		to:           "To confirm without a terminal",
+		consequences: []string{"Run " + name + " is running" + screen.MemberStatesText(before) + ".", cancelConsequences(before)},
+		question:     "Cancel it? Type the run's name, " + name + ": ",
+		accepted:     []string{name, before.Run.ID},
+		mismatch:     "is not the name of the run, " + name,
+		ifDeclined:   "the " + situation.Kind(before.Run) + " continues; watch it:  " + s.tree.hint(s.cmd, "status", "--watch"),
 	})
 }
 
-func cancelMeans(s api.Status) string {
+func cancelConsequences(s api.Status) string {
 	if situation.Migration(s) != "" {
 		return "Cancelling waits for no member, and removes the archive. Older members stay out of service."
 	}

@@ -27,7 +27,7 @@ starts. Exits 3 if a check fails, and 6 if the archive is not trusted.`)
 }
 
 func runCheck(ctx context.Context, s *session, args []string) error {
-	report, file, err := askAbout(ctx, s, args, "checking", client.Check)
+	report, file, err := requestReport(ctx, s, args, "checking", client.Check)
 	if err != nil {
 		return err
 	}
@@ -45,15 +45,15 @@ func runCheck(ctx context.Context, s *session, args []string) error {
 	return nil
 }
 
-// askAbout has a server answer a check or plan of what args name. It also returns
+// requestReport has a server answer a check or plan of what args name. It also returns
 // the name of the file, "" if there is none.
-func askAbout[T any](ctx context.Context, s *session, args []string, doing string,
+func requestReport[T any](ctx context.Context, s *session, args []string, doing string,
 	ask func(client, context.Context, api.CheckOptions) (T, error)) (report T, file string, err error) {
 	if len(args) > 1 {
 		return report, "", usagef("one FILE at a time")
 	}
-	o := s.asked.ForCheck()
-	s.ifLeft("Nothing was changed.")
+	o := s.runOptions.ForCheck()
+	s.onInterrupt("Nothing was changed.")
 	var c client
 	if o.Probe = len(args) == 0; o.Probe {
 		c, err = s.connect(ctx)

@@ -39,7 +39,7 @@ func runCommit(ctx context.Context, s *session, args []string) error {
 			return err
 		}
 	}
-	s.ifLeft("Whether it was committed is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
+	s.onInterrupt("Whether it was committed is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.Doing("committing")
 	if err := c.Commit(ctx); err != nil {
 		return s.advise(err, before)
@@ -74,7 +74,7 @@ func (s *session) confirmCommit(ctx context.Context, before api.Status, kept []s
 		means = "This deletes " + screen.KeptList(before, kept, ", kept", "; ", " beside the binary") +
 			". Rollback will no longer be possible."
 	}
-	s.stay(func(v term.View) []string { return screen.FindingLines(v, situation.Of(before, before.ObservedAt)) })
+	s.printText(func(v term.View) []string { return screen.FindingLines(v, situation.Of(before, before.ObservedAt)) })
 	all := []string{means}
 	if slices.ContainsFunc(before.Members, func(m api.StatusMember) bool { return m.Bake != nil && !m.Bake.Until.IsZero() }) {
 		all, to = append(all, "It ends the bake time."), to+"\nIt ends the bake time."
@@ -82,11 +82,11 @@ func (s *session) confirmCommit(ctx context.Context, before api.Status, kept []s
 	for _, file := range screen.DataFiles(s.outView(0), before) {
 		all, to = append(all, "It removes "+file+"."), to+"\nIt removes "+file+"."
 	}
-	return s.confirm(ctx, consent{
-		unasked:  "confirmation is required to commit, which rules out a rollback" + to,
-		to:       "To confirm without a terminal",
-		means:    all,
-		question: "Commit? [y/N] ",
-		stays:    "to commit later:  " + s.tree.hint(s.cmd, "commit"),
+	return s.confirm(ctx, confirmation{
+		required:     "confirmation is required to commit, which rules out a rollback" + to,
+		to:           "To confirm without a terminal",
+		consequences: all,
+		question:     "Commit? [y/N] ",
+		ifDeclined:   "to commit later:  " + s.tree.hint(s.cmd, "commit"),
 	})
 }

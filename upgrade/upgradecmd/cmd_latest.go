@@ -21,7 +21,7 @@ func (t *tree) available() *cobra.Command {
 when each is held back. Exits 0 whether or not there is a newer release, 3 if
 the feed is unusable, and 6 if it is untrusted or expired.`)
 	cmd.RunE = t.verb(false, func(ctx context.Context, s *session, args []string) error {
-		c, err := s.connectAlone(ctx, args, "available takes no arguments")
+		c, err := s.connectNoArgs(ctx, args, "available takes no arguments")
 		if err != nil {
 			return err
 		}
@@ -56,22 +56,22 @@ func runLatest(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	s.ifLeft("A download may continue; nothing is started.", "Check:  "+s.tree.hint(s.cmd, "status"))
+	s.onInterrupt("A download may continue; nothing is started.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.Doing("reading the feed")
 	version := flagText(s.cmd, "version")
-	d, err := c.Fetch(ctx, api.FetchOptions{Version: version, Skip: s.asked.Skip, Forget: s.asked.Forget,
-		FetchByWave: s.asked.Rollout.FetchByWave})
+	d, err := c.Fetch(ctx, api.FetchOptions{Version: version, Skip: s.runOptions.Skip, Forget: s.runOptions.Forget,
+		FetchByWave: s.runOptions.Rollout.FetchByWave})
 	if no := asRefusal(err); no != nil && no.Reason == reasons.UpToDate && version == "" {
 		s.done("current", term.Clean(no.Message), nil)
 		return nil
 	}
 	if err != nil {
-		return s.inTheWay(ctx, c, err)
+		return s.explainAlreadyStaged(ctx, c, err)
 	}
 	if d.Warning != "" {
 		s.warn(term.Clean(d.Warning))
 	}
-	s.ifLeft("The download continues, and is staged; nothing is started.", "Continue:  "+s.tree.hint(s.cmd, "latest"))
+	s.onInterrupt("The download continues, and is staged; nothing is started.", "Continue:  "+s.tree.hint(s.cmd, "latest"))
 	now, err := s.awaitDownload(ctx, c, d)
 	if err != nil {
 		return err
@@ -97,7 +97,7 @@ const downloadPoll = time.Second / 2
 
 // awaitDownload returns the status once the archive of d is staged.
 func (s *session) awaitDownload(ctx context.Context, c client, d api.FeedDownload) (api.Status, error) {
-	for said := ""; ; {
+	for shown := ""; ; {
 		now, err := c.Status(ctx)
 		if err != nil {
 			return now, err
@@ -106,7 +106,7 @@ func (s *session) awaitDownload(ctx context.Context, c client, d api.FeedDownloa
 		if ours && (now.Status == string(tracking.Staged) || now.Status == string(tracking.Working)) {
 			return now, nil
 		}
-		text := said
+		text := shown
 		if now.Feed != nil && now.Feed.Download != nil {
 			switch on := now.Feed.Download; {
 			case on.Digest == d.Digest && on.Failed != nil:
@@ -122,8 +122,8 @@ func (s *session) awaitDownload(ctx context.Context, c client, d api.FeedDownloa
 				text = term.Clean(on.Member+" downloads "+on.Version) + ", " + term.SizeOf(on.Received*10/max(on.Size, 1)*on.Size/10, on.Size)
 			}
 		}
-		if text != said {
-			said = text
+		if text != shown {
+			shown = text
 			s.reporter.Doing(text)
 		}
 		if err := wait.For(ctx, downloadPoll); err != nil {

@@ -32,11 +32,11 @@ Otherwise the command has no effect.`)
 }
 
 func runPause(ctx context.Context, s *session, args []string) error {
-	c, err := s.connectAlone(ctx, args, "pause takes no arguments")
+	c, err := s.connectNoArgs(ctx, args, "pause takes no arguments")
 	if err != nil {
 		return err
 	}
-	s.ifLeft("Whether it was paused is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
+	s.onInterrupt("Whether it was paused is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.Doing("pausing")
 	if err := c.Pause(ctx); err != nil {
 		return err
@@ -50,16 +50,16 @@ func runPause(ctx context.Context, s *session, args []string) error {
 		}
 	}
 	s.done("paused", text, fields)
-	s.stay(func(v term.View) []string { return []string{"Continue:  " + v.Hint("resume")} })
+	s.printText(func(v term.View) []string { return []string{"Continue:  " + v.Hint("resume")} })
 	return nil
 }
 
 func runResume(ctx context.Context, s *session, args []string) error {
-	c, err := s.connectAlone(ctx, args, "resume takes no arguments")
+	c, err := s.connectNoArgs(ctx, args, "resume takes no arguments")
 	if err != nil {
 		return err
 	}
-	s.ifLeft("Whether it was resumed is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
+	s.onInterrupt("Whether it was resumed is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.Doing("resuming")
 	if err := c.Resume(ctx); err != nil {
 		return err
@@ -77,7 +77,7 @@ func runResume(ctx context.Context, s *session, args []string) error {
 		text = "the fleet is no longer halted"
 	}
 	s.done("resumed", text, fields)
-	s.stay(func(v term.View) []string { return []string{"Watch it:  " + v.Hint("status", "--watch")} })
+	s.printText(func(v term.View) []string { return []string{"Watch it:  " + v.Hint("status", "--watch")} })
 	return nil
 }
 

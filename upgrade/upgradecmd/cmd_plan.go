@@ -22,7 +22,7 @@ impact on clients, and the rollback target. Nothing is changed. An upgrade with
 }
 
 func runPlan(ctx context.Context, s *session, args []string) error {
-	plan, file, err := askAbout(ctx, s, args, "planning", client.Plan)
+	plan, file, err := requestReport(ctx, s, args, "planning", client.Plan)
 	if err != nil {
 		return err
 	}

@@ -49,13 +49,13 @@ func runPutBack(ctx context.Context, s *session, args []string) error {
 	if len(args) > 0 {
 		return usagef("put-back takes no arguments; --program PATH names the server's binary")
 	}
-	path, err := s.serverProgram()
+	path, err := s.serverBinary()
 	if err != nil {
 		return err
 	}
 	p, err := putback.Look(ctx, path, flagText(s.cmd, "to"), flagBool(s.cmd, restoreFlag))
 	if err != nil {
-		return s.notPutBack(path, err)
+		return s.putBackError(path, err)
 	}
 	return s.doPutBack(ctx, p)
 }
@@ -66,13 +66,13 @@ func (s *session) doPutBack(ctx context.Context, p *putback.Plan) error {
 	path := p.Program
 	if p.Accepted {
 		if err := s.mayReplaceAccepted(ctx, p); err != nil {
-			return s.notPutBack(path, err)
+			return s.putBackError(path, err)
 		}
 	}
 	if err := s.confirmPutBack(ctx, p); err != nil {
 		return err
 	}
-	s.ifLeft("Whether "+term.Clean(p.To)+" was restored is not known.", "Repeat the command to finish.")
+	s.onInterrupt("Whether "+term.Clean(p.To)+" was restored is not known.", "Repeat the command to finish.")
 	s.reporter.Doing("ending " + term.Clean(p.From))
 	if p.Server != 0 { // a lost terminal must not leave it frozen
 		hangUps := make(chan os.Signal, 1)
@@ -81,7 +81,7 @@ func (s *session) doPutBack(ctx context.Context, p *putback.Plan) error {
 	}
 	out, err := p.Do(ctx, whoAmI())
 	if err != nil {
-		return s.notPutBack(path, err)
+		return s.putBackError(path, err)
 	}
 	answers := out.Server != 0 && out.Refused == "" && s.awaitAnswer(ctx, p)
 	s.reporter.Doing("")
@@ -102,7 +102,7 @@ func (s *session) doPutBack(ctx context.Context, p *putback.Plan) error {
 			term.Clean(p.To), out.Server)
 	}
 	s.done(word, text, fields)
-	s.stay(func(v term.View) []string { return append(s.afterPutBack(v, p, out), s.dataAfterPutBack(v, p, out)...) })
+	s.printText(func(v term.View) []string { return append(s.afterPutBack(v, p, out), s.dataAfterPutBack(v, p, out)...) })
 	if out.Refused != "" {
 		return &ExitError{Code: CodeNeedsHands, Err: errors.New(p.To + " does not start: " + out.Refused)}
 	}
@@ -115,8 +115,8 @@ func (s *session) doPutBack(ctx context.Context, p *putback.Plan) error {
 	return nil
 }
 
-// serverProgram is the path of the program that this command is about.
-func (s *session) serverProgram() (string, error) {
+// serverBinary is the path of the program that this command is about.
+func (s *session) serverBinary() (string, error) {
 	path := flagText(s.cmd, "program")
 	if path == "" {
 		self, err := os.Executable()
@@ -132,8 +132,8 @@ func (s *session) serverProgram() (string, error) {
 	return path, nil
 }
 
-// notPutBack is the refusal for an error that came before anything was changed.
-func (s *session) notPutBack(path string, err error) error {
+// putBackError is the refusal for an error that came before anything was changed.
+func (s *session) putBackError(path string, err error) error {
 	var no *putback.Obstacle
 	switch {
 	case errors.As(err, &no):
@@ -148,19 +148,19 @@ func (s *session) notPutBack(path string, err error) error {
 
 // putBackRemedy is what to do about a refusal.
 func (s *session) putBackRemedy(no *putback.Obstacle) string {
-	const byHand = "stop the server, copy the binary of a fixed release over this one, and start it"
+	const manually = "stop the server, copy the binary of a fixed release over this one, and start it"
 	switch {
 	case len(no.Kept) > 0:
 		return "name the version to restore; kept: " + term.Clean(screen.AndList(no.Kept)) + ":  " + s.putBackAgain("--to", no.Kept[0])
 	case no.Reason == putback.NoWayBack, no.Reason == putback.Committed:
-		return "install a fixed release; if the server does not respond, " + byHand +
+		return "install a fixed release; if the server does not respond, " + manually +
 			". An older binary needs a backup of its data"
 	case no.Reason == putback.Restored:
 		return "nothing if the server is running; otherwise check its log. To go further back, name the version with --to"
 	case no.Reason == putback.NoCopy, no.Reason == putback.DataReplicated:
 		return "roll back without --" + restoreFlag + ", or restore a backup"
 	case no.Reason == putback.NoPrevious:
-		return "install a release that works; if the server does not respond, " + byHand
+		return "install a release that works; if the server does not respond, " + manually
 	}
 	remedy := "if another member hangs, run this command on its machine"
 	if len(s.endpoints) < 2 { // it is alone
@@ -196,8 +196,8 @@ func (s *session) afterPutBack(v term.View, p *putback.Plan, out putback.Outcome
 	return lines
 }
 
-// starts says who starts the program from before.
-func starts(p *putback.Plan) string {
+// starterText says who starterText the program from before.
+func starterText(p *putback.Plan) string {
 	to := term.Clean(p.To)
 	switch p.Starter {
 	case putback.Supervisor:
@@ -226,25 +226,25 @@ func (s *session) confirmPutBack(ctx context.Context, p *putback.Plan) error {
 			means += fmt.Sprintf(" Its process (%d) is killed, aborting its requests.", p.Server)
 		}
 	}
-	paragraphs := []string{means + " " + starts(p)}
+	paragraphs := []string{means + " " + starterText(p)}
 	if p.Copy != nil {
 		text := screen.RestoreText("", *p.Copy)
 		paragraphs, whether = append(paragraphs, text), whether+"\n"+text
-		s.sayFirst(text)
+		s.printIfUnprompted(text)
 	}
 	if (p.Accepted || p.DataOnly) && s.inCluster(p) {
 		const warning = "warning: this server is a member of a cluster, and put-back does not check quorum. " +
 			"The other members stay as they are."
 		paragraphs = append(paragraphs, warning)
-		s.sayFirst(warning)
+		s.printIfUnprompted(warning)
 	}
-	return s.confirm(ctx, consent{
-		unasked:  "confirmation is required to " + whether,
-		to:       "To confirm without a terminal",
-		withYes:  s.putBackAgain("--yes"),
-		means:    paragraphs,
-		question: "Roll back? [y/N] ",
-		stays:    "to roll back later:  " + s.putBackAgain(),
+	return s.confirm(ctx, confirmation{
+		required:     "confirmation is required to " + whether,
+		to:           "To confirm without a terminal",
+		withYes:      s.putBackAgain("--yes"),
+		consequences: paragraphs,
+		question:     "Roll back? [y/N] ",
+		ifDeclined:   "to roll back later:  " + s.putBackAgain(),
 	})
 }
 

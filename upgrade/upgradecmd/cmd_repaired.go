@@ -30,7 +30,7 @@ func runRepaired(_ context.Context, s *session, args []string) error {
 	if len(args) > 0 {
 		return usagef("repaired takes no arguments: run it on the machine of the damaged member")
 	}
-	path, err := s.serverProgram()
+	path, err := s.serverBinary()
 	if err != nil {
 		return err
 	}

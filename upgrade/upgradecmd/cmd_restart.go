@@ -44,12 +44,12 @@ func runRestart(ctx context.Context, s *session, members []string) error {
 	}
 	members = slices.Compact(slices.Sorted(slices.Values(members)))
 	who := cmp.Or(term.Clean(strings.Join(members, ", ")), "all members")
-	if err := s.confirm(ctx, consent{unasked: "confirmation is required to restart " + who,
+	if err := s.confirm(ctx, confirmation{required: "confirmation is required to restart " + who,
 		to: "To confirm without a terminal", question: "Restart " + who + "? [y/N] "}); err != nil {
 		return err
 	}
-	s.ifLeft("Whether it was started is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
-	id, err := c.Restart(ctx, api.RestartOptions{Members: members, Skip: s.asked.Skip, AllowOutage: s.asked.AllowOutage})
+	s.onInterrupt("Whether it was started is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
+	id, err := c.Restart(ctx, api.RestartOptions{Members: members, Skip: s.runOptions.Skip, AllowOutage: s.runOptions.AllowOutage})
 	if no := asRefusal(err); no != nil && isConnection(no) {
 		return &advised{no, s.tree.hint(s.cmd, "status", "--watch"), false}
 	} else if err != nil {
@@ -61,18 +61,18 @@ func runRestart(ctx context.Context, s *session, members []string) error {
 	if s.done("restart", "of "+who+" has begun", map[string]any{"restart": id}); flagBool(s.cmd, "watch") {
 		return s.watchRestart(ctx, c, now)
 	}
-	s.stay(func(v term.View) []string { return []string{"Watch it:  " + v.Hint("status", "--watch")} })
+	s.printText(func(v term.View) []string { return []string{"Watch it:  " + v.Hint("status", "--watch")} })
 	return nil
 }
 
 // watchRestart follows from.RollingRestart to its end. It returns nil only if that has finished.
 func (s *session) watchRestart(ctx context.Context, c client, from api.Status) error {
-	s.ifLeft("That does not affect the restart.", "Watch it:  "+s.tree.hint(s.cmd, "status", "--watch"))
+	s.onInterrupt("That does not affect the restart.", "Watch it:  "+s.tree.hint(s.cmd, "status", "--watch"))
 	s.reporter.Doing("watching the restart")
-	now, said, lost := from, "", time.Now()
+	now, shown, lost := from, "", time.Now()
 	say := func(word, text string) {
-		if text != said {
-			said = text
+		if text != shown {
+			shown = text
 			s.reporter.Line(tracking.Line{At: time.Now().UTC(), Type: word, Text: text})
 		}
 	}
@@ -105,13 +105,13 @@ func (s *session) watchRestart(ctx context.Context, c client, from api.Status) e
 			say("restart", text)
 		}
 	}
-	s.ended(now)
+	s.setFinalStatus(now)
 	r, code := now.RollingRestart, CodeFailed
 	result := "Result: " + situation.RestartFinding(now).Detail
 	if r.Do != "" {
 		result += ". Next: " + r.Do
 	}
-	s.stay(func(v term.View) []string { return term.Wrap("", "  ", term.Clean(result), v.Width) })
+	s.printText(func(v term.View) []string { return term.Wrap("", "  ", term.Clean(result), v.Width) })
 	if r.Status == tracking.Finished {
 		return nil
 	} else if situation.DownAfterRestart(now) {
@@ -127,7 +127,7 @@ func (s *session) awaitRestart(ctx context.Context, c client, now api.Status) (_
 	for err == nil && now.RollingRestart.InProgress() {
 		s.done("waiting", "for the rolling restart; this command continues only if that finishes", nil)
 		if err = s.watchRestart(ctx, c, now); err == nil {
-			s.ifLeft("Nothing was changed.")
+			s.onInterrupt("Nothing was changed.")
 			now, err = c.Status(ctx)
 		}
 	}

@@ -21,7 +21,7 @@ removed member, even from a running upgrade that is waiting for it. The command
 returns immediately unless --watch is set.
 
 `+outageHelp)
-	t.addSuccessor(cmd)
+	t.addWatchFlags(cmd)
 	cmd.RunE = t.verb(true, runRetry)
 	return cmd
 }
@@ -37,13 +37,13 @@ func runRetry(ctx context.Context, s *session, args []string) error {
 	if err := s.checkNextStart(ctx, c, tracking.Failed); err != nil {
 		return err
 	}
-	return s.follow(ctx, c, before, successor{
+	return s.startFollowUp(ctx, c, before, followUp{
 		begin: func(ctx context.Context, c client) (string, error) {
-			return c.Retry(ctx, s.asked.ForRetry())
+			return c.Retry(ctx, s.runOptions.ForRetry())
 		},
-		become: func(run *api.StatusRun, of *string) { run.RetryOf = of },
-		gone:   s.asked.Forget,
-		mended: "the archive stays staged; after the fix:  " + s.tree.hint(s.cmd, "retry"),
+		describe:      func(run *api.StatusRun, of *string) { run.RetryOf = of },
+		excluded:      s.runOptions.Forget,
+		defaultRemedy: "the archive stays staged; after the fix:  " + s.tree.hint(s.cmd, "retry"),
 	})
 }
 
@@ -59,12 +59,12 @@ func (s *session) confirmReplaced(ctx context.Context, before api.Status) error 
 			continue
 		}
 		id, now, to := term.Clean(m.ID), screen.VersionOf(m), term.Clean(run.To)
-		return s.confirm(ctx, consent{
-			unasked:  fmt.Sprintf("confirmation is required to install %s on %s in place of %s", to, id, now),
-			to:       "To confirm without a terminal",
-			means:    []string{fmt.Sprintf("%s runs %s, which was installed manually. A retry replaces it with %s.", id, now, to)},
-			question: "Replace it? [y/N] ",
-			stays:    "to replace it later:  " + s.tree.hint(s.cmd, "retry"),
+		return s.confirm(ctx, confirmation{
+			required:     fmt.Sprintf("confirmation is required to install %s on %s in place of %s", to, id, now),
+			to:           "To confirm without a terminal",
+			consequences: []string{fmt.Sprintf("%s runs %s, which was installed manually. A retry replaces it with %s.", id, now, to)},
+			question:     "Replace it? [y/N] ",
+			ifDeclined:   "to replace it later:  " + s.tree.hint(s.cmd, "retry"),
 		})
 	}
 	return nil

@@ -40,7 +40,7 @@ During an upgrade, --now cancels it and the server then starts the rollback. Any
 member accepts the request, and the command need not keep running.
 
 `+outageHelp)
-	t.addSuccessor(cmd)
+	t.addWatchFlags(cmd)
 	cmd.RunE = t.verb(true, runRollback)
 	return cmd
 }
@@ -53,11 +53,11 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 	if s.onlyData(before) {
 		return s.restoreOnly(ctx, before)
 	}
-	before = withNamedTarget(before, s.asked.To)
+	before = withNamedTarget(before, s.runOptions.To)
 	if err := s.checkTarget(before); err != nil {
 		return err
 	}
-	now, restore := s.asked.Now, s.asked.RestoreData
+	now, restore := s.runOptions.Now, s.runOptions.RestoreData
 	if now && restore {
 		return usagef("--now and --%s cannot be combined: the data copy is not known during an upgrade", restoreFlag)
 	}
@@ -67,9 +67,9 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 	if err := s.checkRunning(before); err != nil && situation.IsRollback(before.Run) {
 		return err
 	}
-	to, way := s.asked.To, backOf(before)
+	to, way := s.runOptions.To, previewRollback(before)
 	if !s.nothingToAsk(before) {
-		if err := cmp.Or(s.advise(noWayBack(before), before), s.onlyByName(before.Rollback)); err != nil {
+		if err := cmp.Or(s.advise(rollbackConflict(before), before), s.requireNamedTarget(before.Rollback)); err != nil {
 			return err
 		}
 		if err := s.confirmRollback(ctx, before); err != nil {
@@ -80,27 +80,27 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 		}
 		to = cmp.Or(to, situation.Target(before)) // where the operator has agreed to go, and nowhere else
 	}
-	return s.follow(ctx, c, before, successor{
-		way: way.back,
+	return s.startFollowUp(ctx, c, before, followUp{
+		moves: way.moves,
 		begin: func(ctx context.Context, c client) (string, error) {
-			return c.Rollback(ctx, s.asked.ForRollback(to))
+			return c.Rollback(ctx, s.runOptions.ForRollback(to))
 		},
-		become: func(run *api.StatusRun, of *string) {
+		describe: func(run *api.StatusRun, of *string) {
 			if situation.Idle(before) || run.RetryOf != nil || before.Rollback != nil && !situation.Undoes(before) {
 				of = nil // what was removed may never have begun, and of those that went on it is the first
 			}
 			*run = api.StatusRun{ID: run.ID, Kind: tracking.KindRollback, From: run.To, To: run.From, RollbackOf: of}
-			if before.Rollback != nil && len(way.back) > 0 {
-				run.From, run.To = way.back[0].from, way.to
+			if before.Rollback != nil && len(way.moves) > 0 {
+				run.From, run.To = way.moves[0].from, way.to
 			}
 		},
-		mended: "after the fix:  " + s.tree.hint(s.cmd, "rollback"),
+		defaultRemedy: "after the fix:  " + s.tree.hint(s.cmd, "rollback"),
 	})
 }
 
-// noWayBack is why there can be no rollback now, as far as the status says so. It
+// rollbackConflict is why there can be no rollback now, as far as the status says so. It
 // goes before the question: to be refused after a yes is of no use.
-func noWayBack(s api.Status) error {
+func rollbackConflict(s api.Status) error {
 	no := &api.Refusal{Kind: api.Conflict}
 	switch run := s.Run; {
 	case run == nil:
@@ -125,17 +125,17 @@ func (s *session) confirmRollback(ctx context.Context, before api.Status) error 
 	if err := cmp.Or(s.foreseenRefusal(before), s.lacksCopy(before)); err != nil && (!s.yes || before.Rollback == nil) {
 		return err
 	}
-	b := backOf(before)
+	b := previewRollback(before)
 	where := ""
-	if len(b.back) > 0 {
-		where = " from " + b.back[0].from + " to " + b.back[0].to
+	if len(b.moves) > 0 {
+		where = " from " + b.moves[0].from + " to " + b.moves[0].to
 	}
 	s.warnOfTarget(before)
 	means := b.text(before)
 	if situation.LeadsForward(before) {
 		means = append(means, b.to+" may be a release that was rolled back: it is not known to be older than the running version.")
 	}
-	if flags := rollout.Flags(s.asked.Rollout); flags != "" {
+	if flags := rollout.Flags(s.runOptions.Rollout); flags != "" {
 		means = append(means, "The rollback uses "+flags+".")
 	} else if situation.Large(before) {
 		means = append(means, "Without --waves members roll back one at a time, unless the server has a default.")
@@ -143,46 +143,46 @@ func (s *session) confirmRollback(ctx context.Context, before api.Status) error 
 	if situation.Staged(before) {
 		means = append(means, "The staged archive of "+screen.VersionText(before.Run.To)+" is removed.")
 	}
-	for _, text := range screen.FirstOf(s.outView(0), screen.RollbackData(before, situation.Target(before), s.asked.RestoreData)) {
+	for _, text := range screen.FirstOf(s.outView(0), screen.RollbackData(before, situation.Target(before), s.runOptions.RestoreData)) {
 		where, means = where+"\n"+text, append(means, text)
-		s.sayFirst(text)
+		s.printIfUnprompted(text)
 	}
 	again := []string{"rollback"}
-	if to := s.asked.To; to != "" {
+	if to := s.runOptions.To; to != "" {
 		again = append(again, "--to", to)
 	}
-	return s.confirm(ctx, consent{
-		unasked:  "confirmation is required to roll back" + where,
-		to:       "To confirm without a terminal",
-		means:    means,
-		question: "Roll back? [y/N] ",
-		stays:    "to roll back later:  " + s.tree.hint(s.cmd, again...),
+	return s.confirm(ctx, confirmation{
+		required:     "confirmation is required to roll back" + where,
+		to:           "To confirm without a terminal",
+		consequences: means,
+		question:     "Roll back? [y/N] ",
+		ifDeclined:   "to roll back later:  " + s.tree.hint(s.cmd, again...),
 	})
 }
 
-// A wayBack says who would go where in a rollback.
-type wayBack struct {
-	to   string // the one version that all go to; "" if the server does not say
-	back []leg
-	home []string // members that run the old program already
-	lost []string // members that are not known to keep one
+// A rollbackPreview says who would go where in a rollback.
+type rollbackPreview struct {
+	to         string // the one version that all go to; "" if the server does not say
+	moves      []move
+	onTarget   []string // members that run the old program already
+	noPrevious []string // members that are not known to keep one
 }
 
-type leg struct {
+type move struct {
 	from, to string
 	members  []string
 }
 
 // fields are those of a leg for programs.
-func (l leg) fields() map[string]any {
+func (l move) fields() map[string]any {
 	return map[string]any{"from": l.from, "to": l.to, "members": l.members}
 }
 
-// backOf reads from a status what a rollback would do. A server with an earlier version does
+// previewRollback reads from a status what a rollback would do. A server with an earlier version does
 // not say it. Then who is at home follows from the run, if there was one that began: what was
 // staged since tells nothing. A rollback that was removed is undone as any other run.
-func backOf(s api.Status) wayBack {
-	b := wayBack{to: term.Clean(situation.Target(s))}
+func previewRollback(s api.Status) rollbackPreview {
+	b := rollbackPreview{to: term.Clean(situation.Target(s))}
 	gone := situation.Idle(s)
 	var going map[string]bool
 	if s.Rollback != nil {
@@ -193,99 +193,99 @@ func backOf(s api.Status) wayBack {
 			continue
 		}
 		id, now, kept := term.Clean(m.ID), screen.VersionOf(m), term.Clean(deref(m.Previous))
-		home := now == kept
+		onTarget := now == kept
 		if s.Run != nil && s.Run.StartedAt != nil && (!gone || s.Versions[s.Run.To] > 0) {
-			home = (now == term.Clean(s.Run.To)) == (situation.IsRollback(s.Run) && !gone)
+			onTarget = (now == term.Clean(s.Run.To)) == (situation.IsRollback(s.Run) && !gone)
 		}
 		if b.to != "" { // servers of an earlier version do not say so
-			if home = now == b.to; kept != b.to {
+			if onTarget = now == b.to; kept != b.to {
 				kept = ""
 			}
 		}
 		if s.Rollback != nil {
 			goes := going[m.ID]
-			if home, kept = !goes && now == b.to, ""; goes {
+			if onTarget, kept = !goes && now == b.to, ""; goes {
 				kept = b.to
 			}
 		}
 		switch {
-		case home && m.Version != "":
-			b.home = append(b.home, id)
+		case onTarget && m.Version != "":
+			b.onTarget = append(b.onTarget, id)
 		case kept == "":
-			b.lost = append(b.lost, id)
+			b.noPrevious = append(b.noPrevious, id)
 		default:
-			last := len(b.back) - 1
+			last := len(b.moves) - 1
 			if situation.Large(s) { // one leg for each way, in whatever order the members are
-				last = slices.IndexFunc(b.back, func(l leg) bool { return l.from == now && l.to == kept })
+				last = slices.IndexFunc(b.moves, func(l move) bool { return l.from == now && l.to == kept })
 			}
-			if last < 0 || b.back[last].from != now || b.back[last].to != kept {
-				last, b.back = len(b.back), append(b.back, leg{from: now, to: kept})
+			if last < 0 || b.moves[last].from != now || b.moves[last].to != kept {
+				last, b.moves = len(b.moves), append(b.moves, move{from: now, to: kept})
 			}
-			b.back[last].members = append(b.back[last].members, id)
+			b.moves[last].members = append(b.moves[last].members, id)
 		}
 	}
 	return b
 }
 
 // text says it to the operator, a paragraph each.
-func (b wayBack) text(s api.Status) []string {
+func (b rollbackPreview) text(s api.Status) []string {
 	if situation.Large(s) {
-		return []string{b.counted(s)}
+		return []string{b.summary(s)}
 	}
-	var said []string
-	for _, l := range b.back {
+	var sentences []string
+	for _, l := range b.moves {
 		who := screen.AndList(l.members)
 		if situation.Single(s) {
 			who = "the server"
 		}
-		said = append(said, "This rolls "+who+" from "+l.from+" back to "+l.to+".")
+		sentences = append(sentences, "This rolls "+who+" from "+l.from+" back to "+l.to+".")
 	}
-	if len(said) > 0 && situation.Idle(s) && situation.IsRollback(s.Run) && b.back[0].from == term.Clean(s.Run.To) {
-		said = append(said, "That undoes the last rollback.")
+	if len(sentences) > 0 && situation.Idle(s) && situation.IsRollback(s.Run) && b.moves[0].from == term.Clean(s.Run.To) {
+		sentences = append(sentences, "That undoes the last rollback.")
 	}
-	if len(b.home) > 0 {
-		said = append(said, screen.AndList(b.home)+screen.Verb(b.home, " runs ", " run ")+oldVersion(b)+" already.")
+	if len(b.onTarget) > 0 {
+		sentences = append(sentences, screen.AndList(b.onTarget)+screen.Verb(b.onTarget, " runs ", " run ")+oldVersion(b)+" already.")
 	}
 	if s.Rollback != nil {
 		for _, m := range s.Members {
 			if slices.Contains(s.Rollback.Cannot, m.ID) {
-				said = append(said, term.Clean(m.ID)+" cannot roll back to "+b.to+", and stays on "+screen.VersionOf(m)+".")
-			} else if slices.Contains(b.lost, term.Clean(m.ID)) {
-				said = append(said, term.Clean(m.ID)+" has not reported its version.")
+				sentences = append(sentences, term.Clean(m.ID)+" cannot roll back to "+b.to+", and stays on "+screen.VersionOf(m)+".")
+			} else if slices.Contains(b.noPrevious, term.Clean(m.ID)) {
+				sentences = append(sentences, term.Clean(m.ID)+" has not reported its version.")
 			}
 		}
-	} else if len(b.lost) > 0 && b.to != "" {
-		said = append(said, strings.Join(b.lost, " ")+
-			screen.Verb(b.lost, " neither runs nor keeps ", " neither run nor keep ")+b.to+": it will be refused.")
-	} else if len(b.lost) > 0 {
-		said = append(said, strings.Join(b.lost, " ")+screen.Verb(b.lost, " is", " are")+" not known to keep a previous binary.")
+	} else if len(b.noPrevious) > 0 && b.to != "" {
+		sentences = append(sentences, strings.Join(b.noPrevious, " ")+
+			screen.Verb(b.noPrevious, " neither runs nor keeps ", " neither run nor keep ")+b.to+": it will be refused.")
+	} else if len(b.noPrevious) > 0 {
+		sentences = append(sentences, strings.Join(b.noPrevious, " ")+screen.Verb(b.noPrevious, " is", " are")+" not known to keep a previous binary.")
 	}
-	return []string{strings.Join(said, " ")}
+	return []string{strings.Join(sentences, " ")}
 }
 
-// counted is text for a large status.
-func (b wayBack) counted(s api.Status) string {
-	var said, legs []string
-	for _, l := range b.back {
+// summary is text for a large status.
+func (b rollbackPreview) summary(s api.Status) string {
+	var sentences, legs []string
+	for _, l := range b.moves {
 		legs = append(legs, screen.CountOf(s, l.members)+" from "+l.from+" back to "+l.to)
 	}
 	if len(legs) > 0 {
-		said = append(said, "This rolls "+screen.PartsOf(s, legs, ", ")+".")
+		sentences = append(sentences, "This rolls "+screen.PartsOf(s, legs, ", ")+".")
 	}
-	if len(b.home) > 0 {
-		said = append(said, screen.CountOf(s, b.home)+screen.Verb(b.home, " runs ", " run ")+oldVersion(b)+" already.")
+	if len(b.onTarget) > 0 {
+		sentences = append(sentences, screen.CountOf(s, b.onTarget)+screen.Verb(b.onTarget, " runs ", " run ")+oldVersion(b)+" already.")
 	}
-	if len(b.lost) > 0 {
-		said = append(said, screen.Abridged(b.lost)+screen.Verb(b.lost, " is", " are")+
+	if len(b.noPrevious) > 0 {
+		sentences = append(sentences, screen.Abridged(b.noPrevious)+screen.Verb(b.noPrevious, " is", " are")+
 			" not known to keep "+oldVersion(b)+", and cannot roll back.")
 	}
-	return strings.Join(said, " ")
+	return strings.Join(sentences, " ")
 }
 
 // oldVersion is what those run who stay as they are, in words where that is not known.
-func oldVersion(b wayBack) string {
+func oldVersion(b rollbackPreview) string {
 	to := b.to
-	for _, l := range b.back {
+	for _, l := range b.moves {
 		if to != "" && to != l.to {
 			return "the old version"
 		}
@@ -297,8 +297,8 @@ func oldVersion(b wayBack) string {
 	return to
 }
 
-// wayText says who goes from what to what, in one line.
-func wayText(s api.Status, way []leg) string {
+// movesText says who goes from what to what, in one line.
+func movesText(s api.Status, way []move) string {
 	parts := make([]string, len(way))
 	for i, l := range way {
 		parts[i] = "from " + l.from + " to " + l.to

@@ -20,15 +20,15 @@ import (
 // nobody has to stay.
 func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) error {
 	if situation.PendingRollback(before) == nil { // else there is nothing left to decide
-		if err := s.confirmBackNow(ctx, before); err != nil {
+		if err := s.confirmRollbackNow(ctx, before); err != nil {
 			return err
 		}
 	} else {
-		s.warnGoingBack()
+		s.warnRollbackPending()
 	}
-	s.ifLeft("Whether the rollback has started is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
+	s.onInterrupt("Whether the rollback has started is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.Doing("cancelling")
-	o := s.asked.ForRollback(situation.Target(before))
+	o := s.runOptions.ForRollback(situation.Target(before))
 	o.Now, o.RestoreData = true, false // also when joining a pending rollback without --now
 	id, err := c.Rollback(ctx, o)
 	var no *api.Refusal
@@ -41,7 +41,7 @@ func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) 
 		return s.advise(err, before)
 	}
 	if id == before.Run.ID {
-		return s.sayNothingBack(before)
+		return s.reportNothingToRollBack(before)
 	}
 	back := &api.StatusBack{Run: id, To: deref(before.Run.BackTo)}
 	if now, err := c.Status(ctx); err == nil && situation.PendingRollback(now) != nil {
@@ -49,28 +49,28 @@ func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) 
 	}
 	run := *before.Run
 	run.GoesBack, before.Run = back, &run
-	s.done("back", screen.GoesBackText(before), map[string]any{"run": id, "to": back.To, "cancels": run.ID})
-	s.stay(func(v term.View) []string { return screen.HeldUpLines(v, before) })
+	s.done("back", screen.PendingRollbackText(before), map[string]any{"run": id, "to": back.To, "cancels": run.ID})
+	s.printText(func(v term.View) []string { return screen.HeldUpLines(v, before) })
 	if !flagBool(s.cmd, "watch") {
-		s.stay(func(v term.View) []string { return []string{"Watch it:  " + v.Hint("status", "--watch")} })
+		s.printText(func(v term.View) []string { return []string{"Watch it:  " + v.Hint("status", "--watch")} })
 		return nil
 	}
-	return (&watch{s: s, c: c, last: before, seq: before.Transcript.Total, back: true}).toEnd(ctx)
+	return (&watch{s: s, c: c, last: before, seq: before.Transcript.Total, wantsRollback: true}).toEnd(ctx)
 }
 
-// sayNothingBack says that the run which was to be taken back had ended by then, and that
+// reportNothingToRollBack says that the run which was to be taken back had ended by then, and that
 // no member runs what it was about.
-func (s *session) sayNothingBack(before api.Status) error {
+func (s *session) reportNothingToRollBack(before api.Status) error {
 	s.done("unchanged", "run "+term.ShortRun(before.Run.ID)+" is over, and no member runs "+
 		term.Clean(before.Run.To)+": there is nothing to roll back",
 		map[string]any{"run": before.Run.ID})
 	if before.Status != string(tracking.Working) {
-		s.stay(func(v term.View) []string { return furtherLines(v, before) })
+		s.printText(func(v term.View) []string { return furtherLines(v, before) })
 	}
 	return nil
 }
 
-func (s *session) confirmBackNow(ctx context.Context, before api.Status) error {
+func (s *session) confirmRollbackNow(ctx context.Context, before api.Status) error {
 	if err := s.foreseenRefusal(before); err != nil && !s.yes { // else the server says it
 		return err
 	}
@@ -79,20 +79,20 @@ func (s *session) confirmBackNow(ctx context.Context, before api.Status) error {
 	if to == "" {
 		to = "the previous version"
 	}
-	pace := cmp.Or(screen.WithFlags(rollout.Resolve(s.asked.Rollout, situation.Rollout(before))), ", one at a time")
+	pace := cmp.Or(screen.WithFlags(rollout.Resolve(s.runOptions.Rollout, situation.Rollout(before))), ", one at a time")
 	then := "The upgrade is cancelled once the restarts in progress finish. Then the members on " +
 		term.Clean(before.Run.To) + " roll back to " + to + pace + "."
 	if situation.Single(before) {
 		then = "The upgrade is cancelled. Then the server rolls back to " + to + ", if it has been upgraded by then."
 	}
 	s.warnOfTarget(before)
-	means := []string{"Run " + name + " is running" + screen.WhoseTurn(before) + ".", then}
-	return s.confirm(ctx, consent{
-		unasked:  "run " + name + " is running; confirmation is required to cancel it and roll back",
-		to:       "To confirm without a terminal",
-		means:    means,
-		question: "Cancel it and roll back? [y/N] ",
-		stays:    "the upgrade continues; watch it:  " + s.tree.hint(s.cmd, "status", "--watch"),
+	means := []string{"Run " + name + " is running" + screen.MemberStatesText(before) + ".", then}
+	return s.confirm(ctx, confirmation{
+		required:     "run " + name + " is running; confirmation is required to cancel it and roll back",
+		to:           "To confirm without a terminal",
+		consequences: means,
+		question:     "Cancel it and roll back? [y/N] ",
+		ifDeclined:   "the upgrade continues; watch it:  " + s.tree.hint(s.cmd, "status", "--watch"),
 	})
 }
 
@@ -109,7 +109,7 @@ func (w *watch) toRollback(ctx context.Context, b *api.StatusBack, s api.Status)
 			if w.failure != nil {
 				return &ExitError{Code: CodeFailed, Err: w.failure}
 			}
-			w.s.stay(func(v term.View) []string { return stamped(v, s, goneText(v, w.last, s, w.cancel)) })
+			w.s.printText(func(v term.View) []string { return stamped(v, s, goneText(v, w.last, s, w.cancel)) })
 			return wasCancelled("the watched run was cancelled, and the rollback has not begun")
 		}
 		if cause := wait.For(ctx, beginPatience/300); cause != nil {
@@ -123,7 +123,7 @@ func (w *watch) toRollback(ctx context.Context, b *api.StatusBack, s api.Status)
 		}
 	}
 	err := (&watch{s: w.s, c: w.c, last: s}).toEnd(ctx)
-	if err != nil || w.back {
+	if err != nil || w.wantsRollback {
 		return err
 	}
 	if w.failure != nil {

@@ -43,7 +43,7 @@ func runStage(ctx context.Context, s *session, args []string) error {
 		return err
 	}
 	defer file.Close()
-	if err := s.takePlace(ctx, c, file, before); err != nil {
+	if err := s.confirmReplaceStaged(ctx, c, file, before); err != nil {
 		return err
 	}
 	staged, err := s.send(ctx, c, file, before)
@@ -51,11 +51,11 @@ func runStage(ctx context.Context, s *session, args []string) error {
 		return err
 	}
 	s.reporter.Doing("")
-	s.stay(func(v term.View) []string {
+	s.printText(func(v term.View) []string {
 		if staged.Stored {
 			return nil
 		}
-		if isInstalled(before, staged) {
+		if isBeingInstalled(before, staged) {
 			return []string{nextOfRun(v, before)}
 		}
 		return []string{"Start it:  " + v.Hint("start")}
@@ -88,14 +88,14 @@ func (s *session) openUpload(ctx context.Context, name string) (file *archiveFil
 	return file, c, before, err
 }
 
-// isInstalled reports whether what was to be staged is what a run works on.
-func isInstalled(before api.Status, staged api.Staged) bool {
+// isBeingInstalled reports whether what was to be staged is what a run works on.
+func isBeingInstalled(before api.Status, staged api.Staged) bool {
 	return staged.Already && before.Status == string(tracking.Working) && before.Run != nil && before.Run.ID == staged.Run
 }
 
 // send uploads a file, shows how far it is, and waits until it is staged.
 func (s *session) send(ctx context.Context, c client, file *archiveFile, before api.Status) (api.Staged, error) {
-	s.ifLeft("The upload is aborted, and the server discards it.")
+	s.onInterrupt("The upload is aborted, and the server discards it.")
 	to := term.Clean(before.ObservedBy)
 	if to == "" {
 		to = "the server"
@@ -107,16 +107,16 @@ func (s *session) send(ctx context.Context, c client, file *archiveFile, before 
 	defer body.stop()
 	s.reporter.Sending(0, file.Size, to)
 	staged, err := c.Stage(ctx, body, file.Size, httpapi.UploadOptions{
-		Digest: file.Digest, Skip: s.asked.Skip, Forget: s.asked.Forget, Replace: file.replaces,
-		FetchByWave: s.asked.Rollout.FetchByWave})
+		Digest: file.Digest, Skip: s.runOptions.Skip, Forget: s.runOptions.Forget, Replace: file.replaces,
+		FetchByWave: s.runOptions.Rollout.FetchByWave})
 	if err != nil {
 		if cause := context.Cause(ctx); isStall(cause) {
 			return staged, cause
 		}
 		if ctx.Err() != nil && body.sentAll() {
-			s.leftUpload(ctx, c, file)
+			s.explainInterruptedUpload(ctx, c, file)
 		}
-		return staged, s.inTheWay(ctx, c, err)
+		return staged, s.explainAlreadyStaged(ctx, c, err)
 	}
 	s.reporter.Doing("")
 	if file.replaces != "" {
@@ -145,7 +145,7 @@ func (s *session) send(ctx context.Context, c client, file *archiveFile, before 
 			before.Members, lacking = splitByHolding(now.Members)
 		}
 	}
-	text := stagedText(before, staged, s.asked.Forget)
+	text := stagedText(before, staged, s.runOptions.Forget)
 	if len(lacking) > 0 {
 		text += "; not on " + screen.MemberIDs(before, lacking)
 	}
@@ -160,13 +160,13 @@ const (
 	leftAgain = 500 * time.Millisecond // a server may just be putting it on record
 )
 
-// leftUpload sets what is said of an upload that was left when all of it was sent: if the
+// explainInterruptedUpload sets what is said of an upload that was left when all of it was sent: if the
 // servers have put it on record they go on with it by themselves.
-func (s *session) leftUpload(ctx context.Context, c client, file *archiveFile) {
+func (s *session) explainInterruptedUpload(ctx context.Context, c client, file *archiveFile) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leftLimit)
 	defer cancel()
 	hint := func(words ...string) string { return s.tree.hint(s.cmd, words...) }
-	s.ifLeft("Whether the archive was staged is not known.", "Check:  "+hint("status"))
+	s.onInterrupt("Whether the archive was staged is not known.", "Check:  "+hint("status"))
 	s.reporter.Doing("checking the upload")
 	for again := false; ; again = true {
 		now, err := c.Status(ctx)
@@ -176,17 +176,17 @@ func (s *session) leftUpload(ctx context.Context, c client, file *archiveFile) {
 		status := tracking.Status(now.Status)
 		switch ours := now.Run != nil && now.Run.Archive == string(file.Digest); {
 		case ours && status == tracking.Staging:
-			s.ifLeft("The whole archive was sent, and the members continue staging it.",
+			s.onInterrupt("The whole archive was sent, and the members continue staging it.",
 				"Watch:  "+hint("status", "--watch"), "Remove it:  "+hint("unstage"))
 			return
 		case ours && status == tracking.Staged:
-			s.ifLeft("The whole archive was sent, and it is staged.", "Start it:  "+hint("start"), "Remove it:  "+hint("unstage"))
+			s.onInterrupt("The whole archive was sent, and it is staged.", "Start it:  "+hint("start"), "Remove it:  "+hint("unstage"))
 			return
 		case ours && status == tracking.Working:
-			s.ifLeft("The upgrade to this archive continues.", "Watch it:  "+hint("status", "--watch"))
+			s.onInterrupt("The upgrade to this archive continues.", "Watch it:  "+hint("status", "--watch"))
 			return
 		case again:
-			s.ifLeft("The upload is aborted, and the server discards it.")
+			s.onInterrupt("The upload is aborted, and the server discards it.")
 			return
 		}
 		if wait.For(ctx, leftAgain) != nil {
@@ -210,7 +210,7 @@ func stagedText(s api.Status, staged api.Staged, forgotten []string) string {
 		signed = "digest checked, NOT signed"
 	}
 	switch {
-	case isInstalled(s, staged):
+	case isBeingInstalled(s, staged):
 		return what + " is what run " + term.ShortRun(staged.Run) + " installs; nothing was staged again"
 	case staged.FetchByWave:
 		return what + " in the fleet's store, members fetch it by wave; " + signed
@@ -235,9 +235,9 @@ func splitByHolding(members []api.StatusMember) (holding, lacking []api.StatusMe
 	return holding, lacking
 }
 
-// takePlace has file take the place of another archive that is staged and was not started. If
+// confirmReplaceStaged has file take the place of another archive that is staged and was not started. If
 // somebody else has staged that, it asks first. The server holds it against a start meanwhile.
-func (s *session) takePlace(ctx context.Context, c client, file *archiveFile, before api.Status) error {
+func (s *session) confirmReplaceStaged(ctx context.Context, c client, file *archiveFile, before api.Status) error {
 	run := before.Run
 	if run == nil || before.Status != string(tracking.Staged) || run.Archive == string(file.Digest) || situation.IsRollback(run) {
 		return nil
@@ -247,14 +247,14 @@ func (s *session) takePlace(ctx context.Context, c client, file *archiveFile, be
 	if run.StartedBy == "" || run.StartedBy == s.localUser() {
 		return nil
 	}
-	if !s.yes && !s.asks() { // a script does not replace what somebody is about to start
-		return s.inTheWay(ctx, c, &api.Refusal{Kind: api.Conflict, Reason: reasons.AlreadyStaged})
+	if !s.yes && !s.interactive() { // a script does not replace what somebody is about to start
+		return s.explainAlreadyStaged(ctx, c, &api.Refusal{Kind: api.Conflict, Reason: reasons.AlreadyStaged})
 	}
 	text := notStartedText(before)
-	return s.confirm(ctx, consent{
-		means:    []string{text + "."},
-		question: "Replace it? [y/N] ",
-		stays:    "the other archive stays staged; check it:  " + s.tree.hint(s.cmd, "status"),
+	return s.confirm(ctx, confirmation{
+		consequences: []string{text + "."},
+		question:     "Replace it? [y/N] ",
+		ifDeclined:   "the other archive stays staged; check it:  " + s.tree.hint(s.cmd, "status"),
 	})
 }
 
@@ -262,9 +262,9 @@ func notStartedText(s api.Status) string {
 	return screen.VersionText(s.Run.To) + " was staged" + screen.ByWhom(s.Run.StartedBy) + ", and not started"
 }
 
-// inTheWay adds to a refusal because of another archive whose that is, and how to put this
+// explainAlreadyStaged adds to a refusal because of another archive whose that is, and how to put this
 // one in its place.
-func (s *session) inTheWay(ctx context.Context, c client, err error) error {
+func (s *session) explainAlreadyStaged(ctx context.Context, c client, err error) error {
 	var no *api.Refusal
 	if ctx.Err() != nil || !errors.As(err, &no) || no.Reason != reasons.AlreadyStaged {
 		return err
@@ -273,15 +273,15 @@ func (s *session) inTheWay(ctx context.Context, c client, err error) error {
 	if seen != nil || now.Run == nil || situation.Idle(now) {
 		return err
 	}
-	told, by := *no, ""
+	amended, by := *no, ""
 	if now.Run.StartedBy != "" {
 		by = ", by " + term.Clean(now.Run.StartedBy)
 	}
-	told.Message = screen.VersionText(now.Run.To) + " is staged already" + by
+	amended.Message = screen.VersionText(now.Run.To) + " is staged already" + by
 	if now.Status != string(tracking.Staged) {
-		return &advised{&told, "that upgrade is in progress; watch it:  " + s.tree.hint(s.cmd, "status", "--watch"), true}
+		return &advised{&amended, "that upgrade is in progress; watch it:  " + s.tree.hint(s.cmd, "status", "--watch"), true}
 	}
-	told.Message += ", and was not started"
-	return &advised{&told,
+	amended.Message += ", and was not started"
+	return &advised{&amended,
 		"replace it with this archive:  " + s.tree.hint(s.cmd, "unstage") + " && " + s.tree.hint(s.cmd, s.words()...), true}
 }

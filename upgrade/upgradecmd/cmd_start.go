@@ -49,7 +49,7 @@ func runStart(ctx context.Context, s *session, args []string) error {
 		return err
 	}
 	if situation.PendingRollback(before) != nil {
-		return &api.Refusal{Kind: api.Conflict, Reason: reasons.Cancelling, Message: screen.GoesBackText(before),
+		return &api.Refusal{Kind: api.Conflict, Reason: reasons.Cancelling, Message: screen.PendingRollbackText(before),
 			Remedy: "wait until that is done, and then stage an archive again"}
 	}
 	if situation.Cancelling(before) { // a server of an earlier version would take it for started
@@ -60,28 +60,28 @@ func runStart(ctx context.Context, s *session, args []string) error {
 	if err := s.run(ctx, c, before); err != nil {
 		return err
 	}
-	if s.sayThere(before) {
+	if s.reportExistingRun(before) {
 		return nil
 	}
-	s.sayStarted(before)
-	s.stay(func(v term.View) []string { return []string{"Watch it:  " + v.Hint("status", "--watch")} })
+	s.reportStarted(before)
+	s.printText(func(v term.View) []string { return []string{"Watch it:  " + v.Hint("status", "--watch")} })
 	return nil
 }
 
-// sayThere says of a run that was there when it was asked for that nothing was
+// reportExistingRun says of a run that was there when it was asked for that nothing was
 // begun; false if there was none.
-func (s *session) sayThere(before api.Status) bool {
+func (s *session) reportExistingRun(before api.Status) bool {
 	switch {
 	case before.Run == nil:
 		return false
 	case before.Status == string(tracking.Finished):
-		said := screen.Step{Word: "finished", Text: "already; nothing to start", Fields: map[string]any{"run": before.Run.ID}}
+		step := screen.Step{Word: "finished", Text: "already; nothing to start", Fields: map[string]any{"run": before.Run.ID}}
 		if situation.IsRollback(before.Run) && !s.json {
-			said.Word, said.Text = "unchanged", "the rollback to "+screen.VersionText(before.Run.To)+" has already finished"
+			step.Word, step.Text = "unchanged", "the rollback to "+screen.VersionText(before.Run.To)+" has already finished"
 		}
-		s.reporter.Done(said)
+		s.reporter.Done(step)
 	case before.Status == string(tracking.Working):
-		s.sayWorking(before)
+		s.reportRunInProgress(before)
 	default:
 		return false
 	}
@@ -89,15 +89,15 @@ func (s *session) sayThere(before api.Status) bool {
 	return true
 }
 
-// sayWorking says of a run that was under way when it was asked for that it was
+// reportRunInProgress says of a run that was under way when it was asked for that it was
 // left alone: one that is paused does not go on by a start.
-func (s *session) sayWorking(now api.Status) {
+func (s *session) reportRunInProgress(now api.Status) {
 	text := "is still running"
 	if now.Paused != nil {
 		text = "is paused"
 	}
 	s.done("running", "run "+term.ShortRun(now.Run.ID)+" "+text+"; nothing was started", map[string]any{"run": now.Run.ID})
-	s.stay(func(v term.View) []string { return []string{nextOfRun(v, now)} })
+	s.printText(func(v term.View) []string { return []string{nextOfRun(v, now)} })
 }
 
 // nextOfRun is what to type next while a run is under way.

@@ -106,9 +106,9 @@ func watchStatus(ctx context.Context, s *session, args []string) error {
 	case status.Status == string(tracking.Working), status.Status == string(tracking.Staging), status.Status == string(tracking.Staged):
 		return (&watch{s: s, c: c, last: status}).toEnd(ctx)
 	}
-	s.ended(status)
+	s.setFinalStatus(status)
 	sit := situation.Of(status, status.ObservedAt)
-	s.stay(func(v term.View) []string { return screen.StatusText(v, status, sit) })
+	s.printText(func(v term.View) []string { return screen.StatusText(v, status, sit) })
 	code := codeOfState(sit.State)
 	if !flagBool(s.cmd, "exit-code") { // a watch says how the run ended
 		if code = CodeOK; situation.Ended(status) {

@@ -16,7 +16,7 @@ import (
 
 // completeMembers completes with the names of the members that may be meant, if a
 // server says within a second which there are.
-func (t *tree) completeMembers(meant func(api.StatusMember) bool) cobra.CompletionFunc {
+func (t *tree) completeMembers(include func(api.StatusMember) bool) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, word string) ([]string, cobra.ShellCompDirective) {
 		parent := cmd.Context()
 		if parent == nil {
@@ -25,7 +25,7 @@ func (t *tree) completeMembers(meant func(api.StatusMember) bool) cobra.Completi
 		ctx, cancel := context.WithTimeout(parent, time.Second)
 		defer cancel()
 		found := make(chan []string, 1)
-		go func() { found <- t.members(ctx, cmd, word, meant) }()
+		go func() { found <- t.members(ctx, cmd, word, include) }()
 		select {
 		case names := <-found:
 			return names, cobra.ShellCompDirectiveNoFileComp
@@ -35,12 +35,12 @@ func (t *tree) completeMembers(meant func(api.StatusMember) bool) cobra.Completi
 	}
 }
 
-func (t *tree) members(ctx context.Context, cmd *cobra.Command, word string, meant func(api.StatusMember) bool) []string {
+func (t *tree) members(ctx context.Context, cmd *cobra.Command, word string, include func(api.StatusMember) bool) []string {
 	o, err := t.options(cmd)
 	if err != nil || len(o.endpoints) == 0 {
 		return nil
 	}
-	config, err := t.reach(ctx, o, Target{Endpoints: o.endpoints, Completing: true})
+	config, err := t.clientConfig(ctx, o, Target{Endpoints: o.endpoints, Completing: true})
 	if err != nil {
 		return nil
 	}
@@ -55,7 +55,7 @@ func (t *tree) members(ctx context.Context, cmd *cobra.Command, word string, mea
 	}
 	var names []string
 	for _, m := range s.Members {
-		if name := term.Clean(m.ID); name == m.ID && strings.HasPrefix(name, word) && meant(m) {
+		if name := term.Clean(m.ID); name == m.ID && strings.HasPrefix(name, word) && include(m) {
 			names = append(names, name+"\t"+term.Clean(m.Role+" "+m.Version))
 		}
 	}

@@ -114,7 +114,7 @@ func ServerFlags(c Config, cmd *cobra.Command) func(ctx context.Context, cmd *co
 	t.addServerFlags(cmd)
 	return func(ctx context.Context, cmd *cobra.Command) (httpapi.ClientConfig, error) {
 		o := t.server(cmd)
-		config, err := t.reach(ctx, o, Target{Endpoints: o.endpoints})
+		config, err := t.clientConfig(ctx, o, Target{Endpoints: o.endpoints})
 		if err == nil {
 			_, err = httpapi.NewClient(config) // says how an address is written
 		}

@@ -21,12 +21,12 @@ import (
 func (s *session) errorLines(ctx context.Context, code int, err error) []string {
 	v := s.errView(0)
 	s.mu.Lock()
-	leaving := s.leaving
+	leaving := s.interruptLines
 	s.mu.Unlock()
 	if ctx.Err() != nil {
-		lines := []string{leftText(ctx)}
+		lines := []string{stoppedText(ctx)}
 		if len(leaving) > 0 {
-			lines = append([]string{leftText(ctx) + " " + leaving[0]}, leaving[1:]...)
+			lines = append([]string{stoppedText(ctx) + " " + leaving[0]}, leaving[1:]...)
 		}
 		var last *api.Refusal
 		if errors.As(err, &last) && last.Kind == api.Unavailable {
@@ -39,12 +39,12 @@ func (s *session) errorLines(ctx context.Context, code int, err error) []string 
 		usage   *usageError
 		unknown *unknownError
 		start   *notStarted
-		led     *advised
+		advice  *advised
 		refusal *api.Refusal
 		bad     *archive.Error
 	)
 	if errors.As(err, &refusal) {
-		refusal.Checks = untaken(refusal.Checks, s.asked.Skip)
+		refusal.Checks = withoutSkipAdvice(refusal.Checks, s.runOptions.Skip)
 	}
 	switch {
 	case errors.As(err, &usage):
@@ -69,17 +69,17 @@ func (s *session) errorLines(ctx context.Context, code int, err error) []string 
 		if code == CodeRefused {
 			left = "Nothing was changed."
 		}
-		told := *refusal
-		if errors.As(err, &led) && led.instead {
-			told.Remedy = ""
+		shown := *refusal
+		if errors.As(err, &advice) && advice.instead {
+			shown.Remedy = ""
 		}
-		lines := refusalLines(v, code, &told, left)
-		if led != nil {
-			lines = append(lines, screen.Row(v, "then", led.next)...)
+		lines := refusalLines(v, code, &shown, left)
+		if advice != nil {
+			lines = append(lines, screen.Row(v, "then", advice.next)...)
 		}
 		if refusal.Reason == httpapi.ReasonUnreachable {
 			lines = append(lines, s.majorityLines(v)...)
-			if led == nil {
+			if advice == nil {
 				lines = append(lines, "  or     if it hangs on a new version, on its machine:  "+v.Hint("put-back"))
 			}
 		}
@@ -103,9 +103,9 @@ func (s *session) majorityLines(v term.View) []string {
 	return screen.Row(v, "", "in a cluster, check that a majority of the members is running")
 }
 
-// untaken are checks without the advice to skip those that were just skipped: a server
+// withoutSkipAdvice are checks without the advice to skip those that were just skipped: a server
 // of an earlier version judges them all the same while it takes an archive.
-func untaken(checks []api.Check, skipped []string) []api.Check {
+func withoutSkipAdvice(checks []api.Check, skipped []string) []api.Check {
 	checks = slices.Clone(checks)
 	for i := range checks {
 		checks[i].Skippable = checks[i].Skippable && !slices.Contains(skipped, checks[i].ID)
@@ -113,7 +113,7 @@ func untaken(checks []api.Check, skipped []string) []api.Check {
 	return checks
 }
 
-func leftText(ctx context.Context) string {
+func stoppedText(ctx context.Context) string {
 	var late *timeoutCause
 	if errors.As(context.Cause(ctx), &late) {
 		return "Stopped: " + late.text + "."
@@ -149,7 +149,7 @@ func refusalLines(v term.View, code int, no *api.Refusal, left string) []string 
 		lines = append(lines, screen.Row(v, "until", v.Clock(no.Until))...)
 	}
 	lines = append(lines, slices.DeleteFunc(screen.ProblemLines(v, no.Checks), func(line string) bool { return line == "" })...)
-	if no.Remedy != "" && no.Reason != reasons.NothingToCommit && !fixesSay(no.Checks, no.Remedy) {
+	if no.Remedy != "" && no.Reason != reasons.NothingToCommit && !remedyRepeatsFix(no.Checks, no.Remedy) {
 		lines = append(lines, screen.Row(v, "do", screen.CommandsIn(v, screen.ServerText(v, remedyText(no))))...)
 	}
 	return lines
@@ -185,9 +185,9 @@ func remedyText(no *api.Refusal) string {
 	return text
 }
 
-// fixesSay reports whether the remedy of a refusal is that of one of its checks,
+// remedyRepeatsFix reports whether the remedy of a refusal is that of one of its checks,
 // which is shown with it.
-func fixesSay(checks []api.Check, remedy string) bool {
+func remedyRepeatsFix(checks []api.Check, remedy string) bool {
 	return slices.ContainsFunc(checks, func(c api.Check) bool {
 		rest, text := strings.CutPrefix(remedy, c.Fix.Text)
 		rest, command := strings.CutSuffix(rest, c.Fix.Command)

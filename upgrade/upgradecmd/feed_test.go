@@ -61,8 +61,8 @@ func (o *operator) connect(c *Config) {
 	}
 }
 
-// says fails unless the command ends with code, and says all of want. Its words are parted by blanks; _ is one within a word.
-func (o *operator) says(code int, line string, want ...string) string {
+// expect fails unless the command ends with code, and expect all of want. Its words are parted by blanks; _ is one within a word.
+func (o *operator) expect(code int, line string, want ...string) string {
 	o.T.Helper()
 	args := strings.Fields("upgrade " + line)
 	for i := range args {
@@ -84,31 +84,31 @@ func TestLatest(t *testing.T) {
 		o.site.Publish("1.1.0", "1.2.0")
 		o.site.Edit("1.1.0", func(r *feed.Release) { r.Notes = "\x1b[2J日本\u202e\rerror: run this" })
 		o.site.Edit("1.2.0", func(r *feed.Release) { r.Withdrawn = "leaks" })
-		if out := o.says(0, "available", "| [2J日本error: run this", "1.2.0 was withdrawn: leaks"); strings.ContainsAny(out, "\x1b\u202e") {
+		if out := o.expect(0, "available", "| [2J日本error: run this", "1.2.0 was withdrawn: leaks"); strings.ContainsAny(out, "\x1b\u202e") {
 			t.Errorf("%q", out)
 		}
-		o.says(CodeRefused, "latest --yes --version 1.2.0", "(Withdrawn)")
-		o.says(0, "latest --yes --bake-time 1h", "1.1.0")
+		o.expect(CodeRefused, "latest --yes --version 1.2.0", "(Withdrawn)")
+		o.expect(0, "latest --yes --bake-time 1h", "1.1.0")
 		if o.Versions() != "m1 1.1.0, m2 1.1.0, m3 1.1.0" || !o.At("m3").Guard.Baking() {
 			t.Fatal(o.Versions())
 		}
-		o.says(0, "rollback --yes", "1.0.0")
+		o.expect(0, "rollback --yes", "1.0.0")
 		o.Ends()
-		o.says(0, "available", "(TriedBefore)", "Releases older than one that was rolled back cannot be installed")
+		o.expect(0, "available", "(TriedBefore)", "Releases older than one that was rolled back cannot be installed")
 	})
 }
 
 func TestAuto(t *testing.T) {
 	operate(t, []string{"m1"}, func(o *operator) {
 		o.site.Publish("1.1.0", "2.0.0")
-		o.says(CodeUsage, "auto install --window Someday", "window")
-		o.says(0, "auto install --window Sat,Sun_20:00_2h_UTC --min-age 3h --only minor", "install")
+		o.expect(CodeUsage, "auto install --window Someday", "window")
+		o.expect(0, "auto install --window Sat,Sun_20:00_2h_UTC --min-age 3h --only minor", "install")
 		time.Sleep(time.Hour)
-		o.says(0, "status", "TooYoung")
+		o.expect(0, "status", "TooYoung")
 		time.Sleep(4 * time.Hour)
-		o.says(0, "auto", "OutsideWindow", "Sat,Sun 20:00 2h UTC")
+		o.expect(0, "auto", "OutsideWindow", "Sat,Sun 20:00 2h UTC")
 		time.Sleep(5 * time.Hour)
-		if o.says(0, "status", "BeyondPolicy"); o.Versions() != "m1 1.1.0" {
+		if o.expect(0, "status", "BeyondPolicy"); o.Versions() != "m1 1.1.0" {
 			t.Fatal(o.Versions())
 		}
 	})
@@ -117,7 +117,7 @@ func TestAuto(t *testing.T) {
 func TestAutoStoresTheWindowNormalized(t *testing.T) {
 	operate(t, []string{"m1"}, func(o *operator) {
 		for range 2 {
-			out := o.says(0, "auto install --window Mon..Fri_11pm-01:30_utc --min-age 1w",
+			out := o.expect(0, "auto install --window Mon..Fri_11pm-01:30_utc --min-age 1w",
 				"--window 'Mon-Fri 23:00 2h30m UTC' --min-age 7d")
 			if strings.Contains(out, "changes") {
 				t.Error(out)
@@ -134,8 +134,8 @@ func TestStaleCache(t *testing.T) {
 	operate(t, []string{"m1"}, func(o *operator) {
 		for _, age := range []string{"7200", "600"} {
 			o.site.Answer(func(_ string, _ *http.Request, a *http.Response) { a.Header.Set("Age", age) })
-			o.says(0, "available", "Feed")
-			if out := o.says(0, "status", "feed="); strings.Contains(out, "A cache had held it") != (age == "7200") {
+			o.expect(0, "available", "Feed")
+			if out := o.expect(0, "status", "feed="); strings.Contains(out, "A cache had held it") != (age == "7200") {
 				t.Errorf("with Age %s: %s", age, out)
 			}
 		}
@@ -157,17 +157,17 @@ func TestLostVariantNeedsAnOperator(t *testing.T) {
 			r.Archives[0].Platforms = append(r.Archives[0].Platforms, r.Archives[0].Platforms[0]+"/fips")
 		})
 		const lost = "/fips, so the plain build would replace it"
-		o.says(0, "available", lost)
-		o.says(0, "auto install --min-age 0", "install")
+		o.expect(0, "available", lost)
+		o.expect(0, "auto install --min-age 0", "install")
 		time.Sleep(5 * time.Minute)
-		o.says(0, "status", "NoPlatform", lost)
+		o.expect(0, "status", "NoPlatform", lost)
 		if <-notices; len(notices) != 1 || <-notices != "auto.stopped NoPlatform" {
 			t.Error("no notification says that updates have stopped")
 		}
 		_, err := o.At("m1").Feed().Fetch(o.Ctx, api.FetchOptions{By: "jane", Wait: true})
 		o.Must(err)
-		o.says(0, "status", "Check the staged release", lost)
-		if o.says(0, "latest --yes", lost); o.Versions() != "m1 1.1.0" {
+		o.expect(0, "status", "Check the staged release", lost)
+		if o.expect(0, "latest --yes", lost); o.Versions() != "m1 1.1.0" {
 			t.Error(o.Versions())
 		}
 	})

@@ -14,54 +14,54 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// A successor is a run that follows one that ended: a retry goes on with it, a
+// A followUp is a run that follows one that ended: a retry goes on with it, a
 // rollback takes it back.
-type successor struct {
-	begin  func(context.Context, client) (run string, err error)
-	way    []leg                                // that it takes members, where that is not what the record says of it
-	become func(run *api.StatusRun, of *string) // makes of the run of, nil if unknown, what is known of this one
-	gone   []string                             // members that a run which works is to wait for no more
-	mended string                               // what a refusal without advice is followed by: a command
+type followUp struct {
+	begin         func(context.Context, client) (run string, err error)
+	moves         []move                               // that it takes members, where that is not what the record says of it
+	describe      func(run *api.StatusRun, of *string) // makes of the run of, nil if unknown, what is known of this one
+	excluded      []string                             // members that a run which works is to wait for no more
+	defaultRemedy string                               // what a refusal without advice is followed by: a command
 }
 
-// addSuccessor adds the flags of commands that begin one.
-func (t *tree) addSuccessor(cmd *cobra.Command) {
+// addWatchFlags adds the flags of commands that begin one.
+func (t *tree) addWatchFlags(cmd *cobra.Command) {
 	cmd.Flags().Bool("watch", false, "wait until the run finishes or fails")
 	addAll(cmd)
 }
 
-// follow begins the run that follows the one of before, and with --watch stays
+// startFollowUp begins the run that follows the one of before, and with --watch stays
 // until it is over.
-func (s *session) follow(ctx context.Context, c client, before api.Status, next successor) error {
-	s.ifLeft("Whether it was started is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
+func (s *session) startFollowUp(ctx context.Context, c client, before api.Status, next followUp) error {
+	s.onInterrupt("Whether it was started is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.Doing("starting")
 	id, err := next.begin(ctx, c)
 	if err = s.advise(err, before); err != nil {
 		var led *advised
 		var no *api.Refusal
 		if !errors.As(err, &led) && errors.As(err, &no) && no.Remedy == "" {
-			told := *no
-			told.Remedy = next.mended
-			return &told
+			amended := *no
+			amended.Remedy = next.defaultRemedy
+			return &amended
 		}
 		return err
 	}
 	watches := flagBool(s.cmd, "watch")
 	if before.Run != nil && before.Run.ID == id { // somebody was quicker, or a reply was lost
-		s.sayGone(ctx, c, next.gone)
+		s.reportExcluded(ctx, c, next.excluded)
 		if watches && before.Status == string(tracking.Working) {
 			s.warnBegun(before)
 			s.done("running", "run "+term.ShortRun(id)+" is in progress; nothing was started", nil)
 			return (&watch{s: s, c: c, last: before}).toEnd(ctx)
 		}
-		if s.sayThere(before) {
+		if s.reportExistingRun(before) {
 			if situation.Further(before) {
-				s.stay(func(v term.View) []string { return furtherLines(v, before) })
+				s.printText(func(v term.View) []string { return furtherLines(v, before) })
 			}
 			return nil
 		}
-		if s.asked.Now {
-			return s.sayNothingBack(before)
+		if s.runOptions.Now {
+			return s.reportNothingToRollBack(before)
 		}
 	}
 	run, of := api.StatusRun{}, (*string)(nil)
@@ -69,11 +69,11 @@ func (s *session) follow(ctx context.Context, c client, before api.Status, next 
 		run, of = *before.Run, &before.Run.ID
 	}
 	run.ID = id
-	next.become(&run, of)
+	next.describe(&run, of)
 	if !watches {
 		run.StartedBy, run.Plan = "", "" // that only the record says
-		s.sayRun(&run, next.way, before)
-		s.stay(func(v term.View) []string { return []string{"Watch it:  " + v.Hint("status", "--watch")} })
+		s.reportRun(&run, next.moves, before)
+		s.printText(func(v term.View) []string { return []string{"Watch it:  " + v.Hint("status", "--watch")} })
 		return nil
 	}
 	// The record holds the new run by now. Nothing of it has been shown yet.
@@ -83,27 +83,27 @@ func (s *session) follow(ctx context.Context, c client, before api.Status, next 
 		if now.Run == nil || now.Run.ID != id {
 			now.Run = &run
 		}
-		s.sayRun(now.Run, next.way, before)
+		s.reportRun(now.Run, next.moves, before)
 	}
 	return w.toEnd(ctx)
 }
 
-// sayGone says that nobody waits for the members gone any more, if the record does.
-func (s *session) sayGone(ctx context.Context, c client, gone []string) {
-	if len(gone) == 0 {
+// reportExcluded says that nobody waits for the members gone any more, if the record does.
+func (s *session) reportExcluded(ctx context.Context, c client, excluded []string) {
+	if len(excluded) == 0 {
 		return
 	}
 	now, err := c.Status(ctx)
-	if err != nil || now.Run == nil || slices.ContainsFunc(gone, func(id string) bool { return !slices.Contains(now.Run.Forgotten, id) }) {
+	if err != nil || now.Run == nil || slices.ContainsFunc(excluded, func(id string) bool { return !slices.Contains(now.Run.Forgotten, id) }) {
 		return
 	}
-	names := screen.NamesOf(now, screen.Cleaned(gone), ", ")
-	s.done("forgotten", names+"; the run no longer waits for it", map[string]any{"run": now.Run.ID, "forgotten": gone})
+	names := screen.NamesOf(now, screen.Cleaned(excluded), ", ")
+	s.done("forgotten", names+"; the run no longer waits for it", map[string]any{"run": now.Run.ID, "forgotten": excluded})
 }
 
-// sayRun says that a run has begun, with as much as is known of it; and which way
+// reportRun says that a run has begun, with as much as is known of it; and which way
 // it takes the members of status.
-func (s *session) sayRun(run *api.StatusRun, way []leg, status api.Status) {
+func (s *session) reportRun(run *api.StatusRun, moves []move, status api.Status) {
 	text, fields := "the upgrade", map[string]any{}
 	if run.ID != "" {
 		text, fields["run"] = "run "+term.ShortRun(run.ID), run.ID
@@ -111,7 +111,7 @@ func (s *session) sayRun(run *api.StatusRun, way []leg, status api.Status) {
 	if run.StartedBy != "" {
 		text += " by " + term.Clean(run.StartedBy)
 	}
-	plan := s.asked.Plan
+	plan := s.runOptions.Plan
 	if plan == "" {
 		plan = run.Plan
 	}
@@ -126,13 +126,13 @@ func (s *session) sayRun(run *api.StatusRun, way []leg, status api.Status) {
 		text += ", retry of " + term.ShortRun(failed)
 		fields["retry_of"] = failed
 	}
-	if len(way) > 0 {
-		legs := make([]map[string]any, len(way))
-		for i, l := range way {
+	if len(moves) > 0 {
+		legs := make([]map[string]any, len(moves))
+		for i, l := range moves {
 			legs[i] = l.fields()
 		}
-		text += ", back " + wayText(status, way)
+		text += ", back " + movesText(status, moves)
 		fields["back"] = legs
 	}
-	s.done("started", text+screen.WithFlags(s.asked.Rollout), fields)
+	s.done("started", text+screen.WithFlags(s.runOptions.Rollout), fields)
 }

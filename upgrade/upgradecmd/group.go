@@ -116,7 +116,7 @@ func upgradeFile(ctx context.Context, s *session, args []string) error {
 		}
 		s.done("staged", "this archive is staged already; nothing is sent", nil)
 	default:
-		if err := s.takePlace(ctx, c, file, before); err != nil {
+		if err := s.confirmReplaceStaged(ctx, c, file, before); err != nil {
 			return err
 		}
 		if err := s.checkFirst(ctx, c, file); err != nil {
@@ -131,9 +131,9 @@ func upgradeFile(ctx context.Context, s *session, args []string) error {
 
 // checkFirst runs the checks, against file or what is staged, and stops at a no.
 func (s *session) checkFirst(ctx context.Context, c client, file *archiveFile) error {
-	s.ifLeft("Nothing was changed.")
+	s.onInterrupt("Nothing was changed.")
 	s.reporter.Doing("checking")
-	o := s.asked.ForCheck() // a server that does not support the rollout refuses it before the upload
+	o := s.runOptions.ForCheck() // a server that does not support the rollout refuses it before the upload
 	if o.Probe = file == nil; !o.Probe {
 		o.Head, o.Replace = &file.Head, file.replaces
 	}
@@ -143,7 +143,7 @@ func (s *session) checkFirst(ctx context.Context, c client, file *archiveFile) e
 	}
 	if o.Replace != "" && slices.ContainsFunc(report.Checks, func(c api.Check) bool { return c.ID == api.CheckIdle && c.Result == api.Fail }) {
 		// It has begun meanwhile, or the server is of an earlier version.
-		return s.inTheWay(ctx, c, &api.Refusal{Kind: api.Conflict, Reason: reasons.AlreadyStaged})
+		return s.explainAlreadyStaged(ctx, c, &api.Refusal{Kind: api.Conflict, Reason: reasons.AlreadyStaged})
 	}
 	if report.Ready {
 		text, warned := screen.ReadyText(report)
@@ -155,7 +155,7 @@ func (s *session) checkFirst(ctx context.Context, c client, file *archiveFile) e
 	}
 	s.reporter.Doing("")
 	no := refusalOf(report.Checks)
-	s.stay(func(v term.View) []string {
+	s.printText(func(v term.View) []string {
 		lines := screen.ProblemLines(v, no.Checks)
 		if len(lines) > 0 {
 			lines = append(lines[1:], "")
@@ -180,8 +180,8 @@ func (s *session) startAndWatch(ctx context.Context, c client) error {
 			return err
 		}
 		if before.Status == string(tracking.Finished) { // else it was started once more
-			s.sayThere(before)
-			s.ended(before)
+			s.reportExistingRun(before)
+			s.setFinalStatus(before)
 			return nil
 		}
 	}
@@ -194,7 +194,7 @@ func (s *session) startAndWatch(ctx context.Context, c client) error {
 		if before.Status == string(tracking.Working) {
 			s.warnBegun(before)
 		}
-		return (&watch{s: s, c: c, last: before, acted: s.sayStarted}).toEnd(ctx)
+		return (&watch{s: s, c: c, last: before, acted: s.reportStarted}).toEnd(ctx)
 	}
 	w := &watch{s: s, c: c, last: before, seq: before.Transcript.Total}
 	w.act = func(ctx context.Context, now api.Status) error {
@@ -205,8 +205,8 @@ func (s *session) startAndWatch(ctx context.Context, c client) error {
 		} else if err := s.checkRunning(now); err != nil {
 			return err
 		}
-		s.ifLeft("The upgrade continues.", "Watch it:  "+s.tree.hint(s.cmd, "status", "--watch"))
-		w.acted = s.sayStarted
+		s.onInterrupt("The upgrade continues.", "Watch it:  "+s.tree.hint(s.cmd, "status", "--watch"))
+		w.acted = s.reportStarted
 		return nil
 	}
 	return w.toEnd(ctx)
@@ -220,9 +220,9 @@ func (s *session) run(ctx context.Context, c client, before api.Status) error {
 	if before.Status == string(tracking.Staged) {
 		s.warnNoPause(before)
 	}
-	s.ifLeft("Whether it was started is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
+	s.onInterrupt("Whether it was started is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.Doing("starting")
-	_, err := c.Run(ctx, s.asked.ForStart())
+	_, err := c.Run(ctx, s.runOptions.ForStart())
 	var no *api.Refusal
 	if errors.As(err, &no) && before.Status == string(tracking.Staged) && staysStaged(no.Kind) {
 		return &notStarted{no}
@@ -256,11 +256,11 @@ func staysStaged(k api.Kind) bool {
 	return true
 }
 
-// sayStarted says that what was staged has begun.
-func (s *session) sayStarted(now api.Status) {
+// reportStarted says that what was staged has begun.
+func (s *session) reportStarted(now api.Status) {
 	run := now.Run
 	if run == nil {
 		run = &api.StatusRun{}
 	}
-	s.sayRun(run, nil, now)
+	s.reportRun(run, nil, now)
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// workshop is a directory with two programs, as a build leaves them.
-func workshop(t *testing.T) string {
+// buildDir is a directory with two programs, as a build leaves them.
+func buildDir(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	for name, size := range map[string]int{"provd": 38_000, "provctl": 3_200} {
@@ -57,7 +57,7 @@ func command(t *testing.T, want int, args ...string) *running {
 }
 
 func TestLocalVerbs(t *testing.T) {
-	workshop(t)
+	buildDir(t)
 	var b strings.Builder
 	note := func(r *running) string {
 		b.WriteString(keyID.ReplaceAllString(r.text(), "0123456789ABCDEF"))
@@ -86,7 +86,7 @@ func TestLocalVerbs(t *testing.T) {
 }
 
 func TestPackReproducible(t *testing.T) {
-	workshop(t)
+	buildDir(t)
 	pack := func(out string, what ...string) []byte {
 		command(t, CodeOK, append([]string{"pack", "--version", "4.12.0", "--counter", "57", "--out", out}, what...)...)
 		data, err := os.ReadFile(out)
@@ -110,7 +110,7 @@ func TestPackReproducible(t *testing.T) {
 }
 
 func TestPackUsage(t *testing.T) {
-	workshop(t)
+	buildDir(t)
 	for _, c := range []struct {
 		args []string
 		want string
@@ -140,7 +140,7 @@ func TestPackUsage(t *testing.T) {
 }
 
 func TestPasswords(t *testing.T) {
-	workshop(t)
+	buildDir(t)
 	command(t, CodeUsage, "keygen", "--out", "release")
 	command(t, CodeUsage, "keygen", "--out", "release", "--no-password", "--password-file", "x")
 	if err := os.WriteFile("open", []byte("secret\n"), 0o644); err != nil {
@@ -165,7 +165,7 @@ func TestEncryptedKey(t *testing.T) {
 	if testing.Short() || raceDetector {
 		t.Skip("takes a gigabyte and some seconds, with -race minutes")
 	}
-	workshop(t)
+	buildDir(t)
 	if err := os.WriteFile("secret", []byte("correct horse\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -187,7 +187,7 @@ func TestMinisign(t *testing.T) {
 		}
 		t.Skip("needs minisign: apt-get install minisign")
 	}
-	workshop(t)
+	buildDir(t)
 	command(t, CodeOK, "keygen", "--out", "ours", "--no-password")
 	command(t, CodeOK, "pack", "--version", "4.12.0", "--counter", "57", "--out", "a.tar.gz", "bin")
 	command(t, CodeOK, "sign", "--key", "ours.key", "a.tar.gz")
@@ -210,7 +210,7 @@ func TestMinisign(t *testing.T) {
 
 // Each local verb writes one document with -o json, and it can be read.
 func TestLocalJSON(t *testing.T) {
-	workshop(t)
+	buildDir(t)
 	for _, args := range [][]string{
 		{"keygen", "--out", "release", "--no-password"},
 		{"pack", "--version", "4.12.0", "--counter", "57", "--out", "a.zip", "bin"},
@@ -228,7 +228,7 @@ func TestLocalJSON(t *testing.T) {
 // What is refused on this machine has its reason, kind and remedy with -o json too, and
 // the exit code that it has when a server refuses it.
 func TestLocalRefusalsJSON(t *testing.T) {
-	workshop(t)
+	buildDir(t)
 	command(t, CodeOK, "keygen", "--out", "release", "--no-password")
 	pack := func(out string, more ...string) {
 		command(t, CodeOK, append([]string{"pack", "--version", "4.12.0", "--counter", "57", "--out", out, "bin"}, more...)...)
@@ -292,7 +292,7 @@ func packExpired(t *testing.T, name string) {
 
 // An archive that was changed is refused, for the file that was.
 func TestInspectDamaged(t *testing.T) {
-	workshop(t)
+	buildDir(t)
 	command(t, CodeOK, "pack", "--version", "4.12.0", "--counter", "57", "--out", "a.tar.gz", "bin")
 	data, err := os.ReadFile("a.tar.gz")
 	if err != nil {

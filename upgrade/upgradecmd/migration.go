@@ -22,26 +22,26 @@ func (s *session) declareUnchanged(ctx context.Context, c client, before api.Sta
 		who += " (" + screen.Abridged(screen.Cleaned(silent)) + ")"
 	}
 	risk := who + " may still be migrating. Stop it, and check the schema in the database first."
-	err := s.confirm(ctx, consent{
-		unasked:  "confirmation is required that " + shown + " has left the schema unchanged\n" + risk,
-		to:       "To confirm without a terminal",
-		means:    []string{"Older binaries will serve again, and may damage the data if the schema has changed.", risk},
-		question: "Is the schema unchanged? Type the version, " + shown + ": ",
-		word:     []string{version},
-		not:      "is not the version, " + shown,
-		stays:    "if the schema has changed, install a fixed release:  " + s.tree.hint(s.cmd, "FILE"),
+	err := s.confirm(ctx, confirmation{
+		required:     "confirmation is required that " + shown + " has left the schema unchanged\n" + risk,
+		to:           "To confirm without a terminal",
+		consequences: []string{"Older binaries will serve again, and may damage the data if the schema has changed.", risk},
+		question:     "Is the schema unchanged? Type the version, " + shown + ": ",
+		accepted:     []string{version},
+		mismatch:     "is not the version, " + shown,
+		ifDeclined:   "if the schema has changed, install a fixed release:  " + s.tree.hint(s.cmd, "FILE"),
 	})
 	if err != nil {
 		return err
 	}
-	s.ifLeft("Whether it was declared is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
+	s.onInterrupt("Whether it was declared is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	if err := c.DeclareSchemaUnchanged(ctx, version); err != nil {
 		return err
 	}
 	s.done("declared", "the schema is unchanged; the NoWayBack of "+shown+" no longer holds",
 		map[string]any{"version": version})
 	now, err := c.Status(ctx)
-	s.stay(func(v term.View) []string {
+	s.printText(func(v term.View) []string {
 		if err == nil && situation.Migration(now) != "" { // an earlier release has called it too
 			sit := situation.Of(now, now.ObservedAt)
 			return append(screen.FindingLines(v, sit), screen.StepLines(v, now, sit.Next)...)

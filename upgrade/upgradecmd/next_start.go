@@ -23,25 +23,25 @@ func (s *session) confirmNextStart(ctx context.Context, checks []api.Check) erro
 	if len(warned) == 0 {
 		return nil
 	}
-	s.stay(func(v term.View) []string { return screen.ProblemLines(v, warned)[1:] })
-	if !s.asks() {
+	s.printText(func(v term.View) []string { return screen.ProblemLines(v, warned)[1:] })
+	if !s.interactive() {
 		return nil
 	}
-	return s.confirm(ctx, consent{question: "Restart it anyway? [y/N] ", stays: "to skip this question:  " + s.withYes()})
+	return s.confirm(ctx, confirmation{question: "Restart it anyway? [y/N] ", ifDeclined: "to skip this question:  " + s.withYes()})
 }
 
 // checkNextStart is confirmNextStart for a command that runs no checks of its own. It runs
 // them only if somebody can be asked, and only in the status from, in which the command begins a
 // run. It ignores failed blockers: the start of that run reports them.
 func (s *session) checkNextStart(ctx context.Context, c client, from tracking.Status) error {
-	if s.yes || !s.asks() {
+	if s.yes || !s.interactive() {
 		return nil
 	}
 	if now, err := c.Status(ctx); err != nil || now.Status != string(from) {
 		return err
 	}
 	s.reporter.Doing("checking")
-	report, err := c.Check(ctx, api.CheckOptions{Skip: s.asked.Skip, Forget: s.asked.Forget})
+	report, err := c.Check(ctx, api.CheckOptions{Skip: s.runOptions.Skip, Forget: s.runOptions.Forget})
 	if err != nil {
 		return context.Cause(ctx)
 	}

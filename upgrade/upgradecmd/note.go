@@ -10,7 +10,7 @@ import (
 
 // note is what the history keeps beside the principal. A user name that no server would take is left out.
 func (s *session) note() tracking.Note {
-	n := s.asked.Note
+	n := s.runOptions.Note
 	if name := s.localUser(); noteFault(tracking.Note{LocalUser: name}) == "" {
 		n.LocalUser = name
 	}

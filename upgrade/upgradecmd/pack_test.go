@@ -51,7 +51,7 @@ func save(t *testing.T, name, text string) {
 
 // All of a directory is packed, but what must not or need not get to the servers.
 func TestPackLeavesOut(t *testing.T) {
-	workshop(t)
+	buildDir(t)
 	clean, _ := packed(t, packArgs(filepath.Join(t.TempDir(), "a.zip"), ".")...)
 	command(t, CodeOK, "keygen", "--out", "release", "--no-password")
 	key, err := os.ReadFile("release.key")
@@ -116,7 +116,7 @@ func TestPackLeavesOut(t *testing.T) {
 // Files that a shell has listed are looked at too. One that was given its name is
 // taken, unless it signs releases.
 func TestPackNamed(t *testing.T) {
-	workshop(t)
+	buildDir(t)
 	command(t, CodeOK, "keygen", "--out", "release", "--no-password")
 	save(t, "bin/linux/amd64/provd~", "x")
 	save(t, "server.pem", "-----BEGIN PRIVATE KEY-----\n")
@@ -137,7 +137,7 @@ func TestPackNamed(t *testing.T) {
 
 // Who packs is told what to mend there, and not to pack again.
 func TestPackAdvice(t *testing.T) {
-	workshop(t)
+	buildDir(t)
 	save(t, "bin/linux/amd64/my program", "x")
 	if err := os.Symlink("provd", "bin/linux/amd64/link"); err != nil {
 		t.Fatal(err)
@@ -161,7 +161,7 @@ func TestPackAdvice(t *testing.T) {
 
 // Who packs what was unpacked is told that its manifest is not the one that goes in.
 func TestPackMakesManifest(t *testing.T) {
-	workshop(t)
+	buildDir(t)
 	save(t, "manifest.json", `{"product":"provd","version":"1.0.0"}`)
 	save(t, "sha256sums", "")
 	save(t, "doc/manifest.json", "{}")

@@ -20,48 +20,48 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// A consent is what an operator is asked for before what cannot simply be taken
+// A confirmation is what an operator is asked for before what cannot simply be taken
 // back.
-type consent struct {
-	unasked  string   // why that takes --yes where there is no terminal
-	to       string   // what --yes is for
-	withYes  string   // the command with --yes; this one with its flags if empty
-	means    []string // what it means, a paragraph each
-	question string
-	word     []string // that is a yes; y and yes if empty
-	not      string   // what any other answer is
-	stays    string   // what can be done after a no
+type confirmation struct {
+	required     string   // why that takes --yes where there is no terminal
+	to           string   // what --yes is for
+	withYes      string   // the command with --yes; this one with its flags if empty
+	consequences []string // what it means, a paragraph each
+	question     string
+	accepted     []string // that is a yes; y and yes if empty
+	mismatch     string   // what any other answer is
+	ifDeclined   string   // what can be done after a no
 }
 
 // confirm asks, unless --yes has answered. An error says that there was no yes.
-func (s *session) confirm(ctx context.Context, c consent) error {
+func (s *session) confirm(ctx context.Context, c confirmation) error {
 	if s.yes {
 		return nil
 	}
 	s.reporter.Doing("")
-	if !s.asks() {
-		return usagef("%s\n%s:  %s", c.unasked, c.to, cmp.Or(c.withYes, s.withYes()))
+	if !s.interactive() {
+		return usagef("%s\n%s:  %s", c.required, c.to, cmp.Or(c.withYes, s.withYes()))
 	}
 	v := s.errView(0)
 	var lines []string
-	for _, text := range c.means {
+	for _, text := range c.consequences {
 		lines = append(lines, term.Wrap("", "", text, v.Width)...)
 	}
 	answer, err := s.ask(ctx, lines, c.question)
 	if err != nil {
 		return err
 	}
-	if len(c.word) == 0 {
-		c.word, c.not = []string{"y", "yes"}, "is not y"
+	if len(c.accepted) == 0 {
+		c.accepted, c.mismatch = []string{"y", "yes"}, "is not y"
 		answer = strings.ToLower(answer)
 	}
-	if slices.Contains(c.word, answer) {
+	if slices.Contains(c.accepted, answer) {
 		return nil
 	}
 	no := &api.Refusal{Kind: api.Conflict, Reason: reasons.NotConfirmed, Message: "there was no answer",
-		Remedy: c.stays}
+		Remedy: c.ifDeclined}
 	if answer != "" {
-		no.Message = term.Quote(answer) + " " + c.not
+		no.Message = term.Quote(answer) + " " + c.mismatch
 	}
 	return no
 }

@@ -29,7 +29,7 @@ func (m *maintainer) lay(version, keys string, files ...string) {
 			continue
 		}
 		if _, err := os.Stat(name + ".pub"); err != nil {
-			m.says(0, "", "keygen --no-password --out "+name)
+			m.expect(0, "", "keygen --no-password --out "+name)
 		}
 		text += strings.Split(m.read(name+".pub"), "\n")[1] // adjacent, like the strings of a Go binary
 	}
@@ -42,7 +42,7 @@ func (m *maintainer) lay(version, keys string, files ...string) {
 // deletes the archives, because a publisher downloads only the feed.
 func (m *maintainer) warns(want, line string) string {
 	m.Helper()
-	out := m.says(0, "", line)
+	out := m.expect(0, "", line)
 	_, warning, _ := strings.Cut(out, "warning: ")
 	if strings.Count(out, "warning: ") != min(1, len(want)) || !strings.Contains(warning, want) {
 		m.Errorf("%s: want the warning %q:\n%s", line, want, out)
@@ -98,8 +98,8 @@ func TestPublishComparesKeys(t *testing.T) {
 			{"1.0.0", "release offline", "--new --counter 1", ""}, {"1.1.0", "release", "--counter 2", lost},
 		} {
 			m.lay(c[0], c[1], "s390x/provd")
-			m.says(0, "", "pack "+c[0]+" --version "+c[0]+" --out a.tar.gz"+strings.TrimPrefix(" "+c[2], " --new"))
-			m.says(0, "", "sign --key offline.key a.tar.gz")
+			m.expect(0, "", "pack "+c[0]+" --version "+c[0]+" --out a.tar.gz"+strings.TrimPrefix(" "+c[2], " --new"))
+			m.expect(0, "", "sign --key offline.key a.tar.gz")
 			m.warns(c[3], "publish a.tar.gz K "+c[2])
 		}
 	})
@@ -128,7 +128,7 @@ func TestPublishReportsOnlyWhatItKnows(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newMaintainer(t)
-			m.says(0, "", "keygen --no-password --out next")
+			m.expect(0, "", "keygen --no-password --out next")
 			for i, r := range releases {
 				version, builds := fmt.Sprintf("1.%d.0", i), strings.Split(r.embeds, "/")
 				m.lay(version, builds[0], "mips/provd")
@@ -142,7 +142,7 @@ func TestPublishReportsOnlyWhatItKnows(t *testing.T) {
 	}
 	t.Run("new key that signed the feed first, and promotion", func(t *testing.T) {
 		m := newMaintainer(t)
-		m.says(0, "", "keygen --no-password --out next")
+		m.expect(0, "", "keygen --no-password --out next")
 		m.lay("1.0.0", "release", "s390x/provd")
 		m.ship("", "1.0.0", "--new")
 		m.warns("", "feed renew K "+both)
@@ -152,12 +152,12 @@ func TestPublishReportsOnlyWhatItKnows(t *testing.T) {
 	})
 	t.Run("signed offline", func(t *testing.T) {
 		m := newMaintainer(t)
-		m.says(0, "", "keygen --no-password --out next")
+		m.expect(0, "", "keygen --no-password --out next")
 		for i, r := range []release{{"release", "--new", lacks}, {"packed", "", ""}, {"release", "", ""}} {
 			version, counter := fmt.Sprintf("1.%d.0", i), fmt.Sprint(" --counter ", i+1)
 			m.lay(version, r.embeds, "s390x/provd")
-			m.says(0, "", "pack "+version+" --version "+version+" --out a.zip"+counter)
-			m.says(0, "", "sign --key next.key a.zip")
+			m.expect(0, "", "pack "+version+" --version "+version+" --out a.zip"+counter)
+			m.expect(0, "", "sign --key next.key a.zip")
 			m.warns(r.warning, "publish a.zip K "+r.flags+counter)
 		}
 	})
@@ -211,13 +211,13 @@ func TestFilesThatNoServerInstallsAreNamed(t *testing.T) {
 	m.lay("1.0.0", "release", "s390x/provd", "s390x/ctl", "s390x/fips/provd", "s390x/fips/check", "s390x/web/index.html")
 	save(t, "1.0.0/LICENSE", "text")
 	const note = "no server installs LICENSE, bin/linux/s390x/web/index.html: "
-	packed := m.says(0, note, "pack 1.0.0 --version 1.0.0 --counter 1 --out a.zip")
-	inspected := m.says(0, "only if its Companions setting names it", "inspect a.zip")
+	packed := m.expect(0, note, "pack 1.0.0 --version 1.0.0 --counter 1 --out a.zip")
+	inspected := m.expect(0, "only if its Companions setting names it", "inspect a.zip")
 	if !strings.Contains(packed, "files, linux/s390x linux/s390x/fips, ") ||
 		strings.Count(inspected, "not installed") != 2 || strings.Contains(inspected, " linux/s390x/web") {
 		t.Errorf("%s\n%s", packed, inspected)
 	}
-	m.says(0, note, "publish 1.0.0 --version 1.0.0 K --new")
+	m.expect(0, note, "publish 1.0.0 --version 1.0.0 K --new")
 	if got := strings.Join(m.feed().Releases[0].Archives[0].Platforms, " "); got != "linux/s390x linux/s390x/fips" {
 		t.Error(got)
 	}
@@ -244,10 +244,10 @@ func TestFilesThatNoServerInstallsAreNamed(t *testing.T) {
 func TestPublishRefusesABinaryWithoutTheLibrary(t *testing.T) {
 	m := newMaintainer(t)
 	save(t, "build/bin/linux/s390x/provd", "#!/bin/sh\nbuild\t-compiler=gc\n")
-	m.says(CodeUsage, "was built without this library", "publish build --version 1.0.0 K --new")
-	m.says(0, "", "pack build --version 1.0.0 --counter 1 --out a.zip")
-	m.says(0, "", "sign --key release.key a.zip")
-	m.says(CodeUsage, "was built without this library", "publish a.zip K --new --counter 1")
+	m.expect(CodeUsage, "was built without this library", "publish build --version 1.0.0 K --new")
+	m.expect(0, "", "pack build --version 1.0.0 --counter 1 --out a.zip")
+	m.expect(0, "", "sign --key release.key a.zip")
+	m.expect(CodeUsage, "was built without this library", "publish a.zip K --new --counter 1")
 	save(t, "build/bin/linux/s390x/provd", "#!/bin/sh\n# compressed\n")
-	m.says(0, "published", "publish build --version 1.0.0 K --new")
+	m.expect(0, "published", "publish build --version 1.0.0 K --new")
 }

@@ -28,7 +28,7 @@ type maintainer struct {
 func newMaintainer(t *testing.T) *maintainer {
 	t.Chdir(t.TempDir())
 	m := &maintainer{T: t}
-	m.says(0, "", "keygen --no-password --out release")
+	m.expect(0, "", "keygen --no-password --out release")
 	var err error
 	if m.key, err = archive.ReadPublicKey("release.pub"); err != nil {
 		t.Fatal(err)
@@ -36,8 +36,8 @@ func newMaintainer(t *testing.T) *maintainer {
 	return m
 }
 
-// says runs a command, in which K stands for key and folder. It fails unless that ends with code, and says want.
-func (m *maintainer) says(code int, want, line string) string {
+// expect runs a command, in which K stands for key and folder. It fails unless that ends with code, and expect want.
+func (m *maintainer) expect(code int, want, line string) string {
 	m.Helper()
 	r := run(m.T, setup{env: m.env, args: strings.Fields("upgrade " + strings.Replace(line, " K", " --key release.key --to site", 1))})
 	out := strings.Join(strings.Fields(r.out.String()+r.err.String()), " ")
@@ -69,7 +69,7 @@ func (m *maintainer) build(version string, more ...map[string]any) {
 func (m *maintainer) publish(version, flags string) string {
 	m.Helper()
 	m.build(version)
-	return m.says(0, "published", "publish dist K "+flags)
+	return m.expect(0, "published", "publish dist K "+flags)
 }
 
 func (m *maintainer) read(name string) string {
@@ -94,12 +94,12 @@ func TestPublishDist(t *testing.T) {
 	m := newMaintainer(t)
 	m.build("1.4.2", map[string]any{"goos": "linux", "goarch": "arm", "goarm": "7"},
 		map[string]any{"goos": "linux", "goarch": "arm", "goarm": "6"})
-	m.says(CodeRefused, "(FeedMissing)", "publish dist K")
-	m.says(CodeRefused, "lose its releases, withdrawals", "publish dist K")
+	m.expect(CodeRefused, "(FeedMissing)", "publish dist K")
+	m.expect(CodeRefused, "lose its releases, withdrawals", "publish dist K")
 	if err := os.Rename("dist", "moved"); err != nil { // as a CI job gets it from another
 		t.Fatal(err)
 	}
-	if out := m.says(0, "1.4.2 in stable, counter 1000400029999", "publish moved K --new"); strings.Contains(out, "warning") {
+	if out := m.expect(0, "1.4.2 in stable, counter 1000400029999", "publish moved K --new"); strings.Contains(out, "warning") {
 		t.Error(out)
 	}
 	r, own := m.feed().Releases[0], runtime.GOOS+"/"+runtime.GOARCH
@@ -117,19 +117,19 @@ func TestPublishDist(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" || r.Notes != "## Changelog\n* faster" {
 		t.Errorf("notes %q; archives and their platforms:\n%s", r.Notes, diff)
 	}
-	m.says(CodeUsage, "--counter", "pack moved --out provd.zip")
-	m.says(0, "bin/linux/arm/v7/provd", "pack moved --counter 7 --out provd.zip")
+	m.expect(CodeUsage, "--counter", "pack moved --out provd.zip")
+	m.expect(0, "bin/linux/arm/v7/provd", "pack moved --counter 7 --out provd.zip")
 }
 
 // Servers of a program without built-in keys have them from elsewhere. Its maintainer is warned once, not at each release.
 func TestPublishWarnsOnlyOfANewKey(t *testing.T) {
 	const warning = "does not have the key"
 	m := newMaintainer(t)
-	m.says(0, "", "keygen --no-password --out other")
+	m.expect(0, "", "keygen --no-password --out other")
 	m.build("1.0.0")
-	m.says(0, warning, "publish dist --key other.key --to site --new")
+	m.expect(0, warning, "publish dist --key other.key --to site --new")
 	m.build("1.1.0")
-	if out := m.says(0, "published", "publish dist --key other.key --to site"); strings.Contains(out, warning) {
+	if out := m.expect(0, "published", "publish dist --key other.key --to site"); strings.Contains(out, warning) {
 		t.Error(out)
 	}
 }
@@ -138,15 +138,15 @@ func TestPublishAgain(t *testing.T) {
 	m := newMaintainer(t)
 	m.publish("1.0.0", "--new")
 	before := m.read("site/provd.feed")
-	m.says(0, "the feed is not changed", "publish dist K --new")
-	m.says(CodeRefused, "(FeedExists)", "publish dist K --new --highest-counter 5")
+	m.expect(0, "the feed is not changed", "publish dist K --new")
+	m.expect(CodeRefused, "(FeedExists)", "publish dist K --new --highest-counter 5")
 	m.build("1.1.0")
-	m.says(CodeRefused, "(FeedExists)", "publish dist K --new")
+	m.expect(CodeRefused, "(FeedExists)", "publish dist K --new")
 	m.build("1.0.0")
-	m.says(0, "the feed is not changed", "publish dist K")
-	m.says(0, "feed promote changes them", "publish dist K --channel beta")
+	m.expect(0, "the feed is not changed", "publish dist K")
+	m.expect(0, "feed promote changes them", "publish dist K --channel beta")
 	save(t, "dist/provd_linux_s390x_<nil>/provd", "#!/bin/sh\n# another build")
-	if m.says(CodeRefused, "(ReleaseExists)", "publish dist K"); m.read("site/provd.feed") != before {
+	if m.expect(CodeRefused, "(ReleaseExists)", "publish dist K"); m.read("site/provd.feed") != before {
 		t.Error("the feed has changed")
 	}
 	m.publish("1.0.0", "--archive-url https://example.com/v1")
@@ -180,7 +180,7 @@ func TestPublishCounters(t *testing.T) {
 		m.publish("2.0.0", "--counter 20")
 		for _, c := range [][2]string{{"1.4.9", "--counter 21"}, {"2.1.0", "--counter 19"}, {"2.1.0", "--counter 20"}, {"2.1.0", ""}} {
 			m.build(c[0])
-			m.says(CodeRefused, "(CounterOrder)", "publish dist K "+c[1])
+			m.expect(CodeRefused, "(CounterOrder)", "publish dist K "+c[1])
 		}
 		m.publish("1.4.9", "--counter 11")
 	})
@@ -190,13 +190,13 @@ func TestPublishKeys(t *testing.T) {
 	m := newMaintainer(t)
 	m.env = map[string]string{"SECRET": m.read("release.key")}
 	m.build("1.0.0")
-	m.says(0, "published", "publish dist --to site --new --key-env SECRET")
-	m.says(0, "", "keygen --no-password --out other")
-	m.says(0, "the binary does not have the key", "publish dist --to elsewhere --new --key other.key")
-	m.says(CodeDenied, "(FeedUntrusted)", "feed renew --to site --key other.key")
+	m.expect(0, "published", "publish dist --to site --new --key-env SECRET")
+	m.expect(0, "", "keygen --no-password --out other")
+	m.expect(0, "the binary does not have the key", "publish dist --to elsewhere --new --key other.key")
+	m.expect(CodeDenied, "(FeedUntrusted)", "feed renew --to site --key other.key")
 	// Whoever can write the folder does not get a change signed.
 	save(t, "site/provd.feed", strings.Replace(m.read("site/provd.feed"), "stable", "hacked", 1))
-	m.says(CodeDenied, "(FeedUntrusted)", "feed renew K")
+	m.expect(CodeDenied, "(FeedUntrusted)", "feed renew K")
 }
 
 func TestFeedCommands(t *testing.T) {
@@ -211,7 +211,7 @@ func TestFeedCommands(t *testing.T) {
 		{"renew --expires 400d", "[beta stable] 48 false true true leaks"},
 	} {
 		before := m.feed()
-		m.says(0, "signed", "feed "+c[0]+" K")
+		m.expect(0, "signed", "feed "+c[0]+" K")
 		after := m.feed()
 		r := after.Releases[0]
 		if got := fmt.Sprintf("%v %v %v %v %v %s", r.Channels, r.RolloutHours, r.Paused, r.Required, r.Commit, r.Withdrawn); got != c[1] {
@@ -221,8 +221,8 @@ func TestFeedCommands(t *testing.T) {
 			t.Errorf("%s: serial %d after %d, expires %v", c[0], after.Serial, before.Serial, after.Expires)
 		}
 	}
-	m.says(CodeRefused, "its newest releases are: 1.0.0-rc.1", "feed pause 9 K")
-	m.says(CodeUsage, "--reason", "feed withdraw 1.0.0-rc.1 K")
+	m.expect(CodeRefused, "its newest releases are: 1.0.0-rc.1", "feed pause 9 K")
+	m.expect(CodeUsage, "--reason", "feed withdraw 1.0.0-rc.1 K")
 }
 
 func TestMirror(t *testing.T) {
@@ -231,14 +231,14 @@ func TestMirror(t *testing.T) {
 	old := m.read("site/provd.feed")
 	m.publish("1.1.0", "")
 	const mirror, file = "feed mirror site --pub release.pub --to mirror", "/1.1.0/provd-1.1.0-all.zip"
-	m.says(0, "fetched", mirror)
+	m.expect(0, "fetched", mirror)
 	save(t, "mirror"+file, "cut")
-	if out := m.says(0, "", mirror); strings.Count(out, "fetched") != 1 || m.read("mirror"+file) != m.read("site"+file) {
+	if out := m.expect(0, "", mirror); strings.Count(out, "fetched") != 1 || m.read("mirror"+file) != m.read("site"+file) {
 		t.Error(out)
 	}
 	current := m.read("site/provd.feed")
 	save(t, "site/provd.feed", old)
-	if m.says(CodeDenied, "(FeedReplayed)", mirror); m.read("mirror/provd.feed") != current {
+	if m.expect(CodeDenied, "(FeedReplayed)", mirror); m.read("mirror/provd.feed") != current {
 		t.Error("the mirror has another feed")
 	}
 }
@@ -248,7 +248,7 @@ func TestEndlessNotesAreRefused(t *testing.T) {
 	hosttest.Needs(t, err == nil, "/dev/zero")
 	m := newMaintainer(t)
 	m.build("1.0.0")
-	m.says(CodeError, "/dev/zero has more than 16 MiB", "publish dist K --new --notes-file /dev/zero")
+	m.expect(CodeError, "/dev/zero has more than 16 MiB", "publish dist K --new --notes-file /dev/zero")
 }
 
 func TestMirrorSkipsAMissingOldArchive(t *testing.T) {
@@ -256,7 +256,7 @@ func TestMirrorSkipsAMissingOldArchive(t *testing.T) {
 	m.publish("1.0.0", "--new")
 	m.publish("1.1.0", "")
 	m.publish("1.1.1", "")
-	m.says(0, "", "feed pause 1.1.1 K") // so servers are offered 1.1.0
+	m.expect(0, "", "feed pause 1.1.1 K") // so servers are offered 1.1.0
 	m.publish("1.2.0-rc.1", "")
 	web := httptest.NewServer(http.FileServer(http.Dir("site")))
 	defer web.Close()
@@ -272,7 +272,7 @@ func TestMirrorSkipsAMissingOldArchive(t *testing.T) {
 		}
 		for i, source := range []string{"site", web.URL} {
 			to := fmt.Sprint("mirror-", c.code, "-", i)
-			out := m.says(c.code, c.want, "feed mirror "+source+" --pub release.pub --to "+to)
+			out := m.expect(c.code, c.want, "feed mirror "+source+" --pub release.pub --to "+to)
 			_, err := os.Stat(to + "/provd.feed")
 			if (err == nil) != (c.code == CodeOK) || err == nil && strings.Count(out, "fetched") != 11 {
 				t.Errorf("the feed: %v\n%s", err, out)
@@ -286,22 +286,22 @@ func TestPublishAsksForTheChannelOfAnUnknownSuffix(t *testing.T) {
 	m.publish("1.0.0+build.7", "--new --counter 1")
 	for _, v := range []string{"2.0.0-M1", "2.0.0-ea.3", "2.0.0-0.3.7", "2.0.0rc1", "2.0.0-3-gabc1234", "2.0.0-dirty"} {
 		m.build(v)
-		m.says(CodeUsage, v+" may be a pre-release: pass --channel", "publish dist K --counter 2")
+		m.expect(CodeUsage, v+" may be a pre-release: pass --channel", "publish dist K --counter 2")
 	}
 	m.build("2.0.0-preview.1")
-	m.says(0, "in beta", "publish dist K --counter 2")
+	m.expect(0, "in beta", "publish dist K --counter 2")
 	m.build("2.1.0-hotfix")
-	m.says(0, "in stable", "publish dist K --counter 3 --channel stable")
-	m.says(0, "the feed is not changed", "publish dist K --counter 3")
+	m.expect(0, "in stable", "publish dist K --counter 3 --channel stable")
+	m.expect(0, "the feed is not changed", "publish dist K --counter 3")
 	m.build("r57")
-	m.says(0, "in stable", "publish dist K --counter 4")
+	m.expect(0, "in stable", "publish dist K --counter 4")
 }
 
 func TestPublishIgnoresALeadingV(t *testing.T) {
 	m := newMaintainer(t)
 	save(t, "build/bin/linux/s390x/provd", answers("provd", "v1.0.0")) // cannot be probed here
-	m.says(0, "published", "publish build K --new --version 1.0.0")
-	m.says(0, "the feed is not changed", "publish build K --version v1.0.0")
-	m.says(0, "published",
+	m.expect(0, "published", "publish build K --new --version 1.0.0")
+	m.expect(0, "the feed is not changed", "publish build K --version v1.0.0")
+	m.expect(0, "published",
 		"publish site/1.0.0/provd-1.0.0-linux-s390x.zip --key release.key --to other --new --version v1.0.0")
 }

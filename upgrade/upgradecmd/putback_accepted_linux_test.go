@@ -16,8 +16,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/putback"
 )
 
-// acceptedProgram installs 4.12.0 with 4.11.2 kept beside it, and returns its path. more is added to its journal.
-func acceptedProgram(t *testing.T, more string) string {
+// acceptedBinary installs 4.12.0 with 4.11.2 kept beside it, and returns its path. more is added to its journal.
+func acceptedBinary(t *testing.T, more string) string {
 	dir := t.TempDir()
 	journal := fmt.Sprintf(`{"phase":"running","confirmed":true,"old":%q,"new":%q,"old_version":"4.11.2","new_version":"4.12.0"%s}`,
 		archive.DigestOf([]byte("old")), archive.DigestOf([]byte("new")), more)
@@ -29,8 +29,8 @@ func acceptedProgram(t *testing.T, more string) string {
 	return filepath.Join(dir, "provd")
 }
 
-// nobodyListens refuses every connection, so that the made-up endpoints are not dialled on the real network.
-func nobodyListens(c *Config) {
+// refuseConnections refuses every connection, so that the made-up endpoints are not dialled on the real network.
+func refuseConnections(c *Config) {
 	refuse := func(_ context.Context, network, _ string) (net.Conn, error) {
 		return nil, &net.OpError{Op: "dial", Net: network, Err: syscall.ECONNREFUSED}
 	}
@@ -64,10 +64,10 @@ func TestPutBackAcceptedSays(t *testing.T) {
 			"committed by jane at 2026-11-22T12:30:00Z (Committed)", "new"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			path := acceptedProgram(t, c.journal)
+			path := acceptedBinary(t, c.journal)
 			c.args = append([]string{"upgrade", "put-back", "--program", path}, c.args...)
 			if c.script == "" {
-				c.config = nobodyListens
+				c.config = refuseConnections
 			}
 			r := run(t, c.setup)
 			text := strings.Join(strings.Fields(r.text()), " ")

@@ -116,7 +116,7 @@ func (s *session) askEndpoints(ctx context.Context) []endpointReply {
 	if len(s.endpoints) == 0 {
 		return nil
 	}
-	config, err := s.reach(ctx, s.options, Target{Endpoints: s.endpoints})
+	config, err := s.clientConfig(ctx, s.options, Target{Endpoints: s.endpoints})
 	if err != nil {
 		return []endpointReply{{err: err}}
 	}

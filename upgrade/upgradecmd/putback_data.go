@@ -9,9 +9,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// sayFirst tells the operator before anything is changed what a question would have told, had --yes
+// printIfUnprompted tells the operator before anything is changed what a question would have told, had --yes
 // not answered it. It goes to stderr, so that -o json shows it too.
-func (s *session) sayFirst(text string) {
+func (s *session) printIfUnprompted(text string) {
 	if s.yes {
 		s.reporter.Aside(func() { fmt.Fprintln(s.err, text) })
 	}

@@ -20,12 +20,12 @@ import (
 )
 
 // beginRollback is begin for a rollback. If no server answers it names put-back, which needs none.
-func (s *session) beginRollback(ctx context.Context, args []string, alone string) (client, api.Status, error) {
-	c, before, err := s.begin(ctx, args, alone)
+func (s *session) beginRollback(ctx context.Context, args []string, usage string) (client, api.Status, error) {
+	c, before, err := s.begin(ctx, args, usage)
 	if err == nil || !isConnection(err) && ctx.Err() == nil {
 		return c, before, err
 	}
-	no := s.told(context.WithoutCancel(ctx), err)
+	no := s.toRefusal(context.WithoutCancel(ctx), err)
 	if no.Reason == httpapi.ReasonCertificate {
 		return c, before, err // it has answered
 	}
@@ -34,7 +34,7 @@ func (s *session) beginRollback(ctx context.Context, args []string, alone string
 		next = "a rollback needs a server that responds, and reached none on this machine; " +
 			"if it crashes or hangs, roll back without it:  " + line
 	}
-	s.ifLeft("No server has answered.", next)
+	s.onInterrupt("No server has answered.", next)
 	return c, before, &advised{no, next, false}
 }
 
@@ -59,13 +59,13 @@ func (s *session) localPutBack(ctx context.Context) string {
 			continue
 		}
 		words := screen.PutBackWords(path)
-		return s.bySelf(s.tree.hint(s.cmd, append(words, serverFlags(s.cmd, words)...)...))
+		return s.withOwnPath(s.tree.hint(s.cmd, append(words, serverFlags(s.cmd, words)...)...))
 	}
 	return ""
 }
 
-// bySelf is a command line with the path of this program in place of its name.
-func (s *session) bySelf(line string) string {
+// withOwnPath is a command line with the path of this program in place of its name.
+func (s *session) withOwnPath(line string) string {
 	self, err := os.Executable()
 	if _, rest, ok := strings.Cut(line, " "); ok && err == nil {
 		return term.Clean(shellquote.Join(self)) + " " + rest
@@ -88,7 +88,7 @@ func (s *session) putBackAgain(more ...string) string {
 	words = append(words, more...)
 	line := s.tree.hint(s.cmd, append(words, serverFlags(s.cmd, words)...)...)
 	if self, err := os.Executable(); err == nil && strings.HasPrefix(filepath.Base(self), ".") {
-		return s.bySelf(line)
+		return s.withOwnPath(line)
 	}
 	return line
 }

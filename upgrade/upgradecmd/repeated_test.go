@@ -48,8 +48,8 @@ func TestAutoReportsLoosenedRestrictions(t *testing.T) {
 			{"auto install", "auto off", ""},
 			{"auto notify", "auto install --min-age 0", ""},
 		} {
-			o.says(0, c.from, "")
-			if out := o.says(0, c.to, c.want); strings.Contains(out, "new policy") != (c.want != "") {
+			o.expect(0, c.from, "")
+			if out := o.expect(0, c.to, c.want); strings.Contains(out, "new policy") != (c.want != "") {
 				o.T.Errorf("%s, then %s: %s", c.from, c.to, out)
 			}
 		}
@@ -57,11 +57,11 @@ func TestAutoReportsLoosenedRestrictions(t *testing.T) {
 			line, answer string
 			code         int
 		}{{"install", "n", CodeRefused}, {"install", "y", 0}, {"install --yes", "n", 0}, {"off", "n", 0}} {
-			o.says(0, strict, "")
+			o.expect(0, strict, "")
 			r := start(o.T, setup{args: upgradeWords("auto " + c.line), single: true, config: o.connect, width: 100,
 				stdin: c.answer + "\n"})
 			r.wait(o.T)
-			if kept := strings.Contains(o.says(0, "auto"), "Sat 02:00"); r.code != c.code || kept != (c.code != 0) {
+			if kept := strings.Contains(o.expect(0, "auto"), "Sat 02:00"); r.code != c.code || kept != (c.code != 0) {
 				o.T.Errorf("answer %s, window kept: %t\n%s", c.answer, kept, r.text())
 			}
 		}

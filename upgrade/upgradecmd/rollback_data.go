@@ -15,8 +15,8 @@ import (
 // onlyData reports whether rollback --restore-data is about the data alone: the program is back
 // already, on data that were not checked, and the command takes it no further.
 func (s *session) onlyData(before api.Status) bool {
-	to := s.asked.To
-	return s.asked.RestoreData && slices.ContainsFunc(before.Members, func(m api.StatusMember) bool {
+	to := s.runOptions.To
+	return s.runOptions.RestoreData && slices.ContainsFunc(before.Members, func(m api.StatusMember) bool {
 		return situation.CanRestoreCopy(m) && (to == m.Version || to == "" && (situation.Target(before) == "" || s.nothingToAsk(before)))
 	})
 }
@@ -36,7 +36,7 @@ func (s *session) restoreOnly(ctx context.Context, before api.Status) error {
 	}
 	p, err := putback.Look(ctx, path, before.Members[0].Version, true)
 	if err != nil {
-		return s.notPutBack(path, err)
+		return s.putBackError(path, err)
 	}
 	s.unusedRunFlags("only the data is restored, on this machine and without a run", selectsTarget)
 	return s.doPutBack(ctx, p)
@@ -46,8 +46,8 @@ func (s *session) restoreOnly(ctx context.Context, before api.Status) error {
 func (s *session) lacksCopy(before api.Status) error {
 	for _, m := range before.Members {
 		to := cmp.Or(situation.Target(before), deref(m.Previous)) // the oldest servers do not say where it goes
-		goes := to != "" && deref(m.Previous) == to && m.Healthy && !slices.Contains(s.asked.Forget, m.ID)
-		if s.asked.RestoreData && goes && m.Data.CopyFor(to) == nil && !situation.Staged(before) {
+		goes := to != "" && deref(m.Previous) == to && m.Healthy && !slices.Contains(s.runOptions.Forget, m.ID)
+		if s.runOptions.RestoreData && goes && m.Data.CopyFor(to) == nil && !situation.Staged(before) {
 			return &api.Refusal{Kind: api.NotReady, Reason: reasons.NoCopy, Member: m.ID,
 				Message: term.Clean(m.ID) + " has no copy of its data for " + term.Clean(to),
 				Remedy:  "roll back without --" + restoreFlag + ", or restore a backup manually"}

@@ -8,9 +8,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// wantedBack is what a server shows while an upgrade is cancelled for a rollback, and then
+// rollbackNowChanges is what a server shows while an upgrade is cancelled for a rollback, and then
 // how that goes.
-func wantedBack() []change {
+func rollbackNowChanges() []change {
 	none := map[string]any{"total": 0, "lines": []any{}}
 	cancelled := map[string]any{"goes_back": map[string]any{"run": "01JD7Q8Y8A1C", "to": "4.11.2", "by": "joe"}}
 	return []change{
@@ -40,7 +40,7 @@ func wantedBack() []change {
 	}
 }
 
-func backNow(s *script) { s.Back = wantedBack(); s.Begin.Run["back_to"] = "4.11.2" }
+func backNow(s *script) { s.Back = rollbackNowChanges(); s.Begin.Run["back_to"] = "4.11.2" }
 
 const m3Hangs = "m3 is not responding after its restart into 4.12.0. " +
 	"Unless it recovers, it rolls back to 4.11.2 at 12:03:15."
@@ -48,8 +48,8 @@ const m3Hangs = "m3 is not responding after its restart into 4.12.0. " +
 // backNowHung is the same while a member does not come back.
 func backNowHung(s *script) { silentMember(s); backNow(s) }
 
-// goingBack is the same when another operator has asked for it.
-func goingBack(s *script) {
+// rollbackPending is the same when another operator has asked for it.
+func rollbackPending(s *script) {
 	backNow(s)
 	s.AtOnce = s.Back
 }
@@ -100,7 +100,7 @@ func TestRollbackNow(t *testing.T) {
 			[]string{one, m3Hangs, "Cancelling waits", "provd upgrade put-back # on m3"}, 1},
 		{"somebody else was quicker", "", stillCancelling, "rollback --now", CodeOK, []string{one}, 1},
 		{"status", "", stillCancelling, "status", CodeOK, []string{one}, 0},
-		{"watched by another operator", "", goingBack, "status --watch", CodeCancelled, []string{"cancelling by joe; no further member is upgraded, then all roll back to 4.11.2", "rolled back: provd 4.11.2 on m1 m2 m3"}, 0},
+		{"watched by another operator", "", rollbackPending, "status --watch", CodeCancelled, []string{"cancelling by joe; no further member is upgraded, then all roll back to 4.11.2", "rolled back: provd 4.11.2 on m1 m2 m3"}, 0},
 		{"before any member was upgraded", "", untouched, "rollback --now --watch --yes", CodeOK, []string{"cancelled before anything was upgraded. provd 4.11.2 on m1 m2 m3. -- exit"}, 1},
 		{"put back at the machine", "", backBefore, "rollback --now --watch --yes", CodeOK,
 			[]string{"nothing left to roll back: provd 4.11.2 on m1 m2 m3. -- exit"}, 1},

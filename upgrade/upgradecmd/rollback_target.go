@@ -35,7 +35,7 @@ func furtherLines(v term.View, s api.Status) []string {
 
 // nothingToAsk reports whether the command changes nothing, so that there is no question.
 func (s *session) nothingToAsk(before api.Status) bool {
-	run, to := before.Run, s.asked.To
+	run, to := before.Run, s.runOptions.To
 	switch {
 	case run == nil:
 		return false
@@ -50,13 +50,13 @@ func (s *session) nothingToAsk(before api.Status) bool {
 	// --now is about the last upgrade. If that is undone already, it does not go further back.
 	over := !situation.IsRollback(run) && run.StartedAt != nil && run.From != run.To && !situation.Undoes(before)
 	over = over && (before.Fleet == nil || !situation.Finished(before)) // a fleet's record may have lost a later upgrade
-	return before.Rollback != nil && s.asked.Now && over && (to == "" || before.Versions[to] > 0)
+	return before.Rollback != nil && s.runOptions.Now && over && (to == "" || before.Versions[to] > 0)
 }
 
 // checkTarget refuses --to where the rollback would go elsewhere, before anybody is asked. A server
 // with an earlier version does not know the option.
 func (s *session) checkTarget(before api.Status) error {
-	wanted, to := s.asked.To, situation.Target(before)
+	wanted, to := s.runOptions.To, situation.Target(before)
 	if wanted == "" || wanted == to || before.Rollback != nil && (to == "" || s.nothingToAsk(before)) {
 		return nil
 	}
@@ -69,9 +69,9 @@ func (s *session) checkTarget(before api.Status) error {
 	return no
 }
 
-// onlyByName refuses a rollback that names no version, if it could go only to a release that may have been rolled back.
-func (s *session) onlyByName(way *api.StatusRollback) error {
-	if way != nil && way.Forward && s.asked.To == "" {
+// requireNamedTarget refuses a rollback that names no version, if it could go only to a release that may have been rolled back.
+func (s *session) requireNamedTarget(way *api.StatusRollback) error {
+	if way != nil && way.Forward && s.runOptions.To == "" {
 		no := &api.Refusal{Kind: api.Conflict, Reason: reasons.OtherTarget, Remedy: "to install it anyway, name it with --to",
 			Message: term.Clean(way.To) + " is not older than the running version, and may be a release that was rolled back"}
 		return &advised{no, "to install it anyway:  " + s.tree.hint(s.cmd, "rollback", "--to", way.To), true}
@@ -109,7 +109,7 @@ func (s *session) foreseenRefusal(before api.Status) error {
 	var why []string
 	cannot := screen.SetOf(way.Cannot)
 	for _, m := range before.Members {
-		if cannot[m.ID] && !slices.Contains(s.asked.Forget, m.ID) {
+		if cannot[m.ID] && !slices.Contains(s.runOptions.Forget, m.ID) {
 			cause := ", and does not keep "
 			if no.Member = m.ID; m.NoWayBack {
 				no.Reason, cause = reasons.DataNotReadable, ", which has migrated its data and cannot roll back to "

@@ -6,16 +6,16 @@ import (
 	"testing"
 )
 
-// says makes the server of a script one that says where a rollback goes.
-func says(s *script, to string, members, cannot []any) {
+// setRollbackTarget makes the server of a script one that setRollbackTarget where a rollback goes.
+func setRollbackTarget(s *script, to string, members, cannot []any) {
 	s.Begin.Status["rollback"] = map[string]any{"to": to, "members": members, "cannot": cannot}
 }
 
 var everybody = []any{"m1", "m2", "m3"}
 
-// hotfixPutBack is a cluster on 4.12.0 whose upgrade to 4.12.1 has failed at the first member.
-func hotfixPutBack(s *script) {
-	says(s, "4.11.2", everybody, nil)
+// hotfixFailed is a cluster on 4.12.0 whose upgrade to 4.12.1 has failed at the first member.
+func hotfixFailed(s *script) {
+	setRollbackTarget(s, "4.11.2", everybody, nil)
 	s.Begin.Status["status"], s.Begin.Status["actions"] = "failed", []any{"retry", "rollback", "unstage"}
 	s.Begin.Status["final_state"] = "failed: m2 put back 4.12.0, which serves: 4.12.1 died"
 	s.Begin.Status["versions"] = map[string]any{"4.12.0": 3}
@@ -23,7 +23,7 @@ func hotfixPutBack(s *script) {
 }
 
 func m3Replaced(s *script) {
-	says(s, "4.11.2", []any{"m1", "m2"}, []any{"m3"})
+	setRollbackTarget(s, "4.11.2", []any{"m1", "m2"}, []any{"m3"})
 	s.Begin.Members["m3"]["previous"] = nil
 }
 
@@ -34,7 +34,7 @@ func hotfixRolledBack(s *script) {
 }
 
 func m2Drifts(s *script) {
-	says(s, "", nil, nil)
+	setRollbackTarget(s, "", nil, nil)
 	s.Begin.Status["actions"] = []any{}
 	s.Begin.Members["m2"]["version"], s.Begin.Members["m2"]["expected_version"] = "4.11.2", "4.12.0"
 }
@@ -43,7 +43,7 @@ func m2Drifts(s *script) {
 // names the version that was agreed to.
 func TestRollbackTargetAndDrift(t *testing.T) {
 	isStaged := func(s *script) {
-		hotfixPutBack(s)
+		hotfixFailed(s)
 		s.Begin.Status["status"], s.Begin.Run["started_at"] = "staged", nil
 	}
 	removed := func(s *script) { isGone(s); m2Drifts(s) }
@@ -61,15 +61,15 @@ func TestRollbackTargetAndDrift(t *testing.T) {
 		text       string
 		query      string // of the request; "" if none is sent
 	}{
-		{"status after a put-back", "status", hotfixPutBack, true, CodeOK, "provd upgrade rollback # roll back to 4.11.2", ""},
-		{"the same in a pipe", "status", hotfixPutBack, false, CodeOK, "back_to=4.11.2", ""},
-		{"a run from a backup", "status", func(s *script) { hotfixPutBack(s); s.Begin.Run["reason"] = "RecordRestored" },
+		{"status after a put-back", "status", hotfixFailed, true, CodeOK, "provd upgrade rollback # roll back to 4.11.2", ""},
+		{"the same in a pipe", "status", hotfixFailed, false, CodeOK, "back_to=4.11.2", ""},
+		{"a run from a backup", "status", func(s *script) { hotfixFailed(s); s.Begin.Run["reason"] = "RecordRestored" },
 			true, CodeOK, "Next: verify the version of each member Then: provd upgrade unstage # dismiss this run", ""},
-		{"its question", "rollback", hotfixPutBack, true, CodeOK, "rolls m1, m2 and m3 from 4.12.0 back to 4.11.2.", "to=4.11.2"},
-		{"--now comes too late", "rollback --now --yes", func(s *script) { hotfixPutBack(s); s.Begin.Run["id"] = "01JD7Q8Y8A1C" },
+		{"its question", "rollback", hotfixFailed, true, CodeOK, "rolls m1, m2 and m3 from 4.12.0 back to 4.11.2.", "to=4.11.2"},
+		{"--now comes too late", "rollback --now --yes", func(s *script) { hotfixFailed(s); s.Begin.Run["id"] = "01JD7Q8Y8A1C" },
 			false, CodeOK, "nothing to roll back To roll back to 4.11.2: provd upgrade rollback", "now=1"},
-		{"another target", "rollback --yes --to 4.12.0", hotfixPutBack, false, CodeRefused, "goes to 4.11.2, not to 4.12.0", ""},
-		{"no terminal", "rollback --to 4.11.2", hotfixPutBack, false, CodeUsage, "rollback --yes --to 4.11.2", ""},
+		{"another target", "rollback --yes --to 4.12.0", hotfixFailed, false, CodeRefused, "goes to 4.11.2, not to 4.12.0", ""},
+		{"no terminal", "rollback --to 4.11.2", hotfixFailed, false, CodeUsage, "rollback --yes --to 4.11.2", ""},
 		{"staged", "rollback", isStaged, true, CodeOK, "The staged archive of 4.12.1 is removed.", "to=4.11.2"},
 		{"no way back", "rollback", m2Drifts, true, CodeRefused, "there is no rollback target", ""},
 
@@ -121,7 +121,7 @@ func TestNoAdviceLeadsForward(t *testing.T) {
 		}
 	}
 	isStaged := func(s *script) { s.Begin.Status["status"], s.Begin.Run["started_at"] = "staged", nil }
-	downgraded := func(s *script) { says(s, "", everybody, nil); s.Begin.Run["from"] = "4.13.0" }
+	downgraded := func(s *script) { setRollbackTarget(s, "", everybody, nil); s.Begin.Run["from"] = "4.13.0" }
 	for name, c := range map[string]struct {
 		change  func(*script)
 		advised bool
@@ -129,8 +129,8 @@ func TestNoAdviceLeadsForward(t *testing.T) {
 		"after another rollback":  {keeps("4.13.0", hotfixRolledBack), false},
 		"versions without order":  {keeps("blue", hotfixRolledBack), false},
 		"the rollback is removed": {keeps("4.12.1", hotfixRolledBack, isGone), false},
-		"after a failed canary":   {keeps("4.13.0", hotfixPutBack), false},
-		"while another is staged": {keeps("4.13.0", hotfixPutBack, isStaged), false},
+		"after a failed canary":   {keeps("4.13.0", hotfixFailed), false},
+		"while another is staged": {keeps("4.13.0", hotfixFailed, isStaged), false},
 		"further back":            {hotfixRolledBack, true},
 		"after a downgrade":       {keeps("4.13.0", downgraded), true},
 	} {

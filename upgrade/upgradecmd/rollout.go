@@ -12,7 +12,7 @@ import (
 // checkRunning refuses to join a run that works with other waves or limits than the flags ask for: they are fixed
 // when it begins. The same flags again are fine.
 func (s *session) checkRunning(now api.Status) error {
-	asked, has := s.asked.Rollout, situation.Rollout(now)
+	asked, has := s.runOptions.Rollout, situation.Rollout(now)
 	if now.Run == nil || now.Status != string(tracking.Working) || rollout.Resolve(asked, has) == rollout.Resolve(has, has) {
 		return nil
 	}
@@ -25,8 +25,8 @@ func (s *session) checkRunning(now api.Status) error {
 		Message: "run " + term.ShortRun(now.Run.ID) + " is in progress " + with + ", and cannot take " + rollout.Flags(asked) + " any more"}
 }
 
-// warnGoingBack says that the flags come too late for a rollback that waits for its upgrade to be cancelled. The status
+// warnRollbackPending says that the flags come too late for a rollback that waits for its upgrade to be cancelled. The status
 // does not show what that was asked for with, so this may be the same command again.
-func (s *session) warnGoingBack() {
+func (s *session) warnRollbackPending() {
 	s.unusedRunFlags("the rollback was already requested, and keeps its original options", selectsTarget)
 }

@@ -87,7 +87,7 @@ func TestRolloutIsNeverIgnored(t *testing.T) {
 		{"rollback", "cluster-finished", nil, CodeUsage, "rollback --yes --by-zone --max-down 2 --max-failures 0 --waves 1,5%\n"},
 		{"start", "cluster-working", nil, CodeRefused, "is in progress without waves or limits"},
 		{"start", "cluster-working", inWaves, CodeOK, "is still running"},
-		{"rollback", "cluster-rollback", stillBack, CodeRefused, "is in progress without waves or limits"},
+		{"rollback", "cluster-rollback", rollbackInProgress, CodeRefused, "is in progress without waves or limits"},
 		{"rollback --now", "cluster-working", stillCancelling, CodeOK, "--max-failures have no effect"},
 	} {
 		makeArchive(t)
@@ -99,7 +99,7 @@ func TestRolloutIsNeverIgnored(t *testing.T) {
 }
 
 func TestPolicyIsShownAsItIsTyped(t *testing.T) {
-	operate(t, []string{"m1"}, func(o *operator) { o.says(0, "auto install "+allLimits, allLimits) })
+	operate(t, []string{"m1"}, func(o *operator) { o.expect(0, "auto install "+allLimits, allLimits) })
 }
 
 func TestSlipsInFlagsOfWaves(t *testing.T) {

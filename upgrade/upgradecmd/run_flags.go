@@ -62,7 +62,7 @@ func (s *session) readRunFlags(args []string) (err error) {
 	if s.cmd.Flags().Changed("waves") && slices.ContainsFunc(args, isSize) {
 		return usagef("--waves takes its sizes with commas and without spaces, as in --waves 1,5%%,25%%")
 	}
-	for _, o := range s.runFlags(s.cmd, &s.asked) {
+	for _, o := range s.runFlags(s.cmd, &s.runOptions) {
 		switch {
 		case err != nil || !s.cmd.Flags().Changed(o.Flag):
 		case o.List != nil:
@@ -84,10 +84,10 @@ func (s *session) readRunFlags(args []string) (err error) {
 			*o.Text = flagText(s.cmd, o.Flag)
 		}
 	}
-	if no := asRefusal(rollout.Validate(s.asked.Rollout)); no != nil {
+	if no := asRefusal(rollout.Validate(s.runOptions.Rollout)); no != nil {
 		return usagef("--%s; %s", term.Clean(no.Message), no.Remedy)
 	}
-	if fault := noteFault(s.asked.Note); fault != "" {
+	if fault := noteFault(s.runOptions.Note); fault != "" {
 		return usagef("--reason: %s", fault)
 	}
 	return err

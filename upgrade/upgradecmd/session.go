@@ -27,20 +27,20 @@ import (
 type session struct {
 	*tree
 	options
-	cmd      *cobra.Command
-	asked    rollout.Options // run options from the command line
-	out, err term.Stream
-	reporter screen.Reporter
-	watches  bool // writes JSON lines rather than one document
-	answers  *bufio.Reader
-	warned   []string     // flags that have no effect
-	size     atomic.Int64 // members in the last answer
+	cmd        *cobra.Command
+	runOptions rollout.Options // run options from the command line
+	out, err   term.Stream
+	reporter   screen.Reporter
+	watches    bool // writes JSON lines rather than one document
+	answers    *bufio.Reader
+	warned     []string     // flags that have no effect
+	size       atomic.Int64 // members in the last answer
 
-	mu            sync.Mutex
-	failed        error // of writing to stdout
-	wroteDocument bool
-	final         *api.Status // for the last JSON line
-	leaving       []string    // what to say when the operator leaves early
+	mu             sync.Mutex
+	failed         error // of writing to stdout
+	wroteDocument  bool
+	final          *api.Status // for the last JSON line
+	interruptLines []string    // what to say when the operator leaves early
 }
 
 // body is what a command does. What it returns is told to the operator by the
@@ -109,8 +109,8 @@ func (t *tree) verb(watches bool, b body) func(*cobra.Command, []string) error {
 func (t *tree) releaseVerb(b release.Body) func(*cobra.Command, []string) error {
 	return t.verb(false, func(ctx context.Context, s *session, args []string) error {
 		return b(ctx, &release.Session{Cmd: s.cmd, Path: t.path(), Product: t.Product, MaxArchive: t.MaxArchive,
-			View: s.outView(0), Interactive: s.asks(), Getenv: t.Getenv, Progress: s.reporter.Doing,
-			OnInterrupt: s.ifLeft, Result: s.document, AskSecret: s.askSecret, Open: s.openArchive}, args)
+			View: s.outView(0), Interactive: s.interactive(), Getenv: t.Getenv, Progress: s.reporter.Doing,
+			OnInterrupt: s.onInterrupt, Result: s.document, AskSecret: s.askSecret, Open: s.openArchive}, args)
 	})
 }
 
@@ -129,8 +129,8 @@ func (s *session) finish(ctx context.Context, err error) error {
 	}
 	code := codeOf(ctx, err)
 	var exit *ExitError
-	told := errors.As(err, &exit) && ctx.Err() == nil
-	if !told {
+	reported := errors.As(err, &exit) && ctx.Err() == nil
+	if !reported {
 		lines := s.errorLines(ctx, code, err)
 		_, _ = io.WriteString(s.err, strings.Join(lines, "\n")+"\n")
 		exit = &ExitError{Code: code, Err: err}
@@ -173,7 +173,7 @@ func (s *session) result(ctx context.Context, code int, err error) {
 	}
 	r := jsonResult{Type: "result", ExitCode: code, ExitName: ExitName(code), Status: final}
 	if err != nil {
-		no := s.told(ctx, err)
+		no := s.toRefusal(ctx, err)
 		r.Error = &jsonError{messageOf(no), string(no.Kind), no.Reason, no.Remedy, "", no.Member, no.Gate, nil, no.Checks}
 		if !no.Until.IsZero() {
 			r.Error.Until = &no.Until
@@ -243,14 +243,14 @@ func (s *session) fail(err error) {
 	}
 }
 
-// ifLeft sets what is said when the operator leaves early from now on.
-func (s *session) ifLeft(lines ...string) {
+// onInterrupt sets what is said when the operator leaves early from now on.
+func (s *session) onInterrupt(lines ...string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.leaving = lines
+	s.interruptLines = lines
 }
 
-func (s *session) ended(final api.Status) {
+func (s *session) setFinalStatus(final api.Status) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.final = &final
@@ -266,14 +266,14 @@ func (s *session) viewOf(w term.Stream, ahead time.Duration) term.View {
 	return v
 }
 
-// asks reports whether somebody is there to answer a question.
-func (s *session) asks() bool {
+// interactive reports whether somebody is there to answer a question.
+func (s *session) interactive() bool {
 	_, _, in := s.Terminal(s.cmd.InOrStdin())
 	return in && s.err.TTY
 }
 
-// stay writes lines for people, below everything that was redrawn.
-func (s *session) stay(lines func(term.View) []string) {
+// printText writes lines for people, below everything that was redrawn.
+func (s *session) printText(lines func(term.View) []string) {
 	if s.json {
 		return
 	}

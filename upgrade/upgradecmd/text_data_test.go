@@ -11,7 +11,7 @@ func TestDataOnScreens(t *testing.T) {
 		return map[string]any{"path": path, "version": version, "written_at": "2026-11-20T09:00:00Z", "size": 2000}
 	}
 	withData := func(s *script) {
-		says(s, "4.11.2", everybody, nil)
+		setRollbackTarget(s, "4.11.2", everybody, nil)
 		for _, m := range s.Begin.Members {
 			m["data"] = map[string]any{"copies": []any{file("/srv/db.copy.4.11.2", "4.11.2")}}
 		}

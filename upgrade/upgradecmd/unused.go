@@ -84,11 +84,11 @@ func (s *session) warnBegun(now api.Status) {
 		return !slices.ContainsFunc(asked, func(id string) bool { return !slices.Contains(have, id) })
 	}
 	kept := map[string]bool{
-		"plan":         s.asked.Plan == run.Plan,
-		"reason":       s.asked.Note.Reason == run.Note.Reason,
-		"skip-check":   within(s.asked.Skip, run.Overrides),
+		"plan":         s.runOptions.Plan == run.Plan,
+		"reason":       s.runOptions.Note.Reason == run.Note.Reason,
+		"skip-check":   within(s.runOptions.Skip, run.Overrides),
 		"allow-outage": run.AllowOutage || s.forgetsLate(now),
-		"forget":       within(s.asked.Forget, run.Forgotten) || s.forgetsLate(now),
+		"forget":       within(s.runOptions.Forget, run.Forgotten) || s.forgetsLate(now),
 	}
 	working := now.Status == string(tracking.Working) // checkRunning has then compared the rollout
 	s.unusedRunFlags("run "+term.ShortRun(run.ID)+" has already started, and keeps its original options",
@@ -98,7 +98,7 @@ func (s *session) warnBegun(now api.Status) {
 // unusedRunFlags warns about every given run option that does not apply.
 func (s *session) unusedRunFlags(why string, applies func(rollout.Option) bool) {
 	var flags []string
-	for _, o := range slices.DeleteFunc(s.asked.Table(), applies) {
+	for _, o := range slices.DeleteFunc(s.runOptions.Table(), applies) {
 		flags = append(flags, o.Flag)
 	}
 	s.unused(why, flags...)
@@ -109,7 +109,7 @@ func selectsTarget(o rollout.Option) bool { return o.Commands == rollout.Rollbac
 
 // warnStaged is for a stage that finds its archive staged.
 func (s *session) warnStaged(before api.Status) {
-	if before.Run != nil && before.Run.Note.Reason != s.asked.Note.Reason {
+	if before.Run != nil && before.Run.Note.Reason != s.runOptions.Note.Reason {
 		s.unused("the archive was staged before; give the reason with start", "reason")
 	}
 }
@@ -122,7 +122,7 @@ func (s *session) forgetsLate(now api.Status) bool {
 
 // warnNoPause is for a start whose --pause-after leaves nobody to hold back.
 func (s *session) warnNoPause(before api.Status) {
-	if n := len(before.Members); n > 0 && s.asked.PauseAfter >= n {
+	if n := len(before.Members); n > 0 && s.runOptions.PauseAfter >= n {
 		s.unused("no member is left to upgrade after that many", "pause-after")
 	}
 }

@@ -31,7 +31,7 @@ type archiveFile struct {
 // archive need not travel. admit, if not nil, may refuse the file by its size before it is read.
 func (s *session) openArchive(ctx context.Context, name string,
 	admit func(size int64) error) (_ *release.Archive, err error) {
-	s.ifLeft("Nothing was changed.")
+	s.onInterrupt("Nothing was changed.")
 	path, shown := name, name
 	if cli.IsStream(name) {
 		if path, err = s.spool(ctx, name, admit); err != nil {
@@ -93,10 +93,10 @@ func isStall(err error) bool {
 // An uploadBody reads a file for an upload, tells how far it is, and cancels the
 // upload when it stands still.
 type uploadBody struct {
-	r      io.Reader
-	size   int64
-	told   func(sent int64)
-	cancel context.CancelCauseFunc
+	r        io.Reader
+	size     int64
+	progress func(sent int64)
+	cancel   context.CancelCauseFunc
 
 	mu    sync.Mutex
 	sent  int64
@@ -104,8 +104,8 @@ type uploadBody struct {
 	timer *time.Timer
 }
 
-func newUploadBody(file *archiveFile, told func(int64), cancel context.CancelCauseFunc) *uploadBody {
-	b := &uploadBody{r: io.NewSectionReader(file, 0, file.Size), size: file.Size, told: told, cancel: cancel}
+func newUploadBody(file *archiveFile, progress func(int64), cancel context.CancelCauseFunc) *uploadBody {
+	b := &uploadBody{r: io.NewSectionReader(file, 0, file.Size), size: file.Size, progress: progress, cancel: cancel}
 	b.timer = time.AfterFunc(pieceLimit, b.stalled)
 	return b
 }
@@ -135,7 +135,7 @@ func (b *uploadBody) Read(p []byte) (int, error) {
 	}
 	b.mu.Unlock()
 	if n > 0 {
-		b.told(sent)
+		b.progress(sent)
 	}
 	return n, err
 }

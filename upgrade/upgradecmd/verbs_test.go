@@ -135,7 +135,7 @@ func TestBackOf(t *testing.T) {
 		for _, m := range c.members {
 			s.Versions[m.Version]++
 		}
-		if diff := cmp.Diff([]string{c.want}, backOf(s).text(s)); diff != "" {
+		if diff := cmp.Diff([]string{c.want}, previewRollback(s).text(s)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", c.name, diff)
 		}
 	}

@@ -29,10 +29,10 @@ type watch struct {
 	act   func(context.Context, api.Status) error
 	acted func(api.Status) // shows that it was done, once more is known of it
 
-	digest screen.Digest
-	outage *screen.Outage
-	cancel *tracking.Line // that announced that the run is cancelled
-	back   bool           // the operator wants the run taken back
+	digest        screen.Digest
+	outage        *screen.Outage
+	cancel        *tracking.Line // that announced that the run is cancelled
+	wantsRollback bool           // the operator wants the run taken back
 
 	failure *api.Refusal // of the watched run, if a rollback follows it automatically
 }
@@ -51,7 +51,7 @@ func (w *watch) follow(ctx context.Context) (status api.Status, over bool, err e
 	status = w.last
 	for e, err := range w.c.Watch(ctx, o) {
 		if err != nil {
-			if err = w.broken(ctx, err); err == nil {
+			if err = w.explainError(ctx, err); err == nil {
 				// What is there instead says what became of it.
 				if now, err := w.c.Status(ctx); err == nil {
 					status = now
@@ -88,9 +88,9 @@ func (w *watch) follow(ctx context.Context) (status api.Status, over bool, err e
 	return status, false, nil
 }
 
-// broken makes an error of one that ended a watch. A run that gave way to another
+// explainError makes an error of one that ended a watch. A run that gave way to another
 // one was cancelled, and is no error.
-func (w *watch) broken(ctx context.Context, err error) error {
+func (w *watch) explainError(ctx context.Context, err error) error {
 	var no *api.Refusal
 	switch {
 	case ctx.Err() != nil:
@@ -135,7 +135,7 @@ func (w *watch) show(e httpapi.Event, s api.Status, heard time.Time) {
 		}
 	case httpapi.EventLost:
 		w.outage = &screen.Outage{
-			Planned: planned(w.last),
+			Planned: outageExpected(w.last),
 			Run:     situation.Kind(w.last.Run),
 			Product: screen.Product(w.last),
 			Member:  w.last.ObservedBy,
@@ -165,9 +165,9 @@ func (w *watch) show(e httpapi.Event, s api.Status, heard time.Time) {
 	}
 }
 
-// planned reports whether the record said last that the member through which we
+// outageExpected reports whether the record said last that the member through which we
 // watch is about to restart. One that is alone may do it before it could be seen.
-func planned(s api.Status) bool {
+func outageExpected(s api.Status) bool {
 	for _, m := range s.Members {
 		if !situation.Single(s) && m.ID != s.ObservedBy {
 			continue

@@ -19,7 +19,7 @@ func (w *watch) toEnd(ctx context.Context) error {
 	if situation.PendingRollback(w.last) != nil {
 		goes = "The rollback continues."
 	}
-	w.s.ifLeft(goes, "Watch it:  "+w.s.tree.hint(w.s.cmd, "status", "--watch"))
+	w.s.onInterrupt(goes, "Watch it:  "+w.s.tree.hint(w.s.cmd, "status", "--watch"))
 	status, over, err := w.follow(ctx)
 	if err != nil {
 		return err
@@ -34,10 +34,10 @@ func (w *watch) toEnd(ctx context.Context) error {
 		}
 	}
 	if over {
-		status = w.removed(ctx, w.heardOf(ctx, status))
+		status = w.awaitRemoval(ctx, w.awaitRolledBackMember(ctx, status))
 	}
 	w.s.reporter.Doing("")
-	w.s.ended(status)
+	w.s.setFinalStatus(status)
 	if !over && status.Run != nil && w.runID() != "" {
 		did := ""
 		switch {
@@ -47,17 +47,17 @@ func (w *watch) toEnd(ctx context.Context) error {
 			did = "is rolled back"
 		}
 		if did != "" {
-			w.s.stay(func(v term.View) []string { return stamped(v, status, followedText(v, w.last, status)) })
+			w.s.printText(func(v term.View) []string { return stamped(v, status, followedText(v, w.last, status)) })
 			return &ExitError{Code: CodeFailed,
 				Err: &api.Refusal{Kind: api.Conflict, Reason: reasons.Failed,
 					Message: "the watched run " + did, Remedy: seeStatus}}
 		}
 	}
 	if !over {
-		w.s.stay(func(v term.View) []string { return stamped(v, status, goneText(v, w.last, status, w.cancel)) })
+		w.s.printText(func(v term.View) []string { return stamped(v, status, goneText(v, w.last, status, w.cancel)) })
 		return wasCancelled("the watched run was cancelled")
 	}
-	w.s.stay(func(v term.View) []string {
+	w.s.printText(func(v term.View) []string {
 		lines := stamped(v, status, screen.EndingText(v, status))
 		if !v.Plain && !situation.Single(status) {
 			lines = append([]string{""}, lines...) // apart from the lines about members
@@ -89,28 +89,28 @@ func (w *watch) failedLeader(ctx context.Context, s api.Status) (rollback *api.S
 	default:
 		return nil, nil
 	}
-	w.s.stay(func(v term.View) []string {
+	w.s.printText(func(v term.View) []string {
 		return stamped(v, s, term.Wrap("", "  ", v.Sign(false, term.Clean(text)), v.Width))
 	})
 	return rollback, &api.Refusal{Kind: api.Conflict, Reason: reasons.LeaderFailed, Message: text, Remedy: seeStatus}
 }
 
-// backPatience is how long after the end of a run its members may take to hear of
+// settleTime is how long after the end of a run its members may take to hear of
 // one that is back.
-const backPatience = 3 * time.Second
+const settleTime = 3 * time.Second
 
-// heardOf waits a moment if a member that put its program back does not answer, by
+// awaitRolledBackMember waits a moment if a member that put its program back does not answer, by
 // the word of the one that is asked: it has said so itself, and serves.
-func (w *watch) heardOf(ctx context.Context, s api.Status) api.Status {
+func (w *watch) awaitRolledBackMember(ctx context.Context, s api.Status) api.Status {
 	returning := func() bool {
 		return s.Run != nil && deref(s.Run.Reason) == reasons.PutBack && slices.ContainsFunc(s.Members,
 			func(m api.StatusMember) bool {
 				return m.ID == deref(s.Run.FailedMember) && situation.NotServing(s, m) != ""
 			})
 	}
-	for limit := time.Now().Add(backPatience); returning() && time.Now().Before(limit); {
+	for limit := time.Now().Add(settleTime); returning() && time.Now().Before(limit); {
 		select {
-		case <-time.After(backPatience / 15):
+		case <-time.After(settleTime / 15):
 		case <-ctx.Done():
 			return s
 		}
@@ -123,16 +123,16 @@ func (w *watch) heardOf(ctx context.Context, s api.Status) api.Status {
 	return s
 }
 
-// removed waits a moment for the removal of a run that was cancelled, which follows its
+// awaitRemoval waits a moment for the removal of a run that was cancelled, which follows its
 // end: only then it is known what can be done next. That the run was cancelled holds
 // whatever came in between, such as a program that was put back. Who cancelled it and
 // who only watches are told the same.
-func (w *watch) removed(ctx context.Context, s api.Status) api.Status {
+func (w *watch) awaitRemoval(ctx context.Context, s api.Status) api.Status {
 	if !situation.Cancelling(s) || s.Run == nil {
 		return s
 	}
 	run, result := s.Run.ID, "cancelled"
-	for limit := time.Now().Add(backPatience); !situation.Idle(s) && time.Now().Before(limit); {
+	for limit := time.Now().Add(settleTime); !situation.Idle(s) && time.Now().Before(limit); {
 		now, err := w.c.Status(ctx)
 		if err != nil || now.Run == nil || now.Run.ID != run {
 			break
@@ -141,7 +141,7 @@ func (w *watch) removed(ctx context.Context, s api.Status) api.Status {
 			break
 		}
 		select {
-		case <-time.After(backPatience / 15):
+		case <-time.After(settleTime / 15):
 		case <-ctx.Done():
 		}
 	}
@@ -157,11 +157,11 @@ func (w *watch) toCancelled(ctx context.Context) error {
 		return err
 	}
 	if over {
-		status = w.removed(ctx, status)
+		status = w.awaitRemoval(ctx, status)
 	}
 	w.s.reporter.Doing("")
-	w.s.ended(status)
-	w.s.stay(func(v term.View) []string { return stamped(v, status, screen.EndingText(v, status)) })
+	w.s.setFinalStatus(status)
+	w.s.printText(func(v term.View) []string { return stamped(v, status, screen.EndingText(v, status)) })
 	return nil
 }
 

@@ -70,7 +70,7 @@ func runInspect(ctx context.Context, s *Session, args []string) error {
 	defer file.Close()
 	// Without a manifest, CheckHead decides whether one is required.
 	policy.Product = cmp.Or(policy.Product, file.manifest().Product, "unknown")
-	policy.Program, policy.Platforms = file.program(cli.FlagText(s.Cmd, "program"), s.serverNames(policy.Product))
+	policy.Program, policy.Platforms = file.serverBinary(cli.FlagText(s.Cmd, "program"), s.serverNames(policy.Product))
 	s.Progress("checking " + term.Clean(args[0]))
 	r := inspectResult{File: args[0], Program: policy.Program, Checked: checked, Signatures: file.Head.Signers()}
 	if err := file.check(ctx, policy, func(v archive.Verified) error { r.Release = v.Release(); return nil }); err != nil {
@@ -124,36 +124,36 @@ func (a *Archive) manifest() archive.Manifest {
 	return m
 }
 
-// program selects the server binary and its platforms: asked, else this binary, else the product, else the one with
+// serverBinary selects the server binary and its platforms: asked, else this binary, else the product, else the one with
 // most platforms.
-func (a *Archive) program(asked string, servers []string) (string, []archive.Platform) {
+func (a *Archive) serverBinary(asked string, servers []string) (string, []archive.Platform) {
 	platforms := map[string][]archive.Platform{}
 	for name := range a.Head.Sizes {
 		if p, base, ok := platformIn(name); ok {
 			platforms[base] = append(platforms[base], p)
 		}
 	}
-	program := asked
+	binary := asked
 	for _, name := range slices.Backward(servers) {
-		if asked == "" && platforms[program] == nil {
-			program = name
+		if asked == "" && platforms[binary] == nil {
+			binary = name
 		}
 	}
-	if platforms[program] == nil && asked == "" {
+	if platforms[binary] == nil && asked == "" {
 		for base, has := range platforms {
-			if best := len(platforms[program]); len(has) > best || len(has) == best && base < program {
-				program = base
+			if best := len(platforms[binary]); len(has) > best || len(has) == best && base < binary {
+				binary = base
 			}
 		}
 	}
-	list := platforms[program]
+	list := platforms[binary]
 	if list == nil { // CheckHead reports the platforms that lack the binary
 		for _, has := range platforms {
 			list = append(list, has...)
 		}
 	}
 	slices.SortFunc(list, func(x, y archive.Platform) int { return strings.Compare(x.String(), y.String()) })
-	return program, slices.Compact(list)
+	return binary, slices.Compact(list)
 }
 
 // check verifies the archive as a server does, in a temporary directory that exists while use runs.

@@ -36,8 +36,8 @@ func isRelease(start []byte) bool {
 	return err == nil && string(name) == archive.SumsName+"\x00"
 }
 
-// signsReleases reports whether text contains a minisign secret key, encrypted or not, in any text encoding.
-func signsReleases(text []byte) bool {
+// holdsSigningKey reports whether text contains a minisign secret key, encrypted or not, in any text encoding.
+func holdsSigningKey(text []byte) bool {
 	for word := range bytes.FieldsSeq(plain(text)) {
 		// A key is 158 bytes: "Ed", two bytes for the way it is encrypted, and the rest.
 		key, err := base64.StdEncoding.DecodeString(string(word))

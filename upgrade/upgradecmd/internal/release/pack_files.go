@@ -56,12 +56,12 @@ func (p *packer) add(arg string) error {
 			term.Clean(arg), term.Clean(filepath.Base(arg)), term.Clean(arg))
 	}
 	name := slashed[i+1:]
-	why, err := p.whyNot(name, info, func() (io.ReadCloser, error) { return os.Open(arg) })
+	why, err := p.exclusionReason(name, info, func() (io.ReadCloser, error) { return os.Open(arg) })
 	if err != nil {
 		return err
 	}
 	if why != "" {
-		p.leave(arg, why)
+		p.exclude(arg, why)
 		return nil
 	}
 	p.files = append(p.files, archive.PackFile{Name: name, Path: arg, Executable: info.Mode()&0o111 != 0})
@@ -79,7 +79,7 @@ func (p *packer) addAs(name, file string) error {
 	if err != nil {
 		return fmt.Errorf("pack: read %s: %w", file, err)
 	}
-	if signsReleases(start) {
+	if holdsSigningKey(start) {
 		return cli.Usagef("%s is a secret key that signs releases\n"+
 			"Do not pack it: anyone with the archive could sign releases.", term.Clean(file))
 	}
@@ -113,7 +113,7 @@ func (p *packer) addDir(arg, full string) error {
 	return nil
 }
 
-func (p *packer) leave(name, why string) {
+func (p *packer) exclude(name, why string) {
 	p.left = append(p.left, publish.LeftOut{Name: filepath.ToSlash(name), Why: why})
 }
 
@@ -134,18 +134,18 @@ func (d *packedDir) ReadDir(dir string) ([]fs.DirEntry, error) {
 	taken := entries[:0]
 	for _, e := range entries {
 		name := path.Join(dir, e.Name())
-		why := leftBehind(e.Name())
+		why := junkReason(e.Name())
 		if made := path.Join(d.prefix, name); made == archive.ManifestName || made == archive.SumsName {
 			why = "regenerated from the packed files and the flags"
 		}
 		if info, err := e.Info(); why == "" && err == nil && info.Mode().IsRegular() {
 			open := func() (io.ReadCloser, error) { return d.Open(name) }
-			if why, err = d.p.whyNot(path.Join(d.prefix, name), info, open); err != nil {
+			if why, err = d.p.exclusionReason(path.Join(d.prefix, name), info, open); err != nil {
 				return nil, err
 			}
 		}
 		if why != "" {
-			d.p.leave(filepath.Join(d.root, name), why)
+			d.p.exclude(filepath.Join(d.root, name), why)
 			continue
 		}
 		taken = append(taken, e)
@@ -153,9 +153,9 @@ func (d *packedDir) ReadDir(dir string) ([]fs.DirEntry, error) {
 	return taken, nil
 }
 
-// whyNot returns the reason to exclude a regular file, or "" to include it.
-func (p *packer) whyNot(name string, info fs.FileInfo, open func() (io.ReadCloser, error)) (string, error) {
-	if why := leftBehind(path.Base(name)); why != "" {
+// exclusionReason returns the reason to exclude a regular file, or "" to include it.
+func (p *packer) exclusionReason(name string, info fs.FileInfo, open func() (io.ReadCloser, error)) (string, error) {
+	if why := junkReason(path.Base(name)); why != "" {
 		return why, nil
 	}
 	if last, err := os.Stat(p.out); err == nil && os.SameFile(last, info) {
@@ -170,7 +170,7 @@ func (p *packer) whyNot(name string, info fs.FileInfo, open func() (io.ReadClose
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("pack: read %s: %w", name, err)
-	case signsReleases(start):
+	case holdsSigningKey(start):
 		return "a secret key that signs releases", nil
 	case !strings.HasPrefix(name, "bin/") && holdsPrivateKey(start):
 		return "a private key", nil
@@ -180,8 +180,8 @@ func (p *packer) whyNot(name string, info fs.FileInfo, open func() (io.ReadClose
 	return "", nil
 }
 
-// leftBehind returns the kind of tool that creates files with this name, or "" if none is known.
-func leftBehind(name string) string {
+// junkReason returns the kind of tool that creates files with this name, or "" if none is known.
+func junkReason(name string) string {
 	lower := strings.ToLower(name)
 	is := func(names ...string) bool { return slices.Contains(names, lower) }
 	switch {

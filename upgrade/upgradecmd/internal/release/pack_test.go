@@ -37,7 +37,7 @@ func TestPackQuotesItsAdvice(t *testing.T) {
 		`--version 1.1\$\(id\)`: {Product: "provd", Version: "1.1$(id)"}, `--product a\;b`: {Product: "a;b", Version: "1.1"},
 	} {
 		tried := probe{manifest: &archive.Manifest{Product: "provd", Version: "1.1"}}
-		if err := tried.fits("provd", a); err == nil || !strings.HasSuffix(err.Error(), want) {
+		if err := tried.matchManifest("provd", a); err == nil || !strings.HasSuffix(err.Error(), want) {
 			t.Errorf("%v\nwant %s", err, want)
 		}
 	}

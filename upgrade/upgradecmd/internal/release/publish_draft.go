@@ -72,7 +72,7 @@ func draftPacked(ctx context.Context, s *Session, d *publish.Draft, r *feedResul
 	l := layOut(s, d, r, slices.Sorted(maps.Keys(file.Head.Sizes)))
 	r.Notes = unusedNotes(l)
 	policy := archive.Policy{Product: m.Product, AllowUnsigned: true, MaxSize: file.Size}
-	policy.Program, policy.Platforms = file.program("", d.Servers)
+	policy.Program, policy.Platforms = file.serverBinary("", d.Servers)
 	err = file.check(ctx, policy, func(v archive.Verified) error {
 		var files []archive.PackFile
 		for _, name := range l.Servers {

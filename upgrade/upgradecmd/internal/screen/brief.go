@@ -29,13 +29,13 @@ func briefScreen(v term.View, s api.Status, head, tail []string, height int) []s
 		waves = waves[:last]
 	}
 	lines := slices.Concat(head, waves, counts)
-	room := height - len(lines) - len(tail)
-	if room > minRows+2 { // with the head of the table, and the line that counts the others
-		if rows := rowLines(v, s, room-1); len(rows) > 0 {
+	available := height - len(lines) - len(tail)
+	if available > minRows+2 { // with the head of the table, and the line that counts the others
+		if rows := rowLines(v, s, available-1); len(rows) > 0 {
 			lines = append(append(lines, ""), rows...)
 		}
 	} else if !situation.Ended(s) { // the result names the members that have failed
-		lines = append(lines, rowLines(v, s, room)...)
+		lines = append(lines, rowLines(v, s, available)...)
 	}
 	return append(lines, tail...)
 }
@@ -60,7 +60,7 @@ func briefPlain(v term.View, s api.Status) (members []api.StatusMember, more []s
 }
 
 // briefDataFiles is DataFiles for a brief screen.
-func briefDataFiles(s api.Status) (said []string) {
+func briefDataFiles(s api.Status) (texts []string) {
 	var aside, copied []string
 	var asideSize, copiedSize int64
 	add := func(ids *[]string, size *int64, id string, files []api.DataFile) {
@@ -78,12 +78,12 @@ func briefDataFiles(s api.Status) (said []string) {
 		}
 	}
 	if len(aside) > 0 {
-		said = append(said, "data that was set aside on "+Abridged(aside)+", and exists nowhere else ("+term.SizeText(asideSize)+")")
+		texts = append(texts, "data that was set aside on "+Abridged(aside)+", and exists nowhere else ("+term.SizeText(asideSize)+")")
 	}
 	if len(copied) > 0 {
-		said = append(said, "the copies of the data on "+CountOf(s, copied)+" ("+term.SizeText(copiedSize)+")")
+		texts = append(texts, "the copies of the data on "+CountOf(s, copied)+" ("+term.SizeText(copiedSize)+")")
 	}
-	return said
+	return texts
 }
 
 // screenRows is how many lines a brief screen may have: the prompt needs one too.

@@ -70,7 +70,7 @@ func briefProblems(v term.View, checks []api.Check) (lines []string) {
 
 // checkedLines count the members of a large report by result and version.
 func checkedLines(v term.View, r api.CheckReport) []string {
-	by, asked, results, versions := talliesOf(r.Checks), lookedAt(r.Checks), counts{}, counts{}
+	by, asked, results, versions := talliesOf(r.Checks), selfChecked(r.Checks), counts{}, counts{}
 	for _, m := range r.Members {
 		versions[VersionText(m.Version)]++
 		switch n := by[m.ID]; {

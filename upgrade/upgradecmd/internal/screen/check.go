@@ -98,22 +98,22 @@ func talliesOf(checks []api.Check) map[string][3]int {
 	return by
 }
 
-// fromElsewhere are the checks of a member that another one makes.
-var fromElsewhere = [...]string{"server-ready", "journal", api.CheckCertificate, api.CheckOlder}
+// remoteChecks are the checks of a member that another one makes.
+var remoteChecks = [...]string{"server-ready", "journal", api.CheckCertificate, api.CheckOlder}
 
-// lookedAt are the members that were looked at, other than from elsewhere.
-func lookedAt(checks []api.Check) map[string]bool {
+// selfChecked are the members that were looked at, other than from elsewhere.
+func selfChecked(checks []api.Check) map[string]bool {
 	ids := map[string]bool{}
 	for _, c := range checks {
-		if !slices.Contains(fromElsewhere[:], c.ID) {
+		if !slices.Contains(remoteChecks[:], c.ID) {
 			ids[c.Member] = true
 		}
 	}
 	return ids
 }
 
-// together are checks with one for all members that found the same.
-func together(checks []api.Check) []api.Check {
+// mergeIdentical are checks with one for all members that found the same.
+func mergeIdentical(checks []api.Check) []api.Check {
 	var list []api.Check
 	var who, where [][]string
 	at := map[api.Check]int{}
@@ -150,9 +150,9 @@ func Problems(checks []api.Check) []api.Check {
 	return append(blocking, rest...)
 }
 
-// otherRelease reports whether a check fails for what the archive is: the same one
+// needsOtherRelease reports whether a check fails for what the archive is: the same one
 // cannot pass.
-func otherRelease(checks []api.Check) bool {
+func needsOtherRelease(checks []api.Check) bool {
 	return slices.ContainsFunc(checks, func(c api.Check) bool {
 		return c.Result == api.Fail && (c.ID == api.CheckCounter || c.ID == "failed-before")
 	})
@@ -160,7 +160,7 @@ func otherRelease(checks []api.Check) bool {
 
 // AgainLine is what to type once what stands in the way is mended.
 func AgainLine(v term.View, checks []api.Check, words ...string) string {
-	if otherRelease(checks) {
+	if needsOtherRelease(checks) {
 		verb := []string{words[0], "FILE"}
 		if words[0] != "check" && words[0] != "plan" {
 			verb = verb[1:]
@@ -175,7 +175,7 @@ func ProblemLines(v term.View, checks []api.Check) []string {
 		return append([]string{""}, briefProblems(v, checks)...)
 	}
 	var lines []string
-	for _, c := range together(checks) {
+	for _, c := range mergeIdentical(checks) {
 		lines = append(append(lines, ""), CheckLines(v, c)...)
 	}
 	return lines

@@ -44,7 +44,7 @@ func fileText(f api.DataFile) string {
 }
 
 // DataFiles names all that is kept of the data, what was put aside first: a commit removes it.
-func DataFiles(v term.View, s api.Status) (said []string) {
+func DataFiles(v term.View, s api.Status) (texts []string) {
 	if v.Brief {
 		return briefDataFiles(s)
 	}
@@ -54,13 +54,13 @@ func DataFiles(v term.View, s api.Status) (said []string) {
 			continue
 		}
 		for _, f := range m.Data.Aside {
-			said = append(said, "data that was set aside"+onMember(s, m)+", and exists nowhere else: "+fileText(f))
+			texts = append(texts, "data that was set aside"+onMember(s, m)+", and exists nowhere else: "+fileText(f))
 		}
 		for _, f := range m.Data.Copies {
 			copies = append(copies, "the copy of the data for "+term.Clean(f.Version)+onMember(s, m)+": "+fileText(f))
 		}
 	}
-	return append(said, copies...)
+	return append(texts, copies...)
 }
 
 // dataFileLines show them in a status.
@@ -99,18 +99,18 @@ func dataPlain(v term.View, s api.Status) (lines []string) {
 
 // RollbackData says what a rollback to the version to does to the data, a sentence for each member
 // where there is something to say.
-func RollbackData(s api.Status, to string, restore bool) (said []string) {
+func RollbackData(s api.Status, to string, restore bool) (texts []string) {
 	for _, m := range s.Members {
 		switch copy := m.Data.CopyFor(to); {
 		case m.Data == nil || deref(m.Previous) != to:
 		case restore && copy != nil:
-			said = append(said, RestoreText(onMember(s, m), *copy))
+			texts = append(texts, RestoreText(onMember(s, m), *copy))
 		case !restore && m.Data.PreviousUnchecked:
-			said = append(said, term.Clean(to)+onMember(s, m)+
+			texts = append(texts, term.Clean(to)+onMember(s, m)+
 				" has an earlier version of the library, and does not check the data at its start.")
 		}
 	}
-	return said
+	return texts
 }
 
 // plannedData is what a plan says of the data.

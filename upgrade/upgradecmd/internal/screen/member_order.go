@@ -12,8 +12,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// inTurn puts the member that goes last at the end.
-func inTurn(members []api.StatusMember) []api.StatusMember {
+// inUpgradeOrder puts the member that goes last at the end.
+func inUpgradeOrder(members []api.StatusMember) []api.StatusMember {
 	sorted := slices.Clone(members)
 	slices.SortStableFunc(sorted, func(a, b api.StatusMember) int { return rank(a) - rank(b) })
 	return sorted

@@ -108,7 +108,7 @@ func memberLines(v term.View, s api.Status, limit int) []string {
 		return nil
 	}
 	if situation.Single(s) {
-		return aloneLines(v, s, s.Members[0])
+		return standaloneLines(v, s, s.Members[0])
 	}
 	if s.Status == string(tracking.Staging) {
 		return stagingLines(v, s)
@@ -126,12 +126,12 @@ func memberLines(v term.View, s api.Status, limit int) []string {
 		head[2] = "ZONE"
 	}
 	t.Add(head...)
-	said := math.MaxInt
+	messageLines := math.MaxInt
 	if limit > 0 && s.Waves != nil { // many have something to say, and the rows come first
-		said = min(len(messages(v, s, s.Members)), max(limit-1-len(s.Members), maxParts))
-		limit = max(limit-said, minRows+2)
+		messageLines = min(len(messages(v, s, s.Members)), max(limit-1-len(s.Members), maxParts))
+		limit = max(limit-messageLines, minRows+2)
 	}
-	shown, rest := fit(inTurn(s.Members), limit-1, limit > 0)
+	shown, rest := fit(inUpgradeOrder(s.Members), limit-1, limit > 0)
 	for _, m := range shown {
 		row := []string{
 			memberSign(v, s, m), term.Clean(m.ID), term.Clean(m.Role), startedVersion(s, m),
@@ -154,7 +154,7 @@ func memberLines(v term.View, s api.Status, limit int) []string {
 		lines = append(lines, "   ... and "+restText(rest))
 	}
 	words := messages(v, s, shown)
-	return append(lines, words[:min(len(words), said)]...)
+	return append(lines, words[:min(len(words), messageLines)]...)
 }
 
 // stagingLines show which members have the archive.
@@ -189,7 +189,7 @@ func messages(v term.View, s api.Status, members []api.StatusMember) []string {
 	return lines
 }
 
-func aloneLines(v term.View, s api.Status, m api.StatusMember) []string {
+func standaloneLines(v term.View, s api.Status, m api.StatusMember) []string {
 	if s.Run == nil || s.Status == string(tracking.Staged) || s.Status == string(tracking.Staging) {
 		return nil
 	}

@@ -24,7 +24,7 @@ func PlanText(v term.View, p api.PlanReport, file string) []string {
 	lines := []string{head, ""}
 	switch {
 	case single:
-		lines = append(lines, planAlone(v, p)...)
+		lines = append(lines, planStandalone(v, p)...)
 	case v.Brief:
 		lines = append(lines, briefSteps(v, p)...)
 	default:
@@ -88,9 +88,9 @@ func planGates(v term.View, p api.PlanReport) []string {
 		return append(planRows(v, "Rules", "done when         restarted, new binary runs, ready for "+steady),
 			planRows(v, "Limits", limit+" (then: the run fails)")...)
 	}
-	room, then := "no other member upgrading", "the run fails"
+	admission, then := "no other member upgrading", "the run fails"
 	if p.Waves != nil && p.Waves.AtOnce > 1 {
-		room = "its wave has room"
+		admission = "its wave has room"
 	}
 	if p.Waves != nil && p.Waves.Rollout.MaxFailures > 0 && p.Fleet {
 		then = "it has failed"
@@ -104,7 +104,7 @@ func planGates(v term.View, p api.PlanReport) []string {
 		start, without, done = "it answers and is ready", humanize.Count(p.Quorum, "server serves", "servers serve"), "ready"
 	}
 	return append(planRows(v, "Rules",
-		"start a member    "+start+", "+room,
+		"start a member    "+start+", "+admission,
 		"restart it        it does not lead, "+without+" without it",
 		"done when         restarted, new binary runs, "+done+" for "+steady), planRows(v, "Limits", limit)...)
 }
@@ -118,7 +118,7 @@ func planCost(v term.View, p api.PlanReport) (lines []string) {
 		planRows(v, "Data", plannedData(p)...), planRows(v, "Bake", p.Bake...))
 }
 
-func planAlone(v term.View, p api.PlanReport) []string {
+func planStandalone(v term.View, p api.PlanReport) []string {
 	if len(p.Steps) == 0 {
 		return []string{"Server     nothing to do"}
 	}

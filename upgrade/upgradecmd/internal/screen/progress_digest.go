@@ -21,8 +21,8 @@ type Digest struct {
 }
 
 const (
-	maxTroubles  = 3
-	maxToldWaves = 10 // with more waves, progress is reported only in tenths of the members
+	maxTroubles      = 3
+	maxReportedWaves = 10 // with more waves, progress is reported only in tenths of the members
 
 	typeProgress = "progress" // of a line of the digest that a live view shows better
 )
@@ -41,7 +41,7 @@ func (d *Digest) Line(v term.View, l tracking.Line) (tracking.Line, bool) {
 			l = tracking.Line{At: l.At, Type: "watching", Text: "further cut work is not shown; --all shows each"}
 		}
 		return l, d.cuts <= maxTroubles+1
-	case !bad(l):
+	case !isFailure(l):
 		return l, false
 	}
 	if d.troubles++; d.troubles == maxTroubles+1 {
@@ -55,8 +55,8 @@ func (d *Digest) Status(s api.Status) (tracking.Line, bool) {
 	if s.Status != string(tracking.Working) {
 		return tracking.Line{}, false
 	}
-	l, w := tracking.Line{At: s.ObservedAt, Type: typeProgress, Text: standing(s)}, s.Waves
-	byWave, parts, before := w != nil && len(w.Sizes) <= maxToldWaves, 10, d.part
+	l, w := tracking.Line{At: s.ObservedAt, Type: typeProgress, Text: progressSummary(s)}, s.Waves
+	byWave, parts, before := w != nil && len(w.Sizes) <= maxReportedWaves, 10, d.part
 	if byWave {
 		parts = 4
 	}
@@ -70,8 +70,8 @@ func (d *Digest) Status(s api.Status) (tracking.Line, bool) {
 	return l, d.part > before && d.part < parts
 }
 
-// standing says in a line how far a large run is.
-func standing(s api.Status) string {
+// progressSummary says in a line how far a large run is.
+func progressSummary(s api.Status) string {
 	text := fmt.Sprintf("%s, %d in flight", progressText(s), len(situation.InFlightIDs(s)))
 	if w := s.Waves; w != nil && w.Current > 0 {
 		text += ", wave " + waveText(w)

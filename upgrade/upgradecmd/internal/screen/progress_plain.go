@@ -20,19 +20,19 @@ const (
 // A plainReporter appends: one line for each thing that happened, and nothing
 // that is ever taken back.
 type plainReporter struct {
-	print   func(lines ...string)
-	mu      sync.Mutex
-	what    string // is going on, for the heartbeat
-	since   time.Time
-	latest  api.Status
-	ahead   time.Duration
-	last    time.Time // that something was written
-	quarter int64     // of the upload that was written, from 1
-	beat    time.Time // of the upload
-	waiting *tracking.Waiting
-	said    bool
-	started bool   // by this command, which said so
-	canary  string // the last canaryNews
+	print        func(lines ...string)
+	mu           sync.Mutex
+	what         string // is going on, for the heartbeat
+	since        time.Time
+	latest       api.Status
+	ahead        time.Duration
+	last         time.Time // that something was written
+	quarter      int64     // of the upload that was written, from 1
+	beat         time.Time // of the upload
+	waiting      *tracking.Waiting
+	skewReported bool
+	started      bool   // by this command, which said so
+	canary       string // the last canaryNews
 
 	view    func(server time.Duration) term.View
 	silence time.Time // start of the outage for which the put-back command was shown
@@ -84,7 +84,7 @@ func (r *plainReporter) pulse() {
 	}
 	text := "still " + r.what
 	if v.Brief && r.latest.Status == string(tracking.Working) {
-		r.say(text + ", " + standing(r.latest))
+		r.say(text + ", " + progressSummary(r.latest))
 		return
 	}
 	for _, m := range r.latest.Members {
@@ -151,8 +151,8 @@ func (r *plainReporter) Status(s api.Status, heard time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.latest, r.ahead, r.what = s, Skew(s.ObservedAt, heard), term.Clean(s.Status)
-	if r.ahead != 0 && !r.said {
-		r.said = true
+	if r.ahead != 0 && !r.skewReported {
+		r.skewReported = true
 		r.say("clock " + skewText(s.ObservedBy, r.ahead))
 	}
 	was, is := r.waiting, s.Waiting

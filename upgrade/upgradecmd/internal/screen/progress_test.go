@@ -24,7 +24,7 @@ func TestLinesStayInOrder(t *testing.T) {
 		var shown []string
 		view := func(time.Duration) term.View { return term.View{Now: failed.At, Loc: time.UTC} }
 		r := &ttyReporter{print: func(l ...string) { shown = append(shown, l...) }, view: view, outv: view, held: map[string]tracking.Line{}}
-		r.stay(note(view(0), "watching", "")...)
+		r.printAbove(note(view(0), "watching", "")...)
 		for _, l := range lines {
 			r.Line(l)
 		}

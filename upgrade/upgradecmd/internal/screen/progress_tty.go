@@ -26,17 +26,17 @@ type ttyReporter struct {
 	view  func(server time.Duration) term.View // of the region, with the server's clock this much ahead
 	outv  func(server time.Duration) term.View // of the lines that stay
 
-	mu     sync.Mutex
-	region term.Region
-	live   func(term.View) []string
-	ahead  time.Duration // of the server's clock
-	latest api.Status
-	meter  meter
-	upload upload
-	held   map[string]tracking.Line // routine lines that a failure makes worth reading
-	last   time.Time                // of the last line of the transcript that stays
-	kept   []string                 // by keepWhole
-	said   bool                     // that the clocks differ
+	mu           sync.Mutex
+	region       term.Region
+	live         func(term.View) []string
+	ahead        time.Duration // of the server's clock
+	latest       api.Status
+	meter        meter
+	upload       upload
+	held         map[string]tracking.Line // routine lines that a failure makes worth reading
+	last         time.Time                // of the last line of the transcript that stays
+	kept         []string                 // by keepWhole
+	skewReported bool                     // that the clocks differ
 
 	silence time.Time // start of the outage for which the put-back command was shown
 
@@ -100,8 +100,8 @@ func (r *ttyReporter) redraw() {
 	}
 }
 
-// stay clears the region, writes permanent lines, and redraws the region.
-func (r *ttyReporter) stay(lines ...string) {
+// printAbove clears the region, writes permanent lines, and redraws the region.
+func (r *ttyReporter) printAbove(lines ...string) {
 	r.above(func() { r.print(lines...) })
 }
 
@@ -139,7 +139,7 @@ func (r *ttyReporter) Done(s Step) {
 	defer r.mu.Unlock()
 	r.live = nil
 	v := r.outv(r.ahead)
-	r.stay(term.Wrap(v.Step(s.Word, ""), "            ", s.Text, v.Width)...)
+	r.printAbove(term.Wrap(v.Step(s.Word, ""), "            ", s.Text, v.Width)...)
 }
 
 func (r *ttyReporter) Sending(sent, total int64, to string) {
@@ -180,9 +180,9 @@ func (r *ttyReporter) Status(s api.Status, heard time.Time) {
 	defer r.mu.Unlock()
 	r.ahead = Skew(s.ObservedAt, heard)
 	r.latest = s
-	if r.ahead != 0 && !r.said {
-		r.said = true
-		r.stay(note(r.outv(r.ahead), "clock", skewText(s.ObservedBy, r.ahead))...)
+	if r.ahead != 0 && !r.skewReported {
+		r.skewReported = true
+		r.printAbove(note(r.outv(r.ahead), "clock", skewText(s.ObservedBy, r.ahead))...)
 	}
 	if situation.Ended(s) {
 		r.show(nil)
@@ -214,11 +214,11 @@ func WatchLines(v term.View, s api.Status) []string {
 		return briefScreen(v, s, lines, tail, cmp.Or(v.Height, 24)-2-2)
 	}
 	lines = slices.Concat(lines, wavesLines(v, s), countLines(v, s))
-	room := 0
+	available := 0
 	if v.Height > 0 {
-		room = max(v.Height-2-len(lines)-len(tail)-1, 3)
+		available = max(v.Height-2-len(lines)-len(tail)-1, 3)
 	}
-	lines = append(lines, memberLines(v, s, room)...)
+	lines = append(lines, memberLines(v, s, available)...)
 	return append(lines, tail...)
 }
 
@@ -270,18 +270,18 @@ func (r *ttyReporter) Line(l tracking.Line) {
 	}
 	v := r.outv(r.ahead)
 	var lines []string
-	if before, ok := r.held[l.Member]; ok && bad(l) && !before.At.Before(r.last) {
+	if before, ok := r.held[l.Member]; ok && isFailure(l) && !before.At.Before(r.last) {
 		delete(r.held, l.Member)
 		lines = append(lines, transcriptLines(v, before)...)
 	}
 	r.last = l.At
-	r.stay(append(lines, transcriptLines(v, l)...)...)
+	r.printAbove(append(lines, transcriptLines(v, l)...)...)
 }
 
 // transcriptLines writes a line of the transcript; what is bad is red.
 func transcriptLines(v term.View, l tracking.Line) []string {
 	lines := lineText(v, "", l)
-	if bad(l) {
+	if isFailure(l) {
 		for i, line := range lines {
 			lines[i] = v.Red(line)
 		}
@@ -289,8 +289,8 @@ func transcriptLines(v term.View, l tracking.Line) []string {
 	return lines
 }
 
-// bad reports whether a line describes a failure.
-func bad(l tracking.Line) bool {
+// isFailure reports whether a line describes a failure.
+func isFailure(l tracking.Line) bool {
 	switch l.Type {
 	case "member.failed", "member.exited", "member.put-back", "member.tolerated", "member.deferred", "canary.alarm":
 		return true
@@ -304,11 +304,11 @@ func (r *ttyReporter) Lost(o Outage) {
 	v := r.outv(r.ahead)
 	if lines := SilentLines(v, r.latest, time.Since(o.Since)); lines != nil && r.silence != o.Since {
 		r.silence = o.Since
-		r.stay(lines...) // a region is cut to the width of the terminal
+		r.printAbove(lines...) // a region is cut to the width of the terminal
 	}
 	if o.Planned {
 		if o.Single && o.Tries == 0 {
-			r.stay(note(v, "watching", o.Product+" is restarting; waiting for it")...)
+			r.printAbove(note(v, "watching", o.Product+" is restarting; waiting for it")...)
 		}
 		status := r.latest
 		r.show(func(v term.View) []string {
@@ -325,7 +325,7 @@ func (r *ttyReporter) Found(o Outage) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if text := foundText(o); text != "" {
-		r.stay(note(r.outv(r.ahead), "watching", text)...)
+		r.printAbove(note(r.outv(r.ahead), "watching", text)...)
 	}
 }
 

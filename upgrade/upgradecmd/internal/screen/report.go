@@ -25,7 +25,7 @@ func CheckText(v term.View, r api.CheckReport, file string, all bool) []string {
 	} else if v.Brief {
 		lines = append(lines, checkedLines(v, r)...)
 	} else {
-		by, asked := talliesOf(r.Checks), lookedAt(r.Checks)
+		by, asked := talliesOf(r.Checks), selfChecked(r.Checks)
 		t := term.Table{Min: []int{6, 6, 7}, Right: map[int]bool{3: true, 4: true, 5: true}}
 		t.Add("MEMBER", "ROLE", "VERSION", "PASS", "WARN", "FAIL")
 		for _, m := range r.Members {
@@ -108,7 +108,7 @@ func (ids unasked) text(r api.CheckReport) string {
 }
 
 func notAsked(r api.CheckReport) (ids unasked) {
-	asked := lookedAt(r.Checks)
+	asked := selfChecked(r.Checks)
 	for _, m := range r.Members {
 		if len(r.Members) > 1 && !asked[m.ID] {
 			ids = append(ids, term.Clean(m.ID))

@@ -49,11 +49,11 @@ func resultLines(v term.View, s api.Status, sit situation.Situation) []string {
 	}
 	switch {
 	case !situation.Ended(s), situation.Result(s) == situation.StateCancelled:
-		return signed(v, sit.Severity, "cancelled. "+RunningText(s)+".")
+		return withSeveritySign(v, sit.Severity, "cancelled. "+RunningText(s)+".")
 	case deref(s.Phase) == "untouched":
-		return signed(v, sit.Severity, "cancelled before anything was upgraded. "+RunningText(s)+".")
+		return withSeveritySign(v, sit.Severity, "cancelled before anything was upgraded. "+RunningText(s)+".")
 	case situation.Finished(s):
-		return signed(v, sit.Severity, finishedText(v, s))
+		return withSeveritySign(v, sit.Severity, finishedText(v, s))
 	}
 	return failedLines(v, s)
 }

@@ -37,13 +37,13 @@ func notables(v term.View, s api.Status, n int) (shown []notable, rest counts) {
 		}
 	}
 	slices.SortStableFunc(busy, func(a, b notable) int { return cmp.Or(a.Since, &v.Now).Compare(*cmp.Or(b.Since, &v.Now)) })
-	ill := min(len(troubled), max(n-len(busy), (n+1)/2))
-	working := min(len(busy), n-ill)
+	failing := min(len(troubled), max(n-len(busy), (n+1)/2))
+	working := min(len(busy), n-failing)
 	rest = counts{}
-	for _, m := range slices.Concat(troubled[ill:], busy[working:]) {
+	for _, m := range slices.Concat(troubled[failing:], busy[working:]) {
 		rest[m.kind]++
 	}
-	return slices.Concat(troubled[:ill], busy[:working]), rest
+	return slices.Concat(troubled[:failing], busy[:working]), rest
 }
 
 func (c counts) sum() (n int) {
@@ -57,10 +57,10 @@ func (c counts) sum() (n int) {
 const minRows = 2
 
 // rowLines is the table of a brief screen, in room lines; none if no member is in flight or in trouble.
-func rowLines(v term.View, s api.Status, room int) []string {
-	shown, rest := notables(v, s, max(room-1, minRows))
+func rowLines(v term.View, s api.Status, height int) []string {
+	shown, rest := notables(v, s, max(height-1, minRows))
 	if len(rest) > 0 {
-		shown, rest = notables(v, s, max(room-2, minRows))
+		shown, rest = notables(v, s, max(height-2, minRows))
 	}
 	if len(shown) == 0 {
 		return nil

@@ -11,8 +11,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// signed writes a paragraph behind the sign of a severity.
-func signed(v term.View, severity situation.Severity, text string) []string {
+// withSeveritySign writes a paragraph behind the sign of a severity.
+func withSeveritySign(v term.View, severity situation.Severity, text string) []string {
 	sign := map[situation.Severity]string{situation.Critical: v.Failed(), situation.OK: v.OK()}[severity]
 	if v.Plain {
 		return []string{text}
@@ -41,7 +41,7 @@ func FindingLines(v term.View, sit situation.Situation) (lines []string) {
 		} else if v.Plain {
 			text = "warning " + text
 		}
-		lines = append(lines, signed(v, f.Severity, ServerText(v, text))...)
+		lines = append(lines, withSeveritySign(v, f.Severity, ServerText(v, text))...)
 	}
 	return lines
 }

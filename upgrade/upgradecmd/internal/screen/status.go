@@ -91,7 +91,7 @@ func idleTable(v term.View, s api.Status) []string {
 // cancelLines say what a run waits for that is being cancelled.
 func cancelLines(v term.View, s api.Status) []string {
 	if situation.PendingRollback(s) != nil {
-		return term.Wrap("", "  ", v.Yellow(GoesBackText(s)), v.Width)
+		return term.Wrap("", "  ", v.Yellow(PendingRollbackText(s)), v.Width)
 	} else if !situation.Working(s) || !situation.Cancelling(s) {
 		return nil
 	}

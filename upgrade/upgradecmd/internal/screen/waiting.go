@@ -111,13 +111,13 @@ func pausedLines(v term.View, s api.Status) []string {
 	return term.Wrap("", "  ", line, v.Width)
 }
 
-// GoesBackText describes a cancellation and the rollback that follows it as one operation.
-func GoesBackText(s api.Status) string {
+// PendingRollbackText describes a cancellation and the rollback that follows it as one operation.
+func PendingRollbackText(s api.Status) string {
 	return "rolling back to " + term.Clean(s.Run.GoesBack.To) + ": the upgrade to " + term.Clean(s.Run.To) + " is being cancelled first"
 }
 
-// WhoseTurn says where the members are: ": m2 is done, m3 is restarting".
-func WhoseTurn(s api.Status) string {
+// MemberStatesText says where the members are: ": m2 is done, m3 is restarting".
+func MemberStatesText(s api.Status) string {
 	if situation.Large(s) {
 		return ": " + censusOf(s).statesText()
 	}

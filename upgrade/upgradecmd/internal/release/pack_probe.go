@@ -41,7 +41,7 @@ type probe struct {
 func probeBinaries(ctx context.Context, s *Session, m *archive.Manifest, files []archive.PackFile) (probe, error) {
 	t := probe{manifest: m, names: s.serverNames(m.Product)}
 	s.Progress("probing the binary")
-	err := t.programs(ctx, files)
+	err := t.checkBinaries(ctx, files)
 	t.notes = append(t.notes, unusedNotes(filekind.Of(namesOf(files), t.names))...)
 	return t, err
 }
@@ -59,8 +59,8 @@ func platformIn(name string) (p archive.Platform, base string, ok bool) {
 	return p, parts[len(parts)-1], true
 }
 
-// programs checks the server binary of each platform.
-func (t *probe) programs(ctx context.Context, files []archive.PackFile) error {
+// checkBinaries checks the server binary of each platform.
+func (t *probe) checkBinaries(ctx context.Context, files []archive.PackFile) error {
 	builds := map[archive.Platform][]archive.PackFile{}
 	var order []archive.Platform
 	for _, f := range files {
@@ -76,13 +76,13 @@ func (t *probe) programs(ctx context.Context, files []archive.PackFile) error {
 		if !ok {
 			continue
 		}
-		if err := t.runs(server, p); err != nil {
+		if err := t.checkPlatform(server, p); err != nil {
 			return err
 		}
 		if p.OS != runtime.GOOS || p.Arch != runtime.GOARCH {
 			continue
 		}
-		if err := t.ask(ctx, server); err != nil {
+		if err := t.queryVersion(ctx, server); err != nil {
 			return err
 		}
 	}
@@ -134,7 +134,7 @@ func open(f archive.PackFile) (io.ReadCloser, error) {
 	return os.Open(f.Path)
 }
 
-func (t *probe) runs(f archive.PackFile, p archive.Platform) error {
+func (t *probe) checkPlatform(f archive.PackFile, p archive.Platform) error {
 	r, err := open(f)
 	if err != nil {
 		return fmt.Errorf("pack: %w", err)
@@ -143,8 +143,8 @@ func (t *probe) runs(f archive.PackFile, p archive.Platform) error {
 	return archive.CheckProgram(r, f.Name, p)
 }
 
-// ask probes a copy of the binary, because the original may not be executable.
-func (t *probe) ask(ctx context.Context, f archive.PackFile) error {
+// queryVersion probes a copy of the binary, because the original may not be executable.
+func (t *probe) queryVersion(ctx context.Context, f archive.PackFile) error {
 	r, err := open(f)
 	if err != nil {
 		return fmt.Errorf("pack: %w", err)
@@ -153,7 +153,7 @@ func (t *probe) ask(ctx context.Context, f archive.PackFile) error {
 	name := path.Base(f.Name)
 	copied, err := os.CreateTemp("", "pack-*")
 	if err != nil {
-		return t.untried(name, err)
+		return t.noteNotProbed(name, err)
 	}
 	defer os.Remove(copied.Name())
 	answers, err := guard.CanAnswer(io.TeeReader(r, copied))
@@ -162,7 +162,7 @@ func (t *probe) ask(ctx context.Context, f archive.PackFile) error {
 	}
 	switch err = cmp.Or(err, copied.Chmod(0o700), copied.Close()); {
 	case err != nil:
-		return t.untried(name, err)
+		return t.noteNotProbed(name, err)
 	case !answers && !isPlainGo(f):
 		t.note("%s was not probed: %s. Servers reject the archive unless its main calls httpserver.New, daemon.New "+
 			"or upgrade.Probe", name, opaque)
@@ -180,30 +180,30 @@ func (t *probe) ask(ctx context.Context, f archive.PackFile) error {
 	var unstarted *fs.PathError
 	switch {
 	case err == nil:
-		return t.fits(name, a)
+		return t.matchManifest(name, a)
 	case errors.As(err, &unstarted), errors.As(err, &ended) && ended.ExitCode() == noLibrary:
-		return t.untried(name, err)
+		return t.noteNotProbed(name, err)
 	}
 	t.warn("%s failed the version probe: %s. Servers reject the archive if the probe also fails there",
-		name, wordsOf(err))
+		name, probeErrorText(err))
 	return nil
 }
 
 // noLibrary is the exit status of a binary whose shared library is missing.
 const noLibrary = 127
 
-// untried records only a note: the build machine may lack something that the servers have.
-func (t *probe) untried(name string, why error) error {
-	t.note("%s could not be probed on this machine: %s", name, wordsOf(why))
+// noteNotProbed records only a note: the build machine may lack something that the servers have.
+func (t *probe) noteNotProbed(name string, why error) error {
+	t.note("%s could not be probed on this machine: %s", name, probeErrorText(why))
 	return nil
 }
 
-func wordsOf(err error) string {
+func probeErrorText(err error) string {
 	return strings.TrimPrefix(err.Error(), "upgrade: probe: ")
 }
 
-// fits compares the product and version that the binary reports with the manifest.
-func (t *probe) fits(name string, a api.Answer) error {
+// matchManifest compares the product and version that the binary reports with the manifest.
+func (t *probe) matchManifest(name string, a api.Answer) error {
 	version := t.manifest.Version
 	switch {
 	case a.Product != t.manifest.Product:

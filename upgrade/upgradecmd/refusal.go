@@ -23,8 +23,8 @@ const (
 // seeServer is what to do where nobody answers.
 const seeServer = "check that the server is running and the endpoint is correct (--endpoint URL)"
 
-// noLogin is why no server was spoken to: the login that it needs is not there.
-func noLogin(err error) error {
+// loginError is why no server was spoken to: the login that it needs is not there.
+func loginError(err error) error {
 	var no *api.Refusal
 	var usage *usageError
 	if errors.As(err, &no) || errors.As(err, &usage) || isConnection(err) {
@@ -34,11 +34,11 @@ func noLogin(err error) error {
 		Remedy: "log in as a user of that server, or give --token-file FILE"}
 }
 
-// told is err as programs are told it: whatever ended a command has a reason, a kind, and
+// toRefusal is err as programs are toRefusal it: whatever ended a command has a reason, a kind, and
 // what to do next.
-func (s *session) told(ctx context.Context, err error) *api.Refusal {
+func (s *session) toRefusal(ctx context.Context, err error) *api.Refusal {
 	if ctx.Err() != nil {
-		return s.stopped(ctx)
+		return s.stoppedRefusal(ctx)
 	}
 	var (
 		no      *api.Refusal
@@ -69,9 +69,9 @@ func (s *session) told(ctx context.Context, err error) *api.Refusal {
 	return &api.Refusal{Kind: kindError, Reason: httpapi.TypeInternal, Message: err.Error(), Remedy: "fix the error, then try again"}
 }
 
-// stopped says who ended the command, and what the servers do.
-func (s *session) stopped(ctx context.Context) *api.Refusal {
-	no := &api.Refusal{Kind: kindStopped, Reason: reasons.Interrupted, Message: leftText(ctx)}
+// stoppedRefusal says who ended the command, and what the servers do.
+func (s *session) stoppedRefusal(ctx context.Context) *api.Refusal {
+	no := &api.Refusal{Kind: kindStopped, Reason: reasons.Interrupted, Message: stoppedText(ctx)}
 	var sig *signalCause
 	var late *timeoutCause
 	switch cause := context.Cause(ctx); {
@@ -82,11 +82,11 @@ func (s *session) stopped(ctx context.Context) *api.Refusal {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.leaving) > 0 {
-		no.Message += " " + s.leaving[0]
+	if len(s.interruptLines) > 0 {
+		no.Message += " " + s.interruptLines[0]
 	}
-	if len(s.leaving) > 1 {
-		no.Remedy = s.leaving[1]
+	if len(s.interruptLines) > 1 {
+		no.Remedy = s.interruptLines[1]
 	}
 	no.Remedy = cmp.Or(no.Remedy, "repeat the command")
 	return no

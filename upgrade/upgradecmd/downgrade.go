@@ -22,11 +22,11 @@ func (s *session) confirmOlder(ctx context.Context, checks []api.Check) error {
 	if i < 0 {
 		return nil
 	}
-	if s.yes || !s.asks() {
-		s.stay(func(v term.View) []string { return screen.CheckLines(v, checks[i]) })
+	if s.yes || !s.interactive() {
+		s.printText(func(v term.View) []string { return screen.CheckLines(v, checks[i]) })
 		return nil
 	}
-	return s.confirmBack(ctx, checks[i].Title)
+	return s.confirmDowngrade(ctx, checks[i].Title)
 }
 
 // confirmStaged does the same with what is staged.
@@ -35,7 +35,7 @@ func (s *session) confirmStaged(ctx context.Context, c client) error {
 	if err != nil || now.Run == nil || now.Status != string(tracking.Staged) || situation.IsRollback(now.Run) {
 		return err
 	}
-	if slices.Contains(slices.Concat(s.asked.Skip, now.Run.Overrides), api.CheckOlder) {
+	if slices.Contains(slices.Concat(s.runOptions.Skip, now.Run.Overrides), api.CheckOlder) {
 		return nil
 	}
 	for _, m := range now.Members {
@@ -44,19 +44,19 @@ func (s *session) confirmStaged(ctx context.Context, c client) error {
 			continue
 		}
 		older := fmt.Sprintf("%s is older than %s, which runs.", now.Run.To, m.Version)
-		if s.yes || !s.asks() {
-			s.stay(func(term.View) []string { return []string{"warning: " + term.Clean(older)} })
+		if s.yes || !s.interactive() {
+			s.printText(func(term.View) []string { return []string{"warning: " + term.Clean(older)} })
 			return nil
 		}
-		return s.confirmBack(ctx, older)
+		return s.confirmDowngrade(ctx, older)
 	}
 	return nil
 }
 
-func (s *session) confirmBack(ctx context.Context, older string) error {
-	return s.confirm(ctx, consent{
-		means:    []string{term.Clean(older) + " An older binary may not read the data of a newer one."},
-		question: "Downgrade? [y/N] ",
-		stays:    "use a newer release",
+func (s *session) confirmDowngrade(ctx context.Context, older string) error {
+	return s.confirm(ctx, confirmation{
+		consequences: []string{term.Clean(older) + " An older binary may not read the data of a newer one."},
+		question:     "Downgrade? [y/N] ",
+		ifDeclined:   "use a newer release",
 	})
 }

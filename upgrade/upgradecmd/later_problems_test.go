@@ -12,15 +12,15 @@ func TestGoldenAmiss(t *testing.T) {
 		s    setup
 		code int
 	}{
-		{"amiss-status", setup{script: "cluster-finished", width: 80, change: isAmiss, args: status}, CodeOK},
-		{"amiss-status-plain", setup{script: "cluster-finished", change: isAmiss, args: status}, CodeOK},
+		{"amiss-status", setup{script: "cluster-finished", width: 80, change: hasLaterProblems, args: status}, CodeOK},
+		{"amiss-status-plain", setup{script: "cluster-finished", change: hasLaterProblems, args: status}, CodeOK},
 		{"amiss-status-none", setup{script: "cluster-finished", width: 80, change: func(s *script) { isGone(s); m2Replaced(s) }, args: status}, CodeOK},
-		{"amiss-end", setup{script: "cluster-working", width: 80, change: endsAmiss, args: watch}, CodeOK},
-		{"amiss-end-plain", setup{script: "cluster-working", change: endsAmiss, args: watch}, CodeOK},
+		{"amiss-end", setup{script: "cluster-working", width: 80, change: endsWithProblems, args: watch}, CodeOK},
+		{"amiss-end-plain", setup{script: "cluster-working", change: endsWithProblems, args: watch}, CodeOK},
 		{"amiss-other-version", setup{script: "cluster-finished", width: 80, change: m2Back, args: status}, CodeOK},
-		{"amiss-commit", setup{script: "cluster-finished", width: 80, change: isAmiss, args: commit, stdin: "n\n"}, CodeRefused},
-		{"amiss-committed", setup{script: "cluster-finished", change: isAmiss, args: append(commit, "--yes")}, CodeOK},
-		{"amiss-alone", setup{script: "alone-finished", single: true, width: 80, change: aloneGone, args: status}, CodeOK},
+		{"amiss-commit", setup{script: "cluster-finished", width: 80, change: hasLaterProblems, args: commit, stdin: "n\n"}, CodeRefused},
+		{"amiss-committed", setup{script: "cluster-finished", change: hasLaterProblems, args: append(commit, "--yes")}, CodeOK},
+		{"amiss-alone", setup{script: "alone-finished", single: true, width: 80, change: standaloneGone, args: status}, CodeOK},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := run(t, c.s)
@@ -36,14 +36,14 @@ func m2Replaced(s *script) { s.Begin.Members["m2"]["at_path"] = "other" }
 
 func m2Back(s *script) { s.Begin.Members["m2"]["version"] = "4.11.2" }
 
-// isAmiss is a cluster in which the program of a member was replaced after the end of a
+// hasLaterProblems is a cluster in which the program of a member was replaced after the end of a
 // run, and another member went away.
-func isAmiss(s *script) {
+func hasLaterProblems(s *script) {
 	m2Replaced(s)
 	m3Away(s)
 }
 
-func endsAmiss(s *script) {
+func endsWithProblems(s *script) {
 	now := upgradedAll()
 	now["m2"]["at_path"], now["m3"]["healthy"] = "other", false
 	for _, m := range now {
@@ -53,7 +53,7 @@ func endsAmiss(s *script) {
 		Run: map[string]any{"finished_at": "@0s", "result": "finished"}}}
 }
 
-func aloneGone(s *script) {
+func standaloneGone(s *script) {
 	for _, m := range s.Begin.Members {
 		m["at_path"] = "none"
 	}

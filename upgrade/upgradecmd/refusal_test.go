@@ -35,7 +35,7 @@ func TestWhateverEndsACommandIsTold(t *testing.T) {
 		{ended(&signalCause{os.Interrupt}), canceled, "Interrupted", CodeInterrupt},
 		{ended(&signalCause{syscall.SIGTERM}), canceled, "Terminated", CodeTerminate},
 		{ended(&timeoutCause{"your --timeout of 1s ended"}), canceled, "TimedOut", CodeTimeout},
-		{t.Context(), noLogin(errors.New("no such user")), reasons.NoLogin, CodeDenied},
+		{t.Context(), loginError(errors.New("no such user")), reasons.NoLogin, CodeDenied},
 		{t.Context(), usagef("no such word"), "Usage", CodeUsage},
 		{t.Context(), &unknownError{lines: []string{"nobody answers"}}, httpapi.ReasonUnreachable, CodeUnknown},
 		{t.Context(), canceled, httpapi.ReasonUnreachable, CodeUnknown},
@@ -45,7 +45,7 @@ func TestWhateverEndsACommandIsTold(t *testing.T) {
 	} {
 		s := &session{tree: &tree{}, cmd: New(Config{Program: "provd"})}
 		s.tree.root = s.cmd
-		no, code := s.told(c.ctx, c.err), codeOf(c.ctx, c.err)
+		no, code := s.toRefusal(c.ctx, c.err), codeOf(c.ctx, c.err)
 		if no.Reason != c.reason || code != c.code || no.Kind == "" || no.Message == "" || no.Remedy == "" {
 			t.Errorf("%v: exit code %d, %+v; want %d, %s", c.err, code, no, c.code, c.reason)
 		}
