@@ -22,7 +22,7 @@ import (
 )
 
 var (
-	// advice is a command in a line of output, up to what is said about it or follows it.
+	// advice matches a suggested command in a line of output, without any comment or following command.
 	advice  = regexp.MustCompile(`provd (upgrade .*?)(?:   |  #| && |$)`)
 	escapes = regexp.MustCompile(`\x1b\[[0-9;?]*[A-Za-z]|\r`)
 	pasted  sync.Map // commands that were tried, and their errors

@@ -17,7 +17,7 @@ import (
 // An adviceScene is a state of the servers, and the advice for it.
 type adviceScene struct {
 	name   string // may be empty if the reason is enough
-	reason string // that the status shows; may be empty
+	reason string // the reason that the status shows; may be empty
 	on     topology
 	config func(d *drill, id string, c *upgrade.Config)
 	enter  func(d *drill)
@@ -177,7 +177,7 @@ func (d *drill) finishesOn(version string) {
 }
 
 // putBack runs a put-back step. The command cannot see the servers of a drill, which are not processes. So the drill
-// stops the server, and the command reports that nobody has started it again.
+// stops the server, and the command reports that it has not been restarted.
 func (d *drill) putBack(step situation.Step, version string) {
 	d.cluster.StayAway(10 * time.Second)
 	d.process(step.Member).Dies()

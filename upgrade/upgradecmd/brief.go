@@ -9,19 +9,22 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
-// Output fits one screen at any size. Above situation.MaxListed members sentences count them, and screens are brief:
-// they have counts, and rows only for members in flight or in trouble. --all brings the other rows back. JSON is never brief.
+// Output fits on one screen for any cluster size. Above situation.MaxListed members, screens are brief: they show
+// counts, and rows only for members that are upgrading or have problems. --all restores the other rows. JSON is never
+// brief.
 
+// addAll adds the --all flag to cmd.
 func addAll(cmd *cobra.Command) {
 	cmd.Flags().Bool("all", false, "list every member, even if there are more than 20")
 }
 
-// brief reports whether this command writes brief screens, by the last answer of its server.
+// brief reports whether output should be abridged, because the last response listed too many members.
 func (s *session) brief() bool {
 	return s.size.Load() > situation.MaxListed && !s.json && !flagBool(s.cmd, "all") && flagText(s.cmd, "member") == ""
 }
 
-// A sizedClient tells its session how many members the answers have, and what kind of server gives them.
+// A sizedClient records the number of members in each response in its session. It also warns if the server is too old
+// to store audit notes.
 type sizedClient struct {
 	client
 	s *session
@@ -48,6 +51,7 @@ func (c sizedClient) Plan(ctx context.Context, o api.CheckOptions) (api.PlanRepo
 	return plan, err
 }
 
+// recordSize stores the number of members in the session, which abridges the output for large clusters.
 func (c sizedClient) recordSize(members int) {
 	if members > 0 {
 		c.s.size.Store(int64(members))

@@ -26,7 +26,7 @@ func (c crowdScreen) at(width int, more ...string) setup {
 	return s
 }
 
-// live is the terminal while a run of c is watched.
+// live returns the terminal's contents while a run of c is watched.
 func (c crowd) live(t *testing.T) (text string) {
 	synctest.Test(t, func(t *testing.T) {
 		r := start(t, crowdScreen{line: "status --watch", play: c.screens(0)[2].play}.at(80))
@@ -68,7 +68,7 @@ func fitsScreen(t *testing.T, name, text string, columns int) {
 	}
 }
 
-// plainColumns is ample for a line that programs read, and too little for a list of members.
+// plainColumns is ample for a machine-readable line, but too small for a list of members.
 const plainColumns = 600
 
 func TestEveryScreenFitsAtTenThousand(t *testing.T) {

@@ -22,8 +22,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// A private authority is named by a flag, also where the host makes the connection, and by a
-// variable of the environment.
+// A flag or an environment variable selects a private CA, even if the application configures the connection.
 func TestCAFile(t *testing.T) {
 	srv := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
@@ -68,7 +67,7 @@ func TestCAFile(t *testing.T) {
 	}
 }
 
-// A command that a server names is typed in full, and not broken over two lines.
+// A command in a server's message is expanded in full, and not wrapped.
 func TestCommandsOfServers(t *testing.T) {
 	v := term.View{Width: 40, Hint: func(words ...string) string { return "provd upgrade " + shellquote.Join(words...) }}
 	got := strings.Join(screen.Row(v, "do", screen.CommandsIn(v, "bring it back; or, if m3 is gone for good, retry --forget m3 --forget 'm 4'")), "\n")

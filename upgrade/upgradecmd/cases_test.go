@@ -8,13 +8,13 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// cancelledByOther is what a watcher sees of a cancel that it did not ask for.
+// cancelledByOther scripts a cancellation by another operator.
 func cancelledByOther(s *script) {
 	s.Begin.After = ""
 	s.AtOnce = s.Remove
 }
 
-// upgradedAll is what the members are once a run has finished.
+// upgradedAll returns the members' state after a finished run.
 func upgradedAll() map[string]map[string]any {
 	all := map[string]map[string]any{}
 	for _, id := range []string{"m1", "m2", "m3"} {
@@ -34,8 +34,7 @@ func refuseStart(s *script) {
 	}}
 }
 
-// refuseProbe is a start that is refused as the server words it: what it advises
-// is the fix of the check that failed.
+// refuseProbe scripts a refused start in the server's wording, where the remedy is the fix of the failed check.
 func refuseProbe(s *script) {
 	fix := "Mend what its last words say. Then upgrade with the new archive."
 	s.Refuse = map[string]httpapi.Error{"run": {
@@ -63,7 +62,7 @@ func unknownToken(s *script) {
 	}}
 }
 
-// jane pauses what runs.
+// Changes in which jane pauses and resumes the run.
 var (
 	hold = change{
 		Status: map[string]any{"phase": "paused", "paused": map[string]any{"by": "jane", "since": "@0s"}},
@@ -77,7 +76,7 @@ var (
 
 func mayPause(s *script) { s.Pause, s.Resume = []change{hold}, []change{goOn} }
 
-// isPaused is what others see of a pause, between two members.
+// isPaused scripts a run that another operator has paused between two members.
 func isPaused(s *script) {
 	s.Begin.Status["phase"], s.Begin.Status["paused"] = "paused", map[string]any{"by": "jane", "since": "@-4s"}
 	s.Begin.Members["m3"]["state"], s.Begin.Members["m3"]["reason"] = "pending", "Paused"
@@ -95,7 +94,7 @@ func refuseForget(s *script) {
 		Messages: []string{"m2 answers; only a member that is permanently removed can be excluded"}, Reason: "NotGone", Remedy: "retry without excluding it"}}
 }
 
-// rollbackInProgress keeps a rollback where it is.
+// rollbackInProgress stops a rollback from advancing.
 func rollbackInProgress(s *script) { s.AtOnce = nil }
 
 func refuseRollback(s *script) {
@@ -108,7 +107,7 @@ func refuseCommit(s *script) {
 		Messages: []string{"no member keeps a previous binary"}, Reason: "NothingToCommit"}}
 }
 
-// rollbackFails ends a rollback at its second member.
+// rollbackFails makes a rollback fail at its second member.
 func rollbackFails(s *script) {
 	for i, c := range s.Back {
 		if m := c.Members["m3"]; m["state"] == "restarting" {
@@ -123,15 +122,14 @@ func rollbackFails(s *script) {
 	}
 }
 
-// isGone is what is left of a run that finished and was removed uncommitted.
+// isGone scripts a run that finished, and was removed without a commit.
 func isGone(s *script) {
 	s.Begin.Status["status"] = "none"
 	s.Begin.Status["progress"] = map[string]any{"done": 0, "skipped": 0, "total": 0}
 	s.Begin.Status["actions"] = []any{"stage", "rollback", "commit"}
 }
 
-// isRemoved is what is left of a run that was cancelled: its members still know
-// how their turns ended.
+// isRemoved scripts a cancelled and removed run, whose members still report the results of their turns.
 func isRemoved(s *script) {
 	s.Begin.Status["status"], s.Begin.Status["phase"], s.Begin.Status["waiting"] = "none", nil, nil
 	s.Begin.Status["progress"] = map[string]any{"done": 0, "skipped": 0, "total": 0}
@@ -139,10 +137,10 @@ func isRemoved(s *script) {
 	s.Begin.Members["m2"]["state"], s.Begin.Members["m3"]["state"] = "done", "done"
 }
 
-// m3Down takes the member away whose turn failed.
+// m3Down makes m3, whose turn failed, unreachable.
 func m3Down(s *script) { s.Begin.Members["m3"]["healthy"] = false }
 
-// m3RolledBack is how a server tells that m3 has put its program back.
+// m3RolledBack scripts a run in which m3 has rolled back locally.
 func m3RolledBack(s *script) {
 	why := "rolled back to 4.11.2: 4.12.0 exited 3 times within 1m0s of its start"
 	s.Begin.Status["final_state"] = "failed: m3 " + why + ". Now: m1 4.11.2, m2 4.12.0, m3 4.11.2. " +
@@ -155,13 +153,13 @@ func m3RolledBack(s *script) {
 		"text": strings.Replace(why, "rolled back to", "put back", 1)}
 }
 
-// replacedManually is how a server tells that somebody has put another program in place on m3.
+// replacedManually scripts a run in which the binary of m3 was replaced manually.
 func replacedManually(s *script) {
 	s.Begin.Run["reason"], s.Begin.Run["failed_member"] = "WrongDigest", "m3"
 	s.Begin.Members["m3"]["reason"], s.Begin.Members["m3"]["version"] = "WrongDigest", "4.11.3"
 }
 
-// failedBefore is a retry of that, refused by the member that remembers it.
+// failedBefore scripts a retry that a member refuses, because the binary has already failed there.
 func failedBefore(s *script) {
 	why := "is not ready: failed-before on m3: The new program was put back here before (4.12.0 ended 3 times within 1m0s of its start)"
 	s.Begin.Status["final_state"] = "failed: m3 " + why + ". Now: m1 4.11.2, m2 4.12.0, m3 4.11.2. " +
@@ -171,13 +169,13 @@ func failedBefore(s *script) {
 	s.Begin.Lines[len(s.Begin.Lines)-1]["text"] = s.Begin.Status["final_state"]
 }
 
-// oneAsked is a check that one member alone has passed.
+// oneAsked scripts a check that only one member has run.
 func oneAsked(s *script) {
 	twoVoters(upgrade.Pass)(s)
 	s.Check.Checks[4].ID, s.Check.Checks[4].Title = "quorum-without-one", "2 of 3 voters are needed; any one can restart safely."
 }
 
-// olderRelease is an archive that a member does not take, and never will.
+// olderRelease scripts an archive that a member rejects permanently.
 func olderRelease(s *script) {
 	for i := range s.Check.Checks {
 		if c := &s.Check.Checks[i]; c.Result == upgrade.Fail && c.Severity == upgrade.Blocker {
@@ -188,8 +186,8 @@ func olderRelease(s *script) {
 	}
 }
 
-// m3RollsBack is how a watch sees that. The member that is asked hears of m3 a moment
-// after the end.
+// m3RollsBack scripts a local rollback of m3 during a watch. The observing member notices its return just after the run
+// ends.
 func m3RollsBack(s *script) {
 	why := "rolled back to 4.11.2: 4.12.0 exited 3 times within 1m0s of its start"
 	end := &s.Run[len(s.Run)-1]
@@ -202,7 +200,7 @@ func m3RollsBack(s *script) {
 	s.Run = append(s.Run, change{After: "1s", Members: map[string]map[string]any{"m3": {"healthy": true}}})
 }
 
-// neverHeard leaves it at that.
+// neverHeard is like m3RollsBack, but the return of m3 is never noticed.
 func neverHeard(s *script) {
 	m3RollsBack(s)
 	s.Run = s.Run[:len(s.Run)-1]
@@ -210,7 +208,7 @@ func neverHeard(s *script) {
 
 func m3RolledBackAndDown(s *script) { m3RolledBack(s); m3Down(s) }
 
-// twoVoters is a cluster that can spare nobody.
+// twoVoters scripts a cluster that loses its quorum if any member restarts.
 func twoVoters(result upgrade.Result) func(*script) {
 	return func(s *script) {
 		s.Check.Ready = result != upgrade.Fail
@@ -227,7 +225,7 @@ func twoVoters(result upgrade.Result) func(*script) {
 	}
 }
 
-// isForgotten is a run without the member that is gone.
+// isForgotten scripts a run that excludes a lost member.
 func isForgotten(s *script) {
 	s.Begin.Status["progress"] = map[string]any{"done": 1, "skipped": 1, "total": 3}
 	s.Begin.Run["forgotten"], s.Begin.Run["retry_of"], s.Begin.Run["allow_outage"] = []any{"m3"}, "01JD7Q8Y8A1C", true
@@ -235,13 +233,13 @@ func isForgotten(s *script) {
 		"reason": "Forgotten", "message": "declared permanently removed by an operator"}
 }
 
-// m2Unhealthy is a wait of which the record says since when.
+// m2Unhealthy scripts a wait for m2, with the time at which it became unhealthy.
 func m2Unhealthy(s *script) {
 	s.Begin.Members["m2"]["unhealthy_since"] = "@-220s"
 	s.Begin.Members["m3"]["message"] = s.Begin.Status["waiting"].(map[string]any)["message"]
 }
 
-// olderArchive is an archive that is older than what runs.
+// olderArchive scripts an archive that is older than the running version.
 func olderArchive(s *script) {
 	if s.Check != nil {
 		s.Check.Checks = append(s.Check.Checks, upgrade.Check{ID: "archive-older", Member: "m1",
@@ -253,7 +251,7 @@ func olderArchive(s *script) {
 	s.Begin.Members["m1"]["version"] = "4.13.0"
 }
 
-// soaking is a wait in which all is well.
+// soaking scripts the routine wait for a healthy new binary.
 func soaking(s *script) {
 	s.Begin.Status["waiting"] = map[string]any{"gate": "C", "reason": "Soaking", "member": "m3", "since": "@-4s", "until": "@6s",
 		"message": "m3 is healthy; it must stay healthy for 10s", "do": "nothing"}
@@ -269,21 +267,21 @@ func silentMember(s *script) {
 	s.Begin.Members["m1"]["certificate_until"] = "@7200s"
 }
 
-// beingCancelled is what others see of a cancellation.
+// beingCancelled scripts a cancellation in progress.
 func beingCancelled(s *script) {
 	s.Begin.Status["phase"], s.Begin.Status["actions"] = "cancelling", []any{}
 }
 
-// stagedByJoe is another archive that somebody else has staged.
+// stagedByJoe scripts a different archive that another operator has staged.
 func stagedByJoe(s *script) { s.Begin.Run["to"], s.Begin.Run["started_by"] = "4.11.9", "joe" }
 
-// beginsMeanwhile is another archive whose start is on record by the time of the check.
+// beginsMeanwhile scripts a different archive whose run has started by the time of the check.
 func beginsMeanwhile(s *script) {
 	s.Begin.Run["to"] = "4.11.9"
 	s.Check.Checks, s.Check.Ready = append(s.Check.Checks, upgrade.Check{ID: "run-in-progress", Severity: upgrade.Blocker, Result: upgrade.Fail}), false
 }
 
-// otherStaged is an upload that finds another archive there, whose key was taken out.
+// otherStaged scripts an upload that conflicts with a staged archive whose key is no longer trusted.
 func otherStaged(s *script) {
 	s.Begin.Members["m1"]["reason"], s.Begin.Run["to"] = "UnknownKey", "4.11.9"
 	s.Refuse = map[string]httpapi.Error{"stage": {Model: "system", Key: "upgrade", Type: string(upgrade.Conflict), Code: 409,

@@ -15,7 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// A client is what the commands need of an httpapi.Client.
+// client is the subset of httpapi.Client that the commands use.
 type client interface {
 	Stage(ctx context.Context, body io.Reader, size int64, o httpapi.UploadOptions) (api.Staged, error)
 	Run(ctx context.Context, o api.StartOptions) (string, error)
@@ -42,13 +42,13 @@ var _ client = (*httpapi.Client)(nil)
 
 const newClientPrefix = "httpapi: new client: "
 
-// connect makes the client for a command. It sends nothing by itself, but a host
-// that logs in may.
+// connect returns an API client for the configured endpoints. It sends no request, but the application's Connect hook
+// may log in.
 func (s *session) connect(ctx context.Context) (client, error) {
 	if len(s.endpoints) == 0 {
 		return nil, usagef("no server is configured: pass --endpoint URL, or set %s", s.variable("ENDPOINTS"))
 	}
-	// What is wrong with an address is said before a host logs in there.
+	// Report an invalid address before the application tries to log in there.
 	if _, err := httpapi.NewClient(httpapi.ClientConfig{Servers: s.endpoints}); err != nil {
 		return nil, usagef("%s", strings.TrimPrefix(err.Error(), newClientPrefix))
 	}
@@ -68,7 +68,7 @@ func (s *session) connect(ctx context.Context) (client, error) {
 	return sizedClient{c, s}, nil
 }
 
-// reportSlowServer says on stderr which server does not answer, and who is asked in its place.
+// reportSlowServer prints on stderr that server has not responded yet, and that next is also being asked.
 func (s *session) reportSlowServer(server, next string) {
 	text := "no response yet from " + term.Clean(server)
 	if next != "" {
@@ -77,7 +77,7 @@ func (s *session) reportSlowServer(server, next string) {
 	s.reporter.Aside(func() { _, _ = io.WriteString(s.err, text+"\n") })
 }
 
-// connectNoArgs is connect for a command that takes no words: alone says so.
+// connectNoArgs is like connect, but fails with the message usage if the command was given arguments.
 func (s *session) connectNoArgs(ctx context.Context, args []string, usage string) (client, error) {
 	if len(args) > 0 {
 		return nil, usagef("%s", usage)
@@ -85,7 +85,8 @@ func (s *session) connectNoArgs(ctx context.Context, args []string, usage string
 	return s.connect(ctx)
 }
 
-// begin is connectAlone, and reads the status before anything is done.
+// begin rejects arguments with the message usage, connects, and returns the client and the current status. For start,
+// retry, latest and unstage, it first waits for any rolling restart to finish.
 func (s *session) begin(ctx context.Context, args []string, usage string) (client, api.Status, error) {
 	c, err := s.connectNoArgs(ctx, args, usage)
 	if err != nil {
@@ -98,7 +99,8 @@ func (s *session) begin(ctx context.Context, args []string, usage string) (clien
 	return c, before, err
 }
 
-// clientConfig says how to get to a server.
+// clientConfig returns the client configuration for target, from the CA and token flags and the application's Connect
+// hook.
 func (t *tree) clientConfig(ctx context.Context, o options, target Target) (httpapi.ClientConfig, error) {
 	config := httpapi.ClientConfig{Servers: target.Endpoints, CAFile: o.caFile}
 	if o.caFile != "" {
@@ -127,8 +129,8 @@ func (t *tree) clientConfig(ctx context.Context, o options, target Target) (http
 	return config, nil
 }
 
-// supportsCAFile reports whether a client can be told of --ca-file. A host whose connections are
-// of another kind has heard of it.
+// supportsCAFile reports whether --ca-file can be applied to the transport of c. With any other transport, the
+// application has to apply Target.CAFile itself.
 func supportsCAFile(c *http.Client) bool {
 	return c == nil || c.Transport == nil || certfile.Plain(c.Transport) != nil
 }

@@ -105,6 +105,7 @@ func (s *session) warnOfUpgrade(now api.Status) {
 	s.warn("the upgrade to " + screen.VersionText(now.Run.To) + state + "; check it:  " + s.tree.hint(s.cmd, "status"))
 }
 
+// policyFlags builds an automatic update policy, without its mode, from the flags of the auto command.
 func policyFlags(cmd *cobra.Command, run rollout.Options) (p api.FeedPolicy, err error) {
 	p.Window, p.Only, p.Channel = flagText(cmd, "window"), flagText(cmd, "only"), flagText(cmd, "channel")
 	p.Window = cmp.Or(window.Normalize(p.Window), p.Window) // to compare it with the stored one

@@ -92,7 +92,8 @@ func runCancel(ctx context.Context, s *session, args []string) error {
 	return w.toCancelled(ctx)
 }
 
-// tooLateToCancel keeps an operator from taking the removal of an archive for the way back.
+// tooLateToCancel returns the error for cancelling a finished run. Cancelling would only remove the archive, which the
+// operator could mistake for a rollback.
 func (s *session) tooLateToCancel(now api.Status) error {
 	next := "check the status:  " + s.tree.hint(s.cmd, "status")
 	if situation.Allows(now, "rollback") {
@@ -103,6 +104,7 @@ func (s *session) tooLateToCancel(now api.Status) error {
 			" has finished; there is nothing to cancel"}, next, true}
 }
 
+// removedText describes what unstage has removed, and which previous binaries remain.
 func removedText(s api.Status) string {
 	where := ""
 	if !situation.Single(s) {
@@ -119,7 +121,7 @@ func removedText(s api.Status) string {
 	return text
 }
 
-// confirmCancel has the operator type the name of the run that is cancelled.
+// confirmCancel asks the operator to confirm a cancellation by typing the run's name.
 func (s *session) confirmCancel(ctx context.Context, before api.Status) error {
 	name := term.ShortRun(before.Run.ID)
 	return s.confirm(ctx, confirmation{
@@ -133,6 +135,7 @@ func (s *session) confirmCancel(ctx context.Context, before api.Status) error {
 	})
 }
 
+// cancelConsequences explains what cancelling the run would do, for the confirmation prompt.
 func cancelConsequences(s api.Status) string {
 	if situation.Migration(s) != "" {
 		return "Cancelling waits for no member, and removes the archive. Older members stay out of service."

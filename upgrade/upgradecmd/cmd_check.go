@@ -45,8 +45,8 @@ func runCheck(ctx context.Context, s *session, args []string) error {
 	return nil
 }
 
-// requestReport has a server answer a check or plan of what args name. It also returns
-// the name of the file, "" if there is none.
+// requestReport calls ask, which is client.Check or client.Plan, for the archive file in args, if there is one. It
+// returns the report and the file's name, or "". doing is the progress text.
 func requestReport[T any](ctx context.Context, s *session, args []string, doing string,
 	ask func(client, context.Context, api.CheckOptions) (T, error)) (report T, file string, err error) {
 	if len(args) > 1 {
@@ -72,8 +72,8 @@ func requestReport[T any](ctx context.Context, s *session, args []string, doing 
 	return report, file, err
 }
 
-// refusalOf is the "no" that checks come to. An archive that is refused has the reason
-// that it has where it is staged, whatever else is in the way.
+// refusalOf summarizes failed checks as a refusal. A rejected archive takes precedence over other failures, and gets
+// the same reason code as it would when uploaded.
 func refusalOf(checks []api.Check) *api.Refusal {
 	no := &api.Refusal{Kind: api.NotReady, Reason: reasons.NotReady, Message: screen.NotReadyText(checks, false),
 		Checks: screen.Problems(checks)}

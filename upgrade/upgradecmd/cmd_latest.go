@@ -76,7 +76,7 @@ func runLatest(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	if now.Status != string(tracking.Staged) { // somebody else has started it
+	if now.Status != string(tracking.Staged) { // another caller has already started it
 		if err := s.checkRunning(now); err != nil {
 			return err
 		}
@@ -92,10 +92,10 @@ func runLatest(ctx context.Context, s *session, args []string) error {
 	return s.startAndWatch(ctx, c)
 }
 
-// downloadPoll is how often the status is read during a download, whose progress is not on record.
+// downloadPoll is how often the status is read during a download, whose progress does not change the record.
 const downloadPoll = time.Second / 2
 
-// awaitDownload returns the status once the archive of d is staged.
+// awaitDownload shows the progress of the download d, and returns the status once its archive is staged.
 func (s *session) awaitDownload(ctx context.Context, c client, d api.FeedDownload) (api.Status, error) {
 	for shown := ""; ; {
 		now, err := c.Status(ctx)
@@ -117,8 +117,8 @@ func (s *session) awaitDownload(ctx context.Context, c client, d api.FeedDownloa
 				return now, &api.Refusal{Kind: api.Conflict, Reason: reasons.Downloading, Remedy: "check the status",
 					Message: "somebody has removed " + d.Version + ", or asked for another release"}
 			default:
-				d.Run = on.Run // the status may be from a moment before that
-				// In tenths, since each new text is a line where there is no terminal.
+				d.Run = on.Run // the rest of the status may not show that run yet
+				// Round to tenths, because each new text becomes a line if there is no terminal.
 				text = term.Clean(on.Member+" downloads "+on.Version) + ", " + term.SizeOf(on.Received*10/max(on.Size, 1)*on.Size/10, on.Size)
 			}
 		}

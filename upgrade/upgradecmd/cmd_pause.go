@@ -42,7 +42,7 @@ func runPause(ctx context.Context, s *session, args []string) error {
 		return err
 	}
 	text, fields := "no further member will start", map[string]any{}
-	if now, err := c.Status(ctx); err == nil && now.Run != nil { // it is paused, whatever became of this
+	if now, err := c.Status(ctx); err == nil && now.Run != nil { // the pause holds even if this fails
 		fields["run"] = now.Run.ID
 		if busy := situation.InFlightIDs(now); len(busy) > 0 {
 			fields["in_flight"] = busy
@@ -81,7 +81,7 @@ func runResume(ctx context.Context, s *session, args []string) error {
 	return nil
 }
 
-// lastResume returns the type of the last line about a resume, or "".
+// lastResume returns the type of the transcript's last resume event, or "" if there is none.
 func lastResume(s api.Status) string {
 	for _, l := range slices.Backward(s.Transcript.Lines) {
 		if l.Type == "run.resumed" || l.Type == "fleet.resumed" {
@@ -91,6 +91,7 @@ func lastResume(s api.Status) string {
 	return ""
 }
 
+// pausedText explains that the members in busy will finish their upgrade despite the pause.
 func pausedText(s api.Status, busy []string) string {
 	verb := " is in flight and will be completed"
 	if len(busy) > 1 {

@@ -45,6 +45,7 @@ Run this command from the server's binary or, if that crashes at startup, from
 	return cmd
 }
 
+// runPutBack implements put-back, which rolls back the server on this machine without its cooperation.
 func runPutBack(ctx context.Context, s *session, args []string) error {
 	if len(args) > 0 {
 		return usagef("put-back takes no arguments; --program PATH names the server's binary")
@@ -60,7 +61,7 @@ func runPutBack(ctx context.Context, s *session, args []string) error {
 	return s.doPutBack(ctx, p)
 }
 
-// doPutBack asks whether p is to be done, and does it.
+// doPutBack asks for confirmation, performs the local rollback p, and reports whether the server responds again.
 func (s *session) doPutBack(ctx context.Context, p *putback.Plan) error {
 	defer p.Close()
 	path := p.Program
@@ -74,7 +75,7 @@ func (s *session) doPutBack(ctx context.Context, p *putback.Plan) error {
 	}
 	s.onInterrupt("Whether "+term.Clean(p.To)+" was restored is not known.", "Repeat the command to finish.")
 	s.reporter.Doing("ending " + term.Clean(p.From))
-	if p.Server != 0 { // a lost terminal must not leave it frozen
+	if p.Server != 0 { // a hangup must not leave the server suspended
 		hangUps := make(chan os.Signal, 1)
 		signal.Notify(hangUps, syscall.SIGHUP)
 		defer signal.Stop(hangUps)
@@ -115,7 +116,7 @@ func (s *session) doPutBack(ctx context.Context, p *putback.Plan) error {
 	return nil
 }
 
-// serverBinary is the path of the program that this command is about.
+// serverBinary returns the path of the server's binary, derived from --program or from this executable.
 func (s *session) serverBinary() (string, error) {
 	path := flagText(s.cmd, "program")
 	if path == "" {
@@ -132,7 +133,7 @@ func (s *session) serverBinary() (string, error) {
 	return path, nil
 }
 
-// putBackError is the refusal for an error that came before anything was changed.
+// putBackError converts an error that prevented a local rollback of the binary at path into a refusal with advice.
 func (s *session) putBackError(path string, err error) error {
 	var no *putback.Obstacle
 	switch {
@@ -146,7 +147,7 @@ func (s *session) putBackError(path string, err error) error {
 	return err
 }
 
-// putBackRemedy is what to do about a refusal.
+// putBackRemedy returns the advice for a refused local rollback.
 func (s *session) putBackRemedy(no *putback.Obstacle) string {
 	const manually = "stop the server, copy the binary of a fixed release over this one, and start it"
 	switch {
@@ -163,7 +164,7 @@ func (s *session) putBackRemedy(no *putback.Obstacle) string {
 		return "install a release that works; if the server does not respond, " + manually
 	}
 	remedy := "if another member hangs, run this command on its machine"
-	if len(s.endpoints) < 2 { // it is alone
+	if len(s.endpoints) < 2 { // a standalone server
 		remedy = "check the server's log: no upgrade has changed this binary"
 	}
 	if flagText(s.cmd, "program") == "" {
@@ -175,7 +176,7 @@ func (s *session) putBackRemedy(no *putback.Obstacle) string {
 // inCluster reports whether the server is known to have other members.
 func (s *session) inCluster(p *putback.Plan) bool { return p.InCluster() || len(s.endpoints) > 1 }
 
-// afterPutBack says where the removed program is, and what is left to do.
+// afterPutBack returns the lines to print after a local rollback: where the replaced binary is, and what to do next.
 func (s *session) afterPutBack(v term.View, p *putback.Plan, out putback.Outcome) (lines []string) {
 	from, to := term.Clean(p.From), term.Clean(p.To)
 	if len(p.Others) > 0 {
@@ -196,7 +197,7 @@ func (s *session) afterPutBack(v term.View, p *putback.Plan, out putback.Outcome
 	return lines
 }
 
-// starterText says who starterText the program from before.
+// starterText returns a sentence that explains which process will start the previous binary after the local rollback p.
 func starterText(p *putback.Plan) string {
 	to := term.Clean(p.To)
 	switch p.Starter {
@@ -212,6 +213,7 @@ func starterText(p *putback.Plan) string {
 	return "The server is not running; start it afterwards unless its supervisor does."
 }
 
+// confirmPutBack describes the local rollback p, and asks the operator to confirm it.
 func (s *session) confirmPutBack(ctx context.Context, p *putback.Plan) error {
 	means := fmt.Sprintf("This restores %s in place of %s at %s.",
 		term.Clean(p.To), term.Clean(p.From), term.Clean(p.Program))
@@ -248,7 +250,7 @@ func (s *session) confirmPutBack(ctx context.Context, p *putback.Plan) error {
 	})
 }
 
-// startedText says how it ended, and who has started what runs now.
+// startedText describes whether the previous binary is running after a local rollback, and which process started it.
 func startedText(p *putback.Plan, out putback.Outcome) string {
 	to := term.Clean(p.To)
 	if out.Server == 0 && out.Refused != "" {
@@ -274,7 +276,7 @@ func startedText(p *putback.Plan, out putback.Outcome) string {
 	return fmt.Sprintf("%s, process %d: %s", to, out.Server, who)
 }
 
-// whoAmI is the user who gives the command, also behind sudo.
+// whoAmI returns the name of the invoking user, also under sudo.
 func whoAmI() string {
 	if name := os.Getenv("SUDO_USER"); name != "" {
 		return name
@@ -285,8 +287,7 @@ func whoAmI() string {
 	return fmt.Sprint("user ", os.Getuid())
 }
 
-// putBackLine is the command to type on the machine of the server whose program lies
-// at path; "" is that of the command itself.
+// putBackLine returns the put-back command line for the server binary at path. If path is "", it omits --program.
 func (t *tree) putBackLine(path string) string {
 	words := []string{"put-back"}
 	if path != "" {

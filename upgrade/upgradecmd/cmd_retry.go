@@ -47,8 +47,8 @@ func runRetry(ctx context.Context, s *session, args []string) error {
 	})
 }
 
-// confirmReplaced asks whether a program may be displaced that was put in place by hand
-// while the run worked: that ended it.
+// confirmReplaced asks for confirmation if a retry would overwrite a manually installed binary, which caused the run to
+// fail.
 func (s *session) confirmReplaced(ctx context.Context, before api.Status) error {
 	run := before.Run
 	if run == nil || before.Status != string(tracking.Failed) || deref(run.Reason) != reasons.WrongDigest {

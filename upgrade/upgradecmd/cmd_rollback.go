@@ -78,7 +78,7 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 		if err := s.checkNextStart(ctx, c, tracking.Status(before.Status)); err != nil {
 			return err
 		}
-		to = cmp.Or(to, situation.Target(before)) // where the operator has agreed to go, and nowhere else
+		to = cmp.Or(to, situation.Target(before)) // pin the target that the operator confirmed
 	}
 	return s.startFollowUp(ctx, c, before, followUp{
 		moves: way.moves,
@@ -87,7 +87,7 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 		},
 		describe: func(run *api.StatusRun, of *string) {
 			if situation.Idle(before) || run.RetryOf != nil || before.Rollback != nil && !situation.Undoes(before) {
-				of = nil // what was removed may never have begun, and of those that went on it is the first
+				of = nil // unknown: a removed run may never have started, and retries refer to the first run
 			}
 			*run = api.StatusRun{ID: run.ID, Kind: tracking.KindRollback, From: run.To, To: run.From, RollbackOf: of}
 			if before.Rollback != nil && len(way.moves) > 0 {
@@ -98,8 +98,8 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 	})
 }
 
-// rollbackConflict is why there can be no rollback now, as far as the status says so. It
-// goes before the question: to be refused after a yes is of no use.
+// rollbackConflict returns a refusal if s shows that a rollback is impossible now, because of a run in progress, a
+// staged archive or a commit. It is checked first, so that the operator is not asked to confirm in vain.
 func rollbackConflict(s api.Status) error {
 	no := &api.Refusal{Kind: api.Conflict}
 	switch run := s.Run; {
@@ -108,7 +108,7 @@ func rollbackConflict(s api.Status) error {
 	case s.Status == string(tracking.Working):
 		no.Reason, no.Message = reasons.RunInProgress,
 			"run "+term.ShortRun(run.ID)+" is still running; it has to be cancelled before it can be rolled back"
-	case situation.Staged(s) && s.Rollback == nil: // a server with an earlier version refuses that
+	case situation.Staged(s) && s.Rollback == nil: // older library versions refuse this
 		no.Reason, no.Message = reasons.AlreadyStaged,
 			"an archive is staged, "+screen.VersionText(run.To)+"; it blocks a rollback"
 	case run.CommittedAt != nil:
@@ -121,7 +121,7 @@ func rollbackConflict(s api.Status) error {
 }
 
 func (s *session) confirmRollback(ctx context.Context, before api.Status) error {
-	// With --yes a server that knows these refusals says them itself, after all its checks.
+	// With --yes, leave these refusals to a server that supports them, since it runs all its checks first.
 	if err := cmp.Or(s.foreseenRefusal(before), s.lacksCopy(before)); err != nil && (!s.yes || before.Rollback == nil) {
 		return err
 	}
@@ -160,27 +160,30 @@ func (s *session) confirmRollback(ctx context.Context, before api.Status) error 
 	})
 }
 
-// A rollbackPreview says who would go where in a rollback.
+// A rollbackPreview describes what a rollback would do to each member.
 type rollbackPreview struct {
-	to         string // the one version that all go to; "" if the server does not say
+	to         string // the target version; "" if the server does not report it
 	moves      []move
-	onTarget   []string // members that run the old program already
-	noPrevious []string // members that are not known to keep one
+	onTarget   []string // members that already run the target
+	noPrevious []string // members that are not known to have the previous binary
 }
 
+// A move is a group of members that roll back from the same version to the same version.
 type move struct {
 	from, to string
 	members  []string
 }
 
-// fields are those of a leg for programs.
+// fields returns the move's fields for JSON output.
 func (l move) fields() map[string]any {
 	return map[string]any{"from": l.from, "to": l.to, "members": l.members}
 }
 
-// previewRollback reads from a status what a rollback would do. A server with an earlier version does
-// not say it. Then who is at home follows from the run, if there was one that began: what was
-// staged since tells nothing. A rollback that was removed is undone as any other run.
+// previewRollback derives from s what a rollback would do to each member.
+//
+// Older library versions do not report this. For them, the members that already run the target are inferred from the
+// run, if it has started; a release that is only staged reveals nothing. A removed rollback is undone like any other
+// run.
 func previewRollback(s api.Status) rollbackPreview {
 	b := rollbackPreview{to: term.Clean(situation.Target(s))}
 	gone := situation.Idle(s)
@@ -197,7 +200,7 @@ func previewRollback(s api.Status) rollbackPreview {
 		if s.Run != nil && s.Run.StartedAt != nil && (!gone || s.Versions[s.Run.To] > 0) {
 			onTarget = (now == term.Clean(s.Run.To)) == (situation.IsRollback(s.Run) && !gone)
 		}
-		if b.to != "" { // servers of an earlier version do not say so
+		if b.to != "" { // older library versions report no target
 			if onTarget = now == b.to; kept != b.to {
 				kept = ""
 			}
@@ -215,7 +218,7 @@ func previewRollback(s api.Status) rollbackPreview {
 			b.noPrevious = append(b.noPrevious, id)
 		default:
 			last := len(b.moves) - 1
-			if situation.Large(s) { // one leg for each way, in whatever order the members are
+			if situation.Large(s) { // group by versions, regardless of the members' order
 				last = slices.IndexFunc(b.moves, func(l move) bool { return l.from == now && l.to == kept })
 			}
 			if last < 0 || b.moves[last].from != now || b.moves[last].to != kept {
@@ -227,7 +230,7 @@ func previewRollback(s api.Status) rollbackPreview {
 	return b
 }
 
-// text says it to the operator, a paragraph each.
+// text describes the rollback for the confirmation prompt, as a list of paragraphs.
 func (b rollbackPreview) text(s api.Status) []string {
 	if situation.Large(s) {
 		return []string{b.summary(s)}
@@ -263,7 +266,7 @@ func (b rollbackPreview) text(s api.Status) []string {
 	return []string{strings.Join(sentences, " ")}
 }
 
-// summary is text for a large status.
+// summary describes the rollback of a large cluster, with counts instead of names.
 func (b rollbackPreview) summary(s api.Status) string {
 	var sentences, legs []string
 	for _, l := range b.moves {
@@ -282,7 +285,7 @@ func (b rollbackPreview) summary(s api.Status) string {
 	return strings.Join(sentences, " ")
 }
 
-// oldVersion is what those run who stay as they are, in words where that is not known.
+// oldVersion returns the version that the rollback b restores, or "the old version" if it is unknown or ambiguous.
 func oldVersion(b rollbackPreview) string {
 	to := b.to
 	for _, l := range b.moves {
@@ -297,7 +300,7 @@ func oldVersion(b rollbackPreview) string {
 	return to
 }
 
-// movesText says who goes from what to what, in one line.
+// movesText describes on one line which members roll back from and to which versions.
 func movesText(s api.Status, way []move) string {
 	parts := make([]string, len(way))
 	for i, l := range way {

@@ -16,10 +16,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// rollbackNow has an upgrade that works cancelled and taken back. The server does both:
-// nobody has to stay.
+// rollbackNow asks the server to cancel the upgrade in progress and then roll it back. The server performs both steps,
+// so the command need not keep running.
 func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) error {
-	if situation.PendingRollback(before) == nil { // else there is nothing left to decide
+	if situation.PendingRollback(before) == nil { // otherwise the rollback is already requested
 		if err := s.confirmRollbackNow(ctx, before); err != nil {
 			return err
 		}
@@ -32,7 +32,7 @@ func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) 
 	o.Now, o.RestoreData = true, false // also when joining a pending rollback without --now
 	id, err := c.Rollback(ctx, o)
 	var no *api.Refusal
-	if errors.As(err, &no) && no.Reason == reasons.RunInProgress { // it does not know what was asked for
+	if errors.As(err, &no) && no.Reason == reasons.RunInProgress { // the server is too old for --now
 		return &advised{no, "this member runs an earlier version: ask one that was upgraded (--endpoint URL), " +
 			"or cancel the upgrade, then roll back:  " +
 			s.tree.hint(s.cmd, "cancel"), true}
@@ -58,8 +58,7 @@ func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) 
 	return (&watch{s: s, c: c, last: before, seq: before.Transcript.Total, wantsRollback: true}).toEnd(ctx)
 }
 
-// reportNothingToRollBack says that the run which was to be taken back had ended by then, and that
-// no member runs what it was about.
+// reportNothingToRollBack prints that no rollback is needed, because the run has ended and no member runs its version.
 func (s *session) reportNothingToRollBack(before api.Status) error {
 	s.done("unchanged", "run "+term.ShortRun(before.Run.ID)+" is over, and no member runs "+
 		term.Clean(before.Run.To)+": there is nothing to roll back",
@@ -71,7 +70,7 @@ func (s *session) reportNothingToRollBack(before api.Status) error {
 }
 
 func (s *session) confirmRollbackNow(ctx context.Context, before api.Status) error {
-	if err := s.foreseenRefusal(before); err != nil && !s.yes { // else the server says it
+	if err := s.foreseenRefusal(before); err != nil && !s.yes { // with --yes, the server refuses
 		return err
 	}
 	name := term.ShortRun(before.Run.ID)
@@ -96,13 +95,13 @@ func (s *session) confirmRollbackNow(ctx context.Context, before api.Status) err
 	})
 }
 
-// beginPatience is for how long a watch waits for a rollback to begin once the upgrade is
-// cancelled: the members may have to elect a leader first.
+// beginPatience is how long a watch waits for a rollback to begin after the upgrade is cancelled. The members may have
+// to elect a leader first.
 const beginPatience = time.Minute
 
-// toRollback goes on with the rollback b, which takes the place of the run that was watched
-// and ended with s. Who has asked for it is told how it ended; who watched the upgrade is
-// told besides that this was cancelled, or has failed.
+// toRollback waits for the rollback b to replace the watched run, whose last status is s, and watches it to its end. If
+// this command requested the rollback, it returns the rollback's result. Otherwise even a successful rollback yields an
+// error, because the watched upgrade failed or was cancelled.
 func (w *watch) toRollback(ctx context.Context, b *api.StatusBack, s api.Status) error {
 	for limit := time.Now().Add(beginPatience); s.Run == nil || s.Run.ID != b.Run; {
 		if s.Run != nil && s.Run.ID != w.runID() || time.Now().After(limit) {

@@ -63,8 +63,9 @@ func runStage(ctx context.Context, s *session, args []string) error {
 	return nil
 }
 
-// openUpload opens an archive that is to be sent, and returns the server that it is for with its status before.
-// That is asked before the file is read, for its limit. If the file is no archive either, that is what is said.
+// openUpload opens the archive to upload, connects, and returns the archive, the client and the current status. It gets
+// the server's size limit before reading the file. If the server is unreachable and the file is invalid, it reports the
+// invalid file.
 func (s *session) openUpload(ctx context.Context, name string) (file *archiveFile, c client, before api.Status, err error) {
 	var unreached error
 	file = &archiveFile{name: name}
@@ -88,12 +89,12 @@ func (s *session) openUpload(ctx context.Context, name string) (file *archiveFil
 	return file, c, before, err
 }
 
-// isBeingInstalled reports whether what was to be staged is what a run works on.
+// isBeingInstalled reports whether the uploaded archive is the one that a run in progress is already installing.
 func isBeingInstalled(before api.Status, staged api.Staged) bool {
 	return staged.Already && before.Status == string(tracking.Working) && before.Run != nil && before.Run.ID == staged.Run
 }
 
-// send uploads a file, shows how far it is, and waits until it is staged.
+// send uploads file with a progress display, waits until it is staged, and reports the result.
 func (s *session) send(ctx context.Context, c client, file *archiveFile, before api.Status) (api.Staged, error) {
 	s.onInterrupt("The upload is aborted, and the server discards it.")
 	to := term.Clean(before.ObservedBy)
@@ -154,14 +155,14 @@ func (s *session) send(ctx context.Context, c client, file *archiveFile, before 
 	return staged, nil
 }
 
-// Limits for finding out what became of an upload that the operator left.
+// Time limits for finding out the result of an interrupted upload.
 const (
 	leftLimit = 3 * time.Second
-	leftAgain = 500 * time.Millisecond // a server may just be putting it on record
+	leftAgain = 500 * time.Millisecond // the server may be just about to record it
 )
 
-// explainInterruptedUpload sets what is said of an upload that was left when all of it was sent: if the
-// servers have put it on record they go on with it by themselves.
+// explainInterruptedUpload sets the interrupt message for an upload that was completely sent before Ctrl-C. It reads
+// the status, because the servers continue staging the archive if they have recorded it.
 func (s *session) explainInterruptedUpload(ctx context.Context, c client, file *archiveFile) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leftLimit)
 	defer cancel()
@@ -195,8 +196,8 @@ func (s *session) explainInterruptedUpload(ctx context.Context, c client, file *
 	}
 }
 
-// stagedText says what is staged, and where. Nobody has waited for the forgotten members, nor in a fleet for
-// those that do not answer.
+// stagedText describes the staged release and the members that verified it. It omits the members that staging does not
+// wait for: the excluded ones in forgotten and, in a fleet, unreachable ones.
 func stagedText(s api.Status, staged api.Staged, forgotten []string) string {
 	there := slices.DeleteFunc(slices.Clone(s.Members), func(m api.StatusMember) bool {
 		return s.Fleet != nil && !m.Healthy || slices.Contains(forgotten, m.ID)
@@ -224,6 +225,7 @@ func stagedText(s api.Status, staged api.Staged, forgotten []string) string {
 	return "on " + screen.MemberIDs(s, there) + "; each checked signature and digest"
 }
 
+// splitByHolding separates the members that have the staged archive from those that do not.
 func splitByHolding(members []api.StatusMember) (holding, lacking []api.StatusMember) {
 	for _, m := range members {
 		if m.Holds {
@@ -235,19 +237,19 @@ func splitByHolding(members []api.StatusMember) (holding, lacking []api.StatusMe
 	return holding, lacking
 }
 
-// confirmReplaceStaged has file take the place of another archive that is staged and was not started. If
-// somebody else has staged that, it asks first. The server holds it against a start meanwhile.
+// confirmReplaceStaged marks file as replacing another archive that is staged but not started. If another user staged
+// that archive, it asks for confirmation. The server refuses the replacement if the run starts meanwhile.
 func (s *session) confirmReplaceStaged(ctx context.Context, c client, file *archiveFile, before api.Status) error {
 	run := before.Run
 	if run == nil || before.Status != string(tracking.Staged) || run.Archive == string(file.Digest) || situation.IsRollback(run) {
 		return nil
 	}
 	file.replaces = run.ID
-	// A server may know who types by another name than this machine does: then a question too many is asked.
+	// The server may know the operator by another name, which only causes an unnecessary prompt.
 	if run.StartedBy == "" || run.StartedBy == s.localUser() {
 		return nil
 	}
-	if !s.yes && !s.interactive() { // a script does not replace what somebody is about to start
+	if !s.yes && !s.interactive() { // a script must not replace a release that another user is about to start
 		return s.explainAlreadyStaged(ctx, c, &api.Refusal{Kind: api.Conflict, Reason: reasons.AlreadyStaged})
 	}
 	text := notStartedText(before)
@@ -262,8 +264,8 @@ func notStartedText(s api.Status) string {
 	return screen.VersionText(s.Run.To) + " was staged" + screen.ByWhom(s.Run.StartedBy) + ", and not started"
 }
 
-// explainAlreadyStaged adds to a refusal because of another archive whose that is, and how to put this
-// one in its place.
+// explainAlreadyStaged amends an AlreadyStaged refusal with who staged the other archive, and how to replace it. It
+// returns other errors unchanged.
 func (s *session) explainAlreadyStaged(ctx context.Context, c client, err error) error {
 	var no *api.Refusal
 	if ctx.Err() != nil || !errors.As(err, &no) || no.Reason != reasons.AlreadyStaged {

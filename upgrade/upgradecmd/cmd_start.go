@@ -52,7 +52,7 @@ func runStart(ctx context.Context, s *session, args []string) error {
 		return &api.Refusal{Kind: api.Conflict, Reason: reasons.Cancelling, Message: screen.PendingRollbackText(before),
 			Remedy: "wait until that is done, and then stage an archive again"}
 	}
-	if situation.Cancelling(before) { // a server of an earlier version would take it for started
+	if situation.Cancelling(before) { // older library versions would report it as started
 		return &api.Refusal{Kind: api.Conflict, Reason: reasons.Cancelling,
 			Message: "the " + situation.Kind(before.Run) + " is being cancelled",
 			Remedy:  "wait until it is cancelled, and then stage an archive again"}
@@ -68,8 +68,8 @@ func runStart(ctx context.Context, s *session, args []string) error {
 	return nil
 }
 
-// reportExistingRun says of a run that was there when it was asked for that nothing was
-// begun; false if there was none.
+// reportExistingRun prints that nothing was started if the run was already finished or in progress, and reports whether
+// it was.
 func (s *session) reportExistingRun(before api.Status) bool {
 	switch {
 	case before.Run == nil:
@@ -89,8 +89,8 @@ func (s *session) reportExistingRun(before api.Status) bool {
 	return true
 }
 
-// reportRunInProgress says of a run that was under way when it was asked for that it was
-// left alone: one that is paused does not go on by a start.
+// reportRunInProgress prints that the run was already in progress and is unaffected; start does not resume a paused
+// run.
 func (s *session) reportRunInProgress(now api.Status) {
 	text := "is still running"
 	if now.Paused != nil {
@@ -100,7 +100,7 @@ func (s *session) reportRunInProgress(now api.Status) {
 	s.printText(func(v term.View) []string { return []string{nextOfRun(v, now)} })
 }
 
-// nextOfRun is what to type next while a run is under way.
+// nextOfRun returns the command to suggest for a run in progress: resume if it is paused, and otherwise watch.
 func nextOfRun(v term.View, now api.Status) string {
 	if now.Paused != nil {
 		return "Continue:  " + v.Hint("resume")

@@ -92,6 +92,7 @@ func (s *session) readStatus(ctx context.Context, args []string) (api.Status, cl
 	return status, c, nil
 }
 
+// watchStatus implements status --watch. If nothing is in progress, it prints the status and returns the last result.
 func watchStatus(ctx context.Context, s *session, args []string) error {
 	if flagText(s.cmd, "member") != "" {
 		return usagef("--member cannot be combined with --watch")
@@ -110,7 +111,7 @@ func watchStatus(ctx context.Context, s *session, args []string) error {
 	sit := situation.Of(status, status.ObservedAt)
 	s.printText(func(v term.View) []string { return screen.StatusText(v, status, sit) })
 	code := codeOfState(sit.State)
-	if !flagBool(s.cmd, "exit-code") { // a watch says how the run ended
+	if !flagBool(s.cmd, "exit-code") { // the exit code reports the run's result
 		if code = CodeOK; situation.Ended(status) {
 			code = codeOfState(situation.Result(status))
 		}

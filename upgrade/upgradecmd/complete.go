@@ -14,8 +14,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// completeMembers completes with the names of the members that may be meant, if a
-// server says within a second which there are.
+// completeMembers returns a shell completion function for the IDs of the members that include accepts. It waits at most
+// a second for the server.
 func (t *tree) completeMembers(include func(api.StatusMember) bool) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, word string) ([]string, cobra.ShellCompDirective) {
 		parent := cmd.Context()
@@ -29,12 +29,14 @@ func (t *tree) completeMembers(include func(api.StatusMember) bool) cobra.Comple
 		select {
 		case names := <-found:
 			return names, cobra.ShellCompDirectiveNoFileComp
-		case <-ctx.Done(): // a login of the host may not look
+		case <-ctx.Done(): // the application's login may ignore ctx
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 	}
 }
 
+// members returns shell completions for the members whose IDs start with word and that include accepts, or nil on any
+// error.
 func (t *tree) members(ctx context.Context, cmd *cobra.Command, word string, include func(api.StatusMember) bool) []string {
 	o, err := t.options(cmd)
 	if err != nil || len(o.endpoints) == 0 {
@@ -62,9 +64,9 @@ func (t *tree) members(ctx context.Context, cmd *cobra.Command, word string, inc
 	return names
 }
 
-// completeGroup completes the word after the group: a verb, which cobra adds, or an
-// archive. A shell takes what comes with a filter for endings for one of them, so
-// a word that may still become a verb gets the archives by name.
+// completeGroup completes the first argument of the upgrade command with archive files; cobra adds the subcommands.
+// With an extension filter, the shell would treat the subcommands as extensions. So if word could still become a
+// subcommand, the archives are listed by name.
 func completeGroup(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 	if len(args) > 0 || strings.ContainsAny(word, `/\`) {
 		return cli.CompleteArchive(cmd, args, word)

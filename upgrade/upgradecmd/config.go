@@ -15,64 +15,63 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// A Config adapts the commands to your program. The zero Config works: endpoints and
-// tokens then come only from flags and the environment.
+// A Config adapts the upgrade commands to your application. The zero value is valid: endpoints and tokens then come
+// only from flags and the environment.
 type Config struct {
-	// Name of the group of commands; "upgrade" if empty.
+	// Name is the name of the parent command; "upgrade" if empty.
 	Name string
 
-	// Program is what operators type to run the program. It begins every command that is
-	// printed for them. If empty, it is the name of the root command, or the base name of
-	// os.Args[0] if the group is itself the root.
+	// Program is the name that operators type to run your binary. Every suggested command line starts with it. If
+	// empty, it is the name of the root command, or the base name of os.Args[0] if the upgrade command is itself the
+	// root.
 	Program string
 
-	// Product is the product that archives must be for. pack writes it into them unless
-	// told otherwise. If empty, inspect accepts any product, and pack requires --product.
+	// Product is the product name that release archives must have. The pack command writes it by default. If empty,
+	// inspect accepts any product, and pack requires --product.
 	Product string
 
-	// Endpoints are servers, such as https://127.0.0.1:8092, to be tried in order
-	// when neither a flag nor the environment names any.
+	// Endpoints lists the default server URLs, such as https://127.0.0.1:8092. They are tried in order if neither a
+	// flag nor the environment specifies any.
 	Endpoints []string
 
-	// EnvPrefix begins the names of the environment variables that are read: KVD_ENDPOINTS
-	// and so on for "KVD", or for "KVD_". If empty, it is "LEADERLAST".
+	// EnvPrefix is the prefix of the environment variables that the commands read. Both "KVD" and "KVD_" select
+	// KVD_ENDPOINTS and so on. If empty, it is "LEADERLAST".
 	EnvPrefix string
 
-	// MaxArchive is upgrade.Config.MaxArchive of your servers, for inspect, which asks none. The other commands
-	// get it from the server.
+	// MaxArchive is the archive size limit in bytes for the inspect command, which contacts no server. Set it to your
+	// servers' upgrade.Config.MaxArchive. The other commands get the limit from the server.
 	MaxArchive int64
 
-	// Connect says how to reach a server. Here the host logs in, and sets up TLS and the
-	// prefix of the handler. It is called once for each command that needs a server, and
-	// must not write to stdout. If a server that has restarted does not accept the old
-	// credentials, Refresh of the result gets new ones.
+	// Connect returns the client configuration for the servers in t. Use it to log in, and to set up TLS and the API's
+	// path prefix. It is called once for each command that needs a server, and must not write to stdout. Set Refresh in
+	// the result if a server restart can invalidate the credentials.
 	//
-	// If Connect is nil, the endpoints are used as they are, and the token of
-	// --token-file, if any, is sent as a bearer token.
+	// If Connect is nil, the endpoints are used as they are, and the token from --token-file, if any, is sent as a
+	// bearer token.
 	Connect func(ctx context.Context, t Target) (httpapi.ClientConfig, error)
 
 	machine *term.Machine // replaces the real one in tests
 }
 
-// A Target is the server that a command was told to speak to.
+// A Target holds the connection settings from a command's flags and environment. It is passed to [Config.Connect].
 type Target struct {
-	Endpoints []string // never empty
-	Token     string   // from --token-file; "" if there was none
+	Endpoints []string // the servers' base URLs; never empty
+	Token     string   // the token from --token-file; "" if that flag is not set
 
-	// CAFile is that of --ca-file; "" if there was none. The commands use it themselves
-	// if the Transport that Connect returns is nil or an *http.Transport. Connect needs
-	// it only if it speaks to a server itself, or has another kind of Transport.
+	// CAFile is the CA certificate file from --ca-file, or "". The commands apply it themselves if the Transport that
+	// Connect returns is nil or an *http.Transport. Connect needs it only to send its own requests, or to configure
+	// another kind of Transport.
 	CAFile string
 
-	// Completing says that a shell completes a word. Ask the operator nothing then, and
-	// answer within a second.
+	// Completing is set during shell completion. Connect must then not prompt, and should return within a second.
 	Completing bool
 }
 
-// New returns the group of commands. Mount it into your own tree with AddCommand, or
-// execute it as it is. The group has the persistent flags --endpoint, --token-file,
-// --ca-file, --output (-o), --progress, --timeout, --yes and --no-color. A parent must
-// not have persistent flags with the same names.
+// New returns the upgrade command with all its subcommands. Add it to your root command with AddCommand, or execute it
+// directly.
+//
+// It has the persistent flags --endpoint, --token-file, --ca-file, --output (-o), --progress, --timeout, --yes and
+// --no-color. A parent must not have persistent flags with the same names.
 func New(c Config) *cobra.Command {
 	if c.Name == "" {
 		c.Name = "upgrade"
@@ -105,10 +104,9 @@ func addGroup(parent *cobra.Command, title string, commands ...*cobra.Command) {
 	}
 }
 
-// ServerFlags is for a command of your own that speaks to the same server. It adds
-// --endpoint, --token-file and --ca-file to cmd and the commands below it. The function
-// that it returns says how to reach the server, just as the upgrade commands do with c.
-// Its error is an *ExitError.
+// ServerFlags lets one of your own commands connect to the server as the upgrade commands do. It adds --endpoint,
+// --token-file and --ca-file to cmd and its subcommands. The returned function builds a client configuration from those
+// flags and c; its errors are of type [*ExitError].
 func ServerFlags(c Config, cmd *cobra.Command) func(ctx context.Context, cmd *cobra.Command) (httpapi.ClientConfig, error) {
 	t := &tree{Config: c, Machine: term.ThisMachine(), root: cmd}
 	t.addServerFlags(cmd)
@@ -116,7 +114,7 @@ func ServerFlags(c Config, cmd *cobra.Command) func(ctx context.Context, cmd *co
 		o := t.server(cmd)
 		config, err := t.clientConfig(ctx, o, Target{Endpoints: o.endpoints})
 		if err == nil {
-			_, err = httpapi.NewClient(config) // says how an address is written
+			_, err = httpapi.NewClient(config) // validates the addresses
 		}
 		if err != nil {
 			return config, &ExitError{Code: codeOf(ctx, err), Err: err}
@@ -125,14 +123,14 @@ func ServerFlags(c Config, cmd *cobra.Command) func(ctx context.Context, cmd *co
 	}
 }
 
-// A tree is a group of commands and what they share.
+// A tree holds the upgrade command and the state that its subcommands share.
 type tree struct {
 	Config
 	term.Machine
 	root *cobra.Command
 }
 
-// path is how the group is typed: "provd upgrade".
+// path returns the upgrade command as the operator types it, such as "provd upgrade".
 func (t *tree) path() string {
 	path := t.root.CommandPath()
 	if !t.root.HasParent() {
@@ -150,13 +148,13 @@ func (t *tree) path() string {
 	return path
 }
 
-// typed is how a command of the group is typed.
+// typed returns the subcommand cmd as the operator types it, such as "provd upgrade status".
 func (t *tree) typed(cmd *cobra.Command) string {
 	return t.path() + strings.TrimPrefix(cmd.CommandPath(), t.root.CommandPath())
 }
 
-// hint writes a command of the group so that it can be pasted as it stands: with
-// the flags that led this command to its server.
+// hint returns a command line to suggest for the subcommand in words, ready to paste. It repeats the connection flags
+// and the applicable run options of cmd.
 func (t *tree) hint(cmd *cobra.Command, words ...string) string {
 	if !local(words) {
 		words = append(words, serverFlags(cmd, words)...)
@@ -168,7 +166,7 @@ func (t *tree) hint(cmd *cobra.Command, words ...string) string {
 	return t.path() + " " + shellquote.Join(words...)
 }
 
-// serverFlags are the flags that led cmd to its server, without those that stand among the words already.
+// serverFlags returns the connection flags that cmd was given, except those that are already in there.
 func serverFlags(cmd *cobra.Command, there []string) (words []string) {
 	for _, name := range []string{"endpoint", "token-file", "ca-file"} {
 		if f := cmd.Flags().Lookup(name); f != nil && !slices.Contains(there, "--"+name) {
@@ -178,7 +176,7 @@ func serverFlags(cmd *cobra.Command, there []string) (words []string) {
 	return words
 }
 
-// local reports whether a command needs no server.
+// local reports whether the subcommand in words works without a server.
 func local(words []string) bool {
 	switch words[0] {
 	case "pack", "keygen", "sign", "inspect", "put-back", "repaired", "publish", "feed":

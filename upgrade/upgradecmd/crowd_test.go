@@ -13,7 +13,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 )
 
-// A crowd makes the documents of a large fleet in three zones. Its first member leads, and one in a hundred is away.
+// A crowd generates the documents of a large fleet in three zones. Its first member leads, and one in a hundred is
+// unreachable.
 type crowd struct {
 	n     int
 	waves string
@@ -39,7 +40,7 @@ func (c crowd) zone(i int) string {
 	return fmt.Sprintf("eu-%d", 1+i*3/c.n)
 }
 
-// listed is a text of the server.
+// listed returns text as a server's message, which lists all members if c.sick is set.
 func (c crowd) listed(text string) string {
 	var b strings.Builder
 	for i := 0; c.sick && i < c.n; i++ {
@@ -48,7 +49,7 @@ func (c crowd) listed(text string) string {
 	return b.String() + text
 }
 
-// wavesAt are the waves once so many members have had their turns.
+// wavesAt returns the waves after done members have had their turns.
 func (c crowd) wavesAt(done int) *api.Waves {
 	w := &api.Waves{Rollout: tracking.Rollout{Waves: c.waves, ByZone: c.n > situation.MaxListed, MaxFailures: 5}}
 	if !w.Rollout.ByZone {
@@ -67,7 +68,8 @@ func (c crowd) wavesAt(done int) *api.Waves {
 	return w
 }
 
-// status has done members done and busy ones in flight. Of those done, the 5th and the 8th have failed if fail says so.
+// status returns a status with done finished members and busy ones in flight. If fail is set, the 5th and the 8th have
+// failed.
 func (c crowd) status(state string, done, busy int, fail bool) api.Status {
 	s := api.Status{Product: "provd", Status: state, ObservedAt: begun, ObservedBy: c.id(0), Versions: map[string]int{},
 		Leader: &api.StatusLeader{Member: c.id(0)}, Fleet: &api.StatusFleet{}, Rollback: &api.StatusRollback{To: "4.11.2"},
@@ -193,7 +195,7 @@ func (c crowd) plan(fails bool) *api.PlanReport {
 	return p
 }
 
-// becomes is the change to the document s.
+// becomes returns a script change that replaces the status with s.
 func becomes(after string, s api.Status, lines ...map[string]any) change {
 	c := change{After: after, Lines: lines}
 	members := s.Members
@@ -205,7 +207,7 @@ func becomes(after string, s api.Status, lines ...map[string]any) change {
 	return c
 }
 
-// run is an upgrade in so many steps, in which two members fail.
+// run scripts an upgrade with the given number of steps, in which two members fail.
 func (c crowd) run(steps int, end string) (all []change) {
 	before := 0
 	for step := range steps {
@@ -224,7 +226,7 @@ func (c crowd) run(steps int, end string) (all []change) {
 	return append(all, becomes("12s", c.status(end, c.n, 0, true)))
 }
 
-// A crowdScreen is a command, and what its server says.
+// A crowdScreen is a command and its server's responses.
 type crowdScreen struct {
 	name, line, stdin string
 	play              func(*script)

@@ -13,10 +13,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// Going back by accident: a release that is older than what runs is taken, since that may
-// be what somebody wants. Who can be asked is asked; others are told.
+// This file guards against accidental downgrades. An older release is accepted, since that may be intended, but an
+// interactive operator has to confirm it, and scripts get a warning.
 
-// confirmOlder asks whether an archive is to be installed that is older, by the checks.
+// confirmOlder asks for confirmation, or warns, if checks show that the archive is older than the running version.
 func (s *session) confirmOlder(ctx context.Context, checks []api.Check) error {
 	i := slices.IndexFunc(checks, func(c api.Check) bool { return c.ID == api.CheckOlder && c.Result == api.Fail })
 	if i < 0 {
@@ -29,7 +29,7 @@ func (s *session) confirmOlder(ctx context.Context, checks []api.Check) error {
 	return s.confirmDowngrade(ctx, checks[i].Title)
 }
 
-// confirmStaged does the same with what is staged.
+// confirmStaged asks for confirmation, or warns, if the staged release is older than a member's version.
 func (s *session) confirmStaged(ctx context.Context, c client) error {
 	now, err := c.Status(ctx)
 	if err != nil || now.Run == nil || now.Status != string(tracking.Staged) || situation.IsRollback(now.Run) {

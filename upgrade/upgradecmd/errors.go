@@ -16,8 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// errorLines say on stderr why a command did not do what was asked: what
-// happened, what that means, and what to do.
+// errorLines formats a command's error for stderr: what happened, its consequences, and what to do next.
 func (s *session) errorLines(ctx context.Context, code int, err error) []string {
 	v := s.errView(0)
 	s.mu.Lock()
@@ -95,7 +94,8 @@ func (s *session) errorLines(ctx context.Context, code int, err error) []string 
 	return term.Wrap(v.Sign(false, "error: "), "  ", term.Clean(err.Error()), v.Width)
 }
 
-// majorityLines say why a server of a cluster may run and not answer.
+// majorityLines returns a hint that a running cluster member may not respond without a quorum. It returns nil for a
+// single endpoint.
 func (s *session) majorityLines(v term.View) []string {
 	if len(s.endpoints) < 2 {
 		return nil
@@ -103,8 +103,8 @@ func (s *session) majorityLines(v term.View) []string {
 	return screen.Row(v, "", "in a cluster, check that a majority of the members is running")
 }
 
-// withoutSkipAdvice are checks without the advice to skip those that were just skipped: a server
-// of an earlier version judges them all the same while it takes an archive.
+// withoutSkipAdvice returns a copy of checks in which those in skipped are not offered for skipping again. Older
+// library versions enforce skipped checks during an upload.
 func withoutSkipAdvice(checks []api.Check, skipped []string) []api.Check {
 	checks = slices.Clone(checks)
 	for i := range checks {
@@ -113,6 +113,7 @@ func withoutSkipAdvice(checks []api.Check, skipped []string) []api.Check {
 	return checks
 }
 
+// stoppedText returns the message for an interrupted command, and mentions --timeout if that was the cause.
 func stoppedText(ctx context.Context) string {
 	var late *timeoutCause
 	if errors.As(context.Cause(ctx), &late) {
@@ -121,7 +122,8 @@ func stoppedText(ctx context.Context) string {
 	return "Stopped."
 }
 
-// refusalLines show a "no" of the server, and how it left things.
+// refusalLines formats a server's refusal with its failed checks and remedy. left, if not empty, is a sentence about
+// the resulting state.
 func refusalLines(v term.View, code int, no *api.Refusal, left string) []string {
 	word := "refused"
 	switch code {
@@ -155,7 +157,7 @@ func refusalLines(v term.View, code int, no *api.Refusal, left string) []string 
 	return lines
 }
 
-// messageOf is what a refusal says. Why nobody answered is in its cause.
+// messageOf returns the message of a refusal. For a connection failure, it appends the underlying error.
 func messageOf(no *api.Refusal) string {
 	silent := no.Reason == httpapi.ReasonUnreachable || no.Reason == httpapi.ReasonCertificate
 	switch {
@@ -167,9 +169,8 @@ func messageOf(no *api.Refusal) string {
 	return no.Message + ": " + no.Err.Error()
 }
 
-// remedyText is what to do about a "no", in the form that the commands use: no
-// sentence, unless there are several. How a command sends credentials, the server
-// cannot know.
+// remedyText returns a refusal's remedy in the commands' style, where a single sentence has no capital or full stop.
+// For credential and CA errors, it names the flags, which the server cannot know.
 func remedyText(no *api.Refusal) string {
 	text := term.Clean(no.Remedy)
 	if no.Reason == httpapi.ReasonUnauthenticated {
@@ -185,8 +186,7 @@ func remedyText(no *api.Refusal) string {
 	return text
 }
 
-// remedyRepeatsFix reports whether the remedy of a refusal is that of one of its checks,
-// which is shown with it.
+// remedyRepeatsFix reports whether remedy only repeats the fix of one of the checks, and so need not be printed.
 func remedyRepeatsFix(checks []api.Check, remedy string) bool {
 	return slices.ContainsFunc(checks, func(c api.Check) bool {
 		rest, text := strings.CutPrefix(remedy, c.Fix.Text)
@@ -196,7 +196,7 @@ func remedyRepeatsFix(checks []api.Check, remedy string) bool {
 	})
 }
 
-// archiveErrorLines show what is wrong with an archive on this machine.
+// archiveErrorLines formats an error in a local archive.
 func archiveErrorLines(v term.View, code int, bad *archive.Error) []string {
 	word := "refused"
 	if code == CodeDenied {
@@ -216,7 +216,7 @@ func archiveErrorLines(v term.View, code int, bad *archive.Error) []string {
 	return lines
 }
 
-// notDone says what a command has not done whose question was answered with no.
+// notDone returns the message for a command whose confirmation was declined.
 func notDone(command string) string {
 	switch command {
 	case "auto":
@@ -233,12 +233,11 @@ func notDone(command string) string {
 	return "Not started."
 }
 
-// advised is a refusal with the command that leads on from it, which a server
-// cannot know how to type.
+// An advised is a refusal plus the command line to run next, which a server cannot know.
 type advised struct {
 	*api.Refusal
 	next    string
-	instead bool // of the remedy, which says the same without the command
+	instead bool // next replaces the remedy, which it would otherwise repeat
 }
 
 func (e *advised) Unwrap() error { return e.Refusal }

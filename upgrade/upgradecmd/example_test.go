@@ -12,8 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// A program mounts the commands beside its own, and its main ends with the exit
-// code that scripts rely on.
+// An application adds the upgrade commands to its own, and exits with the code that scripts rely on.
 func ExampleNew() {
 	root := &cobra.Command{Use: "provd"}
 	root.AddCommand(upgradecmd.New(upgradecmd.Config{
@@ -32,7 +31,7 @@ func ExampleNew() {
 	// 2 usage
 }
 
-// A host adds its own login: here a user and a password of its own.
+// Connect supplies the application's own login, here a user and a password.
 func ExampleConfig_connect() {
 	login := func() (user, password string, err error) { return "rocketskates", "secret", nil }
 	group := upgradecmd.New(upgradecmd.Config{

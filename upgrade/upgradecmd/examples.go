@@ -41,8 +41,8 @@ func examples(command string) []string {
 	return []string{command}
 }
 
-// help shows a command with its examples, as the program is typed here: that is known once
-// the host has mounted the group.
+// help prints the help of cmd with examples. They are built only now, because the command path is unknown until the
+// application has mounted the commands.
 func (t *tree) help(cmd *cobra.Command, args []string) {
 	if cmd.Example == "" {
 		name := strings.TrimSpace(strings.TrimPrefix(cmd.CommandPath(), t.root.CommandPath()))

@@ -17,32 +17,32 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
-// Exit codes. They mean the same for every verb.
+// Process exit codes, which mean the same for every command.
 const (
-	CodeOK         = 0 // did what was asked; for an upgrade: finished
-	CodeError      = 1 // anything not below
-	CodeUsage      = 2 // wrong flags or words, or a question and no terminal; nothing changed
-	CodeRefused    = 3 // a check, a gate, a plan id or a conflict said no; nothing changed
-	CodeFailed     = 4 // the run failed; every member runs a whole program, old or new
-	CodeNeedsHands = 5 // the run failed, and a member is down or unclear: act now
-	CodeDenied     = 6 // not authenticated, not allowed, or the archive is not trusted
-	CodeUnknown    = 7 // nobody could be reached; a run may go on
-	CodeTimeout    = 8 // --timeout ended; a run goes on
-	CodeCancelled  = 9 // somebody cancelled the run that was watched
+	CodeOK         = 0 // success; for an upgrade, it has finished
+	CodeError      = 1 // any error not listed below
+	CodeUsage      = 2 // invalid flags or arguments, or no terminal for a confirmation; nothing changed
+	CodeRefused    = 3 // a failed check, an unsafe cluster state, an outdated plan or a conflict; nothing changed
+	CodeFailed     = 4 // the upgrade or rollback failed; every member runs an intact binary, old or new
+	CodeNeedsHands = 5 // manual intervention is needed: after a failure, a member is down or its state unclear
+	CodeDenied     = 6 // not authenticated, not authorized, or the archive is not trusted
+	CodeUnknown    = 7 // no server was reachable; an upgrade may still be in progress
+	CodeTimeout    = 8 // --timeout expired; the upgrade continues
+	CodeCancelled  = 9 // the watched upgrade or rollback was cancelled
 
-	// Only from status --exit-code.
-	CodeStaged  = 20 // staging or staged
-	CodeWorking = 21
-	CodeWaiting = 22 // working, and a gate holds it
-	CodePaused  = 23 // working, and somebody holds it; or a fleet is halted
-	CodeStalled = 24 // working, and a member does not answer that it waits for
-	CodeDrift   = 25 // none or finished, and a member runs another version than the last run left, or shares its ID
+	// Only "status --exit-code" returns the codes 20 to 27.
+	CodeStaged  = 20 // a release is uploaded or being distributed, and its upgrade has not started
+	CodeWorking = 21 // an upgrade, rollback or rolling restart is in progress
+	CodeWaiting = 22 // the upgrade is waiting for a precondition of its next step
+	CodePaused  = 23 // the upgrade is paused, or a fleet has halted all upgrades
+	CodeStalled = 24 // the upgrade is waiting for an unreachable member
+	CodeDrift   = 25 // no upgrade is in progress, but a member runs an unexpected version or shares its ID
 
-	CodeUnavailable = 26 // no member serves, or fewer than the MinAvailable of a fleet
-	CodeAlarm       = 27 // none or finished, and canary analysis or a bake time has raised an alarm
+	CodeUnavailable = 26 // no member is serving, or fewer than a fleet's MinAvailable
+	CodeAlarm       = 27 // no upgrade is in progress, but canary analysis or later monitoring raised an alarm
 
-	CodeInterrupt = 130 // Ctrl-C: stopped watching; a run goes on
-	CodeTerminate = 143 // SIGTERM, likewise
+	CodeInterrupt = 130 // the command was interrupted by Ctrl-C; the upgrade continues
+	CodeTerminate = 143 // the command was stopped by SIGTERM; the upgrade continues
 )
 
 var exitNames = map[int]string{
@@ -53,7 +53,8 @@ var exitNames = map[int]string{
 	CodeUnavailable: "unavailable", CodeAlarm: "alarm",
 }
 
-// ExitName returns the name of an exit code, as -o json prints it.
+// ExitName returns the name of an exit code as it appears in JSON output, such as "refused". For an unknown code, it
+// returns "error".
 func ExitName(code int) string {
 	if name, ok := exitNames[code]; ok {
 		return name
@@ -71,13 +72,14 @@ func codeOfState(state situation.State) int {
 	return CodeError
 }
 
-// An ExitError is returned by the commands for everything but success. They have already
-// told the operator, so there is nothing left to print.
+// An ExitError is the error that a failed command returns, with its process exit code. The command has already printed
+// the error, so the caller should not.
 type ExitError struct {
-	Code int
-	Err  error // may be nil where the code says it all
+	Code int   // one of the Code constants
+	Err  error // the cause; may be nil if the code is the only result
 }
 
+// Error returns the text of e.Err, or describes the exit code if e.Err is nil.
 func (e *ExitError) Error() string {
 	if e.Err == nil {
 		return fmt.Sprintf("upgradecmd: %s (exit code %d)", ExitName(e.Code), e.Code)
@@ -85,10 +87,11 @@ func (e *ExitError) Error() string {
 	return e.Err.Error()
 }
 
+// Unwrap returns e.Err.
 func (e *ExitError) Unwrap() error { return e.Err }
 
-// ExitCode returns the exit code for the error of a command: that of the ExitError in it,
-// 0 for nil, and 1 for any other error.
+// ExitCode returns the process exit code for a command's error: 0 for nil, the code of a wrapped [ExitError], and 1 for
+// any other error.
 func ExitCode(err error) int {
 	if err == nil {
 		return CodeOK
@@ -100,13 +103,13 @@ func ExitCode(err error) int {
 	return CodeError
 }
 
-// Execute runs cmd, the root of a program, and returns the exit code. These commands, or
-// cobra, have already printed the error.
+// Execute runs cmd, your application's root command, and returns the exit code to pass to os.Exit. Any error has
+// already been printed, by the upgrade commands or by cobra.
 func Execute(ctx context.Context, cmd *cobra.Command) int {
 	return ExitCode(cmd.ExecuteContext(ctx))
 }
 
-// Causes with which the context of a command ends.
+// signalCause and timeoutCause are the causes with which a command's context is cancelled.
 type signalCause struct{ sig os.Signal }
 
 func (c *signalCause) Error() string { return "stopped by " + c.sig.String() }
@@ -115,7 +118,7 @@ type timeoutCause struct{ text string }
 
 func (c *timeoutCause) Error() string { return c.text }
 
-// unknownError says that nobody could be reached for as long as it made sense.
+// An unknownError means that the state of the upgrade could not be determined, usually because no server was reachable.
 type unknownError struct {
 	lines []string
 	err   error
@@ -124,7 +127,7 @@ type unknownError struct {
 func (e *unknownError) Error() string { return e.lines[0] }
 func (e *unknownError) Unwrap() error { return e.err }
 
-// codeOf returns the exit code for an error, given the context it happened under.
+// codeOf returns the exit code for err. If ctx is done, its cause determines the code instead.
 func codeOf(ctx context.Context, err error) int {
 	if ctx.Err() != nil {
 		var sig *signalCause
@@ -154,7 +157,7 @@ func codeOf(ctx context.Context, err error) int {
 		return CodeUnknown
 	case errors.As(err, &refusal):
 		return codeOfRefusal(refusal)
-	case errors.As(err, &bad): // on this machine
+	case errors.As(err, &bad): // found in a local archive
 		return codeOfRefusal(api.RefuseArchive(bad))
 	case isConnection(err):
 		return CodeUnknown
@@ -162,6 +165,7 @@ func codeOf(ctx context.Context, err error) int {
 	return CodeError
 }
 
+// codeOfKind returns the exit code for a kind of refusal.
 func codeOfKind(k api.Kind) int {
 	switch k {
 	case api.Untrusted, api.Forbidden:
@@ -172,8 +176,8 @@ func codeOfKind(k api.Kind) int {
 	return CodeRefused
 }
 
-// codeOfRefusal goes by the reason alone: each has one code, whichever command hears it,
-// and whoever says it.
+// codeOfRefusal returns the exit code for a refusal. Each reason has one code, whatever the command and wherever the
+// refusal originated.
 func codeOfRefusal(no *api.Refusal) int {
 	switch no.Reason {
 	case httpapi.ReasonScheme, archive.BadPolicy:
@@ -182,8 +186,8 @@ func codeOfRefusal(no *api.Refusal) int {
 	return codeOfKind(no.Kind)
 }
 
-// isConnection reports whether err says that no answer came, as opposed to one
-// that says no. A server that is restarting, or a proxy before it, gives these.
+// isConnection reports whether err means that the server was unreachable or unavailable, rather than that it refused
+// the request. This is typical while a server restarts.
 func isConnection(err error) bool {
 	var refusal *api.Refusal
 	if errors.As(err, &refusal) {
@@ -191,7 +195,7 @@ func isConnection(err error) bool {
 	}
 	var (
 		op   *net.OpError
-		call *url.Error // of a host's own login
+		call *url.Error // from the application's own login
 	)
 	return errors.As(err, &op) || errors.As(err, &call)
 }

@@ -119,8 +119,7 @@ func TestCompletion(t *testing.T) {
 	}
 }
 
-// With stdout in a file, the file holds what stays and no escape, and the terminal
-// what is redrawn and nothing else.
+// With stdout redirected, the file gets the permanent lines without escapes, and the terminal only the live display.
 func TestStreams(t *testing.T) {
 	r := run(t, setup{script: "cluster-failed", width: 80, onlyErr: true, coloured: true, args: []string{"upgrade", "start", "--watch"}})
 	if text := r.screen.Text(); strings.TrimSpace(text) != "" {
@@ -132,7 +131,7 @@ func TestStreams(t *testing.T) {
 	}
 }
 
-// A group can be the root of a program, have another name, and another program.
+// The upgrade command can be the root command, and respects Config.Name and Config.Program.
 func TestMounting(t *testing.T) {
 	group := New(Config{Name: "self-update", Program: "drpd"})
 	root := &cobra.Command{Use: "provd"}

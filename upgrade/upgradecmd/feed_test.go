@@ -22,7 +22,7 @@ import (
 type operator struct {
 	*enginetest.Cluster
 	site  *enginetest.Site
-	fleet *enginetest.Servers // is asked in place of the Cluster, if it is set
+	fleet *enginetest.Servers // if set, used instead of the Cluster
 }
 
 func operate(t *testing.T, ids []string, story func(*operator)) {
@@ -61,7 +61,8 @@ func (o *operator) connect(c *Config) {
 	}
 }
 
-// expect fails unless the command ends with code, and expect all of want. Its words are parted by blanks; _ is one within a word.
+// expect runs a command, and fails the test unless it exits with code and prints all of want. Spaces separate the words
+// of line; _ stands for a space within a word.
 func (o *operator) expect(code int, line string, want ...string) string {
 	o.T.Helper()
 	args := strings.Fields("upgrade " + line)

@@ -20,7 +20,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// A fleetHistory gives commands to a fleet, and works out by itself what must come of them. Release N is 1.N.0.
+// A fleetHistory gives commands to a fleet, and predicts their results with its own model. Release N is 1.N.0.
 type fleetHistory struct {
 	*operator
 	rng *rand.Rand
@@ -190,7 +190,8 @@ func (h *fleetHistory) stoppedHalfWay() {
 }
 
 func (h *fleetHistory) failedBake() {
-	h.replaceWhere(func(id string) bool { return id == "m2" && h.runs(id) == unreleased }) // one has to be able to go back
+	// One must be able to roll back.
+	h.replaceWhere(func(id string) bool { return id == "m2" && h.runs(id) == unreleased })
 	h.install(false, "--bake-time 20s")
 	h.expect("restart", CodeRefused)
 	h.locked(func() { h.failing[h.latest] = true })

@@ -145,7 +145,7 @@ func (b backedUp) Swap(ctx context.Context, key string, old tracking.Revision,
 	return rev, err
 }
 
-// command gives a command, and does not mind its refusal.
+// command runs a command, and ignores a refusal.
 func (h *lossyHistory) command(line string) {
 	r := start(h.T, setup{args: strings.Fields("upgrade " + line + " --yes"), single: true, config: h.connect})
 	r.wait(h.T)

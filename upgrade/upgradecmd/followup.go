@@ -14,24 +14,26 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// A followUp is a run that follows one that ended: a retry goes on with it, a
-// rollback takes it back.
+// A followUp describes how to start a retry or rollback of a run that has ended.
 type followUp struct {
-	begin         func(context.Context, client) (run string, err error)
-	moves         []move                               // that it takes members, where that is not what the record says of it
-	describe      func(run *api.StatusRun, of *string) // makes of the run of, nil if unknown, what is known of this one
-	excluded      []string                             // members that a run which works is to wait for no more
-	defaultRemedy string                               // what a refusal without advice is followed by: a command
+	begin func(context.Context, client) (run string, err error)
+	// The version changes to report, where the record does not show them.
+	moves []move
+	// describe turns a copy of the previous run into a description of the new one. of is the previous run's ID, or nil
+	// if it is unknown.
+	describe      func(run *api.StatusRun, of *string)
+	excluded      []string // members that a run in progress should stop waiting for
+	defaultRemedy string   // the advice for a refusal that has none
 }
 
-// addWatchFlags adds the flags of commands that begin one.
+// addWatchFlags adds the --watch and --all flags to cmd.
 func (t *tree) addWatchFlags(cmd *cobra.Command) {
 	cmd.Flags().Bool("watch", false, "wait until the run finishes or fails")
 	addAll(cmd)
 }
 
-// startFollowUp begins the run that follows the one of before, and with --watch stays
-// until it is over.
+// startFollowUp starts the retry or rollback next, and with --watch waits for it to end. before is the status before
+// the request.
 func (s *session) startFollowUp(ctx context.Context, c client, before api.Status, next followUp) error {
 	s.onInterrupt("Whether it was started is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.Doing("starting")
@@ -47,7 +49,7 @@ func (s *session) startFollowUp(ctx context.Context, c client, before api.Status
 		return err
 	}
 	watches := flagBool(s.cmd, "watch")
-	if before.Run != nil && before.Run.ID == id { // somebody was quicker, or a reply was lost
+	if before.Run != nil && before.Run.ID == id { // another caller was first, or a response was lost
 		s.reportExcluded(ctx, c, next.excluded)
 		if watches && before.Status == string(tracking.Working) {
 			s.warnBegun(before)
@@ -71,7 +73,7 @@ func (s *session) startFollowUp(ctx context.Context, c client, before api.Status
 	run.ID = id
 	next.describe(&run, of)
 	if !watches {
-		run.StartedBy, run.Plan = "", "" // that only the record says
+		run.StartedBy, run.Plan = "", "" // only the record has these
 		s.reportRun(&run, next.moves, before)
 		s.printText(func(v term.View) []string { return []string{"Watch it:  " + v.Hint("status", "--watch")} })
 		return nil
@@ -88,7 +90,7 @@ func (s *session) startFollowUp(ctx context.Context, c client, before api.Status
 	return w.toEnd(ctx)
 }
 
-// reportExcluded says that nobody waits for the members gone any more, if the record does.
+// reportExcluded prints that the run no longer waits for the members in gone, if the status confirms it.
 func (s *session) reportExcluded(ctx context.Context, c client, excluded []string) {
 	if len(excluded) == 0 {
 		return
@@ -101,8 +103,8 @@ func (s *session) reportExcluded(ctx context.Context, c client, excluded []strin
 	s.done("forgotten", names+"; the run no longer waits for it", map[string]any{"run": now.Run.ID, "forgotten": excluded})
 }
 
-// reportRun says that a run has begun, with as much as is known of it; and which way
-// it takes the members of status.
+// reportRun prints that run has started, with the details that are known. For a rollback, way lists the members'
+// version changes.
 func (s *session) reportRun(run *api.StatusRun, moves []move, status api.Status) {
 	text, fields := "the upgrade", map[string]any{}
 	if run.ID != "" {

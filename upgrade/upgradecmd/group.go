@@ -37,6 +37,7 @@ Exit codes of all commands:
   130  signal       interrupted by Ctrl-C; the upgrade continues
   143  signal       stopped by SIGTERM; the upgrade continues`
 
+// group returns the parent command, which also implements "upgrade FILE".
 func (t *tree) group() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   t.Name + " [FILE]",
@@ -67,11 +68,11 @@ func (t *tree) group() *cobra.Command {
 	return cmd
 }
 
-// outageHelp is what --allow-outage means, for the commands that take it.
+// outageHelp explains --allow-outage in the help of the commands that accept it.
 const outageHelp = `A cluster of two voters cannot accept writes while either member restarts, so
 it requires --allow-outage.`
 
-// unknownWord says that a word is neither a command nor a file.
+// unknownWord returns the usage error for an argument that is neither a subcommand nor an archive file.
 func (s *session) unknownWord(word string) error {
 	text := "unknown command " + term.Quote(word)
 	if near := s.root.SuggestionsFor(word); len(near) > 0 {
@@ -81,7 +82,8 @@ func (s *session) unknownWord(word string) error {
 		text, s.tree.hint(s.cmd, fileWord(word)))
 }
 
-// upgradeFile is "upgrade FILE": all in one.
+// upgradeFile implements "upgrade FILE": it checks, uploads, starts and watches an upgrade, skipping the steps that are
+// already done.
 func upgradeFile(ctx context.Context, s *session, args []string) error {
 	if !cli.IsArchiveName(args[0]) {
 		return s.unknownWord(args[0])
@@ -103,7 +105,7 @@ func upgradeFile(ctx context.Context, s *session, args []string) error {
 		s.done("running", "run "+term.ShortRun(before.Run.ID)+" of this archive is in progress; nothing is sent", nil)
 		return (&watch{s: s, c: c, last: before}).toEnd(ctx)
 	case same && before.Status == string(tracking.Staging):
-		// Members are still fetching it, which would stand in the way of its own check.
+		// Members are still fetching the archive, which would fail the check. Sending it again waits for them.
 		if _, err := s.send(ctx, c, file, before); err != nil {
 			return err
 		}
@@ -129,7 +131,8 @@ func upgradeFile(ctx context.Context, s *session, args []string) error {
 	return s.startAndWatch(ctx, c)
 }
 
-// checkFirst runs the checks, against file or what is staged, and stops at a no.
+// checkFirst runs the prerequisite checks for file, or for the staged archive if file is nil. It prints the result, and
+// returns an error if the upgrade must not proceed.
 func (s *session) checkFirst(ctx context.Context, c client, file *archiveFile) error {
 	s.onInterrupt("Nothing was changed.")
 	s.reporter.Doing("checking")
@@ -142,7 +145,7 @@ func (s *session) checkFirst(ctx context.Context, c client, file *archiveFile) e
 		return err
 	}
 	if o.Replace != "" && slices.ContainsFunc(report.Checks, func(c api.Check) bool { return c.ID == api.CheckIdle && c.Result == api.Fail }) {
-		// It has begun meanwhile, or the server is of an earlier version.
+		// The other run has started meanwhile, or the server is too old to replace an archive.
 		return s.explainAlreadyStaged(ctx, c, &api.Refusal{Kind: api.Conflict, Reason: reasons.AlreadyStaged})
 	}
 	if report.Ready {
@@ -169,7 +172,7 @@ func (s *session) checkFirst(ctx context.Context, c client, file *archiveFile) e
 	return &ExitError{Code: codeOfRefusal(no), Err: no}
 }
 
-// startAndWatch starts what is staged, and stays until it is over.
+// startAndWatch starts the upgrade to the staged release, and watches it until it ends.
 func (s *session) startAndWatch(ctx context.Context, c client) error {
 	before, err := c.Status(ctx)
 	if err != nil {
@@ -179,15 +182,14 @@ func (s *session) startAndWatch(ctx context.Context, c client) error {
 		if err := s.run(ctx, c, before); err != nil {
 			return err
 		}
-		if before.Status == string(tracking.Finished) { // else it was started once more
+		if before.Status == string(tracking.Finished) { // otherwise it was started again
 			s.reportExistingRun(before)
 			s.setFinalStatus(before)
 			return nil
 		}
 	}
 	if before.Run == nil || before.Status != string(tracking.Staged) {
-		// There is nothing to watch yet, or something else is going on: whether
-		// that can be started is for the server to say.
+		// Nothing is staged, or another operation is in progress. Let the server decide whether to start.
 		if err := s.run(ctx, c, before); err != nil {
 			return err
 		}
@@ -212,7 +214,7 @@ func (s *session) startAndWatch(ctx context.Context, c client) error {
 	return w.toEnd(ctx)
 }
 
-// run asks for the start.
+// run asks the server to start the upgrade to the staged release.
 func (s *session) run(ctx context.Context, c client, before api.Status) error {
 	if err := s.checkRunning(before); err != nil {
 		return err
@@ -230,14 +232,14 @@ func (s *session) run(ctx context.Context, c client, before api.Status) error {
 	return err
 }
 
-// notStarted is a refusal to start what is staged. That nothing was changed by
-// the request is not the whole of it: the same command may have staged it.
+// A notStarted is a refusal to start the staged release. Its message has to mention that the archive stays staged,
+// since the same command may have uploaded it.
 type notStarted struct{ *api.Refusal }
 
 func (e *notStarted) Unwrap() error { return e.Refusal }
 
-// next is what to do after it, in words and as a command. No fix on the machine makes a
-// program start that ends by itself.
+// next returns the advice after a refused start: to start again after a fix or, if the new binary itself cannot start,
+// to use another release.
 func (e *notStarted) next(hint func(...string) string) string {
 	ends := func(c api.Check) bool { return c.ID == "new-program-starts" && c.Result == api.Fail }
 	if slices.ContainsFunc(e.Checks, ends) {
@@ -246,8 +248,8 @@ func (e *notStarted) next(hint func(...string) string) string {
 	return "after the fix:  " + hint("start")
 }
 
-// staysStaged reports whether a refusal of that kind to start what was staged
-// leaves it so. After the others, somebody was quicker, or it is not known.
+// staysStaged reports whether the archive is certainly still staged after a start was refused with the kind k. For
+// other kinds, another caller has changed the state, or it is unknown.
 func staysStaged(k api.Kind) bool {
 	switch k {
 	case api.NotFound, api.Conflict, api.Unavailable:
@@ -256,7 +258,7 @@ func staysStaged(k api.Kind) bool {
 	return true
 }
 
-// reportStarted says that what was staged has begun.
+// reportStarted prints that the run in the status now has started.
 func (s *session) reportStarted(now api.Status) {
 	run := now.Run
 	if run == nil {

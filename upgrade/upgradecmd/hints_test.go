@@ -54,7 +54,7 @@ func TestWidths(t *testing.T) {
 	}
 }
 
-// What leads to a server is part of the commands that are printed.
+// Suggested commands repeat the connection flags.
 func TestHintFlags(t *testing.T) {
 	dir := t.TempDir()
 	token := filepath.Join(dir, "my token")
@@ -79,7 +79,7 @@ func TestHintFlags(t *testing.T) {
 	}
 }
 
-// The environment counts where no flag does, and the host where neither.
+// Flags override the environment, which overrides the application's defaults.
 func TestEnvironment(t *testing.T) {
 	env := map[string]string{"PROVD_OUTPUT": "json", "PROVD_ENDPOINTS": "https://10.0.0.12:8092  https://10.0.0.13:8092", "PROVD_TIMEOUT": "1h"}
 	prefix := func(c *Config) { c.EnvPrefix = "PROVD_" }

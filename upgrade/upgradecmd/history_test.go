@@ -9,7 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// The last runs stand in a list, the latest first, and what others wrote in it stays text.
+// The history lists runs newest first, and escapes user-supplied text.
 func TestHistory(t *testing.T) {
 	past := []tracking.Ending{
 		{ID: "B", Product: "provd", Kind: tracking.KindRollback, By: "jane\x1b[31m", From: "4.12.0", To: "4.11.0", Ended: begun, Result: tracking.EndFinished, Text: "finished: provd 4.11.0"},

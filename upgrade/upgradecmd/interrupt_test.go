@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Who leaves when all of an archive is sent is told what the servers do with it.
+// An interrupt after a complete upload reports what the servers do with the archive.
 func TestLeftAfterTheUpload(t *testing.T) {
 	makeArchive(t)
 	data, err := os.ReadFile("provd-4.12.0.zip")

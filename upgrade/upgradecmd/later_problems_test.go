@@ -4,7 +4,7 @@ import (
 	"testing"
 )
 
-// What has gone wrong since the end of a run is said before anybody settles on it.
+// Problems that arose after a run are reported before the operator commits it.
 func TestGoldenAmiss(t *testing.T) {
 	status, watch, commit := []string{"upgrade", "status"}, []string{"upgrade", "status", "--watch"}, []string{"upgrade", "commit"}
 	for _, c := range []struct {
@@ -36,8 +36,8 @@ func m2Replaced(s *script) { s.Begin.Members["m2"]["at_path"] = "other" }
 
 func m2Back(s *script) { s.Begin.Members["m2"]["version"] = "4.11.2" }
 
-// hasLaterProblems is a cluster in which the program of a member was replaced after the end of a
-// run, and another member went away.
+// hasLaterProblems sets up a cluster in which, after a run, one member's binary was replaced and another member went
+// down.
 func hasLaterProblems(s *script) {
 	m2Replaced(s)
 	m3Away(s)

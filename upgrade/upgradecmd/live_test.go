@@ -87,7 +87,7 @@ func TestMoments(t *testing.T) {
 	})
 }
 
-// What a server takes to answer a cancellation says nothing of its clock.
+// A slow response to a cancellation is not mistaken for clock skew.
 func TestSlowIsNoSkew(t *testing.T) {
 	slow := func(s *script) { s.Slow = "5s" }
 	for _, progress := range []string{"--progress=tty", "--progress=plain"} {
@@ -98,8 +98,7 @@ func TestSlowIsNoSkew(t *testing.T) {
 	}
 }
 
-// A connection that is lost without a word is looked for again, and what was
-// written meanwhile is shown.
+// After an unplanned disconnection, the watch reconnects and shows the lines that it missed.
 func TestUnplanned(t *testing.T) {
 	back := func(s *script) {
 		s.AtOnce = []change{
@@ -130,7 +129,7 @@ func TestUnplanned(t *testing.T) {
 	}
 }
 
-// Lines that no server holds any more are missed with a word.
+// Lines that no server still has are reported as missing.
 func TestGap(t *testing.T) {
 	gap := func(s *script) {
 		s.AtOnce = []change{{After: "1s", Lines: []map[string]any{
@@ -147,7 +146,7 @@ func TestGap(t *testing.T) {
 	})
 }
 
-// Nobody answers for longer than a member may take: that is not a failure.
+// An outage longer than a member's time limit does not count as a failed upgrade.
 func TestPatience(t *testing.T) {
 	gone := func(s *script) {
 		s.AtOnce = []change{{After: "2s", Down: []string{"m1", "m2", "m3"}}}
@@ -191,7 +190,7 @@ func TestSecondSignal(t *testing.T) {
 			config: func(c *Config) {
 				connect := c.Connect
 				c.Connect = func(ctx context.Context, g Target) (httpapi.ClientConfig, error) {
-					<-stuck // a login that does not look at its context
+					<-stuck // a login that ignores its context
 					return connect(ctx, g)
 				}
 			}})
@@ -224,7 +223,7 @@ func TestTimeout(t *testing.T) {
 	}
 }
 
-// Silence in a log is broken once a minute, and a wait by its begin and end.
+// Plain output has a heartbeat every minute, and reports the start and end of a wait.
 func TestHeartbeat(t *testing.T) {
 	ends := func(s *script) {
 		s.AtOnce = []change{
@@ -240,7 +239,7 @@ func TestHeartbeat(t *testing.T) {
 	}
 }
 
-// A slow upload is told every 30 seconds, one that stands still is given up.
+// A slow upload is reported every 30 seconds, and a stalled one is aborted.
 func TestSlowUpload(t *testing.T) {
 	makeArchive(t)
 	slow := func(s *script) { s.Rate = 100_000 }
@@ -260,7 +259,7 @@ func TestSlowUpload(t *testing.T) {
 	}
 }
 
-// A terminal that changes its width keeps what stays, and shows the rest anew.
+// A resize preserves the permanent lines, and redraws the rest.
 func TestResize(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := start(t, setup{script: "cluster-working", width: 120, args: []string{"upgrade", "status", "--watch"}})
@@ -300,8 +299,8 @@ func TestRedrawRate(t *testing.T) {
 	})
 }
 
-// The answer to a start may be lost with the server that restarts at once. It is
-// asked for again only while the status does not show that it began.
+// The response to a start may be lost if the server restarts immediately. The request is repeated only while the status
+// does not show the run as started.
 func TestLostAnswer(t *testing.T) {
 	for _, c := range []struct {
 		name     string
@@ -318,15 +317,14 @@ func TestLostAnswer(t *testing.T) {
 		if text := r.text(); r.code != CodeOK || strings.Count(text, "started   run 7K3F") != 1 || !strings.Contains(text, "finished: provd 4.12.0") {
 			t.Errorf("%s: exit code %d\n%s", c.name, r.code, text)
 		}
-		// How often it asks while nobody is there is left to chance.
+		// The number of attempts during the outage is random.
 		if len(r.server.queries) != c.runs {
 			t.Errorf("%s: the server heard %q, want %d", c.name, r.server.queries, c.runs)
 		}
 	}
 }
 
-// A server that is alone may be gone before a single transition could be seen, and
-// is waited for.
+// The watch waits for a standalone server that restarts before any transition is seen.
 func TestRestartAtOnce(t *testing.T) {
 	atOnce := func(s *script) {
 		s.Run = append([]change{{Down: []string{"m1"}}, {After: "3s", Up: []string{"m1"}}}, s.Run...)
@@ -338,8 +336,8 @@ func TestRestartAtOnce(t *testing.T) {
 	}
 }
 
-// An archive that members are still fetching is in the way of every other one,
-// and of its own check. Sent again it waits for them, as the server says it does.
+// An archive that members are still fetching blocks other archives, and its own check. Uploading it again waits for
+// those members.
 func TestStagingGoesOn(t *testing.T) {
 	makeArchive(t)
 	data, err := os.ReadFile("provd-4.12.0.zip")

@@ -18,7 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// buildDir is a directory with two programs, as a build leaves them.
+// buildDir creates a build directory with two binaries, and changes to it.
 func buildDir(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -40,7 +40,7 @@ func buildDir(t *testing.T) string {
 	return dir
 }
 
-// answers is a program that says who it is when it is asked, as upgrade.Probe does.
+// answers returns a script that reports its product and version, as upgrade.Probe does.
 func answers(product, version string) string {
 	return fmt.Sprintf(`#!/bin/sh
 [ -z "$LEADERLAST_PROBE" ] || echo '{"nonce":"'"${LEADERLAST_PROBE#*:}"'","product":"%s","version":"%s"}' >&3
@@ -178,7 +178,7 @@ func TestEncryptedKey(t *testing.T) {
 	}
 }
 
-// What we sign minisign accepts, and the other way round.
+// minisign accepts our signatures, and vice versa.
 func TestMinisign(t *testing.T) {
 	tool, err := exec.LookPath("minisign")
 	if err != nil {
@@ -225,8 +225,7 @@ func TestLocalJSON(t *testing.T) {
 	}
 }
 
-// What is refused on this machine has its reason, kind and remedy with -o json too, and
-// the exit code that it has when a server refuses it.
+// A local refusal has a reason, kind and remedy in JSON, and the same exit code as a server's refusal.
 func TestLocalRefusalsJSON(t *testing.T) {
 	buildDir(t)
 	command(t, CodeOK, "keygen", "--out", "release", "--no-password")
@@ -264,7 +263,7 @@ func TestLocalRefusalsJSON(t *testing.T) {
 	}
 }
 
-// packExpired writes a signed archive that nobody takes any more.
+// packExpired writes a signed archive that has expired.
 func packExpired(t *testing.T, name string) {
 	t.Helper()
 	text, err := os.ReadFile("release.key")
@@ -290,7 +289,7 @@ func packExpired(t *testing.T, name string) {
 	save(t, name, signed.String())
 }
 
-// An archive that was changed is refused, for the file that was.
+// A modified archive is refused, and the error names the modified file.
 func TestInspectDamaged(t *testing.T) {
 	buildDir(t)
 	command(t, CodeOK, "pack", "--version", "4.12.0", "--counter", "57", "--out", "a.tar.gz", "bin")

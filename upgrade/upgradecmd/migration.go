@@ -11,7 +11,8 @@ import (
 
 const unchangedFlag = "schema-unchanged"
 
-// declareUnchanged is "cancel --schema-unchanged VERSION".
+// declareUnchanged implements "cancel --schema-unchanged VERSION". After confirmation, it declares that a failed
+// migration changed nothing, so that older members may serve again.
 func (s *session) declareUnchanged(ctx context.Context, c client, before api.Status) error {
 	version := flagText(s.cmd, unchangedFlag)
 	if version == "" {
@@ -42,7 +43,7 @@ func (s *session) declareUnchanged(ctx context.Context, c client, before api.Sta
 		map[string]any{"version": version})
 	now, err := c.Status(ctx)
 	s.printText(func(v term.View) []string {
-		if err == nil && situation.Migration(now) != "" { // an earlier release has called it too
+		if err == nil && situation.Migration(now) != "" { // an earlier release also called NoWayBack
 			sit := situation.Of(now, now.ObservedAt)
 			return append(screen.FindingLines(v, sit), screen.StepLines(v, now, sit.Next)...)
 		}

@@ -13,8 +13,8 @@ import (
 // dataCopyCheck is the ID of the check that warns of data that a rollback would not restore.
 const dataCopyCheck = "data-copy"
 
-// confirmNextStart shows the warnings that a server may not start again or get its data back, and asks
-// whether to go on. Without a terminal it only shows them: many such servers do start.
+// confirmNextStart prints the warnings that a server may fail to restart, or that a rollback would not restore its
+// data, and asks whether to continue. Without a terminal it only prints them, because many such servers do restart.
 func (s *session) confirmNextStart(ctx context.Context, checks []api.Check) error {
 	warned := slices.DeleteFunc(slices.Clone(checks), func(c api.Check) bool {
 		return c.ID != api.CheckNextStart && c.ID != dataCopyCheck ||
@@ -30,9 +30,9 @@ func (s *session) confirmNextStart(ctx context.Context, checks []api.Check) erro
 	return s.confirm(ctx, confirmation{question: "Restart it anyway? [y/N] ", ifDeclined: "to skip this question:  " + s.withYes()})
 }
 
-// checkNextStart is confirmNextStart for a command that runs no checks of its own. It runs
-// them only if somebody can be asked, and only in the status from, in which the command begins a
-// run. It ignores failed blockers: the start of that run reports them.
+// checkNextStart runs the checks and calls confirmNextStart, for commands that run no checks otherwise. It does so only
+// if it can prompt and the status is from, in which the command starts a run. It ignores blocking failures, which the
+// start reports.
 func (s *session) checkNextStart(ctx context.Context, c client, from tracking.Status) error {
 	if s.yes || !s.interactive() {
 		return nil

@@ -7,8 +7,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// Each command that restarts a server asks at a terminal if that has dropped rights. Without a
-// terminal, or with --yes, it goes on.
+// Each command that restarts a server prompts on a terminal if that server has dropped privileges. Without a terminal,
+// or with --yes, it continues.
 func TestAsksAboutNextStart(t *testing.T) { testAsksAbout(t, api.CheckNextStart) }
 
 func TestAsksAboutUncopiedData(t *testing.T) { testAsksAbout(t, "data-copy") }

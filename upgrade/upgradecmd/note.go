@@ -8,7 +8,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// note is what the history keeps beside the principal. A user name that no server would take is left out.
+// note returns the audit note for this command: --reason and the local user's name. It omits a name that servers would
+// refuse.
 func (s *session) note() tracking.Note {
 	n := s.runOptions.Note
 	if name := s.localUser(); noteFault(tracking.Note{LocalUser: name}) == "" {
@@ -17,7 +18,7 @@ func (s *session) note() tracking.Note {
 	return n
 }
 
-// noteFault says why a server would refuse n; "" if none would.
+// noteFault returns why a server would refuse the audit note n, or "" if it is valid.
 func noteFault(n tracking.Note) string {
 	if _, err := httpapi.NewClient(httpapi.ClientConfig{Servers: []string{"https://localhost"}, Note: n}); err != nil {
 		return strings.TrimPrefix(err.Error(), newClientPrefix)
@@ -25,7 +26,7 @@ func noteFault(n tracking.Note) string {
 	return ""
 }
 
-// localUser is who types the command, also through sudo; "" if that is not known.
+// localUser returns the name of the invoking user, also under sudo, or "" if it is unknown.
 func (t *tree) localUser() string {
 	if name := t.Getenv("SUDO_USER"); name != "" {
 		return name

@@ -11,7 +11,7 @@ import (
 // current is a server that keeps notes, and takes archives of up to 50 MB.
 func current(s *script) { s.Begin.Status["max_archive"] = 50_000_000 }
 
-// flat is text with one blank for any space.
+// flat collapses all whitespace in text to single spaces.
 func flat(text string) string { return strings.Join(strings.Fields(text), " ") }
 
 func TestReasonIsSent(t *testing.T) {
@@ -48,7 +48,7 @@ func TestNoteThatNoServerTakes(t *testing.T) {
 	}
 }
 
-// A note stands behind the principal, in quotes, and cannot pass for it.
+// A note follows the principal in quotes, so that it cannot impersonate one.
 func TestNoteIsShown(t *testing.T) {
 	note := tracking.Note{LocalUser: "joe", Reason: "by \"root\"\x1b"}
 	noted := func(s *script) {

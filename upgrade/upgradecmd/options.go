@@ -15,20 +15,20 @@ import (
 // Values of --progress.
 const modeAuto, modeTTY, modePlain, modeNone = "auto", "tty", "plain", "none"
 
-// options are the flags that every command has, after the environment and the
-// host's defaults had their say.
+// options holds the settings that all commands share, resolved from flags, the environment and the application's
+// defaults.
 type options struct {
 	endpoints []string
 	tokenFile string
 	caFile    string
 	json      bool
-	mode      string // of progress; never auto
+	mode      string // the progress mode; never auto
 	timeout   time.Duration
 	yes       bool
 	noColour  bool
 }
 
-// addServerFlags adds those that say which server is meant, and who asks it.
+// addServerFlags adds the flags that select the server and the credentials.
 func (t *tree) addServerFlags(cmd *cobra.Command) {
 	f := cmd.PersistentFlags()
 	f.StringArray("endpoint", nil, "API URL; repeatable, tried in order ("+t.variable("ENDPOINTS")+")")
@@ -50,13 +50,13 @@ func (t *tree) addFlags(cmd *cobra.Command) {
 	_ = cmd.RegisterFlagCompletionFunc("timeout", cobra.NoFileCompletions)
 }
 
-// variable is the name of a variable of the environment.
+// variable returns the full name of an environment variable, with the configured prefix.
 func (t *tree) variable(name string) string {
 	return strings.TrimSuffix(cmp.Or(t.EnvPrefix, "LEADERLAST"), "_") + "_" + name
 }
 
-// env is the value of a variable. Scripts may still set the name that earlier versions read
-// for a prefix without its underscore, KVDENDPOINTS.
+// env returns the value of a prefixed environment variable. It falls back to the name without an underscore, such as
+// KVDENDPOINTS, which older library versions read.
 func (t *tree) env(name string) string {
 	value := t.Getenv(t.variable(name))
 	if value == "" && t.EnvPrefix != "" {
@@ -65,8 +65,7 @@ func (t *tree) env(name string) string {
 	return value
 }
 
-// setting returns a flag that was given, else the variable of the environment,
-// else the default of the flag.
+// setting returns the flag's value if it was given, or else the environment variable, or else the flag's default.
 func (t *tree) setting(cmd *cobra.Command, flag, variable string) string {
 	f := cmd.Flags().Lookup(flag)
 	if !f.Changed {
@@ -77,7 +76,7 @@ func (t *tree) setting(cmd *cobra.Command, flag, variable string) string {
 	return f.Value.String()
 }
 
-// server reads which server cmd is for, and who asks it.
+// server returns the options of cmd that concern the connection: the endpoints, the token file and the CA file.
 func (t *tree) server(cmd *cobra.Command) (o options) {
 	o.endpoints, _ = cmd.Flags().GetStringArray("endpoint")
 	if len(o.endpoints) == 0 {
@@ -92,7 +91,7 @@ func (t *tree) server(cmd *cobra.Command) (o options) {
 	return o
 }
 
-// options reads what holds for cmd. The streams are known by then but for colour.
+// options resolves and validates the common options of cmd.
 func (t *tree) options(cmd *cobra.Command) (options, error) {
 	o := t.server(cmd)
 	o.noColour, _ = cmd.Flags().GetBool("no-color")

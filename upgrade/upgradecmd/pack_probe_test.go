@@ -10,8 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 )
 
-// What every server would refuse is found before it is signed, and what may be a mistake
-// is said.
+// pack rejects binaries that every server would refuse, and notes likely mistakes.
 func TestPackTriesPrograms(t *testing.T) {
 	here := "bin/" + runtime.GOOS + "/" + runtime.GOARCH + "/"
 	hosttest.Needs(t, runtime.GOOS != "windows", "a shell that runs programs of text")

@@ -49,7 +49,7 @@ func save(t *testing.T, name, text string) {
 	}
 }
 
-// All of a directory is packed, but what must not or need not get to the servers.
+// A directory is packed without secrets and junk files.
 func TestPackLeavesOut(t *testing.T) {
 	buildDir(t)
 	clean, _ := packed(t, packArgs(filepath.Join(t.TempDir(), "a.zip"), ".")...)
@@ -58,7 +58,7 @@ func TestPackLeavesOut(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Each is told by its content, under whatever name and however it was saved.
+	// These are detected by content, whatever their name or encoding.
 	wide := []byte{0xff, 0xfe}
 	for _, u := range utf16.Encode([]rune(strings.ReplaceAll(string(key), "\n", "\r\n"))) {
 		wide = append(wide, byte(u), byte(u>>8))
@@ -76,7 +76,7 @@ func TestPackLeavesOut(t *testing.T) {
 	if err := os.Symlink("nobody@nowhere.1", ".#provd"); err != nil { // a lock of Emacs
 		t.Fatal(err)
 	}
-	// What looks like one of those, and is none.
+	// These only resemble excluded files.
 	kept := []string{".gitignore", "www/desktop.ini.txt", "doc/keys.md", "release.pub"}
 	save(t, kept[0], "x")
 	save(t, kept[1], "x")
@@ -113,8 +113,7 @@ func TestPackLeavesOut(t *testing.T) {
 	}
 }
 
-// Files that a shell has listed are looked at too. One that was given its name is
-// taken, unless it signs releases.
+// Files listed by a shell glob are filtered too. NAME=FILE accepts anything but a signing key.
 func TestPackNamed(t *testing.T) {
 	buildDir(t)
 	command(t, CodeOK, "keygen", "--out", "release", "--no-password")
@@ -135,7 +134,7 @@ func TestPackNamed(t *testing.T) {
 	}
 }
 
-// Who packs is told what to mend there, and not to pack again.
+// The advice of pack names the fix, rather than suggesting to pack again.
 func TestPackAdvice(t *testing.T) {
 	buildDir(t)
 	save(t, "bin/linux/amd64/my program", "x")
@@ -159,7 +158,7 @@ func TestPackAdvice(t *testing.T) {
 	}
 }
 
-// Who packs what was unpacked is told that its manifest is not the one that goes in.
+// Repacking an unpacked archive reports that its manifest is regenerated.
 func TestPackMakesManifest(t *testing.T) {
 	buildDir(t)
 	save(t, "manifest.json", `{"product":"provd","version":"1.0.0"}`)

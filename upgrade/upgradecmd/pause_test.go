@@ -12,7 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// A pause by somebody else is seen at once, and so is that it is over.
+// A watch immediately shows another operator's pause and resume.
 func TestPausedWhileWatched(t *testing.T) {
 	byOther := func(s *script) {
 		h, g := hold, goOn
@@ -24,7 +24,7 @@ func TestPausedWhileWatched(t *testing.T) {
 	moments(t, "moments-paused-120", setup{script: "cluster-working", width: 120, change: byOther, args: watch}, 4*time.Second)
 }
 
-// What the operator chose goes to the server, as it was typed.
+// The operator's flags reach the server unchanged.
 func TestFlagsOfARun(t *testing.T) {
 	for _, c := range []struct {
 		script string
@@ -38,7 +38,7 @@ func TestFlagsOfARun(t *testing.T) {
 		{"cluster-finished", []string{"rollback", "--yes", "--forget", "m3", "--forget", "m4", "--skip-check", "dir-space", "--allow-outage"},
 			"rollback?allow-outage=1&forget=m3&forget=m4&skip=dir-space"},
 		{"cluster-finished", []string{"commit", "--yes"}, "commit?"},
-		{"cluster-committed", []string{"commit"}, "commit?"}, // nothing is given up any more
+		{"cluster-committed", []string{"commit"}, "commit?"}, // already committed
 		{"cluster-staged", []string{"start", "--allow-outage"}, "run?allow-outage=1"},
 		{"cluster-staged", []string{"start", "--allow-outage=false"}, "run?"},
 		{"cluster", []string{"./provd-4.12.0.zip", "--allow-outage", "--skip-check", "dir-space"}, "run?allow-outage=1&skip=dir-space"},
@@ -59,7 +59,7 @@ func TestFlagsOfARun(t *testing.T) {
 	}
 }
 
-// Who starts what is under way is told that nothing was, and how it goes on.
+// Starting a run in progress reports that nothing was started, and suggests the next command.
 func TestStartWhileItWorks(t *testing.T) {
 	for _, c := range []struct {
 		change func(*script)
@@ -75,7 +75,7 @@ func TestStartWhileItWorks(t *testing.T) {
 	}
 }
 
-// Who stages what a run installs already is told so, and is not sent to start it.
+// Staging the archive of a run in progress reports that, and does not suggest start.
 func TestStageWhileItWorks(t *testing.T) {
 	makeArchive(t)
 	already := func(s *script) { s.Already = true }
@@ -120,7 +120,7 @@ func TestNothingReplaced(t *testing.T) {
 	}
 }
 
-// The command that is printed next goes on with what the operator chose.
+// The suggested next command repeats the operator's flags.
 func TestHintsKeepChoices(t *testing.T) {
 	makeArchive(t)
 	for _, c := range []struct {
@@ -138,7 +138,7 @@ func TestHintsKeepChoices(t *testing.T) {
 	}
 }
 
-// A watch that was away while its run failed and was started again tells of both.
+// A watch that was disconnected while its run failed and was retried reports both.
 func TestRetriedMeanwhile(t *testing.T) {
 	again := func(s *script) {
 		s.AtOnce = []change{{After: "2s", Run: map[string]any{"id": "01JD7Q8Y8A1C", "retry_of": "01JD7Q8Y7K3F", "started_by": "joe"}}}
@@ -184,7 +184,7 @@ func TestCompleteMembers(t *testing.T) {
 	}
 }
 
-// A host's login that takes its time, or asks, does not hold up a shell.
+// A slow or prompting login does not block shell completion.
 func TestCompletionWaitsASecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stuck := make(chan struct{})

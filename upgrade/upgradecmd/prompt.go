@@ -20,20 +20,19 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// A confirmation is what an operator is asked for before what cannot simply be taken
-// back.
+// A confirmation describes the prompt before an action that cannot easily be undone.
 type confirmation struct {
-	required     string   // why that takes --yes where there is no terminal
-	to           string   // what --yes is for
-	withYes      string   // the command with --yes; this one with its flags if empty
-	consequences []string // what it means, a paragraph each
+	required     string   // the error message if there is neither a terminal nor --yes
+	to           string   // introduces the suggested command with --yes
+	withYes      string   // that suggestion; if empty, the current command plus --yes
+	consequences []string // paragraphs printed before the question
 	question     string
-	accepted     []string // that is a yes; y and yes if empty
-	mismatch     string   // what any other answer is
-	ifDeclined   string   // what can be done after a no
+	accepted     []string // the answers that confirm; "y" and "yes" if empty
+	mismatch     string   // follows any other answer in the error message
+	ifDeclined   string   // the advice if the operator declines
 }
 
-// confirm asks, unless --yes has answered. An error says that there was no yes.
+// confirm prompts the operator unless --yes is set. It returns an error if the action is not confirmed.
 func (s *session) confirm(ctx context.Context, c confirmation) error {
 	if s.yes {
 		return nil
@@ -66,20 +65,20 @@ func (s *session) confirm(ctx context.Context, c confirmation) error {
 	return no
 }
 
-// withYes is this command again, with what was chosen and --yes.
+// withYes returns the current command line with --yes added.
 func (s *session) withYes() string {
 	words := append(s.words(), "--yes")
 	s.cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) { words = withFlag(words, f) })
 	return s.tree.hint(s.cmd, words...)
 }
 
-// words are the command and its file, as they were typed.
+// words returns the subcommand's name and its positional arguments, for repeating the command.
 func (s *session) words() (words []string) {
-	if s.cmd.Name() != s.Name { // that is the group, which takes a file itself
+	if s.cmd.Name() != s.Name { // "upgrade FILE" has no subcommand
 		words = append(words, s.cmd.Name())
 	}
 	for _, arg := range s.cmd.Flags().Args() {
-		if s.cmd.Name() != "restart" { // that takes members
+		if s.cmd.Name() != "restart" { // its arguments are members, not files
 			arg = fileWord(arg)
 		}
 		words = append(words, arg)
@@ -97,7 +96,7 @@ func (s *session) ask(ctx context.Context, lines []string, question string) (str
 		return "", fmt.Errorf("ask: %w", err)
 	}
 	return s.read(ctx, func() (string, error) {
-		if s.answers == nil { // one for all questions: it may read ahead
+		if s.answers == nil { // shared by all prompts, since it may read ahead
 			s.answers = bufio.NewReader(s.cmd.InOrStdin())
 		}
 		line, err := s.answers.ReadString('\n')
@@ -108,7 +107,7 @@ func (s *session) ask(ctx context.Context, lines []string, question string) (str
 	})
 }
 
-// askSecret is ask without an echo.
+// askSecret prompts for a line of input without echoing it.
 func (s *session) askSecret(ctx context.Context, question string) (string, error) {
 	f, ok := s.cmd.InOrStdin().(*os.File)
 	if !ok || !xterm.IsTerminal(int(f.Fd())) {
@@ -118,8 +117,7 @@ func (s *session) askSecret(ctx context.Context, question string) (string, error
 	if _, err := io.WriteString(s.err, question); err != nil {
 		return "", fmt.Errorf("ask: %w", err)
 	}
-	// Reading ends with the program when the operator has had enough; the
-	// terminal must not be left without its echo.
+	// An interrupted read stays blocked until the process exits, so restore the echo here.
 	before, err := xterm.GetState(fd)
 	if err != nil {
 		return "", fmt.Errorf("ask: %w", err)
@@ -142,8 +140,8 @@ func (s *session) askSecret(ctx context.Context, question string) (string, error
 	})
 }
 
-// read waits for input, but no longer than ctx. A read that is abandoned ends
-// with the process.
+// read calls the blocking function read, and returns early if ctx is done. The abandoned call then lasts until the
+// process exits.
 func (s *session) read(ctx context.Context, read func() (string, error)) (string, error) {
 	type answer struct {
 		text string
@@ -161,7 +159,7 @@ func (s *session) read(ctx context.Context, read func() (string, error)) (string
 		}
 		return a.text, nil
 	case <-ctx.Done():
-		_, _ = io.WriteString(s.err, "\n") // the question has none
+		_, _ = io.WriteString(s.err, "\n") // end the prompt's line
 		return "", context.Cause(ctx)
 	}
 }

@@ -81,11 +81,11 @@ func TestTerminal(t *testing.T) {
 	// and the turn of m3 would count as overdue within seconds.
 	working.Begin.Run["started_at"], working.Begin.Members["m3"]["since"] = "@30m", "@30m"
 	for _, m := range working.Begin.Members {
-		delete(m, "url") // the watch would dial it while the server is away
+		delete(m, "url") // the watch would dial it while the server is down
 	}
 	fake := newFakeServer(t, working)
 	t.Cleanup(fake.stop)
-	listener := proctest.Listen(t) // nobody else gets the address while the server is away
+	listener := proctest.Listen(t) // reserves the address while the server is down
 	address := listener.Addr().String()
 	server := serve(fake, listener)
 
@@ -179,8 +179,7 @@ func serve(f *fakeServer, l net.Listener) *http.Server {
 	return s
 }
 
-// A password is not shown, and the terminal shows again what is typed afterwards,
-// also when the operator has had enough.
+// A password is not echoed, and the echo is restored afterwards, even after an interrupt.
 func TestPasswordPrompt(t *testing.T) {
 	master, slave := termtest.Open(t, 80, 24)
 	shown := &watchedScreen{Screen: termtest.NewScreen(t, 80, 24), changed: make(chan struct{})}

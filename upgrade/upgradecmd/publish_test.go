@@ -36,7 +36,8 @@ func newMaintainer(t *testing.T) *maintainer {
 	return m
 }
 
-// expect runs a command, in which K stands for key and folder. It fails unless that ends with code, and expect want.
+// expect runs a command, in which K stands for the key and folder flags. It fails the test unless the command exits
+// with code and prints want.
 func (m *maintainer) expect(code int, want, line string) string {
 	m.Helper()
 	r := run(m.T, setup{env: m.env, args: strings.Fields("upgrade " + strings.Replace(line, " K", " --key release.key --to site", 1))})
@@ -121,7 +122,7 @@ func TestPublishDist(t *testing.T) {
 	m.expect(0, "bin/linux/arm/v7/provd", "pack moved --counter 7 --out provd.zip")
 }
 
-// Servers of a program without built-in keys have them from elsewhere. Its maintainer is warned once, not at each release.
+// If a binary embeds no keys, its servers get them elsewhere. The maintainer is warned once, not at each release.
 func TestPublishWarnsOnlyOfANewKey(t *testing.T) {
 	const warning = "does not have the key"
 	m := newMaintainer(t)
@@ -194,7 +195,7 @@ func TestPublishKeys(t *testing.T) {
 	m.expect(0, "", "keygen --no-password --out other")
 	m.expect(0, "the binary does not have the key", "publish dist --to elsewhere --new --key other.key")
 	m.expect(CodeDenied, "(FeedUntrusted)", "feed renew --to site --key other.key")
-	// Whoever can write the folder does not get a change signed.
+	// Write access to the folder is not enough to get a change signed.
 	save(t, "site/provd.feed", strings.Replace(m.read("site/provd.feed"), "stable", "hacked", 1))
 	m.expect(CodeDenied, "(FeedUntrusted)", "feed renew K")
 }

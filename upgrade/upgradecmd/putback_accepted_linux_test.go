@@ -80,7 +80,7 @@ func TestPutBackAcceptedSays(t *testing.T) {
 	}
 }
 
-// The operator is not told to start a binary that has just refused its data.
+// The command does not suggest starting a binary that has just refused its data.
 func TestPutBackSaysThatTheBinaryHasExited(t *testing.T) {
 	p := &putback.Plan{To: "4.11.2"}
 	for refused, want := range map[string]string{

@@ -23,18 +23,18 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// answerTime is how long an accepted server may be silent before put-back takes it to hang.
+// answerTime is how long put-back waits for a server that has passed its trial before treating it as hung.
 const answerTime = 5 * time.Second
 
-// An endpointReply is what came of asking one endpoint for the status.
+// An endpointReply is the result of a status request to one endpoint.
 type endpointReply struct {
 	local  bool // the endpoint is on this machine
-	silent bool // it kept the request waiting, and gave no status
+	silent bool // the request hung and then failed
 	status api.Status
 	err    error
 }
 
-// answers reports whether the server with the program at path has answered, be it with a refusal.
+// answers reports whether the reply, even if it is a refusal, came from the local server whose binary is at path.
 func (r endpointReply) answers(path string) bool {
 	if r.err == nil {
 		return r.local && (r.status.ProgramPath == "" || r.status.ProgramPath == path)
@@ -43,8 +43,9 @@ func (r endpointReply) answers(path string) bool {
 	return r.local && errors.As(r.err, &no) && no.Kind != api.Unavailable
 }
 
-// mayReplaceAccepted refuses to replace an accepted program whose server answers, or might if it were
-// asked in the right place, and one whose cluster has committed while it was down.
+// mayReplaceAccepted returns an error unless a local rollback may replace a binary that has passed its trial. It
+// refuses if the server responds, if it listens but its API could not be reached, or if the cluster committed the
+// upgrade while this member was down.
 func (s *session) mayReplaceAccepted(ctx context.Context, p *putback.Plan) error {
 	if !p.Runs() && !s.inCluster(p) {
 		return nil
@@ -110,8 +111,8 @@ func (s *session) awaitAnswer(ctx context.Context, p *putback.Plan) bool {
 	return false
 }
 
-// askEndpoints asks all endpoints at once, and each for itself: another member must not answer in
-// place of the one that hangs.
+// askEndpoints requests the status from all endpoints concurrently. Failover is disabled, so that another member cannot
+// respond for one that hangs.
 func (s *session) askEndpoints(ctx context.Context) []endpointReply {
 	if len(s.endpoints) == 0 {
 		return nil
@@ -131,6 +132,7 @@ func (s *session) askEndpoints(ctx context.Context) []endpointReply {
 	return replies
 }
 
+// askEndpoint requests the status from one endpoint, and records whether it is on this machine and whether it hung.
 func askEndpoint(ctx context.Context, config httpapi.ClientConfig) (r endpointReply) {
 	c, err := httpapi.NewClient(config)
 	if err != nil {

@@ -9,15 +9,16 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// printIfUnprompted tells the operator before anything is changed what a question would have told, had --yes
-// not answered it. It goes to stderr, so that -o json shows it too.
+// printIfUnprompted prints text, a warning from a confirmation prompt, if --yes suppresses that prompt. It writes to
+// stderr, so that the warning also appears with -o json.
 func (s *session) printIfUnprompted(text string) {
 	if s.yes {
 		s.reporter.Aside(func() { fmt.Fprintln(s.err, text) })
 	}
 }
 
-// dataAfterPutBack says what has become of the data, and how to get their copy.
+// dataAfterPutBack returns lines that describe the application's data after a local rollback, and how to restore its
+// pre-upgrade copy.
 func (s *session) dataAfterPutBack(v term.View, p *putback.Plan, out putback.Outcome) []string {
 	d := out.Data
 	if d == nil || d.Outcome == "" {
@@ -34,5 +35,5 @@ func (s *session) dataAfterPutBack(v term.View, p *putback.Plan, out putback.Out
 	return lines
 }
 
-// restoreFlag is that of rollback and put-back with which the operator chooses the copy of the data.
+// restoreFlag is the flag of rollback and put-back that restores the pre-upgrade copy of the data.
 const restoreFlag = "restore-data"

@@ -19,7 +19,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// beginRollback is begin for a rollback. If no server answers it names put-back, which needs none.
+// beginRollback connects and reads the status like begin. If no server responds, its error suggests put-back, which
+// rolls back without one.
 func (s *session) beginRollback(ctx context.Context, args []string, usage string) (client, api.Status, error) {
 	c, before, err := s.begin(ctx, args, usage)
 	if err == nil || !isConnection(err) && ctx.Err() == nil {
@@ -27,7 +28,7 @@ func (s *session) beginRollback(ctx context.Context, args []string, usage string
 	}
 	no := s.toRefusal(context.WithoutCancel(ctx), err)
 	if no.Reason == httpapi.ReasonCertificate {
-		return c, before, err // it has answered
+		return c, before, err // the server did respond
 	}
 	next := "a rollback needs a server that responds; if it crashes or hangs, roll back on its machine:  " + s.tree.putBackLine("")
 	if line := s.localPutBack(context.WithoutCancel(ctx)); line != "" {
@@ -38,9 +39,9 @@ func (s *session) beginRollback(ctx context.Context, args []string, usage string
 	return c, before, &advised{no, next, false}
 }
 
-// localPutBack is the put-back for a server on this machine, given with the program that runs this
-// command, by its path: the server's own may not start. It is "" if no server is found that keeps a
-// program. The server is the one of this program, or one called like the product here or in PATH.
+// localPutBack returns a put-back command line for a server on this machine, or "" if it finds none with a previous
+// binary. It tries this executable, and a binary named after the product in the current directory or PATH. The line
+// starts with this executable's path, because the server's binary may not start.
 func (s *session) localPutBack(ctx context.Context) string {
 	self, err := os.Executable()
 	if err != nil {
@@ -64,7 +65,7 @@ func (s *session) localPutBack(ctx context.Context) string {
 	return ""
 }
 
-// withOwnPath is a command line with the path of this program in place of its name.
+// withOwnPath replaces the first word of a command line with the path of this executable.
 func (s *session) withOwnPath(line string) string {
 	self, err := os.Executable()
 	if _, rest, ok := strings.Cut(line, " "); ok && err == nil {
@@ -73,8 +74,8 @@ func (s *session) withOwnPath(line string) string {
 	return line
 }
 
-// putBackAgain is this put-back once more, with more words. If a kept program gives it, it is
-// named by its path: the program of the server may not start.
+// putBackAgain returns the current put-back command line with more arguments. If this executable is a retained previous
+// binary, the line starts with its path, because the server's binary may not start.
 func (s *session) putBackAgain(more ...string) string {
 	words := []string{"put-back"}
 	for _, name := range []string{"program", "to"} {

@@ -15,8 +15,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// Where nothing is on trial nothing is ended, and the operator hears where to type it. To
-// offer a rollback would be of no use: that waits for the member that hangs.
+// If no binary is on trial, put-back stops nothing, and explains where to run it. It does not suggest rollback, which
+// would wait for the hung member.
 func TestPutBackRefused(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "provd")
 	if err := os.WriteFile(path, []byte("a program"), 0o755); err != nil {
@@ -48,8 +48,7 @@ func TestPutBackRefused(t *testing.T) {
 	}
 }
 
-// Who waits for a server that has been silent for long is told the whole command, however
-// narrow the terminal is.
+// After a long outage, the watch prints the whole put-back command, however narrow the terminal is.
 func TestSilentLines(t *testing.T) {
 	path := "/srv/" + strings.Repeat("a-long-name/", 10) + "provd"
 	v := term.View{Width: 40, Hint: func(words ...string) string { return "provd upgrade " + strings.Join(words, " ") }}
@@ -71,7 +70,7 @@ func TestSilentLines(t *testing.T) {
 	if got := screen.SilentLines(v, works, time.Second); got != nil {
 		t.Errorf("after a second: %q", got)
 	}
-	works.ProgramPath = "" // an earlier server does not say it
+	works.ProgramPath = "" // older library versions do not report it
 	if got := screen.SilentLines(v, works, time.Minute); !slices.Contains(got, "  provd upgrade put-back") {
 		t.Errorf("%q", got)
 	}
@@ -85,8 +84,7 @@ func TestSilentLines(t *testing.T) {
 	}
 }
 
-// A member that does not come back is one to go back on, by the screen that waits
-// for it.
+// The screen that waits for a member that has not returned suggests a local rollback.
 func TestWaitingForSilentMember(t *testing.T) {
 	since, before := time.Now(), "1"
 	v := term.View{Now: since.Add(time.Minute), Loc: time.UTC, Width: 80, Hint: func(words ...string) string { return "provd upgrade " + strings.Join(words, " ") }}
@@ -97,7 +95,8 @@ func TestWaitingForSilentMember(t *testing.T) {
 		}}
 	const want = "Next:  provd upgrade put-back # on m2: roll back immediately"
 	const plain = "next  provd upgrade put-back  # on m2: roll back immediately"
-	for _, waiting := range []*tracking.Waiting{s.Waiting, nil} { // who would put it on record led until then
+	// nil: the lost member was the leader, which records waits.
+	for _, waiting := range []*tracking.Waiting{s.Waiting, nil} {
 		s.Waiting = waiting
 		for i, lines := range [][]string{statusOf(v, s), statusOf(plainView(v), s), screen.WatchLines(v, s)} {
 			text := strings.Join(lines, "\n")
@@ -120,7 +119,7 @@ func TestWaitingForSilentMember(t *testing.T) {
 	}
 }
 
-// The command for a member that hangs names the program as it lies on that machine, and is whole on any terminal.
+// The command for a hung member uses the binary's path on that machine, and is never truncated.
 func TestPutBackOnItsMachine(t *testing.T) {
 	long := "/srv/" + strings.Repeat("long/", 15) + "provd"
 	for path, want := range map[string]string{

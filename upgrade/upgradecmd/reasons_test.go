@@ -37,8 +37,8 @@ func archiveReasons(t *testing.T) (all []string) {
 	return all
 }
 
-// An archive that is refused ends every command with one exit status, and with reason, kind
-// and remedy: found out on this machine, by the check of a server, or when it is staged.
+// A refused archive has the same exit code, and a reason, kind and remedy, whether it is refused locally, by a server's
+// check, or during staging.
 func TestOneReasonOneExitStatus(t *testing.T) {
 	const file = "./provd-4.12.0.zip"
 	reasons := archiveReasons(t)
@@ -87,7 +87,7 @@ func TestOneReasonOneExitStatus(t *testing.T) {
 	}
 }
 
-// wantWhole expects of the last line of r a refusal with reason, kind and remedy.
+// wantWhole checks that the last line of r is a refusal with a reason, kind and remedy.
 func wantWhole(t *testing.T, r *running, reason string) {
 	t.Helper()
 	lines := strings.Split(strings.TrimSpace(r.out.String()), "\n")

@@ -13,17 +13,18 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// Kinds of what no server has refused: the command itself, or whoever typed it, ended it.
+// Kinds of errors that originate in the command rather than in a server.
 const (
 	kindStopped api.Kind = "Stopped" // by Ctrl-C, a signal, or --timeout
 	kindUsage   api.Kind = "Usage"
 	kindError   api.Kind = "Error"
 )
 
-// seeServer is what to do where nobody answers.
+// seeServer is the remedy if no server responds.
 const seeServer = "check that the server is running and the endpoint is correct (--endpoint URL)"
 
-// loginError is why no server was spoken to: the login that it needs is not there.
+// loginError converts an error from Config.Connect to a NoLogin refusal, unless it is already a refusal, a usage error
+// or a connection failure.
 func loginError(err error) error {
 	var no *api.Refusal
 	var usage *usageError
@@ -34,8 +35,7 @@ func loginError(err error) error {
 		Remedy: "log in as a user of that server, or give --token-file FILE"}
 }
 
-// toRefusal is err as programs are toRefusal it: whatever ended a command has a reason, a kind, and
-// what to do next.
+// toRefusal converts any error of a command to a refusal, so that JSON output always has a kind, a reason and a remedy.
 func (s *session) toRefusal(ctx context.Context, err error) *api.Refusal {
 	if ctx.Err() != nil {
 		return s.stoppedRefusal(ctx)
@@ -69,7 +69,8 @@ func (s *session) toRefusal(ctx context.Context, err error) *api.Refusal {
 	return &api.Refusal{Kind: kindError, Reason: httpapi.TypeInternal, Message: err.Error(), Remedy: "fix the error, then try again"}
 }
 
-// stoppedRefusal says who ended the command, and what the servers do.
+// stoppedRefusal returns the refusal for a command that a signal or --timeout has stopped, including the current
+// interrupt message.
 func (s *session) stoppedRefusal(ctx context.Context) *api.Refusal {
 	no := &api.Refusal{Kind: kindStopped, Reason: reasons.Interrupted, Message: stoppedText(ctx)}
 	var sig *signalCause

@@ -15,8 +15,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// Whatever ends a command has a reason, a kind and what to do next in -o json, also where
-// no server has refused anything; and no reason has two exit statuses.
+// Every error has a reason, kind and remedy in JSON, even if it does not come from a server. No reason has two exit
+// codes.
 func TestWhateverEndsACommandIsTold(t *testing.T) {
 	ended := func(cause error) context.Context {
 		ctx, cancel := context.WithCancelCause(t.Context())
@@ -56,7 +56,7 @@ func TestWhateverEndsACommandIsTold(t *testing.T) {
 	}
 }
 
-// An upload that the operator leaves, and a login that is not there, are told whole.
+// An interrupted upload and a missing login have a reason, kind and remedy.
 func TestLeftAndNoLoginAreTold(t *testing.T) {
 	makeArchive(t)
 	args := []string{"upgrade", "stage", "provd-4.12.0.zip", "-o", "json"}

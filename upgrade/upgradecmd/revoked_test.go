@@ -5,8 +5,7 @@ import (
 	"testing"
 )
 
-// Whoever goes back to a release whose key was taken out is told so before the question, or
-// where nobody is asked; and can go back.
+// A rollback to a release whose key is no longer trusted is allowed, but warns first, with or without a prompt.
 func TestRollbackToARevokedRelease(t *testing.T) {
 	for _, c := range []struct {
 		width  int

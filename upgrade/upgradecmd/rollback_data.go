@@ -12,8 +12,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// onlyData reports whether rollback --restore-data is about the data alone: the program is back
-// already, on data that were not checked, and the command takes it no further.
+// onlyData reports whether rollback --restore-data only has to restore the data: a member has already rolled back its
+// binary, runs on unchecked data, and no further version change is requested.
 func (s *session) onlyData(before api.Status) bool {
 	to := s.runOptions.To
 	return s.runOptions.RestoreData && slices.ContainsFunc(before.Members, func(m api.StatusMember) bool {
@@ -21,8 +21,8 @@ func (s *session) onlyData(before api.Status) bool {
 	})
 }
 
-// restoreOnly has put-back restore the copy, if the server is alone and on this machine. No run
-// restarts a program into itself.
+// restoreOnly restores the pre-upgrade data as put-back does, because a run cannot restart a server into the same
+// binary. It requires a standalone server on this machine.
 func (s *session) restoreOnly(ctx context.Context, before api.Status) error {
 	ask, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
@@ -42,10 +42,10 @@ func (s *session) restoreOnly(ctx context.Context, before api.Status) error {
 	return s.doPutBack(ctx, p)
 }
 
-// lacksCopy is the refusal of --restore-data that the status already shows.
+// lacksCopy returns a refusal if --restore-data is set, but the status shows a member without the required data copy.
 func (s *session) lacksCopy(before api.Status) error {
 	for _, m := range before.Members {
-		to := cmp.Or(situation.Target(before), deref(m.Previous)) // the oldest servers do not say where it goes
+		to := cmp.Or(situation.Target(before), deref(m.Previous)) // the oldest servers report no target
 		goes := to != "" && deref(m.Previous) == to && m.Healthy && !slices.Contains(s.runOptions.Forget, m.ID)
 		if s.runOptions.RestoreData && goes && m.Data.CopyFor(to) == nil && !situation.Staged(before) {
 			return &api.Refusal{Kind: api.NotReady, Reason: reasons.NoCopy, Member: m.ID,

@@ -8,8 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// rollbackNowChanges is what a server shows while an upgrade is cancelled for a rollback, and then
-// how that goes.
+// rollbackNowChanges scripts the cancellation of an upgrade, and the rollback that follows.
 func rollbackNowChanges() []change {
 	none := map[string]any{"total": 0, "lines": []any{}}
 	cancelled := map[string]any{"goes_back": map[string]any{"run": "01JD7Q8Y8A1C", "to": "4.11.2", "by": "joe"}}
@@ -45,16 +44,16 @@ func backNow(s *script) { s.Back = rollbackNowChanges(); s.Begin.Run["back_to"] 
 const m3Hangs = "m3 is not responding after its restart into 4.12.0. " +
 	"Unless it recovers, it rolls back to 4.11.2 at 12:03:15."
 
-// backNowHung is the same while a member does not come back.
+// backNowHung scripts rollback --now while a member hangs in its restart.
 func backNowHung(s *script) { silentMember(s); backNow(s) }
 
-// rollbackPending is the same when another operator has asked for it.
+// rollbackPending scripts a rollback --now that another operator has requested.
 func rollbackPending(s *script) {
 	backNow(s)
 	s.AtOnce = s.Back
 }
 
-// stillCancelling keeps it at its first part.
+// stillCancelling keeps a rollback --now in its cancellation phase.
 func stillCancelling(s *script) {
 	backNow(s)
 	s.Begin.Status["phase"], s.Begin.Run["goes_back"] = "cancelling", s.Back[0].Run["goes_back"]
@@ -71,7 +70,7 @@ func untouched(s *script) {
 	s.Back = []change{s.Back[0], s.Back[1], last}
 }
 
-// backBefore is untouched but for a member whose program was put back at its machine.
+// backBefore is like untouched, but one member was rolled back locally.
 func backBefore(s *script) {
 	untouched(s)
 	last := s.Back[2]
@@ -82,7 +81,7 @@ func backBefore(s *script) {
 	}
 }
 
-// A rollback during an upgrade is one command, and what becomes of it is told as one thing.
+// A rollback during an upgrade takes one command, and is reported as one operation.
 func TestRollbackNow(t *testing.T) {
 	const one = "rolling back to 4.11.2: the upgrade to 4.12.0 is being cancelled first"
 	for _, c := range []struct {
@@ -121,7 +120,7 @@ func TestRollbackNow(t *testing.T) {
 	}
 }
 
-// A server of an earlier version takes it for an ordinary rollback, and refuses that.
+// An older server treats --now as an ordinary rollback, and refuses it.
 func TestRollbackNowUnknown(t *testing.T) {
 	old := func(s *script) {
 		s.Refuse = map[string]httpapi.Error{"rollback": {Type: string(upgrade.Conflict), Code: 409, Messages: []string{"run R is installing provd 4.12.0"}, Reason: "RunInProgress"}}
@@ -133,7 +132,7 @@ func TestRollbackNowUnknown(t *testing.T) {
 	}
 }
 
-// Who cancels an upgrade while a member hangs hears for how long that waits, and what does not.
+// Cancelling while a member hangs reports how long it will wait, and which command does not wait.
 func TestCancelWhileOneHangs(t *testing.T) {
 	r := run(t, setup{script: "cluster-working", change: silentMember, args: []string{"upgrade", "unstage", "--yes"}})
 	text := r.text()

@@ -11,21 +11,22 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// withNamedTarget returns s as it holds for a rollback that names the version to.
+// withNamedTarget returns s with to as its rollback target, if to is a version that can only be reached with --to.
+// Otherwise it returns s unchanged.
 func withNamedTarget(s api.Status, to string) api.Status {
 	if s.Rollback == nil || !slices.Contains(s.Rollback.ByName, to) {
 		return s
 	}
 	s.Rollback = &api.StatusRollback{To: to}
 	for _, m := range s.Members {
-		if m.Version != to { // the server finds out whether each keeps it
+		if m.Version != to { // the server checks whether each has the binary
 			s.Rollback.Members = append(s.Rollback.Members, m.ID)
 		}
 	}
 	return s
 }
 
-// furtherLines say how to reach the kept version, after a request that did not go there.
+// furtherLines suggests the command for a rollback that is still possible, after a request that did not perform it.
 func furtherLines(v term.View, s api.Status) []string {
 	if !situation.Allows(s, "rollback") || s.Rollback == nil {
 		return nil
@@ -33,7 +34,7 @@ func furtherLines(v term.View, s api.Status) []string {
 	return []string{"To roll back to " + term.Clean(s.Rollback.To) + ":  " + v.Hint(situation.RollbackCommand(s)...)}
 }
 
-// nothingToAsk reports whether the command changes nothing, so that there is no question.
+// nothingToAsk reports whether the rollback command would change nothing, and so needs no confirmation.
 func (s *session) nothingToAsk(before api.Status) bool {
 	run, to := before.Run, s.runOptions.To
 	switch {
@@ -53,8 +54,8 @@ func (s *session) nothingToAsk(before api.Status) bool {
 	return before.Rollback != nil && s.runOptions.Now && over && (to == "" || before.Versions[to] > 0)
 }
 
-// checkTarget refuses --to where the rollback would go elsewhere, before anybody is asked. A server
-// with an earlier version does not know the option.
+// checkTarget returns a refusal if --to differs from the server's rollback target. It runs before the prompt, and also
+// covers older library versions, which do not know that option.
 func (s *session) checkTarget(before api.Status) error {
 	wanted, to := s.runOptions.To, situation.Target(before)
 	if wanted == "" || wanted == to || before.Rollback != nil && (to == "" || s.nothingToAsk(before)) {
@@ -69,7 +70,7 @@ func (s *session) checkTarget(before api.Status) error {
 	return no
 }
 
-// requireNamedTarget refuses a rollback that names no version, if it could go only to a release that may have been rolled back.
+// requireNamedTarget refuses a rollback without --to if its only target may be a release that was itself rolled back.
 func (s *session) requireNamedTarget(way *api.StatusRollback) error {
 	if way != nil && way.Forward && s.runOptions.To == "" {
 		no := &api.Refusal{Kind: api.Conflict, Reason: reasons.OtherTarget, Remedy: "to install it anyway, name it with --to",
@@ -84,7 +85,8 @@ func (s *session) requireNamedTarget(way *api.StatusRollback) error {
 	return &advised{no, "if you want it again:  " + s.tree.hint(s.cmd, "rollback", "--to", way.ByName[0]), true}
 }
 
-// foreseenRefusal is what the status already shows to be in the way of a rollback.
+// foreseenRefusal returns a refusal if the status already shows that the rollback has no usable target, or that a
+// member cannot reach it.
 func (s *session) foreseenRefusal(before api.Status) error {
 	way := before.Rollback
 	if way == nil {
@@ -104,7 +106,7 @@ func (s *session) foreseenRefusal(before api.Status) error {
 		return s.advise(no, before)
 	}
 	if before.Fleet != nil {
-		return nil // the server leaves out those that keep nothing
+		return nil // the server skips members without the previous binary
 	}
 	var why []string
 	cannot := screen.SetOf(way.Cannot)
@@ -124,7 +126,7 @@ func (s *session) foreseenRefusal(before api.Status) error {
 	return s.advise(no, before)
 }
 
-// warnOfTarget prints what is known against the target of a rollback, before any question.
+// warnOfTarget prints warnings about the rollback target, such as that it was withdrawn.
 func (s *session) warnOfTarget(before api.Status) {
 	for _, text := range situation.RollbackWarnings(before) {
 		s.warn(term.Clean(text))

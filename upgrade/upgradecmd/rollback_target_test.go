@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// setRollbackTarget makes the server of a script one that setRollbackTarget where a rollback goes.
+// setRollbackTarget makes the scripted server report a rollback target.
 func setRollbackTarget(s *script, to string, members, cannot []any) {
 	s.Begin.Status["rollback"] = map[string]any{"to": to, "members": members, "cannot": cannot}
 }
@@ -39,15 +39,15 @@ func m2Drifts(s *script) {
 	s.Begin.Members["m2"]["version"], s.Begin.Members["m2"]["expected_version"] = "4.11.2", "4.12.0"
 }
 
-// The screens and the question say what the server says of a rollback and of drift, and the request
-// names the version that was agreed to.
+// Screens and prompts follow the server's report of the rollback target and drift, and the request names the confirmed
+// version.
 func TestRollbackTargetAndDrift(t *testing.T) {
 	isStaged := func(s *script) {
 		hotfixFailed(s)
 		s.Begin.Status["status"], s.Begin.Run["started_at"] = "staged", nil
 	}
 	removed := func(s *script) { isGone(s); m2Drifts(s) }
-	leftOut := func(s *script) { // as a server with an earlier version tells it
+	leftOut := func(s *script) { // as an older server reports it
 		s.Begin.Status["actions"] = []any{"commit", "unstage"}
 		s.Begin.Run["kind"], s.Begin.Run["forgotten"] = "rollback", []any{"m3"}
 		s.Begin.Members["m3"]["version"], s.Begin.Members["m3"]["previous"] = "4.12.1", nil
@@ -110,7 +110,7 @@ func TestRollbackTargetAndDrift(t *testing.T) {
 	}
 }
 
-// The version that ran on all members before may be one that was rolled back: no screen leads there.
+// The previous version may be one that was rolled back. No screen suggests returning to it.
 func TestNoAdviceLeadsForward(t *testing.T) {
 	keeps := func(version string, changes ...func(*script)) func(*script) {
 		return func(s *script) {

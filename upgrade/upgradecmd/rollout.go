@@ -9,8 +9,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// checkRunning refuses to join a run that works with other waves or limits than the flags ask for: they are fixed
-// when it begins. The same flags again are fine.
+// checkRunning returns a refusal if a run is in progress with other waves or limits than the flags request, since these
+// are fixed at its start. Repeating the same flags is allowed.
 func (s *session) checkRunning(now api.Status) error {
 	asked, has := s.runOptions.Rollout, situation.Rollout(now)
 	if now.Run == nil || now.Status != string(tracking.Working) || rollout.Resolve(asked, has) == rollout.Resolve(has, has) {
@@ -25,8 +25,8 @@ func (s *session) checkRunning(now api.Status) error {
 		Message: "run " + term.ShortRun(now.Run.ID) + " is in progress " + with + ", and cannot take " + rollout.Flags(asked) + " any more"}
 }
 
-// warnRollbackPending says that the flags come too late for a rollback that waits for its upgrade to be cancelled. The status
-// does not show what that was asked for with, so this may be the same command again.
+// warnRollbackPending warns that run options have no effect on a rollback that was already requested. It does not
+// refuse them, because the status does not show the original options, which may be the same.
 func (s *session) warnRollbackPending() {
 	s.unusedRunFlags("the rollback was already requested, and keeps its original options", selectsTarget)
 }

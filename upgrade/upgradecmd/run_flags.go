@@ -56,7 +56,7 @@ func (t *tree) addRunFlags(cmd *cobra.Command) {
 	}
 }
 
-// readRunFlags fills and validates s.asked. It runs after flag parsing, so that its errors respect --output.
+// readRunFlags fills and validates s.runOptions. It runs after flag parsing, so that its errors respect --output.
 func (s *session) readRunFlags(args []string) (err error) {
 	isSize := func(word string) bool { return word != "" && strings.Trim(word, "0123456789%,") == "" }
 	if s.cmd.Flags().Changed("waves") && slices.ContainsFunc(args, isSize) {

@@ -25,7 +25,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// here is where testdata lies, wherever a test goes.
+// here is the directory that contains testdata, even after a test changes directory.
 var here = func() string { dir, _ := os.Getwd(); return dir }()
 
 var update = flag.Bool("update", false, "write the golden files anew")
@@ -204,7 +204,7 @@ func run(t *testing.T, s setup) *running {
 	return r
 }
 
-// text is what the operator saw, for a golden file.
+// text returns what the operator saw, for a golden file.
 func (r *running) text() string {
 	var b strings.Builder
 	b.WriteString("$ provd " + strings.Join(r.args, " ") + "\n")
@@ -219,8 +219,7 @@ func (r *running) text() string {
 	return unsteady.ReplaceAllString(b.String(), "$1~") + "-- exit code " + strconv.Itoa(r.code) + " " + ExitName(r.code) + "\n"
 }
 
-// unsteady are the times that depend on how often a client tried again, which is
-// left to chance.
+// unsteady matches the timestamps that depend on the random number of retries.
 var unsteady = regexp.MustCompile(`("observed_at":\s*"|"connection","at":")[^"]*`)
 
 // golden compares text with a file of testdata/golden.
@@ -264,7 +263,7 @@ var archiveDir = sync.OnceValues(func() (string, error) {
 	return dir, packZeros(filepath.Join(dir, "provd-4.12.0.zip"), 38_000_000, 3_200_000)
 })
 
-// packZeros writes a release whose two programs have these sizes.
+// packZeros writes a release whose two binaries have these sizes.
 func packZeros(path string, server, tool int64) error {
 	f, err := os.Create(path)
 	if err != nil {

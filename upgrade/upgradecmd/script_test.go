@@ -20,13 +20,12 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// A script is a recorded list of what a server said, and when: testdata/scripts.
-// Each entry of a list changes the document before it. Strings that begin with
-// "@" are times, counted from that moment.
+// A script is a timed list of a server's responses, from testdata/scripts. Each entry of a list changes the preceding
+// document. Strings that begin with "@" are times relative to that moment.
 type script struct {
 	Check  *upgrade.CheckReport `json:"check"`
 	Plan   *upgrade.PlanReport  `json:"plan"`
-	Rate   int64                `json:"rate"`   // bytes a second that an upload goes
+	Rate   int64                `json:"rate"`   // upload speed in bytes per second
 	Skew   string               `json:"skew"`   // how far the clock of the server is ahead
 	Verify string               `json:"verify"` // how long the reply to an upload takes
 	Slow   string               // how long a cancellation takes to be answered
@@ -36,7 +35,7 @@ type script struct {
 	LoseRun bool // the answer to run is lost, and for 20 seconds there is none
 	Accept  bool // but the run begins
 	Earlier bool // the server knows no rollout
-	Already bool // what is uploaded was staged before
+	Already bool // the uploaded archive was already staged
 
 	Begin  change   `json:"begin"`
 	Before []change // applied after Begin, before the command starts
@@ -48,18 +47,18 @@ type script struct {
 	Commit []change `json:"commit"`
 	Pause  []change `json:"pause"`
 	Resume []change `json:"resume"`
-	AtOnce []change `json:"at_once"` // unasked
+	AtOnce []change `json:"at_once"` // played without a request
 }
 
 type change struct {
-	After   string                    `json:"after"` // the entry before
+	After   string                    `json:"after"` // delay after the previous entry
 	Status  map[string]any            `json:"status"`
 	Run     map[string]any            `json:"run"`
 	Members map[string]map[string]any `json:"members"`
 	Lines   []map[string]any          `json:"lines"`
 	Down    []string                  `json:"down"` // members that refuse connections from now on
 	Up      []string                  `json:"up"`
-	Hang    []string                  `json:"hang"`  // members that take connections and say nothing
+	Hang    []string                  `json:"hang"`  // members that accept connections but never respond
 	Total   int                       `json:"total"` // lines ever written, if not those that are here
 }
 
@@ -110,7 +109,7 @@ func newFakeServer(t testing.TB, s script) *fakeServer {
 	return f
 }
 
-// apply makes a change to the document, and wakes who waits for it.
+// apply changes the document, and wakes the long polls.
 func (f *fakeServer) apply(c change) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -183,7 +182,7 @@ func merge(into, from map[string]any, now time.Time) {
 	}
 }
 
-// whole is a number that a script or this program set.
+// whole converts a number from a script or from test code to an int.
 func whole(v any) int {
 	if n, ok := v.(float64); ok {
 		return int(n)

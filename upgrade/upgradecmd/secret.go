@@ -9,8 +9,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// readToken reads the file of --token-file: the token alone, as it stands in a header,
-// or the answer of a server that gave it.
+// readToken returns the bearer token in the file at path. The file may contain the bare token, an Authorization header,
+// or a JSON response with a Token field.
 func readToken(path string) (string, error) {
 	data, err := cli.ReadSecretFile(path)
 	if err != nil {
@@ -35,7 +35,7 @@ func readToken(path string) (string, error) {
 	return text, nil
 }
 
-// tokenFault says what makes a text no token, without a word of it: a secret may be there.
+// tokenFault explains why text is not a valid token. It never quotes text, which may contain a secret.
 func tokenFault(text string) string {
 	fault := plaintext.Fault([]byte(text))
 	switch line, _, more := strings.Cut(text, "\n"); {

@@ -18,8 +18,7 @@ func secretFile(t *testing.T, text string) string {
 	return file
 }
 
-// A token is the same however its file was saved, and whatever of the answer that
-// brought it was saved with it.
+// A token is read correctly in any file encoding, and from a saved header or response.
 func TestTokenAsSaved(t *testing.T) {
 	const token = "YWRtaW4.1797000000.c2lnbmVk"
 	for _, kept := range []string{token, "Bearer " + token, "bearer  " + token, `{"Token":"` + token + `","Info":{"id":"kvd"}}`} {

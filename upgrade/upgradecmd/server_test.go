@@ -58,7 +58,7 @@ func (f *fakeServer) RoundTrip(r *http.Request) (*http.Response, error) {
 		if f.script.LoseRun {
 			f.script.LoseRun = false
 			down, rest := change{}, f.script.Run
-			if f.script.Accept { // what was accepted is on record before the server leaves
+			if f.script.Accept { // an accepted run is recorded before the server restarts
 				down, rest = rest[0], rest[1:]
 			} else {
 				rest = nil

@@ -23,7 +23,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// A session is one run of one command.
+// A session holds the state of one execution of a command.
 type session struct {
 	*tree
 	options
@@ -33,22 +33,22 @@ type session struct {
 	reporter   screen.Reporter
 	watches    bool // writes JSON lines rather than one document
 	answers    *bufio.Reader
-	warned     []string     // flags that have no effect
-	size       atomic.Int64 // members in the last answer
+	warned     []string     // flags already reported as having no effect
+	size       atomic.Int64 // number of members in the last response
 
 	mu             sync.Mutex
-	failed         error // of writing to stdout
+	failed         error // the first error from writing to stdout
 	wroteDocument  bool
 	final          *api.Status // for the last JSON line
-	interruptLines []string    // what to say when the operator leaves early
+	interruptLines []string    // printed after Ctrl-C or --timeout
 }
 
-// body is what a command does. What it returns is told to the operator by the
-// session, unless it is an *ExitError: then that has happened.
+// A body implements a command. The session prints its error, unless that is an *ExitError, which has been printed
+// already.
 type body func(ctx context.Context, s *session, args []string) error
 
-// verb makes b the work of a command. The first signal ends the context of b, the
-// second does not wait for b any more.
+// verb returns a cobra RunE function that runs b in a new session. The first signal cancels the context of b, and the
+// second returns without waiting for b. If watches is set, JSON output is a stream of lines rather than one document.
 func (t *tree) verb(watches bool, b body) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		o, err := t.options(cmd)
@@ -105,7 +105,7 @@ func (t *tree) verb(watches bool, b body) func(*cobra.Command, []string) error {
 	}
 }
 
-// releaseVerb is verb for a command of package release.
+// releaseVerb returns a cobra RunE function that runs the release command b in a new session.
 func (t *tree) releaseVerb(b release.Body) func(*cobra.Command, []string) error {
 	return t.verb(false, func(ctx context.Context, s *session, args []string) error {
 		return b(ctx, &release.Session{Cmd: s.cmd, Path: t.path(), Product: t.Product, MaxArchive: t.MaxArchive,
@@ -114,7 +114,7 @@ func (t *tree) releaseVerb(b release.Body) func(*cobra.Command, []string) error 
 	})
 }
 
-// finish tells the operator how the command ended, and returns what cobra should.
+// finish prints the command's error and JSON result as needed, and returns nil or an *ExitError for cobra.
 func (s *session) finish(ctx context.Context, err error) error {
 	if err == nil {
 		s.mu.Lock()
@@ -139,8 +139,7 @@ func (s *session) finish(ctx context.Context, err error) error {
 	return exit
 }
 
-// jsonResult is the last line of a verb that watches, and all there is of any
-// other that failed.
+// jsonResult is the last JSON line of a command that watches, and the only output of any other command that fails.
 type jsonResult struct {
 	Type     string      `json:"type"` // result
 	ExitCode int         `json:"exit_code"`
@@ -161,6 +160,7 @@ type jsonError struct {
 	Checks  []api.Check `json:"checks,omitempty"`
 }
 
+// result writes the final JSON object with the exit code and error, if the output is JSON and needs one.
 func (s *session) result(ctx context.Context, code int, err error) {
 	if !s.json || code == CodeOK && !s.watches {
 		return
@@ -191,7 +191,7 @@ func (s *session) result(ctx context.Context, code int, err error) {
 	s.emit(r)
 }
 
-// print writes lines that stay. With -o json there are none.
+// print writes permanent lines to stdout, unless the output is JSON.
 func (s *session) print(lines ...string) {
 	if s.json || len(lines) == 0 {
 		return
@@ -235,6 +235,7 @@ func (s *session) write(data []byte) {
 	}
 }
 
+// fail records the first output error, which finish reports.
 func (s *session) fail(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -243,22 +244,27 @@ func (s *session) fail(err error) {
 	}
 }
 
-// onInterrupt sets what is said when the operator leaves early from now on.
+// onInterrupt sets the message to print if the command is interrupted or times out from now on.
 func (s *session) onInterrupt(lines ...string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.interruptLines = lines
 }
 
+// setFinalStatus sets the status that the JSON result includes.
 func (s *session) setFinalStatus(final api.Status) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.final = &final
 }
 
+// outView returns the rendering settings for stdout. ahead is the offset of the server's clock.
 func (s *session) outView(ahead time.Duration) term.View { return s.viewOf(s.out, ahead) }
+
+// errView returns the rendering settings for stderr. ahead is the offset of the server's clock.
 func (s *session) errView(ahead time.Duration) term.View { return s.viewOf(s.err, ahead) }
 
+// viewOf returns the rendering settings for w: its style, its size, and the server's time, which leads ours by ahead.
 func (s *session) viewOf(w term.Stream, ahead time.Duration) term.View {
 	v := term.View{Style: w.Style, Now: time.Now().Add(ahead), Loc: s.Loc, Brief: s.brief()}
 	v.Width, v.Height = s.Size(w.Writer)
@@ -266,13 +272,13 @@ func (s *session) viewOf(w term.Stream, ahead time.Duration) term.View {
 	return v
 }
 
-// interactive reports whether somebody is there to answer a question.
+// interactive reports whether the command can prompt, which requires that stdin and stderr are terminals.
 func (s *session) interactive() bool {
 	_, _, in := s.Terminal(s.cmd.InOrStdin())
 	return in && s.err.TTY
 }
 
-// printText writes lines for people, below everything that was redrawn.
+// printText clears the live display, and prints the rendered lines to stdout. It does nothing if the output is JSON.
 func (s *session) printText(lines func(term.View) []string) {
 	if s.json {
 		return

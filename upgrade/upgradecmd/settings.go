@@ -14,13 +14,14 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// FlagError is for cobra's SetFlagErrorFunc, on the root of your program. Then your own
-// commands, too, end with CodeUsage after a wrong flag, and show its right form.
+// FlagError converts a flag parsing error to an [ExitError] with [CodeUsage] and a message that shows the expected
+// format. Pass it to SetFlagErrorFunc of your root command, so that your own commands report invalid flags as the
+// upgrade commands do.
 func FlagError(_ *cobra.Command, err error) error {
 	return &ExitError{Code: CodeUsage, Err: errors.New(flagFault(err))}
 }
 
-// flagFault says what is wrong with a flag, without the words of Go.
+// flagFault describes a flag parsing error without Go's terminology.
 func flagFault(err error) string {
 	var bad *pflag.InvalidValueError
 	if !errors.As(err, &bad) {
@@ -38,7 +39,7 @@ func flagFault(err error) string {
 	return err.Error()
 }
 
-// durationFault says how a duration is written that time.ParseDuration does not read.
+// durationFault explains why text is not a valid duration, and shows the expected format.
 func durationFault(text string) string {
 	if _, err := strconv.ParseFloat(text, 64); err == nil {
 		return fmt.Sprintf("%s has no unit: write %[1]ss or %[1]sm", text)
@@ -46,7 +47,7 @@ func durationFault(text string) string {
 	return term.Quote(text) + " is not a duration such as 90s, 10m or 2h"
 }
 
-// endpointList takes lists apart that stand in one word: a URL has no comma in its host.
+// endpointList returns the URLs in texts, splitting values that contain several. A URL never has a comma in its host.
 func endpointList(texts []string) []string {
 	var list []string
 	for _, text := range texts {

@@ -16,7 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// A wrong setting is refused before anything is asked, with the right spelling.
+// An invalid setting is refused before any request, with the expected format.
 func TestWrongSettings(t *testing.T) {
 	for _, c := range []struct {
 		args []string
@@ -61,7 +61,7 @@ func TestEndpointList(t *testing.T) {
 	}
 }
 
-// The commands of a host end at a wrong flag as these do.
+// The application's own commands report an invalid flag as the upgrade commands do.
 func TestFlagError(t *testing.T) {
 	root := &cobra.Command{Use: "provd", SilenceErrors: true, SilenceUsage: true, RunE: func(*cobra.Command,
 		[]string) error {
@@ -85,8 +85,7 @@ func TestFlagError(t *testing.T) {
 	}
 }
 
-// Who was asked in the wrong way is a wrong setting too; and a --timeout that ends says
-// what stood in the way.
+// A wrong URL scheme is a usage error, and an expired --timeout reports the last connection error.
 func TestNoAnswerSaysWhy(t *testing.T) {
 	no := &api.Refusal{Kind: api.Unsupported, Reason: httpapi.ReasonScheme}
 	if code := codeOf(t.Context(), no); code != CodeUsage {

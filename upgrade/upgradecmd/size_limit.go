@@ -8,8 +8,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// checkSize refuses an archive that the server of now would refuse for its size. A server with an earlier version does
-// not state its limit, and judges by itself. An archive of the size of the staged one may be that, which it has taken.
+// checkSize returns a refusal if size exceeds the archive limit in the status now. Older library versions report no
+// limit, and check the size themselves. The size of the staged archive always passes, since this may be the same file.
 func checkSize(size int64, now api.Status) error {
 	if now.MaxArchive == 0 || size <= now.MaxArchive || now.Run != nil && now.Run.ArchiveSize == size {
 		return nil

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// The file is no archive, so whoever reads it says that and not its size.
+// The file is not an archive, so a command that read it first would report that instead of its size.
 func TestSizeIsCheckedFirst(t *testing.T) {
 	t.Chdir(t.TempDir())
 	if err := os.WriteFile("a.zip", make([]byte, 1000), 0o644); err != nil {

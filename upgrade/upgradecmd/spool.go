@@ -10,12 +10,13 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// maxSpooled is the most that an archive can have.
+// maxSpooled is the maximum size of an archive from a URL or standard input.
 const maxSpooled = 4 << 30
 
-// spool copies a stream into a temporary file, since an archive is read more than once. The caller removes the file.
-// admit, if not nil, may refuse a download by the size that it announces.
-// It is this command that downloads: no server can be aimed at an address.
+// spool copies an archive from a URL or standard input to a temporary file, since it is read more than once. The caller
+// removes the file. admit, if not nil, may refuse a download by its declared size.
+//
+// The command does the download, so that no server can be made to fetch an arbitrary URL.
 func (s *session) spool(ctx context.Context, name string, admit func(size int64) error) (path string, err error) {
 	f, err := os.CreateTemp("", "upgrade-*")
 	if err != nil {
@@ -26,7 +27,7 @@ func (s *session) spool(ctx context.Context, name string, admit func(size int64)
 		err = s.readInput(ctx, f)
 	} else {
 		s.reporter.Doing("downloading")
-		const piece = 16 << 20 // each new text is a line where there is no terminal
+		const piece = 16 << 20 // without a terminal, each new text becomes a line
 		shown := int64(0)
 		err = download.File(ctx, name, f.Name(), maxSpooled, admit, func(n int64) {
 			if n/piece != shown {
@@ -41,6 +42,7 @@ func (s *session) spool(ctx context.Context, name string, admit func(size int64)
 	return f.Name(), err
 }
 
+// readInput copies an archive from standard input to the writer to.
 func (s *session) readInput(ctx context.Context, to io.Writer) error {
 	if _, _, terminal := s.Terminal(s.cmd.InOrStdin()); terminal {
 		return usagef("- stands for an archive on the standard input, and that is a terminal")

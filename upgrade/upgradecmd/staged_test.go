@@ -11,8 +11,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
 )
 
-// The status of what is staged says what to type next, on a terminal or not; and once that
-// has expired, that nobody can start it any more.
+// The status of a staged release suggests the next command, with or without a terminal. After it expires, the status
+// reports that it cannot be started.
 func TestStatusOfStaged(t *testing.T) {
 	for _, width := range []int{0, 80} {
 		for _, gone := range []bool{false, true} {
@@ -33,7 +33,7 @@ func TestStatusOfStaged(t *testing.T) {
 	}
 }
 
-// What a member would refuse by now, as after its key was taken out, is not to be started.
+// The status does not suggest starting a release that a member now refuses, for example after its key was removed.
 func TestStatusOfStagedAndRefused(t *testing.T) {
 	for _, width := range []int{0, 80} {
 		change := func(s *script) {
@@ -47,7 +47,7 @@ func TestStatusOfStagedAndRefused(t *testing.T) {
 	}
 }
 
-// A release that expires today says at what time.
+// The expiry includes the time of day if it is today.
 func TestExpiryOfToday(t *testing.T) {
 	for in, hour := range map[time.Duration]bool{time.Hour: true, -time.Hour: true, 72 * time.Hour: false} {
 		at := time.Now().Add(in)
@@ -57,7 +57,7 @@ func TestExpiryOfToday(t *testing.T) {
 	}
 }
 
-// Whose program does not start is not told to start it again.
+// If the new binary cannot start, the advice is not to repeat the start.
 func TestStartOfWhatDoesNotStart(t *testing.T) {
 	for id, want := range map[string]string{
 		"new-program-starts": "with a fixed release:  provd upgrade FILE",

@@ -9,7 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// Which stream is coloured, and how much is redrawn, by what is asked for.
+// Flags and the environment select the colors and the progress mode of each stream.
 func TestModes(t *testing.T) {
 	for _, c := range []struct {
 		name     string
@@ -67,7 +67,7 @@ func TestModes(t *testing.T) {
 	}
 }
 
-// COLUMNS goes before what the terminal says.
+// COLUMNS overrides the terminal's width.
 func TestColumns(t *testing.T) {
 	r := run(t, setup{script: "cluster-working", width: 200, env: map[string]string{"COLUMNS": "60"}, args: []string{"upgrade", "status"}})
 	for _, line := range strings.Split(r.screen.Text(), "\n") {
@@ -80,7 +80,7 @@ func TestColumns(t *testing.T) {
 	}
 }
 
-// No byte of a server reaches the terminal as it is.
+// All text from a server is escaped before it reaches the terminal.
 func TestHostileText(t *testing.T) {
 	hostile := "x\x1b]0;title\x07\x1b[2J\r\n\u202eevil\u0085\u200b\xff漢"
 	got := term.Clean(hostile)
@@ -119,7 +119,7 @@ func TestHostileText(t *testing.T) {
 	}
 }
 
-// Writing the result fails: that is no success.
+// A command fails if it cannot write its result.
 func TestFullDisk(t *testing.T) {
 	r := &running{setup: setup{script: "cluster-working"}, result: make(chan error, 1)}
 	r.server = newFakeServer(t, loadScript(t, r.script))

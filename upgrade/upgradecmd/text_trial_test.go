@@ -10,7 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// Once its run is removed, only the member says that it is on trial.
+// After its run is removed, only the member's own report shows that it is on trial.
 func TestWhoIsStillOnTrial(t *testing.T) {
 	v := term.View{Now: time.Now(), Loc: time.UTC, Width: 200, Hint: func(words ...string) string { return strings.Join(words, " ") }}
 	s := api.Status{Status: "none", Run: &api.StatusRun{ID: "r1"}, Versions: map[string]int{"1": 1, "2": 1}, Members: []api.StatusMember{

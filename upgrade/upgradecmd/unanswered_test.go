@@ -7,8 +7,8 @@ import (
 
 func m1Hangs(s *script) { s.Begin.Hang = []string{"m1"} }
 
-// A member that takes connections and says nothing is named on stderr, and another one
-// answers in its place. What programs read stays as it is.
+// A member that accepts connections but hangs is named on stderr, and another one responds. Machine-readable output is
+// unchanged.
 func TestSilentMemberIsNamed(t *testing.T) {
 	const line = "no response yet from https://10.0.0.11:8092; asking https://10.0.0.12:8092 too\n"
 	for _, args := range []string{

@@ -15,17 +15,18 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// No flag is passed over in silence. One that has no effect gets a warning on stderr, and not a refusal:
-// scripts give the same flags again when they repeat a command.
+// No flag is silently ignored. One that has no effect causes a warning rather than an error, because scripts repeat a
+// command with the same flags.
 
-// warn writes a warning on stderr, whatever the output is.
+// warn prints a warning on stderr, in every output format.
 func (s *session) warn(text string) {
 	s.reporter.Aside(func() {
 		_, _ = io.WriteString(s.err, strings.Join(term.Wrap("warning: ", "  ", text, s.errView(0).Width), "\n")+"\n")
 	})
 }
 
-// unused warns of those among the flags that were given, once for each.
+// unused warns that the flags have no effect, for the reason why. It skips flags that are unset or were already
+// reported.
 func (s *session) unused(why string, flags ...string) {
 	var given []string
 	for _, name := range flags {
@@ -38,7 +39,7 @@ func (s *session) unused(why string, flags ...string) {
 	}
 }
 
-// warnOfFlags warns of what can be told from the command line alone.
+// warnOfFlags warns about flags that have no effect, as far as the command line shows.
 func (s *session) warnOfFlags() {
 	switch name := s.topName(); {
 	case s.cmd.Name() == "mirror":
@@ -58,14 +59,14 @@ func (s *session) warnOfFlags() {
 	if flagBool(s.cmd, "undo") {
 		s.unused("--undo reverts that too", "commit")
 	}
-	s.cmd.Flags().Visit(func(f *pflag.Flag) { // as from a variable that is not set
+	s.cmd.Flags().Visit(func(f *pflag.Flag) { // an empty value typically comes from an unset variable
 		if f.Value.Type() == "string" && f.Value.String() == "" && f.DefValue == "" {
 			s.unused("it is empty", f.Name)
 		}
 	})
 }
 
-// topName is the command of the group that was given, or below which that lies.
+// topName returns the name of the top-level subcommand being run, such as "feed" for "upgrade feed pause".
 func (s *session) topName() string {
 	cmd := s.cmd
 	for cmd != s.root && cmd.Parent() != s.root {
@@ -74,7 +75,8 @@ func (s *session) topName() string {
 	return cmd.Name()
 }
 
-// warnBegun is for a command that finds its run begun or finished. It passes over the flags that the run is known to go by.
+// warnBegun warns that run options have no effect because the run has already started. It skips options that the run is
+// known to use.
 func (s *session) warnBegun(now api.Status) {
 	run := now.Run
 	if run == nil {
@@ -107,34 +109,34 @@ func (s *session) unusedRunFlags(why string, applies func(rollout.Option) bool) 
 // selectsTarget reports whether o selects what a rollback restores, as opposed to how it proceeds.
 func selectsTarget(o rollout.Option) bool { return o.Commands == rollout.Rollback }
 
-// warnStaged is for a stage that finds its archive staged.
+// warnStaged warns that a different --reason has no effect, because the archive was already staged.
 func (s *session) warnStaged(before api.Status) {
 	if before.Run != nil && before.Run.Note.Reason != s.runOptions.Note.Reason {
 		s.unused("the archive was staged before; give the reason with start", "reason")
 	}
 }
 
-// forgetsLate reports whether this command has asked the run that works to go on without a member.
+// forgetsLate reports whether this command uses --forget to exclude a member from a run that is already in progress.
 func (s *session) forgetsLate(now api.Status) bool {
 	name := s.cmd.Name()
 	return now.Status == string(tracking.Working) && (name == "start" || name == "retry") && s.cmd.Flags().Changed("forget")
 }
 
-// warnNoPause is for a start whose --pause-after leaves nobody to hold back.
+// warnNoPause warns if --pause-after is so large that the run would never pause.
 func (s *session) warnNoPause(before api.Status) {
 	if n := len(before.Members); n > 0 && s.runOptions.PauseAfter >= n {
 		s.unused("no member is left to upgrade after that many", "pause-after")
 	}
 }
 
-// warnNoteLost is for the member that has answered with now. One that does not state its MaxArchive is older than notes.
+// warnNoteLost warns if the server that sent now is too old to store --reason. Such a server reports no MaxArchive.
 func (s *session) warnNoteLost(now api.Status) {
 	if now.MaxArchive == 0 {
 		s.unused(term.Clean(now.ObservedBy)+" runs an earlier version, which keeps no reason in the history", "reason")
 	}
 }
 
-// warnNoFile is for the group itself, which only shows its help without a FILE.
+// warnNoFile warns that the upgrade command's flags have no effect without a FILE, since it then only prints its help.
 func (t *tree) warnNoFile(cmd *cobra.Command) {
 	s := &session{tree: t, cmd: cmd, reporter: screen.Silent{}, err: t.Stream(cmd.ErrOrStderr(), true)}
 	var names []string

@@ -24,11 +24,11 @@ import (
 type archiveFile struct {
 	*release.Archive
 	name     string // as it was given
-	replaces string // the run that was staged and not started, and whose place it takes
+	replaces string // ID of the staged, unstarted run that this archive replaces
 }
 
-// openArchive finds out here what can be found out here: a file that is no
-// archive need not travel. admit, if not nil, may refuse the file by its size before it is read.
+// openArchive opens, scans and hashes the archive name, so that an invalid file is never uploaded. admit, if not nil,
+// may refuse the file by its size before it is read.
 func (s *session) openArchive(ctx context.Context, name string,
 	admit func(size int64) error) (_ *release.Archive, err error) {
 	s.onInterrupt("Nothing was changed.")
@@ -37,7 +37,7 @@ func (s *session) openArchive(ctx context.Context, name string,
 		if path, err = s.spool(ctx, name, admit); err != nil {
 			return nil, err
 		}
-		defer os.Remove(path) // it stays as long as it is open
+		defer os.Remove(path) // the open file stays readable
 		shown, _, _ = strings.Cut(name, "?")
 	}
 	f, err := os.Open(path)
@@ -74,8 +74,7 @@ func (s *session) openArchive(ctx context.Context, name string,
 	return a, nil
 }
 
-// Limits of an upload: for the next piece to be taken, and for the answer after
-// the last one.
+// Time limits of an upload: for the server to read more data, and to respond after the last byte.
 const (
 	pieceLimit  = 2 * time.Minute
 	answerLimit = 30 * time.Minute
@@ -90,8 +89,7 @@ func isStall(err error) bool {
 	return errors.As(err, &stall)
 }
 
-// An uploadBody reads a file for an upload, tells how far it is, and cancels the
-// upload when it stands still.
+// An uploadBody reads a file for an upload, reports progress, and cancels the upload if it stalls.
 type uploadBody struct {
 	r        io.Reader
 	size     int64
@@ -100,7 +98,7 @@ type uploadBody struct {
 
 	mu    sync.Mutex
 	sent  int64
-	ended time.Time // the last byte was read
+	ended time.Time // when the last byte was read
 	timer *time.Timer
 }
 
@@ -112,6 +110,7 @@ func newUploadBody(file *archiveFile, progress func(int64), cancel context.Cance
 
 func (b *uploadBody) stop() { b.timer.Stop() }
 
+// stalled cancels the upload when its timer expires.
 func (b *uploadBody) stalled() {
 	text := "the server read nothing of the upload for " + term.LimitText(pieceLimit) +
 		": the upload is aborted, and the server discards it"
@@ -146,7 +145,7 @@ func (b *uploadBody) sentAll() bool {
 	return !b.ended.IsZero()
 }
 
-// took is how long the sending took.
+// took returns the time from began until the last byte was read.
 func (b *uploadBody) took(began time.Time) time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -17,7 +17,7 @@ func TestNoWithoutYes(t *testing.T) {
 	for _, script := range []string{"cluster-finished", "cluster-retry", "cluster-committed", "cluster-working", "cluster-staged", "cluster", "alone-finished"} {
 		for _, verb := range []string{"rollback", "commit"} {
 			if script == "cluster-committed" && verb == "commit" {
-				continue // that gives nothing up
+				continue // nothing is lost in this case
 			}
 			for _, answer := range []string{"", "\n", "n\n", "of course\n"} {
 				r := run(t, setup{script: script, width: 80, stdin: answer, args: []string{"upgrade", verb}})
@@ -29,7 +29,7 @@ func TestNoWithoutYes(t *testing.T) {
 	}
 }
 
-// Every reason not to go back, or not to give that up, leads on to a command.
+// Every refusal of a rollback or commit suggests a command.
 func TestAdvice(t *testing.T) {
 	for reason, want := range map[string]string{
 		"NoPrevious":        "upgrade FILE",
@@ -73,7 +73,7 @@ func TestAdvice(t *testing.T) {
 	}
 }
 
-// A rollback that was committed is over: there is nothing left to go back to.
+// After a rollback is committed, there is no rollback target.
 func TestRollbackAfterItsCommit(t *testing.T) {
 	back := func(s *script) { s.Begin.Run["kind"], s.Begin.Run["archive_digest"] = "rollback", "" }
 	r := run(t, setup{script: "cluster-committed", width: 80, change: back, args: []string{"upgrade", "rollback", "--yes"}})
@@ -82,7 +82,7 @@ func TestRollbackAfterItsCommit(t *testing.T) {
 	}
 }
 
-// What a rollback would do is read from what members run and keep.
+// The preview of a rollback is derived from the members' running and previous versions.
 func TestBackOf(t *testing.T) {
 	member := func(id, version, kept string) upgrade.StatusMember {
 		m := upgrade.StatusMember{ID: id, Version: version}
@@ -155,7 +155,7 @@ func TestKept(t *testing.T) {
 	}
 }
 
-// The way back is offered where it leads somewhere, and the server has it.
+// A rollback is suggested only if it would change something and the server offers it.
 func TestRollbackIsOffered(t *testing.T) {
 	const hint = "provd upgrade rollback"
 	none := func(s *script) {
@@ -187,7 +187,7 @@ func TestRollbackIsOffered(t *testing.T) {
 	}
 }
 
-// A watch whose run somebody takes back meanwhile says so, and does not end well.
+// A watch whose run is rolled back by another operator reports that, and fails.
 func TestRolledBackMeanwhile(t *testing.T) {
 	back := func(s *script) {
 		s.Begin.Run["retry_of"] = "01JD7Q8Y6H2A"
@@ -200,7 +200,7 @@ func TestRolledBackMeanwhile(t *testing.T) {
 	}
 }
 
-// A run that gives way to one that has nothing to do with it was cancelled.
+// A run that is replaced by an unrelated one counts as cancelled.
 func TestReplacedMeanwhile(t *testing.T) {
 	for name, kind := range map[string]string{"cluster-working": "upgrade", "cluster-rollback": "rollback"} {
 		other := func(s *script) {
@@ -222,8 +222,7 @@ func TestUnstageAfterRollback(t *testing.T) {
 	}
 }
 
-// The server may vanish right after it took a rollback, and there may be no run
-// in the record to go back from.
+// The server may restart right after accepting a rollback, and the record may hold no earlier run.
 func TestRollbackThroughARestart(t *testing.T) {
 	away := func(s *script) {
 		s.Back = append(slices.Clone(s.Back[:1]), append([]change{{After: "1ms", Down: []string{"m1"}}, {After: "3s", Up: []string{"m1"}}}, s.Back[1:]...)...)
@@ -240,7 +239,7 @@ func TestRollbackThroughARestart(t *testing.T) {
 	}
 	retried := func(s *script) { s.Begin.Run["retry_of"] = "01JD7Q8Y6H2A" }
 	removed := func(s *script) { s.Begin.Status["status"] = "none" }
-	for _, change := range []func(*script){bare, removed, retried} { // what it takes back, the record says
+	for _, change := range []func(*script){bare, removed, retried} { // the record names the run being undone
 		r := run(t, setup{script: "cluster-finished", width: 80, change: change, args: []string{"upgrade", "rollback", "--yes"}})
 		if text := r.text(); r.code != CodeOK || !strings.Contains(text, "started   run 8A1C, back from 4.12.0 to 4.11.2 on m1 m2 m3\n") {
 			t.Errorf("exit code %d\n%s", r.code, text)
@@ -252,8 +251,7 @@ func TestRollbackThroughARestart(t *testing.T) {
 	}
 }
 
-// Who asks for what somebody has begun already, or who asks again because a reply
-// was lost, is told that nothing was started, and is asked nothing.
+// Repeating a request whose run has already started reports that nothing was started, without a prompt.
 func TestFollowedAlready(t *testing.T) {
 	again := func(s *script) {
 		s.Retry = nil
@@ -291,8 +289,7 @@ func TestFollowedAlready(t *testing.T) {
 	}
 }
 
-// Only who is there is listed as done: not a member that was given up, nor one that a
-// rollback has left somewhere else.
+// Excluded members, and those that a rollback left on another version, are not listed as done.
 func TestWhoIsDone(t *testing.T) {
 	gone := func(s *script) {
 		isForgotten(s)

@@ -8,7 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// What a member says of itself, and what became of it, is told as it is.
+// Each member's reported state and outcome are shown accurately.
 func TestGoldenVerdicts(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -35,8 +35,7 @@ func TestGoldenVerdicts(t *testing.T) {
 	}
 }
 
-// isUnready is a cluster in which one member was looked at, and the others have said
-// whether they are ready.
+// isUnready scripts a cluster in which one member was checked, and the others only reported their readiness.
 func isUnready(s *script) {
 	oneAsked(s)
 	s.Check.Ready = false
@@ -51,12 +50,11 @@ func m3Away(s *script) { s.Begin.Members["m3"]["healthy"] = false }
 
 func keptAway(s *script) { isGone(s); m3Away(s) }
 
-// isCancelling is a run that somebody has cancelled, as a server of an earlier version
-// takes a start for it: as done.
+// isCancelling scripts a run that is being cancelled. An older server reports a start of it as successful.
 func isCancelling(s *script) { s.Begin.Status["phase"] = "cancelling" }
 
-// cancelledThenBack is a run that is cancelled while a member hangs. That puts its program
-// back, which an earlier version calls a failure, and then the run is removed.
+// cancelledThenBack scripts a run that is cancelled while a member hangs. The member rolls back, which older library
+// versions report as a failure, and then the run is removed.
 func cancelledThenBack(s *script) {
 	s.AtOnce = nil
 	back := []change{
@@ -68,7 +66,7 @@ func cancelledThenBack(s *script) {
 	s.Remove, s.AtOnce = back, back
 }
 
-// refuseSkipped is a server that judges by a check that it was told to go on without.
+// refuseSkipped scripts a server that enforces a check although it was skipped.
 func refuseSkipped(s *script) {
 	s.Refuse = map[string]httpapi.Error{"stage": {Model: "system", Key: "upgrade", Type: string(upgrade.NotReady), Code: 409,
 		Messages: []string{"binary-shared on m1: Another server runs from the same file"}, Reason: "PrerequisiteFailed", Member: "m1",
@@ -76,7 +74,7 @@ func refuseSkipped(s *script) {
 			Title: "Another server runs from the same file.", Fix: upgrade.Fix{Text: "Stop the other one."}}}}}
 }
 
-// Whoever cannot be asked whether to go back to an older release is told that it is one.
+// Without a terminal, starting an older release prints a warning.
 func TestStartOfOlderIsSaid(t *testing.T) {
 	for _, yes := range []bool{false, true} {
 		args := []string{"upgrade", "start"}
@@ -88,7 +86,7 @@ func TestStartOfOlderIsSaid(t *testing.T) {
 			t.Errorf("exit code %d:\n%s", r.code, text)
 		}
 	}
-	// It need not be said to who goes on without that check.
+	// Skipping that check suppresses the warning.
 	r := run(t, setup{script: "alone-staged", single: true, change: olderArchive, args: []string{"upgrade", "start", "--skip-check", "archive-older"}})
 	if text := r.text(); r.code != CodeOK || strings.Contains(text, "is older") {
 		t.Errorf("skipped: exit code %d:\n%s", r.code, text)

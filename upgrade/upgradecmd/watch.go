@@ -16,33 +16,31 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// A watch shows a run until it is over.
+// A watch displays the progress of a run until it ends.
 type watch struct {
 	s    *session
 	c    client
-	last api.Status // before the event that is shown
-	seq  int        // of the last line of the transcript that was shown
+	last api.Status // the status before the current event
+	seq  int        // sequence number of the last transcript line shown
 
-	// What to ask for once the watch has begun, so that nothing that follows from
-	// it is missed; nil once it was done. When no answer came it is asked again, if
-	// the status does not show that it was done after all.
+	// act sends a request once the watch has begun, so that none of its effects is missed. It is set to nil on success.
+	// After a connection failure it is called again with the new status, which may show that the request did succeed.
 	act   func(context.Context, api.Status) error
-	acted func(api.Status) // shows that it was done, once more is known of it
+	acted func(api.Status) // reports the request's success, at the next event
 
 	digest        screen.Digest
 	outage        *screen.Outage
-	cancel        *tracking.Line // that announced that the run is cancelled
-	wantsRollback bool           // the operator wants the run taken back
+	cancel        *tracking.Line // the transcript line that announced a cancellation
+	wantsRollback bool           // this command requested the rollback
 
 	failure *api.Refusal // of the watched run, if a rollback follows it automatically
 }
 
-// patience is how long a watch goes on without an answer: what a member may take
-// by default, and a minute.
+// patience is how long a watch tolerates an outage: the default time limit for a member, plus a minute.
 const patience = 61 * time.Minute
 
-// follow shows the events of the run that w.last tells of, and returns the status
-// at its end. If the run is no longer in the record, over is false.
+// follow displays the events of the run in w.last, and returns its final status. over is false if the run is no longer
+// in the record.
 func (w *watch) follow(ctx context.Context) (status api.Status, over bool, err error) {
 	o := httpapi.WatchOptions{After: w.seq, Patience: patience}
 	if w.last.Run != nil {
@@ -52,7 +50,7 @@ func (w *watch) follow(ctx context.Context) (status api.Status, over bool, err e
 	for e, err := range w.c.Watch(ctx, o) {
 		if err != nil {
 			if err = w.explainError(ctx, err); err == nil {
-				// What is there instead says what became of it.
+				// The current status shows what replaced the run.
 				if now, err := w.c.Status(ctx); err == nil {
 					status = now
 				}
@@ -88,8 +86,8 @@ func (w *watch) follow(ctx context.Context) (status api.Status, over bool, err e
 	return status, false, nil
 }
 
-// explainError makes an error of one that ended a watch. A run that gave way to another
-// one was cancelled, and is no error.
+// explainError returns the command's error for err, which ended the watch. It returns nil if another run has replaced
+// the watched one, which counts as a cancellation.
 func (w *watch) explainError(ctx context.Context, err error) error {
 	var no *api.Refusal
 	switch {
@@ -103,6 +101,7 @@ func (w *watch) explainError(ctx context.Context, err error) error {
 	return err
 }
 
+// show passes one event to the progress reporter. s is the latest status, which arrived at the time heard.
 func (w *watch) show(e httpapi.Event, s api.Status, heard time.Time) {
 	r := w.s.reporter
 	w.s.size.Store(int64(len(s.Members)))
@@ -165,8 +164,8 @@ func (w *watch) show(e httpapi.Event, s api.Status, heard time.Time) {
 	}
 }
 
-// outageExpected reports whether the record said last that the member through which we
-// watch is about to restart. One that is alone may do it before it could be seen.
+// outageExpected reports whether s shows that the member that sent it is about to restart. A standalone server may
+// restart before any status shows its turn.
 func outageExpected(s api.Status) bool {
 	for _, m := range s.Members {
 		if !situation.Single(s) && m.ID != s.ObservedBy {
@@ -182,6 +181,7 @@ func outageExpected(s api.Status) bool {
 	return false
 }
 
+// targets names the servers that the watch tries during an outage.
 func (w *watch) targets() string {
 	if situation.Single(w.last) {
 		return term.Clean(w.s.endpoints[0])
@@ -189,8 +189,8 @@ func (w *watch) targets() string {
 	return screen.MemberIDs(w.last, w.last.Members)
 }
 
-// unknown says that nobody answered for as long as it made sense to wait. That is
-// not a failure of the upgrade.
+// unknown returns the error for a watch that gave up because no server responded. The upgrade has not necessarily
+// failed.
 func (w *watch) unknown(err error) error {
 	s, v := w.last, w.s.errView(0)
 	who := "no member"
@@ -216,7 +216,8 @@ func (w *watch) unknown(err error) error {
 	}}
 }
 
-// stalled ends the watch of a rollback that the observed member will never carry out.
+// stalled returns the error for a rollback that cannot finish, because the observed member's upgrade engine has
+// stalled.
 func (w *watch) stalled(s api.Status) error {
 	why, putBack := term.Clean(s.Waiting.Message), screen.PutBackOn(w.s.errView(0), s, s.ObservedBy)
 	return &unknownError{
@@ -225,8 +226,7 @@ func (w *watch) stalled(s api.Status) error {
 	}
 }
 
-// gone reports whether s tells of another run than the one that is watched, or
-// of none: then that one was cancelled.
+// gone reports whether the watched run has been removed or replaced in s.
 func (w *watch) gone(s api.Status) bool {
 	if w.last.Run == nil {
 		return false

@@ -13,7 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// toEnd watches until the run is over, says how it ended, and returns its code.
+// toEnd watches the run until it ends, and prints the result. It returns an error unless the run succeeded.
 func (w *watch) toEnd(ctx context.Context) error {
 	goes := "The " + situation.Kind(w.last.Run) + " continues."
 	if situation.PendingRollback(w.last) != nil {
@@ -60,7 +60,7 @@ func (w *watch) toEnd(ctx context.Context) error {
 	w.s.printText(func(v term.View) []string {
 		lines := stamped(v, status, screen.EndingText(v, status))
 		if !v.Plain && !situation.Single(status) {
-			lines = append([]string{""}, lines...) // apart from the lines about members
+			lines = append([]string{""}, lines...) // separate the result from the members' lines
 		}
 		return lines
 	})
@@ -95,12 +95,11 @@ func (w *watch) failedLeader(ctx context.Context, s api.Status) (rollback *api.S
 	return rollback, &api.Refusal{Kind: api.Conflict, Reason: reasons.LeaderFailed, Message: text, Remedy: seeStatus}
 }
 
-// settleTime is how long after the end of a run its members may take to hear of
-// one that is back.
+// settleTime is how long a watch waits for the status to settle after a run has ended.
 const settleTime = 3 * time.Second
 
-// awaitRolledBackMember waits a moment if a member that put its program back does not answer, by
-// the word of the one that is asked: it has said so itself, and serves.
+// awaitRolledBackMember polls briefly while s shows a member that rolled back as not serving, and returns the latest
+// status. That member reported the rollback itself, so the observing member is probably just late to notice its return.
 func (w *watch) awaitRolledBackMember(ctx context.Context, s api.Status) api.Status {
 	returning := func() bool {
 		return s.Run != nil && deref(s.Run.Reason) == reasons.PutBack && slices.ContainsFunc(s.Members,
@@ -123,10 +122,9 @@ func (w *watch) awaitRolledBackMember(ctx context.Context, s api.Status) api.Sta
 	return s
 }
 
-// awaitRemoval waits a moment for the removal of a run that was cancelled, which follows its
-// end: only then it is known what can be done next. That the run was cancelled holds
-// whatever came in between, such as a program that was put back. Who cancelled it and
-// who only watches are told the same.
+// awaitRemoval waits briefly for a cancelled run to be removed, since only then are the next steps known. It returns
+// the latest status with the result "cancelled", even if a member rolled back meanwhile, so that all operators see the
+// same result. For other runs, it returns s.
 func (w *watch) awaitRemoval(ctx context.Context, s api.Status) api.Status {
 	if !situation.Cancelling(s) || s.Run == nil {
 		return s
@@ -150,7 +148,7 @@ func (w *watch) awaitRemoval(ctx context.Context, s api.Status) api.Status {
 	return s
 }
 
-// toCancelled watches until the run that is being cancelled is gone.
+// toCancelled watches a run that is being cancelled until it is removed, and prints the result.
 func (w *watch) toCancelled(ctx context.Context) error {
 	status, over, err := w.follow(ctx)
 	if err != nil {
@@ -165,7 +163,7 @@ func (w *watch) toCancelled(ctx context.Context) error {
 	return nil
 }
 
-// stamped puts the time before the first line where lines are a log.
+// stamped prefixes the first line with a timestamp in plain output: the end of the run, or else the current time.
 func stamped(v term.View, s api.Status, lines []string) []string {
 	if v.Plain && len(lines) > 0 {
 		at := v.Now
@@ -180,12 +178,13 @@ func stamped(v term.View, s api.Status, lines []string) []string {
 // seeStatus is the remedy for scripts; a terminal has the commands themselves.
 const seeStatus = "run status for the next steps"
 
-// wasCancelled ends a watch of a run that somebody has cancelled.
+// wasCancelled returns the exit error for a watched run that was cancelled, with what as its message.
 func wasCancelled(what string) error {
 	return &ExitError{Code: CodeCancelled,
 		Err: &api.Refusal{Kind: api.Conflict, Reason: reasons.Cancelled, Message: what, Remedy: seeStatus}}
 }
 
+// endError returns a refusal with the reason and message of the failed run in s.
 func endError(s api.Status) error {
 	no := &api.Refusal{Kind: api.Conflict, Reason: reasons.Failed, Message: "the " + situation.Kind(s.Run) + " failed",
 		Remedy: "fix the error; then " + seeStatus}
@@ -198,7 +197,7 @@ func endError(s api.Status) error {
 	return no
 }
 
-// runID is the run that is watched, "" if there was none yet.
+// runID returns the ID of the watched run, or "" if there is none yet.
 func (w *watch) runID() string {
 	if w.last.Run == nil {
 		return ""
@@ -206,7 +205,7 @@ func (w *watch) runID() string {
 	return w.last.Run.ID
 }
 
-// followedText says that somebody was quicker than this watch.
+// followedText returns lines that explain that a retry or rollback has replaced the watched run.
 func followedText(v term.View, before, now api.Status) []string {
 	text := "failed: run " + term.ShortRun(before.Run.ID) + "; it continues as run " + term.ShortRun(now.Run.ID)
 	if situation.IsRollback(now.Run) && !situation.IsRollback(before.Run) {
@@ -215,6 +214,7 @@ func followedText(v term.View, before, now api.Status) []string {
 	return []string{v.Sign(false, text+screen.ByWhom(now.Run.StartedBy)+"."), "  Watch it:  " + v.Hint("status", "--watch")}
 }
 
+// goneText returns lines that explain that the watched run was cancelled, and which versions now run.
 func goneText(v term.View, before, now api.Status, cancel *tracking.Line) []string {
 	text := "cancelled: run " + term.ShortRun(before.Run.ID)
 	if cancel != nil {

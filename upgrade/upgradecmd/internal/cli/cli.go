@@ -58,7 +58,7 @@ func FlagSpan(cmd *cobra.Command, name string) (time.Duration, error) {
 	return 0, nil
 }
 
-// Fixed completes a flag with one of a few words.
+// Fixed returns a shell completion function that offers the given words.
 func Fixed(words ...string) cobra.CompletionFunc {
 	return cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp)
 }

@@ -18,7 +18,7 @@ func namesOf(files []archive.PackFile) (names []string) {
 	return names
 }
 
-// unusedNotes names the files that are signed and downloaded, but never installed.
+// unusedNotes returns a note about the files that are signed and downloaded, but never installed.
 func unusedNotes(l filekind.Layout) []string {
 	if len(l.Unused) == 0 {
 		return nil
@@ -28,7 +28,7 @@ func unusedNotes(l filekind.Layout) []string {
 		"so embed other files that they need"}
 }
 
-// shipSteps lists the files of each platform and variant.
+// shipSteps returns one output line for each platform and variant, listing its files.
 func shipSteps(names []string, l filekind.Layout) (steps []step) {
 	for _, platform := range l.Platforms {
 		var files []string

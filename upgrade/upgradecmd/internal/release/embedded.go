@@ -21,7 +21,8 @@ var keyTail = lazy.Regexp(`^W[Q-T][A-Za-z0-9+/]{53}`)
 // so a key can adjoin other keys and words.
 const maxKeyRun = 400
 
-// examine sets the keys of d from the server binaries among files, and reports in r those that it cannot search.
+// examine records in d the public keys that all server binaries among files embed, and notes in r the binaries that it
+// cannot search. It fails if the release certainly lacks this library.
 func examine(d *publish.Draft, r *feedResult, files []archive.PackFile, servers []string) error {
 	for _, f := range files {
 		if !slices.Contains(servers, f.Name) {
@@ -51,12 +52,14 @@ func examine(d *publish.Draft, r *feedResult, files []archive.PackFile, servers 
 	return requireLibrary(files, servers)
 }
 
-// foundKeys is the text in a binary that has the form of a public key. In a base64 asset, one position in 65,536 has.
+// foundKeys holds the strings in a binary that look like public keys. In a base64 asset, one position in 65,536 matches
+// by chance.
 type foundKeys struct {
 	ids           []string
 	outsideAssets bool // at least one is not part of such an asset
 }
 
+// keysIn scans a binary for embedded minisign public keys.
 func keysIn(file io.Reader) (keys foundKeys, err error) {
 	r := bufio.NewReaderSize(file, 64<<10)
 	run, found := 0, false // the length of the current base64 text, and whether it has a key
@@ -107,6 +110,7 @@ func requireLibrary(files []archive.PackFile, servers []string) (refusal error) 
 	return refusal
 }
 
+// read opens f, and returns the result of calling examine on its contents.
 func read[T any](f archive.PackFile, examine func(io.Reader) (T, error)) (result T, err error) {
 	r, err := open(f)
 	if err != nil {

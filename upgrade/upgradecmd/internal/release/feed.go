@@ -92,6 +92,7 @@ func (t Config) feedEdit(name, short, long string, edit func(*Session, *feed.Rel
 	return cmd
 }
 
+// changeFeed opens the feed that the flags select, applies change, signs and saves the feed, and prints the result.
 func changeFeed(ctx context.Context, s *Session, change func(*publish.Folder) (*feed.Release, string, error)) error {
 	c, err := signingConfig(ctx, s)
 	if err != nil {
@@ -112,6 +113,7 @@ func changeFeed(ctx context.Context, s *Session, change func(*publish.Folder) (*
 	return err
 }
 
+// promoteRelease adds r to the channel that the flags select, and returns a description of its new state.
 func promoteRelease(s *Session, r *feed.Release) (string, error) {
 	channel, rollout, err := offerFlags(s.Cmd)
 	if channel = cmp.Or(channel, feed.Stable); !slices.Contains(r.Channels, channel) {

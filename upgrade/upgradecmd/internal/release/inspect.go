@@ -124,8 +124,8 @@ func (a *Archive) manifest() archive.Manifest {
 	return m
 }
 
-// serverBinary selects the server binary and its platforms: asked, else this binary, else the product, else the one with
-// most platforms.
+// serverBinary returns the name of the server binary in the archive, and its platforms. In order of preference, that is
+// asked, this command's name, the product's name, or the file that exists for the most platforms.
 func (a *Archive) serverBinary(asked string, servers []string) (string, []archive.Platform) {
 	platforms := map[string][]archive.Platform{}
 	for name := range a.Head.Sizes {

@@ -46,7 +46,7 @@ func readKeys(ctx context.Context, s *Session, files []string) (keys []archive.P
 	return keys, err
 }
 
-// secretOf returns the environment variable that flag names, or "" if the flag is unset.
+// secretOf returns the name and value of the environment variable that flag names. Both are "" if the flag is unset.
 func (s *Session) secretOf(flag string) (name, value string, err error) {
 	if name = cli.FlagText(s.Cmd, flag); name == "" {
 		return "", "", nil

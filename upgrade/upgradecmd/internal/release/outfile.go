@@ -36,6 +36,7 @@ func writeFile(name string, mode os.FileMode, write func(io.Writer) error) (err 
 	return nil
 }
 
+// writeThrough writes directly to an existing pipe or device.
 func writeThrough(name string, write func(io.Writer) error) error {
 	f, err := os.OpenFile(name, os.O_WRONLY, 0)
 	if err != nil {

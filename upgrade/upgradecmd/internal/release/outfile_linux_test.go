@@ -9,8 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A pipe, and a device with it, is written to: a file in its place would be what nobody
-// has asked for.
+// A pipe or device is written to, not replaced by a file.
 func TestWriteFileToAPipe(t *testing.T) {
 	pipe := filepath.Join(t.TempDir(), "pipe")
 	if err := unix.Mkfifo(pipe, 0o600); err != nil {

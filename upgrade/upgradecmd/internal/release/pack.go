@@ -145,6 +145,8 @@ func packText(s *Session, r packResult, platforms []string) []string {
 		v.Hint("sign", "--key", "KEY", cli.FileWord(r.File)))
 }
 
+// packConfig builds the configuration of the pack command from its flags and arguments. It also returns the output path
+// and the excluded files.
 func packConfig(s *Session, args []string) (c archive.PackConfig, out string, left []publish.LeftOut, err error) {
 	c.Manifest.Product = cli.FlagText(s.Cmd, "product")
 	c.Manifest.Version = cli.FlagText(s.Cmd, "version")

@@ -87,6 +87,7 @@ func (p *packer) addAs(name, file string) error {
 	return nil
 }
 
+// addDist adds the binaries in a GoReleaser dist directory.
 func (p *packer) addDist(dir string) (err error) {
 	if p.dist, err = publish.ReadDist(dir, p.servers...); err != nil {
 		return fmt.Errorf("pack: %w", err)
@@ -96,6 +97,7 @@ func (p *packer) addDist(dir string) (err error) {
 	return nil
 }
 
+// addDir adds the files in the directory arg, whose absolute path is full, except the excluded ones.
 func (p *packer) addDir(arg, full string) error {
 	prefix := ""
 	inside, err := os.Stat(filepath.Join(arg, "bin"))
@@ -113,6 +115,7 @@ func (p *packer) addDir(arg, full string) error {
 	return nil
 }
 
+// exclude records that the file name is not packed, and why.
 func (p *packer) exclude(name, why string) {
 	p.left = append(p.left, publish.LeftOut{Name: filepath.ToSlash(name), Why: why})
 }
@@ -180,7 +183,8 @@ func (p *packer) exclusionReason(name string, info fs.FileInfo, open func() (io.
 	return "", nil
 }
 
-// junkReason returns the kind of tool that creates files with this name, or "" if none is known.
+// junkReason returns why a file with this name is excluded, if version control, a desktop or an editor created it.
+// Otherwise it returns "".
 func junkReason(name string) string {
 	lower := strings.ToLower(name)
 	is := func(names ...string) bool { return slices.Contains(names, lower) }

@@ -32,7 +32,7 @@ const probeTimeout = 10 * time.Second
 // A probe runs the servers' checks of a binary before the archive is signed.
 type probe struct {
 	manifest *archive.Manifest
-	names    []string // that servers look for, the product first
+	names    []string // file names that servers look for, the product's first
 	notes    []string // possible problems
 	warnings []string // problems for which servers would reject the archive
 }
@@ -122,6 +122,8 @@ func (t *probe) server(p archive.Platform, files []archive.PackFile) (found arch
 // buildSuffix matches the suffixes that builds and backups add to the name of a binary.
 var buildSuffix = lazy.Regexp(`^[-_.](v?[0-9]|linux|darwin|windows|freebsd|amd64|arm64|x86|old|new|bak|orig)`)
 
+// isBuildOf reports whether the file name base looks like a versioned, platform-specific or backup copy of the binary
+// name.
 func isBuildOf(base, name string) bool {
 	rest, ok := strings.CutPrefix(base, name)
 	return ok && buildSuffix().MatchString(strings.ToLower(rest))
@@ -134,6 +136,7 @@ func open(f archive.PackFile) (io.ReadCloser, error) {
 	return os.Open(f.Path)
 }
 
+// checkPlatform returns an error if f is not a binary for the platform p.
 func (t *probe) checkPlatform(f archive.PackFile, p archive.Platform) error {
 	r, err := open(f)
 	if err != nil {
@@ -143,7 +146,8 @@ func (t *probe) checkPlatform(f archive.PackFile, p archive.Platform) error {
 	return archive.CheckProgram(r, f.Name, p)
 }
 
-// queryVersion probes a copy of the binary, because the original may not be executable.
+// queryVersion runs the binary f to get its product and version, and compares them with the manifest. It runs a copy,
+// because the original may not be executable.
 func (t *probe) queryVersion(ctx context.Context, f archive.PackFile) error {
 	r, err := open(f)
 	if err != nil {
@@ -192,7 +196,8 @@ func (t *probe) queryVersion(ctx context.Context, f archive.PackFile) error {
 // noLibrary is the exit status of a binary whose shared library is missing.
 const noLibrary = 127
 
-// noteNotProbed records only a note: the build machine may lack something that the servers have.
+// noteNotProbed records that a binary could not be run here. That is not an error, because the build machine may lack
+// something that the servers have.
 func (t *probe) noteNotProbed(name string, why error) error {
 	t.note("%s could not be probed on this machine: %s", name, probeErrorText(why))
 	return nil

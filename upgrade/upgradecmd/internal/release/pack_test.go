@@ -31,7 +31,7 @@ func TestParseExpiry(t *testing.T) {
 	}
 }
 
-// What the program calls itself is advised as one word for a shell.
+// A name that the binary reports is shell-quoted in the advice.
 func TestPackQuotesItsAdvice(t *testing.T) {
 	for want, a := range map[string]api.Answer{
 		`--version 1.1\$\(id\)`: {Product: "provd", Version: "1.1$(id)"}, `--product a\;b`: {Product: "a;b", Version: "1.1"},

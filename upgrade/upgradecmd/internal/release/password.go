@@ -47,7 +47,8 @@ func wrongPassword(path, password string) error {
 		Err: archive.ErrPassword}
 }
 
-// passwordFault describes how an editor has altered a typed password. Random bytes are a valid password.
+// passwordFault describes how an editor seems to have altered a password file, or returns "". Random bytes are a valid
+// password.
 func passwordFault(text string) string {
 	for _, whole := range []string{text, text + "\n"} { // trimming removed half of a UTF-16 newline
 		if plaintext.Trace([]byte(whole)) == "is in UTF-16" {

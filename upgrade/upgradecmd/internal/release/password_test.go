@@ -17,8 +17,8 @@ func secretFile(t *testing.T, text string) string {
 	return file
 }
 
-// Of a password only what an editor has added is taken off: spaces and # are part of it.
-// What else was made of it is told where the key is made, and where it does not open.
+// Only an editor's additions are stripped from a password; spaces and # belong to it. Other alterations are reported
+// when the key is created, and when it fails to decrypt.
 func TestPasswordAsSaved(t *testing.T) {
 	const password = "# correct horse"
 	says := map[string]string{

@@ -61,12 +61,13 @@ func (t Config) addFolderFlags(cmd *cobra.Command, pub string) {
 	cmd.Flags().StringArray("pub", nil, pub)
 }
 
+// addOffer adds the --channel and --rollout flags. channel describes the default channel in the help.
 func addOffer(cmd *cobra.Command, channel string) {
 	cmd.Flags().String("channel", "", "release channel (default: "+channel+")")
 	cmd.Flags().String("rollout", "", "spread automatic updates over this period, such as 48h or 3d")
 }
 
-// offerFlags reads the flags of addOffer.
+// offerFlags validates and returns the values of --channel and --rollout.
 func offerFlags(cmd *cobra.Command) (channel string, rollout time.Duration, err error) {
 	if channel = cli.FlagText(cmd, "channel"); channel != "" {
 		if err := feed.CheckChannel(channel); err != nil {

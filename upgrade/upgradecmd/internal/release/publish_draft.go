@@ -56,6 +56,7 @@ func isPacked(name string) bool {
 	return err == nil && isRelease(start)
 }
 
+// draftPacked fills in the release d from the existing archive name, and adds notes and warnings to r.
 func draftPacked(ctx context.Context, s *Session, d *publish.Draft, r *feedResult, name string) error {
 	file, err := s.Open(ctx, name, nil)
 	if err != nil {
@@ -90,7 +91,7 @@ func draftPacked(ctx context.Context, s *Session, d *publish.Draft, r *feedResul
 	return err
 }
 
-// layOut classifies the files of the release.
+// layOut classifies the release's files by name, and records the result in d and r.
 func layOut(s *Session, d *publish.Draft, r *feedResult, names []string) filekind.Layout {
 	d.Servers = s.serverNames(d.Manifest.Product)
 	r.Files = slices.DeleteFunc(names, func(name string) bool { return name == archive.ManifestName })
@@ -99,6 +100,7 @@ func layOut(s *Session, d *publish.Draft, r *feedResult, names []string) filekin
 	return l
 }
 
+// draftFiles fills in the release d from the files and directories in args, and adds notes and warnings to r.
 func draftFiles(ctx context.Context, s *Session, d *publish.Draft, r *feedResult, args []string) error {
 	p := packer{servers: s.serverNames(d.Manifest.Product)}
 	for _, arg := range args {

@@ -10,8 +10,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// briefScreen puts the counts and the rows of s between head and tail, in height lines. The rows get the remaining
-// space. If that is too little, blank lines are dropped first, and then the lines about waves.
+// briefScreen lays out the status of a large cluster in height lines: head, the waves and counts, member rows, and
+// tail. The rows get the remaining space. If that is too little, blank lines are dropped first, and then the lines
+// about waves.
 func briefScreen(v term.View, s api.Status, head, tail []string, height int) []string {
 	waves, counts := wavesLines(v, s), countLines(v, s)
 	spare := height - len(head) - len(counts)
@@ -59,7 +60,7 @@ func briefPlain(v term.View, s api.Status) (members []api.StatusMember, more []s
 	return members, []string{line + "  # --all lists them"}
 }
 
-// briefDataFiles is DataFiles for a brief screen.
+// briefDataFiles summarizes the data that members have set aside or copied, with total sizes instead of paths.
 func briefDataFiles(s api.Status) (texts []string) {
 	var aside, copied []string
 	var asideSize, copiedSize int64
@@ -86,5 +87,5 @@ func briefDataFiles(s api.Status) (texts []string) {
 	return texts
 }
 
-// screenRows is how many lines a brief screen may have: the prompt needs one too.
+// screenRows returns how many lines an abridged screen may use, leaving one for the shell prompt.
 func screenRows(v term.View) int { return max(v.Height, 24) - 1 }

@@ -20,7 +20,7 @@ type finding struct {
 	on []string
 }
 
-// findings groups checks by what they are, whatever each member has seen.
+// findings groups checks by ID, result and severity, ignoring each member's details.
 func findings(checks []api.Check) []finding {
 	var list []finding
 	at := map[[3]string]int{}
@@ -35,7 +35,7 @@ func findings(checks []api.Check) []finding {
 	return list
 }
 
-// findingParts count the members of each finding.
+// findingParts returns a phrase such as "journal on 3 members" for each group of like checks.
 func findingParts(checks []api.Check) (parts []string) {
 	for _, f := range findings(checks) {
 		part := term.Clean(f.ID)
@@ -47,7 +47,8 @@ func findingParts(checks []api.Check) (parts []string) {
 	return parts
 }
 
-// briefProblems shows the first finding in full if it blocks, and others in a line each.
+// briefProblems formats the failed checks of a large cluster: the first in full if it blocks, and the others on one
+// line each.
 func briefProblems(v term.View, checks []api.Check) (lines []string) {
 	all := findings(checks)
 	for i, f := range all[:min(len(all), maxFindings)] {
@@ -68,7 +69,7 @@ func briefProblems(v term.View, checks []api.Check) (lines []string) {
 	return lines
 }
 
-// checkedLines count the members of a large report by result and version.
+// checkedLines returns two lines that count the members of a large report by result and by version.
 func checkedLines(v term.View, r api.CheckReport) []string {
 	by, asked, results, versions := talliesOf(r.Checks), selfChecked(r.Checks), counts{}, counts{}
 	for _, m := range r.Members {
@@ -87,7 +88,8 @@ func checkedLines(v term.View, r api.CheckReport) []string {
 	return []string{"Members   " + strings.Join(results.parts("%d %s"), ", "), "Versions  " + oneLine(v, versions.parts("%d on %s"))}
 }
 
-// briefReadyText is the text of ReadyText for a large report.
+// briefReadyText summarizes a large report of passed checks with counts. later lists the members that are checked at
+// the start.
 func briefReadyText(r api.CheckReport, later unasked) string {
 	text := humanize.Count(len(r.Members)-len(later), "member", "members") + " ready"
 	if len(later) > 0 {
@@ -113,7 +115,7 @@ func briefChecks(v term.View, checks []api.Check) (shown []api.Check, more []str
 	return shown, []string{fmt.Sprintf("more=%d  # --all lists them", len(checks)-len(shown))}
 }
 
-// briefSteps is the table of a brief plan: a row for all members that go the same way for the same reason.
+// briefSteps returns the table of a large plan, with one row for all members that have the same versions and reason.
 func briefSteps(v term.View, p api.PlanReport) []string {
 	var ways [][3]string
 	who := map[[3]string][]string{}

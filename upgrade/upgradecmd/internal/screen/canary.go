@@ -15,7 +15,7 @@ func verdictText(a tracking.Analysis) string {
 	return term.Clean(strings.ReplaceAll(a.Verdict, "-", " "))
 }
 
-// canaryLines show the verdict of canary analysis, and the traffic before and after the restart.
+// canaryLines formats the verdict of canary analysis, and the traffic before and after the restart.
 func canaryLines(v term.View, s api.Status) []string {
 	if s.Analysis == nil {
 		return nil
@@ -52,7 +52,7 @@ func canaryLines(v term.View, s api.Status) []string {
 	return append(lines, t.Lines()...)
 }
 
-// canaryPlain is canaryLines for scripts.
+// canaryPlain formats the result of canary analysis as one line of key=value pairs.
 func canaryPlain(v term.View, s api.StatusAnalysis) string {
 	a := s.Evidence
 	line := "canary=" + term.Clean(a.Verdict) + "  on=" + term.Clean(a.Member) + "  version=" + term.Clean(a.Version)
@@ -71,7 +71,8 @@ func canaryPlain(v term.View, s api.StatusAnalysis) string {
 	return line + "  text=" + term.Quote(a.Text)
 }
 
-// canaryNews identifies what a plain watch reports once: each verdict, or in a large run only each alarm.
+// canaryNews returns a key that changes when canary analysis has something new to log, or "" if there is nothing. Each
+// verdict is logged once; in a large run, only alarms are.
 func canaryNews(v term.View, s api.Status) string {
 	a := s.Analysis
 	switch {

@@ -12,7 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// archiveLines introduce a release.
+// archiveLines describes a release archive: its version, size, counter, signers and expiry.
 func archiveLines(v term.View, r *archive.Release) []string {
 	if r == nil {
 		return nil
@@ -31,6 +31,7 @@ func archiveLines(v term.View, r *archive.Release) []string {
 	return []string{head, "          " + signed + ", " + ValidText(r.Manifest)}
 }
 
+// ReleaseText returns the product, version and platforms of r.
 func ReleaseText(r archive.Release) string {
 	version := term.Clean(r.Manifest.Version)
 	if version == "" {
@@ -47,6 +48,7 @@ func PlatformsText(r archive.Release) string {
 	return term.Clean(strings.Join(filekind.Of(names, []string{r.Manifest.Product}).Platforms, " "))
 }
 
+// ValidText describes when the archive with the manifest m expires.
 func ValidText(m archive.Manifest) string {
 	if m.Expires.IsZero() {
 		return "no expiry date"
@@ -54,7 +56,7 @@ func ValidText(m archive.Manifest) string {
 	return "valid until " + ExpiryText(m.Expires)
 }
 
-// ExpiryText is the day on which an archive expires, and the time where that is close.
+// ExpiryText formats an expiry date, with the time of day if it is within 24 hours.
 func ExpiryText(at time.Time) string {
 	if time.Until(at).Abs() < 24*time.Hour {
 		return at.UTC().Format("2006-01-02 15:04 UTC")
@@ -62,7 +64,7 @@ func ExpiryText(at time.Time) string {
 	return at.UTC().Format(time.DateOnly)
 }
 
-// member is whom a check is about; "--" is the archive or all.
+// member returns the ID of the member that c concerns, or "--" for a check of the archive or the whole cluster.
 func member(c api.Check) string {
 	if c.Member == "" {
 		return "--"
@@ -70,8 +72,7 @@ func member(c api.Check) string {
 	return term.Clean(c.Member)
 }
 
-// tally counts checks. What was not judged does not count: the trial start, for one,
-// belongs to the run.
+// tally counts checks by result. It ignores those that were not run, such as a probe that is left to the run.
 func tally(checks []api.Check) (pass, warn, fail int) {
 	for _, c := range checks {
 		switch {
@@ -87,7 +88,7 @@ func tally(checks []api.Check) (pass, warn, fail int) {
 	return pass, warn, fail
 }
 
-// talliesOf is the tally of each member.
+// talliesOf returns the numbers of passed, warning and failed checks for each member.
 func talliesOf(checks []api.Check) map[string][3]int {
 	by := map[string][3]int{}
 	for i, c := range checks {
@@ -98,10 +99,10 @@ func talliesOf(checks []api.Check) map[string][3]int {
 	return by
 }
 
-// remoteChecks are the checks of a member that another one makes.
+// remoteChecks lists the checks that one member performs about another.
 var remoteChecks = [...]string{"server-ready", "journal", api.CheckCertificate, api.CheckOlder}
 
-// selfChecked are the members that were looked at, other than from elsewhere.
+// selfChecked returns the set of members that have run checks on their own machines.
 func selfChecked(checks []api.Check) map[string]bool {
 	ids := map[string]bool{}
 	for _, c := range checks {
@@ -112,7 +113,7 @@ func selfChecked(checks []api.Check) map[string]bool {
 	return ids
 }
 
-// mergeIdentical are checks with one for all members that found the same.
+// mergeIdentical merges checks that differ only in member and time into one that lists all their members.
 func mergeIdentical(checks []api.Check) []api.Check {
 	var list []api.Check
 	var who, where [][]string
@@ -135,7 +136,7 @@ func mergeIdentical(checks []api.Check) []api.Check {
 	return list
 }
 
-// Problems are the checks worth reading, those that block first.
+// Problems returns the checks that failed or were skipped, with the blocking ones first.
 func Problems(checks []api.Check) []api.Check {
 	var blocking, rest []api.Check
 	for _, c := range checks {
@@ -150,15 +151,14 @@ func Problems(checks []api.Check) []api.Check {
 	return append(blocking, rest...)
 }
 
-// needsOtherRelease reports whether a check fails for what the archive is: the same one
-// cannot pass.
+// needsOtherRelease reports whether a check has failed that this archive can never pass.
 func needsOtherRelease(checks []api.Check) bool {
 	return slices.ContainsFunc(checks, func(c api.Check) bool {
 		return c.Result == api.Fail && (c.ID == api.CheckCounter || c.ID == "failed-before")
 	})
 }
 
-// AgainLine is what to type once what stands in the way is mended.
+// AgainLine suggests repeating the command in words after a fix, or using another release if this one cannot pass.
 func AgainLine(v term.View, checks []api.Check, words ...string) string {
 	if needsOtherRelease(checks) {
 		verb := []string{words[0], "FILE"}
@@ -170,6 +170,7 @@ func AgainLine(v term.View, checks []api.Check, words ...string) string {
 	return "Then try again:  " + v.Hint(words...)
 }
 
+// ProblemLines formats failed checks, starting with a blank line.
 func ProblemLines(v term.View, checks []api.Check) []string {
 	if v.Brief && len(checks) > 0 {
 		return append([]string{""}, briefProblems(v, checks)...)
@@ -181,7 +182,7 @@ func ProblemLines(v term.View, checks []api.Check) []string {
 	return lines
 }
 
-// checkVerdict says what a check means that did not pass.
+// checkVerdict returns the symbol and the consequence to display for a check that did not pass.
 func checkVerdict(v term.View, c api.Check) (sign, verdict string) {
 	sign, verdict = v.Yellow("!"), "does not block"
 	switch {
@@ -197,7 +198,7 @@ func checkVerdict(v term.View, c api.Check) (sign, verdict string) {
 	return sign, verdict
 }
 
-// CheckLines show one check that did not pass.
+// CheckLines formats one check that did not pass, with its finding, explanation and fix.
 func CheckLines(v term.View, c api.Check) []string {
 	sign, verdict := checkVerdict(v, c)
 	lines := []string{sign + " " + member(c) + "  " + term.Clean(c.ID) + "  " + verdict}
@@ -214,7 +215,7 @@ func CheckLines(v term.View, c api.Check) []string {
 		where = "on " + c.Fix.Where + ":  "
 	}
 	if c.Fix.Command != "" {
-		lines = append(lines, "      fix   "+term.Clean(where+c.Fix.Command)) // whole, to be pasted
+		lines = append(lines, "      fix   "+term.Clean(where+c.Fix.Command)) // not wrapped, so that it can be pasted
 		say("", c.Fix.Text)
 	} else {
 		say("fix", strings.TrimSpace(where+c.Fix.Text))

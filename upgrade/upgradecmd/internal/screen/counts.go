@@ -13,15 +13,15 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// counts are members by version, state or zone.
+// counts maps a version, state or zone to its number of members.
 type counts map[string]int
 
-// keys are those with the most members first.
+// keys returns the keys, sorted by descending count and then by name.
 func (c counts) keys() []string {
 	return slices.SortedFunc(maps.Keys(c), func(a, b string) int { return cmp.Or(c[b]-c[a], strings.Compare(a, b)) })
 }
 
-// parts writes each count by format, which takes the number and then the key.
+// parts formats each entry with format, which takes the count and then the key.
 func (c counts) parts(format string) []string {
 	parts := c.keys()
 	for i, key := range parts {
@@ -30,7 +30,8 @@ func (c counts) parts(format string) []string {
 	return parts
 }
 
-// oneLine joins as many of parts as fit behind a label; all of them unless the screen is brief.
+// oneLine joins parts with commas. On an abridged screen, it keeps only those that fit after a label, and counts the
+// rest.
 func oneLine(v term.View, parts []string) string {
 	const label, more = 11, len(" and 1000 more")
 	if !v.Brief || fitting(parts, 2, v.Width-label) == len(parts) {
@@ -45,7 +46,7 @@ func hasZones(s api.Status) bool {
 	return slices.ContainsFunc(s.Members, func(m api.StatusMember) bool { return m.Zone != "" })
 }
 
-// stateWord is what a member is counted as.
+// stateWord returns the one-word state under which m is listed and counted.
 func stateWord(s api.Status, m api.StatusMember) string {
 	switch {
 	case situation.Idle(s) && m.Healthy && situation.NotServing(s, m) != "":
@@ -69,6 +70,7 @@ type census struct {
 	inFlight, silent        int    // unresponsive members are not in flight
 }
 
+// censusOf counts the members of s by version, state and zone.
 func censusOf(s api.Status) census {
 	c := census{versions: counts{}, states: counts{}, zones: counts{}, doneIn: counts{}, busyIn: counts{}}
 	for _, m := range s.Members {
@@ -93,7 +95,7 @@ func censusOf(s api.Status) census {
 	return c
 }
 
-// statesText counts the members in the order in which they go through the states.
+// statesText formats the number of members in each state, such as "3 done, 1 in flight, 5 pending".
 func (c census) statesText() string {
 	left, parts := maps.Clone(c.states), []string(nil)
 	maps.DeleteFunc(left, func(state string, _ int) bool {
@@ -113,7 +115,8 @@ func (c census) statesText() string {
 	return strings.TrimPrefix(text, "; ")
 }
 
-// zoneParts say how far each zone is, those with turns in flight first; outside a run, how many members it has.
+// zoneParts returns the progress of each zone, starting with those being upgraded. Outside a run, it returns their
+// sizes.
 func (c census) zoneParts(s api.Status) []string {
 	if s.Status != string(tracking.Working) && !situation.Ended(s) {
 		return c.zones.parts("%d in %s")
@@ -128,7 +131,7 @@ func (c census) zoneParts(s api.Status) []string {
 	return parts
 }
 
-// countLines count the members of a large status by state, version and zone.
+// countLines returns lines that count the members of a large cluster by state, version and zone.
 func countLines(v term.View, s api.Status) []string {
 	if !situation.Large(s) {
 		return nil
@@ -142,7 +145,7 @@ func countLines(v term.View, s api.Status) []string {
 	return lines
 }
 
-// countsPlain is countLines for scripts.
+// countsPlain returns key=value lines that count the members of a large cluster by state, version and zone.
 func countsPlain(v term.View, s api.Status) (lines []string) {
 	if !situation.Large(s) {
 		return nil

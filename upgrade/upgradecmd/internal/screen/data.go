@@ -7,7 +7,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// onMember is " on ID" in a cluster.
+// onMember returns " on ID" for m, or "" for a standalone server.
 func onMember(s api.Status, m api.StatusMember) string {
 	if situation.Single(s) {
 		return ""
@@ -15,7 +15,7 @@ func onMember(s api.Status, m api.StatusMember) string {
 	return " on " + term.Clean(m.ID)
 }
 
-// dataLines say what has become of the data of members that went back.
+// dataLines describes what happened to the data of members that rolled back.
 func dataLines(v term.View, s api.Status) (lines []string) {
 	var grave, kept []string
 	for _, m := range s.Members {
@@ -38,12 +38,13 @@ func dataLines(v term.View, s api.Status) (lines []string) {
 	return lines
 }
 
-// fileText names a copy, or what was put aside.
+// fileText formats the path, size and modification time of a data file.
 func fileText(f api.DataFile) string {
 	return term.Clean(f.Path) + " (" + term.SizeText(f.Size) + ", last written " + term.Stamp(f.Written) + ")"
 }
 
-// DataFiles names all that is kept of the data, what was put aside first: a commit removes it.
+// DataFiles describes the data files that a commit would delete: first those set aside, and then the pre-upgrade
+// copies.
 func DataFiles(v term.View, s api.Status) (texts []string) {
 	if v.Brief {
 		return briefDataFiles(s)
@@ -63,7 +64,7 @@ func DataFiles(v term.View, s api.Status) (texts []string) {
 	return append(texts, copies...)
 }
 
-// dataFileLines show them in a status.
+// dataFileLines formats the retained data files as rows of the status screen.
 func dataFileLines(v term.View, s api.Status) (lines []string) {
 	for _, text := range DataFiles(v, s) {
 		lines = append(lines, Row(v, "kept", text)...)
@@ -71,7 +72,7 @@ func dataFileLines(v term.View, s api.Status) (lines []string) {
 	return lines
 }
 
-// dataPlain is the same with one record a line.
+// dataPlain returns key=value lines for the members' retained data files, and for their data's state after a rollback.
 func dataPlain(v term.View, s api.Status) (lines []string) {
 	for _, m := range s.Members {
 		d, who := m.Data, "member="+term.Clean(m.ID)
@@ -97,8 +98,8 @@ func dataPlain(v term.View, s api.Status) (lines []string) {
 	return lines
 }
 
-// RollbackData says what a rollback to the version to does to the data, a sentence for each member
-// where there is something to say.
+// RollbackData returns a sentence for each member whose data a rollback to the version to would replace or leave
+// unchecked.
 func RollbackData(s api.Status, to string, restore bool) (texts []string) {
 	for _, m := range s.Members {
 		switch copy := m.Data.CopyFor(to); {
@@ -113,7 +114,7 @@ func RollbackData(s api.Status, to string, restore bool) (texts []string) {
 	return texts
 }
 
-// plannedData is what a plan says of the data.
+// plannedData returns the plan's notes on data, or a warning if the server is too old to provide any.
 func plannedData(p api.PlanReport) []string {
 	if p.Data == nil {
 		return []string{p.From +
@@ -122,7 +123,7 @@ func plannedData(p api.PlanReport) []string {
 	return p.Data
 }
 
-// RestoreText says what becomes of the data when the copy f is restored.
+// RestoreText explains what happens to the current data when the copy f is restored. where is "" or " on ID".
 func RestoreText(where string, f api.DataFile) string {
 	text := "The data" + where + " is replaced by its copy " + fileText(f) + "."
 	if f.Size == 0 {

@@ -18,12 +18,12 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// labelled is a paragraph behind a label.
+// labelled wraps text, with label in the left column.
 func labelled(v term.View, label, text string) []string {
 	return term.Wrap(term.Pad(label, 8)+" ", "         ", commandLast(text), v.Width)
 }
 
-// policyText writes a policy as it is typed.
+// policyText formats an update policy as arguments of the auto command.
 func policyText(p api.FeedPolicy) string {
 	text := p.Mode
 	add := func(flag, value string, given bool) {
@@ -45,7 +45,7 @@ func policyText(p api.FeedPolicy) string {
 	return term.Clean(strings.TrimSpace(text + " " + rollout.Flags(p.Rollout)))
 }
 
-// whyLines say why something waits, until when, and what can be done.
+// whyLines formats the reason, deadline and remedy of a wait under label.
 func whyLines(v term.View, label string, w *tracking.Waiting) []string {
 	text := term.Clean(w.Message) + " (" + term.Clean(w.Reason) + ")"
 	if w.Until.After(v.Now) {
@@ -58,7 +58,7 @@ func whyLines(v term.View, label string, w *tracking.Waiting) []string {
 	return lines
 }
 
-// feedHead says where the feed is, what the policy is, and what is wrong.
+// feedHead describes the feed's source, the update policy, and any problem with reading the feed.
 func feedHead(v term.View, f *api.StatusFeed) []string {
 	text := cmp.Or(term.Clean(f.Source), "followed")
 	if !f.CheckedAt.IsZero() {
@@ -76,7 +76,7 @@ func feedHead(v term.View, f *api.StatusFeed) []string {
 	return lines
 }
 
-// FeedLines are the part of the feed in a status.
+// FeedLines returns the section of the status screen about the release feed and automatic updates.
 func FeedLines(v term.View, f *api.StatusFeed) []string {
 	if f == nil {
 		return nil
@@ -102,7 +102,7 @@ func FeedLines(v term.View, f *api.StatusFeed) []string {
 // maxShown is how many releases available shows.
 const maxShown = 10
 
-// AvailableText is what `available` prints.
+// AvailableText returns the output of the available command: the feed's state and its newer releases.
 func AvailableText(v term.View, f api.StatusFeed) []string {
 	lines := FeedLines(v, &f)
 	if f.Withdrawn != "" {
@@ -123,7 +123,7 @@ func AvailableText(v term.View, f api.StatusFeed) []string {
 		if w := r.Waiting; w != nil && (f.Waiting == nil || w.Message != f.Waiting.Message) {
 			lines = append(lines, whyLines(v, "  waits", w)...)
 		}
-		for line := range strings.Lines(r.Notes) { // the bar keeps them from passing for our own words
+		for line := range strings.Lines(r.Notes) { // the bar distinguishes release notes from the command's output
 			lines = append(lines, term.Wrap("  | ", "  | ", feed.PlainText(line), v.Width)...)
 		}
 	}
@@ -140,7 +140,7 @@ func AvailableText(v term.View, f api.StatusFeed) []string {
 	return lines
 }
 
-// bakeLines say until when the members bake.
+// bakeLines describes until when the new version is monitored after the upgrade. It returns nil outside a bake time.
 func bakeLines(v term.View, s api.Status) (lines []string) {
 	var last *api.StatusBake
 	crashes := 0
@@ -163,7 +163,7 @@ func bakeLines(v term.View, s api.Status) (lines []string) {
 	return labelled(v, "Bake", text)
 }
 
-// feedPlain is bakeLines and FeedLines for scripts.
+// feedPlain returns key=value lines about the bake time and the release feed.
 func feedPlain(v term.View, s api.Status) (lines []string) {
 	stamp := func(name string, t time.Time) string {
 		if t.IsZero() {

@@ -15,7 +15,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// startedVersion is VersionOf, except that a restarting member is shown with the version that it is starting.
+// startedVersion returns the version to display for m: the one that it is starting during a restart, or else the one
+// that it runs.
 func startedVersion(s api.Status, m api.StatusMember) string {
 	if situation.Restarting(m) && s.Run != nil && s.Status == string(tracking.Working) {
 		return VersionText(s.Run.To)
@@ -23,7 +24,7 @@ func startedVersion(s api.Status, m api.StatusMember) string {
 	return VersionOf(m)
 }
 
-// PutBackOn returns the put-back command for the machine of the member id.
+// PutBackOn returns the command line for a local rollback on the machine of the member id.
 func PutBackOn(v term.View, s api.Status, id string, flags ...string) string {
 	return localCommand(v, s, id, "put-back", flags...)
 }
@@ -50,9 +51,9 @@ func localCommand(v term.View, s api.Status, id, name string, flags ...string) s
 	return v.Hint(slices.Concat([]string{name}, PutBackWords(file)[1:], flags)...)
 }
 
-// SilentLines explain how to roll back a server that has not responded for a long time, and may hang on a new
-// version. There are none unless an upgrade was in progress.
-// The caller must not truncate or wrap the command.
+// SilentLines explains how to roll back a server that has been unresponsive for the duration silent, and may hang on a
+// new version. It returns nil unless a reversible upgrade was in progress and the restart is overdue. The caller must
+// not truncate or wrap the command.
 func SilentLines(v term.View, last api.Status, silent time.Duration) []string {
 	if !situation.Working(last) || silent < situation.MinStartTime+situation.StopTime(last) ||
 		!situation.Reversible(last, silentMemberOf(last)) {
@@ -84,6 +85,8 @@ func SilentID(last api.Status) string {
 	return ""
 }
 
+// silentMemberOf returns the member that most likely hangs after the status last, or the zero value if that is
+// ambiguous.
 func silentMemberOf(last api.Status) api.StatusMember {
 	id := SilentID(last)
 	if i := slices.IndexFunc(last.Members, func(m api.StatusMember) bool { return m.ID == id }); i >= 0 {
@@ -92,7 +95,7 @@ func silentMemberOf(last api.Status) api.StatusMember {
 	return api.StatusMember{}
 }
 
-// absentLines describe a server that has not responded for some time during its planned restart.
+// absentLines describes a server that has been unresponsive for the duration silent, during its planned restart.
 func absentLines(v term.View, last api.Status, silent time.Duration) []string {
 	text := "No response for " + term.SpanText(silent)
 	if m := silentMemberOf(last); silent < situation.MinStartTime {

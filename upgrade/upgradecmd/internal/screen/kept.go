@@ -6,7 +6,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// StagedWord is what there is to remove: a rollback has no archive.
+// StagedWord names what unstage would remove: "archive", or "record" for a rollback that has no archive.
 func StagedWord(s api.Status) string {
 	if situation.IsRollback(s.Run) && s.Run.Archive == "" {
 		return "record"
@@ -29,8 +29,8 @@ func KeptPhrase(s api.Status) string {
 	return text
 }
 
-// KeptList formats list. say follows the first version, and between separates the entries.
-// On a standalone server, where replaces the names of the members.
+// KeptList formats previous versions and the members that keep them. say follows the first version, and between
+// separates the entries. On a standalone server, where replaces the members' names.
 func KeptList(s api.Status, list []Keep, say, between, where string) string {
 	parts := make([]string, len(list))
 	for i, k := range list {
@@ -43,7 +43,7 @@ func KeptList(s api.Status, list []Keep, say, between, where string) string {
 	return PartsOf(s, parts, between)
 }
 
-// KeptOn lists the previous versions, in the order of the members.
+// KeptOn groups the members of s by the previous version that they keep, in order of first appearance.
 func KeptOn(s api.Status) []Keep {
 	var list []Keep
 	for _, m := range s.Members {

@@ -12,13 +12,14 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// inUpgradeOrder puts the member that goes last at the end.
+// inUpgradeOrder returns a copy of members sorted by progress, with a pending leader last.
 func inUpgradeOrder(members []api.StatusMember) []api.StatusMember {
 	sorted := slices.Clone(members)
 	slices.SortStableFunc(sorted, func(a, b api.StatusMember) int { return rank(a) - rank(b) })
 	return sorted
 }
 
+// rank returns the position of m in the table: done, in progress or failed, pending, and finally a pending leader.
 func rank(m api.StatusMember) int {
 	switch {
 	case m.State == string(tracking.Done), m.State == string(tracking.Skipped):
@@ -31,8 +32,8 @@ func rank(m api.StatusMember) int {
 	return 2
 }
 
-// fit chooses which members to show in n lines. Members that are in flight,
-// waiting or failed come first. One line summarizes the rest.
+// fit selects the members to show in n lines, if limited is set. It prefers failed, upgrading and unhealthy members,
+// and reserves one line for a summary of the rest.
 func fit(all []api.StatusMember, n int, limited bool) (shown, rest []api.StatusMember) {
 	if !limited || len(all) <= n {
 		return all, nil
@@ -57,6 +58,7 @@ func fit(all []api.StatusMember, n int, limited bool) (shown, rest []api.StatusM
 	return shown, rest
 }
 
+// urgency rates how important it is to show m when not all members fit. Higher is more important.
 func urgency(m api.StatusMember) int {
 	switch {
 	case m.State == string(tracking.TurnFailed) || m.State == "reverted":
@@ -69,6 +71,7 @@ func urgency(m api.StatusMember) int {
 	return 0
 }
 
+// restText counts the members that did not fit on the screen, by state.
 func restText(rest []api.StatusMember) string {
 	count := map[string]int{}
 	var order []string

@@ -13,7 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// Product is the name of what is upgraded.
+// Product returns the escaped product name, or "the server" if it is unknown.
 func Product(s api.Status) string {
 	if s.Product == "" {
 		return "the server"
@@ -21,7 +21,7 @@ func Product(s api.Status) string {
 	return term.Clean(s.Product)
 }
 
-// headline says in one line how far a run is.
+// headline returns one line with the run's versions and progress.
 func headline(v term.View, s api.Status) string {
 	if s.Run == nil {
 		return Product(s)
@@ -29,7 +29,7 @@ func headline(v term.View, s api.Status) string {
 	return title(s) + "   " + howFar(v, s)
 }
 
-// howFar is the part of a headline that changes.
+// howFar describes the run's state, duration and progress for the headline.
 func howFar(v term.View, s api.Status) string {
 	run, word := s.Run, term.Clean(s.Status)
 	if s.Status == string(tracking.Working) {
@@ -59,11 +59,10 @@ func howFar(v term.View, s api.Status) string {
 	return head
 }
 
-// title says what a run does: from which version to which, and whether that is
-// back.
+// title returns the run's product and versions, and marks a rollback as such.
 func title(s api.Status) string {
 	text := Product(s) + " " + versions(s.Run.From, s.Run.To)
-	if situation.IsRollback(s.Run) && s.Run.From == s.Run.To { // the one before it was cancelled
+	if situation.IsRollback(s.Run) && s.Run.From == s.Run.To { // the preceding run was cancelled
 		text = Product(s) + " back to " + VersionText(s.Run.To)
 	}
 	if situation.IsRollback(s.Run) {
@@ -72,7 +71,7 @@ func title(s api.Status) string {
 	return text
 }
 
-// progressText counts the members that run the target, skipped ones too.
+// progressText returns a text such as "3 of 5 done". Skipped members count as done.
 func progressText(s api.Status) string {
 	skipped := skippedCount(s)
 	text := fmt.Sprintf("%d of %d done", s.Progress.Done+skipped, s.Progress.Total)
@@ -85,6 +84,7 @@ func progressText(s api.Status) string {
 	return text
 }
 
+// versions formats a version change as "from -> to".
 func versions(from, to string) string {
 	if from == "" {
 		return term.Clean(to)
@@ -92,8 +92,8 @@ func versions(from, to string) string {
 	return term.Clean(from) + " -> " + VersionText(to)
 }
 
-// VersionText is a version that may not be known: an archive without manifest.json has
-// none until its binary is probed at the start of the run.
+// VersionText returns the escaped version, or "?" if it is unknown. An archive without manifest.json has no version
+// until its binary is probed at the start of the run.
 func VersionText(version string) string {
 	if version == "" {
 		return "?"
@@ -127,7 +127,7 @@ func memberLines(v term.View, s api.Status, limit int) []string {
 	}
 	t.Add(head...)
 	messageLines := math.MaxInt
-	if limit > 0 && s.Waves != nil { // many have something to say, and the rows come first
+	if limit > 0 && s.Waves != nil { // many members have messages, but the rows take priority
 		messageLines = min(len(messages(v, s, s.Members)), max(limit-1-len(s.Members), maxParts))
 		limit = max(limit-messageLines, minRows+2)
 	}
@@ -157,7 +157,7 @@ func memberLines(v term.View, s api.Status, limit int) []string {
 	return append(lines, words[:min(len(words), messageLines)]...)
 }
 
-// stagingLines show which members have the archive.
+// stagingLines describes which members have the archive.
 func stagingLines(v term.View, s api.Status) []string {
 	parts := make([]string, len(s.Members))
 	for i, m := range s.Members {
@@ -175,7 +175,7 @@ func stagingLines(v term.View, s api.Status) []string {
 	return term.Wrap("  staging   ", "            ", strings.Join(parts, ", "), v.Width)
 }
 
-// messages are the latest messages of the members that are in their turns.
+// messages formats the latest message of each member that is being upgraded.
 func messages(v term.View, s api.Status, members []api.StatusMember) []string {
 	var lines []string
 	for _, m := range members {
@@ -189,6 +189,7 @@ func messages(v term.View, s api.Status, members []api.StatusMember) []string {
 	return lines
 }
 
+// standaloneLines shows the current upgrade step of a standalone server.
 func standaloneLines(v term.View, s api.Status, m api.StatusMember) []string {
 	if s.Run == nil || s.Status == string(tracking.Staged) || s.Status == string(tracking.Staging) {
 		return nil
@@ -203,6 +204,7 @@ func standaloneLines(v term.View, s api.Status, m api.StatusMember) []string {
 	return append([]string{line}, messages(v, s, []api.StatusMember{m})...)
 }
 
+// memberSign returns the symbol for m in the table: failed, done, in progress, or none.
 func memberSign(v term.View, s api.Status, m api.StatusMember) string {
 	switch {
 	case deref(m.Reason) == reasons.Forgotten:
@@ -226,7 +228,7 @@ var steps = [...]tracking.State{
 
 const preparing = "preparing"
 
-// TurnWord is the state of a turn for people.
+// TurnWord returns the display name of a member's upgrade state.
 func TurnWord(state string) string {
 	if state == string(tracking.Granted) || state == string(tracking.Claimed) {
 		return preparing
@@ -234,7 +236,7 @@ func TurnWord(state string) string {
 	return term.Clean(state)
 }
 
-// stepBar draws the state of a turn, bar and word.
+// stepBar returns a progress bar and a label for a member's upgrade state.
 func stepBar(st term.Style, state string) string {
 	bar := ""
 	switch word := TurnWord(state); {
@@ -267,10 +269,11 @@ func stepBar(st term.Style, state string) string {
 	}
 }
 
+// memberFor returns the FOR column of m: its time in the current step, or the duration of its completed upgrade.
 func memberFor(v term.View, m api.StatusMember) string {
 	switch {
 	case !m.Healthy && !situation.InFlight(m.State):
-		return "" // that is history; what it is now matters more
+		return "" // its current health matters more than its past turn
 	case m.State == string(tracking.Done) && m.Took > 0:
 		return term.SpanText(time.Duration(m.Took * float64(time.Second)))
 	case situation.InFlight(m.State) && m.Since != nil:
@@ -279,8 +282,8 @@ func memberFor(v term.View, m api.StatusMember) string {
 	return ""
 }
 
-// untilOf is the time that the lines below the table name for a member in flight; nil if nothing waits for it. The limit
-// of a whole turn would stand an hour ahead, and give way to a nearer one a second later.
+// untilOf returns the next deadline to display for an upgrading member, or nil. It ignores the limit of the whole turn,
+// which is an hour away and would be replaced by a nearer one a second later.
 func untilOf(v term.View, s api.Status, m api.StatusMember) *time.Time {
 	switch w := s.Waiting; {
 	case situation.Restarting(m) && m.PutBackAt != nil:
@@ -291,6 +294,7 @@ func untilOf(v term.View, s api.Status, m api.StatusMember) *time.Time {
 	return nil
 }
 
+// memberUntil returns the UNTIL column of m: its next deadline, or a note on its order or health.
 func memberUntil(v term.View, s api.Status, m api.StatusMember) string {
 	switch until := untilOf(v, s, m); {
 	case until != nil:
@@ -309,7 +313,7 @@ func memberUntil(v term.View, s api.Status, m api.StatusMember) string {
 	return ""
 }
 
-// VersionOf is what a member runs, as far as it has said so.
+// VersionOf returns the escaped version of m, or "?" if m has not reported one.
 func VersionOf(m api.StatusMember) string {
 	return VersionText(m.Version)
 }

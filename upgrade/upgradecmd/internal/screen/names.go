@@ -12,20 +12,21 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// Lists in sentences. They are complete unless the status is large. What they are given is clean already.
+// This file formats lists within sentences. Lists are complete unless the cluster is large. Their elements must already
+// be escaped.
 
 const (
 	idWidth    = 24   // columns of an ID or a zone in a brief screen
-	namesWidth = 36   // of the IDs in a sentence
-	textWidth  = 200  // of a text of the server, which may list all members
-	pipedWidth = 1000 // up to which such a text stays whole in a pipe
-	maxParts   = 3    // of a list that has a part for each version
+	namesWidth = 36   // columns of the IDs in a sentence
+	textWidth  = 200  // columns of a server's message, which may list all members
+	pipedWidth = 1000 // in plain output, messages up to this length are not shortened
+	maxParts   = 3    // entries of a list that has one per version
 )
 
-// shortID keeps both ends of a long ID: names of machines and pods differ at either.
+// shortID shortens a long ID in the middle, because the names of machines and pods can differ at either end.
 func shortID(id string) string { return term.CutMiddle(id, idWidth) }
 
-// ServerText is a text of the server for the screen of v.
+// ServerText escapes a message from the server, and shortens it on an abridged screen.
 func ServerText(v term.View, text string) string {
 	if v.Brief && (!v.Plain || len(text) > pipedWidth) {
 		return term.CutMiddle(term.Clean(text), textWidth)
@@ -33,7 +34,8 @@ func ServerText(v term.View, text string) string {
 	return term.Clean(text)
 }
 
-// fitting is how many of parts fit width columns, with gap columns between them; at least one, if there is one.
+// fitting returns how many of parts fit in width columns, with gap columns between them. It is at least one, unless
+// parts is empty.
 func fitting(parts []string, gap, width int) int {
 	used := -gap
 	for i, part := range parts {
@@ -64,7 +66,7 @@ func Abridged(ids []string) string {
 	return strings.Join(ids, " ")
 }
 
-// NamesOf joins ids, for members that somebody may have to look after.
+// NamesOf joins ids with between. In a large cluster, it names the first few and counts the rest.
 func NamesOf(s api.Status, ids []string, between string) string {
 	if situation.Large(s) {
 		return Abridged(ids)
@@ -72,7 +74,7 @@ func NamesOf(s api.Status, ids []string, between string) string {
 	return strings.Join(ids, between)
 }
 
-// sentenceOf is NamesOf with "and" before the last.
+// sentenceOf lists ids as "a, b and c". In a large cluster, it names the first few and counts the rest.
 func sentenceOf(s api.Status, ids []string) string {
 	if situation.Large(s) {
 		return Abridged(ids)
@@ -80,7 +82,7 @@ func sentenceOf(s api.Status, ids []string) string {
 	return AndList(ids)
 }
 
-// CountOf joins ids where their number says enough: "997 members".
+// CountOf joins ids with spaces. In a large cluster, it only counts them, as in "997 members".
 func CountOf(s api.Status, ids []string) string {
 	if situation.Large(s) && len(ids) > 1 {
 		return humanize.Count(len(ids), "member", "members")
@@ -88,7 +90,7 @@ func CountOf(s api.Status, ids []string) string {
 	return NamesOf(s, ids, " ")
 }
 
-// PartsOf joins a list that has a part for each version, or the like.
+// PartsOf joins parts with between. In a large cluster, it keeps the first few and counts the rest.
 func PartsOf(s api.Status, parts []string, between string) string {
 	if situation.Large(s) {
 		return andMore(parts, maxParts, between)
@@ -96,7 +98,8 @@ func PartsOf(s api.Status, parts []string, between string) string {
 	return strings.Join(parts, between)
 }
 
-// FirstOf keeps, in a brief screen, the first of sentences that are each about one member.
+// FirstOf returns sentences, of which there is one per member. On an abridged screen, it returns only the first, with a
+// count of the rest.
 func FirstOf(v term.View, sentences []string) []string {
 	if !v.Brief || len(sentences) < 2 {
 		return sentences
@@ -112,6 +115,7 @@ func SetOf(ids []string) map[string]bool {
 	return set
 }
 
+// Cleaned returns a copy of ids that is escaped for the terminal.
 func Cleaned(ids []string) []string {
 	all := make([]string, len(ids))
 	for i, id := range ids {
@@ -122,7 +126,7 @@ func Cleaned(ids []string) []string {
 
 func IsUpper(c byte) bool { return c >= 'A' && c <= 'Z' }
 
-// AndList writes names as a sentence has them.
+// AndList joins ids as "a, b and c".
 func AndList(ids []string) string {
 	if len(ids) < 2 {
 		return strings.Join(ids, "")
@@ -130,7 +134,7 @@ func AndList(ids []string) string {
 	return strings.Join(ids[:len(ids)-1], ", ") + " and " + ids[len(ids)-1]
 }
 
-// Verb is the form that goes with so many.
+// Verb returns the singular form one if of has one element, and otherwise the plural form more.
 func Verb(of []string, one, more string) string {
 	if len(of) == 1 {
 		return one
@@ -138,6 +142,7 @@ func Verb(of []string, one, more string) string {
 	return more
 }
 
+// ByWhom returns " by NAME", or "" if name is empty.
 func ByWhom(name string) string {
 	if name == "" {
 		return ""
@@ -145,7 +150,7 @@ func ByWhom(name string) string {
 	return " by " + term.Clean(name)
 }
 
-// notedText names a principal, and behind it what that caller has said about itself: by admin (local user deploy), reason "...".
+// notedText formats an authenticated user and its audit note: by admin (local user "deploy"), reason "...".
 func notedText(by string, n tracking.Note) string {
 	text := ByWhom(by)
 	if n.LocalUser != "" && n.LocalUser != by {

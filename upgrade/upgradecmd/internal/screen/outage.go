@@ -10,27 +10,27 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// An Outage is a time without an answer.
+// An Outage is a period in which no server responds to a watch.
 type Outage struct {
 	Planned bool
-	Run     string // what it is called
+	Run     string // "upgrade" or "rollback"
 	Product string
-	Member  string // through which was watched
+	Member  string // the member that the watch was connected to
 	Single  bool   // there is no other member
 	Since   time.Time
 	Tries   int
 	Next    time.Duration // until the next try
 	Err     error
-	Targets string // what is tried
+	Targets string // the servers being tried
 
-	// Once it is over.
+	// These fields are set once a server responds again.
 	Through string
 	Took    time.Duration
 	Missed  int // lines of the transcript that are no longer available
 	Follow  int // lines that were written meanwhile
 }
 
-// outageLines are shown during an unplanned loss of contact with all members.
+// outageLines returns the live display for an unplanned loss of contact with all members.
 func outageLines(v term.View, o Outage) []string {
 	lines := append([]string{""}, term.Wrap("Connection lost at "+v.Clock(o.Since)+": ", "  ", causeText(o.Err), v.Width)...)
 	where := "cluster"
@@ -52,8 +52,8 @@ func times(n int) string {
 	return fmt.Sprintf("%d times", n)
 }
 
-// foundText says that a server answers again; "" if that was to be expected and
-// has been said.
+// foundText returns the message that the connection is restored, or "" after a standalone server's planned restart with
+// no lines missed.
 func foundText(o Outage) string {
 	through := term.Clean(o.Through)
 	switch {
@@ -76,7 +76,7 @@ func foundText(o Outage) string {
 	return text
 }
 
-// causeText says what became of a connection, without what was asked over it.
+// causeText formats a connection error with the host, but without the request's method and path.
 func causeText(err error) string {
 	var call *url.Error
 	if errors.As(err, &call) {

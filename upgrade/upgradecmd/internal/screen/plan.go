@@ -10,7 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// PlanText is what `plan` prints.
+// PlanText returns the output of the plan command. file is the archive argument, or "".
 func PlanText(v term.View, p api.PlanReport, file string) []string {
 	single := len(p.Steps) <= 1
 	head := "Plan " + term.Clean(p.ID) + "   " + strings.TrimSpace(term.Clean(p.Product)+" "+versions(p.From, p.To))
@@ -51,7 +51,7 @@ func PlanText(v term.View, p api.PlanReport, file string) []string {
 	return append(lines, "Ready. Nothing was changed.", "Run it:  "+v.Hint(append(next, "--plan", p.ID)...))
 }
 
-// planRows are paragraphs behind one word. In a brief screen there is one for all.
+// planRows wraps texts as paragraphs under the label word. On an abridged screen, it merges them into one.
 func planRows(v term.View, word string, texts ...string) (lines []string) {
 	texts = slices.Clone(texts)
 	for i, text := range texts {
@@ -69,6 +69,7 @@ func planRows(v term.View, word string, texts ...string) (lines []string) {
 	return lines
 }
 
+// planWaves describes the zones, waves and failure limits of a plan.
 func planWaves(v term.View, p api.PlanReport) []string {
 	lines := planRows(v, "Zones", plannedZones(v, p))
 	if w := p.Waves; w != nil {
@@ -81,7 +82,7 @@ func planWaves(v term.View, p api.PlanReport) []string {
 	return lines
 }
 
-// planGates say what has to hold before each step, and for how long a member may take.
+// planGates describes the preconditions of each upgrade step, and the time limit for a member.
 func planGates(v term.View, p api.PlanReport) []string {
 	steady, limit := term.LimitText(p.Limits.MinHealthy), term.LimitText(p.Limits.Member)
 	if len(p.Steps) <= 1 {
@@ -161,7 +162,7 @@ func planTable(v term.View, p api.PlanReport) []string {
 		"   The leader at that time goes last, even if it is no longer "+term.Clean(p.Steps[len(p.Steps)-1].Member)+".")
 }
 
-// lastTime is measured or unknown, never guessed.
+// lastTime formats the measured duration of the member's previous upgrade, or returns "unknown".
 func lastTime(step api.PlanStep) string {
 	if step.Last <= 0 {
 		return "unknown"

@@ -22,15 +22,15 @@ type Output struct {
 // A Reporter shows the progress of a command. There is one for each
 // mode. Its methods may be called by several goroutines.
 type Reporter interface {
-	Doing(text string)                    // what is going on, until the next call
-	Done(s Step)                          // a step of this command is over
-	Sending(sent, total int64, to string) // bytes of an upload; called for every piece
+	Doing(text string)                    // shows the current activity; "" clears it
+	Done(s Step)                          // reports a completed step of the command
+	Sending(sent, total int64, to string) // reports upload progress, after every read
 	Status(s api.Status, heard time.Time)
-	Line(l tracking.Line) // of the transcript, each once and in order
-	Lost(o Outage)        // the connection, and again at every further try
-	Found(o Outage)       // it is back
-	Aside(write func())   // has write write to stderr, while nothing is redrawn there
-	Close()               // nothing is shown any more
+	Line(l tracking.Line) // reports a transcript line, each once and in order
+	Lost(o Outage)        // reports a lost connection, and each retry
+	Found(o Outage)       // reports that the connection is restored
+	Aside(write func())   // calls write, which may use stderr, with the live display cleared
+	Close()               // stops the display
 }
 
 // A Step is a completed part of a command: a word, a text, and fields for JSON output.
@@ -39,7 +39,7 @@ type Step struct {
 	Fields     map[string]any
 }
 
-// routine says which lines of the transcript a table shows better.
+// routine reports whether transcript lines of the type typ only repeat what the live table shows.
 func routine(typ string) bool {
 	switch typ {
 	case "archive.received", "archive.verified", "run.staging", "run.staged", "run.started", "run.finished", "run.failed",
@@ -87,6 +87,7 @@ type mark struct {
 
 const meterWindow = 5 * time.Second
 
+// add records that sent bytes have been uploaded by now, and drops samples outside the window.
 func (m *meter) add(now time.Time, sent int64) {
 	m.now = mark{now, sent}
 	if m.began.IsZero() {
@@ -114,11 +115,11 @@ func (m *meter) rate(now time.Time) float64 {
 	return 0
 }
 
-// skewLimit is how far two clocks may be apart before it is worth a word.
+// skewLimit is the largest clock difference that is ignored.
 const skewLimit = 2 * time.Second
 
-// Skew returns how far the clock of the server is ahead that observed something
-// which was heard at once. What was done since then is not the clock's fault.
+// Skew returns how far the server's clock is ahead of ours, or 0 if the difference is negligible. observed is a
+// status's timestamp, and heard is the local time at which it arrived, so that later delays do not count.
 func Skew(observed, heard time.Time) time.Duration {
 	if observed.IsZero() {
 		return 0

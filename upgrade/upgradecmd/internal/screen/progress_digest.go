@@ -11,12 +11,12 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// A Digest replaces the transcript in a brief watch. It passes the first failures on, and derives the progress from
-// the status: the record keeps too few lines for a watcher to see them all.
+// A Digest replaces the transcript when watching a large cluster. It passes the first failures on, and derives the
+// progress from the status, because the record keeps too few lines for a client to see them all.
 type Digest struct {
-	troubles int // lines about members so far
-	wave     int // last reported
-	part     int // of the members that was done then, in tenths or quarters
+	troubles int // failure lines so far
+	wave     int // the last wave reported
+	part     int // the last progress reported, in tenths or quarters of the members
 	cuts     int // lines about cut requests
 }
 
@@ -24,10 +24,10 @@ const (
 	maxTroubles      = 3
 	maxReportedWaves = 10 // with more waves, progress is reported only in tenths of the members
 
-	typeProgress = "progress" // of a line of the digest that a live view shows better
+	typeProgress = "progress" // type of the digest's progress lines, which the live display omits
 )
 
-// Line returns what stays of l, if anything.
+// Line returns the line to print for the transcript line l, and false if l is suppressed.
 func (d *Digest) Line(v term.View, l tracking.Line) (tracking.Line, bool) {
 	l.Text = ServerText(v, situation.WithoutFailureCount(l.Text))
 	switch {
@@ -70,7 +70,7 @@ func (d *Digest) Status(s api.Status) (tracking.Line, bool) {
 	return l, d.part > before && d.part < parts
 }
 
-// progressSummary says in a line how far a large run is.
+// progressSummary describes the progress of a large run on one line.
 func progressSummary(s api.Status) string {
 	text := fmt.Sprintf("%s, %d in flight", progressText(s), len(situation.InFlightIDs(s)))
 	if w := s.Waves; w != nil && w.Current > 0 {

@@ -13,25 +13,24 @@ import (
 )
 
 const (
-	heartbeat  = time.Minute      // of a watch in which nothing happens
-	uploadBeat = 30 * time.Second // of an upload that is slow
+	heartbeat  = time.Minute      // interval between lines while nothing happens
+	uploadBeat = 30 * time.Second // interval between lines during a slow upload
 )
 
-// A plainReporter appends: one line for each thing that happened, and nothing
-// that is ever taken back.
+// A plainReporter prints one timestamped line for each event, and never redraws.
 type plainReporter struct {
 	print        func(lines ...string)
 	mu           sync.Mutex
-	what         string // is going on, for the heartbeat
+	what         string // the current activity, for the heartbeat
 	since        time.Time
 	latest       api.Status
 	ahead        time.Duration
-	last         time.Time // that something was written
-	quarter      int64     // of the upload that was written, from 1
-	beat         time.Time // of the upload
+	last         time.Time // time of the last output
+	quarter      int64     // the last quarter of the upload reported, starting at 1
+	beat         time.Time // time of the last line about the upload
 	waiting      *tracking.Waiting
 	skewReported bool
-	started      bool   // by this command, which said so
+	started      bool   // this command has already reported the start of the run
 	canary       string // the last canaryNews
 
 	view    func(server time.Duration) term.View
@@ -41,6 +40,7 @@ type plainReporter struct {
 	stopped sync.WaitGroup
 }
 
+// NewPlainReporter returns the Reporter for --progress=plain. The caller must close it.
 func NewPlainReporter(s Output) Reporter {
 	r := &plainReporter{print: s.Print, view: s.OutView, stop: make(chan struct{}), last: time.Now(), since: time.Now()}
 	r.stopped.Go(func() {
@@ -65,7 +65,7 @@ func (r *plainReporter) Close() {
 	r.stopped.Wait()
 }
 
-// pulse breaks a silence.
+// pulse prints a heartbeat line after a minute without output. In a large run, it also reports long waits.
 func (r *plainReporter) pulse() {
 	now := time.Now()
 	v := r.view(r.ahead)
@@ -98,6 +98,7 @@ func (r *plainReporter) pulse() {
 	r.say(text)
 }
 
+// say prints text with a timestamp in the server's time.
 func (r *plainReporter) say(text string) {
 	r.last = time.Now()
 	r.print(term.Stamp(r.last.Add(r.ahead)) + " " + text)
@@ -184,7 +185,7 @@ func (r *plainReporter) Line(l tracking.Line) {
 	defer r.mu.Unlock()
 	switch l.Type {
 	case "run.finished", "run.failed":
-		return // the last line says it, and what to do
+		return // the final result reports this, with advice
 	case "run.started":
 		if r.started {
 			return

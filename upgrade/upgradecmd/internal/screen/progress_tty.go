@@ -13,30 +13,30 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// RedrawEvery bounds how often a region changes; nothing flickers faster.
+// RedrawEvery is the interval at which the live display is redrawn.
 const RedrawEvery = 100 * time.Millisecond
 
 // barAfter is how long an upload takes before its bar appears.
 const barAfter = 500 * time.Millisecond
 
-// A ttyReporter writes lines that stay to out and redraws a region on err.
+// A ttyReporter prints permanent lines to stdout, and redraws a live region on stderr.
 type ttyReporter struct {
 	print func(lines ...string) // to stdout
 	err   io.Writer
-	view  func(server time.Duration) term.View // of the region, with the server's clock this much ahead
-	outv  func(server time.Duration) term.View // of the lines that stay
+	view  func(server time.Duration) term.View // for the region, given the offset of the server's clock
+	outv  func(server time.Duration) term.View // the same for permanent lines
 
 	mu           sync.Mutex
 	region       term.Region
 	live         func(term.View) []string
-	ahead        time.Duration // of the server's clock
+	ahead        time.Duration // offset of the server's clock
 	latest       api.Status
 	meter        meter
 	upload       upload
-	held         map[string]tracking.Line // routine lines that a failure makes worth reading
-	last         time.Time                // of the last line of the transcript that stays
-	kept         []string                 // by keepWhole
-	skewReported bool                     // that the clocks differ
+	held         map[string]tracking.Line // suppressed restart lines by member, printed if it then fails
+	last         time.Time                // time of the last transcript line printed
+	kept         []string                 // lines that keepWhole has printed
+	skewReported bool                     // the clock difference has been printed
 
 	silence time.Time // start of the outage for which the put-back command was shown
 
@@ -44,6 +44,7 @@ type ttyReporter struct {
 	stopped sync.WaitGroup
 }
 
+// NewTTYReporter returns the Reporter for --progress=tty. The caller must close it.
 func NewTTYReporter(s Output) Reporter {
 	r := &ttyReporter{
 		print: s.Print,
@@ -83,8 +84,7 @@ func (r *ttyReporter) Close() {
 	r.redraw()
 }
 
-// redraw brings the region up to date. A terminal that cannot be written to is
-// no reason to stop what the command is for.
+// redraw updates the live region. It ignores write errors, because a broken terminal should not stop the command.
 func (r *ttyReporter) redraw() {
 	v := r.view(r.ahead)
 	var lines []string
@@ -105,6 +105,7 @@ func (r *ttyReporter) printAbove(lines ...string) {
 	r.above(func() { r.print(lines...) })
 }
 
+// above clears the live region, calls write, and redraws the region below the new output.
 func (r *ttyReporter) above(write func()) {
 	if out := r.region.Clear(r.view(0).Width); out != "" {
 		_, _ = io.WriteString(r.err, out)
@@ -119,6 +120,7 @@ func (r *ttyReporter) Aside(write func()) {
 	r.above(write)
 }
 
+// show makes live the function that renders the live region, and redraws it.
 func (r *ttyReporter) show(live func(term.View) []string) {
 	r.live = live
 	r.redraw()
@@ -153,13 +155,13 @@ func (r *ttyReporter) Sending(sent, total int64, to string) {
 	}
 }
 
-// An upload is how far one is.
+// An upload holds the progress of an upload.
 type upload struct {
 	sent, total int64
 	to          string
 }
 
-// uploadLines draws an upload. Once all is sent the server has its say.
+// uploadLines renders the progress of an upload or, once all is sent, the wait for the server's verification.
 func uploadLines(v term.View, m *meter, now time.Time, up upload) []string {
 	switch {
 	case now.Sub(m.began) < barAfter:
@@ -191,7 +193,7 @@ func (r *ttyReporter) Status(s api.Status, heard time.Time) {
 	r.show(func(v term.View) []string { return WatchLines(v, s) })
 }
 
-// WatchLines is the region while a run is watched, bounded by the terminal.
+// WatchLines renders the live display of a run in progress, fitted to the terminal.
 func WatchLines(v term.View, s api.Status) []string {
 	lines := append([]string{""}, term.Cut(headline(v, s), v.Width))
 	if v.Brief {
@@ -222,10 +224,11 @@ func WatchLines(v term.View, s api.Status) []string {
 	return append(lines, tail...)
 }
 
-// isCut reports whether a region would cut line.
+// isCut reports whether line is too wide for the live region.
 func isCut(v term.View, line string) bool { return v.Width > 0 && term.Width(line) >= v.Width }
 
-// keepWhole prints each rescue command once above the region, if the region would truncate one of them.
+// keepWhole prints each suggested recovery command once above the live region, if the region would truncate any of
+// them.
 func (r *ttyReporter) keepWhole() {
 	v := r.view(r.ahead)
 	if v.Brief { // a line for each member would flood the screen
@@ -257,8 +260,8 @@ func stopText(v term.View, s api.Status) string {
 	return "Cancel: " + v.Hint("cancel")
 }
 
-// Line lets a line stay, unless the region shows better what it says. The line
-// about the restart of a member is kept back, for when it goes wrong and no later line stands there yet.
+// Line prints a transcript line, unless the live region already shows its content. A member's restart line is held
+// back, and printed only if that member fails before any later line is printed.
 func (r *ttyReporter) Line(l tracking.Line) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -278,7 +281,7 @@ func (r *ttyReporter) Line(l tracking.Line) {
 	r.printAbove(append(lines, transcriptLines(v, l)...)...)
 }
 
-// transcriptLines writes a line of the transcript; what is bad is red.
+// transcriptLines formats a transcript line, in red if it reports a failure.
 func transcriptLines(v term.View, l tracking.Line) []string {
 	lines := lineText(v, "", l)
 	if isFailure(l) {
@@ -329,8 +332,8 @@ func (r *ttyReporter) Found(o Outage) {
 	}
 }
 
-// note is a line of our own among those of the transcript. It has no time: lines that were written
-// before it may arrive after it.
+// note formats a message of the command like a transcript line. It has no timestamp, because earlier lines may still
+// arrive after it.
 func note(v term.View, word, text string) []string {
 	return lineText(v, "", tracking.Line{Type: word, Text: text})
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// CheckText is what `check` prints on a terminal.
+// CheckText returns the terminal output of the check command. If all is set, it also lists passed checks.
 func CheckText(v term.View, r api.CheckReport, file string, all bool) []string {
 	lines := archiveLines(v, r.Archive)
 	if len(lines) > 0 {
@@ -107,6 +107,7 @@ func (ids unasked) text(r api.CheckReport) string {
 	return text
 }
 
+// notAsked returns the cluster members that have not run their own checks for the report r.
 func notAsked(r api.CheckReport) (ids unasked) {
 	asked := selfChecked(r.Checks)
 	for _, m := range r.Members {
@@ -117,7 +118,7 @@ func notAsked(r api.CheckReport) (ids unasked) {
 	return ids
 }
 
-// ReadyText sums up checks that let an upgrade pass.
+// ReadyText summarizes a report whose checks allow the upgrade, and lists its warnings.
 func ReadyText(r api.CheckReport) (text string, warned []string) {
 	later := notAsked(r)
 	for _, c := range Problems(r.Checks) {
@@ -142,7 +143,7 @@ func ReadyText(r api.CheckReport) (text string, warned []string) {
 	return text, warned
 }
 
-// NotReadyLines end the screen of checks that fail.
+// NotReadyLines returns the closing summary for checks that block an upgrade.
 func NotReadyLines(v term.View, checks []api.Check) []string {
 	text := NotReadyText(checks, v.Brief) + " Nothing was changed."
 	if v.Brief {
@@ -151,6 +152,7 @@ func NotReadyLines(v term.View, checks []api.Check) []string {
 	return []string{text}
 }
 
+// NotReadyText returns a sentence with the number of blocking checks, and the members on which they fail.
 func NotReadyText(checks []api.Check, brief bool) string {
 	n, on, seen := 0, []string(nil), map[string]bool{}
 	for _, c := range Problems(checks) {
@@ -175,7 +177,7 @@ func NotReadyText(checks []api.Check, brief bool) string {
 	return text + "."
 }
 
-// CheckPlain is a check with one record a line, for scripts.
+// CheckPlain returns the output of the check command for scripts, with one line per check.
 func CheckPlain(v term.View, r api.CheckReport) []string {
 	t, checks, more := term.Table{}, r.Checks, []string(nil)
 	if v.Brief {

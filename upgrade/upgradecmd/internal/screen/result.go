@@ -12,7 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// EndingText ends a watch: how the run has ended, what is wrong, and what to do next.
+// EndingText returns the final output of a watch: the run's result, any problems, and the next steps.
 func EndingText(v term.View, s api.Status) []string {
 	sit := situation.Of(s, s.ObservedAt)
 	return slices.Concat(resultLines(v, s, sit), FindingLines(v, sit), canaryLines(v, s), dataLines(v, s),
@@ -42,7 +42,7 @@ func warningLines(v term.View, s api.Status) (lines []string) {
 	return lines
 }
 
-// resultLines say how a run has ended. Success has a green sign only if nothing else is wrong.
+// resultLines describes how a run has ended. Success gets a green symbol only if nothing else is wrong.
 func resultLines(v term.View, s api.Status, sit situation.Situation) []string {
 	if sit.Severity == situation.Critical { // the cross belongs to that finding
 		sit.Severity = situation.Warning
@@ -58,6 +58,7 @@ func resultLines(v term.View, s api.Status, sit situation.Situation) []string {
 	return failedLines(v, s)
 }
 
+// finishedText summarizes a finished run: its version, members and duration, and whether it is committed.
 func finishedText(v term.View, s api.Status) string {
 	run, text := cmp.Or(s.Run, &api.StatusRun{}), "finished: "
 	var done, skipped, behind []string
@@ -117,6 +118,7 @@ func MemberIDs(s api.Status, members []api.StatusMember) string {
 	return CountOf(s, ids)
 }
 
+// failedLines describes a failed run: its cause, the failed binary's output, and the versions that now run.
 func failedLines(v term.View, s api.Status) []string {
 	text := ServerText(v, situation.Failure(s))
 	if s.Run != nil && deref(s.Run.Reason) != "" {
@@ -141,8 +143,8 @@ func failedLines(v term.View, s api.Status) []string {
 	return slices.Concat(lines, outputLines(s), Row(v, "now", RunningText(s)))
 }
 
-// HistoryText has two lines for each run, the second for its result. Canary analysis, work that was cut and the
-// note of a cancellation each add one.
+// HistoryText returns the output of the history command. Each run has a heading and a result line, plus one line each
+// for canary analysis, interrupted work and a cancellation note.
 func HistoryText(runs []tracking.Ending) []string {
 	if len(runs) == 0 {
 		return []string{"No upgrade has ended yet."}
@@ -189,7 +191,7 @@ func outputLines(s api.Status) (lines []string) {
 	return lines
 }
 
-// outputPlain is outputLines for scripts, and covers every member.
+// outputPlain returns the last output of each member's failed binary as key=value lines.
 func outputPlain(s api.Status) (lines []string) {
 	for _, m := range s.Members {
 		for _, line := range m.Output {

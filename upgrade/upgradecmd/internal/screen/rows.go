@@ -14,18 +14,19 @@ import (
 // A notable is a member that a brief screen has a row for.
 type notable struct {
 	*api.StatusMember
-	kind string // of its trouble, or its state in flight
+	kind string // the topic of its trouble, or "in flight"
 	note string
 }
 
-// notables chooses n of the members that are in trouble or in flight, and counts the others by kind. Neither group pushes the
-// other out. The worst trouble comes first, and the turns that have been longest in their state.
+// notables selects up to n members that have problems or are upgrading, and counts the other such members by kind.
+// Neither group can displace the other. The worst problems come first, as do the members that have been in their step
+// the longest.
 func notables(v term.View, s api.Status, n int) (shown []notable, rest counts) {
 	var troubled, busy []notable
 	listed := map[string]bool{}
 	for _, t := range situation.Troubles(s, v.Now) {
 		if note := strings.TrimSuffix(t.Headline+": "+t.Detail, ": "); !listed[t.Member.ID] {
-			if t.Topic == situation.Failed { // its state says the rest
+			if t.Topic == situation.Failed { // the state column already shows the failure
 				note = t.Detail
 			}
 			troubled, listed[t.Member.ID] = append(troubled, notable{t.Member, t.Topic, note}), true
@@ -53,10 +54,11 @@ func (c counts) sum() (n int) {
 	return n
 }
 
-// minRows is how many members a brief screen shows however much else it has to say.
+// minRows is the minimum number of member rows on a brief screen.
 const minRows = 2
 
-// rowLines is the table of a brief screen, in room lines; none if no member is in flight or in trouble.
+// rowLines returns a table of the members that are upgrading or have problems, fitted to height lines, or nil if there
+// are none.
 func rowLines(v term.View, s api.Status, height int) []string {
 	shown, rest := notables(v, s, max(height-1, minRows))
 	if len(rest) > 0 {

@@ -11,7 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// withSeveritySign writes a paragraph behind the sign of a severity.
+// withSeveritySign wraps text after the symbol for severity. Plain output has no symbol.
 func withSeveritySign(v term.View, severity situation.Severity, text string) []string {
 	sign := map[situation.Severity]string{situation.Critical: v.Failed(), situation.OK: v.OK()}[severity]
 	if v.Plain {
@@ -20,7 +20,8 @@ func withSeveritySign(v term.View, severity situation.Severity, text string) []s
 	return term.Wrap(cmp.Or(sign, v.Yellow("!"))+" ", "  ", text, v.Width)
 }
 
-// FindingLines show the findings that have no section of their own; on a brief screen, only the worst of them.
+// FindingLines formats the findings that have no section of their own. An abridged screen shows only the worst, and
+// those about restarts and interrupted work.
 func FindingLines(v term.View, sit situation.Situation) (lines []string) {
 	for _, f := range sit.Findings {
 		own := f.Topic == situation.TopicRun || f.Topic == situation.TopicFeed || f.Topic == situation.TopicData
@@ -46,7 +47,7 @@ func FindingLines(v term.View, sit situation.Situation) (lines []string) {
 	return lines
 }
 
-// servingLines count the members that serve. A standalone server has a finding if it does not.
+// servingLines reports how many members are serving. It returns nil for a standalone server, whose outage is a finding.
 func servingLines(v term.View, count situation.Serving) []string {
 	text := fmt.Sprintf("%d of %d members", count.Count, count.Total)
 	if count.Total < 2 {
@@ -71,7 +72,7 @@ func stepText(v term.View, s api.Status, st situation.Step) (command, text strin
 	return localCommand(v, s, st.Member, st.Command[0], st.Command[1:]...), "on " + term.Clean(st.Member) + ": " + text
 }
 
-// StepLines list the next steps, with each purpose as a shell comment.
+// StepLines formats the suggested next steps, with each command's purpose as a shell comment.
 func StepLines(v term.View, s api.Status, steps []situation.Step) (lines []string) {
 	const indent = "       "
 	fits := func(command int, text string) bool {
@@ -117,7 +118,7 @@ func partial(s api.Status, st situation.Step) bool {
 	return st.Command[0] == "rollback" && s.Rollback != nil && len(s.Rollback.Cannot) > 0
 }
 
-// commandLines write a command behind a label. One that is too long continues after a backslash, as in a shell.
+// commandLines formats a command after label. A long command continues after a backslash, as in a shell.
 func commandLines(v term.View, label, command string) []string {
 	parts := strings.Split(command, " --")
 	if v.Width == 0 || term.Width(label+command) <= v.Width || strings.ContainsAny(command, `'\`) {
@@ -134,7 +135,7 @@ func commandLines(v term.View, label, command string) []string {
 	return lines
 }
 
-// stepsPlain is StepLines for scripts. Only a command that has a condition gets a comment.
+// stepsPlain formats the suggested next steps for scripts. Only a command that has a condition gets a comment.
 func stepsPlain(v term.View, s api.Status, steps []situation.Step) (lines []string) {
 	for _, st := range steps {
 		switch command, text := stepText(v, s, st); {
@@ -149,7 +150,7 @@ func stepsPlain(v term.View, s api.Status, steps []situation.Step) (lines []stri
 	return lines
 }
 
-// rescueSteps are the steps that a watch shows while a member has not returned from its restart.
+// rescueSteps returns the recovery steps that a watch shows while a member has not returned from its restart.
 func rescueSteps(s api.Status, sit situation.Situation) (steps []situation.Step) {
 	late := slices.ContainsFunc(sit.Findings, func(f situation.Finding) bool { return f.Topic == situation.Overdue })
 	for _, st := range sit.Next {
@@ -160,7 +161,7 @@ func rescueSteps(s api.Status, sit situation.Situation) (steps []situation.Step)
 	return steps
 }
 
-// rescueLines are the rescueSteps, a line each.
+// rescueLines returns one line for each recovery command for a member that has not returned from its restart.
 func rescueLines(v term.View, s api.Status) (lines []string) {
 	for _, st := range rescueSteps(s, situation.Of(s, v.Now)) {
 		command, text := stepText(v, s, st)
@@ -169,7 +170,8 @@ func rescueLines(v term.View, s api.Status) (lines []string) {
 	return lines
 }
 
-// watchSteps is the list of next steps in the live region, which would truncate a long command.
+// watchSteps formats the next steps for the live region. It replaces commands that the region would truncate with a
+// pointer to their full text.
 func watchSteps(v term.View, s api.Status, sit situation.Situation) []string {
 	var manual []situation.Step
 	if s.ObservedAt = v.Now; situation.NeedsPerson(s) && len(sit.Next) > 0 && sit.Next[0].Command == nil {
@@ -188,7 +190,7 @@ func watchSteps(v term.View, s api.Status, sit situation.Situation) []string {
 	return StepLines(narrow, s, slices.Concat(manual, steps))
 }
 
-// HeldUpLines warn that a cancellation waits for a member that has not returned.
+// HeldUpLines returns a warning if a cancellation has to wait for a member that has not returned from its restart.
 func HeldUpLines(v term.View, s api.Status) []string {
 	if v.Now = s.ObservedAt; len(rescueLines(v, s)) == 0 || situation.Migration(s) != "" {
 		return nil

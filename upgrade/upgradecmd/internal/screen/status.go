@@ -16,7 +16,7 @@ import (
 // lastLines is how many lines of the transcript a status shows.
 const lastLines = 6
 
-// StatusText is what `status` prints. The findings come first, and the next steps last.
+// StatusText returns the output of the status command, with the findings first and the next steps last.
 func StatusText(v term.View, s api.Status, sit situation.Situation) []string {
 	if v.Plain {
 		return statusPlain(v, s, sit)
@@ -52,7 +52,7 @@ func StatusText(v term.View, s api.Status, sit situation.Situation) []string {
 	return slices.CompactFunc(lines, func(a, b string) bool { return a+b == "" })
 }
 
-// recentLines are the last lines of the transcript, without those that the result repeats.
+// recentLines formats the last lines of the transcript, without those that the result repeats.
 func recentLines(v term.View, s api.Status) []string {
 	log := slices.DeleteFunc(slices.Clone(s.Transcript.Lines), func(l tracking.Line) bool {
 		return situation.Ended(s) &&
@@ -65,7 +65,7 @@ func recentLines(v term.View, s api.Status) []string {
 	return lines
 }
 
-// runHead says which run it is, and how far.
+// runHead returns the heading of the status screen: the run's versions, ID, progress and origin.
 func runHead(v term.View, s api.Status) []string {
 	head := title(s)
 	if of := deref(s.Run.RollbackOf); of != "" {
@@ -75,7 +75,7 @@ func runHead(v term.View, s api.Status) []string {
 	return append(lines, term.Wrap("", "  ", originText(s), v.Width)...)
 }
 
-// idleTable lists the members of a large status without a run: its first sentence only counts them.
+// idleTable returns the member table that --all shows for a large cluster without a run.
 func idleTable(v term.View, s api.Status) []string {
 	if !situation.Large(s) || v.Brief {
 		return nil
@@ -88,7 +88,7 @@ func idleTable(v term.View, s api.Status) []string {
 	return append([]string{""}, t.Lines()...)
 }
 
-// cancelLines say what a run waits for that is being cancelled.
+// cancelLines describes a cancellation in progress, and the members that it waits for.
 func cancelLines(v term.View, s api.Status) []string {
 	if situation.PendingRollback(s) != nil {
 		return term.Wrap("", "  ", v.Yellow(PendingRollbackText(s)), v.Width)
@@ -102,7 +102,7 @@ func cancelLines(v term.View, s api.Status) []string {
 	return term.Wrap("", "  ", term.Clean(text), v.Width)
 }
 
-// originText says whose run of what it is.
+// originText describes who started the run, with which archive and options.
 func originText(s api.Status) string {
 	run := s.Run
 	var parts []string
@@ -137,7 +137,7 @@ func SignedText(by []string, unsigned bool) string {
 	return "signed by " + term.Clean(strings.Join(by, ", "))
 }
 
-// RunningText says which versions run on the members that respond.
+// RunningText describes which versions run on the members that respond.
 func RunningText(s api.Status) string {
 	groups := map[string][]string{}
 	for _, m := range s.Members {
@@ -188,8 +188,8 @@ func lineText(v term.View, first string, l tracking.Line) []string {
 	return term.Wrap(first, strings.Repeat(" ", len(first)), text, v.Width)
 }
 
-// lineWords splits a line into the word for what happened, which follows from
-// its type, and what else there is to say. Texts name the member at either place.
+// lineWords returns a label for the transcript line l, derived from its type, and its text without a leading repetition
+// of that label or the member's ID.
 func lineWords(l tracking.Line) (word, text string) {
 	word = l.Type[strings.LastIndexByte(l.Type, '.')+1:]
 	word = term.Clean(strings.ReplaceAll(word, "-", " "))
@@ -205,7 +205,7 @@ func lineWords(l tracking.Line) (word, text string) {
 	return word, text
 }
 
-// linePlain is one line of the transcript for scripts and logs.
+// linePlain formats a transcript line for scripts and logs.
 func linePlain(l tracking.Line) string {
 	word, text := lineWords(l)
 	parts := []string{term.Stamp(l.At)}
@@ -214,7 +214,7 @@ func linePlain(l tracking.Line) string {
 	}
 	switch {
 	case text == "":
-	case word == "failed": // to do what follows, it would read
+	case word == "failed": // without a colon, it could read as "failed to ..."
 		word += ": " + text
 	default:
 		word += " " + text

@@ -10,7 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// statusPlain is a status with one record a line.
+// statusPlain returns the output of the status command for scripts, mostly as lines of key=value pairs.
 func statusPlain(v term.View, s api.Status, sit situation.Situation) []string {
 	state := s.Status
 	if state == "" {

@@ -13,7 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// waitingLines say what the run waits for, since when and until when, and whether that needs a person.
+// waitingLines describes what the run waits for, since and until when, and whether it needs manual intervention.
 func waitingLines(v term.View, s api.Status) []string {
 	w := s.Waiting
 	if w == nil || v.Brief && situation.Soaking(s) { // a brief screen has that in the row of the member
@@ -38,8 +38,7 @@ func waitingLines(v term.View, s api.Status) []string {
 	return append([]string{""}, term.Wrap(v.Yellow("Waiting")+": ", "  ", text+".", v.Width)...)
 }
 
-// CommandsIn writes the commands in a text of a server as they are typed, none of them
-// broken over two lines.
+// CommandsIn expands the commands in a server's message to full command lines, and protects them from wrapping.
 func CommandsIn(v term.View, text string) string {
 	return situation.ExpandCommands(text, func(words ...string) string { return term.Whole(v.Hint(words...)) })
 }
@@ -55,7 +54,7 @@ func PutBackWords(path string) []string {
 	return []string{"put-back"}
 }
 
-// Row is a line below a heading: a word and what there is to say.
+// Row formats an indented, wrapped detail line with the label word.
 func Row(v term.View, word, text string) []string {
 	return term.Wrap("  "+term.Pad(word, 6)+" ", "         ", commandLast(text), v.Width)
 }
@@ -68,7 +67,7 @@ func commandLast(text string) string {
 	return text
 }
 
-// waitingPlain is a wait on one line, for scripts.
+// waitingPlain formats a wait as one line of key=value pairs.
 func waitingPlain(v term.View, w *tracking.Waiting) string {
 	var parts []string
 	add := func(key, value string) {
@@ -95,7 +94,7 @@ func waitingPlain(v term.View, w *tracking.Waiting) string {
 	return strings.Join(parts, " ")
 }
 
-// pausedLines say that a run is paused, and by whom.
+// pausedLines describes who paused the run and when. It returns nil if the run is not paused.
 func pausedLines(v term.View, s api.Status) []string {
 	if s.Paused == nil {
 		return nil
@@ -116,7 +115,7 @@ func PendingRollbackText(s api.Status) string {
 	return "rolling back to " + term.Clean(s.Run.GoesBack.To) + ": the upgrade to " + term.Clean(s.Run.To) + " is being cancelled first"
 }
 
-// MemberStatesText says where the members are: ": m2 is done, m3 is restarting".
+// MemberStatesText returns a suffix with each member's progress, such as ": m2 is done, m3 is restarting".
 func MemberStatesText(s api.Status) string {
 	if situation.Large(s) {
 		return ": " + censusOf(s).statesText()

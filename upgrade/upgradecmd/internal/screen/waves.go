@@ -18,7 +18,7 @@ import (
 // maxSizes is how many sizes of waves are written out.
 const maxSizes = 6
 
-// sizesText writes the sizes of waves, and those that repeat once: "1, 50, 3 x 250, 198, 1".
+// sizesText formats wave sizes, collapsing repetitions: "1, 50, 3 x 250, 198, 1".
 func sizesText(sizes []int) string {
 	var parts []string
 	for len(sizes) > 0 {
@@ -39,7 +39,7 @@ func sizesText(sizes []int) string {
 	return strings.Join(parts, ", ")
 }
 
-// leftSpan writes an estimate no finer than it is.
+// leftSpan formats an estimate of the remaining time. From five minutes up, it omits the seconds.
 func leftSpan(d time.Duration) string {
 	if d < 5*time.Minute || d >= time.Hour {
 		return term.SpanText(d)
@@ -47,7 +47,7 @@ func leftSpan(d time.Duration) string {
 	return term.LimitText(d.Round(time.Minute))
 }
 
-// paceText says how many members go at a time.
+// paceText describes how many members are upgraded at a time.
 func paceText(w *api.Waves) string {
 	if w == nil || w.AtOnce <= 1 {
 		return "one at a time"
@@ -55,12 +55,12 @@ func paceText(w *api.Waves) string {
 	return fmt.Sprintf("up to %d at a time", w.AtOnce)
 }
 
-// waveText is which wave a run is at: "4 of 7".
+// waveText formats the current wave and the number of waves: "4 of 7".
 func waveText(w *api.Waves) string {
 	return fmt.Sprintf("%d of %d", w.Current, max(w.Current, len(w.Sizes)))
 }
 
-// leftSuffix ends a line about the run of s with the time left, if that is known.
+// leftSuffix returns a suffix such as ", about 9s left", or "" if the run's remaining time is unknown.
 func leftSuffix(s api.Status) string {
 	if left := situation.TimeLeft(s); left > 0 {
 		return ", about " + leftSpan(left) + " left"
@@ -68,12 +68,13 @@ func leftSuffix(s api.Status) string {
 	return ""
 }
 
-// paceUnknown reports whether AtOnce may be about what is left of a run that has ended, and not about its waves.
+// paceUnknown reports whether s.Waves.AtOnce is unreliable: after a run has ended, it may describe only the remaining
+// members.
 func paceUnknown(s api.Status) bool {
 	return situation.Ended(s) && s.Waves.AtOnce <= 1 && slices.ContainsFunc(s.Waves.Sizes, func(n int) bool { return n > 1 })
 }
 
-// wavesText says what the waves are, and how far they have come.
+// wavesText formats the number and sizes of the waves, and the current one.
 func wavesText(w *api.Waves) string {
 	text := "none"
 	if w.Rollout.Waves != "" && len(w.Sizes) > 0 {
@@ -85,7 +86,8 @@ func wavesText(w *api.Waves) string {
 	return text
 }
 
-// limitsText says what a run tolerates, of which so many members have failed; "" if it has no such limits.
+// limitsText describes a run's limits on zones, unavailable members and failures, or returns "" if it has none. failed
+// is the number of failures so far.
 func limitsText(w *api.Waves, failed int) string {
 	var parts []string
 	if w.Rollout.ByZone {
@@ -107,7 +109,7 @@ func limitsText(w *api.Waves, failed int) string {
 // notesText joins the notes about the waves.
 func notesText(v term.View, w *api.Waves) string { return ServerText(v, strings.Join(w.Notes, "; ")) }
 
-// wavesLines describe the waves of a run; none without a rollout.
+// wavesLines describes the waves and limits of a run, or returns nil if it has none.
 func wavesLines(v term.View, s api.Status) []string {
 	w := s.Waves
 	if w == nil {
@@ -127,7 +129,7 @@ func wavesLines(v term.View, s api.Status) []string {
 	return lines
 }
 
-// wavesPlain is wavesLines for scripts.
+// wavesPlain formats the waves of a run as one line of key=value pairs.
 func wavesPlain(v term.View, s api.Status) []string {
 	w := s.Waves
 	if w == nil {
@@ -148,7 +150,7 @@ func wavesPlain(v term.View, s api.Status) []string {
 	return []string{line}
 }
 
-// WithFlags ends a sentence about a run with the flags of its rollout; "" if it has none.
+// WithFlags returns ", with " and the flags that select the rollout r, or "" if there are none.
 func WithFlags(r tracking.Rollout) string {
 	if flags := rollout.Flags(r); flags != "" {
 		return ", with " + flags
@@ -156,10 +158,10 @@ func WithFlags(r tracking.Rollout) string {
 	return ""
 }
 
-// skippedCount is how many members were skipped. Progress has those among them that have failed without ending the run.
+// skippedCount returns the number of skipped members, without the tolerated failures that Progress.Skipped includes.
 func skippedCount(s api.Status) int { return max(0, s.Progress.Skipped-len(situation.Tolerated(s))) }
 
-// failedIDs are all members whose turns have failed, also the one that has ended the run.
+// failedIDs returns all members whose upgrade has failed, whether or not the failure was tolerated.
 func failedIDs(s api.Status) (ids []string) {
 	for _, m := range s.Members {
 		if m.State == string(tracking.TurnFailed) {

@@ -1,9 +1,7 @@
-// Package term writes for a terminal: it says what a stream can show, colours and
-// measures lines, lines up tables, and redraws the lines at the bottom.
+// Package term formats text for terminals. It detects a stream's capabilities, colors and measures lines, aligns
+// tables, and redraws a live region.
 //
-// It knows terminals and text, and nothing of upgrades. So it imports only
-// internal/humanize of ours.
+// It knows nothing about upgrades, and imports only internal/humanize from this module.
 //
-// Start at Machine in terminal.go: its Stream and Size say what the writers in the
-// other files have to know.
+// Start with Machine in terminal.go, whose Stream and Size methods provide the settings that the other files use.
 package term

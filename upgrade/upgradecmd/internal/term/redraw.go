@@ -6,16 +6,14 @@ import (
 	"strings"
 )
 
-// A Region is the part of a terminal that is drawn again and again, below the
-// last line that stays. It writes nothing itself: its methods return the bytes
-// for the terminal, which depend on what was drawn before and on nothing else.
-// The cursor rests at the beginning of the line below the region.
+// A Region is the live area of a terminal, below the last permanent line. It performs no I/O: its methods return the
+// bytes to write, and its only state is what it drew last. The cursor rests at the start of the line below the region.
 type Region struct {
 	drawn []string // lines on the screen now
 }
 
-// Draw replaces what is on the screen by lines, each cut to width columns, and
-// all of them to height lines. Where nothing would change it returns "".
+// Draw returns the output that replaces the region with lines, truncated to width columns and height lines. It returns
+// "" if nothing would change.
 func (r *Region) Draw(lines []string, width, height int) string {
 	if height > 0 && len(lines) > height {
 		lines = lines[:height]
@@ -35,8 +33,8 @@ func (r *Region) Draw(lines []string, width, height int) string {
 	return out
 }
 
-// Clear takes the region off a screen that is now width columns wide. A terminal
-// that became narrower has broken the lines that no longer fit.
+// Clear returns the output that erases the region from a terminal that is now width columns wide. It allows for lines
+// that wrapped when the terminal became narrower.
 func (r *Region) Clear(width int) string {
 	rows := r.rows(width)
 	r.drawn = nil
@@ -46,7 +44,7 @@ func (r *Region) Clear(width int) string {
 	return fmt.Sprintf("\x1b[%dA\r\x1b[J", rows)
 }
 
-// rows counts the rows that the region takes at a width.
+// rows returns how many terminal rows the region occupies at a width of cols.
 func (r *Region) rows(cols int) int {
 	n := 0
 	for _, line := range r.drawn {
@@ -61,7 +59,7 @@ func (r *Region) rows(cols int) int {
 // barCells is how long the bar of an upload is.
 const barCells = 30
 
-// Bar draws how much of a whole is there.
+// Bar returns a progress bar for part out of whole.
 func Bar(part, whole int64) string {
 	n := 0
 	if whole > 0 {

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Colours are used for four things only, always beside a sign and a word, and in
-// the eight basic shades that the theme of the terminal decides.
+// ANSI color sequences. Color always accompanies a symbol or word, and uses only the basic colors of the terminal's
+// theme.
 const (
 	SGRGreen  = "\x1b[32m" // done
 	SGRRed    = "\x1b[31m" // failed
@@ -14,13 +14,14 @@ const (
 	SGRReset  = "\x1b[0m"
 )
 
-// A Style says what a stream can show.
+// A Style describes the display capabilities of a stream.
 type Style struct {
 	colour bool
 	utf8   bool
-	Plain  bool // words before signs, no bars
+	Plain  bool // use words instead of symbols and bars
 }
 
+// paint wraps s in the ANSI sequence sgr if color is enabled.
 func (st Style) paint(sgr, s string) string {
 	if !st.colour || s == "" {
 		return s
@@ -32,7 +33,7 @@ func (st Style) green(s string) string  { return st.paint(SGRGreen, s) }
 func (st Style) Red(s string) string    { return st.paint(SGRRed, s) }
 func (st Style) Yellow(s string) string { return st.paint(SGRYellow, s) }
 
-// OK and Failed are the two signs, or the words for them.
+// OK returns the symbol for success, or a word if the stream does not support UTF-8.
 func (st Style) OK() string {
 	if st.utf8 {
 		return st.green("✓")
@@ -40,6 +41,7 @@ func (st Style) OK() string {
 	return st.green("ok")
 }
 
+// Failed returns the symbol for failure, or a word if the stream does not support UTF-8.
 func (st Style) Failed() string {
 	if st.utf8 {
 		return st.Red("✗")
@@ -47,19 +49,19 @@ func (st Style) Failed() string {
 	return st.Red("FAILED")
 }
 
-// Step is the line for a step that is over: its sign, word and text.
+// Step formats a completed step: the success symbol, the label word, and text.
 func (st Style) Step(word, text string) string {
 	if st.Plain {
 		return word + ": " + text
 	}
-	if len(word) > 8 { // a column of words cannot hold it
+	if len(word) > 8 { // too long for the label column
 		return st.OK() + " " + word + ": " + text
 	}
 	return st.OK() + " " + Pad(word, 9) + " " + text
 }
 
-// Sign puts the sign of success or failure before a line. The word in it says
-// the same, so in plain mode there is no sign.
+// Sign prefixes text with the symbol for success or failure. Plain mode omits it, since the text states the outcome
+// too.
 func (st Style) Sign(good bool, text string) string {
 	switch {
 	case st.Plain:
@@ -68,25 +70,23 @@ func (st Style) Sign(good bool, text string) string {
 		return st.OK() + " " + text
 	case !st.utf8:
 		if rest, ok := strings.CutPrefix(text, "failed"); ok {
-			return st.Failed() + rest // the sign is that word
+			return st.Failed() + rest // avoid "FAILED failed"
 		}
 	}
 	return st.Failed() + " " + text
 }
 
-// A View is everything that text depends on besides what it shows. With the same
-// view the same text comes out.
+// A View holds all settings that affect rendering. The same data and View always produce the same text.
 type View struct {
 	Style
 	Width, Height int
 	Brief         bool      // there are too many members to show each
-	Now           time.Time // of the server where its times are shown
+	Now           time.Time // the current time; the server's when its times are shown
 	Loc           *time.Location
-	Hint          func(words ...string) string // the command to type, in full
+	Hint          func(words ...string) string // returns the full command line for a subcommand
 }
 
-// Clock writes a time of the server as people read it; with the day where it is
-// not today.
+// Clock formats t in the view's time zone, with the date unless it is today.
 func (v View) Clock(t time.Time) string {
 	t, now := t.In(v.Loc), v.Now.In(v.Loc)
 	if t.YearDay() == now.YearDay() && t.Year() == now.Year() {

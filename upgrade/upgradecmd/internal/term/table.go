@@ -2,15 +2,16 @@ package term
 
 import "strings"
 
-// A Table lines up rows in columns with two blanks between them.
+// A Table aligns rows in columns that are two spaces apart.
 type Table struct {
-	Min   []int        // least width by column
-	Right map[int]bool // columns that end at the same place rather than begin
+	Min   []int        // minimum width of each column
+	Right map[int]bool // right-aligned columns
 	rows  [][]string
 }
 
 func (t *Table) Add(cells ...string) { t.rows = append(t.rows, cells) }
 
+// Lines returns the aligned rows.
 func (t *Table) Lines() []string {
 	var widths []int
 	for _, row := range t.rows {

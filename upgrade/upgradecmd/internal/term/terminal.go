@@ -13,15 +13,16 @@ import (
 	"golang.org/x/term"
 )
 
-// A Machine is what a command sees of the process and terminal it runs in.
+// A Machine provides a command's environment, terminal and signals, so that tests can replace them.
 type Machine struct {
 	Getenv   func(string) string
-	Terminal func(stream any) (width, height int, ok bool) // of a stream, if it is one
-	Signals  func() (c <-chan os.Signal, stop func())      // that end a command
+	Terminal func(stream any) (width, height int, ok bool) // returns the size of a stream that is a terminal
+	Signals  func() (c <-chan os.Signal, stop func())      // subscribes to the signals that stop a command
 	Resized  func() (c <-chan os.Signal, stop func())
 	Loc      *time.Location
 }
 
+// ThisMachine returns the Machine of the running process.
 func ThisMachine() Machine {
 	return Machine{
 		Getenv:   os.Getenv,
@@ -32,6 +33,7 @@ func ThisMachine() Machine {
 	}
 }
 
+// notify returns a channel that receives sigs, and a function that unsubscribes it.
 func notify(sigs ...os.Signal) (<-chan os.Signal, func()) {
 	c := make(chan os.Signal, 2)
 	if len(sigs) > 0 { // none would mean all
@@ -40,7 +42,7 @@ func notify(sigs ...os.Signal) (<-chan os.Signal, func()) {
 	return c, func() { signal.Stop(c) }
 }
 
-// terminalSize judges the stream itself; nothing here ever opens /dev/tty.
+// terminalSize reports whether stream is a terminal, and returns its size. It never opens /dev/tty.
 func terminalSize(stream any) (width, height int, ok bool) {
 	f, isFile := stream.(*os.File)
 	if !isFile || !term.IsTerminal(int(f.Fd())) {
@@ -54,14 +56,14 @@ func terminalSize(stream any) (width, height int, ok bool) {
 	return width, height, true
 }
 
-// A Stream is one of stdout and stderr.
+// A Stream is stdout or stderr with its display capabilities.
 type Stream struct {
 	io.Writer
 	TTY   bool
 	Style Style
 }
 
-// Stream judges w by itself: where it leads, and what the environment asks.
+// Stream detects the capabilities of w, from whether it is a terminal and from the environment.
 func (m Machine) Stream(w io.Writer, noColour bool) Stream {
 	_, _, tty := m.Terminal(w)
 	return Stream{Writer: w, TTY: tty, Style: Style{
@@ -70,6 +72,7 @@ func (m Machine) Stream(w io.Writer, noColour bool) Stream {
 	}}
 }
 
+// colour reports whether to use color on a stream, given the environment and whether the stream is a terminal.
 func (m Machine) colour(tty bool) bool {
 	switch {
 	case m.Getenv("NO_COLOR") != "":
@@ -80,8 +83,7 @@ func (m Machine) colour(tty bool) bool {
 	return tty && m.Getenv("CLICOLOR") != "0" && m.Getenv("TERM") != "dumb" && (m.Getenv("TERM") != "" || runtime.GOOS == "windows")
 }
 
-// utf8 reports whether the two signs can be shown. As everywhere the first of
-// the three variables that is set decides.
+// utf8 reports whether the locale supports UTF-8. As usual, the first locale variable that is set decides.
 func (m Machine) utf8() bool {
 	for _, name := range []string{"LC_ALL", "LC_CTYPE", "LANG"} {
 		if v := m.Getenv(name); v != "" {
@@ -92,14 +94,14 @@ func (m Machine) utf8() bool {
 	return m.Getenv("WT_SESSION") != ""
 }
 
-// Live reports whether a region can be redrawn on w, and is welcome.
+// Live reports whether w supports a redrawn display, and the user has not disabled it with ACCESSIBLE.
 func (m Machine) Live(w Stream) bool {
 	term := m.Getenv("TERM")
 	known := term != "" && term != "dumb" || term == "" && runtime.GOOS == "windows"
 	return w.TTY && known && !Enabled(m.Getenv("ACCESSIBLE"))
 }
 
-// Enabled reads a variable that switches something on.
+// Enabled reports whether the value of a boolean environment variable means true.
 func Enabled(value string) bool {
 	switch strings.ToLower(value) {
 	case "", "0", "false", "no":
@@ -108,7 +110,7 @@ func Enabled(value string) bool {
 	return true
 }
 
-// Size is that of the terminal behind w. COLUMNS goes before what it says.
+// Size returns the size of the terminal w, or 80 and 0 if w is not a terminal. COLUMNS overrides the width.
 func (m Machine) Size(w io.Writer) (width, height int) {
 	width, height, ok := m.Terminal(w)
 	if !ok {

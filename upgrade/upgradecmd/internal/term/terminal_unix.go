@@ -9,5 +9,5 @@ import (
 
 var resizeSignals = []os.Signal{syscall.SIGWINCH}
 
-// enableEscapes does nothing where terminals understand them unasked.
+// enableEscapes does nothing, because Unix terminals interpret escape sequences by default.
 func enableEscapes(*os.File) {}

@@ -9,8 +9,7 @@ import (
 // resizeSignals is empty: the size is asked for at every redraw.
 var resizeSignals []os.Signal
 
-// enableEscapes asks a console to act on escape sequences. One that cannot
-// shows them, as it does those of every other program.
+// enableEscapes makes the console f interpret escape sequences. A console without that support prints them literally.
 func enableEscapes(f *os.File) {
 	var mode uint32
 	handle := windows.Handle(f.Fd())

@@ -10,9 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/humanize"
 )
 
-// Clean makes text that came from elsewhere fit for one line of a terminal.
-// Control and formatting characters, and everything whose width or direction a
-// terminal may see differently, is written as an escape.
+// Clean makes untrusted text safe for one line of a terminal. It escapes control and formatting characters, and all
+// characters whose width or direction may vary between terminals.
 func Clean(s string) string {
 	plain := true
 	for i := 0; i < len(s); i++ {
@@ -50,16 +49,16 @@ func Clean(s string) string {
 	return b.String()
 }
 
-// Quote is clean between quotation marks, for words of somebody else.
+// Quote returns the untrusted text s, escaped and in double quotes.
 func Quote(s string) string { return `"` + strings.ReplaceAll(Clean(s), `"`, `\"`) + `"` }
 
-// SizeText writes a number of bytes: 999 bytes, 41.2 MB.
+// SizeText formats a number of bytes: 999 bytes, 41.2 MB.
 func SizeText(n int64) string { return spellBytes(humanize.Bytes(n)) }
 
-// SizeOf writes a part of a number of bytes in the unit of the whole: 12.4 of 41.2 MB.
+// SizeOf formats two byte counts in the unit of whole: 12.4 of 41.2 MB.
 func SizeOf(part, whole int64) string { return spellBytes(humanize.BytesOf(part, whole)) }
 
-// spellBytes has "bytes" for "B", which alone is hard to read.
+// spellBytes replaces the unit "B", which is hard to read, with "bytes".
 func spellBytes(s string) string {
 	if number, ok := strings.CutSuffix(s, " B"); ok {
 		return number + " bytes"
@@ -67,7 +66,7 @@ func spellBytes(s string) string {
 	return s
 }
 
-// SpanText writes a duration for people: 9s, 1m 12s, 2h 05m.
+// SpanText formats a duration for people: 9s, 1m 12s, 2h 05m.
 func SpanText(d time.Duration) string {
 	d = max(d, 0).Round(time.Second)
 	switch {
@@ -81,7 +80,7 @@ func SpanText(d time.Duration) string {
 	return fmt.Sprintf("%dd %02dh", d/(24*time.Hour), d%(24*time.Hour)/time.Hour)
 }
 
-// TookText writes how long something took: under 1s, 9s.
+// TookText formats an elapsed time: under 1s, 9s.
 func TookText(d time.Duration) string {
 	if d < time.Second {
 		return "under 1s"
@@ -89,7 +88,7 @@ func TookText(d time.Duration) string {
 	return SpanText(d)
 }
 
-// ShortSpan writes short durations more finely: 2.1s.
+// ShortSpan formats a duration, with one decimal below ten seconds: 2.1s.
 func ShortSpan(d time.Duration) string {
 	if d < 10*time.Second {
 		return fmt.Sprintf("%.1fs", max(d, 0).Seconds())
@@ -97,7 +96,7 @@ func ShortSpan(d time.Duration) string {
 	return SpanText(d)
 }
 
-// LimitText writes a limit as it was set: 60m, 3h, 10s.
+// LimitText formats a time limit as it would be configured: 60m, 3h, 10s.
 func LimitText(d time.Duration) string {
 	switch {
 	case d >= 2*time.Hour && d%time.Hour == 0:
@@ -108,13 +107,13 @@ func LimitText(d time.Duration) string {
 	return d.Round(100 * time.Millisecond).String()
 }
 
-// PlainSpan writes a duration without blanks, for lines that programs read.
+// PlainSpan formats a duration without spaces, for machine-readable output.
 func PlainSpan(d time.Duration) string { return max(d, 0).Round(time.Second).String() }
 
-// Stamp is a time in lines that programs read.
+// Stamp formats t in UTC as RFC 3339, for machine-readable output.
 func Stamp(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05Z") }
 
-// ShortRun is the name of a run as people type it: the end of a long id.
+// ShortRun returns a run's display name: its ID, or the last four characters of an ID longer than eight.
 func ShortRun(id string) string {
 	id = Clean(id)
 	if len(id) > 8 {
@@ -132,7 +131,7 @@ func ShortDigest(d string, head, tail int) string {
 	return d[:head] + ".." + d[len(d)-tail:]
 }
 
-// Width counts the columns of a line: escapes of colour take none.
+// Width returns the number of columns that s occupies, ignoring color sequences.
 func Width(s string) int {
 	n, esc := 0, false
 	for _, r := range s {
@@ -148,10 +147,10 @@ func Width(s string) int {
 	return n
 }
 
-// Pad fills a line with blanks to n columns.
+// Pad appends spaces to s until it is n columns wide.
 func Pad(s string, n int) string { return s + strings.Repeat(" ", max(0, n-Width(s))) }
 
-// Cut shortens a line to n columns, with a mark where something is missing.
+// Cut truncates s to n columns, and marks the truncation with "...".
 func Cut(s string, n int) string {
 	if n <= 0 || Width(s) <= n {
 		return s
@@ -191,7 +190,7 @@ func CutMiddle(s string, n int) string {
 	return string(all[:keep/2]) + mark + string(all[len(all)-(keep+1)/2:])
 }
 
-// Flow breaks a line only where it has a wide gap.
+// Flow wraps line to n columns, breaking only at wide gaps between its fields.
 func Flow(line string, n int) []string {
 	const gap = "   "
 	var lines []string
@@ -208,16 +207,14 @@ func Flow(line string, n int) []string {
 	return lines
 }
 
-// glue is a blank at which Wrap does not break; Clean lets none through.
+// glue is a space at which Wrap does not break. Clean escapes it, so untrusted text cannot contain it.
 const glue = "\u00a0"
 
-// Whole keeps Wrap from breaking text, which is to be pasted.
+// Whole returns text with non-breaking spaces, so that Wrap keeps a command on one line for pasting.
 func Whole(text string) string { return strings.ReplaceAll(text, " ", glue) }
 
-// Wrap breaks text between words into lines of at most n columns, each of which
-// gets hang in front. The first line gets first instead. A word that is longer
-// than a line is kept whole: it may be something to paste. Blanks within a line
-// stay as they are.
+// Wrap breaks text between words into lines of at most n columns. The first line is prefixed with first, and the others
+// with hang. An overlong word is not split, since it may be pasted. Spaces within a line are preserved.
 func Wrap(first, hang, text string, n int) []string {
 	var lines []string
 	line, empty := first, true

@@ -77,7 +77,7 @@ func TestWrap(t *testing.T) {
 	}
 }
 
-// The region takes away just what it drew, also after a terminal became narrower.
+// The region erases exactly what it drew, even after the terminal became narrower.
 func TestRegion(t *testing.T) {
 	s := termtest.NewScreen(t, 20, 10)
 	var r Region
