@@ -10,11 +10,13 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
+// analysis returns the canary analysis of s, or an empty one. It never returns nil.
 func analysis(s api.Status) *api.StatusAnalysis { return cmp.Or(s.Analysis, &api.StatusAnalysis{}) }
 
 // Held reports whether canary analysis has paused the run.
 func Held(s api.Status) bool { return analysis(s).Held && Working(s) && s.Paused != nil }
 
+// canaryFindings returns the findings about canary alarms, and about degraded or deferred members.
 func (m *moment) canaryFindings() (all []Finding) {
 	a := analysis(m.Status)
 	add := func(severity Severity, members []string, headline, detail string) {
@@ -68,7 +70,7 @@ func FiguresOf(t tracking.Traffic) Figures {
 	return f
 }
 
-// rounded keeps one decimal below 10, and never turns a positive number into 0.
+// rounded formats x with one decimal below 10, and never shows a positive number as 0.
 func rounded(x float64) string {
 	switch {
 	case x == 0 || x >= 9.95:

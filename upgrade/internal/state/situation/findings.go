@@ -28,7 +28,8 @@ const (
 // maxCacheAge is how long a cache may hold the feed without a warning: the default time between two polls.
 const maxCacheAge = time.Hour
 
-// findings returns all but the outage. Of two with one severity, the more important comes first.
+// findings returns all findings except the one about too few serving members. Among those of equal severity, the more
+// important comes first.
 func (m *moment) findings() (all []Finding) {
 	add := func(topic string, severity Severity, headline, detail string) {
 		all = append(all, Finding{Topic: topic, Severity: severity, Headline: headline, Detail: detail})
@@ -92,7 +93,7 @@ func (m *moment) findings() (all []Finding) {
 	return all
 }
 
-// CutText lists the work that was cut, in one line.
+// CutText lists on one line the requests and jobs that restarts interrupted.
 func CutText(c *tracking.CutWork) string {
 	var parts []string
 	for _, l := range c.Lines {
@@ -104,7 +105,7 @@ func CutText(c *tracking.CutWork) string {
 	return strings.Join(parts, ". ")
 }
 
-// FeedBlocked returns the wait of a feed if it cannot end without a person; nil otherwise.
+// FeedBlocked returns what automatic updates are waiting for if it needs manual intervention, and otherwise nil.
 func FeedBlocked(f api.StatusFeed) *tracking.Waiting {
 	if f.Waiting == nil || ReasonOf(f.Waiting.Reason).Wait != ManualFeed {
 		return nil
@@ -126,12 +127,13 @@ func (m *moment) unusableArchive() string {
 	return ""
 }
 
-// memberFindings has one finding for all members with the same trouble; in a large status, with the same kind.
+// memberFindings merges identical problems of several members into one finding each. In a large cluster, it merges all
+// problems of the same kind and severity.
 func (m *moment) memberFindings() (all []Finding) {
 	index := map[[3]string]int{}
 	for _, t := range m.troubles {
 		key := [3]string{t.Topic + string(t.Severity), t.Headline, t.Detail}
-		if t.Topic == Failed && is(m.Status, tracking.Failed) { // the finding about the run has that
+		if t.Topic == Failed && is(m.Status, tracking.Failed) { // the finding about the run covers this
 			continue
 		} else if Large(m.Status) {
 			key[1], key[2] = "", ""
@@ -150,6 +152,7 @@ func (m *moment) memberFindings() (all []Finding) {
 	return all
 }
 
+// subject returns the name of the member id in a headline, which is "The server" if it is standalone.
 func (m *moment) subject(id string) string {
 	if Single(m.Status) && m.Fleet == nil {
 		return "The server"
@@ -157,6 +160,7 @@ func (m *moment) subject(id string) string {
 	return id
 }
 
+// runFinding returns the finding that describes the state of the current run, or that there is none.
 func (m *moment) runFinding() Finding {
 	s, run := m.Status, cmp.Or(m.Run, &api.StatusRun{})
 	to, versions := cmp.Or(run.To, "the new release"), m.versions()
@@ -212,7 +216,7 @@ func (m *moment) runFinding() Finding {
 	return f
 }
 
-// versions returns those of the members that respond.
+// versions returns the sorted, distinct versions of the members that respond.
 func (m *moment) versions() (all []string) {
 	for _, member := range m.Members {
 		if member.Healthy && member.Version != "" {

@@ -10,7 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
-// startCommand returns a verb that checks or starts an upgrade, with the options that the cluster needs.
+// startCommand returns the command line for verb, which checks or starts an upgrade, with the flags that the cluster's
+// state requires.
 func startCommand(s api.Status, verb string) []string {
 	words := append([]string{verb}, exclusions(s, nil)...)
 	if slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
@@ -21,19 +22,21 @@ func startCommand(s api.Status, verb string) []string {
 	return append(words, strings.Fields(rollout.Flags(Rollout(s)))...)
 }
 
-// options returns exclusions, and the checks that the last run has skipped: a new run inherits neither.
+// options returns the flags that repeat the last run's excluded members and skipped checks, since a new run inherits
+// neither. It also excludes the members in without.
 func options(s api.Status, without []string) []string {
 	words := exclusions(s, without)
 	for _, check := range cmp.Or(s.Run, &api.StatusRun{}).Overrides {
-		if check != failedBefore && check != nextUpgrade && check != api.CheckBusy { // about one binary, or one moment
+		if check != failedBefore && check != nextUpgrade && check != api.CheckBusy { // these skips apply only once
 			words = append(words, "--skip-check", check)
 		}
 	}
 	return words
 }
 
-// exclusions returns the flags for a run without those members, and without the ones that are excluded already.
-// They allow an outage if the other members cannot spare one, or if the last run did and no member has returned.
+// exclusions returns the --forget flags for the members in without, and for those that are already excluded and still
+// down. It adds --allow-outage if the remaining members cannot spare one, or if the last run allowed an outage and the
+// excluded members have not returned.
 func exclusions(s api.Status, without []string) []string {
 	voters, left, named := 0, 0, slices.Sorted(slices.Values(without))
 	without = ids(s, func(m api.StatusMember) bool {
@@ -54,7 +57,7 @@ func exclusions(s api.Status, without []string) []string {
 	return forget(s, without)
 }
 
-// forget returns the flags that exclude members. For many members of a large cluster it shows only their form.
+// forget returns the --forget flags that exclude members. In a large cluster, a long list becomes the placeholder ID.
 func forget(s api.Status, members []string) (words []string) {
 	if Large(s) && len(members) > 1 && len(strings.Join(members, " --forget ")) > 36 {
 		members = []string{"ID"}

@@ -13,10 +13,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// A Wait says how a wait ends.
+// A Wait classifies how a wait ends.
 type Wait int
 
-// The zero Wait is for reasons that are no waits, or are unknown to this version.
+// The kinds of Wait. The zero value is for reasons that are not waits, or are unknown to this version.
 const (
 	Routine    Wait = iota + 1 // is part of every run
 	Bounded                    // ends automatically, at worst with a rollback
@@ -30,9 +30,9 @@ type Recovery int
 // The recoveries. A Reason may combine them.
 const (
 	Retry      Recovery = 1 << iota
-	RetrySame           // with a binary that is remembered as bad
-	NewRelease          // a fixed or newer one
-	Restage             // the same archive
+	RetrySame           // retry a binary that has already failed
+	NewRelease          // install a fixed or newer release
+	Restage             // upload the same archive again
 )
 
 // A Reason is what a reason in a status means for an operator. docs/reasons.md is generated from these.
@@ -133,7 +133,8 @@ var Table = sync.OnceValue(func() map[string]Reason {
 	}
 })
 
-// QuotesNoError reports whether the messages for a wait have only our own words, members and versions.
+// QuotesNoError reports whether messages with this reason contain only fixed text, member IDs and versions, and so need
+// no redaction.
 func QuotesNoError(reason string) bool {
 	w := ReasonOf(reason).Wait
 	return w == Routine || w == ManualFeed || slices.Contains([]string{reasons.MemberUnhealthy, reasons.QuorumAtRisk,
@@ -144,7 +145,8 @@ func QuotesNoError(reason string) bool {
 		reasons.AlreadyStaged, reasons.StillStaging, reasons.NoProgress}, reason)
 }
 
-// failureReason is ReasonOf for a run that has failed, refined by the check that it failed and by how far it got.
+// failureReason returns the meaning and advice for a failed run's reason code, adjusted for the failed check and for
+// whether the run had started.
 func failureReason(run *api.StatusRun) Reason {
 	r := ReasonOf(value(run.Reason))
 	switch check := value(run.FailedCheck); {

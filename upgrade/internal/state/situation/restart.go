@@ -30,7 +30,7 @@ func RestartFailed(s api.Status) bool {
 	return r != nil && r.Status == tracking.Failed && r.Reason != reasons.Cancelled && !Working(s) && !Staged(s)
 }
 
-// RestartProgress says how far r is, which is in progress.
+// RestartProgress describes the progress of the running rolling restart r.
 func RestartProgress(r *tracking.Restart) string {
 	state := "in progress"
 	if r.Wish == tracking.Cancel {

@@ -11,7 +11,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
-// Allows reports whether the server offers a verb now. A rollback to a newer or rejected release does not count.
+// Allows reports whether the server currently accepts the action verb. A rollback to a newer or rejected release does
+// not count.
 func Allows(s api.Status, verb string) bool {
 	return slices.Contains(s.Actions, verb) && (verb != "rollback" || !LeadsForward(s))
 }
@@ -41,7 +42,8 @@ func Reversible(s api.Status, m api.StatusMember) bool {
 		!(m.NoWayBack && m.Version == s.Run.To)
 }
 
-// CanRestoreCopy reports whether m runs on data that was not checked, and has a copy of it.
+// CanRestoreCopy reports whether m has rolled back without checking its data, and has a pre-upgrade copy that it could
+// restore.
 func CanRestoreCopy(m api.StatusMember) bool {
 	d := m.Data
 	return d != nil && d.Outcome == tracking.DataUnchecked && !d.Replicated && d.CopyFor(m.Version) != nil
@@ -54,8 +56,8 @@ func hasCopy(s api.Status, id, to string) bool {
 	})
 }
 
-// RollbackWarnings returns what is known against the target of a rollback, a sentence each. None of it blocks: a
-// rollback may be the only way to restore service.
+// RollbackWarnings returns one sentence for each known risk of the rollback target. None of them blocks a rollback,
+// which may be the only way to restore service.
 func RollbackWarnings(s api.Status) (all []string) {
 	to := Target(s)
 	if why := Withdrawal(s, to); why != "" {
@@ -104,7 +106,8 @@ func RollbackCommand(s api.Status) []string {
 	return slices.Concat(words, options(s, without), strings.Fields(rollout.Flags(Rollout(s))))
 }
 
-// lostRollback returns the release whose rollback an operator has to repeat; "" if there is none.
+// lostRollback returns the version whose rollback the fleet's database has lost, so that an operator has to repeat it,
+// or "".
 func lostRollback(s api.Status) string {
 	if s.Fleet == nil {
 		return ""
@@ -112,10 +115,11 @@ func lostRollback(s api.Status) string {
 	return s.Fleet.LostRollback
 }
 
+// restoreCommand returns the rollback command that also restores the pre-upgrade data.
 func restoreCommand(s api.Status) []string { return append(RollbackCommand(s), "--restore-data") }
 
-// AfterRefusal returns the step that leads on from the refusal of a verb; the zero Step if only its remedy does.
-// s is the status before the request.
+// AfterRefusal returns the step to suggest after the server refused the command verb, or the zero Step if the refusal's
+// own remedy is enough. s is the status before the request.
 func AfterRefusal(s api.Status, verb string, no *api.Refusal) Step {
 	way := cmp.Or(s.Rollback, &api.StatusRollback{})
 	others := no.Member != "" && slices.ContainsFunc(way.Members, func(id string) bool { return id != no.Member })

@@ -17,9 +17,14 @@ func Idle(s api.Status) bool { return s.Status == "" || s.Status == "none" }
 // Staged reports whether an archive is staged or being staged.
 func Staged(s api.Status) bool { return is(s, tracking.Staging) || is(s, tracking.Staged) }
 
-func Working(s api.Status) bool  { return is(s, tracking.Working) }
+// Working reports whether a run is in progress.
+func Working(s api.Status) bool { return is(s, tracking.Working) }
+
+// Finished reports whether the run has ended successfully.
 func Finished(s api.Status) bool { return is(s, tracking.Finished) }
-func Ended(s api.Status) bool    { return Finished(s) || is(s, tracking.Failed) }
+
+// Ended reports whether the run has finished or failed.
+func Ended(s api.Status) bool { return Finished(s) || is(s, tracking.Failed) }
 
 func is(s api.Status, status tracking.Status) bool { return s.Status == string(status) }
 func waitsFor(s api.Status, reason string) bool {
@@ -30,7 +35,7 @@ func value(text *string) string { return *cmp.Or(text, new(string)) }
 // Cancelling reports whether the run is being cancelled, or was cancelled and is about to be removed.
 func Cancelling(s api.Status) bool { return value(s.Phase) == "cancelling" }
 
-// Halted reports whether a fleet has lost commits, and waits for an operator.
+// Halted reports whether a fleet has stopped upgrades because its database lost commits, and waits for an operator.
 func Halted(s api.Status) bool { return waitsFor(s, reasons.CommitsLost) }
 
 // Soaking reports whether a new binary is healthy, and only has to stay healthy.
@@ -59,7 +64,8 @@ func Kind(run *api.StatusRun) string {
 	return tracking.KindUpgrade
 }
 
-// Migration returns the version whose NoWayBack has left no member of a fleet in service; "" if there is none.
+// Migration returns the version whose irreversible migration (NoWayBack) has left no member of a fleet in service, or
+// "".
 func Migration(s api.Status) string { return cmp.Or(s.Fleet, &api.StatusFleet{}).Migration }
 
 // Rollout returns the waves and limits of the run.
@@ -125,6 +131,7 @@ func leftBehind(s api.Status) bool {
 	return left > 0 && (s.Fleet == nil || left+len(Tolerated(s)) > Rollout(s).MaxFailures)
 }
 
+// ids returns the IDs of the members that match.
 func ids(s api.Status, match func(api.StatusMember) bool) (found []string) {
 	for _, m := range s.Members {
 		if match(m) {

@@ -16,14 +16,14 @@ type Serving struct {
 	Count  int    `json:"count"`
 	Total  int    `json:"total"`
 	Needed int    `json:"needed"`        // MinAvailable in a fleet, and at least 1
-	Why    string `json:"why,omitempty"` // the others do not serve
+	Why    string `json:"why,omitempty"` // why the other members are not serving
 }
 
 func (s Serving) String() string {
 	return fmt.Sprintf("%d of %d members are serving", s.Count, s.Total)
 }
 
-// CountServing counts the members of s.
+// CountServing counts the members of s that serve clients, and summarizes why the others do not.
 func CountServing(s api.Status) Serving {
 	count := Serving{Total: len(s.Members), Needed: max(1, cmp.Or(s.Fleet, &api.StatusFleet{}).MinAvailable)}
 	out, parts := map[string][]string{}, []string(nil)
@@ -51,6 +51,7 @@ func (m *moment) unavailable(serving Serving) bool {
 	return serving.Total > 0 && serving.Count < serving.Needed && unplanned
 }
 
+// outage returns the critical finding that too few members are serving.
 func (m *moment) outage(serving Serving) Finding {
 	f := Finding{Topic: TopicServing, Severity: Critical, Headline: "No member is serving"}
 	switch {

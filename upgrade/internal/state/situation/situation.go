@@ -34,7 +34,7 @@ const (
 	StateUnavailable State = "unavailable"
 )
 
-// A Severity has the names that the alert rules use.
+// A Severity rates a finding, with the names that the alert rules use.
 type Severity string
 
 // The severities.
@@ -45,6 +45,7 @@ const (
 	OK       Severity = "ok"
 )
 
+// rank orders severities for sorting: Critical is highest, then Warning; Info and OK are equal.
 func (s Severity) rank() int { return slices.Index([]Severity{Warning, Critical}, s) }
 
 // A Situation is the meaning of one status. Its size does not grow with the number of members.
@@ -53,8 +54,8 @@ type Situation struct {
 	Severity Severity      `json:"severity"` // of the first finding
 	Headline string        `json:"headline"` // likewise
 	Serving  Serving       `json:"serving"`
-	Left     time.Duration `json:"left_ns,omitempty"` // 0 if the run is held up, or none is in progress
-	Start    time.Duration `json:"start_ns"`          // that a restart may take, for a client that loses contact
+	Left     time.Duration `json:"left_ns,omitempty"` // estimated time left; 0 if the run is blocked or over
+	Start    time.Duration `json:"start_ns"`          // how long a restart may take, for a disconnected client
 	Findings []Finding     `json:"findings"`          // the worst first; never empty
 	Next     []Step        `json:"next,omitempty"`
 }
@@ -71,7 +72,7 @@ type Finding struct {
 	Severity Severity `json:"severity"`
 	Headline string   `json:"headline"`          // without a full stop
 	Detail   string   `json:"detail,omitempty"`  // likewise
-	Members  []string `json:"members,omitempty"` // the first of those that it is about
+	Members  []string `json:"members,omitempty"` // the affected members; a long list is truncated
 
 	// Then happens at Deadline unless something changes.
 	Then     string    `json:"then,omitempty"`
@@ -82,15 +83,15 @@ type Finding struct {
 type moment struct {
 	api.Status
 	now       time.Time
-	startTime time.Duration // that a restart may take
+	startTime time.Duration // how long a restart may take before it is overdue
 	troubles  []Trouble
 }
 
 // MinStartTime is how long a member may take to restart before it is overdue, unless others were slow too.
 const MinStartTime = 15 * time.Second
 
-// StopTime returns how long the member asked may spend in its Stop, if contact is lost after s. A member that has
-// responded during its Stop is taken to do so until the end of it.
+// StopTime returns how long the member that sent s may spend in its Stop hook, if contact is lost after s. It is 0 if
+// that member has restarted, or responded during its Stop, since it is then expected to respond until Stop returns.
 func StopTime(s api.Status) time.Duration {
 	if slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
 		return m.ID == s.ObservedBy && (value(m.Reason) == reasons.Stopping || m.NewBoot)
@@ -100,6 +101,7 @@ func StopTime(s api.Status) time.Duration {
 	return s.StopTimeout
 }
 
+// at evaluates s at the time now: it derives the expected restart time, and finds each member's problems.
 func at(s api.Status, now time.Time) *moment {
 	m := &moment{Status: s, now: now, startTime: MinStartTime}
 	for _, member := range s.Members {
@@ -112,7 +114,7 @@ func at(s api.Status, now time.Time) *moment {
 // Of returns the meaning of s. now is on the clock of the server.
 func Of(s api.Status, now time.Time) Situation { return OfMember(s, now, "") }
 
-// OfMember is Of without the troubles of members other than id. If id is empty, it is Of.
+// OfMember is like Of, but ignores the problems of members other than id. An empty id selects all members.
 func OfMember(s api.Status, now time.Time, id string) Situation {
 	m := at(s, now)
 	sit := Situation{Serving: CountServing(s), Left: m.timeLeft(), Start: m.startTime + StopTime(s), Next: m.steps()}
@@ -133,6 +135,7 @@ func OfMember(s api.Status, now time.Time, id string) Situation {
 	return sit
 }
 
+// state classifies the status for "status --exit-code". The first matching case wins.
 func (m *moment) state() State {
 	switch s := m.Status; {
 	case Halted(s), Working(s) && s.Paused != nil:
@@ -186,7 +189,8 @@ func Result(s api.Status) State {
 // LongWait is how long a wait may last beside turns in flight before the run counts as held up.
 const LongWait = 30 * time.Second
 
-// HeldUp reports whether the run waits for more than its turns in flight.
+// HeldUp reports whether the run is blocked: it has a wait that is not routine, and either no member is upgrading or
+// the wait has lasted for LongWait.
 func HeldUp(s api.Status) bool {
 	w := s.Waiting
 	return w != nil && ReasonOf(w.Reason).Wait != Routine &&
@@ -201,7 +205,7 @@ func NeedsPerson(s api.Status) bool {
 		(Halted(s) || w.Reason == reasons.UnknownState || s.ObservedAt.Sub(w.Since) >= MinStartTime)
 }
 
-// TimeLeft estimates the rest of the run; 0 if that is not possible.
+// TimeLeft estimates the remaining duration of the run, or returns 0 if it cannot.
 func TimeLeft(s api.Status) time.Duration { return at(s, s.ObservedAt).timeLeft() }
 
 func (m *moment) timeLeft() time.Duration {

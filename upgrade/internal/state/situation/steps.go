@@ -27,7 +27,7 @@ const (
 	nextUpgrade  = "next-upgrade"
 	restoreCopy  = "roll back with the copy of the data; later writes are set aside"
 	cancelFirst  = "stop the run, so that a fixed release can be installed"
-	maxLocal     = 3 // steps for single machines
+	maxLocal     = 3 // maximum number of machines for which a local command is suggested
 )
 
 func step(text string, command ...string) Step { return Step{Text: text, Command: command} }
@@ -38,6 +38,7 @@ type plan struct {
 	all []Step
 }
 
+// add appends a step if when is true and text is not empty. It notes in the text if the command allows an outage.
 func (p *plan) add(when bool, text string, command ...string) {
 	if slices.Contains(command, "--allow-outage") && command[0] != "check" {
 		text += " (with an outage)"
@@ -47,13 +48,14 @@ func (p *plan) add(when bool, text string, command ...string) {
 	}
 }
 
-// addLocal adds a put-back for the machines of the first few of members.
+// addLocal adds a local rollback step (put-back) for each of the first few members.
 func (p *plan) addLocal(members []string, text string, flags ...string) {
 	for _, id := range members[:min(len(members), maxLocal)] {
 		p.all = append(p.all, Step{text, append([]string{"put-back"}, flags...), id})
 	}
 }
 
+// steps returns the next steps to suggest to the operator.
 func (m *moment) steps() []Step {
 	s, p := m.Status, &plan{moment: m}
 	if w := s.Waiting; w != nil && ReasonOf(w.Reason).Wait == Manual {
@@ -124,6 +126,7 @@ func migrationFailed(s api.Status) bool {
 	return Migration(s) != "" && (Working(s) || s.Fleet.Target != Migration(s))
 }
 
+// whileWorking adds the steps for a run that is in progress, being staged or being cancelled.
 func (p *plan) whileWorking() {
 	s, late, down := p.Status, p.with(Overdue, Unready), p.awaitedDown()
 	stuck := ids(s, func(m api.StatusMember) bool { return slices.Contains(late, m.ID) && Reversible(s, m) })
@@ -152,7 +155,8 @@ func (p *plan) whileWorking() {
 	p.add((blocked || withdrawn) && !waitsFor(s, reasons.OutOfResources), "stop the "+Kind(s.Run), "cancel")
 }
 
-// recoverMembers adds what members need before a run can start. It returns false if all else has to wait for that.
+// recoverMembers adds the manual steps that members need before a run can start. It returns false if a member is still
+// on trial, so that no other step should be suggested.
 func (p *plan) recoverMembers() bool {
 	s := p.Status
 	if count := CountServing(s); s.Fleet != nil { // a fleet skips the members that are down
@@ -177,10 +181,12 @@ func (p *plan) recoverMembers() bool {
 	return len(trials) == 0
 }
 
+// notServing returns the IDs of the members that are out of service for reason.
 func (p *plan) notServing(reason string) []string {
 	return ids(p.Status, func(m api.StatusMember) bool { return NotServing(p.Status, m) == reason })
 }
 
+// afterFailure adds the steps for a failed run: the fix, and the ways to retry, replace the release or roll back.
 func (p *plan) afterFailure() {
 	s, run, r := p.Status, p.Run, failureReason(p.Run)
 	id, reason, down := value(run.FailedMember), value(run.Reason), Down(s)
@@ -273,6 +279,7 @@ func (p *plan) unblockFeed(among ...string) {
 	}
 }
 
+// rollback adds the step to roll back, if the server allows it and it is advisable.
 func (p *plan) rollback() {
 	s := p.Status
 	text := "roll back to " + cmp.Or(Target(s), "the previous version")
@@ -290,9 +297,12 @@ func (p *plan) rollback() {
 		!nothingToUndo(s), text, RollbackCommand(s)...)
 }
 
+// rollbackAdvisable reports whether there is a rollback target that is neither withdrawn nor too old for the shared
+// data.
 func (p *plan) rollbackAdvisable() bool {
 	to := Target(p.Status)
 	return to != "" && !tooOld(p.Status, to) && Withdrawal(p.Status, to) == ""
 }
 
+// install returns the command that installs an archive, with the flags that the cluster's state requires.
 func (p *plan) install() []string { return startCommand(p.Status, File) }

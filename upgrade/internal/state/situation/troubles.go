@@ -18,9 +18,9 @@ import (
 const (
 	Failed       = "failed"
 	Overdue      = "overdue" // not back from its restart
-	Unready      = "unready" // back, and not healthy
+	Unready      = "unready" // restarted, but not healthy
 	Alarmed      = "alarmed"
-	Damaged      = "damaged" // its replica
+	Damaged      = "damaged" // its replica may differ from the others
 	Replaced     = "replaced"
 	Duplicated   = "duplicated" // several servers have its ID
 	Refusing     = "refusing"
@@ -45,6 +45,7 @@ type Trouble struct {
 // Troubles returns what is wrong with each member, in the order of the kinds above.
 func Troubles(s api.Status, now time.Time) []Trouble { return at(s, now).troubles }
 
+// findTroubles fills m.troubles with the problems of all members, sorted by kind.
 func (m *moment) findTroubles() {
 	for i := range m.Members {
 		member := &m.Members[i]
@@ -79,6 +80,8 @@ func (m *moment) findTroubles() {
 
 type addTrouble func(kind string, severity Severity, headline, detail string) *Trouble
 
+// judgeTurn adds a problem if an upgrading member has been unresponsive or unhealthy for longer than a restart may
+// take. It includes what will happen at the member's deadline.
 func (m *moment) judgeTurn(member *api.StatusMember, add addTrouble) {
 	var t *Trouble
 	switch reason := value(member.Reason); {
@@ -86,7 +89,7 @@ func (m *moment) judgeTurn(member *api.StatusMember, add addTrouble) {
 		return
 	case Restarting(*member):
 		t = add(Overdue, Critical, "is not responding after its restart into "+m.Run.To, "")
-		if member.State == string(tracking.Rejoining) { // it is not asked before that
+		if member.State == string(tracking.Rejoining) { // no request is sent to it before this state
 			t.Detail = member.Silent
 		}
 	case !member.Healthy:
@@ -109,6 +112,7 @@ func (m *moment) judgeTurn(member *api.StatusMember, add addTrouble) {
 	}
 }
 
+// judgeService adds the problems with the health and version of a member that is not being upgraded.
 func (m *moment) judgeService(member *api.StatusMember, add addTrouble) {
 	s, severity := m.Status, Critical
 	if s.Fleet != nil { // the count of those that serve decides whether that is critical
@@ -150,6 +154,7 @@ func (m *moment) judgeService(member *api.StatusMember, add addTrouble) {
 	}
 }
 
+// judgeFiles adds the problems with a member's binary, staged archive, certificate and data.
 func (m *moment) judgeFiles(member *api.StatusMember, add addTrouble) {
 	if member.AtPath == api.AtPathNone {
 		add(Replaced, Critical, "cannot restart: its binary was deleted", "Restore the file")
@@ -169,7 +174,8 @@ func (m *moment) judgeFiles(member *api.StatusMember, add addTrouble) {
 	}
 }
 
-// describeOld names the old processes of m, and what they hold; "" if there is none but one that stands by for a trial.
+// describeOld describes the old processes that m still runs after hand-overs, with their connections and jobs. It omits
+// one that only stands by during a trial.
 func describeOld(m api.StatusMember) string {
 	var texts []string
 	for _, p := range m.Old {
@@ -191,12 +197,12 @@ func describeOld(m api.StatusMember) string {
 	return strings.Join(texts, " and ")
 }
 
-// distrusts reports whether a member rejects the staged archive for good, for example after its key was removed.
+// distrusts reports whether a member permanently rejects the staged archive, for example after its key was removed.
 func distrusts(m api.StatusMember) bool {
 	return m.Reason != nil && api.RefuseArchive(&archive.Error{Reason: *m.Reason}).Kind == api.Untrusted
 }
 
-// with returns the members that have one of those troubles.
+// with returns the IDs of the members that have a problem of one of the given kinds.
 func (m *moment) with(kinds ...string) (ids []string) {
 	for _, t := range m.troubles {
 		if slices.Contains(kinds, t.Topic) {
@@ -206,6 +212,7 @@ func (m *moment) with(kinds ...string) (ids []string) {
 	return ids
 }
 
+// awaits reports whether the member id is a cause of the run's current wait.
 func (m *moment) awaits(id string) bool {
 	return m.Waiting != nil && slices.Contains(m.Waiting.Because, id)
 }
