@@ -140,7 +140,8 @@ func trustScenes(t *testing.T) []adviceScene {
 			}},
 		{reason: reasons.ThresholdUnmet, code: CodeFailed, advice: "manual; FILE; unstage",
 			enter: signedBy(other), config: func(_ *drill, id string, c *upgrade.Config) {
-				if c.Keys = append(c.Keys, other.Public()); id == "m3" {
+				c.Keys = append(c.Keys, other.Public())
+				if id == "m3" {
 					c.Threshold = 2
 				}
 			}},

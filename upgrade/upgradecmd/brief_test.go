@@ -141,7 +141,8 @@ func TestBriefWatchTellsOnlyWaitsThatLast(t *testing.T) {
 // A rollback that leaves a member behind has failed, unless that was within its budget.
 func TestToleratedFailuresKeepTheExitCode(t *testing.T) {
 	s := crowd{n: 10, waves: "1,50%"}.status("finished", 10, 0, true)
-	if s.Fleet, s.Run.Kind = nil, tracking.KindRollback; codeOfState(situation.Result(s)) != CodeOK {
+	s.Fleet, s.Run.Kind = nil, tracking.KindRollback
+	if codeOfState(situation.Result(s)) != CodeOK {
 		t.Errorf("exit code %d", codeOfState(situation.Result(s)))
 	}
 }

@@ -111,7 +111,8 @@ func (t *tree) clientConfig(ctx context.Context, o options, target Target) (http
 	}
 	if o.tokenFile != "" {
 		var err error
-		if target.Token, err = readToken(o.tokenFile); err != nil {
+		target.Token, err = readToken(o.tokenFile)
+		if err != nil {
 			return config, err
 		}
 		config.Auth = httpapi.BearerAuth(target.Token)

@@ -110,7 +110,8 @@ func policyFlags(cmd *cobra.Command, run rollout.Options) (p api.FeedPolicy, err
 	p.Window, p.Only, p.Channel = flagText(cmd, "window"), flagText(cmd, "only"), flagText(cmd, "channel")
 	p.Window = cmp.Or(window.Normalize(p.Window), p.Window) // to compare it with the stored one
 	if wariness, _ := cmd.Flags().GetFloat64("wariness"); cmd.Flags().Changed("wariness") {
-		if p.Wariness = &wariness; !(wariness >= 0 && wariness <= 1) {
+		p.Wariness = &wariness
+		if !(wariness >= 0 && wariness <= 1) {
 			return p, usagef("--wariness is from 0 to 1")
 		}
 	}

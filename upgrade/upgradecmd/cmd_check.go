@@ -55,7 +55,8 @@ func requestReport[T any](ctx context.Context, s *session, args []string, doing 
 	o := s.runOptions.ForCheck()
 	s.onInterrupt("Nothing was changed.")
 	var c client
-	if o.Probe = len(args) == 0; o.Probe {
+	o.Probe = len(args) == 0
+	if o.Probe {
 		c, err = s.connect(ctx)
 	} else {
 		var f *archiveFile

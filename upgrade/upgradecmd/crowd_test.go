@@ -56,7 +56,8 @@ func (c crowd) wavesAt(done int) *api.Waves {
 		w.Rollout.MaxDown = "50%"
 	}
 	for left := c.n - 1; left > 0; left -= w.Sizes[len(w.Sizes)-1] {
-		if w.Sizes = append(w.Sizes, min(left, rollout.Size(w.Rollout, len(w.Sizes)+1, c.n))); c.n-1-left <= done {
+		w.Sizes = append(w.Sizes, min(left, rollout.Size(w.Rollout, len(w.Sizes)+1, c.n)))
+		if c.n-1-left <= done {
 			w.Current = len(w.Sizes)
 		}
 		w.AtOnce = min(50, max(w.AtOnce, w.Sizes[len(w.Sizes)-1]))
@@ -93,7 +94,8 @@ func (c crowd) status(state string, done, busy int, fail bool) api.Status {
 			Holds: state != "staging" || i%3 == 0}
 		switch turn := (i + c.n - 1) % c.n; {
 		case c.away(i):
-			if m.Holds = false; state == "finished" {
+			m.Holds = false
+			if state == "finished" {
 				m.State, s.Progress.Skipped = "skipped", s.Progress.Skipped+1
 			}
 		case turn < done && fail && (turn == 4 || turn == 7 || c.sick && turn < 200):
@@ -151,7 +153,8 @@ func (c crowd) check(fails bool) *api.CheckReport {
 	r := &api.CheckReport{Ready: !fails, Product: "provd", Version: "4.11.2"}
 	for i := range c.n {
 		id := c.id(i)
-		if r.Members = append(r.Members, api.MemberBrief{ID: id, Role: "member", Version: "4.11.2", Healthy: !c.away(i)}); c.away(i) {
+		r.Members = append(r.Members, api.MemberBrief{ID: id, Role: "member", Version: "4.11.2", Healthy: !c.away(i)})
+		if c.away(i) {
 			continue
 		}
 		r.Checks = append(r.Checks, api.Check{ID: "binary-path", Member: id, Severity: api.Blocker, Result: api.Pass, Title: "ok"})

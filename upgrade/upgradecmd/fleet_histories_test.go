@@ -91,7 +91,8 @@ func (h *fleetHistory) locked(do func()) {
 func (h *fleetHistory) configure(id string, c *upgrade.Config) {
 	release, migrates := enginetest.Minor(c.Started.Identity.Version), false
 	h.locked(func() { h.oldest[id], migrates = min(h.oldest[id], release), h.migrate[release] })
-	if c.ConfirmTimeout = 20 * time.Second; migrates {
+	c.ConfirmTimeout = 20 * time.Second
+	if migrates {
 		_ = c.Started.NoWayBack(context.Background()) // it fails once the schema is declared unchanged
 	}
 	h.watchRestarts(id, c)

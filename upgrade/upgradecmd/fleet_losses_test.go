@@ -105,7 +105,8 @@ func (h *lossyHistory) configure(id string, c *upgrade.Config) {
 	version := c.Started.Identity.Version
 	h.locked(func() {
 		was := h.runs[id]
-		if h.runs[id] = version; h.rejected[version] && was != "" && was != version && c.Started.PutBackFrom == "" {
+		h.runs[id] = version
+		if h.rejected[version] && was != "" && was != version && c.Started.PutBackFrom == "" {
 			h.T.Errorf("%s has installed %s, which was rolled back", id, version)
 		}
 	})

@@ -137,7 +137,8 @@ func (s *session) checkFirst(ctx context.Context, c client, file *archiveFile) e
 	s.onInterrupt("Nothing was changed.")
 	s.reporter.Doing("checking")
 	o := s.runOptions.ForCheck() // a server that does not support the rollout refuses it before the upload
-	if o.Probe = file == nil; !o.Probe {
+	o.Probe = file == nil
+	if !o.Probe {
 		o.Head, o.Replace = &file.Head, file.replaces
 	}
 	report, err := c.Check(ctx, o)

@@ -108,7 +108,8 @@ func (t *tree) options(cmd *cobra.Command) (options, error) {
 	}
 	v := t.setting(cmd, "timeout", "TIMEOUT")
 	var err error
-	if o.timeout, err = time.ParseDuration(v); err != nil || o.timeout < 0 {
+	o.timeout, err = time.ParseDuration(v)
+	if err != nil || o.timeout < 0 {
 		return o, usagef("the timeout %s", durationFault(v))
 	}
 	o.mode = t.setting(cmd, "progress", "PROGRESS")

@@ -30,7 +30,8 @@ func newMaintainer(t *testing.T) *maintainer {
 	m := &maintainer{T: t}
 	m.expect(0, "", "keygen --no-password --out release")
 	var err error
-	if m.key, err = archive.ReadPublicKey("release.pub"); err != nil {
+	m.key, err = archive.ReadPublicKey("release.pub")
+	if err != nil {
 		t.Fatal(err)
 	}
 	return m

@@ -101,7 +101,8 @@ func TestRollingRestart(t *testing.T) {
 				}
 				r := run(t, setup{script: cmp.Or(c.script, "cluster"), single: c.script == "alone", width: width,
 					args: strings.Fields("upgrade " + c.args), change: func(s *script) {
-						if s.Before, s.AtOnce = c.before, c.then; c.refuse.Code != 0 {
+						s.Before, s.AtOnce = c.before, c.then
+						if c.refuse.Code != 0 {
 							s.Refuse = map[string]httpapi.Error{"restart": c.refuse}
 						}
 					}})

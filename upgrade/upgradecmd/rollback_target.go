@@ -113,7 +113,8 @@ func (s *session) foreseenRefusal(before api.Status) error {
 	for _, m := range before.Members {
 		if cannot[m.ID] && !slices.Contains(s.runOptions.Forget, m.ID) {
 			cause := ", and does not keep "
-			if no.Member = m.ID; m.NoWayBack {
+			no.Member = m.ID
+			if m.NoWayBack {
 				no.Reason, cause = reasons.DataNotReadable, ", which has migrated its data and cannot roll back to "
 			}
 			why = append(why, term.Clean(m.ID)+" runs "+screen.VersionOf(m)+cause+term.Clean(way.To))

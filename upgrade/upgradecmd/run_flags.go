@@ -73,11 +73,13 @@ func (s *session) readRunFlags(args []string) (err error) {
 			*o.Span, err = cli.FlagSpan(s.cmd, o.Flag)
 		case o.Count != nil:
 			n, _ := s.cmd.Flags().GetInt(o.Flag)
-			if *o.Count = cmp.Or(n, -1); n < o.Min {
+			*o.Count = cmp.Or(n, -1)
+			if n < o.Min {
 				err = usagef("--%s %d: give a number of members, %d or more", o.Flag, n, o.Min)
 			}
 		case o.InRollout():
-			if *o.Text = plaintext.Value(flagText(s.cmd, o.Flag)); *o.Text == "" { // typically an unset variable
+			*o.Text = plaintext.Value(flagText(s.cmd, o.Flag))
+			if *o.Text == "" { // typically an unset variable
 				err = usagef("--%s is empty; expected: %s", o.Flag, o.Usage)
 			}
 		default:

@@ -63,7 +63,8 @@ func (s *session) openArchive(ctx context.Context, name string,
 	}
 	s.reporter.Doing("reading " + term.Clean(filepath.Base(shown)))
 	a := &release.Archive{File: f, Size: info.Size()}
-	if a.Head, err = archive.ReadHead(f, a.Size); err != nil {
+	a.Head, err = archive.ReadHead(f, a.Size)
+	if err != nil {
 		return nil, fmt.Errorf("read the archive %s: %w", shown, err)
 	}
 	h := sha256.New()

@@ -118,7 +118,8 @@ func (w *watch) show(e httpapi.Event, s api.Status, heard time.Time) {
 			r.Line(l)
 		}
 	case httpapi.EventGap:
-		if w.seq = e.To; !brief {
+		w.seq = e.To
+		if !brief {
 			text := humanize.Count(e.To-e.From+1, "line", "lines") + " no longer available"
 			r.Line(tracking.Line{At: s.ObservedAt, Type: "watching", Text: text})
 		}

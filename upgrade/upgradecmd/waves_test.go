@@ -104,7 +104,8 @@ func TestPipeKeepsTheMiddleOfALine(t *testing.T) {
 	for _, line := range []string{"status", "start --watch"} {
 		r := run(t, crowdScreen{line: line, play: func(sc *script) {
 			end := becomes("1s", s, map[string]any{"type": "run.cancelling", "text": text})
-			if sc.Begin = end; line != "status" {
+			sc.Begin = end
+			if line != "status" {
 				sc.Begin, sc.Run = becomes("", thirty.status("staged", 0, 0, false)), []change{end}
 			}
 		}}.at(0))

@@ -188,7 +188,8 @@ func (m *moment) runFinding() Finding {
 		f.Severity, f.Headline, f.Detail = Warning, title+" needs manual intervention", w.Message
 		f.Then, f.Deadline = "The wait times out", w.Until
 	case Working(s):
-		if f.Headline = title + " is in progress"; w != nil {
+		f.Headline = title + " is in progress"
+		if w != nil {
 			f.Detail = w.Message
 		} else if busy := InFlightIDs(s); len(busy) > 0 && !Single(s) {
 			f.Detail = "Now working on " + names(busy)
@@ -205,7 +206,8 @@ func (m *moment) runFinding() Finding {
 	default:
 		f.Severity, f.Headline, f.Detail = Critical, title+" has failed", Failure(s)
 		if id := value(run.FailedMember); id != "" && !Single(s) {
-			if f.Headline += " on " + id; Rollout(s).Waves != "" && s.Waves.Current == 1 {
+			f.Headline += " on " + id
+			if Rollout(s).Waves != "" && s.Waves.Current == 1 {
 				f.Headline += ", a canary"
 			}
 		}

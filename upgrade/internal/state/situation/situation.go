@@ -124,8 +124,10 @@ func OfMember(s api.Status, now time.Time, id string) Situation {
 	if i := slices.IndexFunc(s.Members, func(member api.StatusMember) bool { return member.ID == id }); i >= 0 && id != "" {
 		part.Members = s.Members[i : i+1]
 	}
-	if sit.State = part.state(); outage {
-		if sit.State = StateUnavailable; s.Fleet != nil || !Single(s) { // a standalone server has its own finding
+	sit.State = part.state()
+	if outage {
+		sit.State = StateUnavailable
+		if s.Fleet != nil || !Single(s) { // a standalone server has its own finding
 			sit.Findings = []Finding{m.outage(sit.Serving)}
 		}
 	}

@@ -98,7 +98,8 @@ func TestRollbackWarnsOfAnUnreadyTarget(t *testing.T) {
 	if got := RollbackWarnings(s); got != nil {
 		t.Errorf("after an ordinary upgrade: %q", got)
 	}
-	if s.Run.Overrides = []string{"server-ready"}; len(RollbackWarnings(s)) != 1 {
+	s.Run.Overrides = []string{"server-ready"}
+	if len(RollbackWarnings(s)) != 1 {
 		t.Errorf("after an upgrade from a server that was not ready: %q", RollbackWarnings(s))
 	}
 }

@@ -180,7 +180,8 @@ func packConfig(s *Session, args []string) (c archive.PackConfig, out string, le
 	}
 	if text := cli.FlagText(s.Cmd, "expires"); text != "" {
 		now := time.Now()
-		if c.Manifest.Expires, err = parseExpiry(text, now); err != nil {
+		c.Manifest.Expires, err = parseExpiry(text, now)
+		if err != nil {
 			return c, out, nil, err
 		}
 		if !c.Manifest.Expires.After(now) {

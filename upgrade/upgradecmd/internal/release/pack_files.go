@@ -89,7 +89,8 @@ func (p *packer) addAs(name, file string) error {
 
 // addDist adds the binaries in a GoReleaser dist directory.
 func (p *packer) addDist(dir string) (err error) {
-	if p.dist, err = publish.ReadDist(dir, p.servers...); err != nil {
+	p.dist, err = publish.ReadDist(dir, p.servers...)
+	if err != nil {
 		return fmt.Errorf("pack: %w", err)
 	}
 	p.left = append(p.left, p.dist.LeftOut...)

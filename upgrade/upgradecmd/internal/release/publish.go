@@ -107,7 +107,8 @@ func signingConfig(ctx context.Context, s *Session) (c publish.Config, err error
 		return c, err
 	}
 	if text := cli.FlagText(s.Cmd, "expires"); text != "" {
-		if c.Expires, err = parseExpiry(text, time.Now()); err != nil {
+		c.Expires, err = parseExpiry(text, time.Now())
+		if err != nil {
 			return c, err
 		}
 		if !c.Expires.After(time.Now()) {
@@ -179,7 +180,8 @@ func runPublish(ctx context.Context, s *Session, args []string) error {
 	if err != nil {
 		return err
 	}
-	if c.New, c.First = begins, d.Manifest.Version; !ownCounters {
+	c.New, c.First = begins, d.Manifest.Version
+	if !ownCounters {
 		c.CounterBase = &highest
 	}
 	f, err := publish.Open(ctx, c)
@@ -206,7 +208,8 @@ func runPublish(ctx context.Context, s *Session, args []string) error {
 		steps = append(steps, step{word: "archive", text: a.Path + ", " + term.SizeText(a.Size)})
 	}
 	text := fmt.Sprintf("%s in %s, counter %d", release.Version, channelsOf(release), release.Counter)
-	if r.Release = &release; !changed {
+	r.Release = &release
+	if !changed {
 		text += ", already published; the feed is not changed"
 	}
 	s.printFeed(f, r, append(steps, step{word: "published", text: text})...)

@@ -24,10 +24,12 @@ func draft(ctx context.Context, s *Session, args []string) (d publish.Draft, r f
 	if len(args) == 0 {
 		return d, r, cli.Usagef("specify GoReleaser's dist directory, or one that contains bin/<os>/<arch>/<name>")
 	}
-	if d.Channel, d.Rollout, err = offerFlags(s.Cmd); err != nil {
+	d.Channel, d.Rollout, err = offerFlags(s.Cmd)
+	if err != nil {
 		return d, r, err
 	}
-	if d.ArchiveURL = cli.FlagText(s.Cmd, "archive-url"); d.ArchiveURL != "" &&
+	d.ArchiveURL = cli.FlagText(s.Cmd, "archive-url")
+	if d.ArchiveURL != "" &&
 		(!download.IsURL(d.ArchiveURL) || strings.ContainsAny(d.ArchiveURL, "?#@")) {
 		return d, r, cli.Usagef("--archive-url must be the https URL of a directory, without a query or a password")
 	}

@@ -44,7 +44,8 @@ func howFar(v term.View, s api.Status) string {
 	head := word
 	if !situation.Single(s) && s.Status == string(tracking.Working) {
 		head += "   " + progressText(s)
-		if s.ObservedAt = v.Now; s.Waves == nil { // else the line about the waves has it
+		s.ObservedAt = v.Now
+		if s.Waves == nil { // else the line about the waves has it
 			head += leftSuffix(s)
 		}
 	}

@@ -37,14 +37,16 @@ func (d *Digest) Line(v term.View, l tracking.Line) (tracking.Line, bool) {
 		strings.HasPrefix(l.Type, "canary."):
 		return l, true
 	case l.Type == "member.cut":
-		if d.cuts++; d.cuts == maxTroubles+1 {
+		d.cuts++
+		if d.cuts == maxTroubles+1 {
 			l = tracking.Line{At: l.At, Type: "watching", Text: "further cut work is not shown; --all shows each"}
 		}
 		return l, d.cuts <= maxTroubles+1
 	case !isFailure(l):
 		return l, false
 	}
-	if d.troubles++; d.troubles == maxTroubles+1 {
+	d.troubles++
+	if d.troubles == maxTroubles+1 {
 		l = tracking.Line{At: l.At, Type: "watching", Text: "further failures are only counted; --all shows each"}
 	}
 	return l, d.troubles <= maxTroubles+1

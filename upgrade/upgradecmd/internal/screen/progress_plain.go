@@ -175,7 +175,8 @@ func (r *plainReporter) Status(s api.Status, heard time.Time) {
 			r.print(stepsPlain(v, s, situation.Of(s, v.Now).Next)...)
 		}
 	}
-	if r.canary = news; situation.Held(s) {
+	r.canary = news
+	if situation.Held(s) {
 		r.what = "paused by canary analysis"
 	}
 }

@@ -174,7 +174,8 @@ func rescueLines(v term.View, s api.Status) (lines []string) {
 // pointer to their full text.
 func watchSteps(v term.View, s api.Status, sit situation.Situation) []string {
 	var manual []situation.Step
-	if s.ObservedAt = v.Now; situation.NeedsPerson(s) && len(sit.Next) > 0 && sit.Next[0].Command == nil {
+	s.ObservedAt = v.Now
+	if situation.NeedsPerson(s) && len(sit.Next) > 0 && sit.Next[0].Command == nil {
 		manual = sit.Next[:1]
 	}
 	narrow, steps := v, rescueSteps(s, sit)
@@ -192,7 +193,8 @@ func watchSteps(v term.View, s api.Status, sit situation.Situation) []string {
 
 // HeldUpLines returns a warning if a cancellation has to wait for a member that has not returned from its restart.
 func HeldUpLines(v term.View, s api.Status) []string {
-	if v.Now = s.ObservedAt; len(rescueLines(v, s)) == 0 || situation.Migration(s) != "" {
+	v.Now = s.ObservedAt
+	if len(rescueLines(v, s)) == 0 || situation.Migration(s) != "" {
 		return nil
 	}
 	return slices.Concat(FindingLines(v, situation.Of(s, v.Now)),

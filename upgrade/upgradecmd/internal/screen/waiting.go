@@ -29,7 +29,8 @@ func waitingLines(v term.View, s api.Status) []string {
 	case situation.Routine:
 		text += ". No action is required"
 	case situation.Manual:
-		if s.ObservedAt = v.Now; situation.NeedsPerson(s) {
+		s.ObservedAt = v.Now
+		if situation.NeedsPerson(s) {
 			text += ". This needs manual intervention"
 		}
 	case 0: // a reason of a newer server
