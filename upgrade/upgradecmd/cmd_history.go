@@ -18,10 +18,7 @@ user and the reason are supplied by the client and are not verified.`)
 }
 
 func runHistory(ctx context.Context, s *session, args []string) error {
-	if len(args) > 0 {
-		return usagef("history takes no arguments")
-	}
-	c, err := s.connect(ctx)
+	c, err := s.connectNoArgs(ctx, args, "history takes no arguments")
 	if err != nil {
 		return err
 	}

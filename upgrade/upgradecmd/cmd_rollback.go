@@ -294,10 +294,7 @@ func oldVersion(b rollbackPreview) string {
 		}
 		to = l.to
 	}
-	if to == "" {
-		return "the old version"
-	}
-	return to
+	return cmp.Or(to, "the old version")
 }
 
 // movesText describes on one line which members roll back from and to which versions.

@@ -74,10 +74,7 @@ func (s *session) confirmRollbackNow(ctx context.Context, before api.Status) err
 		return err
 	}
 	name := term.ShortRun(before.Run.ID)
-	to := term.Clean(deref(before.Run.BackTo))
-	if to == "" {
-		to = "the previous version"
-	}
+	to := cmp.Or(term.Clean(deref(before.Run.BackTo)), "the previous version")
 	pace := cmp.Or(screen.WithFlags(rollout.Resolve(s.runOptions.Rollout, situation.Rollout(before))), ", one at a time")
 	then := "The upgrade is cancelled once the restarts in progress finish. Then the members on " +
 		term.Clean(before.Run.To) + " roll back to " + to + pace + "."

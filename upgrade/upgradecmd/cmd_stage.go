@@ -1,6 +1,7 @@
 package upgradecmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -97,10 +98,7 @@ func isBeingInstalled(before api.Status, staged api.Staged) bool {
 // send uploads file with a progress display, waits until it is staged, and reports the result.
 func (s *session) send(ctx context.Context, c client, file *archiveFile, before api.Status) (api.Staged, error) {
 	s.onInterrupt("The upload is aborted, and the server discards it.")
-	to := term.Clean(before.ObservedBy)
-	if to == "" {
-		to = "the server"
-	}
+	to := cmp.Or(term.Clean(before.ObservedBy), "the server")
 	began := time.Now()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

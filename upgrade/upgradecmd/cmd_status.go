@@ -71,10 +71,7 @@ func runStatus(ctx context.Context, s *session, args []string) error {
 }
 
 func (s *session) readStatus(ctx context.Context, args []string) (api.Status, client, error) {
-	if len(args) > 0 {
-		return api.Status{}, nil, usagef("status takes no arguments")
-	}
-	c, err := s.connect(ctx)
+	c, err := s.connectNoArgs(ctx, args, "status takes no arguments")
 	if err != nil {
 		return api.Status{}, nil, err
 	}

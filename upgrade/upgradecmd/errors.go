@@ -223,9 +223,7 @@ func notDone(command string) string {
 		return "Policy not applied."
 	case "commit":
 		return "Not committed."
-	case "rollback":
-		return "Not rolled back."
-	case "put-back":
+	case "rollback", "put-back":
 		return "Not rolled back."
 	case "cancel", "unstage":
 		return "Not cancelled."

@@ -1,6 +1,7 @@
 package upgradecmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,10 +57,7 @@ var exitNames = map[int]string{
 // ExitName returns the name of an exit code as it appears in JSON output, such as "refused". For an unknown code, it
 // returns "error".
 func ExitName(code int) string {
-	if name, ok := exitNames[code]; ok {
-		return name
-	}
-	return "error"
+	return cmp.Or(exitNames[code], "error")
 }
 
 // codeOfState returns the exit code that has the name of state.

@@ -1,6 +1,7 @@
 package upgradecmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -110,14 +111,8 @@ func (s *session) reportRun(run *api.StatusRun, moves []move, status api.Status)
 	if run.ID != "" {
 		text, fields["run"] = "run "+term.ShortRun(run.ID), run.ID
 	}
-	if run.StartedBy != "" {
-		text += " by " + term.Clean(run.StartedBy)
-	}
-	plan := s.runOptions.Plan
-	if plan == "" {
-		plan = run.Plan
-	}
-	if plan != "" {
+	text += screen.ByWhom(run.StartedBy)
+	if plan := cmp.Or(s.runOptions.Plan, run.Plan); plan != "" {
 		text += ", plan " + term.Clean(plan)
 	}
 	if of := deref(run.RollbackOf); of != "" {

@@ -1,6 +1,7 @@
 package upgradecmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -261,9 +262,5 @@ func staysStaged(k api.Kind) bool {
 
 // reportStarted prints that the run in the status now has started.
 func (s *session) reportStarted(now api.Status) {
-	run := now.Run
-	if run == nil {
-		run = &api.StatusRun{}
-	}
-	s.reportRun(run, nil, now)
+	s.reportRun(cmp.Or(now.Run, &api.StatusRun{}), nil, now)
 }

@@ -1,6 +1,7 @@
 package screen
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -33,10 +34,7 @@ func archiveLines(v term.View, r *archive.Release) []string {
 
 // ReleaseText returns the product, version and platforms of r.
 func ReleaseText(r archive.Release) string {
-	version := term.Clean(r.Manifest.Version)
-	if version == "" {
-		version = "without manifest.json"
-	}
+	version := cmp.Or(term.Clean(r.Manifest.Version), "without manifest.json")
 	return strings.TrimSpace(term.Clean(r.Manifest.Product)+" "+version) + "  " + PlatformsText(r)
 }
 
@@ -66,10 +64,7 @@ func ExpiryText(at time.Time) string {
 
 // member returns the ID of the member that c concerns, or "--" for a check of the archive or the whole cluster.
 func member(c api.Check) string {
-	if c.Member == "" {
-		return "--"
-	}
-	return term.Clean(c.Member)
+	return cmp.Or(term.Clean(c.Member), "--")
 }
 
 // tally counts checks by result. It ignores those that were not run, such as a probe that is left to the run.

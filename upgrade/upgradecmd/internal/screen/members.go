@@ -1,6 +1,7 @@
 package screen
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"strings"
@@ -15,10 +16,7 @@ import (
 
 // Product returns the escaped product name, or "the server" if it is unknown.
 func Product(s api.Status) string {
-	if s.Product == "" {
-		return "the server"
-	}
-	return term.Clean(s.Product)
+	return cmp.Or(term.Clean(s.Product), "the server")
 }
 
 // headline returns one line with the run's versions and progress.
@@ -96,10 +94,7 @@ func versions(from, to string) string {
 // VersionText returns the escaped version, or "?" if it is unknown. An archive without manifest.json has no version
 // until its binary is probed at the start of the run.
 func VersionText(version string) string {
-	if version == "" {
-		return "?"
-	}
-	return term.Clean(version)
+	return cmp.Or(term.Clean(version), "?")
 }
 
 // memberLines returns the table of members, or the current step of a standalone server,

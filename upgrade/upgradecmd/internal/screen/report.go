@@ -1,6 +1,7 @@
 package screen
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -35,11 +36,7 @@ func CheckText(v term.View, r api.CheckReport, file string, all bool) []string {
 					cells[i] = fmt.Sprint(n[i])
 				}
 			}
-			version := term.Clean(m.Version)
-			if version == "" {
-				version = "?"
-			}
-			t.Add(append([]string{term.Clean(m.ID), term.Clean(m.Role), version}, cells...)...)
+			t.Add(append([]string{term.Clean(m.ID), term.Clean(m.Role), VersionText(m.Version)}, cells...)...)
 		}
 		lines = append(lines, t.Lines()...)
 		for _, c := range r.Checks {
@@ -197,11 +194,7 @@ func CheckPlain(v term.View, r api.CheckReport) []string {
 			text += "  seen=" + term.Quote(c.Seen)
 		}
 		if c.Result == api.Fail {
-			fix := c.Fix.Command
-			if fix == "" {
-				fix = c.Fix.Text
-			}
-			text += "  fix=" + term.Quote(fix)
+			text += " fix=" + term.Quote(cmp.Or(c.Fix.Command, c.Fix.Text))
 		}
 		t.Add(member(c), term.Clean(word), term.Clean(c.ID), text)
 	}

@@ -1,6 +1,7 @@
 package screen
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -12,10 +13,7 @@ import (
 
 // statusPlain returns the output of the status command for scripts, mostly as lines of key=value pairs.
 func statusPlain(v term.View, s api.Status, sit situation.Situation) []string {
-	state := s.Status
-	if state == "" {
-		state = "none"
-	}
+	state := cmp.Or(s.Status, "none")
 	head := "status=" + term.Clean(state) + "  product=" + Product(s)
 	if run := s.Run; run != nil {
 		head += "  run=" + term.Clean(run.ID) + "  from=" + term.Clean(run.From) + "  to=" + VersionText(run.To)

@@ -100,11 +100,7 @@ func pausedLines(v term.View, s api.Status) []string {
 	if s.Paused == nil {
 		return nil
 	}
-	line := v.Yellow("PAUSED")
-	if s.Paused.By != "" {
-		line += " by " + term.Clean(s.Paused.By)
-	}
-	line += " since " + v.Clock(s.Paused.Since)
+	line := v.Yellow("PAUSED") + ByWhom(s.Paused.By) + " since " + v.Clock(s.Paused.Since)
 	if busy := situation.InFlightIDs(s); len(busy) > 0 {
 		line += "; " + CountOf(s, Cleaned(busy)) + " will be completed"
 	}

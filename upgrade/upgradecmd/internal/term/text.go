@@ -13,14 +13,7 @@ import (
 // Clean makes untrusted text safe for one line of a terminal. It escapes control and formatting characters, and all
 // characters whose width or direction may vary between terminals.
 func Clean(s string) string {
-	plain := true
-	for i := 0; i < len(s); i++ {
-		if s[i] < ' ' || s[i] > '~' {
-			plain = false
-			break
-		}
-	}
-	if plain {
+	if !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' }) {
 		return s
 	}
 	var b strings.Builder
