@@ -69,7 +69,7 @@ func TestPageShowsCanaryAnalysis(t *testing.T) {
 	for _, c := range []struct {
 		state, tone, buttons string
 		bars                 int // of each chart
-		says                 []string
+		wantText             []string
 	}{
 		{"failed", "waits", "Upload a release, Retry, Dismiss", 28,
 			[]string{"On m3, 1.1.0 has not served", "0.1% → 100%", "12 ms → none", "10 min before", "16 s after"}},
@@ -84,7 +84,7 @@ func TestPageShowsCanaryAnalysis(t *testing.T) {
 				"Next: cancel and roll back to 1.0.0"}},
 	} {
 		f.show(canaryStates()[c.state])
-		b.Says(c.says...)
+		b.Says(c.wantText...)
 		if got := strings.Join(b.Buttons(), ", "); got != c.buttons || b.Tone() != c.tone {
 			t.Errorf("%s: the tone is %s with the buttons %s, want %s with %s", c.state, b.Tone(), got,
 				c.tone, c.buttons)

@@ -47,14 +47,14 @@ func TestOpenAPIWatched(t *testing.T) {
 		{"no such path", "GET", "/system/other", `{}`, 200, "not described"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			var said []string
+			var reported []string
 			h := d.Watch(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 				w.Header().Set("Content-Type", "application/json")
 				w.WriteHeader(c.status)
 				w.Write([]byte(c.reply))
-			}), func(err error) { said = append(said, err.Error()) })
+			}), func(err error) { reported = append(reported, err.Error()) })
 			h.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(c.method, c.path, nil))
-			if text := strings.Join(said, "\n"); c.wrong == "" && text != "" || !strings.Contains(text, c.wrong) {
+			if text := strings.Join(reported, "\n"); c.wrong == "" && text != "" || !strings.Contains(text, c.wrong) {
 				t.Errorf("it says %q, want %q", text, c.wrong)
 			}
 		})

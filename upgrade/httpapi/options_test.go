@@ -14,8 +14,8 @@ func TestNoOptionIsPassedOver(t *testing.T) {
 		f := staged()
 		method, path, _ := strings.Cut(request, " ")
 		r := do(handler(t, config(f)), method, "/api/v3/system/upgrade"+path, body)
-		if said := text(t, r); r.StatusCode != 422 || !strings.Contains(said, names) || len(f.seen()) > 0 {
-			t.Errorf("%s %s: called %v, want %s in %s", request, body, f.seen(), names, said)
+		if message := text(t, r); r.StatusCode != 422 || !strings.Contains(message, names) || len(f.seen()) > 0 {
+			t.Errorf("%s %s: called %v, want %s in %s", request, body, f.seen(), names, message)
 		}
 	}
 	for _, request := range []string{"POST ", "POST /stage", "DELETE /stage", "POST /run", "POST /exec", "POST /pause", "POST /resume",

@@ -77,7 +77,7 @@ func TestPageStates(t *testing.T) {
 	const running = "Pause, Roll back now, Cancel"
 	for _, c := range []struct {
 		state, tone, buttons string
-		says                 []string
+		wantText             []string
 	}{
 		{"none", "good", "Upload a release, Roll back, Commit",
 			[]string{"All members run 1.1.0", "started by admin (local user deploy): “ticket 4711”", "m2 rolled back to 0.9.0"}},
@@ -101,7 +101,7 @@ func TestPageStates(t *testing.T) {
 		{"finished", "good", "Upload a release, Roll back, Commit, Dismiss", []string{"The upgrade to 1.1.0 has finished", "1.0.0 is kept for a rollback"}},
 	} {
 		f.show(pageStates()[c.state])
-		b.Says(c.says...)
+		b.Says(c.wantText...)
 		if got := strings.Join(b.Buttons(), ", "); got != c.buttons || b.Tone() != c.tone {
 			t.Errorf("%s: the tone is %s with the buttons %s, want %s with %s", c.state, b.Tone(), got, c.tone, c.buttons)
 		}
@@ -204,10 +204,10 @@ func TestPageForWhoLooks(t *testing.T) {
 func TestPageWithoutAnAnswer(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		name  string
-		since time.Duration // time since the restart began
-		start float64       // duration of another member's restart
-		says  []string
+		name     string
+		since    time.Duration // time since the restart began
+		start    float64       // duration of another member's restart
+		wantText []string
 	}{
 		{"planned", time.Minute, 600, []string{"m1 is restarting, as planned"}},
 		{"too-long", time.Minute, 2, []string{"m1 is not responding after its restart", "/opt/raftkvd/raftkvd upgrade put-back"}},
@@ -225,7 +225,7 @@ func TestPageWithoutAnAnswer(t *testing.T) {
 			b.Says("Connected to m1")
 			s.Listener.Close()
 			s.CloseClientConnections()
-			b.Says(append(c.says, "No connection for")...)
+			b.Says(append(c.wantText, "No connection for")...)
 			if n := browsertest.Eval[int](b, "$('actions').querySelectorAll('[aria-disabled=false]').length"); n > 0 {
 				t.Errorf("nobody answers, and %d buttons can be pressed", n)
 			}

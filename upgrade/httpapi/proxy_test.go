@@ -30,10 +30,10 @@ func nginx(status int) string {
 // A proxy's response is attributed to the proxy, on one line, with the setting to change.
 func TestInFront(t *testing.T) {
 	for _, c := range []struct {
-		status   int
-		location string
-		body     string
-		says, do string
+		status       int
+		location     string
+		body         string
+		wantText, do string
 	}{
 		{413, "", nginx(413), "nginx in front of http", "client_max_body_size"},
 		{502, "", nginx(502), "got no answer from the server", "Check that the server runs"},
@@ -67,7 +67,7 @@ func TestInFront(t *testing.T) {
 		}))
 		_, err := client(t, httpapi.ClientConfig{Servers: []string{s.URL}, Retries: -1}).Status(t.Context())
 		var r *upgrade.Refusal
-		if !errors.As(err, &r) || !strings.Contains(r.Message, c.says) || !strings.Contains(r.Remedy, c.do) ||
+		if !errors.As(err, &r) || !strings.Contains(r.Message, c.wantText) || !strings.Contains(r.Remedy, c.do) ||
 			strings.ContainsAny(r.Message, "<>\n") {
 			t.Errorf("%d: %v\n%+v", c.status, err, r)
 		}
@@ -93,10 +93,10 @@ func TestNoReply(t *testing.T) {
 	known := secure.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs
 	misnamed := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: known, ServerName: "m9"}}}
 	for name, c := range map[string]struct {
-		server   string
-		http     *http.Client
-		reason   string
-		says, do string
+		server       string
+		http         *http.Client
+		reason       string
+		wantText, do string
 	}{
 		"nobody listens": {"http://" + nobody, nil, httpapi.ReasonUnreachable, "connection was refused",
 			"that the server runs"},
@@ -118,7 +118,7 @@ func TestNoReply(t *testing.T) {
 			_, err := client(t, httpapi.ClientConfig{Servers: []string{c.server}, HTTP: c.http,
 				Retries: -1}).Status(t.Context())
 			var r *upgrade.Refusal
-			if !errors.As(err, &r) || r.Reason != c.reason || !strings.Contains(err.Error(), c.says) ||
+			if !errors.As(err, &r) || r.Reason != c.reason || !strings.Contains(err.Error(), c.wantText) ||
 				!strings.Contains(r.Remedy, c.do) {
 				t.Errorf("%v\n%+v", err, r)
 			}

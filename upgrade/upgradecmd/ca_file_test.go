@@ -42,11 +42,11 @@ func TestCAFile(t *testing.T) {
 		return httpapi.ClientConfig{Servers: to.Endpoints, HTTP: &http.Client{Transport: &http.Transport{}}}, nil
 	}
 	for name, c := range map[string]struct {
-		config Config
-		env    string
-		args   []string
-		code   int
-		says   string
+		config   Config
+		env      string
+		args     []string
+		code     int
+		wantText string
 	}{
 		"flag":        {Config{}, "", []string{"--ca-file", file}, CodeOK, "1.0.0"},
 		"host":        {Config{Connect: host}, "", []string{"--ca-file", file}, CodeOK, "1.0.0"},
@@ -60,8 +60,8 @@ func TestCAFile(t *testing.T) {
 			cmd.SetOut(out)
 			cmd.SetErr(out)
 			cmd.SetArgs(append([]string{"status", "--endpoint", srv.URL}, c.args...))
-			if code := Execute(t.Context(), cmd); code != c.code || !strings.Contains(out.String(), c.says) {
-				t.Errorf("exit code %d, want %d, and %q in\n%s", code, c.code, c.says, out)
+			if code := Execute(t.Context(), cmd); code != c.code || !strings.Contains(out.String(), c.wantText) {
+				t.Errorf("exit code %d, want %d, and %q in\n%s", code, c.code, c.wantText, out)
 			}
 		})
 	}

@@ -146,8 +146,8 @@ func TestMounting(t *testing.T) {
 	if got := tree.path(); got != "provd system self-update" {
 		t.Errorf("mounted: %q", got)
 	}
-	alone := New(Config{Program: "provd-upgrade"})
-	tree.root, tree.Program = alone, "provd-upgrade"
+	asRoot := New(Config{Program: "provd-upgrade"})
+	tree.root, tree.Program = asRoot, "provd-upgrade"
 	if got := tree.path(); got != "provd-upgrade" {
 		t.Errorf("alone: %q", got)
 	}

@@ -55,7 +55,7 @@ func TestMoments(t *testing.T) {
 	t.Run("cluster ascii", func(t *testing.T) {
 		moments(t, "moments-cluster-ascii", setup{script: "cluster", width: 80, ascii: true, args: all}, 3*s, 50*s)
 	})
-	t.Run("alone", func(t *testing.T) {
+	t.Run("standalone", func(t *testing.T) {
 		moments(t, "moments-alone", setup{script: "alone", single: true, width: 80, args: all}, 3*s, 9*s, 12*s)
 	})
 	t.Run("waiting", func(t *testing.T) {

@@ -47,9 +47,9 @@ func testAsksAbout(t *testing.T, check string) {
 			args := strings.Fields("upgrade " + c.args)
 			r := run(t, setup{script: c.script, width: 100, height: 100, change: change, stdin: c.typed, args: args})
 			text := r.text()
-			told := c.asked || strings.HasSuffix(strings.Fields(c.args)[0], ".zip")
+			warns := c.asked || strings.HasSuffix(strings.Fields(c.args)[0], ".zip")
 			asked := strings.Contains(text, "anyway? [y/N]")
-			if r.code != c.code || asked != c.asked || strings.Contains(text, "Nobody starts it.") != told {
+			if r.code != c.code || asked != c.asked || strings.Contains(text, "Nobody starts it.") != warns {
 				t.Errorf("typed %q: exit code %d:\n%s", c.typed, r.code, text)
 			}
 		})

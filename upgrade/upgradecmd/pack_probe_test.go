@@ -32,7 +32,7 @@ func TestPackTriesPrograms(t *testing.T) {
 			code: CodeUsage, want: "--product kvd"},
 		"over": {files: map[string]string{provd: good},
 			flags: []string{"--expires", "2026-01-01"}, code: CodeUsage, want: "is in the past"},
-		"no program": {files: map[string]string{provd: "<html>log in</html>"},
+		"no binary": {files: map[string]string{provd: "<html>log in</html>"},
 			code: CodeRefused, want: "does not run on"},
 		"none elsewhere": {files: map[string]string{provd: good, elsewhere + "provd": "\x7fELF"},
 			code: CodeRefused, want: "does not run on linux/s390x"},
@@ -80,7 +80,7 @@ func TestPackTriesPrograms(t *testing.T) {
 			}
 		})
 	}
-	t.Run("the version of the program is packed", func(t *testing.T) {
+	t.Run("the version of the binary is packed", func(t *testing.T) {
 		t.Chdir(t.TempDir())
 		save(t, here+"provd", answers("provd", "4.12.0"))
 		command(t, CodeOK, "pack", "--version", "v4.12.0", "--counter", "57", "--out", "a.zip", ".")

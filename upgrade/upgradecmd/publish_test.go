@@ -176,7 +176,7 @@ func TestPublishCounters(t *testing.T) {
 			t.Errorf("%v, want %s", got, want)
 		}
 	})
-	t.Run("by hand", func(t *testing.T) {
+	t.Run("manual", func(t *testing.T) {
 		m := newMaintainer(t)
 		m.publish("1.4.0", "--new --counter 10")
 		m.publish("2.0.0", "--counter 20")

@@ -52,13 +52,13 @@ func TestPutBackAcceptedSays(t *testing.T) {
 		want    string
 		lies    string
 	}{
-		"alone":                    {setup{single: true, args: []string{"--yes"}}, "", CodeNeedsHands, "4.12.0 is kept as", "old"},
+		"standalone":               {setup{single: true, args: []string{"--yes"}}, "", CodeNeedsHands, "4.12.0 is kept as", "old"},
 		"cluster by its endpoints": {setup{args: []string{"--yes"}}, "", CodeNeedsHands, warning, "old"},
 		"cluster by its journal": {setup{single: true, args: []string{"--yes"}}, `,"guard":{"others":["m2:1"]}`,
 			CodeNeedsHands, warning, "old"},
 		"cluster, asked": {setup{width: 80, stdin: "n\n"}, "", CodeRefused, warning, "new"},
 		"nobody to ask":  {setup{single: true}, "", CodeUsage, "/provd --yes", "new"},
-		"no way back": {setup{args: []string{"--yes"}}, `,"no_way_back":true`, CodeRefused,
+		"irreversible": {setup{args: []string{"--yes"}}, `,"no_way_back":true`, CodeRefused,
 			"(NoWayBack). Nothing was changed. do install a fixed release", "new"},
 		"committed while it was down": {setup{script: "cluster-finished", change: committed, args: []string{"--yes"}}, "", CodeRefused,
 			"committed by jane at 2026-11-22T12:30:00Z (Committed)", "new"},
@@ -73,7 +73,7 @@ func TestPutBackAcceptedSays(t *testing.T) {
 			text := strings.Join(strings.Fields(r.text()), " ")
 			lies, _ := os.ReadFile(path)
 			if r.code != c.code || !strings.Contains(text, c.want) || string(lies) != c.lies ||
-				name == "alone" && strings.Contains(text, warning) {
+				name == "standalone" && strings.Contains(text, warning) {
 				t.Errorf("exit code %d, want %d; %s is in place: %s\nwant %q", r.code, c.code, lies, text, c.want)
 			}
 		})

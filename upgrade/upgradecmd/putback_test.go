@@ -35,7 +35,7 @@ func TestPutBackRefused(t *testing.T) {
 			"no binary is on trial there, and no previous binary is kept (NotOnTrial). Nothing was changed. " +
 				"do if another member hangs, run this command on its machine"},
 		"another copy": {nil, CodeRefused, "provd upgrade put-back --program PATH"},
-		"no program":   {[]string{"--program", path + "x"}, CodeUsage, "cannot find the server's binary"},
+		"no binary":    {[]string{"--program", path + "x"}, CodeUsage, "cannot find the server's binary"},
 		"a word":       {[]string{"now"}, CodeUsage, "put-back takes no arguments"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -20,12 +20,12 @@ func TestRepeatedFlags(t *testing.T) {
 		"plan --forget m1 --forget m2":           "",
 	} {
 		r := run(t, setup{script: "cluster", args: upgradeWords(line)})
-		if said := flat(r.err.String()); r.code != CodeOK || !strings.Contains(said, want) || want == "" && said != "" {
+		if stderr := flat(r.err.String()); r.code != CodeOK || !strings.Contains(stderr, want) || want == "" && stderr != "" {
 			t.Errorf("want success and %q:\n%s", want, r.text())
 		}
 	}
 	r := run(t, setup{args: upgradeWords("feed renew --to a --to b --key-env secret1 --key-env secret2")})
-	if said := flat(r.err.String()); strings.Count(said, "using the last") != 2 || strings.Contains(said, "secret") {
+	if stderr := flat(r.err.String()); strings.Count(stderr, "using the last") != 2 || strings.Contains(stderr, "secret") {
 		t.Errorf("want two warnings and no secret:\n%s", r.text())
 	}
 }

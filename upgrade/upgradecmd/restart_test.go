@@ -28,68 +28,68 @@ func TestRollingRestart(t *testing.T) {
 		cancelled = record("9s", object{"status": "failed", "reason": "Cancelled", "result": "cancelled by joe"})
 		stuck     = record("", object{"waiting": object{"reason": "QuorumAtRisk", "message": "needs m1",
 			"since": "@-1m"}})
-		ill      = change{Members: map[string]object{"m1": {"healthy": false}}}
-		gone     = change{After: "1s", Down: []string{"m1"}}
-		stale    = change{After: "1s", Status: object{"stale": true, "rolling_restart": nil}}
-		hooked   = change{Status: object{"startable_hook": true}}
-		handOver = change{Status: object{"hand_over": true}}
+		unhealthy = change{Members: map[string]object{"m1": {"healthy": false}}}
+		gone      = change{After: "1s", Down: []string{"m1"}}
+		stale     = change{After: "1s", Status: object{"stale": true, "rolling_restart": nil}}
+		hooked    = change{Status: object{"startable_hook": true}}
+		handOver  = change{Status: object{"hand_over": true}}
 	)
 	type changes = []change
 	const watch, file = "restart --yes --watch", "./provd-4.12.0.zip"
 	for _, c := range []struct {
-		name, script, args string
-		before, then       changes
-		refuse             httpapi.Error
-		code               int
-		says, not, sends   string // separated by |
+		name, script, args   string
+		before, then         changes
+		refuse               httpapi.Error
+		code                 int
+		wantText, not, sends string // separated by |
 	}{
-		{name: "unconfirmed", args: "restart m2", code: CodeUsage, says: "restart m2 --yes|stays down"},
-		{name: "hand-over", args: "restart --yes", before: changes{handOver}, says: "old process",
+		{name: "unconfirmed", args: "restart m2", code: CodeUsage, wantText: "restart m2 --yes|stays down"},
+		{name: "hand-over", args: "restart --yes", before: changes{handOver}, wantText: "old process",
 			sends: "POST restart"},
-		{name: "hook", args: "restart --yes", before: changes{hooked}, says: "flags and environment", not: "Startable",
+		{name: "hook", args: "restart --yes", before: changes{hooked}, wantText: "flags and environment", not: "Startable",
 			sends: "POST restart"},
 		{name: "fails over", args: watch,
-			then: changes{record("1s", object{"turn": turn}), {After: "5s"}, gone, finished},
-			says: "m1 has its turn|restarted 3 of 3|m2: 1 job", sends: "POST restart"},
-		{name: "earlier server", args: watch, code: CodeRefused, says: "earlier version", sends: "POST restart",
+			then:     changes{record("1s", object{"turn": turn}), {After: "5s"}, gone, finished},
+			wantText: "m1 has its turn|restarted 3 of 3|m2: 1 job", sends: "POST restart"},
+		{name: "earlier server", args: watch, code: CodeRefused, wantText: "earlier version", sends: "POST restart",
 			refuse: httpapi.Error{Code: 404, Type: "NotFound", Reason: "NoSuchPath", Messages: []string{"no"}}},
-		{name: "lost reply", args: watch, code: CodeUnknown, says: "may have succeeded", sends: "POST restart",
+		{name: "lost reply", args: watch, code: CodeUnknown, wantText: "may have succeeded", sends: "POST restart",
 			refuse: httpapi.Error{Code: 503, Type: "Unavailable", Reason: "Unreachable", Messages: []string{"lost"}}},
 		{name: "dies", script: "alone", args: watch, then: changes{gone}, code: CodeUnknown,
-			says: "m1 is down|fix the setting", sends: "POST restart"},
+			wantText: "m1 is down|fix the setting", sends: "POST restart"},
 		{name: "the observer dies", script: "alone", args: "status --watch", code: CodeUnknown, then: changes{gone},
-			before: changes{record("", object{"turn": object{"member": "m2"}})}, says: "m1 stopped", not: "m2 is down"},
+			before: changes{record("", object{"turn": object{"member": "m2"}})}, wantText: "m1 stopped", not: "m2 is down"},
 		{name: "stale", args: "status --watch", before: changes{working}, then: changes{stale, finished},
-			says: "3 of 3"},
+			wantText: "3 of 3"},
 		{name: "stale for ever", args: "status --watch --timeout 2m", before: changes{working}, then: changes{stale},
-			code: CodeUnknown, says: "m1 is down"},
-		{name: "replaced", args: "status --watch", before: changes{working}, code: CodeUnknown, says: "replaced",
+			code: CodeUnknown, wantText: "m1 is down"},
+		{name: "replaced", args: "status --watch", before: changes{working}, code: CodeUnknown, wantText: "replaced",
 			then: changes{record("1s", object{"id": "s2", "status": "finished"})}},
 		{name: "fails", args: "status --watch --progress none", before: changes{working}, then: changes{failed},
-			code: CodeFailed, says: "Result: bad|fix the port"},
-		{name: "stays down", args: "status --watch -o json", before: changes{working, ill}, then: changes{failed},
-			code: CodeNeedsHands, says: `"remedy":"fix the port"`},
-		{name: "watched late", args: "status --watch", before: changes{failed, ill}, code: CodeNeedsHands},
+			code: CodeFailed, wantText: "Result: bad|fix the port"},
+		{name: "stays down", args: "status --watch -o json", before: changes{working, unhealthy}, then: changes{failed},
+			code: CodeNeedsHands, wantText: `"remedy":"fix the port"`},
+		{name: "watched late", args: "status --watch", before: changes{failed, unhealthy}, code: CodeNeedsHands},
 		{name: "cancel", script: "cluster-staged", args: "cancel", before: changes{working}, then: changes{cancelled},
-			says: "cancelled by joe", sends: "DELETE restart"},
+			wantText: "cancelled by joe", sends: "DELETE restart"},
 		{name: "start waits", script: "cluster-staged", args: "start", before: changes{working}, then: changes{finished},
-			says: "for the rolling restart|3 of 3", sends: "POST run"},
+			wantText: "for the rolling restart|3 of 3", sends: "POST run"},
 		{name: "file", args: file, before: changes{working}, then: changes{failed}, code: CodeFailed},
 		{name: "stage", args: "stage " + file, before: changes{working}, then: changes{cancelled}, code: CodeCancelled},
 		{name: "retry", args: "retry", before: changes{working}, then: changes{failed}, code: CodeFailed},
 		{name: "latest", args: "latest", before: changes{working}, then: changes{failed}, code: CodeFailed},
 		{name: "unstage", args: "unstage", before: changes{working}, then: changes{failed}, code: CodeFailed},
-		{name: "planned", script: "cluster-staged", args: "status --exit-code", before: changes{working, ill},
-			code: CodeWorking, says: "m1 has its turn|upgrade cancel", not: "not responding|upgrade start"},
-		{name: "planned alone", script: "alone", args: "status --exit-code", before: changes{working, ill},
+		{name: "planned", script: "cluster-staged", args: "status --exit-code", before: changes{working, unhealthy},
+			code: CodeWorking, wantText: "m1 has its turn|upgrade cancel", not: "not responding|upgrade start"},
+		{name: "planned alone", script: "alone", args: "status --exit-code", before: changes{working, unhealthy},
 			code: CodeWorking},
-		{name: "stuck", args: "status --exit-code", before: changes{stuck, ill}, code: CodeStalled, says: "needs m1"},
-		{name: "down", script: "cluster-finished", args: "status --exit-code", before: changes{failed, ill},
-			code: CodeNeedsHands, says: "fix the port", not: "upgrade rollback"},
+		{name: "stuck", args: "status --exit-code", before: changes{stuck, unhealthy}, code: CodeStalled, wantText: "needs m1"},
+		{name: "down", script: "cluster-finished", args: "status --exit-code", before: changes{failed, unhealthy},
+			code: CodeNeedsHands, wantText: "fix the port", not: "upgrade rollback"},
 		{name: "not applied", args: "status --exit-code", before: changes{failed}, code: CodeFailed,
-			says: "last rolling restart failed|fix the port|upgrade unstage"},
+			wantText: "last rolling restart failed|fix the port|upgrade unstage"},
 		{name: "not applied, watched late", args: "status --watch", before: changes{failed}, code: CodeFailed},
-		{name: "cancelled", args: "status --exit-code", before: changes{cancelled}, says: "restart was cancelled"},
+		{name: "cancelled", args: "status --exit-code", before: changes{cancelled}, wantText: "restart was cancelled"},
 	} {
 		for _, width := range []int{0, 200} {
 			if width > 0 && strings.Contains(c.args, "json") {
@@ -110,10 +110,10 @@ func TestRollingRestart(t *testing.T) {
 				sends := strings.ReplaceAll(strings.Join(sent, "|"), "/api/v3/system/upgrade/", "")
 				has := func(part string) bool { return part != "" && strings.Contains(r.text(), part) }
 				lacks := func(part string) bool { return !strings.Contains(r.text(), part) }
-				if r.code != c.code || sends != c.sends || slices.ContainsFunc(strings.Split(c.says, "|"), lacks) ||
+				if r.code != c.code || sends != c.sends || slices.ContainsFunc(strings.Split(c.wantText, "|"), lacks) ||
 					slices.ContainsFunc(strings.Split(c.not+"|put-back|\x1b", "|"), has) {
 					t.Errorf("exit code %d after %q; want %d after %q, with %q and without %q",
-						r.code, sends, c.code, c.sends, c.says, c.not)
+						r.code, sends, c.code, c.sends, c.wantText, c.not)
 				}
 				t.Log(r.text())
 			})

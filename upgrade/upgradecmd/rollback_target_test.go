@@ -71,7 +71,7 @@ func TestRollbackTargetAndDrift(t *testing.T) {
 		{"another target", "rollback --yes --to 4.12.0", hotfixFailed, false, CodeRefused, "goes to 4.11.2, not to 4.12.0", ""},
 		{"no terminal", "rollback --to 4.11.2", hotfixFailed, false, CodeUsage, "rollback --yes --to 4.11.2", ""},
 		{"staged", "rollback", isStaged, true, CodeOK, "The staged archive of 4.12.1 is removed.", "to=4.11.2"},
-		{"no way back", "rollback", m2Drifts, true, CodeRefused, "there is no rollback target", ""},
+		{"no target", "rollback", m2Drifts, true, CodeRefused, "there is no rollback target", ""},
 
 		{"replaced, status", "status", m3Replaced, false, CodeOK, "next provd upgrade rollback --forget m3", ""},
 		{"replaced, refused unasked", "rollback", m3Replaced, true, CodeRefused, "rollback --to 4.11.2 --forget m3", ""},

@@ -28,12 +28,12 @@ func TestTokenAsSaved(t *testing.T) {
 			}
 		}
 	}
-	says := map[string]string{"a comment line": "a comment in line 1", "a fence of Markdown": "more than one line", "a word processor": "save it as plain text",
+	wantText := map[string]string{"a comment line": "a comment in line 1", "a fence of Markdown": "more than one line", "a word processor": "save it as plain text",
 		"a page from a browser": "a web page"}
 	for name, saved := range texttest.Marred(token) {
 		got, err := readToken(secretFile(t, saved))
-		if says[name] == "" && got != token || says[name] != "" && (err == nil || !strings.Contains(err.Error(), says[name])) {
-			t.Errorf("%s: want %q, have %q, %v", name, says[name], got, err)
+		if wantText[name] == "" && got != token || wantText[name] != "" && (err == nil || !strings.Contains(err.Error(), wantText[name])) {
+			t.Errorf("%s: want %q, have %q, %v", name, wantText[name], got, err)
 		}
 	}
 	for bad, want := range map[string]string{"two words": "a space", "schlüssel": "beyond ASCII", token + "\n" + token: "more than one line",

@@ -20,8 +20,8 @@ func TestSizeIsCheckedFirst(t *testing.T) {
 			r := run(t, setup{script: "alone", args: strings.Fields("upgrade " + command + " a.zip"),
 				change: func(s *script) { s.Begin.Status["max_archive"] = limit },
 				config: func(c *Config) { c.MaxArchive = limit }})
-			said := flat(r.err.String())
-			if r.code != CodeRefused || strings.Contains(said, "raise MaxArchive") != refused || strings.Contains(said, "NotAnArchive") == refused {
+			stderr := flat(r.err.String())
+			if r.code != CodeRefused || strings.Contains(stderr, "raise MaxArchive") != refused || strings.Contains(stderr, "NotAnArchive") == refused {
 				t.Errorf("with a limit of %d:\n%s", limit, r.text())
 			}
 			if slices.ContainsFunc(r.server.asked, func(asked string) bool { return !strings.HasSuffix(asked, "/status") }) {

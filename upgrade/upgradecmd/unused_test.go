@@ -28,7 +28,7 @@ func TestUnusedFlags(t *testing.T) {
 		{"cluster-finished", "start --skip-check dir-space --forget m3 --by-zone", "--skip-check, --forget and --by-zone have no effect"},
 	} {
 		r := run(t, setup{script: c.script, change: current, args: strings.Fields("upgrade " + c.args)})
-		if said := flat(r.err.String()); !strings.Contains(said, c.want) || c.want == "" && said != "" {
+		if stderr := flat(r.err.String()); !strings.Contains(stderr, c.want) || c.want == "" && stderr != "" {
 			t.Errorf("want %q in\n%s", c.want, r.text())
 		}
 	}

@@ -21,7 +21,7 @@ func secretFile(t *testing.T, text string) string {
 // when the key is created, and when it fails to decrypt.
 func TestPasswordAsSaved(t *testing.T) {
 	const password = "# correct horse"
-	says := map[string]string{
+	wantText := map[string]string{
 		"blank lines":                "begins with a blank line",
 		"spaces behind":              "has a space at an end, which counts",
 		"UTF-16 without a mark":      "is in UTF-16",
@@ -46,15 +46,15 @@ func TestPasswordAsSaved(t *testing.T) {
 		for name, saved := range forms {
 			file := secretFile(t, saved)
 			got, err := readSecret(file)
-			if err != nil || (got == password) != (says[name] == "") {
+			if err != nil || (got == password) != (wantText[name] == "") {
 				t.Errorf("%s: %q, %v", name, got, err)
 				continue
 			}
-			if err := wrongPassword(file, got); !strings.Contains(err.Error(), says[name]) {
-				t.Errorf("%s: want %q, have %v", name, says[name], err)
+			if err := wrongPassword(file, got); !strings.Contains(err.Error(), wantText[name]) {
+				t.Errorf("%s: want %q, have %v", name, wantText[name], err)
 			}
 			_, err = readNewPassword(file)
-			if counts := strings.Contains(says[name], "count") || says[name] == ""; (err == nil) != counts {
+			if counts := strings.Contains(wantText[name], "count") || wantText[name] == ""; (err == nil) != counts {
 				t.Errorf("%s, for a new key: %v", name, err)
 			}
 		}
