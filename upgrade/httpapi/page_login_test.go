@@ -12,8 +12,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// A reload keeps the login, also after a restart of the server. What the browser stores is of no use without the server's
-// share, and logging out removes both.
+// A reload keeps the login, also after a restart of the server. The browser's share is useless without the
+// server's, and logging out removes both.
 func TestPageKeepsTheLogin(t *testing.T) {
 	t.Parallel()
 	const password = "pässword of the test"

@@ -261,7 +261,8 @@ func (b rollbackPreview) text(s api.Status) []string {
 		sentences = append(sentences, strings.Join(b.noPrevious, " ")+
 			screen.Verb(b.noPrevious, " neither runs nor keeps ", " neither run nor keep ")+b.to+": it will be refused.")
 	} else if len(b.noPrevious) > 0 {
-		sentences = append(sentences, strings.Join(b.noPrevious, " ")+screen.Verb(b.noPrevious, " is", " are")+" not known to keep a previous binary.")
+		sentences = append(sentences, strings.Join(b.noPrevious, " ")+
+			screen.Verb(b.noPrevious, " is", " are")+" not known to keep a previous binary.")
 	}
 	return []string{strings.Join(sentences, " ")}
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
-// Process exit codes, which mean the same for every command.
+// Process exit codes, which mean the same for every command. Only "status --exit-code" returns 20 to 27.
 const (
 	CodeOK         = 0 // success; for an upgrade, it has finished
 	CodeError      = 1 // any error not listed below
@@ -31,7 +31,6 @@ const (
 	CodeTimeout    = 8 // --timeout expired; the upgrade continues
 	CodeCancelled  = 9 // the watched upgrade or rollback was cancelled
 
-	// Only "status --exit-code" returns the codes 20 to 27.
 	CodeStaged  = 20 // a release is uploaded or being distributed, and its upgrade has not started
 	CodeWorking = 21 // an upgrade, rollback or rolling restart is in progress
 	CodeWaiting = 22 // the upgrade is waiting for a precondition of its next step

@@ -91,20 +91,21 @@ func (s *session) startFollowUp(ctx context.Context, c client, before api.Status
 	return w.toEnd(ctx)
 }
 
-// reportExcluded prints that the run no longer waits for the members in gone, if the status confirms it.
+// reportExcluded prints that the run no longer waits for the excluded members, if the status confirms it.
 func (s *session) reportExcluded(ctx context.Context, c client, excluded []string) {
 	if len(excluded) == 0 {
 		return
 	}
 	now, err := c.Status(ctx)
-	if err != nil || now.Run == nil || slices.ContainsFunc(excluded, func(id string) bool { return !slices.Contains(now.Run.Forgotten, id) }) {
+	if err != nil || now.Run == nil ||
+		slices.ContainsFunc(excluded, func(id string) bool { return !slices.Contains(now.Run.Forgotten, id) }) {
 		return
 	}
 	names := screen.NamesOf(now, screen.Cleaned(excluded), ", ")
 	s.done("forgotten", names+"; the run no longer waits for it", map[string]any{"run": now.Run.ID, "forgotten": excluded})
 }
 
-// reportRun prints that run has started, with the details that are known. For a rollback, way lists the members'
+// reportRun prints that run has started, with the details that are known. For a rollback, moves lists the members'
 // version changes.
 func (s *session) reportRun(run *api.StatusRun, moves []move, status api.Status) {
 	text, fields := "the upgrade", map[string]any{}
