@@ -273,8 +273,8 @@ func unreachable(err error) bool {
 	return errors.As(err, &r) && r.Reason == ReasonUnreachable
 }
 
-// retryDelay is how long to wait after the attempt of this number, counted from 0;
-// up to a fifth more or less, so that many clients do not come at once.
+// retryDelay returns how long to wait after the given attempt, counted from 0. It adds up to 20% of jitter in either
+// direction, so that clients do not all retry at once.
 func retryDelay(attempt int) time.Duration {
 	steps := [...]time.Duration{200, 500, 1000, 2000, 3000}
 	d := steps[min(attempt, len(steps)-1)] * time.Millisecond
