@@ -27,7 +27,7 @@ func (m *Monitor) EndAll(ctx context.Context, v decide.View, answers map[string]
 	clock := m.c.Started.Clock
 	now, lapses := clock.Now(), clock.Correct(v.Run.Ended).Add(v.Run.Rules.BakeTime+2*Grace)
 	var baking []cluster.Member
-	var silent []string
+	var unconfirmed []string
 	for _, member := range v.Members {
 		id := string(member.ID)
 		switch a, answered := answers[id]; {
@@ -35,15 +35,15 @@ func (m *Monitor) EndAll(ctx context.Context, v decide.View, answers map[string]
 		case answered && a.Bake != nil && !a.Bake.Until.IsZero():
 			baking = append(baking, member)
 		case !answered && v.Run.Rules.BakeTime > 0 && now.Before(lapses) && !slices.Contains(v.Run.Forgotten, id):
-			silent = append(silent, id)
+			unconfirmed = append(unconfirmed, id)
 		}
 	}
-	if len(silent) == 0 {
-		silent = m.c.Peers.EndBake(ctx, baking)
+	if len(unconfirmed) == 0 {
+		unconfirmed = m.c.Peers.EndBake(ctx, baking)
 	}
-	if len(silent) > 0 {
-		return false, &api.Refusal{Kind: api.Conflict, Reason: reasons.Baking, Member: silent[0], Until: lapses,
-			Message: strings.Join(silent, " and ") + " has not confirmed the end of its bake time, and might still roll back automatically",
+	if len(unconfirmed) > 0 {
+		return false, &api.Refusal{Kind: api.Conflict, Reason: reasons.Baking, Member: unconfirmed[0], Until: lapses,
+			Message: strings.Join(unconfirmed, " and ") + " has not confirmed the end of its bake time, and might still roll back automatically",
 			Remedy:  "bring it back, or wait; then commit"}
 	}
 	ended = len(baking) > 0 || m.c.Started.Baking()

@@ -23,25 +23,25 @@ func (m *Monitor) Setback() api.PeerSetback {
 	return api.PeerSetback{Version: b.Version, At: b.At, Excused: b.Excused, Pending: pending}
 }
 
-// noteUnready tells the previous binary of a spell for which this one is rolled back, and takes that back when the
+// recordUnready tells the previous binary of a spell for which this one is rolled back, and takes that back when the
 // spell ends. A rollback by a run leaves no other trace in the journal.
-func (m *Monitor) noteUnready(ill spell, patience time.Duration) {
+func (m *Monitor) recordUnready(streak unreadyStreak, limit time.Duration) {
 	s := m.c.Started
 	noted := s.Ledger.Now().Setback.Version == s.Identity.Version
-	fails := ill.recorded >= patience || noted && ill.cause != nil
+	fails := streak.blamable >= limit || noted && streak.cause != nil
 	if noted == fails {
 		return
 	}
 	_ = s.Ledger.Note(func(j *journal.Journal) { // or else the release is not excused
 		if j.Setback = (journal.Setback{}); fails {
-			j.NoteSetback(s.Identity.Version, journal.NotReady(ill.cause))
+			j.NoteSetback(s.Identity.Version, journal.NotReady(streak.cause))
 		}
 	})
 }
 
-// compare monitors the previous binary after a rollback, and excuses the release if that binary fails in the same
+// excuseIfSameFailure monitors the previous binary after a rollback, and excuses the release if that binary fails in the same
 // way. Crashes are counted by the next start, so for those it only ends the monitoring in time.
-func (m *Monitor) compare(ctx context.Context) {
+func (m *Monitor) excuseIfSameFailure(ctx context.Context) {
 	s := m.c.Started
 	b, same := s.Ledger.Now().Setback, false
 	switch version := s.Identity.Version; {

@@ -53,7 +53,7 @@ type Config struct {
 type Monitor struct {
 	c                  Config
 	wakeup, dataWakeup chan struct{}
-	looks              int // calls of othersFault
+	peerChecks         int // calls of othersFault
 
 	mu    sync.Mutex
 	spent time.Duration // of the time left in the journal
@@ -84,15 +84,15 @@ func (m *Monitor) Status() *api.StatusBake {
 	}
 	s := &api.StatusBake{Version: b.Version, Crashes: b.Crashes, Alarm: b.Alarm}
 	if b.Failed != "" && s.Alarm == "" {
-		s.Alarm = m.wentBack(b)
+		s.Alarm = m.describeLocalRollback(b)
 	}
 	if b.Watches(m.c.Started.Identity.Version) {
-		s.Until = time.Now().Add(max(m.left(b), 0)).UTC()
+		s.Until = time.Now().Add(max(m.remaining(b), 0)).UTC()
 	}
 	return s
 }
 
-func (m *Monitor) left(b journal.Bake) time.Duration {
+func (m *Monitor) remaining(b journal.Bake) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return b.Left - m.spent
@@ -119,12 +119,12 @@ func (m *Monitor) edit(b journal.Bake, change func(*journal.Bake)) {
 func (m *Monitor) Run(ctx context.Context) {
 	var background sync.WaitGroup
 	defer background.Wait()
-	background.Go(func() { m.followData(ctx) })
+	background.Go(func() { m.pollReadable(ctx) })
 	var compared time.Time
 	for ctx.Err() == nil {
 		if b := m.c.Started.Ledger.Now().Setback; !b.At.Equal(compared) {
 			compared = b.At
-			background.Go(func() { m.compare(ctx) })
+			background.Go(func() { m.excuseIfSameFailure(ctx) })
 		}
 		if b := m.bake(); b.Active() && m.c.Started.IsServer() {
 			m.watch(ctx, b)
@@ -137,26 +137,26 @@ func (m *Monitor) Run(ctx context.Context) {
 	}
 }
 
-// A spell is how long the binary has been unhealthy without a break.
-type spell struct {
+// A unreadyStreak is how long the binary has been unhealthy without a break.
+type unreadyStreak struct {
 	cause    error
-	all      time.Duration
-	recorded time.Duration // at its end, with the record readable
+	total    time.Duration
+	blamable time.Duration // at its end, with the record readable
 }
 
 // watch returns when the bake time that began as first is over.
 func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
-	tick, patience := min(max(first.Time/20, 50*time.Millisecond), maxTick), min(first.Time/2, maxUnhealthy)
+	tick, unreadyLimit := min(max(first.Time/20, 50*time.Millisecond), maxTick), min(first.Time/2, maxUnhealthy)
 	if first.IsWatch() {
 		tick = time.Second
 	}
-	var ill spell
-	recent := tally{window: 2 * patience}
+	var streak unreadyStreak
+	recent := unreadyWindow{window: 2 * unreadyLimit}
 	last, faulty, flapped := time.Now(), false, false
 	stepped := m.c.Started.Clock.Stepped()
 	for n := 0; ctx.Err() == nil; n++ {
-		stepped = m.followClock(stepped)
-		j, passed := m.c.Started.Ledger.Now(), min(time.Since(last), 3*maxTick) // the process may have been frozen
+		stepped = m.adjustForClockStep(stepped)
+		j, elapsed := m.c.Started.Ledger.Now(), min(time.Since(last), 3*maxTick) // the process may have been frozen
 		last = time.Now()
 		b, r := j.Bake, m.c.LastRun()
 		switch {
@@ -167,14 +167,14 @@ func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
 			r.Chain() == b.Run && !r.Committed.IsZero(): // while this machine was suspended
 			m.edit(b, func(b *journal.Bake) { *b = journal.Bake{} })
 		case b.IsWatch():
-			m.extend(b)
+			m.extendWatch(b)
 		default:
-			m.count(b, passed)
-			m.probe(ctx, b, &ill, passed)
-			fault := m.fault(b, ill, patience)
+			m.countDown(b, elapsed)
+			m.checkReady(ctx, b, &streak, elapsed)
+			fault := m.fault(b, streak, unreadyLimit)
 			flapping := ""
 			// The margin of a tick lets an unbroken spell become a fault first.
-			if recent.add(ill.cause, passed) > patience+tick {
+			if recent.add(streak.cause, elapsed) > unreadyLimit+tick {
 				flapping = fmt.Sprintf("%s was not ready on %s for more than half of the last %v: %v",
 					b.Version, m.c.Self, recent.window, recent.cause)
 			}
@@ -182,15 +182,15 @@ func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
 				faulty, flapped, n = fault != "", flapping != "", 0
 			}
 			if b.Failed == "" {
-				m.noteUnready(ill, patience)
+				m.recordUnready(streak, unreadyLimit)
 			}
 			// At first a fault is judged at every tick: just after a start, the record or the members may not answer yet.
 			if n%slowTicks == 0 || faulty && n < slowTicks {
-				m.judge(ctx, fault, flapping, ill.all >= patience && ill.recorded < patience)
+				m.handleFault(ctx, fault, flapping, streak.total >= unreadyLimit && streak.blamable < unreadyLimit)
 			}
 			m.notify(ctx)
 			// A spell that has begun in time is followed to its end.
-			if b = m.bake(); m.left(b) <= 0 && (ill.all == 0 || ill.all > 2*patience) {
+			if b = m.bake(); m.remaining(b) <= 0 && (streak.total == 0 || streak.total > 2*unreadyLimit) {
 				m.finish(b)
 			}
 		}
@@ -198,8 +198,8 @@ func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
 	}
 }
 
-// extend keeps a watch from lapsing while the server runs. The loop ends it.
-func (m *Monitor) extend(b journal.Bake) {
+// extendWatch keeps a watch from lapsing while the server runs. The loop ends it.
+func (m *Monitor) extendWatch(b journal.Bake) {
 	lapses, ending := time.Now().Add(Grace).UTC(), m.c.Started.Ending()
 	m.edit(b, func(b *journal.Bake) {
 		if b.Running = b.Running || !ending; b.Failed == "" && lapses.Sub(b.Lapses) > Grace/6 {
@@ -208,8 +208,8 @@ func (m *Monitor) extend(b journal.Bake) {
 	})
 }
 
-// followClock postpones the lapse of the bake time if the wall clock has stepped forward. before is its last result.
-func (m *Monitor) followClock(before time.Duration) (stepped time.Duration) {
+// adjustForClockStep postpones the lapse of the bake time if the wall clock has stepped forward. before is its last result.
+func (m *Monitor) adjustForClockStep(before time.Duration) (stepped time.Duration) {
 	stepped = m.c.Started.Clock.Stepped()
 	if b := m.bake(); stepped-before > time.Second && b.Run != "" {
 		m.edit(b, func(b *journal.Bake) { b.Lapses = b.Lapses.Add(stepped - before) })
@@ -218,12 +218,12 @@ func (m *Monitor) followClock(before time.Duration) (stepped time.Duration) {
 	return stepped
 }
 
-// count takes the time that has passed off the bake time, unless its run still works.
-func (m *Monitor) count(b journal.Bake, passed time.Duration) {
+// countDown takes the time that has passed off the bake time, unless its run still works.
+func (m *Monitor) countDown(b journal.Bake, elapsed time.Duration) {
 	r := m.c.LastRun()
 	rolling := r.Chain() == b.Run && r.Status == tracking.Working
 	m.mu.Lock()
-	if m.spent += passed; rolling {
+	if m.spent += elapsed; rolling {
 		m.spent = 0
 	}
 	spent, due := m.spent, m.spent >= min(b.Time/10, time.Minute)
@@ -242,41 +242,41 @@ func (m *Monitor) count(b journal.Bake, passed time.Duration) {
 	})
 }
 
-// probe asks the application whether it is ready.
-func (m *Monitor) probe(ctx context.Context, b journal.Bake, ill *spell, passed time.Duration) {
+// checkReady asks the application whether it is ready.
+func (m *Monitor) checkReady(ctx context.Context, b journal.Bake, streak *unreadyStreak, elapsed time.Duration) {
 	var err error
 	if b.WasReady && b.Failed == "" {
 		err = m.c.Health.Ready(ctx)
 	}
 	if err == nil || ctx.Err() != nil {
-		*ill = spell{}
+		*streak = unreadyStreak{}
 		return
 	}
-	if ill.cause == nil {
-		passed = 1 // it may have begun just now
+	if streak.cause == nil {
+		elapsed = 1 // it may have begun just now
 	}
-	limit, cancel := wait.Within(ctx, health.Timeout)
+	limited, cancel := wait.Within(ctx, health.Timeout)
 	defer cancel()
-	ill.cause, ill.all, ill.recorded = err, ill.all+passed, ill.recorded+passed
-	if _, err := m.c.Record.Revision(limit); err != nil {
-		ill.recorded = 0
+	streak.cause, streak.total, streak.blamable = err, streak.total+elapsed, streak.blamable+elapsed
+	if _, err := m.c.Record.Revision(limited); err != nil {
+		streak.blamable = 0
 	}
 }
 
 // fault says why the release has failed on this member; "" if it has not.
-func (m *Monitor) fault(b journal.Bake, ill spell, patience time.Duration) string {
+func (m *Monitor) fault(b journal.Bake, streak unreadyStreak, unreadyLimit time.Duration) string {
 	switch {
 	case b.Failed != "":
-		return m.wentBack(b)
+		return m.describeLocalRollback(b)
 	case b.Crashing().Why != "":
 		return fmt.Sprintf("%s %s on %s", b.Version, b.Crashing().Why, m.c.Self)
-	case ill.all >= patience:
-		return fmt.Sprintf("%s has not been ready on %s for %v: %v", b.Version, m.c.Self, patience, ill.cause)
+	case streak.total >= unreadyLimit:
+		return fmt.Sprintf("%s has not been ready on %s for %v: %v", b.Version, m.c.Self, unreadyLimit, streak.cause)
 	}
 	return ""
 }
 
-func (m *Monitor) wentBack(b journal.Bake) string {
+func (m *Monitor) describeLocalRollback(b journal.Bake) string {
 	return fmt.Sprintf("%s %s on %s, which rolled back to %s", b.Version, b.Failed, m.c.Self, m.c.Started.Identity.Version)
 }
 

@@ -12,16 +12,16 @@ import (
 // readableInterval is the time between two calls of the Readable hook in a trial, and from then until the run ends.
 const readableInterval = 2 * time.Second
 
-// followData keeps in the journal whether the previous binary could read the data, until the run has ended. A start or
+// pollReadable keeps in the journal whether the previous binary could read the data, until the run has ended. A start or
 // a watchdog cannot ask the application. A call that hangs changes nothing, since the release may be what hangs.
-func (m *Monitor) followData(ctx context.Context) {
+func (m *Monitor) pollReadable(ctx context.Context) {
 	s := m.c.Started
 	for ctx.Err() == nil {
 		switch j := s.Ledger.Now(); {
 		case s.Ending(): // the application may have closed its data
 			return
 		case s.OnTrial() && !j.IsRollback():
-			m.noteReadable(ctx)
+			m.recordReadable(ctx)
 		case s.Baking() && j.Idle() && (j.Bake.IsWatch() || decide.Continues(m.c.LastRun(), j.Bake.Run)):
 			if why, known := m.c.NoWayBack(ctx); known {
 				m.edit(j.Bake, func(b *journal.Bake) { b.NoWay = why })
@@ -37,7 +37,7 @@ func (m *Monitor) followData(ctx context.Context) {
 	}
 }
 
-func (m *Monitor) noteReadable(ctx context.Context) {
+func (m *Monitor) recordReadable(ctx context.Context) {
 	ledger := m.c.Started.Ledger
 	why, known := m.c.Unreadable(ctx)
 	if j := ledger.Now(); !known || j.Migrated() || (why == "") == (j.Unreadable == "") {

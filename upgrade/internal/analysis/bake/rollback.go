@@ -17,35 +17,35 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-const judgeTimeout = 2 * time.Minute
+const handleTimeout = 2 * time.Minute
 
-// judge brings the alarm up to date, and asks for a rollback if the release has failed. fault is why it has here; ""
+// handleFault brings the alarm up to date, and asks for a rollback if the release has failed. fault is why it has here; ""
 // if it has not. flapping only raises the alarm. With outage, the record was not readable for long enough to blame
 // the release.
-func (m *Monitor) judge(ctx context.Context, fault, flapping string, outage bool) {
-	ctx, cancel := wait.Within(ctx, judgeTimeout)
+func (m *Monitor) handleFault(ctx context.Context, fault, flapping string, outage bool) {
+	ctx, cancel := wait.Within(ctx, handleTimeout)
 	defer cancel()
 	b := m.bake()
 	if b.Failed == "" {
-		noWay, known := m.c.NoWayBack(ctx)
+		obstacle, known := m.c.NoWayBack(ctx)
 		if ctx.Err() != nil {
 			return
 		}
 		if known || !decide.Continues(m.c.LastRun(), b.Run) { // see followData
-			m.edit(b, func(b *journal.Bake) { b.NoWay = noWay })
+			m.edit(b, func(b *journal.Bake) { b.NoWay = obstacle })
 		}
 		b = m.bake()
 	}
 	if fault == "" {
-		fault = m.othersFault(ctx, b)
+		fault = m.findPeerRollback(ctx, b)
 	}
 	outcome := ""
-	switch noWay := cmp.Or(b.NoWay, b.Barred); {
+	switch obstacle := cmp.Or(b.NoWay, b.Barred); {
 	case fault == "" && flapping != "":
 		fault, outcome = flapping, "it is not rolled back, because it is ready in between"
 	case fault == "" || !b.Active():
-	case noWay != "" && b.Failed == "" && !m.needsArchive(b):
-		outcome = "it is not rolled back: " + noWay
+	case obstacle != "" && b.Failed == "" && !m.needsArchive(b):
+		outcome = "it is not rolled back: " + obstacle
 	case outage && b.Crashing().Why == "":
 		outcome = "it is not rolled back: the record could not be read meanwhile, so the release may not be at fault"
 	default:
@@ -72,15 +72,15 @@ func (m *Monitor) needsArchive(b journal.Bake) bool {
 	return !m.c.Disabled && to.Digest != "" && (previous == nil || previous.OldVersion != to.Version)
 }
 
-// othersFault finds a member that has gone back to an earlier version of the library, and so cannot say why.
-func (m *Monitor) othersFault(ctx context.Context, b journal.Bake) string {
+// findPeerRollback finds a member that has gone back to an earlier version of the library, and so cannot say why.
+func (m *Monitor) findPeerRollback(ctx context.Context, b journal.Bake) string {
 	if m.c.Peers.Relayed() { // no such version joins a fleet
 		return ""
 	}
 	members, err := m.c.Cluster.Members(ctx)
 	i := slices.IndexFunc(members, func(member cluster.Member) bool { return string(member.ID) == m.c.Self })
 	// The members take turns, about three at a time, so that the work does not grow with the square of their number.
-	if m.looks++; err != nil || len(members) < 2 || i < 0 || (m.looks+i)%max(1, len(members)/3) != 0 {
+	if m.peerChecks++; err != nil || len(members) < 2 || i < 0 || (m.peerChecks+i)%max(1, len(members)/3) != 0 {
 		return ""
 	}
 	if r := m.c.LastRun(); r.Chain() != b.Run || r.Status == tracking.Working {
@@ -114,8 +114,8 @@ func (m *Monitor) rollBack(ctx context.Context, b journal.Bake, fault string) st
 	}
 	answers, r := m.c.Peers.Versions(ctx, v), v.Run
 	ours := r.Chain() == b.Run
-	silent := func(o cluster.Member) bool { return string(o.ID) != m.c.Self && answers[string(o.ID)].Member == "" }
-	switch way := v.WayBack(); {
+	unanswered := func(o cluster.Member) bool { return string(o.ID) != m.c.Self && answers[string(o.ID)].Member == "" }
+	switch target := v.WayBack(); {
 	case r.Kind == tracking.KindRollback && r.Status == tracking.Working || r.GoesBack():
 		return "it is being rolled back"
 	case !v.AnyRuns(b.Version) && r.Fleet.Target.Version != b.Version: // new machines would install the target
@@ -124,19 +124,19 @@ func (m *Monitor) rollBack(ctx context.Context, b journal.Bake, fault string) st
 		return "its rollback did not complete on all members, and is not retried"
 	case r.Status == tracking.Working && !ours:
 		return not + "another upgrade is in progress"
-	case (way.To == "" || way.To == b.Version) && slices.ContainsFunc(v.Members, silent): // as all are just after a start
+	case (target.To == "" || target.To == b.Version) && slices.ContainsFunc(v.Members, unanswered): // as all are just after a start
 		return "its rollback waits until the members answer"
-	case way.To == "" || way.To == b.Version:
+	case target.To == "" || target.To == b.Version:
 		return not + "there is no version that all members can roll back to"
 	default:
 		for _, member := range v.Members {
 			a := answers[string(member.ID)]
-			if keys := a.Revoked; len(keys) > 0 && (!v.Fleet || a.Previous == way.To) {
-				return fmt.Sprintf("%s%s no longer trusts %s, which signed %s", not, member.ID, strings.Join(keys, " and "), way.To)
+			if keys := a.Revoked; len(keys) > 0 && (!v.Fleet || a.Previous == target.To) {
+				return fmt.Sprintf("%s%s no longer trusts %s, which signed %s", not, member.ID, strings.Join(keys, " and "), target.To)
 			}
 		}
 		what, _, _ := strings.Cut(fault, ": ") // an error of the application is not for all who see the status
-		o := api.RollbackOptions{By: decide.ByBakeTime + what + ")", To: way.To, Now: r.Status == tracking.Working}
+		o := api.RollbackOptions{By: decide.ByBakeTime + what + ")", To: target.To, Now: r.Status == tracking.Working}
 		if ours {
 			o.Skip, o.AllowOutage, o.Forget = r.Overrides, r.Rules.AllowOutage, slices.DeleteFunc(slices.Clone(r.Forgotten), v.Healthy)
 			if o.Rollout = r.Rules.Rollout; v.Fleet {

@@ -76,7 +76,7 @@ func (a *Analyzer) Run(ctx context.Context) {
 		return
 	}
 	if a.c.Cluster != nil {
-		go a.followLeader(ctx)
+		go a.pollLeadership(ctx)
 	}
 	for last := time.Now(); wait.For(ctx, time.Second-time.Since(last)) == nil; {
 		last = last.Add(time.Since(last).Truncate(time.Second)) // like a ticker, drop the seconds of a freeze
@@ -148,7 +148,7 @@ func (a *Analyzer) Observe(f Facts) {
 	defer a.mu.Unlock()
 	a.setLeads(f.Leads)
 	a.facts = f
-	a.assumeRole(j)
+	a.updateComparison(j)
 	wait.Signal(a.observed)
 }
 

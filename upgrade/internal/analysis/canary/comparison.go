@@ -29,12 +29,12 @@ type comparison struct {
 	journal.Analysis
 	restored bool // this is the previous binary
 
-	judge      *rule.Judge // nil once the analysis has ended
-	hasTraffic bool        // in the baseline
-	unjudged   string      // why the verdict may be not-judged
-	began      time.Time   // when the binary was first healthy; zero before
-	lastBusy   time.Time   // when the run was last seen working
-	relapse    time.Time   // until when an earlier verdict of degraded stands
+	judge         *rule.Judge // nil once the analysis has ended
+	hasTraffic    bool        // in the baseline
+	unjudged      string      // why the verdict may be not-judged
+	began         time.Time   // when the binary was first healthy; zero before
+	lastBusy      time.Time   // when the run was last seen working
+	degradedUntil time.Time   // until when an earlier verdict of degraded stands
 
 	clients, replica rule.Finding
 	finding          rule.Finding // the worse of them
@@ -44,8 +44,8 @@ type comparison struct {
 	result           *tracking.Analysis
 }
 
-// assumeRole begins or ends a comparison, as the journal requires.
-func (a *Analyzer) assumeRole(j journal.Journal) {
+// updateComparison begins or ends a comparison, as the journal requires.
+func (a *Analyzer) updateComparison(j journal.Journal) {
 	running := archive.Digest(a.facts.Program)
 	restored := running == j.Analysis.Old && j.PutBack != ""
 	switch c := a.current; {
@@ -71,7 +71,7 @@ func (a *Analyzer) assumeRole(j journal.Journal) {
 	switch {
 	case restored:
 	case c.verdict() == tracking.VerdictDegraded:
-		c.relapse = time.Now().Add(relapseTime)
+		c.degradedUntil = time.Now().Add(relapseTime)
 	default:
 		a.publish()
 	}
@@ -106,7 +106,7 @@ func (a *Analyzer) compare(s traffic.Sample, resources *rule.Resources) (act fun
 	if c == nil || c.judge == nil {
 		return nil
 	}
-	if a.rollsBack() {
+	if a.isRollingBack() {
 		return nil
 	}
 	if a.isOver() {
@@ -134,12 +134,12 @@ func (a *Analyzer) compare(s traffic.Sample, resources *rule.Resources) (act fun
 	c.clients, total = c.judge.Add(s, starting)
 	c.after.Add(total)
 	if c.restored {
-		return a.excuse()
+		return a.excuseIfSameFailure()
 	}
 	return a.conclude()
 }
 
-func (a *Analyzer) rollsBack() bool {
+func (a *Analyzer) isRollingBack() bool {
 	return a.current.verdict() == tracking.VerdictFailed && a.c.Started.OnTrial()
 }
 
@@ -190,8 +190,8 @@ func (a *Analyzer) logRoute() {
 	}
 }
 
-// excuse clears the release if the restored binary fails in the same way.
-func (a *Analyzer) excuse() (act func()) {
+// excuseIfSameFailure clears the release if the restored binary fails in the same way.
+func (a *Analyzer) excuseIfSameFailure() (act func()) {
 	c := a.current
 	if c.clients.Verdict != rule.Failed || c.verdict() != tracking.VerdictFailed {
 		return nil
@@ -258,10 +258,10 @@ func (a *Analyzer) publish() bool {
 	case c.finding.Verdict == rule.Failed:
 		verdict, text = tracking.VerdictFailed, c.finding.Text
 	case c.finding.Verdict == rule.Degraded:
-		verdict, text, c.relapse = tracking.VerdictDegraded, c.finding.Text, time.Time{}
-	case time.Now().Before(c.relapse), c.verdict() == tracking.VerdictDegraded && c.finding.Verdict == rule.Doubt:
+		verdict, text, c.degradedUntil = tracking.VerdictDegraded, c.finding.Text, time.Time{}
+	case time.Now().Before(c.degradedUntil), c.verdict() == tracking.VerdictDegraded && c.finding.Verdict == rule.Doubt:
 		return false // an alarm clears only when no doubt is left, so that it does not flap
-	case !c.relapse.IsZero() && c.hasTraffic && !c.judge.Served():
+	case !c.degradedUntil.IsZero() && c.hasTraffic && !c.judge.Served():
 		return false // nothing has shown that the restart has helped
 	case onTrial && c.holding && c.judge.Silent() && after.Requests == 0:
 		wait := min(c.judge.MaxSilence(), rule.MaxTrial, max(c.Limit, c.Wait))

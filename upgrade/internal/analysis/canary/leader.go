@@ -50,8 +50,8 @@ func (a *Analyzer) LeaderTraffic() (baseline json.RawMessage, before tracking.Tr
 	return baseline, before
 }
 
-// followLeader asks who leads while there is traffic, because an idle loop does not notice a change.
-func (a *Analyzer) followLeader(ctx context.Context) {
+// pollLeadership asks who leads while there is traffic, because an idle loop does not notice a change.
+func (a *Analyzer) pollLeadership(ctx context.Context) {
 	for wait.For(ctx, leaderInterval) == nil {
 		select {
 		case <-a.hadRequests:

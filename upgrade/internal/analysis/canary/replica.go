@@ -9,10 +9,10 @@ import (
 func (a *Analyzer) Judging() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.judged() != nil
+	return a.activeComparison() != nil
 }
 
-func (a *Analyzer) judged() *comparison {
+func (a *Analyzer) activeComparison() *comparison {
 	if c := a.current; c != nil && c.judge != nil && !c.restored {
 		return c
 	}
@@ -28,7 +28,7 @@ func (a *Analyzer) AddEntries(all, counted traffic.Counts) (f rule.Finding) {
 		return f
 	}
 	a.history.AddEntries(all)
-	if c := a.judged(); c != nil && !c.began.IsZero() {
+	if c := a.activeComparison(); c != nil && !c.began.IsZero() {
 		f = c.judge.AddEntries(counted)
 	}
 	return f
@@ -38,7 +38,7 @@ func (a *Analyzer) AddEntries(all, counted traffic.Counts) (f rule.Finding) {
 func (a *Analyzer) NoteReplica(f rule.Finding) {
 	var act func()
 	a.mu.Lock()
-	if c := a.judged(); c != nil && c.replica != f && !a.rollsBack() {
+	if c := a.activeComparison(); c != nil && c.replica != f && !a.isRollingBack() {
 		c.replica = f
 		act = a.conclude()
 	}

@@ -32,8 +32,8 @@ type comparison struct {
 }
 
 // differs reports whether this member stands alone against witnesses that agree.
-func (c comparison) differs(least int) bool {
-	return len(c.equal) == 0 && len(c.other) >= least && c.unanimous
+func (c comparison) differs(minWitnesses int) bool {
+	return len(c.equal) == 0 && len(c.other) >= minWitnesses && c.unanimous
 }
 
 // A verification is the last check of a binary on trial.
@@ -78,40 +78,40 @@ func (m *Monitor) verify(ctx context.Context, v *verification, checksums bool) {
 	defer m.c.Wake()
 	defer close(v.done)
 	m.checking.Lock()
-	m.askWitnesses(ctx)
+	m.checkRejections(ctx)
 	m.checking.Unlock()
 	if checksums && m.sums.Checksums() && m.Damaged() == "" {
-		v.warning = m.judgeState(ctx)
+		v.warning = m.compareWithOldMembers(ctx)
 	}
 	m.report(rule.Finding{})
 }
 
-// judgeState compares this member with those on the old binary, and returns a warning or "".
-func (m *Monitor) judgeState(ctx context.Context) (warning string) {
+// compareWithOldMembers compares this member with those on the old binary, and returns a warning or "".
+func (m *Monitor) compareWithOldMembers(ctx context.Context) (warning string) {
 	old := func(r peer.Reply) bool { return r.Version != m.c.Started.Identity.Version }
-	c, err := m.compareRepeatedly(ctx, old)
+	c, err := m.compareWithRetries(ctx, old)
 	switch others := strings.Join(c.other, " and "); {
 	case ctx.Err() != nil:
 	case err != nil:
 		m.c.Log.Warn("cannot compare the checksums of the replicas", "error", err)
-		m.prove(rule.Degraded, "could not compare its state with that of the other members", 0)
+		m.recordFinding(rule.Degraded, "could not compare its state with that of the other members", 0)
 	case len(c.other) == 0:
 	case len(c.equal) > 0:
 		return "the state of " + others + " differs from that of the other members, and needs a repair"
 	case c.differs(2):
-		m.prove(rule.Failed, "has computed another state than "+others, 0)
+		m.recordFinding(rule.Failed, "has computed another state than "+others, 0)
 	case c.unanimous:
-		m.prove(rule.Degraded, "has another state than "+others+", and no second old member can show which is right", 0)
+		m.recordFinding(rule.Degraded, "has another state than "+others+", and no second old member can show which is right", 0)
 	default:
-		m.prove(rule.Degraded, "has another state than "+others+", which also differ from each other", 0)
+		m.recordFinding(rule.Degraded, "has another state than "+others+", which also differ from each other", 0)
 	}
 	return ""
 }
 
-// compareRepeatedly is compare, which it repeats after an error.
-func (m *Monitor) compareRepeatedly(ctx context.Context, counts func(peer.Reply) bool) (c comparison, err error) {
+// compareWithRetries is compare, which it repeats after an error.
+func (m *Monitor) compareWithRetries(ctx context.Context, include func(peer.Reply) bool) (c comparison, err error) {
 	for try := 1; ; try++ {
-		if c, err = m.compare(ctx, counts); err == nil || try == compareTries || wait.For(ctx, comparePause) != nil {
+		if c, err = m.compare(ctx, include); err == nil || try == compareTries || wait.For(ctx, comparePause) != nil {
 			return c, err
 		}
 	}
@@ -119,13 +119,13 @@ func (m *Monitor) compareRepeatedly(ctx context.Context, counts func(peer.Reply)
 
 // compare has this member and the witnesses that count compute their checksums at one log position. The result is zero
 // if none of them has the same scheme.
-func (m *Monitor) compare(ctx context.Context, counts func(peer.Reply) bool) (c comparison, err error) {
+func (m *Monitor) compare(ctx context.Context, include func(peer.Reply) bool) (c comparison, err error) {
 	ctx, cancel := wait.Within(ctx, compareTimeout)
 	defer cancel()
 	marker := guard.NewID(16)
 	var asked []cluster.Member
 	for _, r := range m.witnesses(ctx, peer.Question{Expect: marker}) {
-		if err = errors.Join(err, r.Err); r.Checksums && counts(r) {
+		if err = errors.Join(err, r.Err); r.Checksums && include(r) {
 			asked = append(asked, r.Member)
 		}
 	}

@@ -16,8 +16,8 @@ import (
 
 // A damage is the content of the file program.DamagePath.
 type damage struct {
-	Program string `json:"program"` // digest of the binary that has caused it
-	Text    string `json:"text"`    // a sentence that begins with the version of that binary
+	Binary string `json:"program"` // digest of the binary that has caused it
+	Text   string `json:"text"`    // a sentence that begins with the version of that binary
 
 	Snapshotted bool `json:"snapshotted,omitempty"` // a snapshot may contain it
 	Lasting     bool `json:"lasting,omitempty"`     // another binary has found that it did not heal
@@ -55,19 +55,19 @@ func (m *Monitor) save() {
 
 // causedDamage reports whether the running binary has damaged the replica. m.mu is held.
 func (m *Monitor) causedDamage() bool {
-	return m.damage != nil && m.damage.Program == m.program && m.program != ""
+	return m.damage != nil && m.damage.Binary == m.binary && m.binary != ""
 }
 
-// noteDamage records a fault of the running binary. It began with the failed entry number from of this process, or
+// recordDamage records a fault of the running binary. It began with the failed entry number from of this process, or
 // with 0 at any time.
-func (m *Monitor) noteDamage(text string, from uint64) {
+func (m *Monitor) recordDamage(text string, from uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.damage != nil {
 		return
 	}
 	m.damage = &damage{
-		Program: m.program, Text: m.c.Started.Identity.Version + " " + text,
+		Binary: m.binary, Text: m.c.Started.Identity.Version + " " + text,
 		from: from, Snapshotted: m.observer.Snapshotted(from),
 	}
 	m.c.Log.Warn("this replica differs from the others", "which", m.damage.Text)
@@ -75,8 +75,8 @@ func (m *Monitor) noteDamage(text string, from uint64) {
 	m.c.Wake()
 }
 
-// noteSnapshot records that the binary that has caused the damage has taken a snapshot since.
-func (m *Monitor) noteSnapshot() {
+// recordSnapshot records that the binary that has caused the damage has taken a snapshot since.
+func (m *Monitor) recordSnapshot() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if d := m.damage; m.causedDamage() && !d.Snapshotted && m.observer.Snapshotted(d.from) {
@@ -106,12 +106,12 @@ func (m *Monitor) Damaged() string {
 	return "" // this process rebuilds the state from the log, and heal verifies the result
 }
 
-// heal finds out whether the damage that another binary has caused is gone, once this member has caught up.
-func (m *Monitor) heal(ctx context.Context) {
+// verifyRecovery finds out whether the damage that another binary has caused is gone, once this member has caught up.
+func (m *Monitor) verifyRecovery(ctx context.Context) {
 	running, err := m.c.Started.Program.Digest(ctx)
 	m.mu.Lock()
 	found := m.damage
-	due := found != nil && err == nil && !found.Lasting && found.Program != string(running)
+	due := found != nil && err == nil && !found.Lasting && found.Binary != string(running)
 	m.mu.Unlock()
 	if !due {
 		return
@@ -120,7 +120,7 @@ func (m *Monitor) heal(ctx context.Context) {
 	}
 	var c comparison
 	if m.sums.Checksums() {
-		c, _ = m.compareRepeatedly(ctx, func(peer.Reply) bool { return true }) // without it, the snapshots decide
+		c, _ = m.compareWithRetries(ctx, func(peer.Reply) bool { return true }) // without it, the snapshots decide
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -50,15 +50,15 @@ type Monitor struct {
 	shared   uint64     // the last index that a witness has rejected too
 	clean    uint64     // failures that are no sign of damage
 
-	mu        sync.Mutex
-	program   string // digest of the running binary; "" before the first Observe
-	working   bool   // an upgrade with canary analysis is in progress
-	awaits    bool   // this member waits for the leader's trial
-	explained uint64 // a copy of settled that can be read without waiting for checking
-	postponed time.Time
-	proven    rule.Finding // by witnesses, or by checksums
-	damage    *damage      // nil if none is known
-	verifying *verification
+	mu           sync.Mutex
+	binary       string // digest of the running binary; "" before the first Observe
+	working      bool   // an upgrade with canary analysis is in progress
+	awaitsLeader bool   // this member waits for the leader's trial
+	explained    uint64 // a copy of settled that can be read without waiting for checking
+	postponed    time.Time
+	proven       rule.Finding // by witnesses, or by checksums
+	damage       *damage      // nil if none is known
+	verifying    *verification
 }
 
 type results struct{ succeeded, failed uint64 }
@@ -74,7 +74,7 @@ func New(c Config) *Monitor {
 		m.observer = cmp.Or(m.observer, replica.New(nil, false)) // sees no entries, and assumes a state on disk
 	}
 	m.damage = loadDamage(c.Started.Program)
-	m.postpone()
+	m.postponeSnapshots()
 	return m
 }
 
@@ -82,14 +82,14 @@ func New(c Config) *Monitor {
 func (m *Monitor) Observe(v *decide.View) {
 	own := v.Run.Turn(v.Self)
 	m.mu.Lock()
-	m.program, m.working, m.awaits = v.Local.Program, decide.Judges(v.Run), own != nil && v.AwaitsLeader(*own)
+	m.binary, m.working, m.awaitsLeader = v.Local.Program, decide.Judges(v.Run), own != nil && v.AwaitsLeader(*own)
 	v.Local.Diverged = m.causedDamage()
 	m.mu.Unlock()
-	m.postpone()
+	m.postponeSnapshots()
 }
 
-// postpone keeps snapshots away while they could make a wrong state permanent.
-func (m *Monitor) postpone() {
+// postponeSnapshots keeps snapshots away while they could make a wrong state permanent.
+func (m *Monitor) postponeSnapshots() {
 	if m.observer == nil {
 		return
 	}
@@ -99,7 +99,7 @@ func (m *Monitor) postpone() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	unexplained := m.working && !m.postponed.IsZero() && failed > m.explained
-	switch wanted := onTrial || m.awaits || unexplained || m.causedDamage() && !m.damage.Snapshotted; {
+	switch wanted := onTrial || m.awaitsLeader || unexplained || m.causedDamage() && !m.damage.Snapshotted; {
 	case wanted && m.postponed.IsZero():
 		m.postponed = time.Now().Add(maxPostpone)
 	case !wanted:
@@ -115,7 +115,7 @@ func (m *Monitor) Run(ctx context.Context) {
 	}
 	var healing sync.WaitGroup
 	defer healing.Wait()
-	healing.Go(func() { m.heal(ctx) })
+	healing.Go(func() { m.verifyRecovery(ctx) })
 	for wait.For(ctx, time.Second) == nil {
 		m.tick(ctx)
 	}
@@ -128,18 +128,18 @@ func (m *Monitor) tick(ctx context.Context) {
 	var now results
 	now.succeeded, now.failed = m.observer.Counts()
 	all := counts(now.succeeded-m.counted.succeeded, now.failed-m.counted.failed)
-	counted := counts(now.succeeded-m.counted.succeeded, m.askWitnesses(ctx))
+	counted := counts(now.succeeded-m.counted.succeeded, m.checkRejections(ctx))
 	m.counted = now
-	past := m.c.Canary.AddEntries(all, counted)
-	switch past.Verdict {
+	vsBaseline := m.c.Canary.AddEntries(all, counted)
+	switch vsBaseline.Verdict {
 	case rule.Fine:
 		m.clean = m.settled
 	case rule.Failed:
-		m.noteDamage(past.Text, m.clean+1)
+		m.recordDamage(vsBaseline.Text, m.clean+1)
 	}
-	m.report(past)
-	m.noteSnapshot()
-	m.postpone()
+	m.report(vsBaseline)
+	m.recordSnapshot()
+	m.postponeSnapshots()
 }
 
 func counts(succeeded, failed uint64) traffic.Counts {
@@ -147,28 +147,28 @@ func counts(succeeded, failed uint64) traffic.Counts {
 }
 
 // report gives the analysis the worse of past and what is proven.
-func (m *Monitor) report(past rule.Finding) {
+func (m *Monitor) report(vsBaseline rule.Finding) {
 	m.mu.Lock()
-	f := m.proven.Worse(past)
+	f := m.proven.Worse(vsBaseline)
 	m.mu.Unlock()
 	m.c.Canary.NoteReplica(f)
 }
 
-// askWitnesses looks up the entries that were rejected since its last answer. It returns how many of them no witness
+// checkRejections looks up the entries that were rejected since its last answer. It returns how many of them no witness
 // can speak for. m.checking is held.
-func (m *Monitor) askWitnesses(ctx context.Context) (unwitnessed uint64) {
+func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
 	_, failed := m.observer.Counts()
 	if failed == m.settled {
 		return 0
 	}
 	m.mu.Lock()
-	awaits, working, known := m.awaits, m.working, m.program != ""
+	awaitsLeader, working, known := m.awaitsLeader, m.working, m.binary != ""
 	m.mu.Unlock()
 	if !known { // the role of this process is not known yet
 		return 0
 	}
 	own, witnesses, caughtUp := m.observer.Rejections(), []replica.Rejections(nil), false
-	if len(own.Indexes) > 0 && (awaits || m.c.Canary.Judging() && (working || m.c.Started.OnTrial())) {
+	if len(own.Indexes) > 0 && (awaitsLeader || m.c.Canary.Judging() && (working || m.c.Started.OnTrial())) {
 		for _, r := range m.witnesses(ctx, peer.Question{}) {
 			if r.Rejections != nil {
 				witnesses = append(witnesses, *r.Rejections)
@@ -178,7 +178,7 @@ func (m *Monitor) askWitnesses(ctx context.Context) (unwitnessed uint64) {
 	}
 	switch diverged, shared := own.Compare(witnesses...); {
 	case diverged > 0:
-		m.prove(rule.Failed, fmt.Sprintf("rejected log entry %d, which other members applied", diverged), m.clean+1)
+		m.recordFinding(rule.Failed, fmt.Sprintf("rejected log entry %d, which other members applied", diverged), m.clean+1)
 	case shared > m.shared:
 		m.shared = shared
 	case len(witnesses) > 0 && !caughtUp:
@@ -206,10 +206,10 @@ func (m *Monitor) witnesses(ctx context.Context, q peer.Question) (replies []pee
 	return replies
 }
 
-// prove notes a finding that rests on other members. from is as for noteDamage.
-func (m *Monitor) prove(verdict rule.Verdict, text string, from uint64) {
+// recordFinding notes a finding that rests on other members. from is as for noteDamage.
+func (m *Monitor) recordFinding(verdict rule.Verdict, text string, from uint64) {
 	if verdict == rule.Failed {
-		m.noteDamage(text, from)
+		m.recordDamage(text, from)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -47,9 +47,9 @@ type Config struct {
 type Check struct {
 	c Config
 
-	due    []string // the aspects that Verify has yet to judge
-	before journal.Predecessor
-	copy   []byte // of the feed, as the predecessor has left it
+	due      []string // the aspects that Verify has yet to judge
+	before   journal.Predecessor
+	feedCopy []byte // of the feed, as the predecessor has left it
 }
 
 // New returns the Check of the process c.Started. Call it before the feed is followed, which may replace the copy.
@@ -66,7 +66,7 @@ func New(c Config) *Check {
 		k.before.Passed = nil
 	}
 	if k.before.FeedDir != "" {
-		k.copy = c.ReadCopy(k.before.FeedDir)
+		k.feedCopy = c.ReadCopy(k.before.FeedDir)
 	}
 	return k
 }
@@ -146,7 +146,7 @@ func (k *Check) Probed(ctx context.Context, rel archive.Release, next guard.Sett
 func (k *Check) Verify(ctx context.Context, healthy bool) (failure string, warnings []string) {
 	for len(k.due) > 0 && (healthy || k.due[0] != aspectRestart) {
 		aspect := k.due[0]
-		why, byBuild := k.judge(ctx, aspect)
+		why, byBuild := k.checkAspect(ctx, aspect)
 		if ctx.Err() != nil {
 			break
 		}
@@ -162,8 +162,8 @@ func (k *Check) Verify(ctx context.Context, healthy bool) (failure string, warni
 	return "", warnings
 }
 
-// judge returns what is wrong with one aspect, or worth knowing, and whether the build is known to be the cause.
-func (k *Check) judge(ctx context.Context, aspect string) (why string, byBuild bool) {
+// checkAspect returns what is wrong with one aspect, or worth knowing, and whether the build is known to be the cause.
+func (k *Check) checkAspect(ctx context.Context, aspect string) (why string, byBuild bool) {
 	address, _ := k.c.Feed()
 	switch aspect {
 	case aspectCompanions:
@@ -172,7 +172,7 @@ func (k *Check) judge(ctx context.Context, aspect string) (why string, byBuild b
 		switch was := k.before.Feed; {
 		case address == "" && was != "":
 			return "has no usable feed, and its predecessor followed " + was, !k.c.FeedFromEnv
-		case address == "" && k.copy != nil && !k.c.FeedFromEnv:
+		case address == "" && k.feedCopy != nil && !k.c.FeedFromEnv:
 			return "has no usable feed, and an earlier version followed one", false
 		case k.before.FeedBuiltIn && !k.c.FeedBuiltIn && !slices.Contains(k.c.Machine.Skip, precheck.NextUpgrade):
 			return LostFeed, false
@@ -180,9 +180,9 @@ func (k *Check) judge(ctx context.Context, aspect string) (why string, byBuild b
 			return fmt.Sprintf("follows the feed %s instead of %s", address, was), false
 		}
 	case aspectKeys:
-		if address != "" && k.copy != nil {
-			if why := k.keysFault(k.copy, k.keys(), k.before.Signers); why != "" {
-				return why, archive.DigestOf(k.copy) == k.before.FeedSum
+		if address != "" && k.feedCopy != nil {
+			if why := k.keysFault(k.feedCopy, k.keys(), k.before.Signers); why != "" {
+				return why, archive.DigestOf(k.feedCopy) == k.before.FeedSum
 			}
 		}
 		return k.signersFault(), false

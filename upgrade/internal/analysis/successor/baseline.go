@@ -41,7 +41,7 @@ func (m *Monitor) fetchBaseline(ctx context.Context, t *trial, members []cluster
 		t.fetched = t.fetched && r.Err == nil
 		if b := r.Traffic; b != nil && t.judge == nil && m.trial == t && t.ended.IsZero() {
 			t.setBaseline(*b, m.c.Meter)
-			m.note(func(j *journal.Journal) { j.OldLeader = *b })
+			m.editJournal(func(j *journal.Journal) { j.OldLeader = *b })
 		}
 	}
 }

@@ -16,22 +16,22 @@ import (
 // A member may win an election in its own turn, before its trial as the leader has begun. If it hangs then, the record
 // is unavailable, which stops the clock of its own trial, and no loop observes anything.
 
-// A prospect is what the loop has seen last while this member was on trial.
-type prospect struct {
+// A upcomingTrial is what the loop has seen last while this member was on trial.
+type upcomingTrial struct {
 	exempt     bool   // the run judges no leader
 	run, chain string // of the leader's trial that begins with the acceptance; "" if none does
 	caughtUp   bool   // it has been healthy in its turn, so that a hang is no slow start
 }
 
-// noteProspect takes the facts of the loop. m.mu is held.
-func (m *Monitor) noteProspect(v *decide.View) {
+// updateUpcoming takes the facts of the loop. m.mu is held.
+func (m *Monitor) updateUpcoming(v *decide.View) {
 	r := v.Run
-	m.prospect = prospect{
+	m.upcoming = upcomingTrial{
 		exempt:   r.Status == tracking.Working && !decide.Judges(r),
-		caughtUp: m.prospect.caughtUp || v.Local.Rejoin != nil && v.Local.Rejoin.Trouble == "",
+		caughtUp: m.upcoming.caughtUp || v.Local.Rejoin != nil && v.Local.Rejoin.Trouble == "",
 	}
 	if self, _ := v.MemberOf(v.Self); decide.Judges(r) && self.Voter && !v.Alone() && r.Turn(v.Self) != nil {
-		m.prospect.run, m.prospect.chain = r.ID, r.Chain()
+		m.upcoming.run, m.upcoming.chain = r.ID, r.Chain()
 	}
 }
 
@@ -57,12 +57,12 @@ func (m *Monitor) guardOwnTrial(ctx context.Context) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if next := m.prospect; m.trial == nil && next.run != "" && s.Baking() {
+	if next := m.upcoming; m.trial == nil && next.run != "" && s.Baking() {
 		m.begin(next.run, next.chain)
 	}
 	if t := m.trial; failed && t != nil && t.ended.IsZero() { // it was accepted all the same
 		t.failure = whyHangs
-		m.note(func(j *journal.Journal) { j.Bake.Leader.Failure = whyHangs })
+		m.editJournal(func(j *journal.Journal) { j.Bake.Leader.Failure = whyHangs })
 		m.c.Wake()
 	}
 }
@@ -81,7 +81,7 @@ func (m *Monitor) pollOnTrial(ctx context.Context, p *poller) (failed bool) {
 		slices.ContainsFunc(voters, func(v cluster.Member) bool { return v.Leader && string(v.ID) == m.c.Self })
 	p.sync(ctx, m.c.Cluster, leads)
 	m.mu.Lock()
-	seen := m.prospect
+	seen := m.upcoming
 	m.mu.Unlock()
 	if !p.hangs || seen.exempt {
 		return false

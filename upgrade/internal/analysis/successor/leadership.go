@@ -70,7 +70,7 @@ func (m *Monitor) poll(ctx context.Context, t *trial, p *poller) (next time.Dura
 		m.fetchBaseline(ctx, t, members)
 	}
 	applies := p.sync(ctx, m.c.Cluster, leads)
-	passed := min(time.Since(p.at), pollAfterRun) // the process may have been frozen
+	elapsed := min(time.Since(p.at), pollAfterRun) // the process may have been frozen
 	p.at = time.Now()
 
 	m.mu.Lock()
@@ -78,7 +78,7 @@ func (m *Monitor) poll(ctx context.Context, t *trial, p *poller) (next time.Dura
 		m.mu.Unlock()
 		return 0
 	}
-	t.setLeads(leads, passed)
+	t.setLeads(leads, elapsed)
 	t.applies = applies
 	running := t.ended.IsZero()
 	if running {
@@ -87,7 +87,7 @@ func (m *Monitor) poll(ctx context.Context, t *trial, p *poller) (next time.Dura
 	}
 	why := t.failure
 	switch {
-	case why != "" || t.stays:
+	case why != "" || t.alarmOnly:
 	case p.hangs:
 		why = whyHangs
 	case t.finding.Verdict == rule.Failed:
@@ -156,7 +156,7 @@ var (
 func (m *Monitor) setMayLead(may bool) {
 	s := m.c.Started
 	if l := s.Ledger.Now().Bake.Leader; l.Leads != may && l.Run == m.trial.run && s.Baking() {
-		m.note(func(j *journal.Journal) { j.Bake.Leader.Leads = may })
+		m.editJournal(func(j *journal.Journal) { j.Bake.Leader.Leads = may })
 	}
 }
 
@@ -168,14 +168,14 @@ func (m *Monitor) fail(ctx context.Context, t *trial, why string, members []clus
 		return
 	}
 	m.mu.Lock()
-	first := t.failure == "" && !t.stays && m.trial == t
+	first := t.failure == "" && !t.alarmOnly && m.trial == t
 	switch {
 	case !first:
 	case diverged || known && barred != "":
-		t.stays, t.finding = true, t.finding.Worse(rule.Finding{Verdict: rule.Failed, Text: why})
+		t.alarmOnly, t.finding = true, t.finding.Worse(rule.Finding{Verdict: rule.Failed, Text: why})
 	default:
 		t.failure = why
-		m.note(func(j *journal.Journal) { j.Bake.Leader.Failure = why })
+		m.editJournal(func(j *journal.Journal) { j.Bake.Leader.Failure = why })
 	}
 	failed, route := t.failure != "", t.finding.Route
 	m.mu.Unlock()

@@ -51,7 +51,7 @@ type Monitor struct {
 	wakeup chan struct{}
 
 	mu          sync.Mutex
-	prospect    prospect
+	upcoming    upcomingTrial
 	upgraded    bool   // this member is done with an upgrade that works
 	coordinator string // as the run has it
 	trial       *trial // nil unless this member is an upgraded voter
@@ -86,9 +86,9 @@ func (m *Monitor) begin(run, chain string) {
 	if j.Bake.Leader.Run == run {
 		m.trial.failure = j.Bake.Leader.Failure
 	} else {
-		m.note(func(j *journal.Journal) { j.Bake.Leader = journal.Leadership{Run: run} })
+		m.editJournal(func(j *journal.Journal) { j.Bake.Leader = journal.Leadership{Run: run} })
 	}
-	m.adopt()
+	m.applyReceived()
 	select {
 	case m.wakeup <- struct{}{}:
 	default:
@@ -101,8 +101,8 @@ func (m *Monitor) end() {
 	m.c.Meter.Watch(traffic.PreviousLeader, traffic.Routes{})
 }
 
-// note changes the journal, unless the next turn has begun here.
-func (m *Monitor) note(edit func(*journal.Journal)) {
+// editJournal changes the journal, unless the next turn has begun here.
+func (m *Monitor) editJournal(edit func(*journal.Journal)) {
 	ledger := m.c.Started.Ledger
 	if !ledger.Now().Idle() {
 		return
@@ -118,7 +118,7 @@ func (m *Monitor) blame() {
 		return
 	}
 	m.trial.blamed = true
-	m.note(func(j *journal.Journal) {
+	m.editJournal(func(j *journal.Journal) {
 		if b := j.Bake; b.Program != "" {
 			j.Blame(journal.FailedProgram{Program: b.Program, Version: b.Version, Why: "did not work as the leader"})
 		}
@@ -137,7 +137,7 @@ func (m *Monitor) Observe(v *decide.View) {
 	m.upgraded = decide.Judges(r) && !v.Fleet && !v.Alone() && finished && !v.Local.OnTrial
 	m.coordinator = r.Leader
 	if v.Local.OnTrial {
-		m.noteProspect(v)
+		m.updateUpcoming(v)
 	}
 	if m.upgraded && self.Voter && m.c.Started.Baking() && (m.trial == nil || m.trial.run != r.ID) {
 		m.begin(r.ID, r.Chain())
@@ -159,8 +159,8 @@ func (m *Monitor) Observe(v *decide.View) {
 			t.finding = rule.Finding{Verdict: rule.Failed, Text: t.failure}
 			m.blame()
 		}
-		t.ended, t.stays, t.failure = time.Now(), true, ""
-		m.note(func(j *journal.Journal) { j.Bake.Leader, j.OldLeader = journal.Leadership{}, journal.LeaderBaseline{} })
+		t.ended, t.alarmOnly, t.failure = time.Now(), true, ""
+		m.editJournal(func(j *journal.Journal) { j.Bake.Leader, j.OldLeader = journal.Leadership{}, journal.LeaderBaseline{} })
 	}
 	idle := t.judge == nil && t.finding.Verdict != rule.Failed // it has nothing to compare or to report
 	if !t.ended.IsZero() && (idle || r.Chain() != t.chain || !r.Committed.IsZero()) {
@@ -278,17 +278,17 @@ func (m *Monitor) Answer(q peer.Question) {
 		m.transferFrom, m.transferAt = q.Transfer, time.Now()
 	}
 	if t := m.trial; t != nil && t.ended.IsZero() {
-		m.adopt()
+		m.applyReceived()
 	}
 }
 
-// adopt brings trial and journal up to date with what the old leader has sent. m.mu is held.
-func (m *Monitor) adopt() {
+// applyReceived brings trial and journal up to date with what the old leader has sent. m.mu is held.
+func (m *Monitor) applyReceived() {
 	t, b, stored := m.trial, m.received, m.c.Started.Ledger.Now().OldLeader
-	news := stored.Run != b.Run || b.Baseline != nil && !bytes.Equal(b.Baseline, stored.Baseline)
-	if b.Run == t.run && news && t.led == 0 {
+	isNew := stored.Run != b.Run || b.Baseline != nil && !bytes.Equal(b.Baseline, stored.Baseline)
+	if b.Run == t.run && isNew && t.led == 0 {
 		t.setBaseline(b, m.c.Meter)
-		m.note(func(j *journal.Journal) { j.OldLeader = b })
+		m.editJournal(func(j *journal.Journal) { j.OldLeader = b })
 	}
 	if time.Since(m.transferAt) < askTimeout { // the poll decides from then on
 		m.setMayLead(true)

@@ -30,17 +30,17 @@ type trial struct {
 
 	fetched bool // all voters were asked for a baseline
 
-	leads   bool
-	mixed   bool // the next sample began before the leadership
-	led     time.Duration
-	seconds int  // that were judged
-	applies bool // it has shown as the leader that it applies the log
-	finding rule.Finding
+	leads      bool
+	skipSample bool // the next sample began before the leadership
+	led        time.Duration
+	seconds    int  // that were judged
+	applies    bool // it has shown as the leader that it applies the log
+	finding    rule.Finding
 
-	failure string // why it gives up leadership
-	stays   bool   // a failure only raises the alarm
-	blamed  bool   // the journal has the binary as one that has failed
-	result  *tracking.Analysis
+	failure   string // why it gives up leadership
+	alarmOnly bool   // a failure only raises the alarm
+	blamed    bool   // the journal has the binary as one that has failed
+	result    *tracking.Analysis
 
 	reported bool // result has replaced the result as a member
 }
@@ -55,12 +55,12 @@ func (t *trial) setBaseline(b journal.LeaderBaseline, meter *traffic.Meter) {
 }
 
 // setLeads notes whether the member leads a quorum now, and has done so for the time passed.
-func (t *trial) setLeads(leads bool, passed time.Duration) {
+func (t *trial) setLeads(leads bool, elapsed time.Duration) {
 	switch {
 	case leads && t.leads:
-		t.led += passed
+		t.led += elapsed
 	case leads:
-		t.mixed, t.applies = true, false
+		t.skipSample, t.applies = true, false
 	case t.leads && t.finding.Verdict < rule.Degraded && t.judge != nil:
 		// A lost election is not its fault. The time of the excused failures must not count toward a pass.
 		t.judge.Skip()
@@ -77,8 +77,8 @@ func (t *trial) add(s traffic.Sample, resources *rule.Resources) {
 	if !t.leads || t.judge == nil || t.failure != "" {
 		return
 	}
-	if t.mixed {
-		t.mixed = false
+	if t.skipSample {
+		t.skipSample = false
 		return
 	}
 	if resources != nil && t.judge.AddResources(*resources) {
@@ -102,7 +102,7 @@ func (t *trial) verdict(after tracking.Traffic) (verdict, text string) {
 	switch {
 	case t.failure != "":
 		return tracking.VerdictFailed, t.failure
-	case t.finding.Verdict == rule.Degraded, t.finding.Verdict == rule.Failed && t.stays:
+	case t.finding.Verdict == rule.Degraded, t.finding.Verdict == rule.Failed && t.alarmOnly:
 		return tracking.VerdictDegraded, t.finding.Text + ", as the leader"
 	case was == tracking.VerdictDegraded && t.finding.Verdict == rule.Doubt: // so that an alarm does not flap
 		return was, t.result.Text

@@ -44,8 +44,8 @@ func (s *Self) closeFile(ctx context.Context) error {
 	return s.File.Close()
 }
 
-// standIn returns the snapshot that answers in place of the record file, which has returned err; nil if none does.
-func (f fence) standIn(err error) *snapshot {
+// fallback returns the snapshot that answers in place of the record file, which has returned err; nil if none does.
+func (f fence) fallback(err error) *snapshot {
 	if !errors.Is(err, fs.ErrClosed) {
 		return nil
 	}
@@ -53,7 +53,7 @@ func (f fence) standIn(err error) *snapshot {
 }
 
 func (f fence) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
-	if f.self.lent.Load() {
+	if f.self.fenced.Load() {
 		return "", &api.Refusal{Kind: api.Unavailable, Reason: reasons.ServerEnds,
 			Message: "this process is handing over to a new one", Remedy: "try again once that serves, or has failed"}
 	}
@@ -62,7 +62,7 @@ func (f fence) Swap(ctx context.Context, key string, old tracking.Revision, valu
 
 func (f fence) Load(ctx context.Context, key string) ([]byte, tracking.Revision, error) {
 	value, rev, err := f.Store.Load(ctx, key)
-	if last := f.standIn(err); last != nil {
+	if last := f.fallback(err); last != nil {
 		return bytes.Clone(last.values[key]), last.revisions[key], nil
 	}
 	return value, rev, err
@@ -71,7 +71,7 @@ func (f fence) Load(ctx context.Context, key string) ([]byte, tracking.Revision,
 func (f fence) Wait(ctx context.Context, since tracking.Revision) ([]string, tracking.Revision, error) {
 	for {
 		keys, position, err := f.Store.Wait(ctx, since)
-		switch last := f.standIn(err); {
+		switch last := f.fallback(err); {
 		case last == nil:
 			return keys, position, err
 		case since != last.position:

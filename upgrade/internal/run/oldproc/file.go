@@ -33,12 +33,12 @@ type entry struct {
 // The file keeps its size, so that a full disk cannot prevent an update. maxCut fits even if every byte is escaped.
 const fileSize, maxCut = 4096, 500
 
-func path(p binfile.Program, pid int) string { return binfile.OldPath(p) + strconv.Itoa(pid) }
+func entryPath(p binfile.Program, pid int) string { return binfile.OldPath(p) + strconv.Itoa(pid) }
 
-// create writes and locks the file of this process.
-func create(p binfile.Program, e entry) (*os.File, error) {
-	_ = os.Remove(path(p, e.PID)) // a link, or the file of an earlier process with this PID; if it stays, O_EXCL fails
-	f, err := os.OpenFile(path(p, e.PID), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+// createEntry writes and locks the file of this process.
+func createEntry(p binfile.Program, e entry) (*os.File, error) {
+	_ = os.Remove(entryPath(p, e.PID)) // a link, or the file of an earlier process with this PID; if it stays, O_EXCL fails
+	f, err := os.OpenFile(entryPath(p, e.PID), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return nil, err
 	}
@@ -57,8 +57,8 @@ func (e entry) write(f *os.File) error {
 	return err
 }
 
-// read returns the entry in the file name. One that is being written has only its PID, and whether it is alive.
-func read(name string, pid int) (e entry, err error) {
+// readEntry returns the entry in the file name. One that is being written has only its PID, and whether it is alive.
+func readEntry(name string, pid int) (e entry, err error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return e, err
@@ -70,8 +70,8 @@ func read(name string, pid int) (e entry, err error) {
 	return e, nil
 }
 
-// list returns the entries of other processes, the oldest first.
-func list(p binfile.Program) (all []entry) {
+// listEntries returns the entries of other processes, the oldest first.
+func listEntries(p binfile.Program) (all []entry) {
 	if p.Path == "" {
 		return nil
 	}
@@ -80,7 +80,7 @@ func list(p binfile.Program) (all []entry) {
 	for _, file := range files {
 		suffix, ours := strings.CutPrefix(file.Name(), prefix)
 		if pid, err := strconv.Atoi(suffix); ours && err == nil && pid > 0 && file.Type().IsRegular() {
-			if e, err := read(dir+file.Name(), pid); err == nil && (pid != os.Getpid() || !e.alive) {
+			if e, err := readEntry(dir+file.Name(), pid); err == nil && (pid != os.Getpid() || !e.alive) {
 				all = append(all, e)
 			}
 		}
@@ -91,12 +91,12 @@ func list(p binfile.Program) (all []entry) {
 
 // Finishing reports whether the process pid only finishes its work after a hand-over, and so is not the server.
 func Finishing(p binfile.Program, pid int) bool {
-	e, err := read(path(p, pid), pid)
+	e, err := readEntry(entryPath(p, pid), pid)
 	return err == nil && e.alive && e.State != api.OldStandby
 }
 
-// loss describes the work that the process, which has ended, did not finish; "" if there was none.
-func (e entry) loss() string {
+// describeLostWork describes the work that the process, which has ended, did not finish; "" if there was none.
+func (e entry) describeLostWork() string {
 	what := e.Cut
 	if !e.Ended && (e.Connections+e.Jobs > 0 || e.InStop) {
 		what = "was killed before it had finished its work"

@@ -37,7 +37,7 @@ type Self struct {
 	File        *tracking.File // the record, if it is a file that only one process can open
 	Fleet       *record.Record // nil outside fleets
 
-	lent    atomic.Bool // a successor writes record and journal
+	fenced  atomic.Bool // a successor writes record and journal
 	last    atomic.Pointer[snapshot]
 	retired chan struct{}
 }
@@ -68,7 +68,7 @@ func (s *Self) Attach(m restart.Method) restart.Method {
 		h := &handOver{Self: s, engine: ctx}
 		err := start(linger.With(ctx, func(hooks *linger.Hooks) {
 			settings(hooks)
-			hooks.Begin, hooks.LetGo, hooks.End = h.begin, h.letGo, h.end
+			hooks.Begin, hooks.LetGo, hooks.End = h.begin, h.retire, h.end
 		}), path)
 		if failed := h.resume(); failed != nil {
 			return errors.Join(err, fmt.Errorf("%w: %w", restart.ErrNotReacquired, failed))
@@ -81,12 +81,12 @@ func (s *Self) Attach(m restart.Method) restart.Method {
 // A handOver is one attempt.
 type handOver struct {
 	*Self
-	engine   context.Context // done when the server is asked to end
-	unwanted context.Context // nil before begin
-	dismiss  context.CancelCauseFunc
-	watching sync.WaitGroup
-	standby  func() linger.Work // until letGo
-	resumed  chan struct{}
+	engine      context.Context // done when the server is asked to end
+	stopCtx     context.Context // nil before begin
+	requestStop context.CancelCauseFunc
+	watching    sync.WaitGroup
+	standby     func() linger.Work // until letGo
+	resumed     chan struct{}
 
 	mu    sync.Mutex
 	file  *os.File // nil in a rollback that could not create it
@@ -94,7 +94,7 @@ type handOver struct {
 	terms linger.Terms // zero before letGo
 }
 
-func (h *handOver) begin(holds func() linger.Work) (unwanted context.Context, err error) {
+func (h *handOver) begin(holds func() linger.Work) (stopCtx context.Context, err error) {
 	p := h.Started.Program
 	running, err := p.Digest(h.engine)
 	if err != nil {
@@ -104,31 +104,31 @@ func (h *handOver) begin(holds func() linger.Work) (unwanted context.Context, er
 		PID: os.Getpid(), Version: h.Started.Identity.Version, State: api.OldStandby, Since: time.Now().UTC(),
 	}
 	h.entry.Restart = cutoff.RestartID(h.engine)
-	for _, other := range list(p) {
+	for _, other := range listEntries(p) {
 		h.entry.Order = other.Order + 1
 	}
-	if h.file, err = create(p, h.entry); err != nil && !cutoff.InRollback(h.engine) {
+	if h.file, err = createEntry(p, h.entry); err != nil && !cutoff.InRollback(h.engine) {
 		return nil, fmt.Errorf("register this process as an old one: %w", err)
 	}
-	h.unwanted, h.dismiss = context.WithCancelCause(context.Background())
-	h.lent.Store(true)
+	h.stopCtx, h.requestStop = context.WithCancelCause(context.Background())
+	h.fenced.Store(true)
 	h.Started.Ledger.Lend()
 	h.standby, h.resumed = holds, make(chan struct{})
 	h.update(func() {})
-	h.watching.Go(h.count)
+	h.watching.Go(h.trackWork)
 	h.watching.Go(func() { h.watch(running) })
 	if h.Fleet != nil {
 		h.watching.Go(h.watchFleet)
 	}
-	return h.unwanted, h.closeFile(h.engine)
+	return h.stopCtx, h.closeFile(h.engine)
 }
 
 // resume takes record and journal back after the successor has failed.
 func (h *handOver) resume() (err error) {
-	if h.unwanted == nil {
+	if h.stopCtx == nil {
 		return nil
 	}
-	h.dismiss(nil)
+	h.requestStop(nil)
 	close(h.resumed)
 	h.watching.Wait()
 	if h.file != nil {
@@ -141,19 +141,19 @@ func (h *handOver) resume() (err error) {
 	if h.File != nil {
 		err = h.File.Reopen()
 	}
-	h.lent.Store(false)
+	h.fenced.Store(false)
 	return err
 }
 
-func (h *handOver) letGo(t linger.Terms) {
+func (h *handOver) retire(t linger.Terms) {
 	h.Started.Lock.Close() // or else a rollback to this binary would take itself for a second server
 	close(h.retired)
-	context.AfterFunc(h.engine, func() { h.dismiss(errors.New("it was asked to stop")) })
+	context.AfterFunc(h.engine, func() { h.requestStop(errors.New("it was asked to stop")) })
 	h.update(func() { h.terms = t })
 }
 
-// count keeps the work of this process in its file, so that a successor can report the loss if it is killed.
-func (h *handOver) count() {
+// trackWork keeps the work of this process in its file, so that a successor can report the loss if it is killed.
+func (h *handOver) trackWork() {
 	for {
 		select {
 		case <-h.resumed:
@@ -191,16 +191,16 @@ func (h *handOver) update(edit func()) {
 // watch dismisses this process once its version is outdated or rolled back, or too many old processes are newer.
 func (h *handOver) watch(running archive.Digest) {
 	before := h.Started.Ledger.Now().New // a rolling restart leaves the journal, which may predate a manual installation
-	for crowded := false; wait.For(h.unwanted, watchInterval) == nil; {
+	for tooMany := false; wait.For(h.stopCtx, watchInterval) == nil; {
 		if j, err := journal.Load(h.Started.Program); err == nil && (h.entry.Restart == "" || j.New != before) {
-			if why := obsolete(j, running, h.Started.Identity.Version); why != nil {
-				h.dismiss(why)
+			if why := whyObsolete(j, running, h.Started.Identity.Version); why != nil {
+				h.requestStop(why)
 			}
 		}
 		// Twice in a row, since a process without work is an old one for a moment.
-		was, limit := crowded, h.limit()
-		if crowded = limit > 0 && h.newer() >= limit; crowded && was {
-			h.dismiss(fmt.Errorf("there were more old processes than HandOverConfig.MaxOld (%d)", limit))
+		was, limit := tooMany, h.limit()
+		if tooMany = limit > 0 && h.countNewer() >= limit; tooMany && was {
+			h.requestStop(fmt.Errorf("there were more old processes than HandOverConfig.MaxOld (%d)", limit))
 		}
 	}
 }
@@ -211,9 +211,9 @@ func (h *handOver) limit() int {
 	return h.terms.Limit
 }
 
-// newer counts the later old processes that are finishing their work.
-func (h *handOver) newer() (n int) {
-	for _, e := range list(h.Started.Program) {
+// countNewer counts the later old processes that are finishing their work.
+func (h *handOver) countNewer() (n int) {
+	for _, e := range listEntries(h.Started.Program) {
 		if e.alive && e.State == api.OldFinishing && e.Order > h.entry.Order {
 			n++
 		}
@@ -221,8 +221,8 @@ func (h *handOver) newer() (n int) {
 	return n
 }
 
-// obsolete says why an old process of the given binary and version must stop, by the journal of its successors.
-func obsolete(j journal.Journal, running archive.Digest, own string) error {
+// whyObsolete says why an old process of the given binary and version must stop, by the journal of its successors.
+func whyObsolete(j journal.Journal, running archive.Digest, own string) error {
 	if t := j.Target(); j.Migrated() && j.New != running || t != nil && t.Shut && t.New != running {
 		return errors.New("its version cannot use the data any more")
 	}
@@ -237,12 +237,12 @@ func obsolete(j journal.Journal, running archive.Digest, own string) error {
 
 // watchFleet dismisses this process once it is too old for the shared data.
 func (h *handOver) watchFleet() {
-	for wait.For(h.unwanted, fleetInterval) == nil {
-		v, err := h.Fleet.ReadRun(h.unwanted)
+	for wait.For(h.stopCtx, fleetInterval) == nil {
+		v, err := h.Fleet.ReadRun(h.stopCtx)
 		if v.Local.Version = h.Started.Identity.Version; err == nil && v.Outdated() != "" {
 			closed := func() bool { return true }
 			h.Started.Gate.Closed.Store(&closed)
-			h.dismiss(errors.New("its version cannot use the shared data any more"))
+			h.requestStop(errors.New("its version cannot use the shared data any more"))
 		}
 	}
 }

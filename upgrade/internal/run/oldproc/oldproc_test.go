@@ -40,7 +40,7 @@ func TestObsolete(t *testing.T) {
 		"a later migration":         {j{Kept: shutBy(other)}, "1.2.0", "data"},
 		"its own earlier migration": {j{Phase: replacing, New: other, Kept: shutBy(own)}, "1.2.0", ""},
 	} {
-		err := obsolete(c.journal, own, c.version)
+		err := whyObsolete(c.journal, own, c.version)
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
@@ -51,13 +51,13 @@ func TestObsolete(t *testing.T) {
 func TestOnlyLockedFilesCount(t *testing.T) {
 	p := binfile.Program{Path: filepath.Join(t.TempDir(), "app")}
 	for pid, text := range map[int]string{1: "", 2: `{"connections": 1`, 3: `{"state": "finishing", "jobs": 1}`} {
-		if err := os.WriteFile(path(p, pid), []byte(text), 0o600); err != nil {
+		if err := os.WriteFile(entryPath(p, pid), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
 	live := entry{OldProcess: api.OldProcess{PID: 4, Version: "1.0.0", State: api.OldFinishing}}
 	live.Cut = strings.Repeat("\x00", 9999)
-	f, err := create(p, live)
+	f, err := createEntry(p, live)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -22,7 +22,7 @@ import (
 
 // Others are the old processes that were there when this one started. No others can appear while it serves.
 type Others struct {
-	program binfile.Program
+	binary binfile.Program
 
 	mu   sync.Mutex
 	pids []int // of those whose end has not been reported
@@ -30,8 +30,8 @@ type Others struct {
 
 // Find returns the old processes of p.
 func Find(p binfile.Program) *Others {
-	o := &Others{program: p}
-	for _, e := range list(p) {
+	o := &Others{binary: p}
+	for _, e := range listEntries(p) {
 		o.pids = append(o.pids, e.PID)
 	}
 	return o
@@ -41,7 +41,7 @@ func (o *Others) entries() (all []entry) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.pids = slices.DeleteFunc(o.pids, func(pid int) bool {
-		e, err := read(path(o.program, pid), pid)
+		e, err := readEntry(entryPath(o.binary, pid), pid)
 		if err == nil {
 			all = append(all, e)
 		}
@@ -73,11 +73,11 @@ func (o *Others) Report(ctx context.Context, member string, self *Self, rec *rec
 	recorded := map[int]bool{}
 	for len(o.entries()) > 0 && wait.For(ctx, watchInterval) == nil {
 		for _, e := range o.entries() {
-			if e.alive || self.lent.Load() {
+			if e.alive || self.fenced.Load() {
 				continue
 			}
-			if text := e.loss(); text != "" {
-				recorded[e.PID] = recorded[e.PID] || addLine(ctx, rec, member, e.Restart, text) == nil
+			if text := e.describeLostWork(); text != "" {
+				recorded[e.PID] = recorded[e.PID] || recordLostWork(ctx, rec, member, e.Restart, text) == nil
 				if !recorded[e.PID] || !notices.Send(ctx, api.Notice{
 					ID: events.NoticeID(member, text, e.Since.String()), Type: decide.LineCut, Version: e.Version,
 					Reason: reasons.OldProcess, Text: member + ": " + text,
@@ -85,14 +85,14 @@ func (o *Others) Report(ctx context.Context, member string, self *Self, rec *rec
 					continue
 				}
 			}
-			_ = os.Remove(path(o.program, e.PID)) // or else it is reported again
-			rec.Wake()                            // a commit may have waited
+			_ = os.Remove(entryPath(o.binary, e.PID)) // or else it is reported again
+			rec.Wake()                                // a commit may have waited
 		}
 	}
 }
 
-// addLine reports text in the rolling restart with that ID, or else in the run on record, if there is one.
-func addLine(ctx context.Context, rec *record.Record, member, restart, text string) error {
+// recordLostWork reports text in the rolling restart with that ID, or else in the run on record, if there is one.
+func recordLostWork(ctx context.Context, rec *record.Record, member, restart, text string) error {
 	if restart != "" {
 		return rec.NoteRestartCut(ctx, restart, text)
 	}

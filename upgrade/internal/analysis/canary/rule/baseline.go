@@ -86,7 +86,7 @@ func (b Baseline) dropped(s traffic.Sample) bool {
 // Fails reports whether some route has been without a success for a while.
 func (b Baseline) Fails() bool {
 	for _, p := range b.Routes {
-		if p.Dry >= minBarren {
+		if p.Streak >= minFailedSeconds {
 			return true
 		}
 	}
@@ -96,9 +96,9 @@ func (b Baseline) Fails() bool {
 // FailsSince reports whether a route that worked in the earlier baseline has begun to fail.
 func (b Baseline) FailsSince(earlier Baseline) bool {
 	for name, was := range earlier.Routes {
-		if was.usable() && was.Dry < dryAtEnd && b.Routes[name].Dry >= dryAtEnd {
+		if was.usable() && was.Streak < alreadyFailing && b.Routes[name].Streak >= alreadyFailing {
 			return true
 		}
 	}
-	return earlier.Total.Dry < dryAtEnd && b.Total.Dry >= dryAtEnd
+	return earlier.Total.Streak < alreadyFailing && b.Total.Streak >= alreadyFailing
 }

@@ -16,7 +16,7 @@ func (h *History) ForgetClients() { *h = History{b: Baseline{Entries: h.b.Entrie
 // window, because each rejected entry may be a lost write.
 type entryJudge struct {
 	now     int
-	drought drought
+	streak  failureStreak
 	errors  score
 	suspect traffic.Counts // the sum since the score was last zero
 }
@@ -28,7 +28,7 @@ func (j *Judge) AddEntries(c traffic.Counts) Finding {
 		return Finding{}
 	}
 	e.now++
-	e.drought.add(e.now, c, droughtExpiry)
+	e.streak.add(e.now, c, streakExpiry)
 	if e.errors.points == 0 {
 		e.suspect = traffic.Counts{}
 	}
@@ -38,7 +38,7 @@ func (j *Judge) AddEntries(c traffic.Counts) Finding {
 		e.errors.cause.Text = fmt.Sprintf("rejects %.1f%% of the log entries, up from %.1f%%",
 			100*float64(e.suspect.Failed)/float64(e.suspect.Ended()), 100*oldRate)
 	}
-	total, partial := e.drought.judge(e.now, onset, old, "has rejected every log entry"), e.errors.finding()
+	total, partial := e.streak.judge(e.now, onset, old, "has rejected every log entry"), e.errors.finding()
 	if total.Verdict == Doubt { // the score is quicker, and would end the trial before a rollback is due
 		return total
 	}

@@ -37,8 +37,8 @@ func (f Finding) atMost(v Verdict) Finding {
 	return f
 }
 
-// naming adds the worst route to f, if f has a text. r may be nil.
-func (f Finding) naming(r *route) Finding {
+// withRoute adds the worst route to f, if f has a text. r may be nil.
+func (f Finding) withRoute(r *route) Finding {
 	switch {
 	case r == nil || f.Text == "":
 	case r.old.Pattern:

@@ -56,9 +56,9 @@ func (h *History) Add(s traffic.Sample, ready bool) (total traffic.Counts, merge
 		if !ready && !c.Works() {
 			continue
 		}
-		h.noteWarmUp(&p, c)
+		h.recordWarmUp(&p, c)
 		if p.add(c); usable || p.usable() {
-			total.Add(ownRequests(c))
+			total.Add(contributionToTotal(c))
 			open += c.Open
 		}
 		b.Routes[name], succeeded = p, succeeded || c.Good > 0
@@ -73,9 +73,9 @@ func (h *History) Add(s traffic.Sample, ready bool) (total traffic.Counts, merge
 	return total, merged
 }
 
-// ownRequests returns what a route adds to the sum of all routes. Its open streams say nothing about the others, and
+// contributionToTotal returns what a route adds to the sum of all routes. Its open streams say nothing about the others, and
 // its failures count only if it does not work.
-func ownRequests(c traffic.Counts) traffic.Counts {
+func contributionToTotal(c traffic.Counts) traffic.Counts {
 	if c.Open > 0 && c.Good == 0 {
 		return traffic.Counts{}
 	}
@@ -85,7 +85,7 @@ func ownRequests(c traffic.Counts) traffic.Counts {
 
 func (h *History) addTotal(total traffic.Counts, openStreams int64) {
 	b := &h.b
-	if total.Begun == 0 && b.Total.Dry < dryAtEnd {
+	if total.Begun == 0 && b.Total.Streak < alreadyFailing {
 		total.Open = openStreams // their clients return after a restart
 	}
 	idle := b.Total.Idle
@@ -94,8 +94,8 @@ func (h *History) addTotal(total traffic.Counts, openStreams int64) {
 	}
 }
 
-// noteWarmUp takes the next second of a route, before p has it.
-func (h *History) noteWarmUp(p *Profile, c traffic.Counts) {
+// recordWarmUp takes the next second of a route, before p has it.
+func (h *History) recordWarmUp(p *Profile, c traffic.Counts) {
 	if h.age > maxWarmUp {
 		return
 	}
@@ -110,16 +110,16 @@ func (h *History) noteWarmUp(p *Profile, c traffic.Counts) {
 func (h *History) addConnections(s traffic.Sample) {
 	b := &h.b
 	b.Served |= s.Served
-	b.Dropped.add(attempt(b.dropped(s), s.Reached))
+	b.Dropped.add(pseudoCounts(b.dropped(s), s.Reached))
 	if s.Reached || b.Port.Good > 0 {
-		c := attempt(true, s.Reached)
-		c.Slowest = time.Duration(b.Port.Dry) * time.Second
+		c := pseudoCounts(true, s.Reached)
+		c.Slowest = time.Duration(b.Port.Streak) * time.Second
 		b.Port.add(c)
 	}
 }
 
-// attempt is one second of a pseudo-route.
-func attempt(tried, succeeded bool) (c traffic.Counts) {
+// pseudoCounts is one second of a pseudo-route.
+func pseudoCounts(tried, succeeded bool) (c traffic.Counts) {
 	if succeeded {
 		c.Begun, c.Good = 1, 1
 	} else if tried {

@@ -37,7 +37,7 @@ type Judge struct {
 	reached                    bool // by any request
 	degradedAt                 int  // the last second with that verdict or a worse one; 0 if there was none
 
-	total, dropped, port drought
+	total, dropped, port failureStreak
 
 	current, suspect window // suspect is the sum since the error score was last zero
 	windows          int
@@ -59,21 +59,21 @@ func New(b Baseline) *Judge {
 	}
 	for _, r := range j.routes {
 		// A rare route, or one with open streams, had no chance to show an outage of the others.
-		if (!r.old.established() || r.old.Open >= 1) && b.Total.Dry >= dryAtEnd {
-			r.old.Dry = b.Total.Dry
+		if (!r.old.established() || r.old.Open >= 1) && b.Total.Streak >= alreadyFailing {
+			r.old.Streak = b.Total.Streak
 		}
 		ofSuccesses := r.old.Recent / max(recent, math.SmallestNonzeroFloat32)
 		ofStreams := r.old.Open / max(open, b.Total.Seconds, 1) // small if it is seldom open, even as the only one
 		r.share = float64(max(ofSuccesses, ofStreams))
 	}
-	j.base.Port.Dry = 0 // the drain was a silence
+	j.base.Port.Streak = 0 // the drain was a silence
 	return j
 }
 
 // Skip passes over a second in which failures prove nothing. It discards the droughts, unless the binary was just
 // degraded.
 func (j *Judge) Skip() {
-	if j.recovers() {
+	if j.recentlyDegraded() {
 		j.now, j.degradedAt = j.now+1, j.degradedAt+1
 		return
 	}
@@ -105,14 +105,16 @@ func (j *Judge) Add(s traffic.Sample, starting bool) (Finding, traffic.Counts) {
 	}
 	if f.Verdict >= Degraded {
 		j.degradedAt = j.now
-	} else if j.recovers() {
+	} else if j.recentlyDegraded() {
 		f.Verdict = Doubt
 	}
 	return f, sum
 }
 
-// recovers reports whether the binary was degraded so recently that a drought could return. One success is no recovery.
-func (j *Judge) recovers() bool { return j.degradedAt > 0 && j.now-j.degradedAt <= 2*patience }
+// recentlyDegraded reports whether the binary was degraded so recently that a drought could return. One success is no recovery.
+func (j *Judge) recentlyDegraded() bool {
+	return j.degradedAt > 0 && j.now-j.degradedAt <= 2*minStreakLength
+}
 
 // count adds s to the droughts and the window, and returns its sum over the usable routes.
 func (j *Judge) count(s traffic.Sample, starting bool) (sum traffic.Counts) {
@@ -126,17 +128,17 @@ func (j *Judge) count(s traffic.Sample, starting bool) (sum traffic.Counts) {
 		sum.Add(c)
 		if r.add(j.now, c); r.successes.lastGood > 0 {
 			served, servedShare = served+1, servedShare+r.share
-		} else if j.cold(r) {
+		} else if j.warmingUp(r) {
 			continue
 		}
-		if r.old.Dry < dryAtEnd {
-			total.Add(ownRequests(c))
+		if r.old.Streak < alreadyFailing {
+			total.Add(contributionToTotal(c))
 		}
 		if !starting {
 			j.addToWindow(r, c)
 		}
 	}
-	j.total.add(j.now, total, droughtExpiry)
+	j.total.add(j.now, total, streakExpiry)
 	if sum.Works() {
 		j.firstSuccess = cmp.Or(j.firstSuccess, j.now)
 	}
@@ -158,8 +160,8 @@ func (j *Judge) judgePort(s traffic.Sample) (f Finding) {
 	if j.reached = j.reached || s.Reached; j.reached || !j.base.HasTraffic() {
 		return f
 	}
-	j.dropped.add(j.now, attempt(j.base.dropped(s), false), rareExpiry)
-	j.port.add(j.now, attempt(s.PortLost, false), droughtExpiry)
+	j.dropped.add(j.now, pseudoCounts(j.base.dropped(s), false), rareExpiry)
+	j.port.add(j.now, pseudoCounts(s.PortLost, false), streakExpiry)
 	if j.base.Dropped.established() {
 		f = j.dropped.judge(j.now, onset, j.base.Dropped,
 			"has failed every connection before its first request, in the TLS handshake or by a timeout,")

@@ -273,13 +273,13 @@ func TestOnlyEvidenceEndsAnAlarm(t *testing.T) {
 	j := New(baselineOf(both, 120))
 	last(j, steady(routes{"a": good(5, 0), "b": {Begun: 5, Rejected: 5}}), 20)
 	j.Skip()
-	if f := last(j, steady(routes{"a": good(5, 0)}), 2*droughtExpiry); f.Verdict != Degraded {
+	if f := last(j, steady(routes{"a": good(5, 0)}), 2*streakExpiry); f.Verdict != Degraded {
 		t.Errorf("after its clients have given up: %+v", f)
 	}
 	if f := last(j, both, 1); f.Verdict != Doubt {
 		t.Errorf("after one success: %+v", f)
 	}
-	if f := last(j, both, 2*patience); f.Verdict != Fine {
+	if f := last(j, both, 2*minStreakLength); f.Verdict != Fine {
 		t.Errorf("after a recovery: %+v", f)
 	}
 }

@@ -11,20 +11,20 @@ const (
 	decay = 1 - 1.0/600
 
 	minGoodSeconds = 5 // of a route that is established
-	dryAtEnd       = 2 // barren seconds in a row from which a route counts as already failing
+	alreadyFailing = 2 // barren seconds in a row from which a route counts as already failing
 )
 
 // A Profile summarizes one route. A second is barren if it has requests, but no successful response and no open stream.
 type Profile struct {
-	Seconds    float32       `json:"seconds"` // with requests or open streams
-	Barren     float32       `json:"barren,omitempty"`
-	Ended      float32       `json:"ended,omitempty"`
-	Good       float32       `json:"good,omitempty"`
-	Failed     float32       `json:"failed,omitempty"`
-	LogLatency float32       `json:"log_latency,omitempty"`
-	Slowest    time.Duration `json:"slowest,omitempty"`
-	Dry        int           `json:"dry,omitempty"`  // barren seconds since the last success
-	Idle       int           `json:"idle,omitempty"` // seconds since the last request
+	Seconds       float32       `json:"seconds"` // with requests or open streams
+	FailedSeconds float32       `json:"barren,omitempty"`
+	Ended         float32       `json:"ended,omitempty"`
+	Good          float32       `json:"good,omitempty"`
+	Failed        float32       `json:"failed,omitempty"`
+	LogLatency    float32       `json:"log_latency,omitempty"`
+	Slowest       time.Duration `json:"slowest,omitempty"`
+	Streak        int           `json:"dry,omitempty"`  // barren seconds since the last success
+	Idle          int           `json:"idle,omitempty"` // seconds since the last request
 
 	// The successes, and the open streams of each second, over about the last 600 seconds, idle ones included.
 	Recent float32 `json:"recent,omitempty"`
@@ -46,7 +46,7 @@ func (p *Profile) add(c traffic.Counts) {
 		p.Idle++
 		return
 	}
-	p.Seconds, p.Barren, p.Idle, p.Pattern = p.Seconds*decay+1, p.Barren*decay, 0, p.Pattern || c.Pattern
+	p.Seconds, p.FailedSeconds, p.Idle, p.Pattern = p.Seconds*decay+1, p.FailedSeconds*decay, 0, p.Pattern || c.Pattern
 	if c.Ended() > 0 { // an open stream does not wear out the rates
 		p.Ended, p.Good = p.Ended*decay+float32(c.Ended()), p.Good*decay+float32(c.Good)
 		p.Failed, p.LogLatency = p.Failed*decay+float32(c.Failed), p.LogLatency*decay+float32(c.LogLatency)
@@ -58,9 +58,9 @@ func (p *Profile) add(c traffic.Counts) {
 		p.Content, p.Empty = p.Content*decay, p.Empty*decay+1
 	}
 	if c.Works() {
-		p.Dry = 0
+		p.Streak = 0
 	} else {
-		p.Barren, p.Dry = p.Barren+1, p.Dry+1
+		p.FailedSeconds, p.Streak = p.FailedSeconds+1, p.Streak+1
 	}
 }
 
@@ -71,25 +71,25 @@ func (p Profile) merged(q Profile, seconds float32) Profile {
 	}
 	scale := min(1, max(seconds, p.Seconds, q.Seconds)/(p.Seconds+q.Seconds))
 	return Profile{
-		Seconds: (p.Seconds + q.Seconds) * scale, Barren: (p.Barren + q.Barren) * scale,
+		Seconds: (p.Seconds + q.Seconds) * scale, FailedSeconds: (p.FailedSeconds + q.FailedSeconds) * scale,
 		Content: (p.Content + q.Content) * scale, Empty: (p.Empty + q.Empty) * scale,
 		Ended: p.Ended + q.Ended, Good: p.Good + q.Good, Failed: p.Failed + q.Failed,
 		Recent: p.Recent + q.Recent, Open: p.Open + q.Open, Streams: p.Streams + q.Streams,
 		LogLatency: p.LogLatency + q.LogLatency, Slowest: max(p.Slowest, q.Slowest),
-		Dry: min(p.Dry, q.Dry), Idle: min(p.Idle, q.Idle), WarmUp: max(p.WarmUp, q.WarmUp),
+		Streak: min(p.Streak, q.Streak), Idle: min(p.Idle, q.Idle), WarmUp: max(p.WarmUp, q.WarmUp),
 	}
 }
 
 // usable reports whether the route has mostly succeeded. Other routes count for nothing.
-func (p Profile) usable() bool { return p.Good > 0 && p.Barren < p.Seconds/2 }
+func (p Profile) usable() bool { return p.Good > 0 && p.FailedSeconds < p.Seconds/2 }
 
 // established reports whether the route has also succeeded more than a few times.
-func (p Profile) established() bool { return p.usable() && p.Seconds-p.Barren >= minGoodSeconds }
+func (p Profile) established() bool { return p.usable() && p.Seconds-p.FailedSeconds >= minGoodSeconds }
 
-// barrenChance estimates how likely a second with requests is barren. Open streams hide the failures of other clients,
+// failureChance estimates how likely a second with requests is barren. Open streams hide the failures of other clients,
 // which are all that remains after a restart until the subscribers return.
-func (p Profile) barrenChance() float64 {
-	chance := (p.Barren + 1) / (p.Seconds + 2)
+func (p Profile) failureChance() float64 {
+	chance := (p.FailedSeconds + 1) / (p.Seconds + 2)
 	if p.Streams > 0 {
 		chance = max(chance, 1-p.Good/p.Ended)
 	}
@@ -98,5 +98,5 @@ func (p Profile) barrenChance() float64 {
 
 // bodies returns the profile of a pseudo-route on which only a response with a body is a success.
 func (p Profile) bodies() Profile {
-	return Profile{Seconds: p.Content + p.Empty, Barren: p.Empty, Good: p.Content}
+	return Profile{Seconds: p.Content + p.Empty, FailedSeconds: p.Empty, Good: p.Content}
 }

@@ -21,7 +21,7 @@ type route struct {
 	old   Profile
 	share float64 // of the previous binary's successes, or of its open streams if that is more
 
-	successes, bodies drought
+	successes, bodies failureStreak
 	lockedOut         bool // its subscribers have tried to return, and have given up
 
 	extraFailures, extraLatency float64 // beyond the baseline, since that score was last zero
@@ -30,14 +30,14 @@ type route struct {
 func (r *route) add(now int, c traffic.Counts) {
 	expiry := rareExpiry
 	if r.old.established() {
-		expiry = droughtExpiry
+		expiry = streakExpiry
 	}
 	r.successes.add(now, c, expiry)
-	r.bodies.add(now, attempt(c.Empty, c.Content), expiry)
+	r.bodies.add(now, pseudoCounts(c.Empty, c.Content), expiry)
 }
 
-// cold reports whether the route may still be warming up, as it did in the previous binary.
-func (j *Judge) cold(r *route) bool {
+// warmingUp reports whether the route may still be warming up, as it did in the previous binary.
+func (j *Judge) warmingUp(r *route) bool {
 	return r.successes.lastGood == 0 && j.now <= warmUpFactor*r.old.WarmUp
 }
 
@@ -53,15 +53,15 @@ func (j *Judge) worst(harm func(*route) float64) (worst *route) {
 }
 
 // judgeRoute judges one of the droughts of r.
-func (j *Judge) judgeRoute(r *route, d *drought, old Profile, what string) Finding {
+func (j *Judge) judgeRoute(r *route, streak *failureStreak, old Profile, what string) Finding {
 	if r.name == traffic.Other { // any client can add failures there
 		return Finding{}
 	}
-	if d.barren >= minBarren && d.last <= j.firstSuccess && !d.hangs() { // it has had no request since others recovered
+	if streak.failedSeconds >= minFailedSeconds && streak.last <= j.firstSuccess && !streak.hangs() { // it has had no request since others recovered
 		return Finding{Verdict: Doubt}
 	}
-	f := d.judge(j.now, j.onsetEnd(), old, what)
-	if j.cold(r) {
+	f := streak.judge(j.now, j.onsetEnd(), old, what)
+	if j.warmingUp(r) {
 		return f.atMost(Doubt)
 	}
 	return f
@@ -71,7 +71,7 @@ func (j *Judge) judgeRoute(r *route, d *drought, old Profile, what string) Findi
 func (j *Judge) judgeRoutes() (f Finding) {
 	failing := 0
 	for _, r := range j.routes {
-		if r.successes.barren > 0 && !r.successes.refused() {
+		if r.successes.failedSeconds > 0 && !r.successes.refused() {
 			failing++
 		}
 	}
@@ -82,12 +82,12 @@ func (j *Judge) judgeRoutes() (f Finding) {
 		}
 		for _, r := range j.routes {
 			if !r.successes.refused() {
-				f = f.Worse(j.judgeRoute(r, &r.successes, r.old, what).naming(r))
+				f = f.Worse(j.judgeRoute(r, &r.successes, r.old, what).withRoute(r))
 			}
 		}
 	}
 	f = j.judgeTotal().Worse(f)
-	if end := j.onsetEnd(); j.total.barren > 0 && j.total.lastGood > end && j.total.lastGood < j.now-onset {
+	if end := j.onsetEnd(); j.total.failedSeconds > 0 && j.total.lastGood > end && j.total.lastGood < j.now-onset {
 		f = f.atMost(Degraded) // a later outage has hit a route that had no requests before
 	}
 	return f.Worse(j.judgeRejections()).Worse(j.judgeBodies()).Worse(j.judgeSubscribers())
@@ -96,12 +96,12 @@ func (j *Judge) judgeRoutes() (f Finding) {
 // judgeTotal finds a binary that serves no request at all. Rejections alone prove that only on two routes, because
 // one may have been removed. One of them must have no variable, because a scanner tries values that do not exist.
 func (j *Judge) judgeTotal() Finding {
-	if !j.base.HasTraffic() || j.total.barren == 0 {
+	if !j.base.HasTraffic() || j.total.failedSeconds == 0 {
 		return Finding{}
 	}
 	refusing, fixed := 0, false
 	for _, r := range j.routes {
-		if d := &r.successes; d.barren > 0 && d.refused() && !d.unauthorized() {
+		if streak := &r.successes; streak.failedSeconds > 0 && streak.refused() && !streak.unauthorized() {
 			refusing, fixed = refusing+1, fixed || j.isFixed(r)
 		}
 	}
@@ -109,7 +109,7 @@ func (j *Judge) judgeTotal() Finding {
 		return Finding{}
 	}
 	return j.total.judge(j.now, j.onsetEnd(), j.base.Total, "has not served any request successfully").
-		naming(j.worst(func(r *route) float64 { return float64(r.successes.counts.Begun) }))
+		withRoute(j.worst(func(r *route) float64 { return float64(r.successes.counts.Begun) }))
 }
 
 // isFixed reports whether r has no variable. The prefix "/" of 9f6fcb3c has all paths that begin with an ID.
@@ -125,18 +125,18 @@ type loss struct {
 }
 
 // lossOf adds up the droughts that of returns. That returns nil for a route that does not count.
-func (j *Judge) lossOf(of func(*route) (*drought, Profile)) (l loss) {
+func (j *Judge) lossOf(streakOf func(*route) (*failureStreak, Profile)) (l loss) {
 	for _, r := range j.routes {
-		d, old := of(r)
-		if d == nil || d.barren == 0 {
+		streak, old := streakOf(r)
+		if streak == nil || streak.failedSeconds == 0 {
 			continue
 		}
-		switch v := j.judgeRoute(r, d, old, "").Verdict; {
+		switch v := j.judgeRoute(r, streak, old, "").Verdict; {
 		case v > Doubt:
 			if l.routes, l.share = append(l.routes, r), min(1, l.share+r.share); l.worst == nil || r.share > l.worst.share {
 				l.worst = r
 			}
-		case v == Doubt && (d.barren > 1 || d.lastGood == 0) && j.now-d.last < patience:
+		case v == Doubt && (streak.failedSeconds > 1 || streak.lastGood == 0) && j.now-streak.last < minStreakLength:
 			l.doubted += r.share
 		}
 	}
@@ -148,7 +148,7 @@ func (l loss) finding(what string) Finding {
 	switch {
 	case l.share >= alarmShare:
 		return Finding{Verdict: Degraded, Text: fmt.Sprintf("%s on %s that had %.0f%% of the successes",
-			what, humanize.Count(len(l.routes), "route", "routes"), 100*l.share)}.naming(l.worst)
+			what, humanize.Count(len(l.routes), "route", "routes"), 100*l.share)}.withRoute(l.worst)
 	case l.share+l.doubted >= alarmShare:
 		return Finding{Verdict: Doubt}
 	}
@@ -156,8 +156,8 @@ func (l loss) finding(what string) Finding {
 }
 
 func (j *Judge) judgeRejections() Finding {
-	l := j.lossOf(func(r *route) (*drought, Profile) {
-		if !r.successes.refused() || r.old.Dry >= dryAtEnd {
+	l := j.lossOf(func(r *route) (*failureStreak, Profile) {
+		if !r.successes.refused() || r.old.Streak >= alreadyFailing {
 			return nil, r.old
 		}
 		return &r.successes, r.old
@@ -172,13 +172,13 @@ func (j *Judge) judgeRejections() Finding {
 	}
 	f := l.finding("rejects all requests")
 	if 2*refusing > inUse {
-		f = f.Worse(Finding{Verdict: Degraded, Text: "rejects all requests on most of its routes"}.naming(l.worst))
+		f = f.Worse(Finding{Verdict: Degraded, Text: "rejects all requests on most of its routes"}.withRoute(l.worst))
 	}
 	return f
 }
 
 func (j *Judge) judgeBodies() Finding {
-	return j.lossOf(func(r *route) (*drought, Profile) {
+	return j.lossOf(func(r *route) (*failureStreak, Profile) {
 		if !r.old.bodies().usable() {
 			return nil, r.old
 		}
@@ -190,16 +190,16 @@ func (j *Judge) judgeBodies() Finding {
 // any error response. Their requests span too few seconds for a drought.
 func (j *Judge) judgeSubscribers() (f Finding) {
 	for _, r := range j.routes {
-		d := &r.successes
-		turnedAway := r.old.Streams >= minSubscribers && 2*d.counts.Ended() >= r.old.Streams && r.old.Dry < dryAtEnd
-		if d.lastGood > 0 || r.share < alarmShare || r.name == traffic.Other || !turnedAway && !r.lockedOut {
+		streak := &r.successes
+		rejected := r.old.Streams >= minSubscribers && 2*streak.counts.Ended() >= r.old.Streams && r.old.Streak < alreadyFailing
+		if streak.lastGood > 0 || r.share < alarmShare || r.name == traffic.Other || !rejected && !r.lockedOut {
 			continue
 		}
 		found := Finding{Verdict: Doubt}
-		if r.lockedOut = r.lockedOut || j.now-d.last >= 2*patience; r.lockedOut {
+		if r.lockedOut = r.lockedOut || j.now-streak.last >= 2*minStreakLength; r.lockedOut {
 			found = Finding{Verdict: Degraded, Text: fmt.Sprintf("has let none of %d streams reconnect", r.old.Streams)}
 		}
-		f = f.Worse(found.naming(r))
+		f = f.Worse(found.withRoute(r))
 	}
 	return f
 }

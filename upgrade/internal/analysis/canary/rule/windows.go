@@ -84,14 +84,14 @@ func (j *Judge) scoreWindow() {
 		percent := 100 / float64(j.suspect.Ended())
 		j.errors.cause = Finding{Text: fmt.Sprintf("fails %.1f%% of its requests, up from %.1f%%",
 			float64(j.suspect.Failed)*percent, j.suspect.oldFailed*percent),
-		}.naming(j.worst(func(r *route) float64 { return r.extraFailures }))
+		}.withRoute(j.worst(func(r *route) float64 { return r.extraFailures }))
 	}
 	good := float64(w.Good)
 	if !j.Leads && j.latency.add(w.LogLatency-w.oldLogLatency > good*math.Log(latencyFactor)) {
 		j.latency.cause = Finding{Text: fmt.Sprintf("takes %v for a request, up from %v",
 			traffic.Exp(w.LogLatency/good).Round(time.Millisecond),
 			traffic.Exp(w.oldLogLatency/good).Round(time.Millisecond)),
-		}.naming(j.worst(func(r *route) float64 { return r.extraLatency }))
+		}.withRoute(j.worst(func(r *route) float64 { return r.extraLatency }))
 	}
 	for _, r := range j.routes {
 		if j.errors.points == 0 {
