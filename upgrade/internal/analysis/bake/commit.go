@@ -12,7 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// End ends the bake time of this member, durably: from then on it does not go back by itself.
+// End durably ends this member's bake time, after which it no longer rolls back automatically.
 func (m *Monitor) End() error {
 	if !m.c.Started.Baking() {
 		return nil
@@ -20,10 +20,10 @@ func (m *Monitor) End() error {
 	return m.c.Started.Ledger.Edit(func(j *journal.Journal) { j.Bake = journal.Bake{} })
 }
 
-// EndAll ends the bake time on all members of v, whose answers these are, and reports whether one was in it. The
-// error is a refusal if a member may still be.
+// EndAll ends the bake time on all members of v, and reports whether any was still in it. answers are the other
+// members' reports. EndAll returns a refusal if a member may still be in its bake time.
 func (m *Monitor) EndAll(ctx context.Context, v decide.View, answers map[string]api.PeerReport) (ended bool, err error) {
-	// A member that is down leaves its bake time by its clock, which may differ from this one.
+	// The bake time of a member that is down expires by its own clock, which may differ from this one.
 	clock := m.c.Started.Clock
 	now, lapses := clock.Now(), clock.Correct(v.Run.Ended).Add(v.Run.Rules.BakeTime+2*Grace)
 	var baking []cluster.Member

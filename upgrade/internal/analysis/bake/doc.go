@@ -1,42 +1,45 @@
-// Package bake watches a binary after its upgrade, and has it rolled back if it keeps crashing or stays unhealthy. A
-// trial is short, since members have theirs one after the other. All members bake at the same time.
+// Package bake implements the bake time: it monitors a binary after its upgrade, and has it rolled back if it keeps
+// crashing or stays unhealthy. A trial must be short, since members take their turns one after another. The bake time
+// runs on all members at once.
 //
-// # Who does what
+// # Responsibilities
 //
-//   - The new binary writes the bake time into its journal when it is accepted. The time begins to run when the run has
-//     ended, and runs only while the server does. A server that was down leaves it by the clock, [Grace] later.
-//     A running server postpones that time by each forward step of the clock.
-//   - Crashes are counted by the next start, or by the watchdog. After StartLimit of them the machine goes back by its
-//     journal (package guard), which needs no record.
-//   - A member that has gone back, or has been unhealthy for long, asks for an ordinary rollback. Unhealthy time counts
-//     toward that only while the record can be read: an outage is no fault of the release.
-//   - A member that has gone back to an earlier version of the library cannot ask. So the leader and the first two
-//     members look out for those.
-//   - There is one rollback for a run, which the record and the history show. It has the options of that run, and no others.
+//   - The new binary writes the bake time to its journal when it is accepted. The countdown starts when the run has
+//     ended, and pauses while the server is down. It expires in any case [Grace] after its scheduled end, by the wall
+//     clock. A running server extends that deadline by each forward step of the clock.
+//   - Crashes are counted by the next start, or by the watchdog. After StartLimit crashes, the machine rolls back
+//     locally (package guard), which needs no record.
+//   - A member that has rolled back locally, or has long been unhealthy, requests an ordinary rollback. Unhealthy time
+//     counts only while the record is readable, because an outage is not the release's fault.
+//   - A member that has rolled back to an older library version cannot make that request, so the other members take
+//     turns checking for such members.
+//   - Each run gets at most one rollback, which appears in the record and the history. It uses only the options of that
+//     run.
 //
 // # The watch
 //
-// A member of a cluster or fleet without a bake time has one of no length (journal.Bake.IsWatch), which ends with the
-// run. Only its crashes count, and they roll back only that member. readable.go follows the Readable hook from the
-// start of a trial.
+// If a run has no bake time, members of a cluster or fleet still count crashes until the run ends. This watch is stored
+// as a bake time of length zero (journal.Bake.IsWatch), and rolls back only the member that crashes. readable.go polls
+// the Readable hook from the start of a trial.
 //
-// # What only raises the alarm
+// # Alarms without a rollback
 //
-// A binary that is not ready for more than half of a sliding window, but is ready in between.
+// A binary that is not ready for more than half of a sliding window, but is ready in between, only raises an alarm.
 //
-// An outage of the record; a previous binary that cannot read the data, or whose key is revoked; a member that is down;
-// another upgrade that is under way; a rollback that has failed. A start cannot ask the application whether the data
-// are readable, so the running server notes the answer in the journal. If the previous binary finds at its start that it
-// would need the copy of the data, it makes way for the new one again.
+// So does a failure whose rollback is prevented: by an outage of the record, a previous binary that cannot read the
+// data or whose key is revoked, a member that is down, another upgrade in progress, or an earlier failed rollback. A
+// starting process cannot ask the application whether the data are readable, so the running server keeps the answer in
+// the journal. If the previous binary finds at startup that it would need the copy of the data, it yields to the new
+// binary again.
 //
 // # After a rollback
 //
-// The journal notes each automatic rollback, also one in a trial (journal.Setback). The previous binary then excuses
-// the release if it fails in the same way: excuse.go compares readiness, and package guard counts crashes. Package
-// follow decides on retries.
+// The journal records each automatic rollback, including one in a trial (journal.Setback). If the previous binary then
+// fails in the same way, it excuses the release: excuse.go compares readiness, and package guard counts crashes.
+// Package autoupdate decides on retries.
 //
 // # Commit
 //
-// A member that goes back by its journal does not know of a commit. So a commit first ends the bake time on every
-// member, and is refused if one does not confirm that.
+// A local rollback does not know about commits. A commit therefore first ends the bake time on every member, and is
+// refused if one does not confirm that.
 package bake

@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	stableFor  = 10 * time.Second // for so long the previous binary has to be ready, or unready, to count as that
-	maxCompare = time.Hour        // for a previous binary that is neither
-	settleTime = time.Minute      // after a rollback, in which other parts of the engine may still excuse the release
+	stableFor  = 10 * time.Second // how long the previous binary must stay ready, or unready, for a verdict
+	maxCompare = time.Hour        // limit for a previous binary that keeps alternating
+	settleTime = time.Minute      // time after a rollback in which other packages may still excuse the release
 )
 
 // Setback reports the last automatic rollback of this member.
@@ -23,8 +23,9 @@ func (m *Monitor) Setback() api.PeerSetback {
 	return api.PeerSetback{Version: b.Version, At: b.At, Excused: b.Excused, Pending: pending}
 }
 
-// recordUnready tells the previous binary of a spell for which this one is rolled back, and takes that back when the
-// spell ends. A rollback by a run leaves no other trace in the journal.
+// recordUnready writes the readiness error to the journal once streak has reached limit, and removes it when the streak
+// ends. After a rollback run, which leaves no other trace in the journal, the previous binary uses it to detect that it
+// fails in the same way.
 func (m *Monitor) recordUnready(streak unreadyStreak, limit time.Duration) {
 	s := m.c.Started
 	noted := s.Ledger.Now().Setback.Version == s.Identity.Version
@@ -32,15 +33,16 @@ func (m *Monitor) recordUnready(streak unreadyStreak, limit time.Duration) {
 	if noted == fails {
 		return
 	}
-	_ = s.Ledger.Note(func(j *journal.Journal) { // or else the release is not excused
+	_ = s.Ledger.Note(func(j *journal.Journal) { // on error, the release cannot be excused
 		if j.Setback = (journal.Setback{}); fails {
 			j.NoteSetback(s.Identity.Version, journal.NotReady(streak.cause))
 		}
 	})
 }
 
-// excuseIfSameFailure monitors the previous binary after a rollback, and excuses the release if that binary fails in the same
-// way. Crashes are counted by the next start, so for those it only ends the monitoring in time.
+// excuseIfSameFailure runs in the previous binary after an automatic rollback. If this binary does not become ready
+// either, it marks the rolled-back release as not at fault, so that it may be retried. Crashes are counted by the next
+// start, so for those it only ends the observation period.
 func (m *Monitor) excuseIfSameFailure(ctx context.Context) {
 	s := m.c.Started
 	b, same := s.Ledger.Now().Setback, false
@@ -56,7 +58,7 @@ func (m *Monitor) excuseIfSameFailure(ctx context.Context) {
 	if ctx.Err() != nil {
 		return
 	}
-	_ = s.Ledger.Note(func(j *journal.Journal) { // or else the next start compares again
+	_ = s.Ledger.Note(func(j *journal.Journal) { // on error, the next start compares again
 		if !j.Setback.At.Equal(b.At) {
 			return
 		}
@@ -69,8 +71,9 @@ func (m *Monitor) excuseIfSameFailure(ctx context.Context) {
 	}
 }
 
-// staysUnready reports whether this binary is unready for longer than a slow start explains. With the error that the
-// release had, that is three times its last start. With any other, it is all the time that a new binary gets.
+// staysUnready reports whether this restored binary is not ready for longer than a slow start would explain. If its
+// error matches that of the rolled-back release in b, the limit is three times its last startup time. Otherwise it is
+// the whole time that a new binary gets.
 func (m *Monitor) staysUnready(ctx context.Context, b journal.Setback) bool {
 	s := m.c.Started
 	changed, unready := s.At, true // a binary that is starting is not ready

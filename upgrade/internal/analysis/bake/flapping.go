@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// A unreadyWindow adds up the time for which a binary was not ready within a sliding window.
+// An unreadyWindow adds up the time for which a binary was not ready, within a sliding window.
 type unreadyWindow struct {
 	window  time.Duration
 	samples []sample // oldest first
-	cause   error    // of the last one
+	cause   error    // the error of the last sample
 }
 
 type sample struct {
@@ -17,7 +17,8 @@ type sample struct {
 	length time.Duration
 }
 
-// add notes the result of a probe that stands for the time passed, and returns the total within the window.
+// add records the result of a readiness check, which covers the elapsed time, and returns the total unready time in the
+// window.
 func (t *unreadyWindow) add(cause error, elapsed time.Duration) (total time.Duration) {
 	now := time.Now()
 	if cause != nil {

@@ -20,13 +20,13 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// Grace is for how long a server may be down in its bake time, and still have the rest of it.
+// Grace is how long a server may be down during its bake time, and still resume the countdown.
 const Grace = time.Hour
 
 const (
 	maxTick      = 5 * time.Second
-	slowTicks    = 6               // between two of the costly steps: asking the application about its data, and other members
-	maxUnhealthy = 5 * time.Minute // or half of the bake time, if that is less
+	slowTicks    = 6               // ticks between the costly checks of the application's data and of other members
+	maxUnhealthy = 5 * time.Minute // limit for not being ready, or half the bake time if that is less
 )
 
 // A Config has the parts that a Monitor uses.
@@ -34,7 +34,7 @@ type Config struct {
 	Self    string
 	Started *guard.Started
 
-	LastRun func() tracking.Run // as the loop has seen it
+	LastRun func() tracking.Run // returns the run that the control loop last saw
 	Observe func(context.Context) (decide.View, error)
 	// Both are methods of turn.Checker.
 	NoWayBack, Unreadable func(context.Context) (why string, known bool)
@@ -49,14 +49,14 @@ type Config struct {
 	Log     record.Logger
 }
 
-// A Monitor is the bake time of one process. It is safe for concurrent use.
+// A Monitor watches the running binary during its bake time. It is safe for concurrent use.
 type Monitor struct {
 	c                  Config
 	wakeup, dataWakeup chan struct{}
-	peerChecks         int // calls of othersFault
+	peerChecks         int // calls of findPeerRollback
 
 	mu    sync.Mutex
-	spent time.Duration // of the time left in the journal
+	spent time.Duration // elapsed time not yet subtracted from the journal's Bake.Left
 }
 
 // New returns a Monitor that does nothing until Run.
@@ -64,7 +64,7 @@ func New(c Config) *Monitor {
 	return &Monitor{c: c, wakeup: make(chan struct{}, 1), dataWakeup: make(chan struct{}, 1)}
 }
 
-// Wake says that a bake time may have begun.
+// Wake signals that a bake time may have begun.
 func (m *Monitor) Wake() {
 	for _, wakeup := range []chan struct{}{m.wakeup, m.dataWakeup} {
 		select {
@@ -76,7 +76,7 @@ func (m *Monitor) Wake() {
 
 func (m *Monitor) bake() journal.Bake { return m.c.Started.Ledger.Now().Bake }
 
-// Status says how the bake time of this member stands; nil if there is nothing to say.
+// Status returns the state of this member's bake time, or nil if none is running or has failed.
 func (m *Monitor) Status() *api.StatusBake {
 	b := m.bake()
 	if !b.Active() && b.Failed == "" || b.IsWatch() { // the run reports the end of a watch
@@ -92,6 +92,7 @@ func (m *Monitor) Status() *api.StatusBake {
 	return s
 }
 
+// remaining returns how much of the bake time b is left.
 func (m *Monitor) remaining(b journal.Bake) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -115,7 +116,8 @@ func (m *Monitor) edit(b journal.Bake, change func(*journal.Bake)) {
 	}
 }
 
-// Run watches until ctx is done.
+// Run monitors each bake time of this process until ctx is done. After a rollback, it also checks whether the restored
+// binary fails too.
 func (m *Monitor) Run(ctx context.Context) {
 	var background sync.WaitGroup
 	defer background.Wait()
@@ -137,14 +139,15 @@ func (m *Monitor) Run(ctx context.Context) {
 	}
 }
 
-// A unreadyStreak is how long the binary has been unhealthy without a break.
+// An unreadyStreak is an unbroken period in which the binary is not ready.
 type unreadyStreak struct {
 	cause    error
 	total    time.Duration
-	blamable time.Duration // at its end, with the record readable
+	blamable time.Duration // the part since the record was last unreadable
 }
 
-// watch returns when the bake time that began as first is over.
+// watch monitors the binary until its bake time, whose initial state is first, is over. At each tick it advances the
+// countdown and checks readiness and crashes. On a failure it raises the alarm and requests a rollback.
 func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
 	tick, unreadyLimit := min(max(first.Time/20, 50*time.Millisecond), maxTick), min(first.Time/2, maxUnhealthy)
 	if first.IsWatch() {
@@ -162,9 +165,9 @@ func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
 		switch {
 		case !b.Active() || b.Run != first.Run:
 			return
-		case !j.Idle(): // the next turn has begun here
-		case b.Failed == "" && b.Version != m.c.Started.Identity.Version, // a person has replaced the binary
-			r.Chain() == b.Run && !r.Committed.IsZero(): // while this machine was suspended
+		case !j.Idle(): // this member has begun a turn of another run
+		case b.Failed == "" && b.Version != m.c.Started.Identity.Version, // the binary was replaced manually
+			r.Chain() == b.Run && !r.Committed.IsZero(): // committed while this machine was suspended
 			m.edit(b, func(b *journal.Bake) { *b = journal.Bake{} })
 		case b.IsWatch():
 			m.extendWatch(b)
@@ -173,7 +176,7 @@ func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
 			m.checkReady(ctx, b, &streak, elapsed)
 			fault := m.fault(b, streak, unreadyLimit)
 			flapping := ""
-			// The margin of a tick lets an unbroken spell become a fault first.
+			// The margin of a tick lets an unbroken streak become a fault first.
 			if recent.add(streak.cause, elapsed) > unreadyLimit+tick {
 				flapping = fmt.Sprintf("%s was not ready on %s for more than half of the last %v: %v",
 					b.Version, m.c.Self, recent.window, recent.cause)
@@ -184,12 +187,13 @@ func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
 			if b.Failed == "" {
 				m.recordUnready(streak, unreadyLimit)
 			}
-			// At first a fault is judged at every tick: just after a start, the record or the members may not answer yet.
+			// A new fault is handled at every tick, because just after a start, the record or the members may not
+			// respond yet.
 			if n%slowTicks == 0 || faulty && n < slowTicks {
 				m.handleFault(ctx, fault, flapping, streak.total >= unreadyLimit && streak.blamable < unreadyLimit)
 			}
 			m.notify(ctx)
-			// A spell that has begun in time is followed to its end.
+			// A streak that began within the bake time extends it until the outcome is known.
 			if b = m.bake(); m.remaining(b) <= 0 && (streak.total == 0 || streak.total > 2*unreadyLimit) {
 				m.finish(b)
 			}
@@ -198,7 +202,8 @@ func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
 	}
 }
 
-// extendWatch keeps a watch from lapsing while the server runs. The loop ends it.
+// extendWatch keeps moving the expiry of b forward while the server runs. b is a watch: it counts crashes until the
+// control loop sees the end of the run.
 func (m *Monitor) extendWatch(b journal.Bake) {
 	lapses, ending := time.Now().Add(Grace).UTC(), m.c.Started.Ending()
 	m.edit(b, func(b *journal.Bake) {
@@ -208,7 +213,8 @@ func (m *Monitor) extendWatch(b journal.Bake) {
 	})
 }
 
-// adjustForClockStep postpones the lapse of the bake time if the wall clock has stepped forward. before is its last result.
+// adjustForClockStep postpones the expiry of the bake time by any forward step of the wall clock. It returns the sum of
+// all steps so far, which the next call takes as before.
 func (m *Monitor) adjustForClockStep(before time.Duration) (stepped time.Duration) {
 	stepped = m.c.Started.Clock.Stepped()
 	if b := m.bake(); stepped-before > time.Second && b.Run != "" {
@@ -218,7 +224,8 @@ func (m *Monitor) adjustForClockStep(before time.Duration) (stepped time.Duratio
 	return stepped
 }
 
-// countDown takes the time that has passed off the bake time, unless its run still works.
+// countDown subtracts elapsed from the remaining bake time, and occasionally saves the result in the journal. While the
+// upgrade is still in progress, it keeps the bake time at its full length.
 func (m *Monitor) countDown(b journal.Bake, elapsed time.Duration) {
 	r := m.c.LastRun()
 	rolling := r.Chain() == b.Run && r.Status == tracking.Working
@@ -242,7 +249,8 @@ func (m *Monitor) countDown(b journal.Bake, elapsed time.Duration) {
 	})
 }
 
-// checkReady asks the application whether it is ready.
+// checkReady calls the application's Ready hook, and extends streak by elapsed on failure, or resets it on success.
+// Time up to an outage of the record is not blamed on the release.
 func (m *Monitor) checkReady(ctx context.Context, b journal.Bake, streak *unreadyStreak, elapsed time.Duration) {
 	var err error
 	if b.WasReady && b.Failed == "" {
@@ -253,7 +261,7 @@ func (m *Monitor) checkReady(ctx context.Context, b journal.Bake, streak *unread
 		return
 	}
 	if streak.cause == nil {
-		elapsed = 1 // it may have begun just now
+		elapsed = 1 // the streak may have begun just now
 	}
 	limited, cancel := wait.Within(ctx, health.Timeout)
 	defer cancel()
@@ -263,7 +271,7 @@ func (m *Monitor) checkReady(ctx context.Context, b journal.Bake, streak *unread
 	}
 }
 
-// fault says why the release has failed on this member; "" if it has not.
+// fault returns why the release has failed its bake time on this member, or "" if it has not.
 func (m *Monitor) fault(b journal.Bake, streak unreadyStreak, unreadyLimit time.Duration) string {
 	switch {
 	case b.Failed != "":
@@ -276,11 +284,13 @@ func (m *Monitor) fault(b journal.Bake, streak unreadyStreak, unreadyLimit time.
 	return ""
 }
 
+// describeLocalRollback returns the alarm text for a release that failed its bake time, and was rolled back on this
+// machine.
 func (m *Monitor) describeLocalRollback(b journal.Bake) string {
 	return fmt.Sprintf("%s %s on %s, which rolled back to %s", b.Version, b.Failed, m.c.Self, m.c.Started.Identity.Version)
 }
 
-// notify tells the application of the alarm, once for each.
+// notify sends the bake time's alarm to the application, unless it was already sent.
 func (m *Monitor) notify(ctx context.Context) {
 	b := m.bake()
 	if b.Alarm == "" {
@@ -294,7 +304,7 @@ func (m *Monitor) notify(ctx context.Context) {
 
 func (m *Monitor) noticeID(b journal.Bake) string { return events.NoticeID(b.Run, m.c.Self, b.Failed) }
 
-// finish ends the bake time. That a binary has failed it stays known until the next upgrade.
+// finish ends the bake time, and logs its result. A failure stays in the journal until the next upgrade.
 func (m *Monitor) finish(b journal.Bake) {
 	if b.Run == "" {
 		return

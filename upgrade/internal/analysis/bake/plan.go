@@ -7,16 +7,17 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// A Plan is an upgrade that has not begun, as far as its bake time goes.
+// A Plan holds the facts about a planned upgrade that affect its bake time.
 type Plan struct {
-	Length  time.Duration // of the bake time
+	Length  time.Duration // the bake time
 	To      string        // the new version
-	Earlier bool          // the new binary has an earlier version of the library
+	Earlier bool          // the new binary has an older library version, without a bake time
 	Copies  bool          // the library keeps copies of the data
-	Stays   bool          // StartLimit forbids going back
+	Stays   bool          // StartLimit disables automatic rollback
 }
 
-// Describe says what the bake time means for the members of v, a sentence each.
+// Describe returns the sentences of an upgrade plan that explain the bake time, and its limitations for the members of
+// v.
 func (p Plan) Describe(v decide.View) []string {
 	if p.Earlier {
 		return []string{p.To + " has an earlier version of the library, without bake time support: it is not monitored after the run"}

@@ -12,8 +12,9 @@ import (
 // readableInterval is the time between two calls of the Readable hook in a trial, and from then until the run ends.
 const readableInterval = 2 * time.Second
 
-// pollReadable keeps in the journal whether the previous binary could read the data, until the run has ended. A start or
-// a watchdog cannot ask the application. A call that hangs changes nothing, since the release may be what hangs.
+// pollReadable keeps the journal up to date on whether the previous binary could read the data, from the trial until
+// the run ends. A starting process or a watchdog needs that answer, but cannot ask the application. A hook call that
+// hangs changes nothing, since the release may be the cause.
 func (m *Monitor) pollReadable(ctx context.Context) {
 	s := m.c.Started
 	for ctx.Err() == nil {
@@ -37,6 +38,8 @@ func (m *Monitor) pollReadable(ctx context.Context) {
 	}
 }
 
+// recordReadable checks, during a trial, whether the previous binary could read the data, and writes a changed answer
+// to the journal.
 func (m *Monitor) recordReadable(ctx context.Context) {
 	ledger := m.c.Started.Ledger
 	why, known := m.c.Unreadable(ctx)

@@ -19,9 +19,9 @@ import (
 
 const handleTimeout = 2 * time.Minute
 
-// handleFault brings the alarm up to date, and asks for a rollback if the release has failed. fault is why it has here; ""
-// if it has not. flapping only raises the alarm. With outage, the record was not readable for long enough to blame
-// the release.
+// handleFault updates the bake time's alarm, and requests a rollback if the release has failed. fault describes a
+// failure on this member, or is "". flapping describes intermittent readiness, which only raises the alarm. outage
+// means that the record was unreadable meanwhile, so that the release cannot be blamed for not being ready.
 func (m *Monitor) handleFault(ctx context.Context, fault, flapping string, outage bool) {
 	ctx, cancel := wait.Within(ctx, handleTimeout)
 	defer cancel()
@@ -31,7 +31,7 @@ func (m *Monitor) handleFault(ctx context.Context, fault, flapping string, outag
 		if ctx.Err() != nil {
 			return
 		}
-		if known || !decide.Continues(m.c.LastRun(), b.Run) { // see followData
+		if known || !decide.Continues(m.c.LastRun(), b.Run) { // see pollReadable
 			m.edit(b, func(b *journal.Bake) { b.NoWay = obstacle })
 		}
 		b = m.bake()
@@ -61,8 +61,8 @@ func (m *Monitor) handleFault(ctx context.Context, fault, flapping string, outag
 	})
 }
 
-// needsArchive reports whether the rollback of b would use the fleet's archive here. The state of the previous binary
-// is then no obstacle, and the rollback has checks of its own.
+// needsArchive reports whether this member would roll back from the release of b by installing the fleet's archive,
+// rather than its previous binary. The state of that binary is then no obstacle, and the rollback has its own checks.
 func (m *Monitor) needsArchive(b journal.Bake) bool {
 	fleet, previous := m.c.LastRun().Fleet, m.c.Started.Ledger.Now().Target()
 	to := fleet.Target
@@ -72,7 +72,8 @@ func (m *Monitor) needsArchive(b journal.Bake) bool {
 	return !m.c.Disabled && to.Digest != "" && (previous == nil || previous.OldVersion != to.Version)
 }
 
-// findPeerRollback finds a member that has gone back to an earlier version of the library, and so cannot say why.
+// findPeerRollback looks for another member that has rolled back locally to an older library version, which cannot
+// report that itself. It returns a description of the rollback, or "".
 func (m *Monitor) findPeerRollback(ctx context.Context, b journal.Bake) string {
 	if m.c.Peers.Relayed() { // no such version joins a fleet
 		return ""
@@ -101,7 +102,8 @@ func (m *Monitor) findPeerRollback(ctx context.Context, b journal.Bake) string {
 	return ""
 }
 
-// rollBack asks for the rollback of the release of b, and says what came of it; "" if there is nothing to roll back.
+// rollBack requests a rollback of the release of b on all members, because of fault. It returns a phrase for the alarm
+// that describes the outcome, or "" if there is nothing to roll back.
 func (m *Monitor) rollBack(ctx context.Context, b journal.Bake, fault string) string {
 	const not = "it is not rolled back: "
 	v, err := m.c.Observe(ctx)
@@ -124,7 +126,8 @@ func (m *Monitor) rollBack(ctx context.Context, b journal.Bake, fault string) st
 		return "its rollback did not complete on all members, and is not retried"
 	case r.Status == tracking.Working && !ours:
 		return not + "another upgrade is in progress"
-	case (target.To == "" || target.To == b.Version) && slices.ContainsFunc(v.Members, unanswered): // as all are just after a start
+	case (target.To == "" || target.To == b.Version) && slices.ContainsFunc(v.Members, unanswered):
+		// No member answers just after a start.
 		return "its rollback waits until the members answer"
 	case target.To == "" || target.To == b.Version:
 		return not + "there is no version that all members can roll back to"
@@ -135,7 +138,8 @@ func (m *Monitor) rollBack(ctx context.Context, b journal.Bake, fault string) st
 				return fmt.Sprintf("%s%s no longer trusts %s, which signed %s", not, member.ID, strings.Join(keys, " and "), target.To)
 			}
 		}
-		what, _, _ := strings.Cut(fault, ": ") // an error of the application is not for all who see the status
+		// Omit the application's error, which not every reader of the status may see.
+		what, _, _ := strings.Cut(fault, ": ")
 		o := api.RollbackOptions{By: decide.ByBakeTime + what + ")", To: target.To, Now: r.Status == tracking.Working}
 		if ours {
 			o.Skip, o.AllowOutage, o.Forget = r.Overrides, r.Rules.AllowOutage, slices.DeleteFunc(slices.Clone(r.Forgotten), v.Healthy)

@@ -15,7 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// A Config has what an Analyzer needs.
+// A Config holds the data sources and callbacks of an Analyzer.
 type Config struct {
 	Self    string
 	Started *guard.Started
@@ -25,25 +25,26 @@ type Config struct {
 	Meter *traffic.Meter
 	Usage func() traffic.Usage
 
-	// Sampled gets each second of traffic too. It may be nil, and so may resources.
+	// Sampled, if not nil, is called with each second of traffic. resources may be nil.
 	Sampled func(s traffic.Sample, resources *rule.Resources)
 
 	Ready func() bool // reports whether this process has been healthy at least once
-	Wake  func()      // has the loop report a new result
+	Wake  func()      // wakes the control loop to report a new result
 	Log   interface{ Warn(msg string, args ...any) }
 }
 
-// Facts are what the loop has last seen.
+// Facts are the parts of the control loop's latest view that the Analyzer needs.
 type Facts struct {
 	Program string // digest of the running binary
 	Run     tracking.Run
 	Leads   bool // this member is the leader, and not the only member
 }
 
-// An Analyzer measures one process. It is safe for concurrent use.
+// An Analyzer measures the traffic and resource use of this process, and compares them with the previous binary's. It
+// is safe for concurrent use.
 type Analyzer struct {
 	c           Config
-	hadRequests chan struct{} // wakes followLeader
+	hadRequests chan struct{} // wakes pollLeadership
 	observed    chan struct{} // ends sleepWhileIdle
 	usage       usageSampler  // only Run uses it
 
@@ -70,7 +71,7 @@ func New(c Config) *Analyzer {
 
 func (a *Analyzer) off() bool { return a.c.Meter == nil && a.c.Usage == nil }
 
-// Run measures until ctx is done.
+// Run samples and analyzes the traffic once a second, until ctx is done.
 func (a *Analyzer) Run(ctx context.Context) {
 	if a.off() {
 		return
@@ -118,8 +119,8 @@ func (a *Analyzer) addSecond(s traffic.Sample) {
 	a.logRoute()
 }
 
-// tick takes the next second. If the result has changed, it returns what remains to be done without the lock, which
-// may wait for the disk or the logger.
+// tick adds one second of traffic to the history, and compares it with the previous binary's. If the result has
+// changed, tick returns the follow-up work, which may block on the disk or the logger and so must run without the lock.
 func (a *Analyzer) tick(s traffic.Sample) (act func()) {
 	if len(s.Routes) > 0 {
 		wait.Signal(a.hadRequests)
@@ -141,7 +142,7 @@ func (a *Analyzer) tick(s traffic.Sample) (act func()) {
 	return a.compare(s.In(traffic.PreviousBinary), resources)
 }
 
-// Observe takes the facts of the loop.
+// Observe updates the Analyzer from the control loop's latest view, and starts or stops the comparison as needed.
 func (a *Analyzer) Observe(f Facts) {
 	j := a.c.Started.Ledger.Now()
 	a.mu.Lock()
@@ -162,8 +163,8 @@ func (a *Analyzer) Result() *tracking.Analysis {
 	return a.current.result
 }
 
-// Route returns the worst route of a result that is degraded or failed, unless its text has that. The name may contain
-// secrets.
+// Route returns the worst route of a degraded or failed result, unless the result's text already names it. The name may
+// contain secrets.
 func (a *Analyzer) Route() string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -173,8 +174,8 @@ func (a *Analyzer) Route() string {
 	return ""
 }
 
-// Baseline adds what this binary has measured to next, the analysis of its successor. It returns the zero value if the
-// Analyzer is off.
+// Baseline adds this binary's measurements to next, the journal entry for analyzing the next binary. It returns the
+// zero value if the Analyzer is off.
 func (a *Analyzer) Baseline(next journal.Analysis) journal.Analysis {
 	if a.off() {
 		return journal.Analysis{}
@@ -187,12 +188,12 @@ func (a *Analyzer) Baseline(next journal.Analysis) journal.Analysis {
 		base = rule.Baseline{Entries: base.Entries}
 	}
 	base.Led = a.primary() || time.Since(a.led) < justLed
-	next.Baseline, _ = json.Marshal(base) // without it, the successor is not judged
+	next.Baseline, _ = json.Marshal(base) // on error, the next binary is not judged
 	next.Before = a.recent.Summary(pointsBefore, false)
 	return next
 }
 
-// HasTraffic reports whether client requests could judge the next binary of this member.
+// HasTraffic reports whether this member has enough client traffic to serve as the baseline for its next binary.
 func (a *Analyzer) HasTraffic() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -17,7 +17,7 @@ const (
 	// afterRun is how long the analysis continues once its run has ended, even without a bake time.
 	afterRun = 10 * time.Minute
 
-	// relapseTime is how long a binary stays degraded after a restart. A leak takes time to show again.
+	// relapseTime is how long a degraded verdict persists after a restart, because a leak takes time to show again.
 	relapseTime = 10 * time.Minute
 
 	// How often the figures of an unchanged verdict are reported. After the trial, other verdicts are not refreshed.
@@ -27,24 +27,25 @@ const (
 // A comparison is the analysis of one upgrade in one process.
 type comparison struct {
 	journal.Analysis
-	restored bool // this is the previous binary
+	restored bool // this is the previous binary, after a rollback
 
 	judge         *rule.Judge // nil once the analysis has ended
-	hasTraffic    bool        // in the baseline
-	unjudged      string      // why the verdict may be not-judged
+	hasTraffic    bool        // the baseline has traffic
+	unjudged      string      // the explanation for a not-judged verdict
 	began         time.Time   // when the binary was first healthy; zero before
 	lastBusy      time.Time   // when the run was last seen working
-	degradedUntil time.Time   // until when an earlier verdict of degraded stands
+	degradedUntil time.Time   // until when a degraded verdict from before a restart stands
 
 	clients, replica rule.Finding
-	finding          rule.Finding // the worse of them
+	finding          rule.Finding // the worse of clients and replica
 	after            Timeline
 	holding          bool   // the trial is prolonged
-	logged           string // the last Route that the log has got
+	logged           string // the last Route that was logged
 	result           *tracking.Analysis
 }
 
-// updateComparison begins or ends a comparison, as the journal requires.
+// updateComparison starts comparing this process with the baseline in j, if it runs the new binary of that analysis, or
+// the previous one after a rollback. Otherwise it stops any comparison. The caller holds a.mu.
 func (a *Analyzer) updateComparison(j journal.Journal) {
 	running := archive.Digest(a.facts.Program)
 	restored := running == j.Analysis.Old && j.PutBack != ""
@@ -77,6 +78,7 @@ func (a *Analyzer) updateComparison(j journal.Journal) {
 	}
 }
 
+// whyNotJudged returns the explanation to give if the comparison with base ends without a verdict.
 func whyNotJudged(base rule.Baseline) string {
 	switch {
 	case base.HasTraffic():
@@ -100,7 +102,8 @@ func (c *comparison) isBad() bool {
 	return c.verdict() == tracking.VerdictDegraded || c.verdict() == tracking.VerdictFailed
 }
 
-// compare judges the next second, and returns what tick does. resources may be nil.
+// compare compares one second of traffic and resource use with the baseline. If the result has changed, it returns work
+// to run after releasing a.mu, which the caller holds. resources may be nil.
 func (a *Analyzer) compare(s traffic.Sample, resources *rule.Resources) (act func()) {
 	c, started := a.current, a.c.Started
 	if c == nil || c.judge == nil {
@@ -139,11 +142,14 @@ func (a *Analyzer) compare(s traffic.Sample, resources *rule.Resources) (act fun
 	return a.conclude()
 }
 
+// isRollingBack reports whether the binary on trial has already failed the analysis. The caller holds a.mu.
 func (a *Analyzer) isRollingBack() bool {
 	return a.current.verdict() == tracking.VerdictFailed && a.c.Started.OnTrial()
 }
 
-// conclude acts on the findings about the new binary.
+// conclude combines the findings about clients and the replica into the result for the new binary. If that has changed,
+// it returns work to run after releasing a.mu: logging and saving the verdict, and starting the rollback of a failed
+// binary.
 func (a *Analyzer) conclude() (act func()) {
 	c, started := a.current, a.c.Started
 	c.finding = c.replica.Worse(c.clients)
@@ -174,8 +180,9 @@ func (a *Analyzer) conclude() (act func()) {
 	}
 }
 
-// logRoute logs a new Route. In a fleet it waits until the binary is accepted, because the record gets the log of one
-// that fails. After a rollback, the restored binary logs it.
+// logRoute logs the worst route of a degraded or failed result, once. The name may contain secrets, and a fleet copies
+// a failed binary's log into the record. A fleet member therefore logs it only after the binary is accepted, or from
+// the restored binary after a rollback.
 func (a *Analyzer) logRoute() {
 	var route string
 	a.mu.Lock()
@@ -190,7 +197,8 @@ func (a *Analyzer) logRoute() {
 	}
 }
 
-// excuseIfSameFailure clears the release if the restored binary fails in the same way.
+// excuseIfSameFailure checks whether the restored binary fails the analysis, as the rolled-back release did. If so, it
+// ends the analysis, and returns a function that marks the release as not at fault in the journal.
 func (a *Analyzer) excuseIfSameFailure() (act func()) {
 	c := a.current
 	if c.clients.Verdict != rule.Failed || c.verdict() != tracking.VerdictFailed {
@@ -204,7 +212,8 @@ func (a *Analyzer) excuseIfSameFailure() (act func()) {
 	}
 }
 
-// isOver reports whether the analysis has nothing more to watch.
+// isOver reports whether the analysis should end. It ends on a commit, or afterRun after the run once any bake time is
+// over. A degraded binary stays under analysis unless an operator has overruled the alarm.
 func (a *Analyzer) isOver() bool {
 	c, r, started := a.current, a.facts.Run, a.c.Started
 	ours := r.Chain() == c.Run
@@ -221,8 +230,8 @@ func (a *Analyzer) isOver() bool {
 	return time.Since(c.lastBusy) >= afterRun && !started.Baking()
 }
 
-// end stops the analysis, and removes the baseline from the journal. A degraded result is withdrawn, because nothing
-// would ever clear it.
+// end stops the analysis, and returns a function that removes the baseline from the journal. A degraded result is
+// withdrawn, because nothing would ever clear it.
 func (a *Analyzer) end() (act func()) {
 	c := a.current
 	if c.judge = nil; c.verdict() == tracking.VerdictDegraded {
@@ -237,8 +246,8 @@ func (a *Analyzer) end() (act func()) {
 	}
 }
 
-// store edits the journal, unless that belongs to a later upgrade by now. During a hand-over, even an unchanged write
-// would replace the journal of the next process.
+// store applies edit to the journal, unless the journal's analysis is no longer c. During a hand-over, even a write
+// without changes would overwrite the journal of the next process.
 func (a *Analyzer) store(c *comparison, edit func(*journal.Journal)) {
 	ledger := a.c.Started.Ledger
 	if ledger.Now().Analysis.ID != c.ID {
@@ -249,7 +258,8 @@ func (a *Analyzer) store(c *comparison, edit func(*journal.Journal)) {
 	}
 }
 
-// publish replaces the result if the verdict has changed or its figures are due, and reports whether it did.
+// publish derives the reported result from the current finding. It replaces the old result if the verdict has changed
+// or its figures are due for a refresh, and reports whether it did. The caller holds a.mu.
 func (a *Analyzer) publish() bool {
 	c, onTrial := a.current, a.c.Started.OnTrial()
 	after := c.after.Summary(PointsAfter, c.clients.Hangs)

@@ -8,10 +8,11 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
 )
 
-// Hold returns until when, at most, the analysis prolongs the trial of the running binary; zero if it does not. canary
-// means that other members wait for this one. No hold lasts past limit, unless that is zero.
+// Hold decides whether the trial of the running binary must continue, because the analysis has doubts or lacks
+// evidence. It returns the latest end of that extension, or zero if none is needed. canary means that other members
+// wait for this one. The result is never after limit, unless limit is zero.
 //
-// It also updates the result, so that the verdict and the end of a hold are reported together.
+// Hold also updates the analysis result, so that the verdict and the end of the extension are reported together.
 func (a *Analyzer) Hold(canary bool, limit time.Time) time.Time {
 	a.mu.Lock()
 	defer a.mu.Unlock()

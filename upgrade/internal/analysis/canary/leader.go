@@ -16,16 +16,17 @@ import (
 const (
 	leaderInterval = 5 * time.Second
 
-	// justLed is for how long a change of leader is given as the reason for a short baseline. It outlasts the
-	// trial of the next leader.
+	// justLed is how long a change of leader is given as the reason for a short baseline. It outlasts the trial of the
+	// next leader.
 	justLed = rule.MaxTrial + time.Minute
 )
 
-// primary reports whether clients may get another service from this member than from the others, such as writes that
-// only a raft leader accepts. Such traffic is no baseline for a follower.
+// primary reports whether this member leads a cluster that is not a fleet. Its traffic may then differ from a
+// follower's, as with writes that only a raft leader accepts, and so is no baseline for a follower.
 func (a *Analyzer) primary() bool { return a.facts.Leads && a.c.Cluster != nil }
 
-// setLeads discards the history of a primary that becomes a follower.
+// setLeads records whether this member is the leader. When a cluster's leader becomes a follower, its client traffic is
+// discarded from the baseline. The caller holds a.mu.
 func (a *Analyzer) setLeads(leads bool) {
 	if a.primary() && !leads {
 		gone := map[string]string{}
@@ -39,18 +40,20 @@ func (a *Analyzer) setLeads(leads bool) {
 	a.facts.Leads = leads
 }
 
-// LeaderTraffic returns the baseline of this member for its successor as the leader; nil if it has no traffic.
+// LeaderTraffic returns this member's baseline and recent traffic, with which the next leader is compared. baseline is
+// nil if there is no traffic.
 func (a *Analyzer) LeaderTraffic() (baseline json.RawMessage, before tracking.Traffic) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if base := a.history.Baseline(); base.HasTraffic() {
-		baseline, _ = json.Marshal(base) // without it, the successor is not judged
+		baseline, _ = json.Marshal(base) // on error, the next leader is not judged
 		before = a.recent.Summary(pointsBefore, false)
 	}
 	return baseline, before
 }
 
-// pollLeadership asks who leads while there is traffic, because an idle loop does not notice a change.
+// pollLeadership checks whether this member is the leader, periodically while it has traffic, until ctx is done. An
+// idle control loop would not notice a change.
 func (a *Analyzer) pollLeadership(ctx context.Context) {
 	for wait.For(ctx, leaderInterval) == nil {
 		select {
@@ -69,7 +72,7 @@ func (a *Analyzer) pollLeadership(ctx context.Context) {
 		elected := leads && !a.facts.Leads
 		a.setLeads(leads)
 		a.mu.Unlock()
-		if elected { // only a loop that knows that it leads follows the results of the others
+		if elected { // the loop follows the other members' results only once it knows that it leads
 			a.c.Wake()
 		}
 	}

@@ -12,6 +12,7 @@ func (a *Analyzer) Judging() bool {
 	return a.activeComparison() != nil
 }
 
+// activeComparison returns the ongoing comparison of a new binary with its predecessor, or nil. The caller holds a.mu.
 func (a *Analyzer) activeComparison() *comparison {
 	if c := a.current; c != nil && c.judge != nil && !c.restored {
 		return c
@@ -19,8 +20,9 @@ func (a *Analyzer) activeComparison() *comparison {
 	return nil
 }
 
-// AddEntries takes a second of results of Apply: all of them, and those that may count against the running binary.
-// It returns how they compare with those of the previous binary.
+// AddEntries adds one second of results from applying replicated log entries, and returns how they compare with the
+// previous binary's. all goes into the next baseline, and counted is the part that may count against the running
+// binary.
 func (a *Analyzer) AddEntries(all, counted traffic.Counts) (f rule.Finding) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -34,7 +36,7 @@ func (a *Analyzer) AddEntries(all, counted traffic.Counts) (f rule.Finding) {
 	return f
 }
 
-// NoteReplica makes f the finding about the replica of this member, and acts on it at once.
+// NoteReplica sets the finding about this member's replica, and acts on it at once, which may start a rollback.
 func (a *Analyzer) NoteReplica(f rule.Finding) {
 	var act func()
 	a.mu.Lock()

@@ -11,11 +11,12 @@ import (
 const (
 	timelineSeconds = 600
 
-	// The most points of a series. They keep a report small.
+	// The maximum number of points in a series, which keeps reports small.
 	pointsBefore, PointsAfter = 12, 24
 )
 
-// A Timeline has the counts of the last seconds, the oldest first, for operators. It begins with the first request.
+// A Timeline holds recent request counts, one per second and oldest first, for display. It begins with the first
+// request.
 type Timeline []traffic.Counts
 
 // Add appends the next second.
@@ -42,6 +43,7 @@ func (t Timeline) Summary(points int, hangs bool) tracking.Traffic {
 	return s
 }
 
+// sum returns the totals and the mean latency of t. With hangs, requests without a response count as failed.
 func (t Timeline) sum(hangs bool) tracking.TrafficPoint {
 	var c traffic.Counts
 	for _, second := range t {

@@ -7,15 +7,16 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
 )
 
-// A usageSampler turns the usage of the process into a sample for the rule, every few seconds.
+// A usageSampler samples the resource use of the process every rule.ResourceInterval seconds.
 type usageSampler struct {
 	seconds  int
 	requests int64
-	cpu      time.Duration // at the last sample
-	at       time.Time     // of the last sample; zero before the first
+	cpu      time.Duration // CPU time at the last sample
+	at       time.Time     // time of the last sample; zero before the first
 }
 
-// next takes a second of traffic. It returns nil unless a sample is due. read may be nil.
+// next is called with each second of traffic. When a sample is due, it returns the resource use from read, excluding
+// what open connections need. Otherwise, or if read is nil, it returns nil.
 func (u *usageSampler) next(read func() traffic.Usage, s traffic.Sample) *rule.Resources {
 	if read == nil {
 		return nil

@@ -21,17 +21,19 @@ const markerKey = "checksum"
 
 const (
 	compareTries   = 3
-	compareTimeout = time.Minute // of each try
+	compareTimeout = time.Minute // limit for each attempt
 	comparePause   = 5 * time.Second
 )
 
-// A comparison is how the state of this member relates to those of the witnesses with the same scheme.
+// A comparison is the result of comparing this member's checksum with those of other voters (witnesses) that use the
+// same scheme.
 type comparison struct {
-	equal, other []string // the witnesses with the same checksum, and with another one
-	unanimous    bool     // those with another one agree with each other
+	equal, other []string // the witnesses with the same checksum, and with a different one
+	unanimous    bool     // those with a different checksum agree with each other
 }
 
-// differs reports whether this member stands alone against witnesses that agree.
+// differs reports whether no other member shares this member's checksum, and at least minWitnesses agree on a different
+// one.
 func (c comparison) differs(minWitnesses int) bool {
 	return len(c.equal) == 0 && len(c.other) >= minWitnesses && c.unanimous
 }
@@ -43,9 +45,9 @@ type verification struct {
 	warning string // for the transcript; set before done is closed
 }
 
-// Verify is called at the end of a trial, and makes the last checks. With checksums it also compares the state with
-// that of the old members. Its findings go to the analysis. It returns until when, at most, the checks go on; zero once
-// they are done. warning is returned once.
+// Verify starts the final check of the replica at the end of a trial, and is called again to poll it. If checksums is
+// set, the check also compares the state with that of the members on the old binary. Its findings go to canary
+// analysis. until is the latest end of the check, or zero once it is done. warning is returned only once.
 func (m *Monitor) Verify(ctx context.Context, checksums bool) (until time.Time, warning string) {
 	if m.observer == nil || !m.c.Canary.Judging() {
 		return time.Time{}, ""
@@ -74,6 +76,8 @@ func (m *Monitor) Verify(ctx context.Context, checksums bool) (until time.Time, 
 	}
 }
 
+// verify runs the final check v in the background. It compares rejected log entries, and optionally checksums, with
+// other members, and reports the finding to canary analysis.
 func (m *Monitor) verify(ctx context.Context, v *verification, checksums bool) {
 	defer m.c.Wake()
 	defer close(v.done)
@@ -86,7 +90,8 @@ func (m *Monitor) verify(ctx context.Context, v *verification, checksums bool) {
 	m.report(rule.Finding{})
 }
 
-// compareWithOldMembers compares this member with those on the old binary, and returns a warning or "".
+// compareWithOldMembers compares this replica's checksum with those of the members on the old binary. It records a
+// finding if this replica differs or the comparison fails, and returns a warning if only another replica differs.
 func (m *Monitor) compareWithOldMembers(ctx context.Context) (warning string) {
 	old := func(r peer.Reply) bool { return r.Version != m.c.Started.Identity.Version }
 	c, err := m.compareWithRetries(ctx, old)
@@ -108,7 +113,7 @@ func (m *Monitor) compareWithOldMembers(ctx context.Context) (warning string) {
 	return ""
 }
 
-// compareWithRetries is compare, which it repeats after an error.
+// compareWithRetries compares the replicas' checksums, making up to compareTries attempts.
 func (m *Monitor) compareWithRetries(ctx context.Context, include func(peer.Reply) bool) (c comparison, err error) {
 	for try := 1; ; try++ {
 		if c, err = m.compare(ctx, include); err == nil || try == compareTries || wait.For(ctx, comparePause) != nil {
@@ -117,8 +122,9 @@ func (m *Monitor) compareWithRetries(ctx context.Context, include func(peer.Repl
 	}
 }
 
-// compare has this member and the witnesses that count compute their checksums at one log position. The result is zero
-// if none of them has the same scheme.
+// compare has this member and the other voters selected by include compute checksums of their state at the same log
+// position, and compares them. It marks the position by writing a random value to the record. The result is zero if no
+// other voter uses the same checksum scheme.
 func (m *Monitor) compare(ctx context.Context, include func(peer.Reply) bool) (c comparison, err error) {
 	ctx, cancel := wait.Within(ctx, compareTimeout)
 	defer cancel()

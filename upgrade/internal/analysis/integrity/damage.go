@@ -14,19 +14,20 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 )
 
-// A damage is the content of the file program.DamagePath.
+// A damage records that this replica may differ from the others. It is stored in the file binfile.DamagePath.
 type damage struct {
 	Binary string `json:"program"` // digest of the binary that has caused it
 	Text   string `json:"text"`    // a sentence that begins with the version of that binary
 
 	Snapshotted bool `json:"snapshotted,omitempty"` // a snapshot may contain it
-	Lasting     bool `json:"lasting,omitempty"`     // another binary has found that it did not heal
+	Lasting     bool `json:"lasting,omitempty"`     // another binary has found that the damage persists
 
-	from    uint64 // see noteDamage
+	from    uint64 // see recordDamage
 	unsaved bool
 }
 
-// loadDamage returns nil if there is no file. One that cannot be read still counts.
+// loadDamage reads the file that marks this replica as damaged, and returns nil if there is none. An unreadable file
+// counts as lasting damage.
 func loadDamage(p binfile.Program) *damage {
 	if p.Path == "" {
 		return nil
@@ -42,7 +43,7 @@ func loadDamage(p binfile.Program) *damage {
 	return d
 }
 
-// save writes m.damage. m.mu is held.
+// save writes m.damage to its file, and logs any error. The caller holds m.mu.
 func (m *Monitor) save() {
 	data, err := json.Marshal(m.damage)
 	if err == nil {
@@ -58,8 +59,9 @@ func (m *Monitor) causedDamage() bool {
 	return m.damage != nil && m.damage.Binary == m.binary && m.binary != ""
 }
 
-// recordDamage records a fault of the running binary. It began with the failed entry number from of this process, or
-// with 0 at any time.
+// recordDamage durably marks the replica as damaged by the running binary, unless it is already marked. from is the
+// number of the first suspect log entry among those that this process has rejected, or 0 if the damage may have begun
+// at any time.
 func (m *Monitor) recordDamage(text string, from uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -75,7 +77,8 @@ func (m *Monitor) recordDamage(text string, from uint64) {
 	m.c.Wake()
 }
 
-// recordSnapshot records that the binary that has caused the damage has taken a snapshot since.
+// recordSnapshot updates the damage file if the faulty binary has taken a snapshot since the damage. Replaying the log
+// can then no longer repair it.
 func (m *Monitor) recordSnapshot() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -85,7 +88,7 @@ func (m *Monitor) recordSnapshot() {
 	}
 }
 
-// Damaged says why the replica of this member may differ from the others; "" if there is no reason.
+// Damaged returns why this member's replica may differ from the others, or "" if no damage is known.
 func (m *Monitor) Damaged() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -103,10 +106,11 @@ func (m *Monitor) Damaged() string {
 	case m.causedDamage():
 		return d.Text + "; another binary may still heal it from the log"
 	}
-	return "" // this process rebuilds the state from the log, and heal verifies the result
+	return "" // this process rebuilds the state from the log, and verifyRecovery checks it
 }
 
-// verifyRecovery finds out whether the damage that another binary has caused is gone, once this member has caught up.
+// verifyRecovery waits until this member has caught up, and then checks whether the damage that another binary did to
+// the replica is gone. It removes the damage file if so, and otherwise marks the damage as lasting.
 func (m *Monitor) verifyRecovery(ctx context.Context) {
 	running, err := m.c.Started.Program.Digest(ctx)
 	m.mu.Lock()
@@ -120,7 +124,7 @@ func (m *Monitor) verifyRecovery(ctx context.Context) {
 	}
 	var c comparison
 	if m.sums.Checksums() {
-		c, _ = m.compareWithRetries(ctx, func(peer.Reply) bool { return true }) // without it, the snapshots decide
+		c, _ = m.compareWithRetries(ctx, func(peer.Reply) bool { return true }) // on error, the snapshots decide
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

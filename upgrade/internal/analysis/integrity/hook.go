@@ -9,7 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
-// A source has the checksum of this member at a marker: a replica.Observer, or a hook.
+// A source provides this member's checksum at a marked log position. It is a replica.Observer or a hook.
 type source interface {
 	Checksums() bool
 	Expect(marker string)
@@ -25,9 +25,11 @@ type hook struct {
 func (hook) Checksums() bool { return true }
 func (hook) Expect(string)   {}
 
-// Checksum looks the marker up in this member's store, since only that can interpret its revisions.
+// Checksum waits until this member has applied the write of marker, and then calls the application's Checksum hook with
+// the revision of that write. It looks the marker up in this member's store, since only that store can interpret its
+// revisions.
 func (h hook) Checksum(ctx context.Context, marker string) (none replica.Checksum, err error) {
-	ctx, cancel := wait.Within(ctx, compareTimeout/2) // the witnesses begin when the member that asks is done
+	ctx, cancel := wait.Within(ctx, compareTimeout/2) // the witnesses need the other half afterwards
 	defer cancel()
 	value, at, err := h.c.Store.Load(ctx, markerKey)
 	if err != nil {

@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	maxPostpone = 10 * time.Minute // of snapshots, without a break
-	askTimeout  = 2 * time.Second  // for the witnesses
+	maxPostpone = 10 * time.Minute // the longest continuous postponement of snapshots
+	askTimeout  = 2 * time.Second  // limit for the witnesses' replies
 )
 
 // A Config has the parts that a Monitor uses.
@@ -32,10 +32,10 @@ type Config struct {
 	Store   tracking.Store
 	Peers   *peer.Others
 	Canary  *canary.Analyzer
-	Wake    func() // has the loop observe again
+	Wake    func() // wakes the control loop
 	Log     record.Logger
 
-	Checksum func(context.Context, tracking.Revision) (string, []byte, error) // of upgrade.Config; may be nil
+	Checksum func(context.Context, tracking.Revision) (string, []byte, error) // see upgrade.Config; may be nil
 }
 
 // A Monitor watches the replica of one process. It is safe for concurrent use.
@@ -45,10 +45,10 @@ type Monitor struct {
 	sums     source            // set if observer is
 
 	checking sync.Mutex // held while the results of Apply are judged
-	counted  results    // up to which the analysis has them
-	settled  uint64     // failures up to which the witnesses were asked
+	counted  results    // the results that canary analysis has received
+	settled  uint64     // how many failures were checked with the witnesses
 	shared   uint64     // the last index that a witness has rejected too
-	clean    uint64     // failures that are no sign of damage
+	clean    uint64     // how many failures are known to be harmless
 
 	mu           sync.Mutex
 	binary       string // digest of the running binary; "" before the first Observe
@@ -56,7 +56,7 @@ type Monitor struct {
 	awaitsLeader bool   // this member waits for the leader's trial
 	explained    uint64 // a copy of settled that can be read without waiting for checking
 	postponed    time.Time
-	proven       rule.Finding // by witnesses, or by checksums
+	proven       rule.Finding // the worst finding from witnesses or checksums
 	damage       *damage      // nil if none is known
 	verifying    *verification
 }
@@ -78,7 +78,7 @@ func New(c Config) *Monitor {
 	return m
 }
 
-// Observe takes the facts of the loop, and sets v.Local.Diverged.
+// Observe updates the Monitor from the control loop's latest view, and sets v.Local.Diverged.
 func (m *Monitor) Observe(v *decide.View) {
 	own := v.Run.Turn(v.Self)
 	m.mu.Lock()
@@ -88,7 +88,8 @@ func (m *Monitor) Observe(v *decide.View) {
 	m.postponeSnapshots()
 }
 
-// postponeSnapshots keeps snapshots away while they could make a wrong state permanent.
+// postponeSnapshots suspends the replica's snapshots, for at most maxPostpone, while one could make a wrong state
+// permanent. Otherwise it allows them again.
 func (m *Monitor) postponeSnapshots() {
 	if m.observer == nil {
 		return
@@ -108,7 +109,7 @@ func (m *Monitor) postponeSnapshots() {
 	m.observer.Postpone(m.postponed)
 }
 
-// Run watches until ctx is done.
+// Run checks the replica once a second, until ctx is done.
 func (m *Monitor) Run(ctx context.Context) {
 	if m.observer == nil {
 		return
@@ -121,7 +122,8 @@ func (m *Monitor) Run(ctx context.Context) {
 	}
 }
 
-// tick judges the entries of one second.
+// tick checks the log entries of the last second against other members and the baseline. It records any damage, and
+// reports the finding to canary analysis.
 func (m *Monitor) tick(ctx context.Context) {
 	m.checking.Lock()
 	defer m.checking.Unlock()
@@ -146,7 +148,8 @@ func counts(succeeded, failed uint64) traffic.Counts {
 	return traffic.Counts{Begun: int64(succeeded + failed), Good: int64(succeeded), Failed: int64(failed)}
 }
 
-// report gives the analysis the worse of past and what is proven.
+// report passes a finding about the replica to canary analysis: the worse of vsBaseline and the result of comparing
+// with other members.
 func (m *Monitor) report(vsBaseline rule.Finding) {
 	m.mu.Lock()
 	f := m.proven.Worse(vsBaseline)
@@ -154,8 +157,9 @@ func (m *Monitor) report(vsBaseline rule.Finding) {
 	m.c.Canary.NoteReplica(f)
 }
 
-// checkRejections looks up the entries that were rejected since its last answer. It returns how many of them no witness
-// can speak for. m.checking is held.
+// checkRejections asks the other voters about the log entries that this member has newly rejected, and records a
+// failure if one of them has applied such an entry. It returns how many rejections they could neither confirm nor
+// contradict. The caller holds m.checking.
 func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
 	_, failed := m.observer.Counts()
 	if failed == m.settled {
@@ -193,11 +197,11 @@ func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
 	return unwitnessed
 }
 
-// witnesses puts q to the other voters, and leaves out those that are damaged themselves.
+// askWitnesses sends q to the other healthy voters, and returns the replies of those whose replicas are not damaged.
 func (m *Monitor) witnesses(ctx context.Context, q peer.Question) (replies []peer.Reply) {
 	ctx, cancel := wait.Within(ctx, askTimeout)
 	defer cancel()
-	members, _ := m.c.Cluster.Members(ctx) // without them there are no witnesses
+	members, _ := m.c.Cluster.Members(ctx) // on error, there are no witnesses
 	for _, r := range m.c.Peers.Question(ctx, peer.Voters(members), q) {
 		if r.Standing.Damaged == "" {
 			replies = append(replies, r)
@@ -206,7 +210,8 @@ func (m *Monitor) witnesses(ctx context.Context, q peer.Question) (replies []pee
 	return replies
 }
 
-// recordFinding notes a finding that rests on other members. from is as for noteDamage.
+// recordFinding keeps the worst finding from comparisons with other members. A Failed verdict also marks the replica as
+// damaged; see recordDamage for from.
 func (m *Monitor) recordFinding(verdict rule.Verdict, text string, from uint64) {
 	if verdict == rule.Failed {
 		m.recordDamage(text, from)
@@ -216,7 +221,7 @@ func (m *Monitor) recordFinding(verdict rule.Verdict, text string, from uint64) 
 	m.proven = m.proven.Worse(rule.Finding{Verdict: verdict, Text: text})
 }
 
-// Rejections returns what this member has done with the recent entries; nil if that is not observed.
+// Rejections returns which recent log entries this member has rejected, or nil if its replica is not observed.
 func (m *Monitor) Rejections() *replica.Rejections {
 	if m.observer == nil {
 		return nil
@@ -225,7 +230,8 @@ func (m *Monitor) Rejections() *replica.Rejections {
 	return &r
 }
 
-// Answer completes r, the reply to the question q of another member.
+// Answer adds this member's rejected log entries, and its checksum if requested, to r, the reply to another member's
+// question q.
 func (m *Monitor) Answer(ctx context.Context, q peer.Question, r *peer.Reply) (err error) {
 	if r.Rejections = m.Rejections(); m.observer == nil {
 		return nil

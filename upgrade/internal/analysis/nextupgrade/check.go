@@ -34,32 +34,34 @@ type Config struct {
 	ProbeTimeout time.Duration
 	BeforeStart  bool // the engine runs without the application, whose settings may be incomplete
 
-	ArchiveKeys, FeedKeys []archive.PublicKey // the latter sign only the feed
+	ArchiveKeys, FeedKeys []archive.PublicKey // FeedKeys may sign only the feed
 
 	Feed        func() (address string, verified *feed.Signed) // address is "" if there is no usable feed
 	FeedBuiltIn bool                                           // the application sets a feed
 	FeedFromEnv bool                                           // the environment overrides the build
-	FeedDir     string                                         // also if there is no feed
-	ReadCopy    func(dir string) []byte                        // the feed that is stored there; nil if none
+	FeedDir     string                                         // set even if there is no feed
+	ReadCopy    func(dir string) []byte                        // returns the feed stored in dir, or nil
 }
 
-// A Check is the check for one process. Only the loop calls Verify; the other methods are safe for concurrent use.
+// A Check determines whether a new binary could itself be upgraded later. Only the control loop calls Verify; the other
+// methods are safe for concurrent use.
 type Check struct {
 	c Config
 
 	due      []string // the aspects that Verify has yet to judge
 	before   journal.Predecessor
-	feedCopy []byte // of the feed, as the predecessor has left it
+	feedCopy []byte // the feed as the previous binary stored it
 }
 
-// New returns the Check of the process c.Started. Call it before the feed is followed, which may replace the copy.
+// New returns the Check of the process c.Started. Call it before automatic updates start, because they may replace the
+// stored feed.
 func New(c Config) *Check {
 	k, j := &Check{c: c}, c.Started.Ledger.Now()
 	if !c.Started.OnTrial() || j.IsRollback() || c.BeforeStart {
 		return k
 	}
 	k.due, k.before = []string{aspectCompanions, aspectFeed, aspectKeys, aspectRestart}, j.Predecessor
-	if k.before.Passed == nil { // it has an earlier version of the library
+	if k.before.Passed == nil { // the previous binary has an older library version
 		k.before.FeedDir = c.FeedDir
 	}
 	if slices.Contains(c.Machine.Skip, precheck.NextUpgrade) {
@@ -71,7 +73,8 @@ func New(c Config) *Check {
 	return k
 }
 
-// Result returns what the binary of next is compared with, in a run that skips these checks.
+// Result returns the journal entry with which the binary of next compares itself: the running binary's feed, and the
+// aspects of this check that it passes. skip lists the checks that the run skips.
 func (k *Check) Result(next archive.Release, skip []string) journal.Predecessor {
 	address, _ := k.c.Feed()
 	p := journal.Predecessor{Passed: []string{}, Feed: address, FeedBuiltIn: k.c.FeedBuiltIn}
@@ -104,8 +107,9 @@ func (k *Check) currentCopy() *feed.Signed {
 	return verified
 }
 
-// newerSigners returns the keys that have signed next, if a release key has signed the copy before next was published.
-// The maintainer can sign the feed with each of them, and has done so if the release is part of a key rotation.
+// newerSigners returns the trusted keys that have signed next, if the stored feed was signed by a release key and does
+// not list next yet. A new binary that trusts one of them passes even if it cannot verify that old feed: the maintainer
+// can sign the feed with each, and has done so if the release rotates keys.
 func (k *Check) newerSigners(verified *feed.Signed, next archive.Release) (keys []string) {
 	if _, err := feed.Open(verified.File, "", k.c.ArchiveKeys); err != nil || verified.Find(next.Manifest.Version) != nil {
 		return nil
@@ -118,8 +122,8 @@ func (k *Check) newerSigners(verified *feed.Signed, next archive.Release) (keys 
 	return keys
 }
 
-// Probed says why the binary of rel, whose probe reports next, could not be upgraded; "" if the probe cannot tell. The
-// text continues a sentence about that binary.
+// Probed returns why the binary of rel could not be upgraded again, judging by next, the settings from its probe. It
+// returns "" if the probe shows no problem. The text continues a sentence about that binary.
 func (k *Check) Probed(ctx context.Context, rel archive.Release, next guard.Settings) string {
 	if why := k.companionsFault(next.Companions); why != "" && k.companionsFault(k.c.Machine.Companions) == "" {
 		return why
@@ -140,9 +144,9 @@ func (k *Check) Probed(ctx context.Context, rel archive.Release, next guard.Sett
 	return why
 }
 
-// Verify judges the running binary, each aspect once. failure says why it has to be rolled back; "" if nothing does.
-// All texts continue a sentence that begins with its version. The restart method is judged only once the binary is
-// healthy, since its Check may depend on the application.
+// Verify checks that the binary on trial could be upgraded again. Each aspect is checked only once across calls.
+// failure is the reason to roll the binary back, or "". All texts continue a sentence that begins with its version. The
+// restart method is checked only once the binary is healthy, since its Check may depend on the application.
 func (k *Check) Verify(ctx context.Context, healthy bool) (failure string, warnings []string) {
 	for len(k.due) > 0 && (healthy || k.due[0] != aspectRestart) {
 		aspect := k.due[0]
@@ -162,7 +166,8 @@ func (k *Check) Verify(ctx context.Context, healthy bool) (failure string, warni
 	return "", warnings
 }
 
-// checkAspect returns what is wrong with one aspect, or worth knowing, and whether the build is known to be the cause.
+// checkAspect returns a problem or notable change in one aspect of the running binary's ability to be upgraded, or "".
+// byBuild reports whether the build, rather than the environment, is known to be the cause.
 func (k *Check) checkAspect(ctx context.Context, aspect string) (why string, byBuild bool) {
 	address, _ := k.c.Feed()
 	switch aspect {
@@ -194,6 +199,8 @@ func (k *Check) checkAspect(ctx context.Context, aspect string) (why string, byB
 
 func (k *Check) keys() []archive.PublicKey { return slices.Concat(k.c.ArchiveKeys, k.c.FeedKeys) }
 
+// companionsFault describes what is wrong with names, the files that are installed along with the binary, or returns
+// "".
 func (k *Check) companionsFault(names []string) string {
 	if err := swap.CheckCompanions(k.c.Started.Program, names); err != nil {
 		return "has invalid Companions: " + err.Error()
@@ -201,7 +208,8 @@ func (k *Check) companionsFault(names []string) string {
 	return ""
 }
 
-// keysFault accepts keys that verify the feed in file, or include one of newerSigners.
+// keysFault returns "" if keys can verify the feed in file, or include one of newerSigners. Otherwise it describes the
+// problem.
 func (k *Check) keysFault(file []byte, keys []archive.PublicKey, newerSigners []string) string {
 	signs := func(key archive.PublicKey) bool { return slices.Contains(newerSigners, key.String()) }
 	if _, err := feed.Open(file, k.c.Started.Identity.Product, keys); err == nil || slices.ContainsFunc(keys, signs) {
@@ -215,7 +223,8 @@ func (k *Check) keysFault(file []byte, keys []archive.PublicKey, newerSigners []
 		strings.Join(ids, " "))
 }
 
-// signersFault is only a warning: a maintainer may sign a last release with the key that it drops.
+// signersFault returns a warning if the running binary trusts none of the keys that signed its own release. That is no
+// failure, because a maintainer may sign a last release with the key that it drops.
 func (k *Check) signersFault() string {
 	j := k.c.Started.Ledger.Now()
 	signers := j.SignedBy(j.New)
@@ -227,7 +236,7 @@ func (k *Check) signersFault() string {
 		strings.Join(signers, " or "))
 }
 
-// parseKeys returns nil unless all texts are keys.
+// parseKeys parses public keys. It returns nil if any is invalid.
 func parseKeys(texts []string) (keys []archive.PublicKey) {
 	for _, text := range texts {
 		key, err := archive.ParsePublicKey(text)

@@ -1,9 +1,9 @@
-// Package progress finds members that answer, but have stopped applying the log.
+// Package progress detects stalled members, which respond but have stopped applying the log.
 //
-// Such a member passes the health probes of a membership, and its last report stays on record. So the coordinator asks
-// before each step that relies on it: see decide.View.Witnesses. Each member also checks itself while a run is under
-// way. A store that reports changes from the local replica reports none any more, so a member that has stalled polls
-// the record instead, and can still take its turn.
+// Such a member passes the cluster's health checks, and its last report stays in the record. The coordinator therefore
+// queries it before each step that relies on it; see decide.View.Witnesses. Each member also checks itself during a
+// run. A stalled replica no longer reports changes of the record, so a stalled member polls instead, and can still take
+// its turn.
 package progress
 
 import (
@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	syncTimeout = 2 * time.Second // in which a member has to catch up
-	// askTimeout is less than a member waits for its permission to restart, with its clients drained.
+	syncTimeout = 2 * time.Second // how long a member may take to catch up
+	// askTimeout is shorter than the time for which a drained member waits for permission to restart.
 	askTimeout = 4 * time.Second
 
 	// A member checks itself at this interval, and less often in a large cluster.
@@ -39,7 +39,7 @@ type Config struct {
 	}
 }
 
-// A Checker knows whether this member applies the log, and asks the others. It is safe for concurrent use.
+// A Checker checks that this member and others keep applying the log. It is safe for concurrent use.
 type Checker struct {
 	c Config
 
@@ -58,8 +58,8 @@ func (p *Checker) Stalled() bool {
 	return p.stalled
 }
 
-// Check finds out whether this member catches up with the log. It returns an error if the record cannot be read,
-// since the fault may then lie elsewhere.
+// Check tests whether this member can catch up with the log in time, and stores the result for Stalled. It returns an
+// error if the record cannot be read, since the fault may then lie elsewhere.
 func (p *Checker) Check(ctx context.Context) error {
 	syncing, cancel := wait.Within(ctx, syncTimeout)
 	defer cancel()
@@ -84,7 +84,8 @@ func (p *Checker) Check(ctx context.Context) error {
 	return nil
 }
 
-// Observe checks this member if that is due. Only the loop calls it.
+// Observe periodically checks, during a run, whether this follower has stopped applying the log. Only the control loop
+// calls it.
 func (p *Checker) Observe(ctx context.Context, v decide.View) {
 	own := v.Run.Turn(v.Self)
 	// A new binary shows its progress in its trial, and clients must not wait for this check.
@@ -104,8 +105,9 @@ func (p *Checker) Observe(ctx context.Context, v decide.View) {
 	}
 }
 
-// Confirm puts q to the witnesses, and sets v.Local.Unconfirmed. A member that does not know the question is only
-// asked whether its report is current.
+// Confirm sends q to witnesses, the members on which the next step relies. It lists in v.Local.Unconfirmed those that
+// do not respond, have stalled, or have an outdated report. For an older library version, it checks only that the
+// report is current.
 func (p *Checker) Confirm(ctx context.Context, v *decide.View, witnesses []cluster.Member, q peer.Question) {
 	v.Local.Unconfirmed, v.Local.Restart.Replies = map[string]string{}, map[string]tracking.Report{}
 	for _, r := range p.ask(ctx, witnesses, q) {
@@ -124,8 +126,8 @@ func (p *Checker) Confirm(ctx context.Context, v *decide.View, witnesses []clust
 	}
 }
 
-// CountStalled makes those members healthy in v that the membership calls unhealthy only because they have stalled.
-// They can take part in a rollback, which may fix them.
+// CountStalled queries the members in unhealthy, and marks those as healthy in v that have only stopped applying the
+// log. They can take part in a rollback, which may fix them.
 func (p *Checker) CountStalled(ctx context.Context, v *decide.View, unhealthy []string) {
 	var members []cluster.Member
 	for _, id := range unhealthy {
@@ -139,6 +141,7 @@ func (p *Checker) CountStalled(ctx context.Context, v *decide.View, unhealthy []
 	}
 }
 
+// ask sends q to members, and asks each to check that it can catch up with the log.
 func (p *Checker) ask(ctx context.Context, members []cluster.Member, q peer.Question) []peer.Reply {
 	ctx, cancel := wait.Within(ctx, askTimeout)
 	defer cancel()

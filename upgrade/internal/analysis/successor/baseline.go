@@ -9,7 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 )
 
-// A member that is elected before the old leader has sent it its traffic asks the other voters for that.
+// A member that is elected before it has received the old leader's baseline fetches it from the other voters.
 
 // Baseline returns the old leader's traffic in a run, as this member has sent or received it; nil if it has none.
 func (m *Monitor) Baseline(run string) *journal.LeaderBaseline {
@@ -23,7 +23,8 @@ func (m *Monitor) Baseline(run string) *journal.LeaderBaseline {
 	return nil
 }
 
-// fetchBaseline gives t a baseline if it lacks one, and a voter has one. It asks until all of them have answered.
+// fetchBaseline asks the other voters for the old leader's traffic baseline, if t lacks one. Later calls repeat the
+// request until all voters have answered.
 func (m *Monitor) fetchBaseline(ctx context.Context, t *trial, members []cluster.Member) {
 	m.mu.Lock()
 	due := t.judge == nil && !t.fetched && t.ended.IsZero()

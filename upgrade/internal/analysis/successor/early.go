@@ -13,17 +13,19 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// A member may win an election in its own turn, before its trial as the leader has begun. If it hangs then, the record
-// is unavailable, which stops the clock of its own trial, and no loop observes anything.
+// A member may win an election during its own turn, before its trial as the leader has begun. If it hangs then, the
+// record becomes unavailable, which pauses its ordinary trial and blocks every control loop.
 
-// A upcomingTrial is what the loop has seen last while this member was on trial.
+// An upcomingTrial holds the facts needed to start the leader's trial without the record. They are saved while the
+// binary is in its ordinary trial.
 type upcomingTrial struct {
-	exempt     bool   // the run judges no leader
-	run, chain string // of the leader's trial that begins with the acceptance; "" if none does
-	caughtUp   bool   // it has been healthy in its turn, so that a hang is no slow start
+	exempt     bool   // the run has no leader's trial
+	run, chain string // the run whose leader's trial begins on acceptance; "" if none
+	caughtUp   bool   // the binary has been healthy, so a hang is not a slow start
 }
 
-// updateUpcoming takes the facts of the loop. m.mu is held.
+// updateUpcoming saves from v the facts needed to start this member's trial as the leader later, when the record may be
+// unreadable. The caller holds m.mu.
 func (m *Monitor) updateUpcoming(v *decide.View) {
 	r := v.Run
 	m.upcoming = upcomingTrial{
@@ -35,8 +37,9 @@ func (m *Monitor) updateUpcoming(v *decide.View) {
 	}
 }
 
-// guardOwnTrial keeps a binary on trial from hanging as the leader. It returns when that trial is over, and begins the
-// next one, since the loop may not read the record again before an election.
+// guardOwnTrial makes this member step down if it is elected and hangs while its binary is still in its ordinary trial.
+// When that trial is over, it starts the leader's trial and returns, since the control loop may not read the record
+// again before an election.
 func (m *Monitor) guardOwnTrial(ctx context.Context) {
 	s := m.c.Started
 	if m.c.InFleet || !s.OnTrial() || s.Ledger.Now().IsRollback() {
@@ -60,15 +63,16 @@ func (m *Monitor) guardOwnTrial(ctx context.Context) {
 	if next := m.upcoming; m.trial == nil && next.run != "" && s.Baking() {
 		m.begin(next.run, next.chain)
 	}
-	if t := m.trial; failed && t != nil && t.ended.IsZero() { // it was accepted all the same
+	if t := m.trial; failed && t != nil && t.ended.IsZero() { // the binary hung, but was accepted anyway
 		t.failure = whyHangs
 		m.editJournal(func(j *journal.Journal) { j.Bake.Leader.Failure = whyHangs })
 		m.c.Wake()
 	}
 }
 
-// pollOnTrial gives up leadership if this member hangs. The binary may only be catching up, so it is rolled back only
-// if the transfer fails. failed says that it had caught up before.
+// pollOnTrial transfers leadership to a voter with the old binary, if this member leads but does not apply the log. The
+// binary may only be catching up, so it is rolled back only if the transfer fails. failed reports that it hangs
+// although it had already caught up.
 func (m *Monitor) pollOnTrial(ctx context.Context, p *poller) (failed bool) {
 	asking, cancel := wait.Within(ctx, askTimeout)
 	defer cancel()

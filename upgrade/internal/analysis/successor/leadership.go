@@ -15,17 +15,17 @@ import (
 )
 
 const (
-	// Who leads is polled, because the loop may be waiting for the record. That is done less often in a large cluster,
-	// and after the run.
+	// The leader is polled, because the control loop may be blocked on the record. Polling is slower in a large
+	// cluster, and after the run.
 	pollInterval, pollShare, pollAfterRun = 250 * time.Millisecond, 50 * time.Millisecond, 5 * time.Second
 
-	transferPending = 20 * time.Second // after its announcement; a try to transfer takes 15 s at most
-	hangTimeout     = 15 * time.Second // in which a leader has to apply what it has committed
+	transferPending = 20 * time.Second // how long an announced transfer is expected; an attempt takes at most 15 s
+	hangTimeout     = 15 * time.Second // how long a leader may take to apply what it has committed
 	askTimeout      = 2 * time.Second
 	stepDownTimeout = 5 * time.Second
 )
 
-// Run follows who leads, and acts on the verdict, until ctx is done.
+// Run tracks whether this member is the leader, and acts on the verdict of its trial, until ctx is done.
 func (m *Monitor) Run(ctx context.Context) {
 	m.guardOwnTrial(ctx)
 	var p poller
@@ -46,13 +46,14 @@ func (m *Monitor) Run(ctx context.Context) {
 
 // A poller is the state of Run.
 type poller struct {
-	at      time.Time  // of the last poll
+	at      time.Time  // time of the last poll
 	syncing chan error // the result of the Sync under way; nil if there is none
 	hangs   bool       // the last Sync as the leader has timed out
-	logged  string     // the last route that the log has got
+	logged  string     // the last route that was logged
 }
 
-// poll looks once, and returns the time until the next look.
+// poll runs one round of the leader's trial t. It checks whether this member leads and applies the log, updates the
+// verdict, and steps down on a failure. It returns the delay until the next round.
 func (m *Monitor) poll(ctx context.Context, t *trial, p *poller) (next time.Duration) {
 	asking, cancel := wait.Within(ctx, askTimeout)
 	defer cancel()
@@ -119,7 +120,8 @@ func (m *Monitor) poll(ctx context.Context, t *trial, p *poller) (next time.Dura
 	return pollAfterRun
 }
 
-// sync keeps one call of Sync under way while this member leads, and reports whether the last one has succeeded.
+// sync reports whether this member, as the leader, has just been seen to apply the log. It keeps one call of c.Sync
+// running in the background, and sets p.hangs if that call times out.
 func (p *poller) sync(ctx context.Context, c cluster.Membership, leads bool) (applies bool) {
 	if !leads {
 		p.syncing, p.hangs = nil, false
@@ -160,7 +162,9 @@ func (m *Monitor) setMayLead(may bool) {
 	}
 }
 
-// fail gives up leadership for the reason why, unless the release has to stay.
+// fail records that this binary has failed as the leader, and transfers leadership to a voter with the old binary. If
+// it hangs and the transfer fails, it rolls back locally, provided that quorum holds. If the release cannot be rolled
+// back, the failure only raises the alarm.
 func (m *Monitor) fail(ctx context.Context, t *trial, why string, members []cluster.Member, hangs bool) {
 	old, diverged := m.oldVoters(ctx, members)
 	barred, known := m.c.NoWayBack(ctx)
@@ -196,8 +200,8 @@ func (m *Monitor) fail(ctx context.Context, t *trial, why string, members []clus
 	}
 }
 
-// oldVoters returns the voters on another version that are fit to lead. diverged says that one of that version has
-// rejected an entry that this member has applied, so that this binary is the only way forward.
+// oldVoters returns the voters that run another version and are fit to lead. diverged reports that such a voter has
+// rejected a log entry that this member has applied, which rules out a rollback.
 func (m *Monitor) oldVoters(ctx context.Context, members []cluster.Member) (fit []cluster.MemberID, diverged bool) {
 	ctx, cancel := wait.Within(ctx, askTimeout)
 	defer cancel()
@@ -218,7 +222,7 @@ func (m *Monitor) oldVoters(ctx context.Context, members []cluster.Member) (fit 
 	return fit, diverged
 }
 
-// stepDown transfers leadership to one of the members to. The backend may not choose another.
+// stepDown transfers leadership to one of the members in to, and keeps the backend from choosing any other.
 func (m *Monitor) stepDown(ctx context.Context, members []cluster.Member, to []cluster.MemberID) error {
 	ctx, cancel := wait.Within(ctx, stepDownTimeout)
 	defer cancel()

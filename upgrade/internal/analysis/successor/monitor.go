@@ -22,9 +22,9 @@ import (
 )
 
 const (
-	afterRun       = 10 * time.Minute // for which the comparison goes on
-	resendInterval = 10 * time.Second // of new figures; the receivers write each to their journals
-	refreshAlarm   = time.Minute      // of the figures of a degraded result
+	afterRun       = 10 * time.Minute // how long the comparison continues after the run
+	resendInterval = 10 * time.Second // time between new baselines, which receivers write to disk
+	refreshAlarm   = time.Minute      // time between updates of a degraded result's figures
 )
 
 // A Config has the parts that a Monitor uses.
@@ -36,38 +36,40 @@ type Config struct {
 	Canary  *canary.Analyzer
 	Meter   *traffic.Meter // may be nil
 
-	Rejections func() *replica.Rejections                     // of this member; may return nil
+	// The entries that this member has rejected; may return nil.
+	Rejections func() *replica.Rejections
 	NoWayBack  func(context.Context) (why string, known bool) // turn.Checker.NoWayBack
 
 	InFleet     bool
 	KeepsTiming bool   // the application has set MinHealthy
-	Wake        func() // has the loop observe again
+	Wake        func() // wakes the control loop
 	Log         record.Logger
 }
 
-// A Monitor is the part of one process in the leader's trial, on either side. It is safe for concurrent use.
+// A Monitor implements the leader's trial in one process, as either the old or the new leader. It is safe for
+// concurrent use.
 type Monitor struct {
 	c      Config
 	wakeup chan struct{}
 
 	mu          sync.Mutex
 	upcoming    upcomingTrial
-	upgraded    bool   // this member is done with an upgrade that works
-	coordinator string // as the run has it
+	upgraded    bool   // this member has finished its turn, and the run is still in progress
+	coordinator string // the leader according to the run
 	trial       *trial // nil unless this member is an upgraded voter
 
-	// What the old leader has sent. It may arrive before the trial begins.
+	// Data from the old leader, which may arrive before the trial begins.
 	received     journal.LeaderBaseline
 	transferFrom string // the leader that has announced a transfer
 	transferAt   time.Time
 
-	// As the old leader.
+	// State of this member as the old leader.
 	sent   journal.LeaderBaseline
 	sentAt time.Time
 	final  bool // sent is from just before the transfer
 }
 
-// New returns a Monitor. It resumes the trial that the journal has, since the record may not be readable.
+// New returns a Monitor. It resumes any trial in the journal, since the record may be unreadable.
 func New(c Config) *Monitor {
 	m := &Monitor{c: c, wakeup: make(chan struct{}, 1)}
 	if b := c.Started.Ledger.Now().Bake; b.Leader.Run != "" && c.Started.Baking() {
@@ -76,7 +78,8 @@ func New(c Config) *Monitor {
 	return m
 }
 
-// begin starts the trial for a run. m.mu is held.
+// begin starts or resumes this member's trial as the leader in run. chain identifies the run across retries. The caller
+// holds m.mu.
 func (m *Monitor) begin(run, chain string) {
 	j := m.c.Started.Ledger.Now()
 	m.trial = &trial{run: run, chain: chain, limit: rule.MaxTrial}
@@ -101,7 +104,7 @@ func (m *Monitor) end() {
 	m.c.Meter.Watch(traffic.PreviousLeader, traffic.Routes{})
 }
 
-// editJournal changes the journal, unless the next turn has begun here.
+// editJournal applies edit to the journal, unless this member has begun another turn. It only logs errors.
 func (m *Monitor) editJournal(edit func(*journal.Journal)) {
 	ledger := m.c.Started.Ledger
 	if !ledger.Now().Idle() {
@@ -112,7 +115,8 @@ func (m *Monitor) editJournal(edit func(*journal.Journal)) {
 	}
 }
 
-// blame has the check failed-before refuse the running binary from now on. m.mu is held.
+// blame marks the running binary as failed in the journal, so that the failed-before check refuses it from now on. The
+// caller holds m.mu.
 func (m *Monitor) blame() {
 	if m.trial.blamed {
 		return
@@ -125,8 +129,8 @@ func (m *Monitor) blame() {
 	})
 }
 
-// Observe takes the facts of the loop. It sets v.Local.Leading, and replaces v.Local.Analysis if the result as the
-// leader says more.
+// Observe starts, updates or ends the leader's trial according to the control loop's view. It stores the trial's result
+// in v.Local.Leading, and also in v.Local.Analysis if it is more significant than the result there.
 func (m *Monitor) Observe(v *decide.View) {
 	r := v.Run
 	self, _ := v.MemberOf(v.Self)
@@ -155,7 +159,7 @@ func (m *Monitor) Observe(v *decide.View) {
 			m.blame()
 		}
 	case t.ended.IsZero():
-		if t.failure != "" { // the run has ended otherwise, so only the alarm can report it
+		if t.failure != "" { // the run has ended without a rollback, so only the alarm can report the failure
 			t.finding = rule.Finding{Verdict: rule.Failed, Text: t.failure}
 			m.blame()
 		}
@@ -177,7 +181,7 @@ func (m *Monitor) Observe(v *decide.View) {
 	}
 }
 
-// weight orders results by how much they say.
+// weight ranks analysis results by significance: failed, degraded, passed, and then all others.
 func weight(a *tracking.Analysis) int {
 	if a == nil {
 		return 0
@@ -202,7 +206,7 @@ func (m *Monitor) publish() bool {
 	return true
 }
 
-// Sample takes a second of this member's traffic. resources may be nil.
+// Sample adds one second of this member's traffic to the leader's trial, if there is one. resources may be nil.
 func (m *Monitor) Sample(s traffic.Sample, resources *rule.Resources) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -211,7 +215,8 @@ func (m *Monitor) Sample(s traffic.Sample, resources *rule.Resources) {
 	}
 }
 
-// Route is canary.Analyzer.Route for the result that Observe prefers.
+// Route returns the worst route of the result that this member reports, which is from either the leader's trial or
+// ordinary canary analysis.
 func (m *Monitor) Route() string {
 	route := m.c.Canary.Route()
 	m.mu.Lock()
@@ -241,7 +246,8 @@ func (m *Monitor) Report(s *tracking.Standing) {
 	}
 }
 
-// Question returns what the coordinator adds to a question about progress. transfer says that it is about to transfer
+// Question returns the coordinator's question to other members. While the coordinator still runs the old binary, the
+// question carries its traffic as the baseline for the next leader. transfer announces that it is about to transfer
 // leadership.
 func (m *Monitor) Question(v decide.View, transfer bool) (q peer.Question) {
 	if transfer {
@@ -267,7 +273,7 @@ func (m *Monitor) Question(v decide.View, transfer bool) (q peer.Question) {
 	return q
 }
 
-// Answer takes what the leader has added to a question.
+// Answer stores the traffic baseline and the announcement of a leadership transfer from the leader's question q.
 func (m *Monitor) Answer(q peer.Question) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -282,7 +288,8 @@ func (m *Monitor) Answer(q peer.Question) {
 	}
 }
 
-// applyReceived brings trial and journal up to date with what the old leader has sent. m.mu is held.
+// applyReceived updates the trial and the journal with the baseline and the transfer announcement from the old leader.
+// The baseline is not replaced once this member has led. The caller holds m.mu.
 func (m *Monitor) applyReceived() {
 	t, b, stored := m.trial, m.received, m.c.Started.Ledger.Now().OldLeader
 	isNew := stored.Run != b.Run || b.Baseline != nil && !bytes.Equal(b.Baseline, stored.Baseline)

@@ -14,10 +14,10 @@ import (
 
 const (
 	lengthUnderTraffic = time.Minute
-	minSeconds         = 2 // of traffic, however short MinHealthy is
+	minSeconds         = 2 // seconds of traffic to judge, however short MinHealthy is
 )
 
-// A trial is the leadership of this member in one run. Its time passes only while the member leads.
+// A trial is the state of this member's trial as the leader in one run. Its clock runs only while the member leads.
 type trial struct {
 	run, chain    string
 	length, limit time.Duration
@@ -33,19 +33,19 @@ type trial struct {
 	leads      bool
 	skipSample bool // the next sample began before the leadership
 	led        time.Duration
-	seconds    int  // that were judged
-	applies    bool // it has shown as the leader that it applies the log
+	seconds    int  // seconds of traffic that were judged
+	applies    bool // the member has applied the log as the leader
 	finding    rule.Finding
 
-	failure   string // why it gives up leadership
+	failure   string // why the member steps down
 	alarmOnly bool   // a failure only raises the alarm
-	blamed    bool   // the journal has the binary as one that has failed
+	blamed    bool   // the journal lists the binary as failed
 	result    *tracking.Analysis
 
-	reported bool // result has replaced the result as a member
+	reported bool // result is reported instead of the ordinary canary result
 }
 
-// setBaseline takes what the old leader has sent, and has the meter count by its routes.
+// setBaseline makes the old leader's traffic b the baseline of the trial, and has meter count requests by its routes.
 func (t *trial) setBaseline(b journal.LeaderBaseline, meter *traffic.Meter) {
 	t.length, t.before = b.Length, b.Before
 	if base, _ := rule.Decode(b.Baseline); base.HasTraffic() {
@@ -54,7 +54,8 @@ func (t *trial) setBaseline(b journal.LeaderBaseline, meter *traffic.Meter) {
 	}
 }
 
-// setLeads notes whether the member leads a quorum now, and has done so for the time passed.
+// setLeads records whether the member currently leads a quorum, and adds elapsed to its time as the leader. When it
+// loses leadership, any inconclusive evidence is discarded.
 func (t *trial) setLeads(leads bool, elapsed time.Duration) {
 	switch {
 	case leads && t.leads:
@@ -72,7 +73,7 @@ func (t *trial) setLeads(leads bool, elapsed time.Duration) {
 	t.leads = leads
 }
 
-// add judges the next second. resources may be nil.
+// add compares one second of traffic with the old leader's, if this member leads. resources may be nil.
 func (t *trial) add(s traffic.Sample, resources *rule.Resources) {
 	if !t.leads || t.judge == nil || t.failure != "" {
 		return

@@ -64,7 +64,7 @@ func messagesOf(r tracking.Run, now time.Time) (all []message, due time.Duration
 	return all, due
 }
 
-// alarmMessage returns the message for the alarmMessage of the canary analysis a.
+// alarmMessage returns the notification for the alarm of the canary analysis a.
 func alarmMessage(r tracking.Run, a tracking.RunAnalysis) message {
 	m := noticeMessage(r, "canary.alarm", "", stamp(a.AlarmAt), a.AlarmAt,
 		a.Alarm+". Next: run status for the evidence and the next steps.")

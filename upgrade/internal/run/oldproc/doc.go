@@ -1,11 +1,12 @@
-// Package oldproc is the engine's part in a restart by hand-over, after which the old process may run for hours.
+// Package oldproc manages the old processes of hand-overs, which may keep running for hours to finish their work.
 //
-//	file.go      the file in which an old process describes itself
-//	handover.go  this process as the old one: it stops writing, and watches for a reason to stop
-//	fence.go     its view of the record meanwhile
-//	others.go    this process as the one that serves: listing, reporting and stopping old processes
+//	file.go      the status file of an old process
+//	handover.go  this process as the old one: it stops writing, and watches for a reason to exit
+//	fence.go     its read-only view of the record
+//	others.go    this process as the new one: listing, reporting and stopping old processes
 //
-// An old process keeps a file next to the journal, and holds a lock on it for as long as it lives. So any later
-// process finds it, even after a crash of those in between. It decides by itself when to stop, by reading journal,
-// record and the files of the others. It therefore depends on no successor, which may hang or predate this package.
+// An old process keeps a status file next to the journal, and holds a lock on it until it exits. Any later process can
+// therefore find it, even if those in between have crashed. An old process decides on its own when to exit, by reading
+// the journal, the record and the other status files. It does not depend on its successor, which may hang or predate
+// this package.
 package oldproc

@@ -12,8 +12,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// Fence returns store, with writes refused while there is a successor. A record file is closed then. Reads get its
-// last content, so that operators have a status while the successor starts.
+// Fence wraps store to refuse writes once this process has started a successor. If the record is a file, it is closed
+// at that point, and reads return its last content, so that operators get a status while the successor starts.
 func (s *Self) Fence(store tracking.Store) tracking.Store { return fence{store, s} }
 
 type fence struct {
@@ -28,7 +28,8 @@ type snapshot struct {
 	revisions map[string]tracking.Revision
 }
 
-// closeFile leaves the record file to the successor.
+// closeFile closes the record file, if there is one, so that the successor can open it. It first takes a snapshot for
+// later reads.
 func (s *Self) closeFile(ctx context.Context) error {
 	if s.File == nil {
 		return nil
@@ -44,7 +45,7 @@ func (s *Self) closeFile(ctx context.Context) error {
 	return s.File.Close()
 }
 
-// fallback returns the snapshot that answers in place of the record file, which has returned err; nil if none does.
+// fallback returns the snapshot to read from if err means that the record file is closed, and otherwise nil.
 func (f fence) fallback(err error) *snapshot {
 	if !errors.Is(err, fs.ErrClosed) {
 		return nil

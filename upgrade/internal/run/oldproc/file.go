@@ -18,12 +18,12 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// An entry is the content of an old process's file.
+// An entry is the content of an old process's status file.
 type entry struct {
 	api.OldProcess
-	Order int    `json:"order"`         // higher than that of all earlier ones
+	Order int    `json:"order"`         // higher than that of all earlier old processes
 	Ended bool   `json:"ended"`         // the process was not killed
-	Cut   string `json:"cut,omitempty"` // linger.Hooks.End
+	Cut   string `json:"cut,omitempty"` // the aborted work, from linger.Hooks.End
 
 	Restart string `json:"restart,omitempty"` // the ID of the rolling restart that replaces it; "" in a run
 
@@ -35,7 +35,7 @@ const fileSize, maxCut = 4096, 500
 
 func entryPath(p binfile.Program, pid int) string { return binfile.OldPath(p) + strconv.Itoa(pid) }
 
-// createEntry writes and locks the file of this process.
+// createEntry creates and locks the status file of this process, and writes e to it.
 func createEntry(p binfile.Program, e entry) (*os.File, error) {
 	_ = os.Remove(entryPath(p, e.PID)) // a link, or the file of an earlier process with this PID; if it stays, O_EXCL fails
 	f, err := os.OpenFile(entryPath(p, e.PID), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
@@ -48,6 +48,7 @@ func createEntry(p binfile.Program, e entry) (*os.File, error) {
 	return f, nil
 }
 
+// write overwrites f with e as JSON, padded to fileSize.
 func (e entry) write(f *os.File) error {
 	e.Cut = e.Cut[:min(len(e.Cut), maxCut)]
 	text, err := json.Marshal(e)
@@ -57,20 +58,21 @@ func (e entry) write(f *os.File) error {
 	return err
 }
 
-// readEntry returns the entry in the file name. One that is being written has only its PID, and whether it is alive.
+// readEntry reads the status file of the old process pid. If the file is just being written, only PID and alive may be
+// set.
 func readEntry(name string, pid int) (e entry, err error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return e, err
 	}
 	defer f.Close()
-	alive := durable.Flocked(f) // first: the last update comes before the exit
+	alive := durable.Flocked(f) // check first, because the last update precedes the exit
 	_ = json.NewDecoder(io.LimitReader(f, 2*fileSize)).Decode(&e)
 	e.PID, e.alive = pid, alive
 	return e, nil
 }
 
-// listEntries returns the entries of other processes, the oldest first.
+// listEntries reads the status files of all old processes except this one, oldest first.
 func listEntries(p binfile.Program) (all []entry) {
 	if p.Path == "" {
 		return nil
@@ -89,13 +91,14 @@ func listEntries(p binfile.Program) (all []entry) {
 	return all
 }
 
-// Finishing reports whether the process pid only finishes its work after a hand-over, and so is not the server.
+// Finishing reports whether pid is an old process that is only finishing its work after a hand-over, and so is no
+// longer the server.
 func Finishing(p binfile.Program, pid int) bool {
 	e, err := readEntry(entryPath(p, pid), pid)
 	return err == nil && e.alive && e.State != api.OldStandby
 }
 
-// describeLostWork describes the work that the process, which has ended, did not finish; "" if there was none.
+// describeLostWork describes the work that the exited process left unfinished, or returns "" if there was none.
 func (e entry) describeLostWork() string {
 	what := e.Cut
 	if !e.Ended && (e.Connections+e.Jobs > 0 || e.InStop) {

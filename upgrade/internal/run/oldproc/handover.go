@@ -25,11 +25,11 @@ import (
 
 const (
 	watchInterval = 250 * time.Millisecond
-	fleetInterval = 2 * time.Second // each look costs a statement
+	fleetInterval = 2 * time.Second // each poll costs a database query
 	countInterval = 2 * time.Second // in a fleet, each new count costs a write to the record
 )
 
-// A Self is this process, for the time after it has started a successor. Set the exported fields before its first use.
+// A Self manages this process's role as the old process of a hand-over. Set the exported fields before its first use.
 type Self struct {
 	Started     *guard.Started
 	StopTimeout time.Duration
@@ -37,7 +37,7 @@ type Self struct {
 	File        *tracking.File // the record, if it is a file that only one process can open
 	Fleet       *record.Record // nil outside fleets
 
-	fenced  atomic.Bool // a successor writes record and journal
+	fenced  atomic.Bool // a successor now writes the record and the journal
 	last    atomic.Pointer[snapshot]
 	retired chan struct{}
 }
@@ -47,10 +47,12 @@ func NewSelf(started *guard.Started) *Self {
 	return &Self{Started: started, retired: make(chan struct{})}
 }
 
-// Retired is closed once this process will never serve again. The engine then ends its background work.
+// Retired returns a channel that is closed once this process will never serve again. The engine then stops its
+// background work.
 func (s *Self) Retired() <-chan struct{} { return s.retired }
 
-// Attach returns m with the hooks of package linger. Only restart.Sockets.HandOver calls them.
+// Attach wraps the restart method m so that it reports the stages of a hand-over to s, through the hooks of package
+// linger. Only restart.Sockets.HandOver calls these hooks.
 func (s *Self) Attach(m restart.Method) restart.Method {
 	check, warnings, start := m.Check, m.Warnings, m.Restart
 	settings := func(h *linger.Hooks) {
@@ -78,22 +80,25 @@ func (s *Self) Attach(m restart.Method) restart.Method {
 	return m
 }
 
-// A handOver is one attempt.
+// A handOver is the state of one attempt to hand the sockets over to a new process.
 type handOver struct {
 	*Self
-	engine      context.Context // done when the server is asked to end
-	stopCtx     context.Context // nil before begin
+	engine      context.Context // done when the server is asked to stop
+	stopCtx     context.Context // done when this process should exit; nil before begin
 	requestStop context.CancelCauseFunc
 	watching    sync.WaitGroup
-	standby     func() linger.Work // until letGo
+	standby     func() linger.Work // returns the open work, until retire
 	resumed     chan struct{}
 
 	mu    sync.Mutex
 	file  *os.File // nil in a rollback that could not create it
 	entry entry
-	terms linger.Terms // zero before letGo
+	terms linger.Terms // zero before retire
 }
 
+// begin is called before the successor starts. It registers this process as an old one, and stops its writes to the
+// record and the journal. holds returns the process's open work. The returned context is cancelled when this process
+// should exit.
 func (h *handOver) begin(holds func() linger.Work) (stopCtx context.Context, err error) {
 	p := h.Started.Program
 	running, err := p.Digest(h.engine)
@@ -123,7 +128,7 @@ func (h *handOver) begin(holds func() linger.Work) (stopCtx context.Context, err
 	return h.stopCtx, h.closeFile(h.engine)
 }
 
-// resume takes record and journal back after the successor has failed.
+// resume undoes begin after the successor has failed, so that this process writes the record and the journal again.
 func (h *handOver) resume() (err error) {
 	if h.stopCtx == nil {
 		return nil
@@ -132,7 +137,7 @@ func (h *handOver) resume() (err error) {
 	close(h.resumed)
 	h.watching.Wait()
 	if h.file != nil {
-		if !h.entry.Ended { // or else this process restarts, and the next one reports what was cut
+		if !h.entry.Ended { // otherwise this process restarts, and the next one reports the aborted work
 			_ = os.Remove(h.file.Name()) // the next process would remove it too
 		}
 		h.file.Close()
@@ -145,14 +150,17 @@ func (h *handOver) resume() (err error) {
 	return err
 }
 
+// retire is called when the successor has taken over permanently. From then on, this process only finishes its work,
+// within the terms t.
 func (h *handOver) retire(t linger.Terms) {
-	h.Started.Lock.Close() // or else a rollback to this binary would take itself for a second server
+	h.Started.Lock.Close() // otherwise a rollback to this binary would look like a second server
 	close(h.retired)
 	context.AfterFunc(h.engine, func() { h.requestStop(errors.New("it was asked to stop")) })
 	h.update(func() { h.terms = t })
 }
 
-// trackWork keeps the work of this process in its file, so that a successor can report the loss if it is killed.
+// trackWork periodically writes this process's open connections and jobs to its status file, so that a successor can
+// report the loss if it is killed.
 func (h *handOver) trackWork() {
 	for {
 		select {
@@ -164,9 +172,10 @@ func (h *handOver) trackWork() {
 	}
 }
 
+// end records in the status file that this process exits in an orderly way. cut describes any aborted work.
 func (h *handOver) end(cut string) { h.update(func() { h.entry.Ended, h.entry.Cut = true, cut }) }
 
-// update calls edit, and rewrites the file.
+// update calls edit under the lock, refreshes the counts of open work, and rewrites the status file if it has changed.
 func (h *handOver) update(edit func()) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -188,7 +197,8 @@ func (h *handOver) update(edit func()) {
 	}
 }
 
-// watch dismisses this process once its version is outdated or rolled back, or too many old processes are newer.
+// watch asks this old process to exit once its version is outdated or rolled back, or too many newer old processes
+// exist. running is the digest of its binary.
 func (h *handOver) watch(running archive.Digest) {
 	before := h.Started.Ledger.Now().New // a rolling restart leaves the journal, which may predate a manual installation
 	for tooMany := false; wait.For(h.stopCtx, watchInterval) == nil; {
@@ -197,7 +207,7 @@ func (h *handOver) watch(running archive.Digest) {
 				h.requestStop(why)
 			}
 		}
-		// Twice in a row, since a process without work is an old one for a moment.
+		// Require two polls in a row, since a process without work is briefly listed as an old one.
 		was, limit := tooMany, h.limit()
 		if tooMany = limit > 0 && h.countNewer() >= limit; tooMany && was {
 			h.requestStop(fmt.Errorf("there were more old processes than HandOverConfig.MaxOld (%d)", limit))
@@ -205,6 +215,7 @@ func (h *handOver) watch(running archive.Digest) {
 	}
 }
 
+// limit returns the maximum number of old processes, or 0 if none applies yet.
 func (h *handOver) limit() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -221,7 +232,8 @@ func (h *handOver) countNewer() (n int) {
 	return n
 }
 
-// whyObsolete says why an old process of the given binary and version must stop, by the journal of its successors.
+// whyObsolete returns why an old process with the given binary and version must exit, according to its successors'
+// journal j. It returns nil if the process may continue.
 func whyObsolete(j journal.Journal, running archive.Digest, own string) error {
 	if t := j.Target(); j.Migrated() && j.New != running || t != nil && t.Shut && t.New != running {
 		return errors.New("its version cannot use the data any more")
@@ -235,7 +247,8 @@ func whyObsolete(j journal.Journal, running archive.Digest, own string) error {
 	return nil
 }
 
-// watchFleet dismisses this process once it is too old for the shared data.
+// watchFleet polls the fleet's record, and asks this old process to exit once its version is too old for the shared
+// data.
 func (h *handOver) watchFleet() {
 	for wait.For(h.stopCtx, fleetInterval) == nil {
 		v, err := h.Fleet.ReadRun(h.stopCtx)

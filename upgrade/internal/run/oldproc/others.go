@@ -20,15 +20,15 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// Others are the old processes that were there when this one started. No others can appear while it serves.
+// Others tracks the old processes that existed when this process started. No more can appear while it serves.
 type Others struct {
 	binary binfile.Program
 
 	mu   sync.Mutex
-	pids []int // of those whose end has not been reported
+	pids []int // the processes whose exit has not been reported
 }
 
-// Find returns the old processes of p.
+// Find returns the old processes that earlier hand-overs of the binary p have left.
 func Find(p binfile.Program) *Others {
 	o := &Others{binary: p}
 	for _, e := range listEntries(p) {
@@ -37,6 +37,7 @@ func Find(p binfile.Program) *Others {
 	return o
 }
 
+// entries rereads the status files of the old processes, and forgets those whose files are gone.
 func (o *Others) entries() (all []entry) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -50,7 +51,7 @@ func (o *Others) entries() (all []entry) {
 	return all
 }
 
-// Running returns those that still run, the oldest first.
+// Running returns the old processes that are still running, oldest first.
 func (o *Others) Running() (all []api.OldProcess) {
 	for _, e := range o.entries() {
 		if e.alive && e.PID != os.Getpid() {
@@ -67,8 +68,9 @@ func (o *Others) StandsBy() bool {
 	})
 }
 
-// Report tells the transcript and the application what each old process has cut, once it has ended, and removes its
-// file. It returns when none is left, or ctx is done. It pauses while self has a successor, which reports instead.
+// Report waits for the old processes to exit. For each, it reports any aborted work to the transcript and the
+// application, and removes the status file. It returns when none is left, or ctx is done. It pauses while self has a
+// successor, which reports instead.
 func (o *Others) Report(ctx context.Context, member string, self *Self, rec *record.Record, notices *events.Notices) {
 	recorded := map[int]bool{}
 	for len(o.entries()) > 0 && wait.For(ctx, watchInterval) == nil {
@@ -85,13 +87,14 @@ func (o *Others) Report(ctx context.Context, member string, self *Self, rec *rec
 					continue
 				}
 			}
-			_ = os.Remove(entryPath(o.binary, e.PID)) // or else it is reported again
+			_ = os.Remove(entryPath(o.binary, e.PID)) // on error, the process is reported again
 			rec.Wake()                                // a commit may have waited
 		}
 	}
 }
 
-// recordLostWork reports text in the rolling restart with that ID, or else in the run on record, if there is one.
+// recordLostWork adds text, a description of aborted work, to the rolling restart with that ID. If restart is "", it
+// adds text to the current run, if there is one.
 func recordLostWork(ctx context.Context, rec *record.Record, member, restart, text string) error {
 	if restart != "" {
 		return rec.NoteRestartCut(ctx, restart, text)
@@ -106,23 +109,25 @@ func recordLostWork(ctx context.Context, rec *record.Record, member, restart, te
 	return err
 }
 
-// Stop asks the old processes to stop, because the server ends. onTrial says that its binary is not accepted yet.
+// Stop sends SIGTERM to the old processes, because the server is shutting down. onTrial means that the running binary
+// has not been accepted yet.
 func (o *Others) Stop(onTrial bool) {
 	for _, old := range o.toStop(onTrial) {
 		if p, err := os.FindProcess(old.PID); err == nil {
-			_ = p.Signal(syscall.SIGTERM) // it has ended meanwhile
+			_ = p.Signal(syscall.SIGTERM) // an error means that it has already exited
 		}
 	}
 }
 
-// Await waits for the end of the processes that Stop has signalled, and returns those that outlast ctx.
+// Await waits for the processes that Stop has signalled to exit, and returns those still running when ctx is done.
 func (o *Others) Await(ctx context.Context, onTrial bool) []api.OldProcess {
 	for len(o.toStop(onTrial)) > 0 && wait.For(ctx, 20*time.Millisecond) == nil {
 	}
 	return o.toStop(onTrial)
 }
 
-// toStop returns none while one stands by for a trial or a rolling restart: it takes over once this process has ended.
+// toStop returns the old processes to stop at shutdown. It returns none while one stands by for a trial or a rolling
+// restart, because that process takes over when this one exits.
 func (o *Others) toStop(onTrial bool) []api.OldProcess {
 	all := o.Running()
 	standby := slices.ContainsFunc(all, func(p api.OldProcess) bool { return p.State == api.OldStandby })

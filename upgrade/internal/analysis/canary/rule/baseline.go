@@ -8,20 +8,22 @@ import (
 	"github.com/leaderlast/leaderlast/internal/traffic"
 )
 
-// maxIdle is for how many seconds after its last request a binary counts as having traffic.
+// maxIdle is how many seconds after its last request a binary still counts as having traffic.
 const maxIdle = 3600
 
-// A Baseline is what a binary passes to the next one. It is stored in the journal, so fields are only added.
+// A Baseline describes the traffic and resource use of a binary, with which the next one is compared. It is stored in
+// the journal, so fields may only be added.
 type Baseline struct {
-	// 9f6fcb3c must not find these two keys. It would read the names as its prefixes, and wait for their traffic.
+	// These two keys must differ from those of the older library version 9f6fcb3c, which would read the route names as
+	// path prefixes, and wait for their traffic.
 	Routes map[string]Profile `json:"endpoints,omitempty"`
-	Total  Profile            `json:"all"` // of all usable routes
+	Total  Profile            `json:"all"` // the sum of all usable routes
 
-	// Two pseudo-routes notice clients that never reach a handler. Any request is a success on both.
+	// Two pseudo-routes detect clients that never reach a handler. Any request is a success on both.
 	Dropped Profile `json:"tls"`  // a connection that fails before its first request is a request
 	Port    Profile `json:"port"` // every second is a request, and Slowest is the longest time without one
 
-	Entries Profile `json:"entries,omitzero"` // of the replicated log; an error from Apply is a failure
+	Entries Profile `json:"entries,omitzero"` // replicated log entries; an error from Apply is a failure
 
 	Served  traffic.Protocol `json:"served,omitempty"`
 	Silence float32          `json:"silence,omitempty"` // the longest time between two requests of Total, in seconds
@@ -30,12 +32,13 @@ type Baseline struct {
 	Led bool `json:"led,omitempty"` // the member has just led its cluster, and that time is left out
 
 	Peak    Resources `json:"peak"`
-	Samples int       `json:"samples,omitempty"` // of which Peak is the maximum
+	Samples int       `json:"samples,omitempty"` // the number of samples behind Peak
 
 	prefixes bool // as in traffic.Routes
 }
 
-// Decode reads a Baseline from JSON, also one of 9f6fcb3c, and reports whether there is one.
+// Decode parses a Baseline from JSON, and reports whether data held one. It also accepts the format of the older
+// library version 9f6fcb3c, whose routes are path prefixes.
 func Decode(data []byte) (_ Baseline, found bool) {
 	var stored struct {
 		Baseline
@@ -57,12 +60,12 @@ func Decode(data []byte) (_ Baseline, found bool) {
 	return b, true
 }
 
-// Watched returns the routes by which a Judge of b needs its samples.
+// Watched returns the routes by which traffic must be counted for a comparison with b.
 func (b Baseline) Watched() traffic.Routes {
 	return traffic.Routes{Names: slices.Sorted(maps.Keys(b.Routes)), Prefixes: b.prefixes}
 }
 
-// WithoutStart returns b without what concerns the start of a process.
+// WithoutStart returns b without the warm-up times and connection checks, which apply only to a newly started process.
 func (b Baseline) WithoutStart() Baseline {
 	b.Dropped, b.Port, b.WarmUp, b.Routes = Profile{}, Profile{}, 0, maps.Clone(b.Routes)
 	for name, p := range b.Routes {
@@ -75,7 +78,7 @@ func (b Baseline) WithoutStart() Baseline {
 // HasTraffic reports whether the binary served enough requests, recently, to judge the next one by them.
 func (b Baseline) HasTraffic() bool { return b.Total.established() && b.Total.Idle < maxIdle }
 
-// longestSilence includes a silence that has not ended.
+// longestSilence returns the longest recent gap between requests, in seconds, including a gap that has not ended.
 func (b Baseline) longestSilence() int { return max(int(b.Silence), b.Total.Idle) }
 
 // dropped reports whether s has a failed connection that could be a client's: one in a protocol that b has served.

@@ -9,25 +9,30 @@ import (
 )
 
 const (
-	minStreakLength  = 15   // seconds without a success, before a drought counts
-	minFailedSeconds = 5    // of them with requests
-	onset            = 10   // seconds after the first request in which a drought must begin, to be blamed on the release
-	maxChance        = 1e-6 // that the previous binary would have had as many barren seconds in a row
+	minStreakLength  = 15 // seconds without a success before a streak counts
+	minFailedSeconds = 5  // how many of those seconds must have had requests
+	// onset is how many seconds after the first request a streak may begin, and still be blamed on the release.
+	onset = 10
+	// maxChance bounds the probability that the previous binary would have had as many failed seconds in a row.
+	maxChance = 1e-6
 
-	// Seconds without a request, after which a drought is forgotten unless it is conclusive. The second is for routes
-	// that are not established: their next request may be days away.
+	// Seconds without a request after which an inconclusive streak is discarded. rareExpiry is for routes that are not
+	// established, whose next request may be days away.
 	streakExpiry, rareExpiry = 600, 60
 )
 
-// A failureStreak is the time since the last successful response on one route. Times are seconds of the Judge.
+// A failureStreak tracks the requests since the last successful response on one route. Times are in seconds, as in
+// Judge.now.
 type failureStreak struct {
 	lastGood      int
-	first, last   int // barren second
+	first, last   int // the first and last failed second
 	failedSeconds int
 	counts        traffic.Counts
-	conclusive    bool // then only a success ends it
+	conclusive    bool // once set, only a success ends the streak
 }
 
+// add updates the streak with the counts of the second now. A success ends it, and requests without a success extend
+// it. An inconclusive streak is discarded after expiry seconds without requests.
 func (s *failureStreak) add(now int, c traffic.Counts, expiry int) {
 	switch {
 	case c.Works():
@@ -56,8 +61,9 @@ func (s *failureStreak) unauthorized() bool { return 2*s.counts.Unauthorized >= 
 // hangs reports whether a notable share of the requests is still waiting for a response.
 func (s *failureStreak) hangs() bool { return 10*(s.counts.Begun-s.counts.Ended()) > s.counts.Begun }
 
-// judge compares the drought with the profile of the previous binary. The release is blamed only if there was no
-// success after the second onsetEnd. what begins the text of a conclusive finding.
+// judge tests whether the streak is too long to be chance, given old, the previous binary's profile of the route. If
+// so, the verdict is Failed when the streak began with the restart (no success after the second onsetEnd), and
+// otherwise Degraded. A shorter streak that began with the restart is Doubt. what is the start of the finding's text.
 func (s *failureStreak) judge(now, onsetEnd int, old Profile, what string) (f Finding) {
 	if s.failedSeconds == 0 {
 		return f

@@ -6,10 +6,10 @@ import (
 	"github.com/leaderlast/leaderlast/internal/traffic"
 )
 
-// AddEntries takes the results of Apply in the next second.
+// AddEntries adds one second of results from applying replicated log entries to the baseline.
 func (h *History) AddEntries(c traffic.Counts) { h.b.Entries.add(c) }
 
-// ForgetClients discards all but the log entries, which are the same in every role.
+// ForgetClients discards the history except for the log entries, which are the same for leaders and followers.
 func (h *History) ForgetClients() { *h = History{b: Baseline{Entries: h.b.Entries}} }
 
 // An entryJudge compares the results of Apply with those of the previous binary. Every second with an entry is a
@@ -21,7 +21,8 @@ type entryJudge struct {
 	suspect traffic.Counts // the sum since the score was last zero
 }
 
-// AddEntries takes the results of Apply in the next second, and returns the finding about them.
+// AddEntries adds one second of results from applying replicated log entries. The finding shows whether the new binary
+// rejects all entries, or more of them than the previous binary did.
 func (j *Judge) AddEntries(c traffic.Counts) Finding {
 	e, old := &j.entries, j.base.Entries
 	if !old.usable() {

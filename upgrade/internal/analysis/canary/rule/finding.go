@@ -1,12 +1,12 @@
 package rule
 
-// A Verdict is the state of the evidence. A greater one is worse.
+// A Verdict is the result of a comparison so far. Greater values are worse.
 type Verdict int
 
 const (
-	Fine     Verdict = iota // also without traffic
-	Doubt                   // something has begun that may lead to one of the others
-	Degraded                // alarm, and hold the run
+	Fine     Verdict = iota // no sign of a regression, or no traffic
+	Doubt                   // a regression may be developing
+	Degraded                // raise the alarm, and pause the run
 	Failed                  // roll back
 )
 
@@ -29,7 +29,7 @@ func (f Finding) Worse(other Finding) Finding {
 	return f
 }
 
-// atMost limits the verdict of f.
+// atMost returns f with its verdict capped at v. Below Degraded, the cause is dropped.
 func (f Finding) atMost(v Verdict) Finding {
 	if f.Verdict = min(f.Verdict, v); f.Verdict < Degraded {
 		return Finding{Verdict: f.Verdict}
@@ -37,7 +37,8 @@ func (f Finding) atMost(v Verdict) Finding {
 	return f
 }
 
-// withRoute adds the worst route to f, if f has a text. r may be nil.
+// withRoute returns f with r as its worst route. A router's pattern is added to the text. Any other name may contain
+// secrets, and goes into f.Route. f is unchanged if it has no text, or r is nil.
 func (f Finding) withRoute(r *route) Finding {
 	switch {
 	case r == nil || f.Text == "":

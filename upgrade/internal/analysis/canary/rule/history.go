@@ -32,8 +32,9 @@ func (h *History) Baseline() Baseline {
 	return b
 }
 
-// Add takes the next second. Until the binary is ready, only routes that work count. It returns the sum of the usable
-// routes, and the routes that it has merged or removed, as traffic.Meter.Merge takes them.
+// Add adds one second of traffic to the history. Until the binary is ready, only routes with successes count. Add
+// returns the sum over the usable routes, and the routes that it has merged or removed, in the form that
+// traffic.Meter.Merge takes.
 func (h *History) Add(s traffic.Sample, ready bool) (total traffic.Counts, merged map[string]string) {
 	b := &h.b
 	if b.Routes == nil {
@@ -73,8 +74,9 @@ func (h *History) Add(s traffic.Sample, ready bool) (total traffic.Counts, merge
 	return total, merged
 }
 
-// contributionToTotal returns what a route adds to the sum of all routes. Its open streams say nothing about the others, and
-// its failures count only if it does not work.
+// contributionToTotal returns the part of a route's counts that goes into the sum of all routes. Open streams are left
+// out, because they prove nothing about other routes. A route with open streams and no new success contributes nothing,
+// since it still works.
 func contributionToTotal(c traffic.Counts) traffic.Counts {
 	if c.Open > 0 && c.Good == 0 {
 		return traffic.Counts{}
@@ -83,6 +85,8 @@ func contributionToTotal(c traffic.Counts) traffic.Counts {
 	return c
 }
 
+// addTotal adds one second to the profile of all routes, and updates the longest gap between requests. Open streams
+// count as traffic in a second without requests.
 func (h *History) addTotal(total traffic.Counts, openStreams int64) {
 	b := &h.b
 	if total.Begun == 0 && b.Total.Streak < alreadyFailing {
@@ -94,7 +98,8 @@ func (h *History) addTotal(total traffic.Counts, openStreams int64) {
 	}
 }
 
-// recordWarmUp takes the next second of a route, before p has it.
+// recordWarmUp records for how long after becoming ready the binary, and the route p, still failed. The next binary
+// gets a multiple of that time to warm up. Call it with each second c before that is added to p.
 func (h *History) recordWarmUp(p *Profile, c traffic.Counts) {
 	if h.age > maxWarmUp {
 		return
@@ -107,6 +112,8 @@ func (h *History) recordWarmUp(p *Profile, c traffic.Counts) {
 	}
 }
 
+// addConnections adds one second to the two pseudo-routes that detect clients that never reach a handler: dropped
+// connections, and time without requests.
 func (h *History) addConnections(s traffic.Sample) {
 	b := &h.b
 	b.Served |= s.Served
@@ -118,7 +125,8 @@ func (h *History) addConnections(s traffic.Sample) {
 	}
 }
 
-// pseudoCounts is one second of a pseudo-route.
+// pseudoCounts expresses a yes-or-no observation as one second of a route: one successful request, one unsuccessful
+// request, or none.
 func pseudoCounts(tried, succeeded bool) (c traffic.Counts) {
 	if succeeded {
 		c.Begun, c.Good = 1, 1
@@ -128,7 +136,7 @@ func pseudoCounts(tried, succeeded bool) (c traffic.Counts) {
 	return c
 }
 
-// AddResources takes the next sample of the process.
+// AddResources adds a sample of the process's resource use to the baseline's peak values.
 func (h *History) AddResources(r Resources) {
 	h.b.Peak, h.b.Samples = h.b.Peak.peak(r), h.b.Samples+1
 }

@@ -32,9 +32,9 @@ type Judge struct {
 	routes []*route // the usable ones
 
 	now                        int  // seconds since the binary became ready
-	firstRequest, firstSuccess int  // on one of routes; 0 before
+	firstRequest, firstSuccess int  // the second of each, on any of routes; 0 before
 	servedAt                   int  // when Served became true
-	reached                    bool // by any request
+	reached                    bool // a request has reached the application
 	degradedAt                 int  // the last second with that verdict or a worse one; 0 if there was none
 
 	total, dropped, port failureStreak
@@ -58,20 +58,20 @@ func New(b Baseline) *Judge {
 		}
 	}
 	for _, r := range j.routes {
-		// A rare route, or one with open streams, had no chance to show an outage of the others.
+		// A rare route, or one with open streams, may not have shown an outage that was already under way.
 		if (!r.old.established() || r.old.Open >= 1) && b.Total.Streak >= alreadyFailing {
 			r.old.Streak = b.Total.Streak
 		}
 		ofSuccesses := r.old.Recent / max(recent, math.SmallestNonzeroFloat32)
-		ofStreams := r.old.Open / max(open, b.Total.Seconds, 1) // small if it is seldom open, even as the only one
+		ofStreams := r.old.Open / max(open, b.Total.Seconds, 1) // small for a route that is seldom open
 		r.share = float64(max(ofSuccesses, ofStreams))
 	}
-	j.base.Port.Streak = 0 // the drain was a silence
+	j.base.Port.Streak = 0 // ignore the gap that the drain caused
 	return j
 }
 
-// Skip passes over a second in which failures prove nothing. It discards the droughts, unless the binary was just
-// degraded.
+// Skip advances the clock by a second in which failures prove nothing. It discards the failure streaks, unless the
+// binary was recently degraded.
 func (j *Judge) Skip() {
 	if j.recentlyDegraded() {
 		j.now, j.degradedAt = j.now+1, j.degradedAt+1
@@ -87,8 +87,9 @@ func (j *Judge) Skip() {
 	j.port.clear()
 }
 
-// Add takes the next second, by the routes of Baseline.Watched. It returns the finding, and the sum of the routes that
-// count. While the application is still starting, the verdict is at most Doubt.
+// Add compares one more second of traffic with the baseline. s must be counted by the routes of Baseline.Watched. Add
+// returns the current finding, and the sum over the judged routes. While the application is still starting, the verdict
+// is at most Doubt.
 func (j *Judge) Add(s traffic.Sample, starting bool) (Finding, traffic.Counts) {
 	j.now++
 	starting = starting || j.now <= warmUpFactor*j.base.WarmUp
@@ -111,7 +112,8 @@ func (j *Judge) Add(s traffic.Sample, starting bool) (Finding, traffic.Counts) {
 	return f, sum
 }
 
-// recentlyDegraded reports whether the binary was degraded so recently that a drought could return. One success is no recovery.
+// recentlyDegraded reports whether the binary was degraded so recently that the failures could still return. A single
+// success does not prove recovery.
 func (j *Judge) recentlyDegraded() bool {
 	return j.degradedAt > 0 && j.now-j.degradedAt <= 2*minStreakLength
 }

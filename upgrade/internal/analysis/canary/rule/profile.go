@@ -10,27 +10,28 @@ const (
 	// A Profile describes about the last 600 seconds in which its route had requests or open streams.
 	decay = 1 - 1.0/600
 
-	minGoodSeconds = 5 // of a route that is established
-	alreadyFailing = 2 // barren seconds in a row from which a route counts as already failing
+	minGoodSeconds = 5 // successful seconds that make a route established
+	alreadyFailing = 2 // the Streak from which a route counts as failing before the restart
 )
 
-// A Profile summarizes one route. A second is barren if it has requests, but no successful response and no open stream.
+// A Profile summarizes the traffic of one route. A second has failed if it has requests, but no successful response and
+// no open stream.
 type Profile struct {
-	Seconds       float32       `json:"seconds"` // with requests or open streams
+	Seconds       float32       `json:"seconds"` // seconds with requests or open streams
 	FailedSeconds float32       `json:"barren,omitempty"`
 	Ended         float32       `json:"ended,omitempty"`
 	Good          float32       `json:"good,omitempty"`
 	Failed        float32       `json:"failed,omitempty"`
 	LogLatency    float32       `json:"log_latency,omitempty"`
 	Slowest       time.Duration `json:"slowest,omitempty"`
-	Streak        int           `json:"dry,omitempty"`  // barren seconds since the last success
+	Streak        int           `json:"dry,omitempty"`  // failed seconds since the last success
 	Idle          int           `json:"idle,omitempty"` // seconds since the last request
 
 	// The successes, and the open streams of each second, over about the last 600 seconds, idle ones included.
 	Recent float32 `json:"recent,omitempty"`
 	Open   float32 `json:"open,omitempty"`
 
-	Streams int64 `json:"streams,omitempty"` // that are open now
+	Streams int64 `json:"streams,omitempty"` // streams that are open now
 
 	// Seconds in which a successful response had a body, and seconds in which all were empty.
 	Content float32 `json:"content,omitempty"`
@@ -40,6 +41,7 @@ type Profile struct {
 	Pattern bool `json:"pattern,omitempty"` // as in traffic.Counts
 }
 
+// add adds one second of counts to the profile's exponentially decaying sums.
 func (p *Profile) add(c traffic.Counts) {
 	p.Recent, p.Open, p.Streams = p.Recent*decay+float32(c.Good), p.Open*decay+float32(c.Open), c.Open
 	if c.Begun+c.Ended()+c.Open == 0 {
@@ -47,7 +49,7 @@ func (p *Profile) add(c traffic.Counts) {
 		return
 	}
 	p.Seconds, p.FailedSeconds, p.Idle, p.Pattern = p.Seconds*decay+1, p.FailedSeconds*decay, 0, p.Pattern || c.Pattern
-	if c.Ended() > 0 { // an open stream does not wear out the rates
+	if c.Ended() > 0 { // a second with only open streams does not decay the rates
 		p.Ended, p.Good = p.Ended*decay+float32(c.Ended()), p.Good*decay+float32(c.Good)
 		p.Failed, p.LogLatency = p.Failed*decay+float32(c.Failed), p.LogLatency*decay+float32(c.LogLatency)
 	}
@@ -64,7 +66,8 @@ func (p *Profile) add(c traffic.Counts) {
 	}
 }
 
-// merged returns the profile of two routes as one. Their seconds may overlap, so it counts at most that many.
+// merged returns the combined profile of two routes. Their active seconds may overlap, so the sum is capped at seconds,
+// the active time of all routes.
 func (p Profile) merged(q Profile, seconds float32) Profile {
 	if p.Seconds == 0 {
 		return q
@@ -80,14 +83,15 @@ func (p Profile) merged(q Profile, seconds float32) Profile {
 	}
 }
 
-// usable reports whether the route has mostly succeeded. Other routes count for nothing.
+// usable reports whether the route has succeeded in most of its active seconds. Only such routes are judged.
 func (p Profile) usable() bool { return p.Good > 0 && p.FailedSeconds < p.Seconds/2 }
 
-// established reports whether the route has also succeeded more than a few times.
+// established reports whether the route is usable, and has succeeded in at least minGoodSeconds.
 func (p Profile) established() bool { return p.usable() && p.Seconds-p.FailedSeconds >= minGoodSeconds }
 
-// failureChance estimates how likely a second with requests is barren. Open streams hide the failures of other clients,
-// which are all that remains after a restart until the subscribers return.
+// failureChance estimates the probability that a second with requests has no success. If streams are open, it is at
+// least the share of unsuccessful requests: the streams hide those, and they are all that remains after a restart until
+// the subscribers return.
 func (p Profile) failureChance() float64 {
 	chance := (p.FailedSeconds + 1) / (p.Seconds + 2)
 	if p.Streams > 0 {

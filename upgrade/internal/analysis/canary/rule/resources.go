@@ -11,7 +11,7 @@ const (
 	resourceFactor = 3
 )
 
-// Resources are what a process uses at one time.
+// Resources is one sample of a process's resource use.
 type Resources struct {
 	Heap        float32 `json:"heap_mib"`
 	Goroutines  float32 `json:"goroutines"`  // beyond those of connections
@@ -29,10 +29,12 @@ func (r Resources) peak(next Resources) Resources {
 	}
 }
 
-// AddResources takes the next sample of the new binary. The next call of Add includes the result.
+// AddResources compares a sample of the new binary's resource use with the baseline. The next call of Add includes the
+// result.
 //
-// The heap is what the last garbage collection has found, and a quiet process seldom collects. So collect asks for a
-// collection before the next sample: when the heap first looks too large, and again before that raises the alarm.
+// The heap size comes from the last garbage collection, and a quiet process seldom collects. collect therefore asks the
+// caller for a collection before the next sample: when the heap first looks too large, and again before that raises the
+// alarm.
 func (j *Judge) AddResources(r Resources) (collect bool) {
 	if j.Leads || j.base.Samples < minSamples {
 		return false

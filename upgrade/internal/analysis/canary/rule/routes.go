@@ -9,24 +9,25 @@ import (
 	"github.com/leaderlast/leaderlast/internal/traffic"
 )
 
-// alarmShare is the share of the previous binary's successes that makes routes busy. If they only reject, or send only
-// empty bodies, the binary is degraded.
+// alarmShare is the share of the previous binary's successes from which a set of routes counts as busy. If busy routes
+// only reject, or send only empty bodies, the binary is degraded.
 const alarmShare = 1.0 / 5
 
-const minSubscribers = 3 // of a route on which it counts that they give up
+const minSubscribers = 3 // open streams that a route needs for judgeSubscribers
 
-// A route is a usable route of the baseline in the new binary.
+// A route tracks how the new binary serves one usable route of the baseline.
 type route struct {
 	name  string
 	old   Profile
-	share float64 // of the previous binary's successes, or of its open streams if that is more
+	share float64 // its share of the previous binary's successes, or of the open streams if greater
 
 	successes, bodies failureStreak
-	lockedOut         bool // its subscribers have tried to return, and have given up
+	lockedOut         bool // its subscribers failed to reconnect, and have stopped trying
 
 	extraFailures, extraLatency float64 // beyond the baseline, since that score was last zero
 }
 
+// add adds one second to the route's two streaks: without a success, and without a response body.
 func (r *route) add(now int, c traffic.Counts) {
 	expiry := rareExpiry
 	if r.old.established() {
@@ -52,7 +53,8 @@ func (j *Judge) worst(harm func(*route) float64) (worst *route) {
 	return worst
 }
 
-// judgeRoute judges one of the droughts of r.
+// judgeRoute returns the finding for a failure streak of r, compared with the profile old. It ignores the catch-all
+// route, and reports at most Doubt while r may be warming up. what is the start of the finding's text.
 func (j *Judge) judgeRoute(r *route, streak *failureStreak, old Profile, what string) Finding {
 	if r.name == traffic.Other { // any client can add failures there
 		return Finding{}
@@ -112,19 +114,21 @@ func (j *Judge) judgeTotal() Finding {
 		withRoute(j.worst(func(r *route) float64 { return float64(r.successes.counts.Begun) }))
 }
 
-// isFixed reports whether r has no variable. The prefix "/" of 9f6fcb3c has all paths that begin with an ID.
+// isFixed reports whether the path of r has no variable segment. In baselines of the older library version 9f6fcb3c,
+// the prefix "/" covers all paths that begin with an ID, and so is not fixed.
 func (j *Judge) isFixed(r *route) bool {
 	return r.name != traffic.Other && !traffic.HasVariable(r.name) && !(j.base.prefixes && strings.HasSuffix(r.name, " /"))
 }
 
-// A loss sums up the routes that have one kind of drought.
+// A loss sums up the routes that have one kind of failure streak.
 type loss struct {
-	routes         []*route // on which it is conclusive
-	share, doubted float64  // of the previous binary's successes: on those, and on the routes where it is developing
+	routes         []*route // the routes whose streak is conclusive
+	share, doubted float64  // shares of the baseline's successes: of routes, and of developing streaks
 	worst          *route
 }
 
-// lossOf adds up the droughts that of returns. That returns nil for a route that does not count.
+// lossOf adds up the share of the previous binary's traffic that is affected by one kind of failure. streakOf returns a
+// route's streak of that kind and its baseline, or nil to ignore the route.
 func (j *Judge) lossOf(streakOf func(*route) (*failureStreak, Profile)) (l loss) {
 	for _, r := range j.routes {
 		streak, old := streakOf(r)
@@ -143,7 +147,9 @@ func (j *Judge) lossOf(streakOf func(*route) (*failureStreak, Profile)) (l loss)
 	return l
 }
 
-// finding never fails a binary, because a release may restrict or empty an endpoint on purpose.
+// finding returns Degraded if the affected routes had at least alarmShare of the successes, and Doubt if developing
+// streaks would reach that share. It never returns Failed, because a release may restrict or empty an endpoint on
+// purpose.
 func (l loss) finding(what string) Finding {
 	switch {
 	case l.share >= alarmShare:
@@ -155,6 +161,7 @@ func (l loss) finding(what string) Finding {
 	return Finding{}
 }
 
+// judgeRejections reports Degraded if busy routes, or most routes in use, now reject all requests.
 func (j *Judge) judgeRejections() Finding {
 	l := j.lossOf(func(r *route) (*failureStreak, Profile) {
 		if !r.successes.refused() || r.old.Streak >= alreadyFailing {
@@ -177,6 +184,7 @@ func (j *Judge) judgeRejections() Finding {
 	return f
 }
 
+// judgeBodies reports Degraded if busy routes that used to send content now send only empty bodies.
 func (j *Judge) judgeBodies() Finding {
 	return j.lossOf(func(r *route) (*failureStreak, Profile) {
 		if !r.old.bodies().usable() {
@@ -186,8 +194,8 @@ func (j *Judge) judgeBodies() Finding {
 	}).finding("sends only empty bodies")
 }
 
-// judgeSubscribers finds a route whose subscribers were turned away and do not try again, as EventSource does after
-// any error response. Their requests span too few seconds for a drought.
+// judgeSubscribers detects a streaming route whose clients failed to reconnect and do not try again, as EventSource
+// does after any error response. Their requests span too few seconds for a conclusive failure streak.
 func (j *Judge) judgeSubscribers() (f Finding) {
 	for _, r := range j.routes {
 		streak := &r.successes

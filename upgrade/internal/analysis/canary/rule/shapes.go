@@ -11,9 +11,9 @@ import (
 // This file finds the variables in the paths of routes that have no pattern.
 
 const (
-	maxValues = 32 // at one position; an API seldom has more names there
+	maxValues = 32 // more values at one position make it a variable
 	fewValues = 8
-	newValues = 12 // that were used in one second each, and not in the same
+	newValues = 12 // so do this many values that were each used once, at different times
 
 	evictAfter = 600 // seconds without a request
 )
@@ -27,8 +27,9 @@ type value struct {
 	sum    Profile
 }
 
-// makeSpace merges the values of variables. If the meter is full nevertheless, it removes the route that has been idle
-// longest. It returns what has become of each route that is gone.
+// makeSpace keeps the route table small by merging routes that differ in a variable path segment. If none can be merged
+// and the table is full, it removes the route that has been idle longest. It returns the replacement for each removed
+// route.
 func (b *Baseline) makeSpace(full bool) (merged map[string]string) {
 	merged = map[string]string{}
 	for b.mergeVariable(full && len(merged) == 0, merged) {
@@ -50,7 +51,7 @@ func (b *Baseline) makeSpace(full bool) (merged map[string]string) {
 	return merged
 }
 
-// positions returns the positions of the learned routes, by the name before them.
+// positions indexes the routes that were learned from paths. It maps each path prefix to the segments that follow it.
 func (b *Baseline) positions() map[string]position {
 	all := map[string]position{}
 	for name, p := range b.Routes {
@@ -76,10 +77,11 @@ func (b *Baseline) positions() map[string]position {
 	return all
 }
 
-// variableValues returns the values that belong to a variable; none if the position does not look like one.
+// variableValues returns the path segments at this position that look like values of a variable, such as user names, or
+// nil. full means that the route table is full, which lowers the threshold.
 //
-// New values keep arriving at a variable, each used once. The first page of a client may use many fixed names once too,
-// but at the same time. Busy values stay routes of their own, because they may be fixed names beside the variable.
+// New values keep arriving at a variable, each used once. A client's first page may also use many fixed names once, but
+// all at the same time. Busy values remain separate routes, because they may be fixed names next to the variable.
 func (p position) variableValues(full bool) (words []string) {
 	var good float32
 	arrivals := map[int]bool{}
@@ -99,7 +101,8 @@ func (p position) variableValues(full bool) (words []string) {
 	return words
 }
 
-// mergeVariable merges the values of the widest variable, adds that to merged, and reports whether there was one.
+// mergeVariable finds the path position with the most variable values, and merges their routes into wildcard routes. It
+// records the new names in merged, and reports whether it found such a position.
 func (b *Baseline) mergeVariable(full bool, merged map[string]string) bool {
 	positions := b.positions()
 	var widest string

@@ -18,10 +18,10 @@ const (
 // A score rises slowly with bad windows, and falls quickly with good ones.
 type score struct {
 	points int
-	cause  Finding // of the last bad window, without a verdict
+	cause  Finding // describes the last bad window; has no verdict
 }
 
-// add returns bad.
+// add raises the score by one for a bad window, and lowers it by two for a good one. It returns bad.
 func (s *score) add(bad bool) bool {
 	if bad {
 		s.points = min(s.points+1, maxScore)
@@ -31,6 +31,7 @@ func (s *score) add(bad bool) bool {
 	return bad
 }
 
+// finding returns Degraded from alarmScore points, Doubt for fewer, and Fine for none.
 func (s score) finding() Finding {
 	switch {
 	case s.points >= alarmScore:
@@ -54,7 +55,8 @@ func (w *window) add(other window) {
 	w.oldFailed, w.oldLogLatency = w.oldFailed+other.oldFailed, w.oldLogLatency+other.oldLogLatency
 }
 
-// addToWindow takes the next second of a route.
+// addToWindow adds one second of a route to the current window, with the failures and latency that the previous binary
+// would have had for those requests.
 func (j *Judge) addToWindow(r *route, c traffic.Counts) {
 	w := window{
 		Counts:        c,
@@ -66,7 +68,8 @@ func (j *Judge) addToWindow(r *route, c traffic.Counts) {
 	r.extraLatency += w.LogLatency - w.oldLogLatency
 }
 
-// scoreWindow ends a second. It scores the error rate and the latency whenever the window is full.
+// scoreWindow is called at the end of each second. When the current window is full, it scores the error rate and
+// latency against the baseline, and starts a new window.
 func (j *Judge) scoreWindow() {
 	if j.current.seconds++; j.current.seconds < windowSeconds || j.current.Ended() < windowRequests {
 		return
