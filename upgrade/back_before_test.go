@@ -35,11 +35,11 @@ func TestRollbackNowAfterPutBack(t *testing.T) {
 		f.At("m2").Kill(ErrKilled)
 		f.Rest()
 		Stage(t, f.At("m1"), "1.2.0")
-		asked := asksBack(f, "m1", InState("m2", tracking.Restarting), func(*Proc) {})
+		asked := requestRollbackWhen(f, "m1", InState("m2", tracking.Restarting), func(*Proc) {})
 		if _, err := f.At("m1").Start(t.Context(), StartOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		r := goesBack(f, <-asked, "1.1.0")
+		r := awaitRollback(f, <-asked, "1.1.0")
 		if strings.Contains(r.FinalState, "nothing was replaced") || !strings.Contains(r.FinalState, "no member ran 1.2.0 by then") {
 			t.Error(r.FinalState)
 		}

@@ -14,9 +14,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 )
 
-// begins is Probe at a start of the server, and nothing else. Where that puts the program from
+// probeOnly is Probe at a start of the server, and nothing else. Where that puts the program from
 // before back, started is its path.
-func begins(m *Machine) (started string) {
+func probeOnly(m *Machine) (started string) {
 	m.T.Helper()
 	s := guard.NewStarted(guard.Identity{Product: "kvd", Version: m.Installed()})
 	starts := make(chan string, 1)
@@ -40,12 +40,12 @@ func TestPutBackBeforeBoot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := Swapped(t)
 		for n := range 3 {
-			if started := begins(m); started != "" || m.Installed() != "1.1.0" {
+			if started := probeOnly(m); started != "" || m.Installed() != "1.1.0" {
 				t.Fatalf("start %d: started %q, installed %s", n, started, m.Installed())
 			}
 			os.Unsetenv(guard.BegunEnv) // with the process that ends
 		}
-		if started := begins(m); started != m.Path || m.Installed() != "1.0.0" {
+		if started := probeOnly(m); started != m.Path || m.Installed() != "1.0.0" {
 			t.Errorf("started %q, installed %s", started, m.Installed())
 		}
 		if s, err := m.Start(); err != nil || s.PutBackFrom != "1.1.0" || !strings.Contains(s.PutBackWhy, "exited 3 times") {
@@ -61,7 +61,7 @@ func TestCountedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := Swapped(t)
 		for n := range 3 {
-			begins(m)
+			probeOnly(m)
 			s, err := m.Start()
 			if err != nil || s.UpgradedFrom != "1.0.0" || GuardOf(s).Ledger.Now().Starts != n+1 {
 				t.Fatalf("start %d: %+v, %v", n, GuardOf(s).Ledger.Now(), err)
@@ -87,7 +87,7 @@ func TestPutBackHungBeforeBoot(t *testing.T) {
 	t.Setenv(guard.BegunEnv, "")
 	synctest.Test(t, func(t *testing.T) {
 		m := Swapped(t)
-		begins(m)
+		probeOnly(m)
 		time.Sleep(2 * time.Hour)
 		synctest.Wait()
 		if m.Installed() != "1.0.0" {
@@ -101,7 +101,7 @@ func TestHungBeforeBootAndReplaced(t *testing.T) {
 	t.Setenv(guard.BegunEnv, "")
 	synctest.Test(t, func(t *testing.T) {
 		m := Swapped(t)
-		begins(m)
+		probeOnly(m)
 		if err := errors.Join(os.Remove(m.Path), os.WriteFile(m.Path, []byte("hotfix"), 0o755)); err != nil {
 			t.Fatal(err)
 		}

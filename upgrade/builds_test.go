@@ -16,8 +16,8 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// further is the name of the fields that the later build has and the earlier has not.
-const further = "further"
+// extraField is the name of the fields that the later build has and the earlier has not.
+const extraField = "further"
 
 // A build is the record as one of two releases has it. The later one has a further
 // field in every object that it writes.
@@ -72,9 +72,9 @@ func (b build) Swap(ctx context.Context, key string, old tracking.Revision, valu
 // the later build adds.
 func (b build) mark(marks map[string]bool, where string, v map[string]any) {
 	if b.later {
-		v[further] = map[string]any{"deep": []any{1, "two"}}
+		v[extraField] = map[string]any{"deep": []any{1, "two"}}
 	}
-	marks[where] = v[further] != nil
+	marks[where] = v[extraField] != nil
 	if archive, ok := v["archive"].(map[string]any); ok {
 		b.mark(marks, where+", archive", archive)
 	}

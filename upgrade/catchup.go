@@ -23,7 +23,7 @@ func CatchUp(ctx context.Context, c Config, serve func(context.Context, *Orchest
 	if c.Fleet == nil {
 		return nil
 	}
-	c.Ready, c.Readable, c.Drain, c.Stop, c.Committed, c.beforeStart = nil, nil, nil, nil, nil, true
+	c.Ready, c.Readable, c.Drain, c.Stop, c.Committed, c.inCatchUp = nil, nil, nil, nil, nil, true
 	o, err := New(c)
 	if err != nil {
 		return err
@@ -57,7 +57,7 @@ func CatchUp(ctx context.Context, c Config, serve func(context.Context, *Orchest
 // It is also true until Run has heard from the fleet, for at most three seconds unless the binary is newly installed.
 // Outside a fleet it is always false.
 func (s *Started) Outdated() bool {
-	gate := &s.complete().Gate
+	gate := &s.ensureGuard().Gate
 	gate.Used.Store(true)
 	if closed := gate.Closed.Load(); closed != nil {
 		return (*closed)()

@@ -50,13 +50,13 @@ func (o *Orchestrator) checkMachine(ctx context.Context, opt CheckOptions) (Chec
 func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckReport, error) {
 	var v decide.View
 	var unseen []string
-	for patience := time.Now().Add(peer.UnseenFor); ; { // as long as a start waits for a member that has just returned
+	for deadline := time.Now().Add(peer.UnseenFor); ; { // as long as a start waits for a member that has just returned
 		var err error
 		if v, err = o.observe(ctx); err != nil {
 			return CheckReport{}, record.Unavailable(err)
 		}
 		unseen = o.probeUnhealthy(ctx, &v, peer.IsNotReady)
-		if len(unseen) == 0 || time.Now().After(patience) || wait.For(ctx, peer.UnseenFor/24) != nil {
+		if len(unseen) == 0 || time.Now().After(deadline) || wait.For(ctx, peer.UnseenFor/24) != nil {
 			break
 		}
 	}
@@ -71,7 +71,7 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 	if err := v.Forgettable(opt.Forget); err != nil {
 		return CheckReport{}, err
 	}
-	quorum := sparable(v, opt)
+	quorum := checkQuorum(v, opt)
 	v = v.Without(opt.Forget)
 	own := CheckOptions{Here: true, Head: opt.Head, Skip: opt.Skip, Probe: opt.Probe}
 	var others []Check
@@ -102,10 +102,10 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 	precheck.Skip(c.Checks, opt.Skip)
 	c.Checks = v.ExcuseMembers(c.Checks, rollout.Resolve(opt.Rollout, o.c.Rollout))
 	if byWave {
-		checkedByWave(c.Checks)
+		noteCheckedByWave(c.Checks)
 	}
-	leftOut(c.Checks, api.CheckOwn, opt.Forget)
-	leftOut(c.Checks, api.CheckMembers, decide.Union(opt.Forget, excluded(v)))
+	noteExcluded(c.Checks, api.CheckOwn, opt.Forget)
+	noteExcluded(c.Checks, api.CheckMembers, decide.Union(opt.Forget, excludedMembers(v)))
 	c.Checks = append(c.Checks, checkIdle(v, opt, c.Archive))
 	if c.Archive != nil {
 		c.Checks = append(c.Checks, checkOlder(v, c, c.Archive.Manifest.Version)...)
@@ -114,8 +114,8 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 	return c, nil
 }
 
-// excluded returns the members that the run does not wait for.
-func excluded(v decide.View) (ids []string) {
+// excludedMembers returns the members that the run does not wait for.
+func excludedMembers(v decide.View) (ids []string) {
 	for _, m := range v.Members {
 		if !slices.ContainsFunc(v.Participants(), func(p cluster.Member) bool { return p.ID == m.ID }) {
 			ids = append(ids, string(m.ID))
@@ -124,11 +124,11 @@ func excluded(v decide.View) (ids []string) {
 	return ids
 }
 
-// leftOut adds to the check id, if it passes, that it is not about the members gone.
-func leftOut(checks []Check, id string, gone []string) {
+// noteExcluded adds to the check id, if it passes, that it is not about the members gone.
+func noteExcluded(checks []Check, id string, ids []string) {
 	for i := range checks {
-		if k := &checks[i]; len(gone) > 0 && k.Result == Pass && k.ID == id {
-			k.Title = strings.TrimSuffix(k.Title, ".") + ", not counting " + strings.Join(gone, " ") + "."
+		if k := &checks[i]; len(ids) > 0 && k.Result == Pass && k.ID == id {
+			k.Title = strings.TrimSuffix(k.Title, ".") + ", not counting " + strings.Join(ids, " ") + "."
 		}
 	}
 }
@@ -158,7 +158,7 @@ func checkIdle(v decide.View, opt CheckOptions, rel *archive.Release) Check {
 		return k
 	}
 	if v.Run.Status == tracking.Working || opt.Head != nil && (v.Run.Status == tracking.Staged || v.Run.Status == tracking.Staging) {
-		k.Result, k.Title = Fail, underWay(v.Run)
+		k.Result, k.Title = Fail, describeBlockingRun(v.Run)
 		switch v.Run.Status {
 		case tracking.Staged:
 			k.Fix = Fix{Text: "start it, or remove it with unstage"}
@@ -168,15 +168,15 @@ func checkIdle(v decide.View, opt CheckOptions, rel *archive.Release) Check {
 			k.Fix = Fix{Text: "wait until it has ended, or cancel it"}
 		}
 		if v.Run.Wish == tracking.Cancel {
-			no := cancelling(v.Run)
+			no := refuseCancelling(v.Run)
 			k.Title, k.Fix.Text = no.Message+".", no.Remedy
 		}
 	}
 	return k
 }
 
-// underWay says of a run that is in the way what it is, and whose.
-func underWay(r tracking.Run) string {
+// describeBlockingRun says of a run that is in the way what it is, and whose.
+func describeBlockingRun(r tracking.Run) string {
 	switch r.Status {
 	case tracking.Staged:
 		return decide.Title(r.Archive) + " is already staged" + decide.By(r.By) + "."

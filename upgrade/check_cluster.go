@@ -25,7 +25,7 @@ func (o *Orchestrator) checkCluster(ctx context.Context, v decide.View, quorum [
 	}
 	checks := []Check{v.MembersHealthy(), v.LeaderKnown()}
 	checks = append(checks, quorum...)
-	checks = append(checks, o.leaderCanHandOver(ctx, v), ownChecks(v, unchecked))
+	checks = append(checks, o.checkLeadershipTransfer(ctx, v), checkMembersChecked(v, unchecked))
 	if k := &checks[0]; k.Result == Fail && len(unseen) > 0 {
 		k.Seen, k.Fix.Text = peer.DescribeUnseen(v, unseen)
 		k.Title = "Not all members can reach each other."
@@ -59,8 +59,8 @@ func checkDistinct(v decide.View) []Check {
 		Why: "they count as one member, so an upgrade reaches only one of them"}}
 }
 
-// ownChecks says whether every member has checked its own machine; unchecked says why one has not.
-func ownChecks(v decide.View, unchecked map[string]string) Check {
+// checkMembersChecked says whether every member has checked its own machine; unchecked says why one has not.
+func checkMembersChecked(v decide.View, unchecked map[string]string) Check {
 	k := Check{ID: api.CheckOwn, Severity: Blocker, Result: Pass, Title: "Every member has checked its own machine.",
 		Why: "a problem on one machine can only be detected on that machine"}
 	var ids, why []string
@@ -80,9 +80,9 @@ func ownChecks(v decide.View, unchecked map[string]string) Check {
 	return k
 }
 
-// sparable checks whether the cluster can do without each of its members in turn. Excluded members
+// checkQuorum checks whether the cluster can do without each of its members in turn. Excluded members
 // do not count as up.
-func sparable(v decide.View, opt CheckOptions) []Check {
+func checkQuorum(v decide.View, opt CheckOptions) []Check {
 	checks := v.Sparable(opt.AllowOutage)
 	k := &checks[0]
 	if k.Result != Pass {
@@ -111,10 +111,10 @@ func sparable(v decide.View, opt CheckOptions) []Check {
 	return checks
 }
 
-func (o *Orchestrator) leaderCanHandOver(ctx context.Context, v decide.View) Check {
+func (o *Orchestrator) checkLeadershipTransfer(ctx context.Context, v decide.View) Check {
 	k := Check{ID: api.CheckHandOver, Severity: Warning, Skippable: true, Result: Pass, Title: "Leadership can be transferred.",
 		Why: "the leader transfers leadership before it restarts, so that clients do not wait for an election"}
-	switch err := o.canHandOver(ctx, v); {
+	switch err := o.probeLeadershipTransfer(ctx, v); {
 	case err == nil:
 	case errors.Is(err, errors.ErrUnsupported):
 		k.Result, k.Title = Fail, "Leadership cannot be transferred here: the leader restarts last, without stepping down."
@@ -126,8 +126,8 @@ func (o *Orchestrator) leaderCanHandOver(ctx context.Context, v decide.View) Che
 	return k
 }
 
-// canHandOver asks whether leadership can be transferred. A transfer to oneself changes nothing.
-func (o *Orchestrator) canHandOver(ctx context.Context, v decide.View) error {
+// probeLeadershipTransfer asks whether leadership can be transferred. A transfer to oneself changes nothing.
+func (o *Orchestrator) probeLeadershipTransfer(ctx context.Context, v decide.View) error {
 	if v.Unvoted() {
 		return fmt.Errorf("there is no other voter: %w", errors.ErrUnsupported)
 	}

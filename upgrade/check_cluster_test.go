@@ -18,17 +18,17 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// A crew is a cluster that stands still: "m1* m2 m3! m4?" is led by m1, m3 does not
+// A staticCluster is a cluster that stands still: "m1* m2 m3! m4?" is led by m1, m3 does not
 // answer and m4 has no vote.
-type crew struct {
+type staticCluster struct {
 	mu      sync.Mutex // of what a test may change while the Orchestrator looks
 	members []cluster.Member
 	letGo   error
 	to      []cluster.MemberID
 }
 
-func newCrew(line string) *crew {
-	c := &crew{}
+func newStaticCluster(line string) *staticCluster {
+	c := &staticCluster{}
 	for _, word := range strings.Fields(line) {
 		id := strings.Trim(word, "*!?")
 		c.members = append(c.members, cluster.Member{ID: cluster.MemberID(id), Addr: "http://" + id,
@@ -37,14 +37,14 @@ func newCrew(line string) *crew {
 	return c
 }
 
-func (c *crew) Self() cluster.MemberID { return "m1" }
-func (c *crew) Members(context.Context) ([]cluster.Member, error) {
+func (c *staticCluster) Self() cluster.MemberID { return "m1" }
+func (c *staticCluster) Members(context.Context) ([]cluster.Member, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clone(c.members), nil
 }
-func (c *crew) Sync(context.Context) error { return nil }
-func (c *crew) TransferLeadership(_ context.Context, to cluster.MemberID) error {
+func (c *staticCluster) Sync(context.Context) error { return nil }
+func (c *staticCluster) TransferLeadership(_ context.Context, to cluster.MemberID) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.to = append(c.to, to)
@@ -52,7 +52,7 @@ func (c *crew) TransferLeadership(_ context.Context, to cluster.MemberID) error 
 }
 
 // at is an Orchestrator of m1 in that cluster; what is staged there is by it alone.
-func (c *crew) at(t *testing.T, m *Machine) *Proc {
+func (c *staticCluster) at(t *testing.T, m *Machine) *Proc {
 	m.Edit = func(config *Config) { config.Cluster = c }
 	return m.Boot()
 }
@@ -78,9 +78,9 @@ func TestClusterChecks(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				crew := newCrew(c.members)
-				crew.letGo = c.letGo
-				p := crew.at(t, NewMachine(t))
+				staticCluster := newStaticCluster(c.members)
+				staticCluster.letGo = c.letGo
+				p := staticCluster.at(t, NewMachine(t))
 				defer p.End()
 				r, err := p.Check(t.Context(), CheckOptions{AllowOutage: c.allow})
 				if err != nil {
@@ -105,7 +105,7 @@ func TestClusterChecks(t *testing.T) {
 				if blocked && r.Ready {
 					t.Error("is ready all the same")
 				}
-				for _, to := range crew.to {
+				for _, to := range staticCluster.to {
 					if to != "m1" {
 						t.Errorf("leadership was handed to %s", to)
 					}
@@ -143,14 +143,14 @@ func TestClusterPlan(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				crew := newCrew("m1*")
-				p := crew.at(t, NewMachine(t))
+				staticCluster := newStaticCluster("m1*")
+				p := staticCluster.at(t, NewMachine(t))
 				defer p.End()
 				Stage(t, p, "1.1.0")
-				crew.mu.Lock()
-				crew.members, crew.letGo = newCrew(c.members).members, c.letGo
-				crew.mu.Unlock()
-				for _, m := range crew.members[1:] {
+				staticCluster.mu.Lock()
+				staticCluster.members, staticCluster.letGo = newStaticCluster(c.members).members, c.letGo
+				staticCluster.mu.Unlock()
+				for _, m := range staticCluster.members[1:] {
 					r := tracking.Report{Member: string(m.ID), Version: "1.0.0", Program: "sha256:00"}
 					if m.ID == "m2" {
 						r.Last = &tracking.LastWord{Run: "old", Took: 38 * time.Second, Away: 1500 * time.Millisecond}
@@ -159,7 +159,7 @@ func TestClusterPlan(t *testing.T) {
 					if err != nil {
 						t.Fatal(err)
 					}
-					if _, err := crew.record(t, p).Swap(t.Context(), tracking.KeyMember+string(m.ID), "", data); err != nil {
+					if _, err := staticCluster.record(t, p).Swap(t.Context(), tracking.KeyMember+string(m.ID), "", data); err != nil {
 						t.Fatal(err)
 					}
 				}
@@ -188,7 +188,7 @@ func TestClusterPlan(t *testing.T) {
 	}
 }
 
-func (c *crew) record(_ *testing.T, p *Proc) tracking.Store { return p.Config.Tracking }
+func (c *staticCluster) record(_ *testing.T, p *Proc) tracking.Store { return p.Config.Tracking }
 
 // The members run two versions after a release that stopped half-way: whoever is asked,
 // the plan leaves the one that ran on all, and a rollback would go there.

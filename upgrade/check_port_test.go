@@ -24,7 +24,7 @@ func TestOpenPortWarns(t *testing.T) {
 		"that of another":   {1, CheckOptions{}, ""},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			crew := newCrew("m1* m2 m3")
+			crew := newStaticCluster("m1* m2 m3")
 			crew.members[c.open].OpenPort = "192.0.2.1:7000"
 			p := crew.at(t, NewMachine(t))
 			defer p.End()

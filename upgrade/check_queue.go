@@ -43,7 +43,7 @@ func newCheckQueue() *checkQueue {
 func (q *checkQueue) share(ctx context.Context, opt CheckOptions, check checkFunc) (CheckReport, error) {
 	key, err := json.Marshal(opt)
 	if err != nil {
-		return CheckReport{}, unfinished(err)
+		return CheckReport{}, refuseUnfinished(err)
 	}
 	q.mu.Lock()
 	c, found := q.pending[string(key)]
@@ -54,7 +54,7 @@ func (q *checkQueue) share(ctx context.Context, opt CheckOptions, check checkFun
 		return CheckReport{}, &Refusal{Kind: Busy, Reason: reasons.ChecksInProgress, Until: time.Now().Add(checkRetryAfter),
 			Message: "other checks are waiting already", Remedy: "try again in a moment"}
 	default:
-		c = &sharedCheck{done: make(chan struct{}), err: unfinished(nil)}
+		c = &sharedCheck{done: make(chan struct{}), err: refuseUnfinished(nil)}
 		q.pending[string(key)] = c
 	}
 	q.mu.Unlock()
@@ -67,7 +67,7 @@ func (q *checkQueue) share(ctx context.Context, opt CheckOptions, check checkFun
 		r.Members, r.Checks = slices.Clone(r.Members), slices.Clone(r.Checks)
 		return r, c.err
 	case <-ctx.Done():
-		return CheckReport{}, unfinished(context.Cause(ctx))
+		return CheckReport{}, refuseUnfinished(context.Cause(ctx))
 	}
 }
 
@@ -86,11 +86,11 @@ func (q *checkQueue) run(ctx context.Context, key string, c *sharedCheck, opt Ch
 		defer func() { <-q.running }()
 		c.report, c.err = check(ctx, opt)
 	case <-ctx.Done():
-		c.err = unfinished(context.Cause(ctx))
+		c.err = refuseUnfinished(context.Cause(ctx))
 	}
 }
 
-func unfinished(err error) error {
+func refuseUnfinished(err error) error {
 	return &Refusal{Kind: Unavailable, Reason: reasons.CheckUnfinished, Err: err,
 		Message: "the check did not finish",
 		Remedy:  "try again; if that does not help, look at the log of this member"}

@@ -27,7 +27,7 @@ func TestCheckTitles(t *testing.T) {
 	} {
 		t.Run(tt.want, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				p := newCrew(tt.members).at(t, NewMachine(t))
+				p := newStaticCluster(tt.members).at(t, NewMachine(t))
 				defer p.End()
 				r, err := p.Check(t.Context(), tt.opt)
 				if err != nil {

@@ -14,9 +14,9 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// A clocked is the record as a member has it whose clock is ahead of the others: what
+// A skewedStore is the record as a member has it whose clock is ahead of the others: what
 // they write is older for it than it is, and the other way round.
-type clocked struct {
+type skewedStore struct {
 	tracking.Store
 	ahead *atomic.Int64 // time.Duration
 }
@@ -33,12 +33,12 @@ func shifted(value []byte, by time.Duration) []byte {
 	})
 }
 
-func (c clocked) Load(ctx context.Context, key string) ([]byte, tracking.Revision, error) {
+func (c skewedStore) Load(ctx context.Context, key string) ([]byte, tracking.Revision, error) {
 	value, rev, err := c.Store.Load(ctx, key)
 	return shifted(value, -time.Duration(c.ahead.Load())), rev, err
 }
 
-func (c clocked) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
+func (c skewedStore) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
 	return c.Store.Swap(ctx, key, old, shifted(value, time.Duration(c.ahead.Load())))
 }
 
@@ -49,7 +49,7 @@ func clocks(f *Cluster) map[string]*atomic.Int64 {
 		ahead := &atomic.Int64{}
 		all[id] = ahead
 		m.Edit = func(c *Config) {
-			c.Tracking, c.MemberTimeout = clocked{c.Tracking, ahead}, 20*time.Minute
+			c.Tracking, c.MemberTimeout = skewedStore{c.Tracking, ahead}, 20*time.Minute
 		}
 		f.At(id).Kill(ErrKilled) // so that it takes the new configuration
 	}

@@ -254,10 +254,10 @@ type Config struct {
 	// If MemberTimeout is zero as well, that is only the upper limit. Then ConfirmTimeout
 	// is ten times what the running program took from its start until it was ready, and
 	// at least two minutes more than MinHealthy.
-	ConfirmTimeout time.Duration
-	byStart        bool // that follows from the start of the running program
-	keepsTiming    bool // the application has set MinHealthy
-	beforeStart    bool // the engine runs without the application, whose start it cannot measure
+	ConfirmTimeout  time.Duration
+	adaptiveConfirm bool // that follows from the start of the running program
+	minHealthySet   bool // the application has set MinHealthy
+	inCatchUp       bool // the engine runs without the application, whose start it cannot measure
 
 	// Watch says whether a process of the old program watches the new one until that is
 	// accepted. If the new one dies or hangs, that process puts the old one back and
@@ -277,8 +277,8 @@ type Config struct {
 	//
 	// PRODUCT_NO_UPGRADE=1 in the environment also refuses upgrades and stops the feed, but a trial goes on.
 	// Neither prevents a rollback.
-	Disabled error
-	refusal  error // Disabled, or else that variable
+	Disabled   error
+	disabledBy error // Disabled, or else that variable
 
 	// SkipChecks are the IDs of checks that are skipped, as if the operator had said so:
 	// in every upgrade that begins at this member, and on this member in any other. Use
@@ -326,7 +326,7 @@ func (c Config) withDefaults() (Config, error) {
 	need(c.Archives != nil, "Archives")
 	need(c.Cluster != nil || c.Fleet != nil, "Cluster")
 	need(c.Tracking != nil || c.Fleet != nil, "Tracking")
-	missing = append(missing, c.checkFleet(), c.checkRollout())
+	missing = append(missing, c.validateFleet(), c.validateRollout())
 	need(c.Restart.Restart != nil, "Restart")
 	if len(c.Keys) == 0 && !c.AllowUnsigned && c.Disabled == nil {
 		missing = append(missing, errors.New("upgrade: Config.Keys is empty: nothing could ever be installed; "+
@@ -371,8 +371,8 @@ func (c Config) withDefaults() (Config, error) {
 	if c.StopTimeout == 0 && c.Stop != nil {
 		c.Stop = cutoff.ShortAfterHang(c.Stop)
 	}
-	c.keepsTiming = c.MinHealthy != 0
-	c.byStart = c.ConfirmTimeout == 0 && c.MemberTimeout == 0 && !c.beforeStart
+	c.minHealthySet = c.MinHealthy != 0
+	c.adaptiveConfirm = c.ConfirmTimeout == 0 && c.MemberTimeout == 0 && !c.inCatchUp
 	const forever = 10 * 365 * 24 * time.Hour // sums of these limits must not overflow
 	c.StopTimeout, c.BusyTimeout = min(c.StopTimeout, forever), min(c.BusyTimeout, forever)
 	if c.StopTimeout > defaultStopTimeout { // no other default may overrule it
@@ -403,8 +403,8 @@ func (c Config) withDefaults() (Config, error) {
 	if c.StartLimit == 0 {
 		c.StartLimit = 3
 	}
-	c.refusal = cmp.Or(c.Disabled, disabledByEnv(c.Started.Identity.Product))
-	return c.withFeed(), c.watchable()
+	c.disabledBy = cmp.Or(c.Disabled, disabledByEnv(c.Started.Identity.Product))
+	return c.withFeed(), c.validateWatch()
 }
 
 // setInEnv reports whether a switch in the environment is on. A mistyped value counts as on.

@@ -13,7 +13,7 @@ import (
 
 // PrepareData is for package datacopy, whose Prepare calls it. Applications do not.
 func (s *Started) PrepareData(files *datafiles.Set) error {
-	g := s.complete()
+	g := s.ensureGuard()
 	j := g.Ledger.Now()
 	s.data = files
 	excludeCompanions(files, s.Program.Path, j.KnownCompanions())
@@ -49,8 +49,8 @@ func (c Config) excludeOwnFiles(files *datafiles.Set) {
 	}
 }
 
-func excludeCompanions(files *datafiles.Set, program string, names []string) {
+func excludeCompanions(files *datafiles.Set, binaryPath string, names []string) {
 	for _, name := range names {
-		files.Exclude(filepath.Join(filepath.Dir(program), name))
+		files.Exclude(filepath.Join(filepath.Dir(binaryPath), name))
 	}
 }

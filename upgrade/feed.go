@@ -62,9 +62,9 @@ func (c Config) withFeed() Config {
 			*path = whole
 		}
 	}
-	c.feedDir, c.feedBuiltIn, c.feedFromEnv = o.Dir, c.Feed != "", os.Getenv(variable) != "" || c.refusal != nil
+	c.feedDir, c.feedBuiltIn, c.feedFromEnv = o.Dir, c.Feed != "", os.Getenv(variable) != "" || c.disabledBy != nil
 	c.Feed = plaintext.Value(cmp.Or(os.Getenv(variable), c.Feed))
-	if strings.EqualFold(c.Feed, "off") || c.Feed == "" || c.refusal != nil {
+	if strings.EqualFold(c.Feed, "off") || c.Feed == "" || c.disabledBy != nil {
 		c.Feed, c.FeedOptions = "", FeedOptions{}
 	}
 	return c
@@ -80,7 +80,7 @@ func (o *Orchestrator) newFollower(notices *events.Notices) *autoupdate.Follower
 		Keys: slices.Concat(c.Keys, c.FeedOptions.Keys), Interval: c.FeedOptions.Interval, BakeTime: c.BakeTime, Notices: notices,
 		Engine: o, Observe: o.observe, Report: o.localReport, Policy: o.trust.Policy,
 		Record: o.record, Tracking: c.Tracking, Cluster: c.Cluster, Peers: o.peers, Life: o.life, Log: c.Logger,
-		Clock: o.started.Clock, Disabled: c.refusal, Machine: host + " " + binfile.Place(o.started.Program, ""),
+		Clock: o.started.Clock, Disabled: c.disabledBy, Machine: host + " " + binfile.Place(o.started.Program, ""),
 	})
 }
 

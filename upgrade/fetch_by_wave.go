@@ -41,8 +41,8 @@ func fetchNote(v decide.View, opt CheckOptions) string {
 	return "every member fetches the release before the start: it was staged without --fetch-by-wave"
 }
 
-// checkedByWave notes in checks that the other members were not asked.
-func checkedByWave(checks []Check) {
+// noteCheckedByWave notes in checks that the other members were not asked.
+func noteCheckedByWave(checks []Check) {
 	for i := range checks {
 		if checks[i].ID == api.CheckOwn {
 			checks[i].Title = "The other members run their checks during the upgrade, in the order of their waves."

@@ -13,8 +13,8 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// waitsForTheDead is a cluster whose run waits because m5 has died before its turn.
-func waitsForTheDead(t *testing.T) *Cluster {
+// waitingForDeadMember is a cluster whose run waits because m5 has died before its turn.
+func waitingForDeadMember(t *testing.T) *Cluster {
 	t.Helper()
 	f := NewCluster(t, "m1", "m2", "m3", "m4", "m5")
 	f.Once(InState("m2", tracking.Accepted), func() { f.Sim.SetHealthy("m5", false) })
@@ -30,7 +30,7 @@ func waitsForTheDead(t *testing.T) *Cluster {
 func TestClusterWaitsForTheDeadNoLongerThanATurn(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
-		f := waitsForTheDead(t)
+		f := waitingForDeadMember(t)
 		f.StayAway(24 * time.Hour)
 		f.At("m5").Dies() // or it would report that it has stalled, and be restarted
 		w := f.Machines["m1"].Run().Waiting
@@ -59,7 +59,7 @@ func TestClusterWaitsForTheDeadNoLongerThanATurn(t *testing.T) {
 // A member that is gone for good can be given up while the run works.
 func TestClusterGivesTheDeadUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := waitsForTheDead(t)
+		f := waitingForDeadMember(t)
 		before := f.Machines["m1"].Run().ID
 		_, err := f.At("m1").Retry(t.Context(), RetryOptions{By: "jane", Forget: []string{"m4"}})
 		WantRefusal(t, err, Conflict, "NotGone")
@@ -206,7 +206,7 @@ func TestRollbackTakesWhoIsBack(t *testing.T) {
 // no run begins in.
 func TestCheckSeesWhoWasGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := waitsForTheDead(t)
+		f := waitingForDeadMember(t)
 		if _, err := f.At("m1").Retry(t.Context(), RetryOptions{Forget: []string{"m5"}}); err != nil {
 			t.Fatal(err)
 		}

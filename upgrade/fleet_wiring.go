@@ -14,43 +14,43 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// checkFleet returns what is wrong with the settings of c for a fleet, or with their use without one.
-func (c Config) checkFleet() error {
+// validateFleet returns what is wrong with the settings of c for a fleet, or with their use without one.
+func (c Config) validateFleet() error {
 	if c.Fleet == nil {
 		if c.MemberID != "" || c.MinAvailable != "" {
 			return errors.New("upgrade: Config.MemberID and Config.MinAvailable require Config.Fleet, which is not set")
 		}
 		return nil
 	}
-	var wrong []error
+	var errs []error
 	if c.Cluster != nil || c.Tracking != nil || c.PeerClient != nil {
-		wrong = append(wrong, errors.New("upgrade: Config.Fleet replaces Cluster, Tracking and PeerClient: leave those nil"))
+		errs = append(errs, errors.New("upgrade: Config.Fleet replaces Cluster, Tracking and PeerClient: leave those nil"))
 	}
 	if c.Checksum != nil {
-		wrong = append(wrong, errors.New("upgrade: members of a Config.Fleet have no replicas: leave Config.Checksum nil"))
+		errs = append(errs, errors.New("upgrade: members of a Config.Fleet have no replicas: leave Config.Checksum nil"))
 	}
 	if err := c.MemberID.Check(); err != nil && c.MemberID != "" {
-		wrong = append(wrong, fmt.Errorf("upgrade: Config.MemberID: %w", err))
+		errs = append(errs, fmt.Errorf("upgrade: Config.MemberID: %w", err))
 	}
 	if _, err := fleet.MinAvailable(c.MinAvailable); err != nil {
-		wrong = append(wrong, fmt.Errorf("upgrade: Config.MinAvailable: %w", err))
+		errs = append(errs, fmt.Errorf("upgrade: Config.MinAvailable: %w", err))
 	}
-	return errors.Join(wrong...)
+	return errors.Join(errs...)
 }
 
-// enterFleet gives c the record and the membership of its fleet. The results are nil if it has none.
-func (c *Config) enterFleet(asOld *oldproc.Self) (*fleet.Member, *record.Fleet) {
+// wireFleet gives c the record and the membership of its fleet. The results are nil if it has none.
+func (c *Config) wireFleet(asOld *oldproc.Self) (*fleet.Member, *record.Fleet) {
 	if c.Fleet == nil {
 		return nil, nil
 	}
-	started, backend := c.Started.complete(), c.Fleet
+	started, backend := c.Started.ensureGuard(), c.Fleet
 	id, err := fleet.Identify(started, backend, string(c.MemberID))
 	if err != nil {
 		c.Logger.Warn("cannot save the identity of this member, its next start counts as a new machine",
 			"member", id, "error", err)
 	}
-	noted := started.Ledger.Now().Fleet
-	if b, ok := backend.(interface{ ExpectRecord() }); ok && noted.Seen != "" {
+	saved := started.Ledger.Now().Fleet
+	if b, ok := backend.(interface{ ExpectRecord() }); ok && saved.Seen != "" {
 		if name := binfile.Variable(started.Identity.Product, "NEW_DATABASE"); setInEnv(name) {
 			c.Logger.Warn("this start creates the fleet's tables if they are missing, which spoils a restore",
 				"because", name+" is set")
@@ -62,7 +62,7 @@ func (c *Config) enterFleet(asOld *oldproc.Self) (*fleet.Member, *record.Fleet) 
 	c.Cluster, c.Tracking = member, backend.Record()
 	c.Started.InFleet(func() Fleet { return backend })
 	least, _ := fleet.MinAvailable(c.MinAvailable) // checkFleet has seen it
-	return member, &record.Fleet{MinAvailable: least, Swapped: member.Swapped, Seen: noted.Rev, SeenMark: noted.Mark}
+	return member, &record.Fleet{MinAvailable: least, Swapped: member.Swapped, Seen: saved.Rev, SeenMark: saved.Mark}
 }
 
 // A fencedFleet keeps a member from writing the record once it has a successor.
@@ -78,7 +78,7 @@ func (o *Orchestrator) fleetParts(notices *events.Notices) fleet.Parts {
 	return fleet.Parts{
 		Record: o.record, Health: o.health, Staging: o.staging, Archives: o.c.Archives, Turn: o.turn, Notices: notices, Output: &o.output,
 		Life: o.life, Rules: o.c.rules(), Check: o.Check, EndBake: o.bake.End,
-		FromFeed: o.feed.Archive, Detours: o.feed.Detours, Disabled: o.c.refusal,
+		FromFeed: o.feed.Archive, Detours: o.feed.Detours, Disabled: o.c.disabledBy,
 		Look:    func() { _ = o.PeerLook(context.Background()) },
 		Observe: o.observeOwn, ObserveAll: o.observe,
 		ObserveRun: func(ctx context.Context) (decide.View, error) { return o.observeBy(ctx, o.record.ReadRun) },

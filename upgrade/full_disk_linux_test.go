@@ -61,9 +61,9 @@ func smallDisk(m *Machine, names bool) (fill func()) {
 	}
 }
 
-// onlyLogs fails the test if anything of the upgrade is left on the disk, the way
+// wantNoLeftovers fails the test if anything of the upgrade is left on the disk, the way
 // back excepted.
-func onlyLogs(m *Machine) {
+func wantNoLeftovers(m *Machine) {
 	m.T.Helper()
 	left := slices.DeleteFunc(m.Leftovers(), func(name string) bool { return strings.HasPrefix(name, "log") })
 	if len(left) > 0 {
@@ -98,7 +98,7 @@ func TestPutBackOnAFullDisk(t *testing.T) {
 				t.Fatalf("installed %s: %v", m.Installed(), err)
 			}
 			fill()
-			toldOnAFullDisk(m, "exited 3 times within 1m0s of its start")
+			wantRollbackReported(m, "exited 3 times within 1m0s of its start")
 		})
 		InBubble(t, fmt.Sprint("hangs, no more names ", names), func(t *testing.T) {
 			m := NewMachine(t)
@@ -117,13 +117,13 @@ func TestPutBackOnAFullDisk(t *testing.T) {
 			time.Sleep(31 * time.Minute)
 			synctest.Wait()
 			m.Leaving()
-			toldOnAFullDisk(m, "did not become ready within 30m0s")
+			wantRollbackReported(m, "did not become ready within 30m0s")
 		})
 	}
 }
 
-// toldOnAFullDisk boots the old program, which ends its turn.
-func toldOnAFullDisk(m *Machine, why string) {
+// wantRollbackReported boots the old program, which ends its turn.
+func wantRollbackReported(m *Machine, why string) {
 	m.T.Helper()
 	p := m.Boot()
 	defer p.End()
@@ -135,7 +135,7 @@ func toldOnAFullDisk(m *Machine, why string) {
 		m.T.Errorf("%v: the run is %s %s: %s", err, r.Status, r.Reason, r.FinalState)
 	}
 	synctest.Wait()
-	onlyLogs(m)
+	wantNoLeftovers(m)
 	if s, err := m.Start(); err != nil || s.PutBackFrom != "" || len(GuardOf(s).Ledger.Now().Failed) != 1 {
 		m.T.Errorf("the next start: %v: %+v", err, s)
 	}
@@ -177,7 +177,7 @@ func TestTakeBackOnAFullDisk(t *testing.T) {
 			if h.Installed() != "1.0.0" || p.Journal().Phase != journal.PhaseNone {
 				t.Errorf("installed %s, journal %+v", h.Installed(), p.Journal())
 			}
-			onlyLogs(h.Machine)
+			wantNoLeftovers(h.Machine)
 		})
 	}
 }
@@ -228,6 +228,6 @@ func TestReadOnlyFromTheSwapOn(t *testing.T) {
 		if _, err := m.Start(); !errors.Is(err, ErrKilled) || m.Installed() != "1.0.0" {
 			t.Fatalf("installed %s: %v", m.Installed(), err)
 		}
-		toldOnAFullDisk(m, "exited 3 times within 1m0s of its start")
+		wantRollbackReported(m, "exited 3 times within 1m0s of its start")
 	})
 }

@@ -16,28 +16,28 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// earlier makes the programs of version on m behave, as far as the history goes, as those
+// simulateOlderLibrary makes the programs of version on m behave, as far as the history goes, as those
 // of the first release: what they write lacks the fields that came later, and they give no
 // program a name of its own.
-func earlier(m *Machine, version string) {
+func simulateOlderLibrary(m *Machine, version string) {
 	edit := m.Edit
 	m.Edit = func(c *Config) {
 		if edit != nil {
 			edit(c)
 		}
 		if c.Started.Identity.Version == version {
-			c.Tracking = forgetful{c.Tracking, m, m.Beside()}
+			c.Tracking = olderLibraryStore{c.Tracking, m, m.Beside()}
 		}
 	}
 }
 
-type forgetful struct {
+type olderLibraryStore struct {
 	tracking.Store
 	m    *Machine
 	were []string // files beside the program, at its start
 }
 
-func (f forgetful) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
+func (f olderLibraryStore) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
 	for _, name := range f.m.Beside() {
 		if strings.HasPrefix(name, ".kvd.kept.") && !slices.Contains(f.were, name) {
 			os.Remove(filepath.Join(filepath.Dir(f.m.Path), name))
@@ -63,7 +63,7 @@ func TestRollbackPastEarlierPrograms(t *testing.T) {
 		InBubble(t, version, func(t *testing.T) {
 			f := NewCluster(t, "m1", "m2", "m3")
 			for id, m := range f.Machines {
-				earlier(m, version)
+				simulateOlderLibrary(m, version)
 				f.At(id).Kill(ErrKilled)
 			}
 			time.Sleep(5 * time.Second)
@@ -76,7 +76,7 @@ func TestRollbackPastEarlierPrograms(t *testing.T) {
 	InBubble(t, "all ran it", func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
 		for _, m := range f.Machines {
-			earlier(m, "1.1.0")
+			simulateOlderLibrary(m, "1.1.0")
 		}
 		f.Goes("1.1.0")
 		f.Stops("1.2.0")

@@ -17,7 +17,7 @@ func (c *Config) nameSender(store tracking.Store) {
 		Program: c.Started.Program.Path, Cluster: c.Cluster, Store: store,
 	}
 	if c.Fleet != nil {
-		i.Fleet = cmp.Or(c.Started.complete().Ledger.Now().Fleet.Name, "fleet")
+		i.Fleet = cmp.Or(c.Started.ensureGuard().Ledger.Now().Fleet.Name, "fleet")
 	}
 	c.Ended, c.Notify = i.Ended(c.Ended), i.Notify(c.Notify)
 }

@@ -24,7 +24,7 @@ import (
 
 // launch begins a run, and returns its ID. may is asked first, with each new view. It returns done if
 // the run on record is the one that was asked for.
-func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, may func(decide.View) (done bool, err error)) (string, error) {
+func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, admit func(decide.View) (done bool, err error)) (string, error) {
 	select {
 	case o.starting <- struct{}{}:
 		defer func() { <-o.starting }()
@@ -40,31 +40,31 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, may func(dec
 	}
 	var id, begun string       // of the run on record, if that is the answer; of the new run
 	var nudge []cluster.Member // members that do not follow the record now
-	patience := time.Now().Add(peer.UnseenFor)
+	deadline := time.Now().Add(peer.UnseenFor)
 	err := o.update(ctx, func(v decide.View) (*tracking.Run, error) {
 		id, begun, nudge, v.Named = "", "", nil, l.To
 		if v.Run.Wish == tracking.Cancel || v.Run.GoesBack() {
-			no := cancelling(v.Run)
+			no := refuseCancelling(v.Run)
 			if !l.Back && !v.Run.GoesBack() {
 				no.Remedy = "wait until it is removed, and then stage an archive again"
 			}
 			return nil, no
 		}
 		back := l.Back || l.Again && v.Run.Kind == tracking.KindRollback
-		var unsure error
+		var versionErr error
 		if back {
-			unsure = unconfirmed(v, o.askVersions(ctx, v), l.Forget)
+			versionErr = requireVersions(v, o.askVersions(ctx, v), l.Forget)
 		}
-		if done, err := may(v); done || err != nil {
+		if done, err := admit(v); done || err != nil {
 			id = v.Run.ID
 			return nil, err
 		}
 		if back && v.Run.Restart.InProgress() {
 			err := o.rolling.Preempt(ctx, l.By)
-			patience = time.Now().Add(peer.UnseenFor)
+			deadline = time.Now().Add(peer.UnseenFor)
 			return nil, err
 		}
-		if err := cmp.Or(v.Restarting(), unsure); err != nil {
+		if err := cmp.Or(v.Restarting(), versionErr); err != nil {
 			return nil, err
 		}
 		unseen := o.probeUnhealthy(ctx, &v, peer.IsNotReady)
@@ -79,7 +79,7 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, may func(dec
 			if len(unseen) == 0 || !errors.As(err, &no) || no.Reason != reasons.MemberUnhealthy {
 				return nil, err
 			}
-			if time.Now().Before(patience) && wait.For(ctx, peer.UnseenFor/24) == nil {
+			if time.Now().Before(deadline) && wait.For(ctx, peer.UnseenFor/24) == nil {
 				return nil, record.ErrRetry
 			}
 			no.Message, no.Remedy = peer.DescribeUnseen(v, unseen)
@@ -188,7 +188,7 @@ func (o *Orchestrator) newRun(ctx context.Context, v decide.View, l decide.Launc
 			From: old.From,
 		}
 	case l.Back:
-		r = o.undone(v)
+		r = o.newRollbackRun(v)
 	default:
 		r = v.Draft()
 	}

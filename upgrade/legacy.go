@@ -16,7 +16,7 @@ func (o *Orchestrator) Legacy(ctx context.Context, body io.Reader, opt StageOpti
 	if err != nil {
 		return Staged{}, record.Unavailable(err)
 	}
-	if err := notClustered(members); err != nil {
+	if err := requireStandalone(members); err != nil {
 		return Staged{}, err
 	}
 	st, err := o.Stage(ctx, body, opt)
@@ -35,7 +35,7 @@ func (o *Orchestrator) Legacy(ctx context.Context, body io.Reader, opt StageOpti
 	return st, nil
 }
 
-func notClustered(members []cluster.Member) error {
+func requireStandalone(members []cluster.Member) error {
 	if len(members) == 1 {
 		return nil
 	}

@@ -57,11 +57,11 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 	}()
 	go o.health.MeasureStart(background, o.started.At)
 	go o.events.Run(background)
-	defer beside(background, o.canary.Run)()
-	defer beside(background, o.integrity.Run)()
-	defer beside(background, o.successor.Run)()
-	defer beside(background, o.bake.Run)()
-	defer beside(background, o.feed.Run)()
+	defer runInBackground(background, o.canary.Run)()
+	defer runInBackground(background, o.integrity.Run)()
+	defer runInBackground(background, o.successor.Run)()
+	defer runInBackground(background, o.bake.Run)()
+	defer runInBackground(background, o.feed.Run)()
 	go o.old.Report(background, o.self, o.asOld, o.record, o.notices)
 	go o.notices.WatchLocal(background, func() (tracking.Run, *tracking.Waiting) {
 		r := o.snapshot.Load().Run
@@ -72,7 +72,7 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 	if err == nil {
 		err = o.shutdown.Park(ctx)
 	}
-	if !o.c.beforeStart { // after CatchUp the server goes on
+	if !o.c.inCatchUp { // after CatchUp the server goes on
 		o.old.Stop(o.started.OnTrial())
 	}
 	if err != nil {
@@ -84,9 +84,9 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 	return nil
 }
 
-// beside calls run in a goroutine. await waits for its end, since it writes files; but not for a disk
+// runInBackground calls run in a goroutine. await waits for its end, since it writes files; but not for a disk
 // or a hook that hangs.
-func beside(ctx context.Context, run func(context.Context)) (await func()) {
+func runInBackground(ctx context.Context, run func(context.Context)) (await func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -111,8 +111,8 @@ func (o *Orchestrator) announce() {
 	} else if s.Stuck != "" {
 		log.Error("automatic rollback failed, this unhealthy binary keeps serving", "which", s.Stuck)
 	}
-	if o.c.refusal != nil {
-		log.Warn("upgrades are disabled until the server is restarted", "because", o.c.refusal)
+	if o.c.disabledBy != nil {
+		log.Warn("upgrades are disabled until the server is restarted", "because", o.c.disabledBy)
 	}
 	if o.c.AllowUnsigned {
 		log.Warn("unsigned archives are allowed", "until", "a signed release was installed")
@@ -122,9 +122,9 @@ func (o *Orchestrator) announce() {
 	}
 }
 
-// firstAnswers is how long a binary on trial leaves the record alone, unless it is ready earlier.
+// startupGrace is how long a binary on trial leaves the record alone, unless it is ready earlier.
 // Clients have waited since the restart, and their answers go before any wait for the disk.
-const firstAnswers = 250 * time.Millisecond
+const startupGrace = 250 * time.Millisecond
 
 // loop does one step after the other until ctx is done. It returns only a *turn.FatalError.
 func (o *Orchestrator) loop(ctx context.Context) error {
@@ -132,7 +132,7 @@ func (o *Orchestrator) loop(ctx context.Context) error {
 	failures := 0
 	for ctx.Err() == nil {
 		if o.started.UpgradedFrom != "" && reader.Cold() {
-			_ = o.health.ReadyWithin(ctx, firstAnswers)
+			_ = o.health.ReadyWithin(ctx, startupGrace)
 		}
 		o.trial.WatchBake(ctx)
 		o.bake.Wake()

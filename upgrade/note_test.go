@@ -63,7 +63,7 @@ func TestNoteOfCancelAndRollback(t *testing.T) {
 			if back {
 				run, err := f.At("m1").Rollback(f.Ctx, RollbackOptions{By: "joe", Note: stop, Now: true})
 				f.Must(err)
-				goesBack(f, run, "1.0.0")
+				awaitRollback(f, run, "1.0.0")
 				f.TranscriptHas("run.started", "reason: errors rise")
 			} else {
 				f.Must(f.At("m1").Unstage(f.Ctx, UnstageOptions{By: "joe", Note: stop}))

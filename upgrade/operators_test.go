@@ -16,9 +16,9 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// demand has somebody ask a member for something; id is that of the run, if that
+// sendRequest has somebody ask a member for something; id is that of the run, if that
 // began or goes on.
-func demand(t *testing.T, p *Proc, what string) (id string, err error) {
+func sendRequest(t *testing.T, p *Proc, what string) (id string, err error) {
 	skip := []string{"failed-before"}
 	switch what {
 	case "retry":
@@ -36,9 +36,9 @@ func demand(t *testing.T, p *Proc, what string) (id string, err error) {
 	return p.Start(t.Context(), StartOptions{By: what, Skip: skip})
 }
 
-// beingPutBack is an upgraded fleet at the moment when m3 has put 1.1.0 back and
+// justRolledBack is an upgraded fleet at the moment when m3 has put 1.1.0 back and
 // its process is gone: nobody knows of it yet.
-func beingPutBack(t *testing.T) *Cluster {
+func justRolledBack(t *testing.T) *Cluster {
 	f := Upgraded(t, "m1", "m2", "m3")
 	f.Sim.Lead("m1")
 	badOn3(f)
@@ -73,7 +73,7 @@ func TestTwoOperators(t *testing.T) {
 		{"after all went well", func(t *testing.T) *Cluster {
 			return Upgraded(t, "m1", "m2", "m3")
 		}, []string{"rollback", "commit", "unstage", "stage"}, false},
-		{"while one is put back", beingPutBack, []string{"retry", "rollback", "unstage", "commit"}, true},
+		{"while one is put back", justRolledBack, []string{"retry", "rollback", "unstage", "commit"}, true},
 	} {
 		if testing.Short() {
 			c.asks = c.asks[:2]
@@ -94,7 +94,7 @@ func TestTwoOperators(t *testing.T) {
 						ids, errs := make([]string, 2), make([]error, 2)
 						var wg sync.WaitGroup
 						for i, at := range []string{"m2", "m1"} {
-							wg.Go(func() { ids[i], errs[i] = demand(t, f.At(at), asked[i]) })
+							wg.Go(func() { ids[i], errs[i] = sendRequest(t, f.At(at), asked[i]) })
 						}
 						wg.Wait()
 						var won []string
@@ -106,7 +106,7 @@ func TestTwoOperators(t *testing.T) {
 								t.Errorf("%s: %#v", asked[i], err)
 							}
 						}
-						said := fmt.Sprintf("%s: %v; %s: %v", one, errs[0], other, errs[1])
+						outcome := fmt.Sprintf("%s: %v; %s: %v", one, errs[0], other, errs[1])
 						switch removed := slices.Contains(won, "unstage"); {
 						case len(won) == 2 && one == other && ids[0] != ids[1]:
 							t.Errorf("two runs: %q", ids)
@@ -114,11 +114,11 @@ func TestTwoOperators(t *testing.T) {
 						case slices.Equal(won, []string{"rollback", "stage"}) && f.Machines["m1"].Run().ID == ids[0]:
 							// The rollback came second, and has taken the place of what was staged.
 						case len(won) == 2 && one != other && !removed:
-							t.Errorf("both have it: %s", said)
+							t.Errorf("both have it: %s", outcome)
 						case c.none && len(won) > 0 && !removed:
-							t.Errorf("somebody has it: %s", said)
+							t.Errorf("somebody has it: %s", outcome)
 						}
-						settled(f, t, said)
+						settled(f, t, outcome)
 					})
 				})
 			}
@@ -127,7 +127,7 @@ func TestTwoOperators(t *testing.T) {
 }
 
 // settled waits until nothing goes on any more, and looks at what there is.
-func settled(f *Cluster, t *testing.T, said string) {
+func settled(f *Cluster, t *testing.T, outcome string) {
 	t.Helper()
 	f.Ends()
 	time.Sleep(10 * time.Minute)
@@ -135,20 +135,20 @@ func settled(f *Cluster, t *testing.T, said string) {
 	m := f.Machines["m1"]
 	r := m.Run()
 	if r.Status == tracking.Working || r.Status == tracking.Staging {
-		t.Fatalf("%s\nit is still %s:\n%s", said, r.Status, m.Transcript())
+		t.Fatalf("%s\nit is still %s:\n%s", outcome, r.Status, m.Transcript())
 	}
 	if _, now, ok := strings.Cut(r.FinalState, "Now: "); ok && r.Status != tracking.None && !strings.HasPrefix(now, f.Versions()) {
-		t.Errorf("%s\nit is %s, and the record says %s", said, f.Versions(), r.FinalState)
+		t.Errorf("%s\nit is %s, and the record says %s", outcome, f.Versions(), r.FinalState)
 	}
 	for id, m := range f.Machines {
 		if left := m.Leftovers(); len(left) > 0 {
-			t.Errorf("%s\nleft over at %s: %v", said, id, left)
+			t.Errorf("%s\nleft over at %s: %v", outcome, id, left)
 		}
 		if j := f.At(id).Journal(); j.InFlight() {
-			t.Errorf("%s\nthe journal of %s is %s:\n%s", said, id, j.Phase, f.Machines["m1"].Transcript())
+			t.Errorf("%s\nthe journal of %s is %s:\n%s", outcome, id, j.Phase, f.Machines["m1"].Transcript())
 		}
 		if m.Installed() != f.At(id).Config.Started.Identity.Version {
-			t.Errorf("%s\n%s runs %s, and %s lies there", said, id, f.At(id).Config.Started.Identity.Version, m.Installed())
+			t.Errorf("%s\n%s runs %s, and %s lies there", outcome, id, f.At(id).Config.Started.Identity.Version, m.Installed())
 		}
 	}
 }

@@ -97,21 +97,21 @@ func New(c Config) (*Orchestrator, error) {
 	if c.CleanEnv {
 		startup.Clean()
 	}
-	started := c.Started.complete()
+	started := c.Started.ensureGuard()
 	if c.Replacer == nil {
 		c.Replacer = &Executable{
-			Program: c.Started.Program, Names: c.names(), Platform: c.Started.Platform(),
+			Program: c.Started.Program, Names: c.alternateNames(), Platform: c.Started.Platform(),
 			Companions: c.Companions, Copier: c.Capabilities,
 		}
 	}
-	if e := builtin(c.Replacer); e != nil {
+	if e := asBuiltin(c.Replacer); e != nil {
 		c.Companions = e.Companions
 	}
 	if files := c.Started.data; files != nil {
 		c.excludeOwnFiles(files)
 	}
 	asOld := c.prepareHandOver(started)
-	member, inFleet := c.enterFleet(asOld)
+	member, inFleet := c.wireFleet(asOld)
 	if c.Restart.Overlaps {
 		c.Tracking = asOld.Fence(c.Tracking)
 	}
@@ -125,7 +125,7 @@ func New(c Config) (*Orchestrator, error) {
 		asOld: asOld, old: oldproc.Find(started.Program),
 		starting: make(chan struct{}, 1), clusterChecks: newCheckQueue(), machineChecks: newCheckQueue(),
 	}
-	log, machine := c.Logger, c.machine(started, builtin(c.Replacer) == nil)
+	log, machine := c.Logger, c.machine(started, asBuiltin(c.Replacer) == nil)
 	if c.Feed != "" {
 		machine.Withdrawn = func(version string) string { return o.feed.Withdrawn(version) }
 	}
@@ -142,7 +142,7 @@ func New(c Config) (*Orchestrator, error) {
 	o.peers = peer.NewOthers(o.self, client, relay, log)
 	o.events = events.New(events.Config{Ended: c.Ended, Notify: c.Notify, Store: store, Record: o.record, Log: log})
 	o.binaries = binaries.New(binaries.Config{
-		Started: started, Replacer: innerReplacer{c.Replacer}, Builtin: builtin(c.Replacer),
+		Started: started, Replacer: innerReplacer{c.Replacer}, Builtin: asBuiltin(c.Replacer),
 		Companions: c.Companions, Copier: c.Capabilities, Log: log,
 	})
 	o.data = turn.NewData(c.Started.data, started)
@@ -155,7 +155,7 @@ func New(c Config) (*Orchestrator, error) {
 		Slots: c.UploadSlots, Timeout: c.StageTimeout, Prune: turn.Pruner(o.binaries, o.data, log),
 		Record: o.record, Tracking: store, Cluster: c.Cluster, Peers: client, Shared: shared, Life: o.life, Log: log,
 	})
-	o.canary = canary.New(c.measured(canary.Config{
+	o.canary = canary.New(c.withMeasurements(canary.Config{
 		Self: o.self, Started: started, Wake: o.record.Wake, Log: log,
 		Ready:   func() bool { return o.health.StartTook() > 0 },
 		Sampled: func(s traffic.Sample, r *rule.Resources) { o.successor.Sample(s, r) },
@@ -172,7 +172,7 @@ func New(c Config) (*Orchestrator, error) {
 		Health: o.health, Staging: o.staging, Release: o.staging.Verified, Trust: o.trust, Binaries: o.binaries, Data: o.data,
 		Output: &o.output, Life: o.life, Canary: o.canary, Notices: o.notices, Integrity: o.integrity,
 		NextUpgrade: nextupgrade.New(nextupgrade.Config{
-			Started: started, Machine: machine, ProbeTimeout: c.ProbeTimeout, BeforeStart: c.beforeStart,
+			Started: started, Machine: machine, ProbeTimeout: c.ProbeTimeout, BeforeStart: c.inCatchUp,
 			ArchiveKeys: c.Keys, FeedKeys: c.FeedOptions.Keys,
 			FeedBuiltIn: c.feedBuiltIn, FeedFromEnv: c.feedFromEnv, FeedDir: c.feedDir,
 			Feed: func() (string, *feed.Signed) { return o.feed.Copy() }, ReadCopy: autoupdate.ReadCopy,
@@ -184,7 +184,7 @@ func New(c Config) (*Orchestrator, error) {
 	})
 	o.successor = successor.New(successor.Config{
 		Self: o.self, Started: started, Cluster: c.Cluster, Peers: o.peers, Canary: o.canary, Meter: c.Restart.Traffic,
-		Rejections: o.integrity.Rejections, NoWayBack: o.checker.NoWayBack, KeepsTiming: c.keepsTiming,
+		Rejections: o.integrity.Rejections, NoWayBack: o.checker.NoWayBack, KeepsTiming: c.minHealthySet,
 		InFleet: member != nil, Wake: o.record.Wake, Log: log,
 	})
 	o.trial = turn.NewTrial(parts, turn.TrialConfig{
@@ -200,7 +200,7 @@ func New(c Config) (*Orchestrator, error) {
 	o.rolling = rolling.New(rolling.Config{
 		Parts: parts, App: app, Turn: o.turn, Old: o.old, Retired: asOld.Retired(),
 		Observe: o.observe, Report: o.machineReport, Rules: rules, Skip: c.SkipChecks,
-		BusyTimeout: c.BusyTimeout, GraceTime: c.GraceTime, BeforeStart: c.beforeStart,
+		BusyTimeout: c.BusyTimeout, GraceTime: c.GraceTime, BeforeStart: c.inCatchUp,
 	})
 	o.bake = bake.New(bake.Config{
 		Self: o.self, Started: started, LastRun: func() tracking.Run { return o.snapshot.Load().Run }, Observe: o.observe,
@@ -231,8 +231,8 @@ func (c *Config) prepareHandOver(started *guard.Started) *oldproc.Self {
 	return self
 }
 
-// names are those that the program may have in an archive besides the name of its file.
-func (c Config) names() (names []string) {
+// alternateNames are those that the program may have in an archive besides the name of its file.
+func (c Config) alternateNames() (names []string) {
 	for _, name := range []string{c.ProgramName, c.Started.Identity.Product} {
 		if name != "" && name != c.Started.Program.Base() && !slices.Contains(names, name) {
 			names = append(names, name)
@@ -244,7 +244,7 @@ func (c Config) names() (names []string) {
 // policy is which releases the application accepts.
 func (c Config) policy(s *guard.Started) archive.Policy {
 	return archive.Policy{
-		Product: s.Identity.Product, Program: s.Program.Base(), Names: c.names(), Platforms: []archive.Platform{s.Platform()},
+		Product: s.Identity.Product, Program: s.Program.Base(), Names: c.alternateNames(), Platforms: []archive.Platform{s.Platform()},
 		Keys: c.Keys, Threshold: c.Threshold, AllowUnsigned: c.AllowUnsigned,
 		MaxSize: c.MaxArchive, MaxUnpacked: c.MaxUnpacked,
 	}
@@ -252,17 +252,17 @@ func (c Config) policy(s *guard.Started) archive.Policy {
 
 // machine is what the checks of this machine know from the start. own says that the application
 // has a Replacer of its own.
-func (c Config) machine(s *guard.Started, own bool) precheck.Machine {
+func (c Config) machine(s *guard.Started, customReplacer bool) precheck.Machine {
 	return precheck.Machine{
-		Member: string(c.Cluster.Self()), Program: s.Program, Names: c.names(), Platform: s.Platform(),
-		Companions: c.Companions, Own: own, Copier: c.Capabilities, Method: c.Restart, Store: c.StoreDir,
-		Skip: c.SkipChecks, StartLimit: c.StartLimit, Watched: c.watched(s), NoHook: c.Ready == nil,
-		Startable: c.Startable, Rights: s.Start.Rights, Disabled: c.refusal,
+		Member: string(c.Cluster.Self()), Program: s.Program, Names: c.alternateNames(), Platform: s.Platform(),
+		Companions: c.Companions, Own: customReplacer, Copier: c.Capabilities, Method: c.Restart, Store: c.StoreDir,
+		Skip: c.SkipChecks, StartLimit: c.StartLimit, Watched: c.needsWatchdog(s), NoHook: c.Ready == nil,
+		Startable: c.Startable, Rights: s.Start.Rights, Disabled: c.disabledBy,
 	}
 }
 
-// measured adds to a what canary analysis measures; nothing if the application has turned that off.
-func (c Config) measured(a canary.Config) canary.Config {
+// withMeasurements adds to a what canary analysis measures; nothing if the application has turned that off.
+func (c Config) withMeasurements(a canary.Config) canary.Config {
 	if slices.Contains(c.SkipChecks, api.CheckCanary) {
 		if meter := c.Restart.Traffic; meter != nil {
 			meter.Disable()
@@ -282,6 +282,6 @@ func (c Config) measured(a canary.Config) canary.Config {
 func (c Config) limits() turn.Limits {
 	return turn.Limits{
 		StartLimit: c.StartLimit, StartTime: c.StartTime, MinHealthy: c.MinHealthy,
-		ConfirmTimeout: c.ConfirmTimeout, Adaptive: c.byStart, KeepsTiming: c.keepsTiming,
+		ConfirmTimeout: c.ConfirmTimeout, Adaptive: c.adaptiveConfirm, KeepsTiming: c.minHealthySet,
 	}
 }

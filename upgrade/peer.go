@@ -19,8 +19,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// peerPatience is how long a report waits for the Ready hook: the member that asks waits a second.
-const peerPatience = 700 * time.Millisecond
+// peerReadyTimeout is how long a report waits for the Ready hook: the member that asks waits a second.
+const peerReadyTimeout = 700 * time.Millisecond
 
 // PeerReport says what this member is, and whether it is ready. It waits less than a
 // second for the Ready hook of the application. An answer of the hook is used again for a
@@ -30,7 +30,7 @@ func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
 	if err != nil {
 		return r, record.Unavailable(err)
 	}
-	switch err := o.health.ReadyWithin(ctx, peerPatience); {
+	switch err := o.health.ReadyWithin(ctx, peerReadyTimeout); {
 	case ctx.Err() != nil:
 		return r, record.Unavailable(context.Cause(ctx))
 	case err != nil:
@@ -56,10 +56,10 @@ func (o *Orchestrator) machineReport(ctx context.Context) (PeerReport, error) {
 	if r.Data = o.data.Status(); s.Program.Path == "" {
 		return r, nil
 	}
-	program, err := s.Program.Digest(ctx)
+	digest, err := s.Program.Digest(ctx)
 	if err == nil {
-		r.Program, r.AtPath = string(program), o.binaries.AtPath(ctx)
-		r.NoWayBack = o.fleet == nil && s.Ledger.Now().Irreversible(program)
+		r.Program, r.AtPath = string(digest), o.binaries.AtPath(ctx)
+		r.NoWayBack = o.fleet == nil && s.Ledger.Now().Irreversible(digest)
 	}
 	return r, err
 }

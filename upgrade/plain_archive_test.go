@@ -44,8 +44,8 @@ func plain(t *testing.T, program string) []byte {
 	return b.Bytes()
 }
 
-// lacks finds what is said of a version that nobody knows.
-var lacks = regexp.MustCompile(`kvd  |-> [,;]|-> $|into $|runs $| {2}on `)
+// missingVersion finds what is said of a version that nobody knows.
+var missingVersion = regexp.MustCompile(`kvd  |-> [,;]|-> $|into $|runs $| {2}on `)
 
 // An archive without manifest.json is signed, installed and rolled back like any other.
 // Each text names the version that the new program has told.
@@ -76,7 +76,7 @@ func TestPlainArchive(t *testing.T) {
 					t.Errorf("%s, version %q\n%s", r.FinalState, r.Archive.Version, log)
 				}
 				for line := range strings.Lines(log) {
-					if lacks.MatchString(strings.TrimSuffix(line, "\n")) {
+					if missingVersion.MatchString(strings.TrimSuffix(line, "\n")) {
 						t.Errorf("this names no version: %s", line)
 					}
 				}

@@ -35,7 +35,7 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 		return PlanReport{}, record.Unavailable(err)
 	}
 	rules.Rollout.FetchByWave = rules.Rollout.FetchByWave || opt.Head == nil && v.FetchesByWave()
-	said := o.askVersions(ctx, v)
+	peerReports := o.askVersions(ctx, v)
 	if c.Archive == nil && opt.Head == nil && (v.Run.Status == tracking.None || v.Run.Status == tracking.Finished || v.Run.Kind == tracking.KindRollback) {
 		return PlanReport{}, nothingStaged("stage an archive, or name one")
 	}
@@ -53,12 +53,12 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 	p.From = v.UpgradeFrom(p.To)
 	p.WayBack = p.From + " is kept next to the binary"
 	p.Voters, p.Quorum = v.Voters()
-	fixed := errors.Is(o.canHandOver(ctx, v), errors.ErrUnsupported)
+	noTransfer := errors.Is(o.probeLeadershipTransfer(ctx, v), errors.ErrUnsupported)
 	skipped := decide.Excused(c.Checks)
 	for _, m := range v.Order(rules.Rollout) {
 		s := v.StatusMember(m)
 		step := PlanStep{Member: s.ID, Addr: s.URL, Zone: s.Zone, From: s.Version, To: p.To, Now: s.Program,
-			Then: targetIn(c, v.Reports[s.ID]), Because: v.Because(m, len(p.Steps) == 0, fixed)}
+			Then: targetDigest(c, v.Reports[s.ID]), Because: v.Because(m, len(p.Steps) == 0, noTransfer)}
 		if w := v.Reports[s.ID].Last; w != nil {
 			step.Last = w.Took
 		}
@@ -71,26 +71,26 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 		}
 		p.Steps = append(p.Steps, step)
 	}
-	busy := slices.DeleteFunc(slices.Clone(p.Steps), func(s PlanStep) bool {
+	pending := slices.DeleteFunc(slices.Clone(p.Steps), func(s PlanStep) bool {
 		return s.Now != "" && s.Now == s.Then || skipped[s.Member]
 	})
 	atOnce := 1
-	if p.Waves = o.planWaves(ctx, v, rules, opt, p, busy); p.Waves != nil {
+	if p.Waves = o.planWaves(ctx, v, rules, opt, p, pending); p.Waves != nil {
 		atOnce = p.Waves.AtOnce
 	}
 	switch {
-	case len(busy) == 0 && len(skipped) > 0:
+	case len(pending) == 0 && len(skipped) > 0:
 		p.Cost, p.WayBack = []string{"none: every member already runs this version, or is skipped"}, "as it is now"
-	case len(busy) == 0:
+	case len(pending) == 0:
 		p.Cost, p.WayBack = []string{"none: every member already runs this version"}, "as it is now"
 	case v.Alone():
-		p.Cost = o.costAlone()
+		p.Cost = o.standaloneCost()
 	default:
-		p.Cost = v.Cost(busy, atOnce, o.c.Restart.Name, fixed)
+		p.Cost = v.Cost(pending, atOnce, o.c.Restart.Name, noTransfer)
 		p.WayBack += " on every member"
 		if !v.Fleet {
 			p.Cost = append(p.Cost, decide.LeaderPlan{
-				To: cmp.Or(p.To, "the release"), Fixed: fixed, NoRollback: o.c.StartLimit < 0,
+				To: cmp.Or(p.To, "the release"), Fixed: noTransfer, NoRollback: o.c.StartLimit < 0,
 				Skipped: slices.Contains(o.checker.Skipped(v, opt), api.CheckCanary),
 				Earlier: opt.Head == nil && o.checker.StagedLacks(ctx, v.Run, decide.WatchMark),
 			}.Describe(v))
@@ -103,7 +103,7 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 		}
 		p.WayBack += v.EarlierInFleet(earlier)
 	}
-	p.Data = o.data.Describe(p, said)
+	p.Data = o.data.Describe(p, peerReports)
 	if length := cmp.Or(opt.BakeTime, o.c.BakeTime); length > 0 {
 		earlier := opt.Head == nil && o.checker.StagedIsEarlier(ctx, v.Run)
 		p.Bake = bake.Plan{Length: length, To: p.To, Earlier: earlier, Copies: o.data.Copies(), Stays: o.c.StartLimit < 0}.Describe(v)
@@ -116,10 +116,10 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 	return p, nil
 }
 
-// targetIn is the digest of what the member of r is to run, "" if that is not
+// targetDigest is the digest of what the member of r is to run, "" if that is not
 // known. It is taken to be of the platform of the member asked unless it says
 // otherwise.
-func targetIn(c CheckReport, r tracking.Report) string {
+func targetDigest(c CheckReport, r tracking.Report) string {
 	if c.Archive == nil {
 		return ""
 	}
@@ -132,8 +132,8 @@ func targetIn(c CheckReport, r tracking.Report) string {
 	return string(c.Archive.For(p)[c.Program].Digest)
 }
 
-// costAlone says what the clients of a server alone will notice.
-func (o *Orchestrator) costAlone() []string {
+// standaloneCost says what the clients of a server alone will notice.
+func (o *Orchestrator) standaloneCost() []string {
 	cost := "the server restarts once (" + o.c.Restart.Name + "); "
 	if o.c.Drain == nil {
 		return []string{cost + "open connections are closed"}
@@ -150,12 +150,12 @@ func (o *Orchestrator) plan(v decide.View, rel archive.Release, r tracking.Rollo
 	json.NewEncoder(h).Encode(p.Rules)
 	for _, m := range v.Members {
 		p.Members = append(p.Members, string(m.ID))
-		program := v.Reports[string(m.ID)].Program
+		digest := v.Reports[string(m.ID)].Program
 		if string(m.ID) == o.self {
-			program = v.Local.Program
+			digest = v.Local.Program
 		}
 		if !v.Fleet { // its members may change at any moment
-			json.NewEncoder(h).Encode([]any{m.ID, m.Voter, program})
+			json.NewEncoder(h).Encode([]any{m.ID, m.Voter, digest})
 		}
 	}
 	p.ID = hex.EncodeToString(h.Sum(nil))[:8]

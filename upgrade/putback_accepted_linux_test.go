@@ -75,8 +75,8 @@ func putBackByOperator(m *Machine, to string) (refused string) {
 	return ""
 }
 
-// isBack fails unless version starts, is told of from, keeps that, and stays.
-func isBack(m *Machine, version, from string) {
+// wantRolledBack fails unless version starts, is told of from, keeps that, and stays.
+func wantRolledBack(m *Machine, version, from string) {
 	m.T.Helper()
 	whileServing(m, func(p *Proc) {
 		if s := p.Guard; s.PutBackFrom != from || !strings.Contains(s.PutBackWhy, "jane") || s.UpgradedFrom != "" {
@@ -127,7 +127,7 @@ func TestPutBackAccepted(t *testing.T) {
 					t.Fatal(no)
 				}
 			}
-			isBack(m, "1.0.0", "1.1.0")
+			wantRolledBack(m, "1.0.0", "1.1.0")
 			beginsUpgrade(m, "1.3.0")
 			endsWith(m, "1.3.0")
 			whileServing(m, func(p *Proc) {
@@ -149,7 +149,7 @@ func TestForwardAfterPutBack(t *testing.T) {
 	back := func(t *testing.T) *Machine {
 		m := acceptedAndDead(t)
 		putBackByOperator(m, "")
-		isBack(m, "1.0.0", "1.1.0")
+		wantRolledBack(m, "1.0.0", "1.1.0")
 		return m
 	}
 	InBubble(t, "by its archive", func(t *testing.T) {
@@ -171,7 +171,7 @@ func TestForwardAfterPutBack(t *testing.T) {
 		if no := putBackByOperator(m, "1.1.0"); no != "" {
 			t.Fatal(no)
 		}
-		isBack(m, "1.1.0", "1.0.0")
+		wantRolledBack(m, "1.1.0", "1.0.0")
 	})
 }
 

@@ -56,13 +56,13 @@ type Replacer interface {
 	Forget(ctx context.Context) error
 }
 
-// backBy is how the guard restores the previous binary with a Replacer of the application's own.
-func backBy(own func(Program) Replacer) guard.Back {
-	if own == nil {
+// restoreWith is how the guard restores the previous binary with a Replacer of the application's own.
+func restoreWith(newReplacer func(Program) Replacer) guard.Back {
+	if newReplacer == nil {
 		return nil
 	}
 	return func(ctx context.Context, p binfile.Program, rollback bool) error {
-		return binaries.RestoreBy(ctx, binaries.Bounded(innerReplacer{own(programOf(p))}), rollback)
+		return binaries.RestoreBy(ctx, binaries.Bounded(innerReplacer{newReplacer(programOf(p))}), rollback)
 	}
 }
 
@@ -73,8 +73,8 @@ type Prepared struct {
 	Notes   []string       // what was done otherwise than usual, a sentence each
 }
 
-// builtin returns r as package swap knows it; nil if r is the application's own.
-func builtin(r Replacer) *swap.Executable {
+// asBuiltin returns r as package swap knows it; nil if r is the application's own.
+func asBuiltin(r Replacer) *swap.Executable {
 	if e, ok := r.(*Executable); ok {
 		return e.swap()
 	}

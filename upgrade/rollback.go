@@ -70,7 +70,7 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (strin
 		}
 	}
 	return o.launch(ctx, l, func(v decide.View) (done bool, err error) {
-		r, way := v.Run, v.WayBack()
+		r, target := v.Run, v.WayBack()
 		back := r.Kind == tracking.KindRollback
 		repeated := r.Status == tracking.Working || r.Status == tracking.Finished && (opt.To == "" || opt.To == r.Archive.Version)
 		switch {
@@ -79,7 +79,7 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (strin
 				Message: fmt.Sprintf("the rollback %s was started without the copy of the data", r.ID),
 				Remedy:  "to restore a copy after it, run this command on the machine of each member: put-back --restore-data"}
 		case back && r.Status == tracking.Working:
-			return true, cmp.Or(otherTarget(opt.To, way.To), otherRollout(r, opt.Rollout))
+			return true, cmp.Or(requireTarget(opt.To, target.To), requireSameRollout(r, opt.Rollout))
 		case r.Status == tracking.Working:
 			return false, &Refusal{Kind: Conflict, Reason: reasons.RunInProgress,
 				Message: fmt.Sprintf("run %s is installing %s", r.ID, decide.Title(r.Archive)),
@@ -90,23 +90,23 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (strin
 				Remedy:  "build the older code as a newer release, and install that"}
 		case back && repeated && v.AllBack(opt.Forget):
 			return true, nil
-		case way.To == "" && len(way.ByName) > 0:
+		case target.To == "" && len(target.ByName) > 0:
 			return false, &Refusal{Kind: NotReady, Reason: reasons.NoPrevious,
-				Message: "the only version to roll back to is " + way.ByName[0] + ", which was rolled back",
-				Remedy:  "to return to it anyway, name it: rollback --to " + shellquote.Join(way.ByName[0])}
-		case way.To == "":
-			return false, o.nothingKept(ctx, v, "no member keeps a version that ran on all of them before "+v.Local.Version)
-		case opt.To == "" && v.LeadsForward(way.To):
+				Message: "the only version to roll back to is " + target.ByName[0] + ", which was rolled back",
+				Remedy:  "to return to it anyway, name it: rollback --to " + shellquote.Join(target.ByName[0])}
+		case target.To == "":
+			return false, o.refuseNoPrevious(ctx, v, "no member keeps a version that ran on all of them before "+v.Local.Version)
+		case opt.To == "" && v.LeadsForward(target.To):
 			return false, &Refusal{Kind: Conflict, Reason: reasons.OtherTarget,
-				Message: way.To + " is not older than the running version, and may be a release that was rolled back",
-				Remedy:  "to install it anyway, name it: rollback --to " + shellquote.Join(way.To)}
+				Message: target.To + " is not older than the running version, and may be a release that was rolled back",
+				Remedy:  "to install it anyway, name it: rollback --to " + shellquote.Join(target.To)}
 		}
-		return false, cmp.Or(otherTarget(opt.To, way.To), v.Unreadable(way.To))
+		return false, cmp.Or(requireTarget(opt.To, target.To), v.Unreadable(target.To))
 	})
 }
 
-// otherTarget refuses a rollback that goes to another version than the caller wants.
-func otherTarget(wanted, to string) error {
+// requireTarget refuses a rollback that goes to another version than the caller wants.
+func requireTarget(wanted, to string) error {
 	if wanted == "" || wanted == to {
 		return nil
 	}
@@ -115,7 +115,7 @@ func otherTarget(wanted, to string) error {
 		Remedy:  "look at the status, and try again if " + to + " is what you want"}
 }
 
-func cancelling(r tracking.Run) *Refusal {
+func refuseCancelling(r tracking.Run) *Refusal {
 	no := &Refusal{Kind: Conflict, Reason: reasons.Cancelling,
 		Message: fmt.Sprintf("run %s is being cancelled%s", r.ID, decide.By(r.CancelledBy)),
 		Remedy:  "wait until it is removed, and then try again"}
@@ -126,8 +126,8 @@ func cancelling(r tracking.Run) *Refusal {
 	return no
 }
 
-// undone is the rollback that begins from what v shows.
-func (o *Orchestrator) undone(v decide.View) tracking.Run {
+// newRollbackRun is the rollback that begins from what v shows.
+func (o *Orchestrator) newRollbackRun(v decide.View) tracking.Run {
 	to := v.WayBack().To
 	r := tracking.Run{Kind: tracking.KindRollback, From: v.Undone(to)}
 	r.Archive = tracking.Archive{Product: o.started.Identity.Product, Version: to}
@@ -141,8 +141,8 @@ func (o *Orchestrator) undone(v decide.View) tracking.Run {
 	return r
 }
 
-// nothingKept is the refusal where there is nothing to go back to.
-func (o *Orchestrator) nothingKept(ctx context.Context, v decide.View, why string) *Refusal {
+// refuseNoPrevious is the refusal where there is nothing to go back to.
+func (o *Orchestrator) refuseNoPrevious(ctx context.Context, v decide.View, why string) *Refusal {
 	no := &Refusal{Kind: NotReady, Reason: reasons.NoPrevious, Member: o.self,
 		Message: "there is nothing to roll back to: " + why,
 		Remedy:  "build the older code as a newer release, and install that"}
@@ -167,10 +167,10 @@ func (o *Orchestrator) checkRollback(ctx context.Context, v decide.View, r track
 	return own, cmp.Or(v.Leavable(cannot, l.Forget), stuck)
 }
 
-// unconfirmed refuses to roll back past an upgrade that seems to have reached nobody, while a member
+// requireVersions refuses to roll back past an upgrade that seems to have reached nobody, while a member
 // has not just said what it runs: it may have restarted after its last report. answers is nil if
 // members cannot be asked.
-func unconfirmed(v decide.View, answers map[string]PeerReport, excluded []string) error {
+func requireVersions(v decide.View, answers map[string]PeerReport, excluded []string) error {
 	r := v.Run
 	if answers == nil || r.Kind == tracking.KindRollback || r.Status != tracking.Failed || v.AnyRuns(v.Brought()) {
 		return nil

@@ -31,7 +31,7 @@ func (o *Orchestrator) rollbackNow(ctx context.Context, opt RollbackOptions) (ru
 		switch {
 		case r.GoesBack():
 			run = r.Back.Run
-			return nil, otherTarget(opt.To, r.Back.To)
+			return nil, requireTarget(opt.To, r.Back.To)
 		case r.Kind == tracking.KindRollback, r.Status == tracking.Staging, r.Status == tracking.Staged:
 			return nil, nil
 		case r.Status == tracking.Working, r.Wish == tracking.Cancel:
@@ -56,7 +56,7 @@ func (o *Orchestrator) rollbackNow(ctx context.Context, opt RollbackOptions) (ru
 		if err != nil {
 			return nil, err
 		}
-		if err := otherTarget(opt.To, next.Back.To); err != nil {
+		if err := requireTarget(opt.To, next.Back.To); err != nil {
 			return nil, err
 		}
 		if err := o.peers.CheckRollbackNow(ctx, v, next.Back, opt.Forget); err != nil {

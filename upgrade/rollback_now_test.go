@@ -17,11 +17,11 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// goesBack waits for the end of the rollback run, and fails unless it has finished and all
+// awaitRollback waits for the end of the rollback run, and fails unless it has finished and all
 // members run version.
-func goesBack(f *Cluster, run, version string) tracking.Run {
+func awaitRollback(f *Cluster, run, version string) tracking.Run {
 	f.T.Helper()
-	startsUpgrade(f, run)
+	awaitRunID(f, run)
 	r := f.Ends()
 	if want := fmt.Sprintf("m1 %s, m2 %[1]s, m3 %[1]s", version); r.Status != tracking.Finished || f.Versions() != want {
 		f.T.Fatalf("%s: %s, want %s\n%s", f.Versions(), r.FinalState, want, f.Machines["m1"].Transcript())
@@ -29,8 +29,8 @@ func goesBack(f *Cluster, run, version string) tracking.Run {
 	return r
 }
 
-// startsUpgrade waits until run is on record.
-func startsUpgrade(f *Cluster, run string) {
+// awaitRunID waits until run is on record.
+func awaitRunID(f *Cluster, run string) {
 	f.T.Helper()
 	ctx, cancel := context.WithTimeout(f.Ctx, 3*time.Hour)
 	defer cancel()
@@ -46,16 +46,16 @@ func startsUpgrade(f *Cluster, run string) {
 	}
 }
 
-// wantsBack upgrades to 1.1.0, and asks the member at for a rollback when the run is as
+// upgradeAndRollBack upgrades to 1.1.0, and asks the member at for a rollback when the run is as
 // when says. It returns the name that the rollback will have.
-func wantsBack(f *Cluster, at string, when func(tracking.Run) bool, then func(*Proc)) string {
+func upgradeAndRollBack(f *Cluster, at string, when func(tracking.Run) bool, then func(*Proc)) string {
 	f.T.Helper()
-	asked := asksBack(f, at, when, then)
+	asked := requestRollbackWhen(f, at, when, then)
 	f.Start("m1", StartOptions{})
 	return <-asked
 }
 
-func asksBack(f *Cluster, at string, when func(tracking.Run) bool, then func(*Proc)) <-chan string {
+func requestRollbackWhen(f *Cluster, at string, when func(tracking.Run) bool, then func(*Proc)) <-chan string {
 	f.T.Helper()
 	asked := make(chan string, 1)
 	f.Once(when, func() {
@@ -90,12 +90,12 @@ func TestRollbackNow(t *testing.T) {
 	} {
 		InBubble(t, c.name, func(t *testing.T) {
 			f := NewCluster(t, "m1", "m2", "m3")
-			run := wantsBack(f, c.at, c.when, func(p *Proc) {
+			run := upgradeAndRollBack(f, c.at, c.when, func(p *Proc) {
 				if c.kills {
 					p.Kill(ErrKilled)
 				}
 			})
-			r := goesBack(f, run, "1.0.0")
+			r := awaitRollback(f, run, "1.0.0")
 			if r.Kind != tracking.KindRollback || r.By != "jane" || r.From != "1.1.0" || !strings.Contains(r.FinalState, "rolled back from 1.1.0") {
 				t.Errorf("%+v", r)
 			}
@@ -115,11 +115,11 @@ func TestRollbackNowOfNothing(t *testing.T) {
 		f.Sim.Lead("m1")
 		Stage(t, f.At("m1"), "1.2.0")
 		f.Out = nil
-		asked := asksBack(f, "m3", InState("m2", tracking.Prepared), func(*Proc) {})
+		asked := requestRollbackWhen(f, "m3", InState("m2", tracking.Prepared), func(*Proc) {})
 		if _, err := f.At("m1").Start(t.Context(), StartOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		r := goesBack(f, <-asked, "1.1.0")
+		r := awaitRollback(f, <-asked, "1.1.0")
 		if r.FinalState != "finished: cancelled before any member was upgraded: all run 1.1.0" || len(f.Out) > 0 {
 			t.Errorf("%s went away: %s %s", f.Out, r.Status, r.FinalState)
 		}
@@ -176,7 +176,7 @@ func TestRollbackNowOrNot(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		goesBack(f, run, "1.0.0")
+		awaitRollback(f, run, "1.0.0")
 	})
 }
 
@@ -199,14 +199,14 @@ func TestRollbackNowAfterFailure(t *testing.T) {
 		f.At("m3").Kill(ErrKilled)
 		f.Rest()
 		reason := ""
-		run := wantsBack(f, "m1", InState("m3", tracking.Restarting), func(*Proc) {
+		run := upgradeAndRollBack(f, "m1", InState("m3", tracking.Restarting), func(*Proc) {
 			f.Once(func(r tracking.Run) bool { return r.Status == tracking.Failed }, func() {
 				reason = f.Machines["m1"].Run().Reason
 				go func() { _ = f.At("m2").Unstage(t.Context(), UnstageOptions{By: "joe"}) }()
 				synctest.Wait()
 			})
 		})
-		goesBack(f, run, "1.0.0")
+		awaitRollback(f, run, "1.0.0")
 		if reason != "PutBack" {
 			t.Errorf("the upgrade ended with %q", reason)
 		}
@@ -217,7 +217,7 @@ func TestRollbackNowAfterFailure(t *testing.T) {
 func TestBeginWhileGoingBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
-		run := wantsBack(f, "m1", InState("m2", tracking.Restarting), func(p *Proc) {
+		run := upgradeAndRollBack(f, "m1", InState("m2", tracking.Restarting), func(p *Proc) {
 			_, err := p.Start(t.Context(), StartOptions{})
 			_, err2 := p.Stage(t.Context(), strings.NewReader("something else"), StageOptions{Size: -1})
 			for _, err := range []error{err, err2, p.Pause(t.Context(), PauseOptions{})} {
@@ -231,7 +231,7 @@ func TestBeginWhileGoingBack(t *testing.T) {
 				t.Errorf("%v: %+v", err, s.Run)
 			}
 		})
-		goesBack(f, run, "1.0.0")
+		awaitRollback(f, run, "1.0.0")
 	})
 }
 
@@ -239,7 +239,7 @@ func TestBeginWhileGoingBack(t *testing.T) {
 func TestRollbackNowRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
-		run := wantsBack(f, "m1", InState("m3", tracking.Restarting), func(*Proc) {
+		run := upgradeAndRollBack(f, "m1", InState("m3", tracking.Restarting), func(*Proc) {
 			if err := f.At("m2").Journalize(func(j *journal.Journal) { *j = j.Forgotten() }); err != nil {
 				t.Error(err)
 			}
@@ -249,7 +249,7 @@ func TestRollbackNowRefused(t *testing.T) {
 				}
 			}
 		})
-		startsUpgrade(f, run)
+		awaitRunID(f, run)
 		r := f.Ends()
 		if r.Reason != "NoPrevious" || r.FailedMember != "m2" || !strings.Contains(r.FinalState, "Next: stage a fixed release") {
 			t.Errorf("%s", r.FinalState)
@@ -271,7 +271,7 @@ func TestRollbackNowWithEarlierPrograms(t *testing.T) {
 			f := NewCluster(t, "m1", "m2", "m3")
 			for _, id := range ids {
 				m := f.Machines[id]
-				earlier(m, "1.0.0")
+				simulateOlderLibrary(m, "1.0.0")
 				edit := m.Edit
 				m.Edit = func(c *Config) {
 					edit(c)
@@ -283,8 +283,8 @@ func TestRollbackNowWithEarlierPrograms(t *testing.T) {
 				f.Rest()
 			}
 			f.Sim.Lead("m1")
-			run := wantsBack(f, "m2", InState("m3", tracking.Claimed), func(*Proc) {})
-			goesBack(f, run, "1.0.0")
+			run := upgradeAndRollBack(f, "m2", InState("m3", tracking.Claimed), func(*Proc) {})
+			awaitRollback(f, run, "1.0.0")
 		})
 	}
 }
@@ -309,8 +309,8 @@ func TestRollbackNowAlone(t *testing.T) {
 	} {
 		InBubble(t, string(state), func(t *testing.T) {
 			f := NewCluster(t, "m1")
-			run := wantsBack(f, "m1", InState("m1", state), func(*Proc) {})
-			startsUpgrade(f, run)
+			run := upgradeAndRollBack(f, "m1", InState("m1", state), func(*Proc) {})
+			awaitRunID(f, run)
 			if r := f.Ends(); r.Status != tracking.Finished || !strings.Contains(r.FinalState, want) || f.Versions() != "m1 1.0.0" {
 				t.Errorf("%s: %s", f.Versions(), r.FinalState)
 			}

@@ -244,7 +244,7 @@ func TestRollbackNowWithoutWhoKeepsNothing(t *testing.T) {
 		}
 		id, err := f.At("m1").Rollback(t.Context(), RollbackOptions{Now: true, Forget: []string{"m3"}})
 		f.Must(err)
-		startsUpgrade(f, id)
+		awaitRunID(f, id)
 		if r := f.Ends(); r.Status != tracking.Finished || f.Versions() != "m1 1.0.0, m2 1.0.0, m3 1.1.0" {
 			t.Errorf("%s: %s", f.Versions(), r.FinalState)
 		}

@@ -35,8 +35,8 @@ func TestSnapshot(t *testing.T) {
 	})
 }
 
-// illAs1_1 makes version 1.1.0 no good: it is put back when its time is up.
-func illAs1_1(c *Config) {
+// unhealthyAs1_1 makes version 1.1.0 no good: it is put back when its time is up.
+func unhealthyAs1_1(c *Config) {
 	c.ConfirmTimeout = 10 * time.Minute
 	if c.Started.Identity.Version == "1.1.0" {
 		c.Ready = func(context.Context) error { return errors.New("the port is taken") }
@@ -47,7 +47,7 @@ func illAs1_1(c *Config) {
 // back then.
 func TestPutBackAt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewClusterWith(t, illAs1_1, "m1", "m2", "m3")
+		f := NewClusterWith(t, unhealthyAs1_1, "m1", "m2", "m3")
 		f.Start("m1", StartOptions{})
 		time.Sleep(3 * time.Minute)
 		synctest.Wait()
@@ -89,7 +89,7 @@ func TestPutBackAt(t *testing.T) {
 // and not more often than once a minute.
 func TestPutBackAtMoves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := NewClusterWith(t, illAs1_1, "m1", "m2", "m3")
+		f := NewClusterWith(t, unhealthyAs1_1, "m1", "m2", "m3")
 		f.Start("m1", StartOptions{})
 		time.Sleep(time.Minute)
 		synctest.Wait()

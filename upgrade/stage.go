@@ -58,7 +58,7 @@ func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptio
 	if err != nil {
 		return Staged{}, record.Unavailable(err)
 	}
-	if done, err := o.stageable(ctx, v, upload, opt); err != nil || done != nil {
+	if done, err := o.admitUpload(ctx, v, upload, opt); err != nil || done != nil {
 		if err != nil {
 			return Staged{}, err
 		}
@@ -76,7 +76,7 @@ func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptio
 		return Staged{}, err
 	}
 	if err := o.checker.ForUpload(ctx, archive.Verified{}, opt.Skip); err != nil {
-		return Staged{}, orElsewhere(v, err)
+		return Staged{}, suggestOtherMember(v, err)
 	}
 	d, err := upload.Store(ctx, v.Run)
 	if err != nil {
@@ -94,11 +94,11 @@ func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptio
 			o.c.Logger.Warn("cannot delete an archive that is not staged", "error", e)
 		}
 	}
-	return st, orElsewhere(v, err)
+	return st, suggestOtherMember(v, err)
 }
 
-// orElsewhere adds to a refusal that another member of the fleet may take the upload, if this one may be at fault.
-func orElsewhere(v decide.View, err error) error {
+// suggestOtherMember adds to a refusal that another member of the fleet may take the upload, if this one may be at fault.
+func suggestOtherMember(v decide.View, err error) error {
 	no := new(Refusal)
 	if v.Fleet && !v.Alone() && errors.As(err, &no) && (len(no.Checks) > 0 || v.BehindTarget(v.Self)) {
 		no.Remedy = "Give the command on a healthy member that runs the target version. Otherwise: " + no.Remedy
@@ -106,11 +106,11 @@ func orElsewhere(v decide.View, err error) error {
 	return err
 }
 
-// stageable says whether an upload makes sense in the state of v. It returns
+// admitUpload says whether an upload makes sense in the state of v. It returns
 // what is staged if the same archive is.
-func (o *Orchestrator) stageable(ctx context.Context, v decide.View, upload *staging.Upload, opt StageOptions) (*Staged, error) {
+func (o *Orchestrator) admitUpload(ctx context.Context, v decide.View, upload *staging.Upload, opt StageOptions) (*Staged, error) {
 	if v.Run.GoesBack() {
-		return nil, cancelling(v.Run)
+		return nil, refuseCancelling(v.Run)
 	}
 	if err := v.Restarting(); err != nil {
 		return nil, err
@@ -125,7 +125,7 @@ func (o *Orchestrator) stageable(ctx context.Context, v decide.View, upload *sta
 		return nil, nil
 	}
 	if v.Run.Wish == tracking.Cancel {
-		return nil, cancelling(v.Run)
+		return nil, refuseCancelling(v.Run)
 	}
 	back := v.Run.Kind == tracking.KindRollback
 	if v.Run.Status == tracking.Working && (back || !same(opt.Digest)) {
@@ -201,7 +201,7 @@ func (o *Orchestrator) publish(ctx context.Context, v decide.View, upload *stagi
 			}
 			return nil, record.ErrRetry
 		case s == tracking.Working && v.Run.Wish == tracking.Cancel, v.Run.GoesBack():
-			return nil, cancelling(v.Run)
+			return nil, refuseCancelling(v.Run)
 		case replaces(opt.Replace, v.Run):
 		case s == tracking.Staging, s == tracking.Staged, s == tracking.Working:
 			return nil, &Refusal{Kind: Conflict, Reason: reasons.AlreadyStaged,

@@ -51,14 +51,14 @@ func Probe(id Identity) { ProbeWith(id, nil) }
 // ProbeWith is Probe for a server with a Replacer of its own, which own returns. That
 // Replacer is used when the previous program is put back. Probe and Boot call own before
 // the host has read any configuration.
-func ProbeWith(id Identity, own func(Program) Replacer) {
+func ProbeWith(id Identity, newReplacer func(Program) Replacer) {
 	startup.Record()
 	if startup.Getenv(guard.WaitsEnv) != "" && startup.Getenv(restart.Variable) != "" { // the successor of a hand-over
 		startup.CatchHangUp()
 	}
-	watchdog.Run(guard.Identity(id), backBy(own))
+	watchdog.Run(guard.Identity(id), restoreWith(newReplacer))
 	guard.AnswerProbe(guard.Identity(id), nil, decide.Features()...)
-	guard.Begin(guard.Identity(id), backBy(own))
+	guard.Begin(guard.Identity(id), restoreWith(newReplacer))
 }
 
 // Started is what Boot has found out about this start.
@@ -134,19 +134,19 @@ func Boot(id Identity) (*Started, error) { return BootWith(id, nil) }
 
 // BootWith is Boot for a server with a Replacer of its own, as ProbeWith is Probe. Give
 // the same Replacer to Config.Replacer.
-func BootWith(id Identity, own func(Program) Replacer) (*Started, error) {
-	return hosted(guard.Boot(guard.Identity(id), backBy(own)))
+func BootWith(id Identity, newReplacer func(Program) Replacer) (*Started, error) {
+	return wrapStarted(guard.Boot(guard.Identity(id), restoreWith(newReplacer)))
 }
 
 // BootAt is Boot for the program at path and for process. It is for tests, and for
 // servers that are not their own executable. If Start of process returns, BootAt returns
 // too, with an error that wraps the one of Start.
 func BootAt(path string, id Identity, process Process) (*Started, error) {
-	return hosted(guard.BootAt(path, guard.Identity(id), guard.Process(process)))
+	return wrapStarted(guard.BootAt(path, guard.Identity(id), guard.Process(process)))
 }
 
-// hosted is s as hosts see it.
-func hosted(s *guard.Started, err error) (*Started, error) {
+// wrapStarted is s as hosts see it.
+func wrapStarted(s *guard.Started, err error) (*Started, error) {
 	return &Started{
 		Identity: Identity(s.Identity), Program: programOf(s.Program), BootID: s.BootID, At: s.At,
 		UpgradedFrom: s.UpgradedFrom, PutBackFrom: s.PutBackFrom, PutBackWhy: s.PutBackWhy, Stuck: s.Stuck,
@@ -154,9 +154,9 @@ func hosted(s *guard.Started, err error) (*Started, error) {
 	}, err
 }
 
-// complete makes a Started usable that was not made by Boot: it begins with an empty
+// ensureGuard makes a Started usable that was not made by Boot: it begins with an empty
 // journal.
-func (s *Started) complete() *guard.Started {
+func (s *Started) ensureGuard() *guard.Started {
 	if s.guard == nil {
 		s.guard = guard.Complete(&guard.Started{
 			Identity: guard.Identity(s.Identity), Program: s.Program.inner(), BootID: s.BootID, At: s.At,
@@ -182,12 +182,12 @@ func (s *Started) complete() *guard.Started {
 func (s *Started) NoWayBack(ctx context.Context) error {
 	if s.fleet != nil && ctx.Err() == nil {
 		if f := s.fleet(); f != nil {
-			if err := fleet.NoWayBack(ctx, f, s.complete(), hclog.NewNullLogger()); err != nil {
+			if err := fleet.NoWayBack(ctx, f, s.ensureGuard(), hclog.NewNullLogger()); err != nil {
 				return err
 			}
 		}
 	}
-	return s.complete().NoWayBack(ctx)
+	return s.ensureGuard().NoWayBack(ctx)
 }
 
 // InFleet says where NoWayBack finds the fleet of this server before New is called; get may return nil.
@@ -201,7 +201,7 @@ func (s *Started) InFleet(get func() Fleet) { s.fleet = get }
 //
 // It does not extend the limits of restart.Sockets.HandOver, where the old program waits
 // for this one.
-func (s *Started) StillStarting() { s.complete().StillStarting() }
+func (s *Started) StillStarting() { s.ensureGuard().StillStarting() }
 
 // AskedToEnd says that the server ends because somebody has asked it to, by SIGTERM for
 // example. So this start does not count as failed, however short it was. AskedToEndBy
@@ -212,7 +212,7 @@ func (s *Started) StillStarting() { s.complete().StillStarting() }
 // its own fault, the next start puts the previous program back: whoever stops the server
 // has seen enough. This applies after three times what the previous program took to
 // start, and not within the first half minute.
-func (s *Started) AskedToEnd() { s.complete().AskedToEnd() }
+func (s *Started) AskedToEnd() { s.ensureGuard().AskedToEnd() }
 
 // AskedToEndBy calls AskedToEnd as soon as ctx is done. Use a context that ends when
 // somebody asks the server to end, such as that of signal.NotifyContext. Defer the
@@ -224,8 +224,8 @@ func (s *Started) AskedToEnd() { s.complete().AskedToEnd() }
 // is not done by then, the server ends for another reason, and ctx has no effect any
 // more.
 func (s *Started) AskedToEndBy(ctx context.Context) (stop func()) {
-	s.complete().LeaveSignals()
-	return s.complete().AskedToEndBy(ctx)
+	s.ensureGuard().LeaveSignals()
+	return s.ensureGuard().AskedToEndBy(ctx)
 }
 
 // Platform is what the running program was built for.
@@ -238,5 +238,5 @@ func (s *Started) Platform() archive.Platform { return guard.PlatformOf(guard.Id
 func (s *Started) LeavesBy(m restart.Method) {
 	log := cutoff.Log(hclog.Default().Named("upgrade"))
 	shutdown := turn.NewShutdown(turn.App{Restart: m}, lifecycle.New(""), log)
-	shutdown.Register(s.complete(), nil)
+	shutdown.Register(s.ensureGuard(), nil)
 }

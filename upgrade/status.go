@@ -30,7 +30,7 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	members, inContact := v.Members, slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Healthy })
 	unready := o.probeUnhealthy(ctx, &v, peer.IsReady)
 	due := o.peers.DueCertificates(ctx, v.Members)
-	said := o.askVersions(ctx, v)
+	peerReports := o.askVersions(ctx, v)
 	r, duplicated := v.Run, v.Duplicates()
 	s := Status{
 		Schema: StatusSchema, ObservedAt: v.Now, ObservedBy: o.self, Revision: r.Rev,
@@ -63,7 +63,7 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 		s.Leader = &StatusLeader{Member: r.Leader, Takeover: r.Takeover}
 	}
 	if !v.Fleet { // a fleet has readiness on record
-		unready = append(unready, o.peers.Unready(ctx, v, said, o.health)...)
+		unready = append(unready, o.peers.Unready(ctx, v, peerReports, o.health)...)
 	}
 	for i, m := range v.Members {
 		sm := v.StatusMember(m)
@@ -82,18 +82,18 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 		}
 		sm.Certificate, sm.Silent = due()[sm.ID], o.peers.WhySilent(m)
 		if !decide.UnderWay(r) {
-			sm.AtPath, sm.Damaged = said[sm.ID].AtPath, said[sm.ID].Damaged
+			sm.AtPath, sm.Damaged = peerReports[sm.ID].AtPath, peerReports[sm.ID].Damaged
 			if sm.ID == o.self {
 				sm.AtPath, sm.Damaged = o.binaries.AtPath(ctx), v.Local.Standing.Damaged
 			}
 		}
-		if sm.Data = said[sm.ID].Data; sm.ID == o.self && r.Status != tracking.Working {
+		if sm.Data = peerReports[sm.ID].Data; sm.ID == o.self && r.Status != tracking.Working {
 			sm.Data = o.data.Status()
 		}
-		if sm.Bake = said[sm.ID].Bake; sm.ID == o.self && r.Status != tracking.Working {
+		if sm.Bake = peerReports[sm.ID].Bake; sm.ID == o.self && r.Status != tracking.Working {
 			sm.Bake = o.bake.Status()
 		}
-		sm.Old = o.old.On(sm.ID, v, said)
+		sm.Old = o.old.On(sm.ID, v, peerReports)
 		s.Members = append(s.Members, sm)
 		if sm.Version != "" {
 			s.Versions[sm.Version]++
@@ -108,22 +108,22 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 			}
 		}
 	}
-	o.addOutputs(ctx, v, s.Members, said)
+	o.addOutputs(ctx, v, s.Members, peerReports)
 	kept := slices.ContainsFunc(s.Members, func(m StatusMember) bool { return m.Previous != nil })
-	way := v.PossibleRollback()
-	way.Forward = v.LeadsForward(way.To)
-	s.Rollback, s.Feed, s.Fleet = &way, o.feed.Status(ctx, v, said), v.StatusFleet()
+	rollback := v.PossibleRollback()
+	rollback.Forward = v.LeadsForward(rollback.To)
+	s.Rollback, s.Feed, s.Fleet = &rollback, o.feed.Status(ctx, v, peerReports), v.StatusFleet()
 	if s.Waves = v.StatusWaves(); s.Waves != nil {
 		s.Progress.Skipped += len(s.Waves.Failed)
 	}
 	s.Left, s.Analysis = v.TimeLeft(s.Waves), v.StatusAnalysis()
 	if s.Analysis != nil {
-		s.Analysis.Route = o.peers.Route(ctx, v, s.Analysis.Evidence, said, o.successor.Route)
+		s.Analysis.Route = o.peers.Route(ctx, v, s.Analysis.Evidence, peerReports, o.successor.Route)
 	}
 	repeats := v.DueRollback().Version != ""
 	commits := kept && !repeats && !v.Committed() && r.Fleet.Halted == "" && v.Outdated() == "" && len(duplicated) == 0 &&
 		!slices.ContainsFunc(s.Members, func(m StatusMember) bool { return len(m.Old) > 0 })
-	moves := len(way.Members) > 0 || repeats
+	moves := len(rollback.Members) > 0 || repeats
 	s.Actions = decide.Actions(r, commits, moves && !v.ResumesRollback())
 	if x := r.Archive.Expires; !x.IsZero() && !v.Now.Before(x) { // both would be refused
 		s.Actions = slices.DeleteFunc(s.Actions, func(verb string) bool { return verb == "start" || verb == "retry" })
@@ -131,8 +131,8 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	if r.Restart.InProgress() {
 		s.Actions = append(slices.DeleteFunc(s.Actions, func(verb string) bool { return verb != "rollback" }), "cancel")
 	}
-	if o.c.refusal != nil {
-		s.Disabled = o.c.refusal.Error()
+	if o.c.disabledBy != nil {
+		s.Disabled = o.c.disabledBy.Error()
 		s.Actions = slices.DeleteFunc(s.Actions, func(verb string) bool { return verb == "stage" })
 	}
 	if w := v.LastWord(o.self); o.c.Restart.Last != nil && w != nil && v.Reports[o.self].Boot == v.Boot {
@@ -160,7 +160,7 @@ func localWait(life *lifecycle.State, shortage *tracking.Waiting, r tracking.Run
 const maxOutputs = 3
 
 // addOutputs sets Output in members, which are those of v: for the one that has failed the run, and the first few others.
-func (o *Orchestrator) addOutputs(ctx context.Context, v decide.View, members []StatusMember, said map[string]PeerReport) {
+func (o *Orchestrator) addOutputs(ctx context.Context, v decide.View, members []StatusMember, peerReports map[string]PeerReport) {
 	var failed []cluster.Member
 	for i, m := range members {
 		if m.ID == v.Run.FailedMember {
@@ -173,7 +173,7 @@ func (o *Orchestrator) addOutputs(ctx context.Context, v decide.View, members []
 		return
 	}
 	failed = failed[:min(len(failed), maxOutputs)]
-	found := o.peers.Outputs(ctx, v, failed, said)
+	found := o.peers.Outputs(ctx, v, failed, peerReports)
 	own := slices.ContainsFunc(failed, func(m cluster.Member) bool { return string(m.ID) == o.self })
 	if run, lines := o.output.Get(); own && run == v.Run.ID {
 		found[o.self] = lines

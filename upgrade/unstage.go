@@ -52,7 +52,7 @@ func (o *Orchestrator) Unstage(ctx context.Context, opt UnstageOptions) error {
 		case r.Restart != nil:
 			r.Restart = nil
 			return &r, nil
-		case !r.Removed.IsZero() && v.Now.Sub(r.Removed) < removedRepeat:
+		case !r.Removed.IsZero() && v.Now.Sub(r.Removed) < unstageRetryWindow:
 			return nil, nil
 		}
 		return nil, nothingStaged("leave it so")
@@ -61,20 +61,20 @@ func (o *Orchestrator) Unstage(ctx context.Context, opt UnstageOptions) error {
 	case err != nil:
 		return err
 	case cancelled != "":
-		return o.cancelled(ctx, cancelled)
+		return o.awaitCancelled(ctx, cancelled)
 	case !removed:
 		return nil
 	}
 	return o.staging.AwaitSweep(ctx)
 }
 
-// removedRepeat is for how long a DELETE of what is gone is taken for the
+// unstageRetryWindow is for how long a DELETE of what is gone is taken for the
 // repetition of one whose reply was lost: drpcli repeats for 20 s.
-const removedRepeat = time.Minute
+const unstageRetryWindow = time.Minute
 
-// cancelled waits until the cancelled run is gone, or until this member is about
+// awaitCancelled waits until the awaitCancelled run is gone, or until this member is about
 // to restart: then the caller must not hold it up.
-func (o *Orchestrator) cancelled(ctx context.Context, run string) error {
+func (o *Orchestrator) awaitCancelled(ctx context.Context, run string) error {
 	err := o.record.Until(ctx, func(r tracking.Run) bool {
 		if t := r.Turn(o.self); t != nil && t.State != tracking.Granted && t.State != tracking.Claimed {
 			return true

@@ -43,8 +43,8 @@ const (
 	WatchNever
 )
 
-// watchable returns an error if c asks for a watcher that there cannot be.
-func (c Config) watchable() error {
+// validateWatch returns an error if c asks for a watcher that there cannot be.
+func (c Config) validateWatch() error {
 	switch {
 	case c.Watch < WatchAuto || c.Watch > WatchNever:
 		return fmt.Errorf("upgrade: Config.Watch is %d, which is not WatchAuto, WatchAlways or WatchNever", c.Watch)
@@ -60,11 +60,11 @@ func (c Config) watchable() error {
 	return nil
 }
 
-// watched returns a function that reports whether a watchdog is to watch the process after s.
-func (c Config) watched(s *guard.Started) func() bool {
+// needsWatchdog returns a function that reports whether a watchdog is to watch the process after s.
+func (c Config) needsWatchdog(s *guard.Started) func() bool {
 	possible := watchdog.CanWatch && (c.Restart.InPlace || c.Restart.Overlaps) && c.StartLimit >= 0
-	when, alone := c.Watch, c.Restart.Alone
+	when, unsupervised := c.Watch, c.Restart.Alone
 	return func() bool {
-		return possible && s.Process.Start == nil && (when == WatchAlways || when == WatchAuto && alone != nil && alone())
+		return possible && s.Process.Start == nil && (when == WatchAlways || when == WatchAuto && unsupervised != nil && unsupervised())
 	}
 }

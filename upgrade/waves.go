@@ -15,24 +15,24 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
-// checkRollout returns what is wrong with the settings of c for waves.
-func (c Config) checkRollout() error {
-	var wrong []error
+// validateRollout returns what is wrong with the settings of c for waves.
+func (c Config) validateRollout() error {
+	var errs []error
 	if no := new(Refusal); errors.As(rollout.Validate(c.Rollout), &no) {
-		wrong = append(wrong, fmt.Errorf("upgrade: Config.Rollout: %s", no.Message))
+		errs = append(errs, fmt.Errorf("upgrade: Config.Rollout: %s", no.Message))
 	}
 	if c.Rollout.FetchByWave {
-		wrong = append(wrong, errors.New("upgrade: Config.Rollout: FetchByWave cannot be a default, "+
+		errs = append(errs, errors.New("upgrade: Config.Rollout: FetchByWave cannot be a default, "+
 			"because a release that calls NoWayBack must be staged without it; set it for each upgrade"))
 	}
 	if !regexp.MustCompile(`^[\w./:-]{0,63}$`).MatchString(c.Zone) {
-		wrong = append(wrong, fmt.Errorf("upgrade: Config.Zone is %.80q; it may have at most 63 letters, digits and ._-/: characters", c.Zone))
+		errs = append(errs, fmt.Errorf("upgrade: Config.Zone is %.80q; it may have at most 63 letters, digits and ._-/: characters", c.Zone))
 	}
-	return errors.Join(wrong...)
+	return errors.Join(errs...)
 }
 
-// otherRollout refuses to take a request for a repetition of the one that began the run r, if it asks for other waves or limits.
-func otherRollout(r tracking.Run, asked tracking.Rollout) error {
+// requireSameRollout refuses to take a request for a repetition of the one that began the run r, if it asks for other waves or limits.
+func requireSameRollout(r tracking.Run, asked tracking.Rollout) error {
 	if has := r.Rules.Rollout; rollout.Resolve(asked, has) != has {
 		return &Refusal{Kind: Conflict, Reason: reasons.RunInProgress,
 			Message: fmt.Sprintf("run %s is already running, with %s", r.ID, cmp.Or(rollout.Flags(has), "one member at a time")),
@@ -43,9 +43,9 @@ func otherRollout(r tracking.Run, asked tracking.Rollout) error {
 
 // planWaves says how a run with rules would go through the steps busy. opt says what it would install.
 func (o *Orchestrator) planWaves(ctx context.Context, v decide.View, rules tracking.Rules, opt CheckOptions, p PlanReport,
-	busy []PlanStep) *api.Waves {
+	pending []PlanStep) *api.Waves {
 	var due []string
-	for _, s := range busy {
+	for _, s := range pending {
 		if !slices.Contains(opt.Forget, s.Member) {
 			due = append(due, s.Member)
 		}

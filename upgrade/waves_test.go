@@ -30,7 +30,7 @@ type waveFleet struct {
 	grants    []string // the members of each swap that has granted any
 	won, lost int      // swaps of the run
 	most      int      // turns in flight
-	ill       []string // members on which 1.1.0 is not ready
+	unhealthy []string // members on which 1.1.0 is not ready
 }
 
 func inWaveFleet(t *testing.T, members int, edit func(n int, c *upgrade.Config), test func(*testing.T, *waveFleet)) {
@@ -45,7 +45,7 @@ func inWaveFleet(t *testing.T, members int, edit func(n int, c *upgrade.Config),
 			c.Ready = func(context.Context) error {
 				f.mu.Lock()
 				defer f.mu.Unlock()
-				if c.Started.Identity.Version == "1.1.0" && slices.Contains(f.ill, id) {
+				if c.Started.Identity.Version == "1.1.0" && slices.Contains(f.unhealthy, id) {
 					return errors.New("ill")
 				}
 				return nil
@@ -116,10 +116,10 @@ func (s slowRecord) Swap(ctx context.Context, key string, old tracking.Revision,
 	return rev, nil
 }
 
-func (f *waveFleet) start(opt upgrade.StartOptions, ill ...string) {
+func (f *waveFleet) start(opt upgrade.StartOptions, unhealthy ...string) {
 	f.T.Helper()
 	f.mu.Lock()
-	f.ill = ill
+	f.unhealthy = unhealthy
 	f.mu.Unlock()
 	Stage(f.T, f.At("m00"), "1.1.0")
 	if _, err := f.At("m00").Start(f.Ctx, opt); err != nil {
@@ -259,7 +259,7 @@ func TestBadRolloutsAreRefused(t *testing.T) {
 func TestFailuresInWaves(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for name, c := range map[string]struct {
-		ill                     []string
+		unhealthy               []string
 		end                     tracking.Status
 		grants, upgraded, final string
 	}{
@@ -270,7 +270,7 @@ func TestFailuresInWaves(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWaveFleet(t, 6, nil, func(t *testing.T, f *waveFleet) {
-				f.start(upgrade.StartOptions{Rollout: tracking.Rollout{Waves: "1,3", MaxFailures: 1}}, c.ill...)
+				f.start(upgrade.StartOptions{Rollout: tracking.Rollout{Waves: "1,3", MaxFailures: 1}}, c.unhealthy...)
 				if r := f.Ends(c.end); !strings.Contains(r.FinalState, c.final) {
 					t.Errorf("%s\nlacks %q", r.FinalState, c.final)
 				} else if c.end == tracking.Failed && !strings.Contains(r.FinalState, r.FailedMember+" rolled back to 1.0.0") {
@@ -282,7 +282,7 @@ func TestFailuresInWaves(t *testing.T) {
 				if s, err := f.At("m05").Status(f.Ctx); err != nil || s.Progress.Skipped != len(s.Waves.Failed) {
 					t.Errorf("%+v with %+v, %v", s.Progress, s.Waves, err)
 				}
-				for _, id := range c.ill {
+				for _, id := range c.unhealthy {
 					if m := f.Status("m05", id); m.State != "failed" || m.Reason == nil || *m.Reason != "PutBack" {
 						t.Errorf("the status has %+v", m)
 					}

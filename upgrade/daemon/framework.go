@@ -73,9 +73,9 @@ func (s *Server) Main(start func() error) error {
 // The result of Run goes to Main.
 func (s *Server) Start() error {
 	s.mu.Lock()
-	alone := s.framework == nil
+	withoutMain := s.framework == nil
 	s.mu.Unlock()
-	if alone {
+	if withoutMain {
 		return errors.New("daemon: Start is for a framework that Main runs; without one call Run")
 	}
 	f, err := s.begin()

@@ -113,12 +113,12 @@ func brokenMembers() []brokenFleet {
 		{"whole view", "begins with itself alone", func(b *broken) {
 			began := time.Now()
 			b.view = func(all []cluster.Member, err error) ([]cluster.Member, error) {
-				return slices.DeleteFunc(all, func(m cluster.Member) bool { return m.ID != b.id && time.Since(began) < glance }), err
+				return slices.DeleteFunc(all, func(m cluster.Member) bool { return m.ID != b.id && time.Since(began) < pollInterval }), err
 			}
 		}},
 		{"whole view", "does not wait for its first attempt", func(b *broken) {
 			b.SetAway(true)
-			time.AfterFunc(glance, func() { b.SetAway(false) })
+			time.AfterFunc(pollInterval, func() { b.SetAway(false) })
 		}},
 		{"voters", "has no voters", func(b *broken) { b.each(func(m *cluster.Member) { m.Voter = false }) }},
 		{"voters", "takes the vote of the silent", func(b *broken) { b.each(func(m *cluster.Member) { m.Voter = m.Healthy }) }},
@@ -130,7 +130,7 @@ func brokenMembers() []brokenFleet {
 			}
 		}},
 		{"silent", "calls every member healthy", func(b *broken) { b.each(func(m *cluster.Member) { m.Healthy = true }) }},
-		{"silent", "evicts at once", func(b *broken) { b.m.config.Evict = b.m.config.Silence + 2*glance }},
+		{"silent", "evicts at once", func(b *broken) { b.m.config.Evict = b.m.config.Silence + 2*pollInterval }},
 		{"restart", "joins as a new member", func(b *broken) {
 			b.join = func(ctx context.Context, id cluster.MemberID, keys []string) cluster.Membership {
 				_ = b.Handle.Leave(ctx, id)
@@ -157,7 +157,7 @@ func brokenMembers() []brokenFleet {
 		{"leave is lasting", "has a late heartbeat", func(b *broken) {
 			b.join = func(ctx context.Context, id cluster.MemberID, keys []string) cluster.Membership {
 				context.AfterFunc(ctx, func() {
-					time.Sleep(5 * glance)
+					time.Sleep(5 * pollInterval)
 					b.m.change(func() { b.m.beat(b.Handle) })
 				})
 				return b.Handle.Join(ctx, id, keys)
@@ -209,7 +209,7 @@ func brokenOutages() []brokenFleet {
 		{"calls fail", "waits for the backend", func(b *broken) {
 			b.wait = func(ctx context.Context, since tracking.Revision) ([]string, tracking.Revision, error) {
 				for ; ; time.Sleep(time.Second) {
-					if keys, now, err := b.store.Wait(ctx, since); !errors.Is(err, errAway) {
+					if keys, now, err := b.store.Wait(ctx, since); !errors.Is(err, errUnreachable) {
 						return keys, now, err
 					}
 				}
@@ -229,7 +229,7 @@ func brokenOutages() []brokenFleet {
 		}},
 		{"join while away", "waits for the backend", func(b *broken) {
 			b.join = func(ctx context.Context, id cluster.MemberID, keys []string) cluster.Membership {
-				for errors.Is(b.reach(ctx, "join"), errAway) {
+				for errors.Is(b.reach(ctx, "join"), errUnreachable) {
 					time.Sleep(time.Second)
 				}
 				return b.Handle.Join(ctx, id, keys)

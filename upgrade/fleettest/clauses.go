@@ -23,7 +23,7 @@ func fleetClauses() []clause {
 		{"restart", "A silent member stays for long enough to restart, and so do its keys.", restarts, timed},
 		{"evicted", "A member that stays silent is evicted. Its keys are removed with it, and no others.", evicted, timed},
 		{"leave", "Leave removes the member and its keys at once, and no others.", leaves, timed},
-		{"leave of nobody", "It is no error if the member that leaves is not there.", nobodyLeaves, once},
+		{"leave of nobody", "It is no error if the member that leaves is not there.", unknownMemberLeaves, once},
 		{"leave is lasting", "No heartbeat that is still under way brings back a member that has left.", leaveLasts, once},
 		{"silent leader", "If the leader falls silent a healthy member takes over, before the eviction.", silentLeader, timed},
 		{"leader leaves", "If the leader leaves, a healthy member takes over.", leaderLeaves, once},
@@ -42,7 +42,7 @@ func joins(ctx context.Context, f backend) error {
 			return fmt.Errorf("Self = %q after a Join as %q", self, id)
 		}
 		all = append(all, p)
-		if err := acquainted(ctx, all...); err != nil {
+		if err := awaitAllHealthy(ctx, all...); err != nil {
 			return err
 		}
 	}
@@ -79,7 +79,7 @@ func voters(ctx context.Context, f backend) error {
 		return err
 	}
 	all[1].stop()
-	if err := all[0].comesToSee(ctx, "b", silent, gone); err != nil {
+	if err := all[0].awaitState(ctx, "b", silent, gone); err != nil {
 		return err
 	}
 	return vote()
@@ -95,12 +95,12 @@ func heartbeats(ctx context.Context, f backend) error {
 	all[2].stop()
 	var wrong error
 	_ = until(ctx, func() error { // that it is evicted is another clause's
-		if wrong = errors.Join(a.sees(ctx, "b", healthy), b.sees(ctx, "a", healthy)); wrong != nil {
+		if wrong = errors.Join(a.checkState(ctx, "b", healthy), b.checkState(ctx, "a", healthy)); wrong != nil {
 			return nil
 		}
-		return a.sees(ctx, "c", gone)
+		return a.checkState(ctx, "c", gone)
 	})
-	return errors.Join(wrong, a.finds(ctx, true, keysOf("a")...), a.finds(ctx, true, keysOf("b")...))
+	return errors.Join(wrong, a.checkKeys(ctx, true, keysOf("a")...), a.checkKeys(ctx, true, keysOf("b")...))
 }
 
 func fallsSilent(ctx context.Context, f backend) error {
@@ -109,10 +109,10 @@ func fallsSilent(ctx context.Context, f backend) error {
 		return err
 	}
 	all[1].stop()
-	if err := all[0].comesToSee(ctx, "b", silent, gone); err != nil {
+	if err := all[0].awaitState(ctx, "b", silent, gone); err != nil {
 		return err
 	}
-	return throughout(quiet, func() error { return all[0].sees(ctx, "b", silent) })
+	return throughout(quietPeriod, func() error { return all[0].checkState(ctx, "b", silent) })
 }
 
 func restarts(ctx context.Context, f backend) error {
@@ -123,20 +123,20 @@ func restarts(ctx context.Context, f backend) error {
 	a := all[0]
 	all[1].stop()
 	all[2].stop()
-	if err := a.comesToSee(ctx, "b", silent, gone); err != nil {
+	if err := a.awaitState(ctx, "b", silent, gone); err != nil {
 		return err
 	}
 	b := f.start(ctx, "b")
-	if err := acquainted(ctx, a, b); err != nil {
+	if err := awaitAllHealthy(ctx, a, b); err != nil {
 		return err
 	}
-	_ = a.comesToSee(ctx, "c", gone) // by now the silence of the first b would have evicted it
-	return errors.Join(a.sees(ctx, "b", healthy), b.finds(ctx, true, keysOf("b")...))
+	_ = a.awaitState(ctx, "c", gone) // by now the silence of the first b would have evicted it
+	return errors.Join(a.checkState(ctx, "b", healthy), b.checkKeys(ctx, true, keysOf("b")...))
 }
 
-// removed has the member b of a fleet removed, and looks at what is left of it and of others. The ID of one that stays
+// checkRemoval has the member b of a fleet checkRemoval, and looks at what is left of it and of others. The ID of one that stays
 // begins like b's, and so do its keys.
-func removed(ctx context.Context, f backend, remove func(a, b *process) error) error {
+func checkRemoval(ctx context.Context, f backend, remove func(a, b *process) error) error {
 	all, err := f.form(ctx, "a", "b", "b2")
 	if err != nil {
 		return err
@@ -150,20 +150,20 @@ func removed(ctx context.Context, f backend, remove func(a, b *process) error) e
 		return err
 	}
 	return errors.Join(
-		a.finds(ctx, false, keysOf("b")...),
-		a.finds(ctx, true, slices.Concat(keysOf("a"), keysOf("b2"), []string{"run"})...),
-		f.start(ctx, "new").sees(ctx, "b", gone), // the views of the others may be stale
-		all[2].comesToSee(ctx, "b", gone),
+		a.checkKeys(ctx, false, keysOf("b")...),
+		a.checkKeys(ctx, true, slices.Concat(keysOf("a"), keysOf("b2"), []string{"run"})...),
+		f.start(ctx, "new").checkState(ctx, "b", gone), // the views of the others may be stale
+		all[2].awaitState(ctx, "b", gone),
 		a.write(ctx, keysOf("b")...), // the ID may be used again
 	)
 }
 
 func evicted(ctx context.Context, f backend) error {
-	return removed(ctx, f, func(a, _ *process) error { return a.comesToSee(ctx, "b", gone) })
+	return checkRemoval(ctx, f, func(a, _ *process) error { return a.awaitState(ctx, "b", gone) })
 }
 
 func leaves(ctx context.Context, f backend) error {
-	return removed(ctx, f, func(_, b *process) error { return b.leave(ctx) })
+	return checkRemoval(ctx, f, func(_, b *process) error { return b.leave(ctx) })
 }
 
 // leave does what a process does when it is told to end.
@@ -175,7 +175,7 @@ func (p *process) leave(ctx context.Context) error {
 	return nil
 }
 
-func nobodyLeaves(ctx context.Context, f backend) error {
+func unknownMemberLeaves(ctx context.Context, f backend) error {
 	if err := f.handle().Leave(ctx, "nobody"); err != nil {
 		return fmt.Errorf("Leave in an empty fleet, without a Join: %w", err)
 	}
@@ -198,9 +198,9 @@ func leaveLasts(ctx context.Context, f backend) error {
 		left = append(left, p.id)
 	}
 	a := f.start(ctx, "a")
-	return throughout(quiet, func() error {
+	return throughout(quietPeriod, func() error {
 		for _, id := range left {
-			if err := a.sees(ctx, id, gone); err != nil {
+			if err := a.checkState(ctx, id, gone); err != nil {
 				return err
 			}
 		}
@@ -247,7 +247,7 @@ func silentLeader(ctx context.Context, f backend) error {
 	if err != nil {
 		return fmt.Errorf("%s led and has fallen silent: %w", old.id, err)
 	}
-	if err := leader.sees(ctx, old.id, healthy, silent); err != nil {
+	if err := leader.checkState(ctx, old.id, healthy, silent); err != nil {
 		return fmt.Errorf("when %s has taken over: %w", leader.id, err)
 	}
 	return nil
@@ -271,8 +271,8 @@ func leaderLeaves(ctx context.Context, f backend) error {
 	return nil
 }
 
-// here returns the place from which p would wait now.
-func (p *process) here(ctx context.Context) (tracking.Revision, error) {
+// position returns the place from which p would wait now.
+func (p *process) position(ctx context.Context) (tracking.Revision, error) {
 	_, now, err := p.Record().Wait(ctx, "")
 	if err != nil {
 		return "", fmt.Errorf("Wait of %s from \"\": %w", p.id, err)
@@ -287,17 +287,17 @@ func rejoins(ctx context.Context, f backend) error {
 		return err
 	}
 	a, b := all[0], all[1]
-	since, err := b.here(ctx)
+	since, err := b.position(ctx)
 	if err != nil {
 		return err
 	}
 	if err := a.Leave(ctx, "b"); err != nil {
 		return fmt.Errorf("Leave of b by a: %w", err)
 	}
-	if err := acquainted(ctx, f.start(ctx, "new"), b); err != nil { // no view of "new" is from before the removal
+	if err := awaitAllHealthy(ctx, f.start(ctx, "new"), b); err != nil { // no view of "new" is from before the removal
 		return fmt.Errorf("b was removed while its process lives: %w", err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	if keys, _, err := b.Record().Wait(ctx, since); keys != nil || err != nil {
 		return fmt.Errorf("Wait of a process that has joined again = %q, %v; want nil for any key", keys, err)
@@ -312,16 +312,16 @@ func barrier(ctx context.Context, f backend) error {
 	}
 	a, b := all[0], all[1]
 	for _, writer := range []*process{b, a, b, nil} {
-		before, err := a.here(ctx)
+		before, err := a.position(ctx)
 		if err != nil {
 			return err
 		}
 		if writer == nil {
-			time.Sleep(quiet)
+			time.Sleep(quietPeriod)
 		} else if err := writer.write(ctx, "run"); err != nil {
 			return err
 		}
-		switch now, err := a.here(ctx); {
+		switch now, err := a.position(ctx); {
 		case err != nil:
 			return err
 		case writer == nil && now != before:

@@ -30,9 +30,9 @@ type Memory struct {
 	config   MemoryConfig
 	archives archivetest.Memory
 
-	mu      sync.Mutex // guards what follows, and the fields of every Handle; never held while waiting
-	away    bool
-	changed chan struct{} // closed when a Wait may have something to return
+	mu          sync.Mutex // guards what follows, and the fields of every Handle; never held while waiting
+	unreachable bool
+	changed     chan struct{} // closed when a Wait may have something to return
 
 	settled time.Time // up to when silence has been counted
 	joined  []*Handle // whose Join has not ended, oldest first
@@ -60,7 +60,7 @@ func NewMemory(c MemoryConfig) *Memory {
 func (m *Memory) Handle() *Handle { return &Handle{m: m} }
 
 // SetAway takes the backend down for all, or brings it back. The time between is no silence.
-func (m *Memory) SetAway(away bool) { m.change(func() { m.away = away }) }
+func (m *Memory) SetAway(unreachable bool) { m.change(func() { m.unreachable = unreachable }) }
 
 // lock takes the lock, and brings the members up to date.
 func (m *Memory) lock() {
@@ -85,8 +85,8 @@ func (m *Memory) wake() {
 
 // A Handle is the upgrade.Fleet of one process.
 type Handle struct {
-	m    *Memory
-	away bool
+	m           *Memory
+	unreachable bool
 
 	ctx     context.Context // of Join, nil before
 	id      cluster.MemberID
@@ -98,7 +98,7 @@ type Handle struct {
 var _ upgrade.Fleet = (*Handle)(nil)
 
 // SetAway cuts this process off from the backend, or ends that. Meanwhile its calls fail and it is silent.
-func (h *Handle) SetAway(away bool) { h.m.change(func() { h.away = away }) }
+func (h *Handle) SetAway(unreachable bool) { h.m.change(func() { h.unreachable = unreachable }) }
 
 // Record implements upgrade.Fleet.
 func (h *Handle) Record() tracking.Store { return record{h} }
@@ -106,7 +106,7 @@ func (h *Handle) Record() tracking.Store { return record{h} }
 // Archives implements upgrade.Fleet.
 func (h *Handle) Archives() archive.Store { return archives{h} }
 
-var errAway = errors.New("the backend is away")
+var errUnreachable = errors.New("the backend is away")
 
 // do calls f with the lock, unless ctx is done or the backend cannot be reached.
 func (h *Handle) do(ctx context.Context, what string, f func() error) error {
@@ -116,8 +116,8 @@ func (h *Handle) do(ctx context.Context, what string, f func() error) error {
 	switch {
 	case ctx.Err() != nil:
 		err = context.Cause(ctx)
-	case h.away || h.m.away:
-		err = errAway
+	case h.unreachable || h.m.unreachable:
+		err = errUnreachable
 	default:
 		err = f()
 	}

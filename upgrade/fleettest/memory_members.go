@@ -47,7 +47,7 @@ func (m *Memory) settle() {
 	passed := now.Sub(m.settled)
 	m.settled = now
 	m.joined = slices.DeleteFunc(m.joined, func(h *Handle) bool { return h.ctx.Err() != nil })
-	if m.away {
+	if m.unreachable {
 		return
 	}
 	for id, mb := range m.members {
@@ -60,7 +60,7 @@ func (m *Memory) settle() {
 		}
 	}
 	for _, h := range m.joined {
-		if !h.away {
+		if !h.unreachable {
 			m.beat(h)
 		}
 	}
@@ -101,7 +101,7 @@ func (m *Memory) healthy(id cluster.MemberID) bool {
 // successor returns the member of the oldest process that sends heartbeats, other than not: "" if there is none.
 func (m *Memory) successor(not cluster.MemberID) cluster.MemberID {
 	for _, h := range m.joined {
-		if !h.away && h.id != not {
+		if !h.unreachable && h.id != not {
 			return h.id
 		}
 	}

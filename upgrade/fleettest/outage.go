@@ -23,15 +23,15 @@ func outageClauses() []clause {
 	}
 }
 
-// away calls during while the backend is away.
-func (f backend) away(during func() error) error {
+// duringOutage calls during while the backend is duringOutage.
+func (f backend) duringOutage(during func() error) error {
 	f.setAway(true)
 	defer f.setAway(false)
 	return during()
 }
 
-// comesToFail returns once Members of p fails. It answers from memory, so it may take a heartbeat to notice an outage.
-func (p *process) comesToFail(ctx context.Context) error {
+// awaitMembersError returns once Members of p fails. It answers from memory, so it may take a heartbeat to notice an outage.
+func (p *process) awaitMembersError(ctx context.Context) error {
 	return until(ctx, func() error {
 		if _, err := p.members(ctx); err == nil {
 			return fmt.Errorf("Members of %s answers", p.id)
@@ -46,7 +46,7 @@ func callsFail(ctx context.Context, f backend) error {
 		return err
 	}
 	a := all[0]
-	since, err := a.here(ctx)
+	since, err := a.position(ctx)
 	if err != nil {
 		return err
 	}
@@ -60,14 +60,14 @@ func callsFail(ctx context.Context, f backend) error {
 		}
 		waited <- err
 	}()
-	time.Sleep(quiet) // nothing tells that a call has begun to wait
+	time.Sleep(quietPeriod) // nothing tells that a call has begun to wait
 	d := archive.DigestOf([]byte("an archive"))
 	calls := []struct {
 		name string
 		call func() error
 	}{
 		{"a Wait that is under way", func() error { return <-waited }},
-		{"Wait", func() error { _, err := a.here(ctx); return err }},
+		{"Wait", func() error { _, err := a.position(ctx); return err }},
 		{"Load", func() error { _, _, err := a.Record().Load(ctx, "run"); return err }},
 		{"Swap", func() error { _, err := a.Record().Swap(ctx, "run", "", []byte("value")); return err }},
 		{"Put", func() error { _, err := a.Archives().Put(ctx, d, strings.NewReader("an archive")); return err }},
@@ -81,19 +81,19 @@ func callsFail(ctx context.Context, f backend) error {
 		}},
 		{"Leave", func() error { return a.Leave(ctx, "nobody") }},
 	}
-	return f.away(func() error {
+	return f.duringOutage(func() error {
 		wrong := make([]error, len(calls))
 		var wg sync.WaitGroup
 		for i, c := range calls {
 			wg.Go(func() {
-				err := within(patience, c.call)
+				err := within(waitTimeout, c.call)
 				if err == nil || errors.Is(err, errHangs) || errors.Is(err, fs.ErrNotExist) || errors.Is(err, tracking.ErrConflict) {
 					wrong[i] = fmt.Errorf("%s while the backend is away = %v; want an error that is no answer", c.name, err)
 				}
 			})
 		}
 		wg.Wait()
-		return errors.Join(append(wrong, a.comesToFail(ctx))...)
+		return errors.Join(append(wrong, a.awaitMembersError(ctx))...)
 	})
 }
 
@@ -103,21 +103,21 @@ func callsWorkAgain(ctx context.Context, f backend) error {
 		return err
 	}
 	a, b := all[0], all[1]
-	since, err := a.here(ctx)
+	since, err := a.position(ctx)
 	if err != nil {
 		return err
 	}
 	if err := b.write(ctx, "run"); err != nil {
 		return err
 	}
-	_ = f.away(func() error { return errors.Join(a.comesToFail(ctx), b.comesToFail(ctx)) }) // that they do is another clause's
-	if err := acquainted(ctx, a, b); err != nil {
+	_ = f.duringOutage(func() error { return errors.Join(a.awaitMembersError(ctx), b.awaitMembersError(ctx)) }) // that they do is another clause's
+	if err := awaitAllHealthy(ctx, a, b); err != nil {
 		return err
 	}
 	if _, _, err := leaderOf(ctx, all); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*patience)
+	ctx, cancel := context.WithTimeout(ctx, 2*waitTimeout)
 	defer cancel()
 	return until(ctx, func() error {
 		if _, err := a.Archives().Put(ctx, "", strings.NewReader("an archive")); err != nil {
@@ -137,12 +137,12 @@ func callsWorkAgain(ctx context.Context, f backend) error {
 
 func joinsLater(ctx context.Context, f backend) error {
 	a := &process{id: "a"}
-	err := f.away(func() error {
+	err := f.duringOutage(func() error {
 		a.Fleet = f.handle()
-		if err := within(quiet, func() error { a.view = a.Join(ctx, a.id, nil); return nil }); err != nil {
+		if err := within(quietPeriod, func() error { a.view = a.Join(ctx, a.id, nil); return nil }); err != nil {
 			return fmt.Errorf("Join while the backend is away: %w", err)
 		}
-		if err := within(patience, func() error { _, err := a.members(ctx); return err }); err == nil || errors.Is(err, errHangs) {
+		if err := within(waitTimeout, func() error { _, err := a.members(ctx); return err }); err == nil || errors.Is(err, errHangs) {
 			return fmt.Errorf("Members of a process that has never reached the backend = %v, want an error", err)
 		}
 		return nil
@@ -150,7 +150,7 @@ func joinsLater(ctx context.Context, f backend) error {
 	if err != nil {
 		return err
 	}
-	return acquainted(ctx, a, f.start(ctx, "b"))
+	return awaitAllHealthy(ctx, a, f.start(ctx, "b"))
 }
 
 // noSilence first measures how long an eviction takes. The process of c ends as the outage begins, as if it restarted:
@@ -163,26 +163,26 @@ func noSilence(ctx context.Context, f backend) error {
 	a, b, c, d := all[0], all[1], all[2], all[3]
 	began := time.Now()
 	d.stop()
-	if err := a.comesToSee(ctx, "d", gone); err != nil {
+	if err := a.awaitState(ctx, "d", gone); err != nil {
 		return err
 	}
-	outage := time.Since(began) + quiet
-	_ = f.away(func() error {
+	outage := time.Since(began) + quietPeriod
+	_ = f.duringOutage(func() error {
 		c.stop()
 		time.Sleep(outage)
 		return nil
 	})
-	if err := acquainted(ctx, a, b); err != nil {
+	if err := awaitAllHealthy(ctx, a, b); err != nil {
 		return err
 	}
-	err = throughout(quiet, func() error { return a.sees(ctx, "c", healthy, silent) })
+	err = throughout(quietPeriod, func() error { return a.checkState(ctx, "c", healthy, silent) })
 	if err == nil {
-		err = until(ctx, func() error { _, err := a.here(ctx); return err }) // a pool may still hold broken connections
+		err = until(ctx, func() error { _, err := a.position(ctx); return err }) // a pool may still hold broken connections
 	}
-	if err := errors.Join(err, a.finds(ctx, true, slices.Concat(keysOf("a"), keysOf("b"), keysOf("c"))...)); err != nil {
+	if err := errors.Join(err, a.checkKeys(ctx, true, slices.Concat(keysOf("a"), keysOf("b"), keysOf("c"))...)); err != nil {
 		return fmt.Errorf("after an outage of %v: %w", outage.Round(time.Millisecond), err)
 	}
-	if err := a.comesToSee(ctx, "c", gone); err != nil {
+	if err := a.awaitState(ctx, "c", gone); err != nil {
 		return fmt.Errorf("silence does not count again after an outage: %w", err)
 	}
 	return nil

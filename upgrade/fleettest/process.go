@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	patience = 30 * time.Second       // for what must come about
-	quiet    = 500 * time.Millisecond // for what must not: several heartbeats, and far less than an eviction takes
-	glance   = 10 * time.Millisecond  // between two looks
+	waitTimeout  = 30 * time.Second       // for what must come about
+	quietPeriod  = 500 * time.Millisecond // for what must not: several heartbeats, and far less than an eviction takes
+	pollInterval = 10 * time.Millisecond  // between two looks
 )
 
 // A backend is the fleet that a clause works with.
@@ -49,7 +49,7 @@ func (f backend) form(ctx context.Context, ids ...cluster.MemberID) (all []*proc
 	for _, id := range ids {
 		all = append(all, f.start(ctx, id))
 	}
-	if err := acquainted(ctx, all...); err != nil {
+	if err := awaitAllHealthy(ctx, all...); err != nil {
 		return nil, err
 	}
 	for _, p := range all {
@@ -60,12 +60,12 @@ func (f backend) form(ctx context.Context, ids ...cluster.MemberID) (all []*proc
 	return all, nil
 }
 
-// acquainted waits until each of all sees each as healthy.
-func acquainted(ctx context.Context, all ...*process) error {
+// awaitAllHealthy waits until each of all sees each as healthy.
+func awaitAllHealthy(ctx context.Context, all ...*process) error {
 	return until(ctx, func() error {
 		for _, p := range all {
 			for _, other := range all {
-				if err := p.sees(ctx, other.id, healthy); err != nil {
+				if err := p.checkState(ctx, other.id, healthy); err != nil {
 					return err
 				}
 			}
@@ -74,13 +74,13 @@ func acquainted(ctx context.Context, all ...*process) error {
 	})
 }
 
-// A standing is what a view says of a member.
-type standing string
+// A memberState is what a view says of a member.
+type memberState string
 
 const (
-	healthy standing = "healthy"
-	silent  standing = "listed, and not healthy"
-	gone    standing = "not listed"
+	healthy memberState = "healthy"
+	silent  memberState = "listed, and not healthy"
+	gone    memberState = "not listed"
 )
 
 func (p *process) members(ctx context.Context) ([]cluster.Member, error) {
@@ -91,8 +91,8 @@ func (p *process) members(ctx context.Context) ([]cluster.Member, error) {
 	return members, nil
 }
 
-// sees returns nil if id has one of the standings in the view of p.
-func (p *process) sees(ctx context.Context, id cluster.MemberID, want ...standing) error {
+// checkState returns nil if id has one of the standings in the view of p.
+func (p *process) checkState(ctx context.Context, id cluster.MemberID, want ...memberState) error {
 	members, err := p.members(ctx)
 	if err != nil {
 		return err
@@ -110,9 +110,9 @@ func (p *process) sees(ctx context.Context, id cluster.MemberID, want ...standin
 	return nil
 }
 
-// comesToSee waits until id has one of the standings in the view of p.
-func (p *process) comesToSee(ctx context.Context, id cluster.MemberID, want ...standing) error {
-	return until(ctx, func() error { return p.sees(ctx, id, want...) })
+// awaitState waits until id has one of the standings in the view of p.
+func (p *process) awaitState(ctx context.Context, id cluster.MemberID, want ...memberState) error {
+	return until(ctx, func() error { return p.checkState(ctx, id, want...) })
 }
 
 // write gives keys a value.
@@ -129,8 +129,8 @@ func (p *process) write(ctx context.Context, keys ...string) error {
 	return nil
 }
 
-// finds returns nil if the keys hold what write has written, or if they are empty and should not be kept.
-func (p *process) finds(ctx context.Context, kept bool, keys ...string) error {
+// checkKeys returns nil if the keys hold what write has written, or if they are empty and should not be kept.
+func (p *process) checkKeys(ctx context.Context, kept bool, keys ...string) error {
 	for _, key := range keys {
 		value, _, err := p.Record().Load(ctx, key)
 		switch {
@@ -147,20 +147,20 @@ func (p *process) finds(ctx context.Context, kept bool, keys ...string) error {
 
 // until asks again and again until ok returns nil, and otherwise reports its last word.
 func until(ctx context.Context, ok func() error) error {
-	for end := time.Now().Add(patience); ; time.Sleep(glance) {
+	for end := time.Now().Add(waitTimeout); ; time.Sleep(pollInterval) {
 		err := ok()
 		if err == nil {
 			return nil
 		}
 		if time.Now().After(end) || ctx.Err() != nil {
-			return fmt.Errorf("after %v still: %w", patience, err)
+			return fmt.Errorf("after %v still: %w", waitTimeout, err)
 		}
 	}
 }
 
 // throughout returns the first error of ok within d.
 func throughout(d time.Duration, ok func() error) error {
-	for end := time.Now().Add(d); ; time.Sleep(glance) {
+	for end := time.Now().Add(d); ; time.Sleep(pollInterval) {
 		if err := ok(); err != nil || time.Now().After(end) {
 			return err
 		}

@@ -62,9 +62,9 @@ func TestOutage(t *testing.T, newFleet func(t *testing.T) (handle func() upgrade
 // A clause is one promise of the contract. It is a function of a backend, not of a testing.T, so that it can be tried
 // on fleets that break it.
 type clause struct {
-	name, says string
-	check      func(context.Context, backend) error
-	tries      int
+	name, contract string
+	check          func(context.Context, backend) error
+	tries          int
 }
 
 // How often a clause is tried.
@@ -83,7 +83,7 @@ func runClauses(t *testing.T, clauses []clause, newBackend func(*testing.T) back
 				err = c.try(t.Context(), newBackend(t))
 			}
 			if err != nil {
-				t.Errorf("%v\nThe contract: %s", err, c.says)
+				t.Errorf("%v\nThe contract: %s", err, c.contract)
 			}
 		})
 	}
@@ -102,7 +102,7 @@ func mustForm(t *testing.T, f backend, ids ...cluster.MemberID) []*process {
 	for _, id := range ids {
 		all = append(all, f.start(t.Context(), id))
 	}
-	if err := acquainted(t.Context(), all...); err != nil {
+	if err := awaitAllHealthy(t.Context(), all...); err != nil {
 		t.Fatal(err)
 	}
 	return all

@@ -126,7 +126,7 @@ func TestSocketTrouble(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			host, _ := serving(t, s, &http.Server{Handler: hosted})
+			host, _ := serving(t, s, &http.Server{Handler: appHandler})
 			log.await("no socket for the operator's commands")
 			if code, _ := get(t, "http://"+host); code != http.StatusOK {
 				t.Error(code)

@@ -14,18 +14,18 @@ import (
 // mount puts the API beside the handler of the host, if anybody may use it there.
 func (s *Server) mount(srv *http.Server, c httpapi.Config) error {
 	prefix := strings.TrimRight(cmp.Or(c.Prefix, httpapi.DefaultPrefix), "/")
-	may := c.Authorize
-	if may == nil && s.Admin != nil {
-		may = func(r *http.Request, _ httpapi.Right) error { return s.Admin(r) }
+	authorize := c.Authorize
+	if authorize == nil && s.Admin != nil {
+		authorize = func(r *http.Request, _ httpapi.Right) error { return s.Admin(r) }
 	}
-	if may == nil {
+	if authorize == nil {
 		return nil
 	}
 	c.Authorize = func(r *http.Request, right httpapi.Right) error {
 		if right == httpapi.RightPeer {
 			return errors.New("this route is only for members, on their own port")
 		}
-		return may(r, right)
+		return authorize(r, right)
 	}
 	api, err := httpapi.New(c)
 	if err != nil {
@@ -36,7 +36,7 @@ func (s *Server) mount(srv *http.Server, c httpapi.Config) error {
 		return nil
 	}
 	roots := []string{prefix + "/system/upgrade", prefix + "/profiles/" + tracking.ProfileName}
-	srv.Handler = &router{host: handlerOf(srv), api: api, roots: roots}
+	srv.Handler = &router{app: handlerOf(srv), api: api, roots: roots}
 	return nil
 }
 
@@ -61,9 +61,9 @@ func (s *Server) health() (http.Handler, error) {
 // A router gives the API its own routes, and the application every other request as it came.
 // An http.ServeMux would redirect paths with // or .., and refuse CONNECT and the preface of h2c.
 type router struct {
-	host, api http.Handler
-	roots     []string // of the routes of api
-	exact     string   // one more of them; may be ""
+	app, api http.Handler
+	roots    []string // of the routes of api
+	exact    string   // one more of them; may be ""
 }
 
 func (h *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -77,13 +77,13 @@ func (h *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	h.host.ServeHTTP(w, r)
+	h.app.ServeHTTP(w, r)
 }
 
 // Unwrap lets package restart see what kind of handler the application has.
 func (h *router) Unwrap() http.Handler {
-	if inner, ok := h.host.(*router); ok {
-		return inner.host
+	if inner, ok := h.app.(*router); ok {
+		return inner.app
 	}
-	return h.host
+	return h.app
 }

@@ -19,7 +19,7 @@ import (
 func TestRights(t *testing.T) {
 	s := config(t)
 	s.Mux = http.NewServeMux()
-	s.Mux.Handle(httpapi.DefaultPrefix+"/info", hosted)
+	s.Mux.Handle(httpapi.DefaultPrefix+"/info", appHandler)
 	s.API.Authorize = func(_ *http.Request, right httpapi.Right) error {
 		if right == httpapi.RightStatus || right == httpapi.RightPeer {
 			return nil
@@ -69,7 +69,7 @@ func TestPeers(t *testing.T) {
 	}
 	serves := make(chan struct{})
 	s.Serving = func() error { close(serves); return nil }
-	begin(t, s, &http.Server{Handler: hosted})
+	begin(t, s, &http.Server{Handler: appHandler})
 	<-serves
 	ask("/system/upgrade/peer/report", http.StatusOK)
 	ask("/system/upgrade/status", http.StatusForbidden)
@@ -85,7 +85,7 @@ func TestNoSocket(t *testing.T) {
 	full := errors.New("the registry is full")
 	s.NoSocket, s.Serving = true, func() error { return full }
 	l := proctest.Listen(t)
-	if err := s.Serve(t.Context(), &http.Server{Handler: hosted}, l); !errors.Is(err, full) {
+	if err := s.Serve(t.Context(), &http.Server{Handler: appHandler}, l); !errors.Is(err, full) {
 		t.Errorf("Serve returned %v", err)
 	}
 	if _, err := os.Stat(filepath.Join(s.Dir, socketName)); err == nil {

@@ -56,7 +56,7 @@ func (s *Server) Peers() http.Handler { return s.service.Peers() }
 // for servers and clients, and name the host of its URL, or ServerName. ClientAuth and NextProtos are ignored. The
 // error wraps fs.ErrInvalid if the CA or the certificate is missing, or InsecureSkipVerify is set.
 func (s *Server) ServePeers(addr string, config *tls.Config) error {
-	if err := s.booted(); err != nil {
+	if err := s.ensureBooted(); err != nil {
 		return err
 	}
 	return s.service.ServePeers(s.settings(), &s.Upgrade, addr, config)
@@ -107,7 +107,7 @@ func (s *Server) Boot() error {
 // open those data. If the fleet runs a later version, CatchUp installs that and restarts into it. Exit after an
 // error. It calls Boot if you have not. See [upgrade.CatchUp] for its time limit.
 func (s *Server) CatchUp(ctx context.Context) error {
-	if err := s.booted(); err != nil {
+	if err := s.ensureBooted(); err != nil {
 		return err
 	}
 	return s.service.CatchUp(ctx, s.settings())
@@ -133,7 +133,7 @@ func (s *Server) ListenAndServeTLS(srv *http.Server, certFile, keyFile string) e
 func (s *Server) listen(addr string, serve func(context.Context, net.Listener) error) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := s.booted(); err != nil {
+	if err := s.ensureBooted(); err != nil {
 		return err
 	}
 	l, err := s.Sockets.Listen(ctx, "tcp", addr)
@@ -152,7 +152,7 @@ func (s *Server) Serve(ctx context.Context, srv *http.Server, l net.Listener) er
 // ServeTLS is Serve with TLS. The files are PEM or DER. Their names may be "" if
 // srv.TLSConfig has a certificate.
 func (s *Server) ServeTLS(ctx context.Context, srv *http.Server, l net.Listener, certFile, keyFile string) error {
-	if err := s.booted(); err != nil {
+	if err := s.ensureBooted(); err != nil {
 		return err
 	}
 	var reads []func() error
@@ -185,7 +185,7 @@ func hostOf(l net.Listener) string {
 	return net.JoinHostPort(host, port)
 }
 
-func (s *Server) booted() error {
+func (s *Server) ensureBooted() error {
 	if s.Sockets != nil {
 		return nil
 	}
@@ -194,7 +194,7 @@ func (s *Server) booted() error {
 
 // serve serves srv by accept. reads repeat what the caller has read from files.
 func (s *Server) serve(ctx context.Context, srv *http.Server, accept func() error, url string, reads ...func() error) error {
-	if err := s.booted(); err != nil {
+	if err := s.ensureBooted(); err != nil {
 		return err
 	}
 	health, err := s.health()
@@ -210,7 +210,7 @@ func (s *Server) serve(ctx context.Context, srv *http.Server, accept func() erro
 				return err
 			}
 			if health != nil {
-				srv.Handler = &router{host: handlerOf(srv), api: health, exact: s.Health}
+				srv.Handler = &router{app: handlerOf(srv), api: health, exact: s.Health}
 			}
 			if err := s.Sockets.Attach(srv); err != nil {
 				return fmt.Errorf("httpserver: %w", err)

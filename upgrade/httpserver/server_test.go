@@ -111,13 +111,13 @@ func get(t *testing.T, url string, header ...string) (int, string) {
 
 const statusPath = httpapi.DefaultPrefix + "/system/upgrade/status?view=2"
 
-// hosted answers everything, so that it can be told who was asked.
-var hosted = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprintf(w, "host: %s", r.URL.Path) })
+// appHandler answers everything, so that it can be told who was asked.
+var appHandler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprintf(w, "host: %s", r.URL.Path) })
 
 // Over the port of the server nobody may upgrade unless the host says who.
 func TestAdmin(t *testing.T) {
 	s := config(t)
-	host, stop := begin(t, s, &http.Server{Handler: hosted})
+	host, stop := begin(t, s, &http.Server{Handler: appHandler})
 	if code, text := get(t, "http://"+host+statusPath); code != http.StatusOK || !strings.HasPrefix(text, "host: ") {
 		t.Errorf("without Admin: %d %s", code, text)
 	}
@@ -135,7 +135,7 @@ func TestAdmin(t *testing.T) {
 		}
 		return errors.New("administrators only")
 	}
-	host, _ = begin(t, s, &http.Server{Handler: hosted})
+	host, _ = begin(t, s, &http.Server{Handler: appHandler})
 	for _, c := range []struct {
 		path, token string
 		code        int
@@ -201,7 +201,7 @@ func TestCommandsElsewhere(t *testing.T) {
 	s.Dir = filepath.Join("data", "upgrades")
 	serves := make(chan struct{})
 	s.Serving = func() error { close(serves); return nil }
-	begin(t, s, &http.Server{Handler: hosted})
+	begin(t, s, &http.Server{Handler: appHandler})
 	<-serves
 	for _, dir := range []string{"", "data"} {
 		asked(dir, upgradecmd.CodeUnknown, "export HELLO_DIR=data/upgrades")
@@ -226,7 +226,7 @@ func TestCommands(t *testing.T) {
 	left.Close()
 	other := httptest.NewTLSServer(nil) // for its certificate
 	other.Close()
-	_, stop := begin(t, s, &http.Server{Handler: hosted, TLSConfig: &tls.Config{Certificates: other.TLS.Certificates}})
+	_, stop := begin(t, s, &http.Server{Handler: appHandler, TLSConfig: &tls.Config{Certificates: other.TLS.Certificates}})
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
 		code, text := command(t, s, "status")
 		if code == 0 && strings.Contains(text, "product=hello") || time.Now().After(deadline) {
@@ -311,13 +311,13 @@ func TestCertificateFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.ServeTLS(t.Context(), &http.Server{Handler: hosted}, l, private, private); err == nil ||
+	if err := s.ServeTLS(t.Context(), &http.Server{Handler: appHandler}, l, private, private); err == nil ||
 		!strings.Contains(err.Error(), "no certificate in "+private+", but a PRIVATE KEY") {
 		t.Errorf("the key for both: %v", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { ended <- s.ServeTLS(ctx, &http.Server{Handler: hosted}, l, cert, private) }()
+	go func() { ended <- s.ServeTLS(ctx, &http.Server{Handler: appHandler}, l, cert, private) }()
 	if code, text := get(t, "https://"+l.Addr().String()+"/x"); code != http.StatusOK || text != "host: /x" {
 		t.Errorf("%d %s", code, text)
 	}

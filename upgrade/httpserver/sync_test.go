@@ -46,7 +46,7 @@ func TestClientsWaitForSync(t *testing.T) {
 	there := make(chan struct{})
 	s.Upgrade.Cluster = behind{cluster.Single("hello", ""), func() { tell("is asked") }, there}
 	s.Serving = func() error { tell("serves"); return nil }
-	host, _ := begin(t, s, &http.Server{Handler: hosted})
+	host, _ := begin(t, s, &http.Server{Handler: appHandler})
 	if event := <-events; event != "is asked" {
 		t.Errorf("first it %s", event)
 	}
@@ -81,7 +81,7 @@ func TestServesWithoutSync(t *testing.T) {
 			s.Upgrade.Cluster = behind{cluster.Single("hello", ""), func() {}, nil}
 			serves := make(chan struct{})
 			s.Serving = func() error { close(serves); return nil }
-			_, stop := begin(t, s, &http.Server{Handler: hosted})
+			_, stop := begin(t, s, &http.Server{Handler: appHandler})
 			<-serves
 			if err := stop(); err != nil {
 				t.Errorf("Serve returned %v", err)

@@ -14,7 +14,7 @@ func TestTraffic(t *testing.T) {
 	s.Admin = func(*http.Request) error { return nil }
 	// Like much middleware, TimeoutHandler replaces the request and the writer, and has no Unwrap.
 	s.Mux = http.NewServeMux()
-	s.Mux.Handle("/", hosted)
+	s.Mux.Handle("/", appHandler)
 	s.Mux.Handle("/peers/", s.Peers())
 	// The engine reads a Meter of its own, and leaves that of the server to the test.
 	s.Upgrade.Restart = s.Sockets.Exec()

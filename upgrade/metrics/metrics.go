@@ -49,7 +49,7 @@ func New(c Config) prometheus.Collector {
 		name, help string
 		labels     []string
 	}{
-		{&m.program, "program_info", "Product and version of the binary that this member runs.",
+		{&m.binary, "program_info", "Product and version of the binary that this member runs.",
 			[]string{"product", "version"}},
 		{&m.serving, "serving", "1 if this fleet member serves clients; otherwise 0, with the reason.", []string{"reason"}},
 		{&m.needed, "min_available_members", "Minimum number of fleet members that must serve clients.", nil},
@@ -63,12 +63,12 @@ func New(c Config) prometheus.Collector {
 		{&m.turn, "turn_state_timestamp_seconds", "When an upgrading member entered this state.",
 			[]string{"member", "state"}},
 		{&m.deadline, "turn_deadline_timestamp_seconds", "When the member's upgrade times out.", []string{"member"}},
-		{&m.putBack, "turn_put_back_timestamp_seconds", "When a restarted member rolls back unless it becomes healthy.",
+		{&m.rollback, "turn_put_back_timestamp_seconds", "When a restarted member rolls back unless it becomes healthy.",
 			[]string{"member"}},
 		{&m.trial, "trial_deadline_timestamp_seconds", "When this member rolls back unless its new binary is healthy.", nil},
 		{&m.rejected, "rejected_programs", "Number of binaries recorded as rolled back on this machine.", nil},
 		{&m.took, "last_turn_duration_seconds", "Duration of this member's last upgrade or rollback.", nil},
-		{&m.away, "last_outage_duration_seconds", "Downtime of this member during its last upgrade or rollback.", nil},
+		{&m.outage, "last_outage_duration_seconds", "Downtime of this member during its last upgrade or rollback.", nil},
 		{&m.previous, "previous_program_info", "The binary that this member keeps for a rollback.", []string{"version"}},
 		{&m.drift, "version_drift_info", "Present if this member runs an unexpected version.",
 			[]string{"version", "expected"}},
@@ -104,12 +104,12 @@ type collector struct {
 	Config
 	all []*prometheus.Desc
 
-	program, status, run, started, ended, waiting, turn, deadline *prometheus.Desc
-	trial, rejected, took, away, previous, drift, failing, expiry *prometheus.Desc
-	feed, available, problem, feedExpiry, withdrawn, bake, alarm  *prometheus.Desc
-	wave, failures, putBack, serving, needed                      *prometheus.Desc
-	verdict, period, requests, errorRatio, rejectedRatio, latency *prometheus.Desc
-	canaryAlarm                                                   *prometheus.Desc
+	binary, status, run, started, ended, waiting, turn, deadline    *prometheus.Desc
+	trial, rejected, took, outage, previous, drift, failing, expiry *prometheus.Desc
+	feed, available, problem, feedExpiry, withdrawn, bake, alarm    *prometheus.Desc
+	wave, failures, rollback, serving, needed                       *prometheus.Desc
+	verdict, period, requests, errorRatio, rejectedRatio, latency   *prometheus.Desc
+	canaryAlarm                                                     *prometheus.Desc
 }
 
 // Describe implements prometheus.Collector.
@@ -129,37 +129,37 @@ func (m *collector) Collect(to chan<- prometheus.Metric) {
 		}
 		to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
 	}
-	moment := func(d *prometheus.Desc, at time.Time, labels ...string) {
+	setTime := func(d *prometheus.Desc, at time.Time, labels ...string) {
 		if !at.IsZero() {
 			set(d, float64(at.UnixMilli())/1000, labels...)
 		}
 	}
-	set(m.program, 1, s.Product, s.Version)
+	set(m.binary, 1, s.Product, s.Version)
 	if s.MinAvailable > 0 {
 		set(m.serving, oneIf(s.NotServing == ""), s.NotServing)
 		set(m.needed, float64(s.MinAvailable))
 	}
 	for _, status := range []tracking.Status{tracking.None, tracking.Staging, tracking.Staged, tracking.Working, tracking.Finished, tracking.Failed} {
-		set(m.status, oneIf(r.Status == status), name(status))
+		set(m.status, oneIf(r.Status == status), statusLabel(status))
 	}
 	if r.Status != tracking.None {
 		set(m.run, 1, r.Kind, r.From, r.Archive.Version, r.Reason)
-		moment(m.started, r.Started)
-		moment(m.ended, r.Ended)
+		setTime(m.started, r.Started)
+		setTime(m.ended, r.Ended)
 	}
 	if r.Status != tracking.None && r.Wave.Of != "" && r.Wave.Of == r.ID {
 		set(m.wave, float64(r.Wave.Number))
 		set(m.failures, float64(len(r.Wave.Failed)))
 	}
-	moment(m.waiting, r.Fleet.HaltedAt, reasons.CommitsLost)
+	setTime(m.waiting, r.Fleet.HaltedAt, reasons.CommitsLost)
 	if r.Status == tracking.Working {
-		m.collectTurns(r, moment)
+		m.collectTurns(r, setTime)
 	}
-	moment(m.trial, s.PutBack)
+	setTime(m.trial, s.PutBack)
 	set(m.rejected, float64(s.Rejected))
 	if s.Last != nil {
 		set(m.took, s.Last.Took.Seconds())
-		set(m.away, s.Last.Away.Seconds())
+		set(m.outage, s.Last.Away.Seconds())
 	}
 	if s.Previous != "" {
 		set(m.previous, 1, s.Previous)
@@ -167,9 +167,9 @@ func (m *collector) Collect(to chan<- prometheus.Metric) {
 	if s.Expected != "" {
 		set(m.drift, 1, s.Version, s.Expected)
 	}
-	moment(m.failing, s.Failing)
+	setTime(m.failing, s.Failing)
 	if b := s.Bake; b != nil {
-		moment(m.bake, b.Until, b.Version)
+		setTime(m.bake, b.Until, b.Version)
 		set(m.alarm, oneIf(b.Alarm != ""), b.Version)
 	}
 	if a := r.Analyzed(); a.Evidence != nil || a.Alarm != "" {
@@ -181,16 +181,16 @@ func (m *collector) Collect(to chan<- prometheus.Metric) {
 	if f := s.Feed; f != nil {
 		set(m.feed, 1, f.Policy.Mode, cmp.Or(f.Waiting, &tracking.Waiting{}).Reason)
 		set(m.withdrawn, oneIf(f.Withdrawn != ""))
-		moment(m.feedExpiry, f.Expires)
+		setTime(m.feedExpiry, f.Expires)
 		if f.Latest != "" {
 			set(m.available, 1, f.Latest)
 		}
 		if f.Problem != nil {
-			moment(m.problem, f.Problem.Since, f.Problem.Reason)
+			setTime(m.problem, f.Problem.Since, f.Problem.Reason)
 		}
 	}
 	if m.Certificates != nil {
-		moment(m.expiry, firstExpiry(m.Certificates()))
+		setTime(m.expiry, firstExpiry(m.Certificates()))
 	}
 }
 
@@ -211,20 +211,20 @@ func (m *collector) collectAnalysis(a tracking.Analysis, set func(*prometheus.De
 }
 
 // collectTurns tells what the run r, which works, is at.
-func (m *collector) collectTurns(r tracking.Run, moment func(*prometheus.Desc, time.Time, ...string)) {
+func (m *collector) collectTurns(r tracking.Run, setTime func(*prometheus.Desc, time.Time, ...string)) {
 	switch w := r.WaitsFor(); {
 	case r.Wish == tracking.Pause:
-		moment(m.waiting, r.PausedAt, reasons.Paused)
+		setTime(m.waiting, r.PausedAt, reasons.Paused)
 	case w != nil:
-		moment(m.waiting, w.Since, w.Reason)
+		setTime(m.waiting, w.Since, w.Reason)
 	}
 	for _, t := range r.Turns {
-		moment(m.turn, t.Since, t.Member, string(t.State))
+		setTime(m.turn, t.Since, t.Member, string(t.State))
 		if !t.Began.IsZero() {
-			moment(m.deadline, t.Began.Add(r.Rules.MemberTimeout), t.Member)
+			setTime(m.deadline, t.Began.Add(r.Rules.MemberTimeout), t.Member)
 		}
 		if t.Confirm > 0 && unhealthy(r, t) {
-			moment(m.putBack, t.Since.Add(t.Confirm), t.Member)
+			setTime(m.rollback, t.Since.Add(t.Confirm), t.Member)
 		}
 	}
 }
@@ -257,7 +257,7 @@ func oneIf(is bool) float64 {
 	return 0
 }
 
-func name(s tracking.Status) string {
+func statusLabel(s tracking.Status) string {
 	if s == tracking.None {
 		return "none"
 	}

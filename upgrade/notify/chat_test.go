@@ -100,7 +100,7 @@ func TestEvidenceIsSent(t *testing.T) {
 
 func TestRetryAfter(t *testing.T) {
 	for value, want := range map[string]time.Duration{
-		"120": 2 * time.Minute, "99999999999999": lastRequest, "Fri, 31 Dec 9999 23:59:59 GMT": lastRequest,
+		"120": 2 * time.Minute, "99999999999999": maxEventAge, "Fri, 31 Dec 9999 23:59:59 GMT": maxEventAge,
 		"": 0, "-1": 0, "soon": 0, "Fri, 31 Dec 1999 23:59:59 GMT": 0,
 	} {
 		_, send := hook(t, "/", func(w http.ResponseWriter, _ *http.Request) {

@@ -30,12 +30,12 @@ import (
 )
 
 const (
-	requestTime  = 15 * time.Second // for one request, with its answer
-	lastRequest  = 24 * time.Hour   // after the end of a run
-	leastSecret  = 24               // bytes
-	secretPrefix = "whsec_"
-	noSecret     = "none" // for a chat, which verifies no signature
-	maxExcerpt   = 200    // bytes of an answer that are told
+	requestTimeout = 15 * time.Second // for one request, with its answer
+	maxEventAge    = 24 * time.Hour   // after the end of a run
+	minSecretBytes = 24               // bytes
+	secretPrefix   = "whsec_"
+	noSecret       = "none" // for a chat, which verifies no signature
+	maxExcerpt     = 200    // bytes of an answer that are told
 )
 
 // An Event is the body of a signed request, as JSON. The body also has the key text, with one line for a chat.
@@ -76,7 +76,7 @@ func Notices(address, secret string) (func(context.Context, upgrade.Notice) erro
 		return nil, err
 	}
 	return func(ctx context.Context, n upgrade.Notice) error {
-		if time.Since(n.At) > lastRequest {
+		if time.Since(n.At) > maxEventAge {
 			return fmt.Errorf("notify: %s is more than a day old: %w", n.Type, upgrade.ErrGivenUp)
 		}
 		return w.post(ctx, n.ID, body{n.Type, n.At, n, chatOf(n.Product, n.Installation, withEvidence(n.Text, n.Analysis))})
@@ -92,13 +92,13 @@ func newWebhook(address, secret string) (*webhook, error) {
 	key, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(strings.TrimSpace(secret), secretPrefix))
 	if strings.TrimSpace(secret) == noSecret {
 		key = nil
-	} else if err != nil || len(key) < leastSecret {
+	} else if err != nil || len(key) < minSecretBytes {
 		return nil, fmt.Errorf("notify: the secret of the webhook is not %s and the base64 of %d bytes or more; "+
 			"use the one that the receiver shows, or make one: echo %[1]s$(openssl rand -base64 32); "+
-			"for Slack and other chats it is the word %[3]s", secretPrefix, leastSecret, noSecret)
+			"for Slack and other chats it is the word %[3]s", secretPrefix, minSecretBytes, noSecret)
 	}
 	return &webhook{to: u, key: key, client: &http.Client{
-		Timeout:       requestTime,
+		Timeout:       requestTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}, nil
 }
@@ -110,7 +110,7 @@ type webhook struct {
 }
 
 func (w *webhook) send(ctx context.Context, e upgrade.Ending) error {
-	if age := time.Since(e.Ended); age > lastRequest {
+	if age := time.Since(e.Ended); age > maxEventAge {
 		return fmt.Errorf("notify: run %s ended %v ago: %w", e.ID, age.Round(time.Minute), upgrade.ErrGivenUp)
 	}
 	return w.post(ctx, e.ID, body{"upgrade." + e.Result, e.Ended, e, chatOf(e.Product, e.Installation, summary(e))})
@@ -157,7 +157,7 @@ func (w *webhook) post(ctx context.Context, id string, b body) error {
 	if a.StatusCode/100 == 2 {
 		return nil
 	}
-	return fmt.Errorf("notify: the webhook at %s has answered %w", w.to.Host, w.refusal(a))
+	return fmt.Errorf("notify: the webhook at %s has answered %w", w.to.Host, w.responseError(a))
 }
 
 // sign returns the signature of a request, in base64.
@@ -168,11 +168,11 @@ func sign(key []byte, id, at string, body []byte) string {
 	return base64.StdEncoding.EncodeToString(h.Sum(nil))
 }
 
-// refusal is what an answer says that is no 2xx.
-func (w *webhook) refusal(a *http.Response) error {
-	said, _ := io.ReadAll(io.LimitReader(a.Body, maxExcerpt+int64(len(w.to.String()))))
+// responseError is what an answer says that is no 2xx.
+func (w *webhook) responseError(a *http.Response) error {
+	excerpt, _ := io.ReadAll(io.LimitReader(a.Body, maxExcerpt+int64(len(w.to.String()))))
 	text := strconv.Itoa(a.StatusCode)
-	if s := strings.TrimSpace(w.redact(string(said))); s != "" {
+	if s := strings.TrimSpace(w.redact(string(excerpt))); s != "" {
 		text += " " + strconv.Quote(s[:min(len(s), maxExcerpt)])
 	}
 	switch {
@@ -181,7 +181,7 @@ func (w *webhook) refusal(a *http.Response) error {
 	case a.StatusCode/100 == 3:
 		return fmt.Errorf("%s: it has moved; configure its new address", text)
 	}
-	return &notTaken{text, retryAfter(a.Header.Get("Retry-After"))}
+	return &retryableError{text, retryAfter(a.Header.Get("Retry-After"))}
 }
 
 // redact overwrites the parts of the address in an answer that repeats them, as pages for 404 do.
@@ -195,22 +195,22 @@ func (w *webhook) redact(answer string) string {
 	return answer
 }
 
-// notTaken is an answer after which the request is sent again.
-type notTaken struct {
+// retryableError is an answer after which the request is sent again.
+type retryableError struct {
 	text  string
 	pause time.Duration
 }
 
-func (e *notTaken) Error() string { return e.text }
+func (e *retryableError) Error() string { return e.text }
 
 // RetryAfter is the pause that the receiver has asked for: see upgrade.Config.Ended.
-func (e *notTaken) RetryAfter() time.Duration { return e.pause }
+func (e *retryableError) RetryAfter() time.Duration { return e.pause }
 
 // retryAfter reads seconds or a date (RFC 9110, 10.2.3); 0 if value is neither.
 func retryAfter(value string) time.Duration {
 	if seconds, err := strconv.ParseUint(value, 10, 64); err == nil {
-		return time.Duration(min(seconds, uint64(lastRequest/time.Second))) * time.Second
+		return time.Duration(min(seconds, uint64(maxEventAge/time.Second))) * time.Second
 	}
 	at, _ := http.ParseTime(value)
-	return min(max(time.Until(at), 0), lastRequest)
+	return min(max(time.Until(at), 0), maxEventAge)
 }

@@ -19,7 +19,7 @@ func (s *Service) CatchUp(ctx context.Context, c *Config) error {
 	}
 	c.Upgrade.Logger = cutoff.Log(c.Upgrade.Logger)
 	dir := Absolute(c.dir())
-	u, err := s.complete(c, "", dir)
+	u, err := s.engineConfig(c, "", dir)
 	if err != nil {
 		return err
 	}

@@ -28,14 +28,14 @@ const operatorHeader = "Upgrade-Operator"
 
 // Command returns the operator's commands, which find the server by its directory.
 func (c *Config) Command() *cobra.Command {
-	dir := cmp.Or(os.Getenv(c.variable()), c.dir()) // the server may have been given another one by a flag
+	dir := cmp.Or(os.Getenv(c.dirVariable()), c.dir()) // the server may have been given another one by a flag
 	socket := filepath.Join(dir, socketName)
 	here := "http://" + c.Product
 	return upgradecmd.New(upgradecmd.Config{
 		Product:    c.Product,
 		Endpoints:  []string{here},
 		MaxArchive: c.Upgrade.MaxArchive,
-		EnvPrefix:  c.variable()[:len(c.variable())-len("DIR")],
+		EnvPrefix:  c.dirVariable()[:len(c.dirVariable())-len("DIR")],
 		Connect: func(ctx context.Context, t upgradecmd.Target) (httpapi.ClientConfig, error) {
 			client := httpapi.ClientConfig{Servers: t.Endpoints}
 			if t.Token != "" {
@@ -91,18 +91,18 @@ func (c *Config) noServer(dir string, err error) error {
 		lacks = "there is no such directory"
 		hint = "if it cannot create this directory, its log says that upgrades are disabled"
 	}
-	todo := "start the server; " + hint + "; if it logs another one as upgrades=DIR:  export " + c.variable() + "=DIR"
-	if others := c.others(dir); len(others) > 0 {
-		todo = "set the directory of the server that runs here:  export " + c.variable() + "=" +
-			strings.Join(others, "  or  "+c.variable()+"=")
+	todo := "start the server; " + hint + "; if it logs another one as upgrades=DIR:  export " + c.dirVariable() + "=DIR"
+	if nearbyServerDirs := c.nearbyServerDirs(dir); len(nearbyServerDirs) > 0 {
+		todo = "set the directory of the server that runs here:  export " + c.dirVariable() + "=" +
+			strings.Join(nearbyServerDirs, "  or  "+c.dirVariable()+"=")
 	}
 	return &upgrade.Refusal{Kind: upgrade.Unavailable, Reason: reasons.NoServer,
 		Message: "no server was found with " + dir + " as its upgrade directory: " + lacks, Remedy: todo}
 }
 
-// others are directories for upgrades in which a server answers, near dir and where the
+// nearbyServerDirs are directories for upgrades in which a server answers, near dir and where the
 // command was given. It looks only where servers usually have them.
-func (c *Config) others(dir string) (found []string) {
+func (c *Config) nearbyServerDirs(dir string) (found []string) {
 	var near []string
 	if entries, err := os.ReadDir("."); err == nil {
 		for _, e := range entries[:min(len(entries), 100)] {
@@ -142,8 +142,8 @@ func operator() string {
 	return ""
 }
 
-// program is the root of the commands where the host has none.
-func (c *Config) program() *cobra.Command {
+// rootCommand is the root of the commands where the host has none.
+func (c *Config) rootCommand() *cobra.Command {
 	root := &cobra.Command{Use: filepath.Base(os.Args[0]), SilenceUsage: true}
 	root.SetErrPrefix("error:")
 	root.SetFlagErrorFunc(upgradecmd.FlagError)

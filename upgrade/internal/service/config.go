@@ -75,11 +75,11 @@ func (c *Config) identity() upgrade.Identity {
 	return upgrade.Identity{Product: c.Product, Version: c.Version, Variant: c.Variant}
 }
 
-// variable is the name in the environment that stands for Dir.
-func (c *Config) variable() string { return binfile.Variable(c.Product, "DIR") }
+// dirVariable is the name in the environment that stands for Dir.
+func (c *Config) dirVariable() string { return binfile.Variable(c.Product, "DIR") }
 
 func (c *Config) dir() string {
-	return cmp.Or(c.Dir, os.Getenv(c.variable()), c.Product+"-upgrades")
+	return cmp.Or(c.Dir, os.Getenv(c.dirVariable()), c.Product+"-upgrades")
 }
 
 // The names of the archive store, of the record and of the files of the feed in Dir.
@@ -124,8 +124,8 @@ func (c *Config) keys(sources []string) (keys []archive.PublicKey, removed, err 
 	return keys, removed, err
 }
 
-// enough reports whether keys can meet the signature threshold.
-func (c *Config) enough(keys []archive.PublicKey) bool {
+// meetsThreshold reports whether keys can meet the signature threshold.
+func (c *Config) meetsThreshold(keys []archive.PublicKey) bool {
 	distinct := map[archive.PublicKey]bool{}
 	for _, key := range keys {
 		distinct[key] = true
@@ -133,8 +133,8 @@ func (c *Config) enough(keys []archive.PublicKey) bool {
 	return len(distinct) >= max(1, c.Upgrade.Threshold)
 }
 
-// complete gives the engine what a server alone needs, where nothing is set.
-func (s *Service) complete(c *Config, url, dir string) (u upgrade.Config, err error) {
+// engineConfig gives the engine what a server alone needs, where nothing is set.
+func (s *Service) engineConfig(c *Config, url, dir string) (u upgrade.Config, err error) {
 	u = c.Upgrade
 	if u.Started, u.Feed = c.Started, cmp.Or(c.Feed, u.Feed); c.Fleet != nil {
 		u.Fleet = c.Fleet()

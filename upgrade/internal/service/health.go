@@ -87,7 +87,7 @@ func (s *Service) warnBeforeDrain(c *Config, u *upgrade.Config) {
 
 // Health returns the route for a load balancer. Call it before Run. The reasons that it gives are fixed words: anybody may ask.
 func (s *Service) Health() http.Handler {
-	s.balanced.Store(true)
+	s.hasHealthRoute.Store(true)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		traffic.HealthCheck(r.Context())
 		status, word := http.StatusServiceUnavailable, ""
@@ -97,7 +97,7 @@ func (s *Service) Health() http.Handler {
 		case s.warning.active():
 			word = "draining"
 		default:
-			status, word = judge(o.Healthy(r.Context()))
+			status, word = healthResponse(o.Healthy(r.Context()))
 		}
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		w.Header().Set("Cache-Control", "no-store")
@@ -106,7 +106,7 @@ func (s *Service) Health() http.Handler {
 	})
 }
 
-func judge(unhealthy error) (status int, word string) {
+func healthResponse(unhealthy error) (status int, word string) {
 	var no *upgrade.Refusal
 	switch {
 	case unhealthy == nil:
@@ -121,19 +121,19 @@ func judge(unhealthy error) (status int, word string) {
 func (s *Service) InHealthDelay(c *Config) bool {
 	until, end := s.warning.begin(c.healthDelay())
 	defer end()
-	return s.balanced.Load() && time.Now().Before(until)
+	return s.hasHealthRoute.Load() && time.Now().Before(until)
 }
 
-// warnAtEnd makes the route fail as soon as the server is asked to end. await waits for the load balancer
+// warnAtShutdown makes the route fail as soon as the server is asked to end. await waits for the load balancer
 // then, unless a restart has drained the server already.
-func (r *running) warnAtEnd(asked context.Context) (await func()) {
+func (r *running) warnAtShutdown(asked context.Context) (await func()) {
 	until := sync.OnceValue(func() time.Time {
 		until, _ := r.warning.begin(r.c.healthDelay())
 		return until
 	})
 	stop := context.AfterFunc(asked, func() { until() })
 	return func() {
-		if stop(); asked.Err() != nil && r.balanced.Load() {
+		if stop(); asked.Err() != nil && r.hasHealthRoute.Load() {
 			time.Sleep(time.Until(until()))
 		}
 	}

@@ -75,7 +75,7 @@ func (s *Service) listenPeers(c *Config, addr string, config *tls.Config) error 
 	}
 	s.peerServer, s.peerListener = srv, l
 	go func() {
-		if err := srv.Serve(tls.NewListener(l, config)); !shutDown(err) && !errors.Is(err, net.ErrClosed) {
+		if err := srv.Serve(tls.NewListener(l, config)); !isCleanShutdown(err) && !errors.Is(err, net.ErrClosed) {
 			log.Error("other members can no longer reach this one; restart it", "address", addr, "error", err)
 		}
 	}()

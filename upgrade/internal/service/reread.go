@@ -19,10 +19,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// reread makes the Check of the restart method repeat what this package has read at the start:
+// addStartupChecks makes the Check of the restart method repeat what this package has read at the start:
 // the keys and the directory. more has further reads, such as that of the certificate. If the
 // next program failed there, so would this one when it is put back.
-func (c *Config) reread(u *upgrade.Config, dir string, more []func() error) {
+func (c *Config) addStartupChecks(u *upgrade.Config, dir string, more []func() error) {
 	standalone, sources := c.Upgrade.Cluster == nil && u.Fleet == nil, slices.Clone(c.Keys)
 	for i, text := range sources {
 		if _, err := archive.ParsePublicKey(text); err != nil {
@@ -51,7 +51,7 @@ func (c *Config) reread(u *upgrade.Config, dir string, more []func() error) {
 		keys, removed, unreadable := c.keys(sources)
 		restarts := cutoff.RestartID(ctx) != ""
 		if removed != nil && (restarts && (standalone || startedBefore(dir)) ||
-			c.enough(keys) && (restarts || skipsRemovedKeys(ctx, binfile.Program{Path: path}))) {
+			c.meetsThreshold(keys) && (restarts || skipsRemovedKeys(ctx, binfile.Program{Path: path}))) {
 			removed = nil
 		} else if removed != nil {
 			removed = fmt.Errorf("%w; put a trusted public key in that file", removed)

@@ -44,9 +44,9 @@ func memberWithKeys(t *testing.T) *Config {
 
 // checkAfterStart opens the files of c, and returns the check of its restart method.
 func checkAfterStart(t *testing.T, c *Config, more ...func() error) func(context.Context) error {
-	u, err := new(Service).complete(c, "", c.Dir)
+	u, err := new(Service).engineConfig(c, "", c.Dir)
 	noError(t, err)
-	c.reread(&u, c.Dir, more)
+	c.addStartupChecks(&u, c.Dir, more)
 	return func(ctx context.Context) error { return u.Restart.Check(ctx, c.Started.Program.Path) }
 }
 
@@ -78,7 +78,7 @@ func TestRemovedKeyFile(t *testing.T) {
 			if err := check(t.Context()); (err == nil) != tc.upgrades {
 				t.Errorf("the check of an upgrade: %v", err)
 			}
-			u, err := new(Service).complete(c, "", c.Dir)
+			u, err := new(Service).engineConfig(c, "", c.Dir)
 			if (err == nil) != tc.starts || err == nil && (u.Disabled == nil) != tc.upgrades {
 				t.Errorf("the next start: %v; disabled: %v", err, u.Disabled)
 			}
@@ -93,7 +93,7 @@ func TestNewMemberNeedsAKeyAtEveryAttempt(t *testing.T) {
 	c := memberWithKeys(t)
 	c.Keys = []string{c.Keys[0] + ".typo"}
 	for range 2 {
-		if _, err := new(Service).complete(c, "", c.Dir); !errors.Is(err, os.ErrNotExist) {
+		if _, err := new(Service).engineConfig(c, "", c.Dir); !errors.Is(err, os.ErrNotExist) {
 			t.Errorf("the start returned %v", err)
 		}
 	}

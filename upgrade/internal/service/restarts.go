@@ -76,12 +76,12 @@ func (r *restarts) begin() (end func()) {
 	})
 }
 
-// calledOff returns a channel that is closed when the restart that is under way has been
+// aborted returns a channel that is closed when the restart that is under way has been
 // called off, or nil if there is none.
-func (r *restarts) calledOff() <-chan struct{} {
+func (r *restarts) aborted() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.over
 }
 
-func (r *restarts) underWay() bool { return r.calledOff() != nil }
+func (r *restarts) inProgress() bool { return r.aborted() != nil }

@@ -83,12 +83,12 @@ func (s *Service) OnTrial(c *Config) bool { return c.Started.UpgradedFrom != "" 
 // prepare does all that may fail before the first client is accepted.
 func (r *running) prepare(ctx context.Context) error {
 	c := r.c
-	u, err := r.complete(c, r.app.URL, r.dir)
+	u, err := r.engineConfig(c, r.app.URL, r.dir)
 	if err != nil {
 		return err
 	}
-	c.reread(&u, r.dir, r.app.Rereads)
-	if r.balanced.Load() {
+	c.addStartupChecks(&u, r.dir, r.app.Rereads)
+	if r.hasHealthRoute.Load() {
 		r.warnBeforeDrain(c, &u)
 		c.Started.Outdated() // the route will ask, so the check need not warn until it does
 	}
@@ -133,11 +133,11 @@ func (r *running) prepare(ctx context.Context) error {
 // sync waits until this member has what the others have. The port is open by then, and
 // clients wait in its queue: a member that joins by a request to this one is not refused.
 func (c *Config) sync(ctx context.Context, members cluster.Membership) {
-	most := cmp.Or(c.SyncTimeout, defaultTimeout)
-	if most < 0 {
+	timeout := cmp.Or(c.SyncTimeout, defaultTimeout)
+	if timeout < 0 {
 		return
 	}
-	limit, cancel := context.WithTimeoutCause(ctx, most, fmt.Errorf("timed out after %v", most))
+	limit, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("timed out after %v", timeout))
 	defer cancel()
 	if err := members.Sync(limit); err != nil && ctx.Err() == nil {
 		c.Upgrade.Logger.Warn("serving with local state, which may be behind the other members", "because", err)
@@ -166,7 +166,7 @@ func (r *running) serve(asked context.Context) error {
 	if err := r.begin(); err != nil {
 		cancel(err)
 	}
-	warned := r.warnAtEnd(asked)
+	warned := r.warnAtShutdown(asked)
 	defer r.awaitOldProcesses()
 	if err := r.o.Run(ctx); err != nil {
 		return err
@@ -219,23 +219,23 @@ func (r *running) begin() error {
 // only when that is called off.
 func (r *running) afterServer(ctx context.Context, err error) error {
 	r.restarts.serverEnded.Store(true)
-	if calledOff := r.restarts.calledOff(); calledOff != nil {
+	if calledOff := r.restarts.aborted(); calledOff != nil {
 		select {
 		case <-calledOff:
 		case <-ctx.Done():
 		}
-		if shutDown(err) {
+		if isCleanShutdown(err) {
 			return r.c.errorf("the server was shut down for a restart that did not take place; start it again, " +
 				"and call Shutdown in Upgrade.Stop, not before")
 		}
 	}
-	if shutDown(err) {
+	if isCleanShutdown(err) {
 		return errShutDown
 	}
 	return r.c.errorf("serve: %w", err)
 }
 
-func shutDown(err error) bool { return err == nil || errors.Is(err, http.ErrServerClosed) }
+func isCleanShutdown(err error) bool { return err == nil || errors.Is(err, http.ErrServerClosed) }
 
 // ShutdownHTTP shuts srv down, and cuts off the requests that outlast ctx.
 func (c *Config) ShutdownHTTP(ctx context.Context, srv *http.Server) error {

@@ -30,15 +30,15 @@ import (
 // A Service is the state of a process that replaces its own program. The zero value has not
 // booted.
 type Service struct {
-	booted   *bootSettings                        // from Boot on
-	data     *datacopy.Data                       // likewise, if there are any
-	meter    atomic.Pointer[traffic.Meter]        // from Boot on
-	engine   atomic.Pointer[upgrade.Orchestrator] // once it serves
-	peers    atomic.Pointer[httpapi.Handler]      // likewise
-	accepted atomic.Bool                          // the trial of this binary is over
-	balanced atomic.Bool                          // the application has a route for a load balancer
-	restarts restarts
-	warning  warning
+	booted         *bootSettings                        // from Boot on
+	data           *datacopy.Data                       // likewise, if there are any
+	meter          atomic.Pointer[traffic.Meter]        // from Boot on
+	engine         atomic.Pointer[upgrade.Orchestrator] // once it serves
+	peers          atomic.Pointer[httpapi.Handler]      // likewise
+	accepted       atomic.Bool                          // the trial of this binary is over
+	hasHealthRoute atomic.Bool                          // the application has a route for a load balancer
+	restarts       restarts
+	warning        warning
 
 	mu           sync.Mutex
 	starting     bool
@@ -66,7 +66,7 @@ func (c *Config) Begin() {
 	upgrade.Probe(c.identity())
 	if len(os.Args) > 1 && os.Args[1] == "upgrade" {
 		ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-		code := upgradecmd.Execute(ctx, c.program())
+		code := upgradecmd.Execute(ctx, c.rootCommand())
 		stop()
 		os.Exit(code)
 	}

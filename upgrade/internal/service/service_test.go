@@ -73,7 +73,7 @@ func TestServerReturnsInARestart(t *testing.T) {
 			t.Fatal(err)
 		}
 		var out bytes.Buffer
-		root := c.program()
+		root := c.rootCommand()
 		root.SetOut(&out)
 		root.SetErr(&out)
 		root.SetArgs([]string{"upgrade", "status"})
@@ -121,7 +121,7 @@ func TestReread(t *testing.T) {
 	c.Keys = []string{"release.pub"}
 	c.Upgrade.Restart = restart.Method{Restart: func(context.Context, string) error { return nil }}
 	u := c.Upgrade
-	c.reread(&u, c.Dir, nil)
+	c.addStartupChecks(&u, c.Dir, nil)
 	want := fmt.Sprint(Absolute("release.pub"), ": no such file")
 	t.Chdir(t.TempDir())
 	if err := u.Restart.Check(t.Context(), ""); err == nil || !strings.Contains(err.Error(), want) {
@@ -133,7 +133,7 @@ func TestTwoRestartMethods(t *testing.T) {
 	c := config(t)
 	c.HandOver, c.Upgrade.Restart = new(restart.HandOverConfig), c.Sockets.Exec()
 	dir := t.TempDir() + "/upgrades"
-	if _, err := new(Service).complete(c, "", dir); err == nil || !strings.Contains(err.Error(), "both set") {
+	if _, err := new(Service).engineConfig(c, "", dir); err == nil || !strings.Contains(err.Error(), "both set") {
 		t.Error(err)
 	}
 }
@@ -153,7 +153,7 @@ func TestData(t *testing.T) {
 	if b, err := os.ReadFile(c.Data.Path + ".copy.0.9.0"); err != nil || string(b) != "notes" {
 		t.Errorf("the copy is %q: %v", b, err)
 	}
-	u, err := service.complete(c, "http://127.0.0.1", t.TempDir()+"/upgrades")
+	u, err := service.engineConfig(c, "http://127.0.0.1", t.TempDir()+"/upgrades")
 	if err != nil {
 		t.Fatal(err)
 	}

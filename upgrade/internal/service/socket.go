@@ -95,7 +95,7 @@ func (r *running) answerDuringStop(u *upgrade.Config) {
 func (c *commandSocket) serve(ctx context.Context) {
 	c.accept()
 	for wait.For(ctx, socketCheck) == nil {
-		if c.restarts.underWay() || c.works() {
+		if c.restarts.inProgress() || c.works() {
 			continue
 		}
 		if c.listen(ctx); c.listener != nil {

@@ -14,7 +14,7 @@ import (
 func TestOwnMethodGetsTheMeter(t *testing.T) {
 	s, c := new(Service), config(t)
 	c.Upgrade.Restart = restart.Exit(restart.ExitConfig{})
-	u, err := s.complete(c, "", t.TempDir()+"/upgrades")
+	u, err := s.engineConfig(c, "", t.TempDir()+"/upgrades")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +34,7 @@ func TestCommandsAndPeersAreNotTraffic(t *testing.T) {
 	meter.Serve(s.Peers(), starting, httptest.NewRequest("GET", "/", nil))
 
 	run(t, s, c, func() error { <-t.Context().Done(); return nil })
-	root := c.program()
+	root := c.rootCommand()
 	root.SetOut(io.Discard)
 	root.SetArgs([]string{"upgrade", "status"})
 	if code, got := upgradecmd.Execute(t.Context(), root), meter.Take(); code != 0 || got.Reached {
