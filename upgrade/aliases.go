@@ -2,49 +2,48 @@ package upgrade
 
 import "github.com/leaderlast/leaderlast/upgrade/api"
 
-// These types are requests and answers of operators, which the engine, the HTTP API and
-// the commands share. Package api explains their fields.
+// These aliases name the options and results of the [Orchestrator] methods. Package [api] declares the types, so that
+// clients can use them without the engine, and documents their fields.
 type (
-	StageOptions    = api.StageOptions    // go with an upload
-	StartOptions    = api.StartOptions    // go with a start
-	PauseOptions    = api.PauseOptions    // go with a pause, and with its end
-	UnstageOptions  = api.UnstageOptions  // go with a cancellation
-	RetryOptions    = api.RetryOptions    // go with a retry
-	RollbackOptions = api.RollbackOptions // go with a rollback
-	CommitOptions   = api.CommitOptions   // go with a commit
-	RestartOptions  = api.RestartOptions  // go with a rolling restart
-	CheckOptions    = api.CheckOptions    // say what Check and Plan look at
+	StageOptions    = api.StageOptions    // options of [Orchestrator.Stage]
+	StartOptions    = api.StartOptions    // options of [Orchestrator.Start]
+	PauseOptions    = api.PauseOptions    // options of [Orchestrator.Pause] and [Orchestrator.Resume]
+	UnstageOptions  = api.UnstageOptions  // options of [Orchestrator.Unstage]
+	RetryOptions    = api.RetryOptions    // options of [Orchestrator.Retry]
+	RollbackOptions = api.RollbackOptions // options of [Orchestrator.Rollback]
+	CommitOptions   = api.CommitOptions   // options of [Orchestrator.Commit]
+	RestartOptions  = api.RestartOptions  // options of [Orchestrator.Restart]
+	CheckOptions    = api.CheckOptions    // options of [Orchestrator.Check] and [Orchestrator.Plan]
 
-	Staged           = api.Staged           // what is staged now
-	CheckReport      = api.CheckReport      // the result of all checks
-	RollbackCheck    = api.RollbackCheck    // why a member cannot go back
-	RestartReport    = api.RestartReport    // what the last restart did to clients
-	PlanReport       = api.PlanReport       // what a run would do
-	PlanStep         = api.PlanStep         // the turn of one member in it
-	PlanLimits       = api.PlanLimits       // the limits of the run
-	Answer           = api.Answer           // what a program says when it is probed
-	PeerReport       = api.PeerReport       // what a member says of itself to another
-	PeerRoom         = api.PeerRoom         // what its disk has for an archive
-	Status           = api.Status           // how far it is, as one document
-	StatusRun        = api.StatusRun        // the run in a Status
-	StatusRollback   = api.StatusRollback   // what a rollback would do
-	StatusPaused     = api.StatusPaused     // who has paused it
-	StatusLeader     = api.StatusLeader     // who coordinates
-	StatusMember     = api.StatusMember     // one member
-	StatusTranscript = api.StatusTranscript // the newest lines of the transcript
-	MemberBrief      = api.MemberBrief      // one line of a table of members
-	Progress         = api.Progress         // how many members are done
+	Staged           = api.Staged           // the release that [Orchestrator.Stage] has distributed
+	CheckReport      = api.CheckReport      // the results of the checks before an upgrade
+	RollbackCheck    = api.RollbackCheck    // the reason why a member cannot roll back
+	RestartReport    = api.RestartReport    // how a server's last restart affected its clients
+	PlanReport       = api.PlanReport       // a preview of an upgrade, from [Orchestrator.Plan]
+	PlanStep         = api.PlanStep         // one member's entry in a PlanReport
+	PlanLimits       = api.PlanLimits       // the time limits in a PlanReport
+	Answer           = api.Answer           // a binary's response to the version probe: see [Probe]
+	PeerReport       = api.PeerReport       // the state that a member reports to other members
+	PeerRoom         = api.PeerRoom         // a member's free disk space for archives
+	Status           = api.Status           // the upgrade state of the cluster, from [Orchestrator.Status]
+	StatusRun        = api.StatusRun        // the current or last upgrade or rollback in a Status
+	StatusRollback   = api.StatusRollback   // the version that a rollback would restore, and on which members
+	StatusPaused     = api.StatusPaused     // the operator who paused an upgrade or rollback, and when
+	StatusLeader     = api.StatusLeader     // the member that coordinates upgrades
+	StatusMember     = api.StatusMember     // one member's entry in a Status
+	StatusTranscript = api.StatusTranscript // the newest lines of the event log of an upgrade or rollback
+	MemberBrief      = api.MemberBrief      // a member's ID, role, version and health
+	Progress         = api.Progress         // how many members have completed an upgrade or rollback
 )
 
-// A Refusal is the error for something that was refused. It has a reason that programs
-// can test, and says what to do: see api.Refusal. The methods of Orchestrator return it;
-// find it with errors.As.
+// A Refusal is the error that the [Orchestrator] methods return when they reject a request. It has a machine-readable
+// reason, a message and a suggested remedy. Extract it with [errors.As]; [api.Refusal] documents the fields.
 type Refusal = api.Refusal
 
-// A Kind is the class of a Refusal: see api.Kind.
+// A Kind is the category of a [Refusal], such as [Conflict] or [NotFound]. See [api.Kind].
 type Kind = api.Kind
 
-// The kinds, as in package api.
+// These are the categories of a [Refusal]. [api.Kind] describes each.
 const (
 	Invalid     = api.Invalid
 	Short       = api.Short
@@ -60,16 +59,19 @@ const (
 	Unsupported = api.Unsupported
 )
 
-// A Check is one prerequisite and what was seen of it, and a Fix what to do about
-// it: see api.Check and api.Fix.
+// These aliases describe the prerequisites that [Orchestrator.Check] tests. Package [api] documents them in full.
 type (
-	Check    = api.Check
-	Fix      = api.Fix
+	// A Check is the outcome of testing one prerequisite of an upgrade.
+	Check = api.Check
+	// A Fix describes how an operator can resolve a failed Check.
+	Fix = api.Fix
+	// A Severity determines whether a failed Check blocks the upgrade or only warns.
 	Severity = api.Severity
-	Result   = api.Result
+	// A Result states whether a Check passed, failed, was skipped or could not run.
+	Result = api.Result
 )
 
-// Severities and results of a Check, as in package api.
+// These are the severities and results of a [Check]. [api.Severity] and [api.Result] describe each.
 const (
 	Blocker = api.Blocker
 	Warning = api.Warning
@@ -80,5 +82,5 @@ const (
 	NotRun  = api.NotRun
 )
 
-// StatusSchema is the version of the form of Status: see api.StatusSchema.
+// StatusSchema identifies the version of the JSON format of [Status]. See [api.StatusSchema].
 const StatusSchema = api.StatusSchema

@@ -6,19 +6,22 @@ import (
 	"sync"
 )
 
-// CatchUp keeps an old binary off the data of its fleet. Call it once, after Boot and before the application opens
-// those data. It reads the fleet's state, and returns nil if the application may start; without c.Fleet it does so at
-// once. Then call New and Run as usual. Packages httpserver and daemon have a method for this.
+// CatchUp updates this server to the version of its [Fleet] before the application starts, so that an outdated binary
+// never touches the shared data. Call it once, after [Boot] and before you open the data. It returns nil if the
+// application may start; then call [New] and [Orchestrator.Run] as usual. If c.Fleet is nil, it returns nil
+// immediately. Packages httpserver and daemon have a CatchUp method that calls it.
 //
-// If the fleet runs a later version, CatchUp installs that and restarts into it, so it does not return. Meanwhile this
-// server is a member that is not ready, and Ready, Readable, Drain, Stop and Committed of c are not called. serve may be
-// nil. Otherwise it is called in a goroutine, and should answer the operator's commands until its context is done.
+// If the fleet runs a later version, CatchUp installs that version and restarts into it, so it does not return.
+// Meanwhile the server counts as a member that is not ready, and the hooks Ready, Readable, Drain, Stop and Committed
+// are not called. If serve is not nil, it runs in a goroutine and should serve the operator's commands until its
+// context is done.
 //
-// If that fails, and the binary can still use the data, it restarts unchanged, and the next CatchUp returns nil.
+// If the update fails but this binary can still use the data, it restarts unchanged, and the next CatchUp returns nil.
 //
-// CatchUp waits until the deadline of ctx, or for a minute if there is none; a restart that has begun is completed.
-// It returns an error if the binary is still outdated then, or if the database has not answered. Exit in that case. A
-// binary that is on trial or in its bake time starts without an answer, since an exit would count as a crash.
+// CatchUp waits until the deadline of ctx, or for a minute if there is none, but always completes a restart that has
+// begun. It returns an error if the binary is still outdated by then, or if the database has not responded. The process
+// should then exit. A binary that is on trial or in its bake time starts even without a response, because an exit would
+// count as a crash.
 func CatchUp(ctx context.Context, c Config, serve func(context.Context, *Orchestrator)) error {
 	if c.Fleet == nil {
 		return nil
@@ -50,12 +53,12 @@ func CatchUp(ctx context.Context, c Config, serve func(context.Context, *Orchest
 	return nil
 }
 
-// Outdated reports whether this binary must leave the data of its fleet alone. A worker calls it before it takes a
-// job; it is cheap, and safe for concurrent use. It becomes true within a heartbeat of a commit or NoWayBack that
-// rules this version out, and false again if that is undone.
+// Outdated reports whether this binary is too old to use the data that its [Fleet] shares. A worker should call it
+// before it takes a job; it is cheap, and safe for concurrent use. It becomes true within a heartbeat after
+// [Orchestrator.Commit] or [Started.NoWayBack] rules this version out, and false again if that is undone.
 //
-// It is also true until Run has heard from the fleet, for at most three seconds unless the binary is newly installed.
-// Outside a fleet it is always false.
+// It is also true at startup until [Orchestrator.Run] has read the fleet's state, for at most three seconds unless the
+// binary is newly installed. Outside a fleet it is always false.
 func (s *Started) Outdated() bool {
 	gate := &s.ensureGuard().Gate
 	gate.Used.Store(true)

@@ -21,12 +21,12 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
-// Check says whether an upgrade would work: it checks every member, and the cluster as a
-// whole. It uses the archive of opt, or what is staged. Each member checks its own
-// machine. A member with an earlier version does that only when a run begins, before any
-// member is changed; the report says so. If the release is to be fetched by wave, only
-// this member and the cluster are checked. Callers that ask for the same at the same time
-// get the same answer.
+// Check tests the prerequisites of an upgrade on every member and for the cluster as a whole. It uses the archive that
+// opt.Head describes, or else the staged archive. Failed checks are listed in the report and are not an error.
+//
+// Each member checks its own machine. A member with an older library version does so only when the upgrade starts,
+// before any member is changed, and the report notes that. If the members are to fetch the release wave by wave, only
+// this member and the cluster are checked. Concurrent calls with the same options share one result.
 func (o *Orchestrator) Check(ctx context.Context, opt CheckOptions) (CheckReport, error) {
 	if opt.Here {
 		return o.machineChecks.share(ctx, opt, o.checkMachine)
@@ -34,6 +34,7 @@ func (o *Orchestrator) Check(ctx context.Context, opt CheckOptions) (CheckReport
 	return o.clusterChecks.share(ctx, opt, o.checkAll)
 }
 
+// checkMachine runs the checks of the local machine only.
 func (o *Orchestrator) checkMachine(ctx context.Context, opt CheckOptions) (CheckReport, error) {
 	v, err := o.observeOwn(ctx)
 	if err != nil {
@@ -47,10 +48,12 @@ func (o *Orchestrator) checkMachine(ctx context.Context, opt CheckOptions) (Chec
 	return c, err
 }
 
+// checkAll runs the checks of this machine, the other members and the cluster, and merges them into one report.
 func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckReport, error) {
 	var v decide.View
 	var unseen []string
-	for deadline := time.Now().Add(peer.UnseenFor); ; { // as long as a start waits for a member that has just returned
+	// Like Start, wait briefly for the membership to notice a member that has just returned.
+	for deadline := time.Now().Add(peer.UnseenFor); ; {
 		var err error
 		if v, err = o.observe(ctx); err != nil {
 			return CheckReport{}, record.Unavailable(err)
@@ -78,7 +81,7 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 	var unchecked map[string]string
 	var certificates []Check
 	var all sync.WaitGroup
-	byWave := fetchesByWave(v, opt) // the canary is not to wait for the checks of the others
+	byWave := fetchesByWave(v, opt) // the canary must not wait for the other members' checks
 	if !byWave {
 		all.Go(func() { others, unchecked = o.peers.Check(ctx, v, own, unseen) })
 	}
@@ -114,7 +117,7 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 	return c, nil
 }
 
-// excludedMembers returns the members that the run does not wait for.
+// excludedMembers returns the IDs of the members that take no part in the run.
 func excludedMembers(v decide.View) (ids []string) {
 	for _, m := range v.Members {
 		if !slices.ContainsFunc(v.Participants(), func(p cluster.Member) bool { return p.ID == m.ID }) {
@@ -124,7 +127,7 @@ func excludedMembers(v decide.View) (ids []string) {
 	return ids
 }
 
-// noteExcluded adds to the check id, if it passes, that it is not about the members gone.
+// noteExcluded appends "not counting" and the members in ids to the title of the check id, if that check passed.
 func noteExcluded(checks []Check, id string, ids []string) {
 	for i := range checks {
 		if k := &checks[i]; len(ids) > 0 && k.Result == Pass && k.ID == id {
@@ -133,7 +136,7 @@ func noteExcluded(checks []Check, id string, ids []string) {
 	}
 }
 
-// checkIdle says whether a run is in the way.
+// checkIdle checks that no other run, staged archive or rolling restart blocks an upgrade to rel.
 func checkIdle(v decide.View, opt CheckOptions, rel *archive.Release) Check {
 	k := Check{ID: api.CheckIdle, Member: v.Self, Severity: Blocker, Result: Pass, Title: "no other run is in progress", At: v.Now}
 	if w := v.Waiting(); v.Run.Fleet.Halted != "" && v.Run.Status != tracking.Working {
@@ -175,7 +178,7 @@ func checkIdle(v decide.View, opt CheckOptions, rel *archive.Release) Check {
 	return k
 }
 
-// describeBlockingRun says of a run that is in the way what it is, and whose.
+// describeBlockingRun returns a sentence about r and the operator who began it, for a request that r blocks.
 func describeBlockingRun(r tracking.Run) string {
 	switch r.Status {
 	case tracking.Staged:
@@ -190,8 +193,8 @@ func describeBlockingRun(r tracking.Run) string {
 	return fmt.Sprintf("%s to %s is already running, started%s at %s.", what, decide.Title(r.Archive), decide.By(r.By), r.Started.UTC().Format("15:04 UTC"))
 }
 
-// checkOlder says that a release is older than what runs. The counter tells only of what
-// was installed by an upgrade.
+// checkOlder returns a warning if version next is older than a running version, or than the fleet's data requires. The
+// release counter cannot detect every downgrade, because it covers only releases that an upgrade installed.
 func checkOlder(v decide.View, c CheckReport, next string) []Check {
 	runs, who := "", ""
 	for _, m := range append([]MemberBrief{{ID: v.Self, Version: c.Version}}, c.Members...) {

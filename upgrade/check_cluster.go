@@ -16,8 +16,11 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
-// checkCluster checks the cluster as a whole, as far as that can be seen from here. The checks name no
-// member: they are the same from any. A server that is alone has none.
+// checkCluster returns the checks of the cluster as a whole: health, leader, quorum and leadership transfer. They name
+// no member, because every member computes the same ones. A standalone server is checked only for duplicate IDs.
+//
+// unseen lists the members that respond although the membership reports them unhealthy. unchecked maps each member that
+// has not run its own checks to the reason.
 func (o *Orchestrator) checkCluster(ctx context.Context, v decide.View, quorum []Check, unseen []string,
 	unchecked map[string]string) []Check {
 	if v.Alone() {
@@ -48,7 +51,7 @@ func describeDuplicates(ids []string) string {
 	return "several servers have the same ID (" + strings.Join(ids, " ") + ")"
 }
 
-// checkDistinct warns of duplicate IDs. Without any there is no check.
+// checkDistinct returns a warning if several servers share a member ID, and nil otherwise.
 func checkDistinct(v decide.View) []Check {
 	ids := v.Duplicates()
 	if len(ids) == 0 {
@@ -59,7 +62,8 @@ func checkDistinct(v decide.View) []Check {
 		Why: "they count as one member, so an upgrade reaches only one of them"}}
 }
 
-// checkMembersChecked says whether every member has checked its own machine; unchecked says why one has not.
+// checkMembersChecked checks that every member has run the checks of its own machine. unchecked maps each member that
+// has not to the reason.
 func checkMembersChecked(v decide.View, unchecked map[string]string) Check {
 	k := Check{ID: api.CheckOwn, Severity: Blocker, Result: Pass, Title: "Every member has checked its own machine.",
 		Why: "a problem on one machine can only be detected on that machine"}
@@ -80,8 +84,7 @@ func checkMembersChecked(v decide.View, unchecked map[string]string) Check {
 	return k
 }
 
-// checkQuorum checks whether the cluster can do without each of its members in turn. Excluded members
-// do not count as up.
+// checkQuorum checks that the cluster keeps its quorum while each member restarts. Members in opt.Forget count as down.
 func checkQuorum(v decide.View, opt CheckOptions) []Check {
 	checks := v.Sparable(opt.AllowOutage)
 	k := &checks[0]
@@ -96,7 +99,7 @@ func checkQuorum(v decide.View, opt CheckOptions) []Check {
 	}
 	up := v
 	up.Members = slices.Clone(v.Members)
-	for i, m := range up.Members { // who else is down is another check
+	for i, m := range up.Members { // another check reports unhealthy members
 		up.Members[i].Healthy = !slices.Contains(opt.Forget, string(m.ID))
 	}
 	var no *Refusal
@@ -111,6 +114,7 @@ func checkQuorum(v decide.View, opt CheckOptions) []Check {
 	return checks
 }
 
+// checkLeadershipTransfer returns a check that warns if the leader cannot transfer leadership before it restarts.
 func (o *Orchestrator) checkLeadershipTransfer(ctx context.Context, v decide.View) Check {
 	k := Check{ID: api.CheckHandOver, Severity: Warning, Skippable: true, Result: Pass, Title: "Leadership can be transferred.",
 		Why: "the leader transfers leadership before it restarts, so that clients do not wait for an election"}
@@ -126,7 +130,8 @@ func (o *Orchestrator) checkLeadershipTransfer(ctx context.Context, v decide.Vie
 	return k
 }
 
-// probeLeadershipTransfer asks whether leadership can be transferred. A transfer to oneself changes nothing.
+// probeLeadershipTransfer returns nil if the cluster supports leadership transfer. It tests that with a transfer to
+// this member itself, which changes nothing.
 func (o *Orchestrator) probeLeadershipTransfer(ctx context.Context, v decide.View) error {
 	if v.Unvoted() {
 		return fmt.Errorf("there is no other voter: %w", errors.ErrUnsupported)

@@ -11,22 +11,21 @@ import (
 )
 
 const (
-	maxQueuedChecks = 4           // different ones, besides the one that runs
-	checkRetryAfter = time.Second // for those who are turned away
-	checkTimeout    = time.Minute // of one check, which outlives the request that began it
+	maxQueuedChecks = 4           // distinct checks that may wait behind the running one
+	checkRetryAfter = time.Second // when a caller should retry if the queue is full
+	checkTimeout    = time.Minute // limit for one check, which outlives the request that began it
 )
 
-// A checkQueue runs the checks that requests ask for one at a time, and gives all who ask for the
-// same meanwhile the same answer. A check holds files that a turn needs too. So however many ask,
-// a turn waits for one check at most.
+// A checkQueue runs requested checks one at a time, and concurrent requests with the same options share one result. A
+// check holds files that a member's turn also needs, so a turn waits for at most one check, however many are requested.
 type checkQueue struct {
 	running chan struct{} // held during a check
 
 	mu      sync.Mutex
-	pending map[string]*sharedCheck // by their options
+	pending map[string]*sharedCheck // keyed by the options as JSON
 }
 
-// A sharedCheck has its answer once done is closed.
+// A sharedCheck is a queued or running check. Its report and err are valid once done is closed.
 type sharedCheck struct {
 	done   chan struct{}
 	report CheckReport
@@ -39,7 +38,8 @@ func newCheckQueue() *checkQueue {
 	return &checkQueue{running: make(chan struct{}, 1), pending: map[string]*sharedCheck{}}
 }
 
-// share returns the answer of check for opt, which may have been asked for by another request.
+// share returns the result of check for opt. If a check with the same options is pending, share waits for that result
+// instead of running another. It refuses the request if the queue is full.
 func (q *checkQueue) share(ctx context.Context, opt CheckOptions, check checkFunc) (CheckReport, error) {
 	key, err := json.Marshal(opt)
 	if err != nil {
@@ -71,7 +71,8 @@ func (q *checkQueue) share(ctx context.Context, opt CheckOptions, check checkFun
 	}
 }
 
-// run runs check in the goroutine of the first request, so that its server handles a panic.
+// run waits until no other check is running, calls check, and stores the result in c. It uses the goroutine of the
+// first request, so that the HTTP server recovers from a panic.
 func (q *checkQueue) run(ctx context.Context, key string, c *sharedCheck, opt CheckOptions, check checkFunc) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()

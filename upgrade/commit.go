@@ -12,17 +12,19 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
-// Commit gives up the way back after a run that has finished, and returns once that is on
-// record. Then every member removes the previous program that it keeps, as soon as it has
-// no turn, and calls Config.Committed. A member that is down does so when it is back.
+// Commit makes a finished upgrade or rollback final by deleting the previous binaries, after which no rollback is
+// possible. It returns once the commit is stored in the shared record. Each member then deletes its previous binary, as
+// soon as it is not being upgraded, and calls [Config.Committed]. A member that is down does so when it returns.
 //
-// It also works if the record of that run was removed, as long as the members answer and
-// all run one version. Repeating it succeeds. The error is a *Refusal if members may
-// still run different binaries or a lost rollback has to be repeated (NotFinished), if an old process
-// still runs after a hand-over (OldProcess), or if nothing is kept (NothingToCommit).
+// Commit also works after the run was removed from the record, if all members respond and run the same version.
+// Repeating it succeeds. It first ends the bake time ([Config.BakeTime]) on every member.
 //
-// A bake time is ended on every member first. If one does not confirm that, the commit is
-// refused (Baking).
+// If Commit is refused, the error is a [*Refusal] with a reason such as:
+//
+//	NotFinished      members may still run different binaries, or a lost rollback must be repeated
+//	OldProcess       an old process is still running after a hand-over
+//	NothingToCommit  no previous binary is kept
+//	Baking           a member has not confirmed the end of its bake time
 func (o *Orchestrator) Commit(ctx context.Context, opt CommitOptions) error {
 	if err := o.life.AwaitRunning(); err != nil {
 		return err
@@ -47,7 +49,7 @@ func (o *Orchestrator) Commit(ctx context.Context, opt CommitOptions) error {
 		switch ended, err := o.bake.EndAll(ctx, v, answers); {
 		case err != nil:
 			return nil, record.Unavailable(err)
-		case ended: // a member may have gone back just before
+		case ended: // a member may have rolled back just before
 			return nil, record.ErrRetry
 		}
 		r := v.Draft()

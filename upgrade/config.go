@@ -26,286 +26,342 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// A Config says how an Orchestrator works. Started, Archives, Cluster, Tracking and
-// Restart are required, and either Keys or AllowUnsigned. In a cluster PeerClient is
-// required, too. Fleet takes the place of Cluster, Tracking and PeerClient.
+// A Config configures an [Orchestrator]. Its fields are grouped by topic, beginning with those that most servers need.
+// All hooks are optional, and a zero limit selects its default.
+//
+// Packages httpserver and daemon expose a Config as their Upgrade field and fill in the wiring, so a standalone server
+// typically sets only hooks such as Ready and Stop.
+//
+// If you call [New] yourself, set Started, Archives, Cluster, Tracking, Restart, and either Keys or AllowUnsigned. A
+// cluster also requires PeerClient. In a fleet, Fleet replaces Cluster, Tracking and PeerClient.
 type Config struct {
-	Started  *Started           // from Boot
-	Archives archive.Store      // where the local member keeps archives
-	Cluster  cluster.Membership // the local member's view
-	Tracking tracking.Store     // shared by all members
-	Restart  restart.Method     // starts the server over with the program then at its path
-
-	// Fleet makes this server one of equal ones that come and go: see docs/fleet.md. It joins when Run
-	// begins, and leaves when the context of Run is done, unless it is restarting.
+	// # Releases
 	//
-	// MemberID names it there. If it is empty, it is the host name and a random part, which is kept
-	// beside the program. No two servers that run may have the same one.
-	//
-	// MinAvailable is how many others must serve while one restarts: a number such as "3", or a share of
-	// all members such as "75%", rounded up. If it is empty, it is half of them, rounded down.
-	Fleet        Fleet
-	MemberID     cluster.MemberID
-	MinAvailable string
+	// Keys are the public keys that may sign release archives. Either Keys or AllowUnsigned is required.
+	Keys []archive.PublicKey
 
-	// Rollout is how runs that begin here go through the members, where the operator does not say: see
-	// docs/waves.md. The zero value is one at a time. FetchByWave cannot be set here.
-	//
-	// Zone is the failure domain of this server, for Rollout.ByZone: at most 63 letters, digits and ._-/:
-	// characters. Servers without one count as one zone.
-	Rollout tracking.Rollout
-	Zone    string
+	// Threshold is the number of different keys that must have signed an archive. The default is 1.
+	Threshold int
 
-	// PeerClient makes the requests between members: how a member is, and archives. Its
-	// transport carries the credentials that the Authorize function of the others accepts
-	// for RightPeer. PeerPath is the path of these routes below the Addr of a member;
-	// DefaultPeerPath if empty.
-	PeerClient *http.Client
-	PeerPath   string
-
-	// Replacer installs the new program; an Executable of Started.Program if nil.
-	//
-	// Capabilities and Companions are settings of that Executable. Capabilities gives the
-	// new file the capabilities of the old one; capabilities.File if nil. Companions are
-	// the base names of other programs that are replaced together with the server, if
-	// they are in its directory.
-	Replacer     Replacer
-	Capabilities capabilities.Copier
-	Companions   []string
-
-	// ProgramName is what the program is called in archives. It is needed only if that is
-	// neither the name of the running file nor the product. A server looks for the name
-	// of its file first, then for this one, then for the product.
-	ProgramName string
-
-	// Keys may sign archives. Threshold says how many different keys must have signed
-	// one; 1 if zero.
-	//
-	// With AllowUnsigned unsigned archives are accepted, too. That is logged at each use
-	// and shown in the status. It ends for good once a signed release was installed on
-	// this machine.
-	Keys          []archive.PublicKey
-	Threshold     int
+	// AllowUnsigned also accepts unsigned archives. Each use is logged and shown in the status. The setting permanently
+	// loses its effect once a signed release has been installed on this machine.
 	AllowUnsigned bool
 
-	// Feed is the URL or the directory of the signed list of releases that "upgrade publish"
-	// writes; "" for none. The variable PRODUCT_FEED of the environment goes first: KVD_FEED for
-	// the product kvd. With "off" no request is ever made. The server only tells of new releases
-	// until an operator sets a policy, and always needs signatures for them.
-	Feed        string
+	// Feed enables automatic updates. It is the URL or directory of the signed list of releases that "upgrade publish"
+	// writes. The server only announces new releases until an operator sets a policy, and always requires them to be
+	// signed.
+	//
+	// The environment variable PRODUCT_FEED, such as KVD_FEED for the product kvd, overrides this field. If the result
+	// is empty or "off", no request is ever made.
+	Feed string
+
+	// FeedOptions holds the advanced settings for Feed.
 	FeedOptions FeedOptions
-	feedDir     string // FeedOptions.Dir, also if there is no feed
-	feedBuiltIn bool   // the application has set Feed
-	feedFromEnv bool   // the environment overrides it
 
-	// Notify is told of all but the end of a run: that a run has started or waits for a person, that a release
-	// fails its trial start, of a new release, of trouble with the feed or an automatic upgrade, of
-	// an alarm in the bake time, and that this member is too old for the data of its fleet.
-	// It has thirty seconds. After an error it is called again, as
-	// Ended is. It may be called twice for one Notice.ID, and by two goroutines at once.
-	Notify func(ctx context.Context, n Notice) error
-
-	// Drain makes clients leave. It returns when no request is in flight any more, with a
-	// function that lets clients in again. A member of a cluster asks for its restart
-	// after Drain, and calls undo if that is refused. A server that is alone calls Drain
-	// as late as possible, right before Stop. If Drain is nil, the restart waits GraceTime,
-	// so that the last answers get out.
+	// # Health and shutdown hooks
 	//
-	// A rollback goes on if Drain fails or outlasts DrainTimeout, and cuts the requests in
-	// flight. Pass ctx on to restart.Sockets.Drain, which then counts them.
-	Drain func(ctx context.Context) (undo func(), err error)
-
-	// Stop closes stores and child processes, just before the program is replaced and the
-	// process restarts. Nothing is undone after it. It has StopTimeout. It must not
-	// remove the server from its cluster. A rollback goes on without a Stop that outlasts
-	// StopTimeout, or would use up RestartLease. If Stop fails or is late, the result of
-	// the run reports that work was cut. If StopTimeout is zero, Stop has five seconds in the
-	// automatic rollback of a binary whose requests hang.
+	// Ready returns nil if the server is working. Without this hook, a running server counts as healthy.
 	//
-	// It is the place for a server's own Shutdown. What it closes of the listeners and packet
-	// connections of restart.Sockets stays open for the next program.
-	//
-	// If the old process serves on while the next one starts (Restart.Overlaps), neither
-	// Drain nor Stop is called before the restart: the Method has hooks of its own. But
-	// both are called, whatever the Method, if a new program is no good and puts the
-	// previous one back. If their time is up then, it goes on without them.
-	Stop func(ctx context.Context) error
-
-	// Ready reports whether this program serves; nil if it does so as soon as it runs.
-	//
-	// A server that is not ready is not upgraded, unless the operator skips the check
-	// server-ready. So Ready is called on every member for check, for plan and at the
-	// start; once more before a member changes its files; and on the new program until it
-	// was ready for MinHealthy without a break. Other members may ask for it too. It has
-	// five seconds, and is never called more than once at a time.
+	// A new binary is accepted once it has been continuously ready for MinHealthy. A server that is not ready is not
+	// upgraded, unless the operator skips the check "server-ready". Ready is therefore also called on every member for
+	// a check, a plan and a start, again before the member changes its files, and when other members ask. Each call is
+	// limited to five seconds, and calls never overlap.
 	Ready func(ctx context.Context) error
 
-	// Busy puts off the upgrade of this member while it returns a reason, such as "a backup is
-	// running". Other members go first, and the status shows the first 200 characters. It is
-	// called when the turn begins, again right before Drain, and every five seconds while it
-	// returns a reason. Work that starts after the last call is left to Drain and Stop.
+	// Stop closes stores and child processes, right before the binary is replaced and the process restarts. It is never
+	// undone, and must not remove the server from its cluster. Call your server's own Shutdown here: listeners and
+	// packet connections of [restart.Sockets] stay open for the next binary even if Stop closes them.
 	//
-	// The upgrade goes on BusyTimeout after the first reason, or if the operator resumes the
-	// waiting run or skips the check busy. Busy is not called for a rollback, or on a member that
-	// is outdated. It has two seconds; a timeout or a panic counts as not busy.
-	Busy func(ctx context.Context) (reason string)
+	// Stop is limited by StopTimeout. If it fails or times out, the run's result reports that work was cut. A rollback
+	// continues without a Stop that exceeds StopTimeout or would use up RestartLease.
+	//
+	// In a hand-over (Restart.Overlaps), the old process keeps serving while the new one starts, and the restart
+	// method's own hooks replace Drain and Stop. With every method, however, a failing new binary calls both before it
+	// rolls itself back, and continues without them if they time out.
+	Stop func(ctx context.Context) error
 
-	// Startable reports whether the server could start again now: whether its settings
-	// would load, and the files that it reads at a start are still there. What stops the new
-	// program at its start stops the previous one too when that is put back. So an error
-	// refuses the upgrade, unless the operator skips the check next-start. It stops a rolling
-	// restart in the same way: see Orchestrator.Restart.
+	// Drain stops accepting clients before a restart. It returns once no request is in flight, with a function that
+	// resumes accepting. It is usually [restart.Sockets.Drain]. If Drain is nil, the restart waits for GraceTime
+	// instead.
 	//
-	// It is called for check and plan, when a run starts, and in the turn of this member
-	// before Drain, and again before Stop if that is seconds later. It has ten seconds, and
-	// changes nothing. A panic counts as an error. A timeout does not refuse a rollback.
+	// A cluster member drains before it asks the leader for permission to restart, and calls undo if that is refused. A
+	// standalone server drains as late as possible, right before Stop.
 	//
-	// If it is nil, the check warns of rights that the server has dropped since its start.
-	// Otherwise Startable is taken to know whether the next start needs them.
+	// If Drain fails or exceeds DrainTimeout in a rollback, the rollback continues and aborts the requests in flight.
+	// If you wrap restart.Sockets.Drain, pass ctx to it so that it counts those requests.
+	Drain func(ctx context.Context) (undo func(), err error)
+
+	// Startable returns nil if the server could start again now: its configuration would load, and the files that it
+	// reads at startup still exist. Such a problem would stop both the new binary and a rollback, so an error refuses
+	// the upgrade or rolling restart, unless the operator skips the check "next-start".
+	//
+	// It is called for a check, a plan and a start, before this member drains, and again before Stop if seconds have
+	// passed since. It must change nothing, and is limited to ten seconds. A panic counts as an error. A timeout does
+	// not refuse a rollback.
+	//
+	// If Startable is nil, the check warns about privileges that the server has dropped since it started. Otherwise the
+	// hook is trusted to know whether the next start needs them.
 	Startable func(ctx context.Context) error
 
-	// Readable reports whether the program of the given version, which ran before, can
-	// read the data of the server as they are now. A rollback asks this on each member
-	// before it changes any, and is refused with the error that Readable returns. If it is nil,
-	// every version can read them, unless NoWayBack was called. It has ten seconds; a timeout
-	// refuses the rollback.
+	// Busy postpones this member's upgrade while it returns a reason, such as "a backup is running". Other members go
+	// first, and the status shows the reason's first 200 characters. Busy is called when the member's turn begins,
+	// right before Drain, and every five seconds while it returns a reason. Work that starts after the last call is
+	// left to Drain and Stop.
 	//
-	// An error also forbids automatic rollback. For that, a new binary calls it every two seconds
-	// until the upgrade ends, and every half minute in the rest of a bake time.
+	// The upgrade proceeds after BusyTimeout, or if the operator resumes the waiting run or skips the check "busy".
+	// Busy is not called for a rollback, or on an outdated fleet member. It is limited to two seconds; a timeout or a
+	// panic counts as not busy.
+	Busy func(ctx context.Context) (reason string)
+
+	// # Logging and notifications
+	//
+	// Logger receives the library's log messages. The default is hclog's default logger, named "upgrade".
+	Logger Logger
+
+	// Ended receives the result of each upgrade or rollback, whether it finished, failed or was cancelled. Only the
+	// leader calls it, and each call is limited to 30 seconds. Package notify provides a webhook for it.
+	//
+	//   - After an error it is retried, with growing delays, until it returns nil or [ErrGivenUp]. The result stays in
+	//     the shared record until then, even across later runs, so another process continues if this one exits.
+	//   - If the error has a method RetryAfter() time.Duration, the delay is at least that long, up to an hour.
+	//   - It may be called twice with the same Ending.ID, even by two processes at the same time.
+	//   - The first call may report a run that ended before the application had this hook.
+	Ended func(ctx context.Context, e Ending) error
+
+	// Notify receives all events other than the end of a run: a run has started or needs an operator, a release fails
+	// its probe, a new release is available, the feed or an automatic update has a problem, an alarm is raised in the
+	// bake time, or this member is too old for its fleet's data.
+	//
+	// Each call is limited to 30 seconds, and errors are retried as for Ended. Notify may be called twice with the same
+	// Notice.ID, and from two goroutines at once.
+	Notify func(ctx context.Context, n Notice) error
+
+	// # Wiring: required by New, but filled in by packages httpserver and daemon
+	//
+	// Started is the result of [Boot].
+	Started *Started
+
+	// Archives is this member's local store for release archives, such as the result of [archive.OpenDir]. The
+	// Orchestrator deletes everything in it that it does not need.
+	Archives archive.Store
+
+	// Cluster lists the members and their leader, as this member sees them. Use [cluster.Single] for a standalone
+	// server.
+	Cluster cluster.Membership
+
+	// Tracking stores the record, the upgrade state that all members share. A standalone server can use
+	// [tracking.NewFile].
+	Tracking tracking.Store
+
+	// Restart is the method that restarts the server into the installed binary, such as [restart.Sockets.Exec].
+	Restart restart.Method
+
+	// # Automatic rollback
+	//
+	// MinHealthy is how long a new binary must stay healthy to be accepted. The default is 10 seconds.
+	//
+	// Canary analysis, which compares the binary's traffic with that of the previous one, may prolong this trial. If
+	// MinHealthy is set and an operator started the run, it does so only while requests are missing or failing.
+	MinHealthy time.Duration
+
+	// ConfirmTimeout is how long a new binary has, from its start, to complete MinHealthy before it is rolled back.
+	// Unhealthy time adds up across restarts. Once Run has been called, time in which the record is unreadable does not
+	// count, unless other members can read it. [Started.StillStarting] resets the limit. The limit still applies if the
+	// run ends first.
+	//
+	// If MemberTimeout is set, the default is half of it, but at least twice MinHealthy. Otherwise that value is only
+	// the upper bound, and the default is ten times as long as the running binary took to become ready, but at least
+	// MinHealthy plus two minutes.
+	ConfirmTimeout time.Duration
+
+	// StartLimit is the number of failed starts after which a new binary is rolled back. The default is 3. A negative
+	// value disables automatic rollback.
+	StartLimit int
+
+	// StartTime is how long a new binary must keep running for its start not to count as failed. The default is one
+	// minute. A requested shutdown ([Started.AskedToEnd]) never counts as a failed start.
+	StartTime time.Duration
+
+	// BakeTime is how long the members keep monitoring a new binary after an upgrade. The default is one hour for
+	// automatic updates, and otherwise none. The binary is rolled back, once, if it crashes StartLimit times, or is not
+	// ready for five minutes or half of BakeTime. Every exit counts as a crash unless [Started.AskedToEnd] was called.
+	BakeTime time.Duration
+
+	// Watch selects when a watchdog process monitors a new binary until it is accepted, and restores and starts the
+	// previous binary after a crash or hang. By default, a watchdog runs if no supervisor is detected.
+	Watch Watch
+
+	// # Data format changes
+	//
+	// Readable returns nil if the given version, which ran earlier, can read the server's current data. A rollback
+	// calls it on each member before changing any, and is refused if it returns an error or takes more than ten
+	// seconds. If Readable is nil, every version is assumed to be compatible unless [Started.NoWayBack] was called.
+	//
+	// An error also prevents automatic rollback. For that purpose, a new binary calls Readable every two seconds until
+	// the upgrade ends, and every 30 seconds for the rest of the bake time.
 	Readable func(ctx context.Context, version string) error
 
-	// Checksum returns a checksum of this member's own replica as it was at a write to Tracking, which must share a
-	// log with the application's data. at is the revision that Load returns for that write on this member. The member
-	// has applied the write, and may have applied later ones, which must not affect the sum.
+	// Committed is called after [Orchestrator.Commit], when no member runs or keeps the previous binary, so that you
+	// can safely change the format of your data. It is limited to ten seconds; start longer work in the background.
+	//
+	// While the commit is in the record, each process calls it until it returns nil, so it may be called again after a
+	// restart. It is not called on a member that was down until the next archive was staged.
+	Committed func(ctx context.Context) error
+
+	// # Clusters
+	//
+	// PeerClient sends this member's requests to other members, for their state and for archives. It is required in a
+	// cluster. Its transport must supply credentials that their Authorize function accepts for httpapi.RightPeer.
+	PeerClient *http.Client
+
+	// PeerPath is the URL path, below each member's Addr, that serves requests from other members. The default is
+	// [DefaultPeerPath].
+	PeerPath string
+
+	// UploadSlots is the number of members that may download an archive from this one at a time. The default is 2.
+	UploadSlots int
+
+	// Checksum lets an upgrade detect a release that corrupts replicated state. It returns a checksum of this member's
+	// replica as of a write to Tracking, which must share a log with the application's data. at is the revision that
+	// Load returns for that write on this member. The member has applied the write, and may have applied later ones,
+	// which must not affect the sum.
 	//
 	// Before a canary is accepted, its sum is compared with those of the old voters: see docs/cluster-trials.md. Only
-	// equal schemes are compared, so change that name whenever a release changes the sum of an unchanged state.
+	// sums with the same scheme are compared, so change that name whenever a release changes the sum of an unchanged
+	// state.
 	//
-	// It has half a minute, and is never called more than once at a time. An error, a panic, an empty sum, or a result
-	// above 1 KiB counts as no answer, and the run is held if too few members answer. It cannot be used with Fleet.
+	// Each call is limited to 30 seconds, and calls never overlap. An error, a panic, an empty sum or a result above 1
+	// KiB counts as no response, and the run is held if too few members respond. Checksum cannot be used with Fleet.
 	// With hashicorp/raft, implement raftcluster.Checksummer instead, which this field would override.
 	Checksum func(ctx context.Context, at tracking.Revision) (scheme string, sum []byte, err error)
 
-	// Committed is called after Orchestrator.Commit: no member runs the previous program
-	// or keeps it any more, so the format of your data may change.
+	// # Fleets and waves
 	//
-	// Each process of a member calls it until it has returned nil, as long as the commit
-	// is on record. It may be called again after a restart. It is not called on a member
-	// that was away until the next archive was staged. It has ten seconds: start work
-	// that takes longer, and return.
-	Committed func(ctx context.Context) error
+	// Fleet makes this server one of several identical replicas that coordinate through a shared database. It replaces
+	// Cluster, Tracking and PeerClient. The server joins when Run begins, and leaves when the context of Run is done,
+	// unless it is restarting. See docs/fleet.md.
+	Fleet Fleet
 
-	// Ended is called once a run has ended, also if it failed or was cancelled. Only the
-	// member that coordinates calls it; see Ending. It has thirty seconds.
+	// MemberID identifies this server in its Fleet, and must be unique among running servers. The default is the host
+	// name with a random suffix, and is stored next to the binary.
+	MemberID cluster.MemberID
+
+	// MinAvailable is how many other members of the Fleet must serve while one restarts: a count such as "3", or a
+	// percentage of all members such as "75%", rounded up. The default is half of the members, rounded down.
+	MinAvailable string
+
+	// Rollout sets how many members upgrade concurrently, and how many may fail, in runs that are started on this
+	// member. The operator's options override it. The zero value upgrades one member at a time. FetchByWave cannot be
+	// set here. See docs/waves.md.
+	Rollout tracking.Rollout
+
+	// Zone is this server's failure domain, for Rollout.ByZone. It may have up to 63 letters, digits and ._-/:
+	// characters. All servers without a Zone count as one zone.
+	Zone string
+
+	// # Time and size limits
 	//
-	//   - After an error it is called again, with growing pauses, until it returns nil or
-	//     ErrGivenUp. Until then the end is kept in the record, also past later runs. So another
-	//     process goes on if this one ends before.
-	//   - If the error has a method RetryAfter() time.Duration, the pause is at least that, up to an hour.
-	//   - It may be called twice for one end, by two processes at the same time.
-	//     Ending.ID is the same then.
-	//   - The first call may be about a run from before the host had this hook.
-	Ended func(ctx context.Context, e Ending) error
+	// DrainTimeout limits each call of Drain. The default is 30 seconds.
+	DrainTimeout time.Duration
 
-	// StoreDir is the local directory in which Archives keeps its files. Nothing is
-	// staged that does not fit on its disk. Set it for a store of your own: if it is
-	// empty, the free space is checked only for an archive.Dir, whose directory is known.
-	StoreDir string
+	// StopTimeout limits Stop. The default is 30 seconds, or five in the automatic rollback of a binary whose requests
+	// hang. A value above 30 seconds also raises the defaults of RestartLease and MemberTimeout.
+	StopTimeout time.Duration
 
-	// UploadSlots is how many members may fetch an archive from this one at the same
-	// time; 2 if zero.
-	UploadSlots int
+	// BusyTimeout is how long Busy can postpone an upgrade, from its first reason. The default is one hour.
+	BusyTimeout time.Duration
 
-	MaxArchive  int64 // bytes of an upload; 512 MiB if zero
-	MaxUnpacked int64 // bytes of what is in it; 1 GiB if zero
+	// StageTimeout limits the distribution of an archive to all members. The default is 10 minutes.
+	StageTimeout time.Duration
 
-	StageTimeout  time.Duration // until all members hold an archive; 10 min if zero
-	MemberTimeout time.Duration // for the turn of one member; 1 h if zero
-	MinHealthy    time.Duration // that a member must be well before it is done; 10 s if zero
-	RestartLease  time.Duration // for which a granted restart is valid; 30 s if zero, at most MemberTimeout
-	DrainTimeout  time.Duration // for one Drain; 30 s if zero
-	StopTimeout   time.Duration // for Stop; 30 s if zero. A higher value raises RestartLease and MemberTimeout
-	BusyTimeout   time.Duration // for which Busy may put off an upgrade; 1 h if zero
-	ProbeTimeout  time.Duration // for the trial start of a new program; 10 s if zero
-	GraceTime     time.Duration // before a restart without Drain; 2 s if zero
+	// MemberTimeout limits the upgrade of one member. The default is one hour.
+	MemberTimeout time.Duration
 
-	// BakeTime is how long all members watch a new program after its upgrade; not at all if zero,
-	// except for an hour after an automatic run. If it crashes StartLimit times, or is not ready for
-	// five minutes or half of that time, it is rolled back once. Every end of the process is a crash,
-	// unless Started.AskedToEnd was called.
-	BakeTime time.Duration
+	// RestartLease is how long the leader's permission to restart stays valid. The default is 30 seconds, and the
+	// maximum is MemberTimeout.
+	RestartLease time.Duration
 
-	// StartLimit is how many starts of a new program may fail before the previous one is
-	// put back; 3 if zero. If it is negative, nothing is put back by itself.
-	StartLimit int
+	// ProbeTimeout limits the probe, the brief start of a new binary to query its version. The default is 10 seconds.
+	ProbeTimeout time.Duration
 
-	// StartTime is how long a start must last so that it does not count as failed; 1 min
-	// if zero. A start that was asked to end (Started.AskedToEnd) never counts.
-	StartTime time.Duration
+	// GraceTime is the delay before a restart if Drain is nil, which lets the last responses go out. The default is two
+	// seconds.
+	GraceTime time.Duration
 
-	// ConfirmTimeout is how long a new program has, from its start, until it must have
-	// been healthy for MinHealthy. After that the previous program is put back. Time in
-	// which it was not healthy adds up over starts that ended earlier. Time in which it
-	// cannot read the record does not count, once it has called Run, unless the other
-	// members can. Started.StillStarting starts the limit anew. The limit also holds once
-	// the run has ended: that confirms no program.
+	// MaxArchive is the maximum size of an archive in bytes. The default is 512 MiB.
+	MaxArchive int64
+
+	// MaxUnpacked is the maximum size of an archive's unpacked contents in bytes. The default is 1 GiB.
+	MaxUnpacked int64
+
+	// # Installing the binary
 	//
-	// If it is zero, it is half of MemberTimeout, or twice MinHealthy if that is longer.
-	// If MemberTimeout is zero as well, that is only the upper limit. Then ConfirmTimeout
-	// is ten times what the running program took from its start until it was ready, and
-	// at least two minutes more than MinHealthy.
-	ConfirmTimeout  time.Duration
-	adaptiveConfirm bool // that follows from the start of the running program
-	minHealthySet   bool // the application has set MinHealthy
-	inCatchUp       bool // the engine runs without the application, whose start it cannot measure
-
-	// Watch says whether a process of the old program watches the new one until that is
-	// accepted. If the new one dies or hangs, that process puts the old one back and
-	// starts it. If Watch is zero, this is done where nobody is seen who starts the
-	// server again.
-	Watch Watch
-
-	// CleanEnv gives the next program exactly the environment with which this process was
-	// started. Without it, it also gets the variables that the server has set since. Set it
-	// if the server loads an .env file: loaders leave a variable alone that is set, so the
-	// next program would miss every change of that file. It holds for the whole process,
-	// from New on.
+	// CleanEnv starts the next binary with exactly the environment that this process started with. Otherwise it also
+	// inherits variables that the server has set since. Set it if the server loads an .env file: loaders do not
+	// override existing variables, so the next binary would miss changes to that file. It applies to the whole process
+	// once New is called.
 	CleanEnv bool
 
-	// Disabled, if set, is why this server cannot be upgraded, such as a missing key file. Upgrades are
-	// refused with it, the feed is not followed, and Keys may be empty. A new binary on trial is rolled back.
-	//
-	// PRODUCT_NO_UPGRADE=1 in the environment also refuses upgrades and stops the feed, but a trial goes on.
-	// Neither prevents a rollback.
-	Disabled   error
-	disabledBy error // Disabled, or else that variable
+	// ProgramName is the binary's name in archives. It is needed only if that differs from both the name of the running
+	// file and the product. The server looks for its file name first, then ProgramName, then the product.
+	ProgramName string
 
-	// SkipChecks are the IDs of checks that are skipped, as if the operator had said so:
-	// in every upgrade that begins at this member, and on this member in any other. Use
-	// it if a check is wrong about your machine, and for clients that cannot skip checks.
+	// Companions are the base names of other binaries that the default Replacer replaces together with the server's, if
+	// they are in the same directory.
+	Companions []string
+
+	// Capabilities copies Linux file capabilities from the old binary to the new one, for the default Replacer. The
+	// default is [capabilities.File].
+	Capabilities capabilities.Copier
+
+	// Replacer installs new binaries. The default is an [Executable] for Started.Program.
+	Replacer Replacer
+
+	// StoreDir is the local directory in which a custom Archives store keeps its files. An archive is refused if it
+	// does not fit on that disk. If StoreDir is empty, free space is checked only for an [archive.Dir].
+	StoreDir string
+
+	// # Disabling checks and upgrades
 	//
-	// With "canary-analysis", this server is neither measured nor judged: see docs/canary.md. Otherwise that
-	// analysis may prolong a trial beyond MinHealthy. If MinHealthy is set and a person has started the run, it does
-	// so only while requests are missing or failing.
-	// In a cluster, it also turns off the watch, the leader's trial and the judging of replicas.
+	// SkipChecks lists the IDs of checks that are always skipped, as if the operator had requested it. It applies to
+	// all members in upgrades that are started here, and to this member in any other. Use it if a check is wrong about
+	// your machine, or if clients cannot skip checks.
+	//
+	// The ID "canary-analysis" turns off the measuring and comparing of this server's traffic: see docs/canary.md. In a
+	// cluster it also turns off counting the crashes of upgraded members, the leader's trial and the comparison of
+	// replicas.
 	SkipChecks []string
 
-	Logger Logger // hclog's default, named upgrade, if nil
+	// Disabled, if not nil, turns upgrades off and gives the reason, such as a missing key file. Upgrades are refused
+	// with this error, the feed is not polled, and Keys may be empty. A new binary on trial is rolled back.
+	//
+	// PRODUCT_NO_UPGRADE=1 in the environment also refuses upgrades and stops the feed, but lets a trial continue.
+	// Neither prevents a rollback.
+	Disabled error
+
+	// These fields are set by withDefaults and CatchUp.
+	feedDir         string // FeedOptions.Dir, even if there is no feed
+	feedBuiltIn     bool   // the application has set Feed
+	feedFromEnv     bool   // the environment overrides Feed, or upgrades are disabled
+	adaptiveConfirm bool   // ConfirmTimeout depends on the running binary's startup time
+	minHealthySet   bool   // the application has set MinHealthy
+	inCatchUp       bool   // the engine runs before the application, and cannot measure its startup
+	disabledBy      error  // Disabled, or else the error for PRODUCT_NO_UPGRADE
 }
 
-// ErrGivenUp is returned by Config.Ended, possibly wrapped, if it is not to be called
-// again for this run.
+// ErrGivenUp stops the retries of a notification. The [Config.Ended] hook returns it, possibly wrapped, if it should
+// not be called again for the same run.
 var ErrGivenUp = events.ErrGivenUp
 
-// DefaultPeerPath is the path of the routes between members, in a handler of package
-// httpapi with the default prefix.
+// DefaultPeerPath is the default of [Config.PeerPath]: the URL path at which a handler of package httpapi with the
+// default prefix serves requests from other members.
 const DefaultPeerPath = peer.DefaultPath
 
-// A Logger takes a message, and keys and values in turn. hclog.Logger and *slog.Logger
-// are Loggers.
+// A Logger receives the library's log messages, each followed by alternating keys and values. Both hclog.Logger and
+// [*log/slog.Logger] implement it.
 //
-// Each call is made in a goroutine of its own, and awaited for two seconds at most. While a
-// call blocks beyond that, further lines are dropped and counted.
+// The library makes each call in a separate goroutine and waits at most two seconds for it. While a call blocks for
+// longer, further lines are dropped and counted.
 type Logger interface {
 	Debug(msg string, args ...any)
 	Info(msg string, args ...any)
@@ -315,6 +371,7 @@ type Logger interface {
 
 const defaultStopTimeout = 30 * time.Second
 
+// withDefaults validates c and returns a copy with the defaults and the environment applied.
 func (c Config) withDefaults() (Config, error) {
 	var missing []error
 	need := func(ok bool, field string) {
@@ -375,7 +432,7 @@ func (c Config) withDefaults() (Config, error) {
 	c.adaptiveConfirm = c.ConfirmTimeout == 0 && c.MemberTimeout == 0 && !c.inCatchUp
 	const forever = 10 * 365 * 24 * time.Hour // sums of these limits must not overflow
 	c.StopTimeout, c.BusyTimeout = min(c.StopTimeout, forever), min(c.BusyTimeout, forever)
-	if c.StopTimeout > defaultStopTimeout { // no other default may overrule it
+	if c.StopTimeout > defaultStopTimeout { // no other default may cut Stop short
 		c.RestartLease = cmp.Or(c.RestartLease, c.StopTimeout+10*time.Second)
 		c.MemberTimeout = cmp.Or(c.MemberTimeout, max(time.Hour, 3*c.StopTimeout))
 		if limit := min(c.RestartLease, c.MemberTimeout); limit <= c.StopTimeout {
@@ -407,7 +464,7 @@ func (c Config) withDefaults() (Config, error) {
 	return c.withFeed(), c.validateWatch()
 }
 
-// setInEnv reports whether a switch in the environment is on. A mistyped value counts as on.
+// setInEnv reports whether the boolean environment variable name is on. A mistyped value counts as on.
 func setInEnv(name string) bool {
 	value := strings.ToLower(plaintext.Value(os.Getenv(name)))
 	return !slices.Contains([]string{"", "0", "false", "no", "off"}, value)

@@ -11,7 +11,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// PrepareData is for package datacopy, whose Prepare calls it. Applications do not.
+// PrepareData copies, checks or restores the application's data files at startup. It is exported only for package
+// datacopy; applications call datacopy.Data.Prepare instead.
 func (s *Started) PrepareData(files *datafiles.Set) error {
 	g := s.ensureGuard()
 	j := g.Ledger.Now()
@@ -36,7 +37,7 @@ func (s *Started) PrepareData(files *datafiles.Set) error {
 	return err
 }
 
-// excludeOwnFiles keeps what the library stores out of the copies of the application's data.
+// excludeOwnFiles excludes the library's own files from the copies of the application's data.
 func (c Config) excludeOwnFiles(files *datafiles.Set) {
 	files.Exclude(c.StoreDir)
 	files.Exclude(c.FeedOptions.Dir)
@@ -49,6 +50,7 @@ func (c Config) excludeOwnFiles(files *datafiles.Set) {
 	}
 }
 
+// excludeCompanions excludes the named files in the binary's directory from the copies of the application's data.
 func excludeCompanions(files *datafiles.Set, binaryPath string, names []string) {
 	for _, name := range names {
 		files.Exclude(filepath.Join(filepath.Dir(binaryPath), name))

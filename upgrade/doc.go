@@ -1,124 +1,126 @@
-// Package upgrade replaces the program of a running server, alone or as one
-// member of its cluster.
+// Package upgrade lets a running server replace its own binary with a signed release, and rolls back automatically if
+// the new binary fails. It works for a standalone server and for clusters, whose members upgrade in turn with the
+// leader last.
 //
-// Most servers need only package httpserver or package daemon, which call all of this.
-// The example of the package shows a whole server that makes the calls itself.
+// Most servers should use [github.com/leaderlast/leaderlast/upgrade/httpserver] or
+// [github.com/leaderlast/leaderlast/upgrade/daemon]. Both set this package up and expose its [Config].
 //
-// # What a host does
+// # Using this package directly
 //
-//  1. It calls [Probe] in the first line of main. The old program may be starting
-//     this one to ask for its version.
-//  2. It calls [Boot] once when it starts as a server, before it opens anything.
-//     Other commands of the same binary do not call it.
-//  3. It makes the [Orchestrator] of this member with [New] and a [Config].
-//  4. It calls [Orchestrator.Run], which does this member's part in upgrades until
-//     the process ends.
+// The package example shows a complete server, which takes four steps:
 //
-// Package restart keeps the sockets open over a restart. Package httpapi offers the
-// Orchestrator over HTTP, and package upgradecmd has the operator's commands.
+//  1. Call [Probe] on the first line of main. Before an upgrade, the old binary briefly starts the new one to query its
+//     version, and Probe responds.
+//  2. Call [Boot] once, before the server opens anything. Other commands of the same binary must not call it.
+//  3. Create an [Orchestrator] with [New] and a [Config].
+//  4. Call [Orchestrator.Run], which performs this server's part in upgrades until the process exits.
 //
-// # What happens in an upgrade
+// Package restart keeps sockets open across a restart, package httpapi serves the Orchestrator over HTTP, and package
+// upgradecmd provides the operator's commands.
 //
-// Stage takes an archive, verifies it on this machine and waits until every
-// member holds it. Start checks all prerequisites, starts the new program once
-// to ask for its version, and begins the run. Then each member gets its turn, the
-// leader last:
+// # Terms
 //
-//	granted     by the leader: all others are well, nobody else is in flight
-//	claimed     by the member: from now on files beside its program may change
-//	prepared    the new program lies beside the old one, complete and durable
-//	            Drain; the member asks for the restart
-//	restarting  granted by the leader, from what is so at that moment
-//	            Stop, one rename, Restart; a server that is alone calls Drain here
-//	rejoining   by the new process: it runs the program of this run
-//	accepted    by the leader: well for MinHealthy without a break
-//	done        the member's last word
+//   - A member is one server of a cluster. A standalone server is a cluster of one.
+//   - An archive is the signed zip or tar file of a release. Staging distributes it without installing it.
+//   - A run is one upgrade or rollback of the whole cluster, and a turn is one member's part of a run.
+//   - A trial is a new binary's probation, from its first start until it is accepted or rolled back.
+//   - The record is the upgrade state that all members share. The journal is a file next to the binary that holds the
+//     state of one machine.
 //
-// Every step is a compare-and-swap of one value in the tracking.Store, written
-// before it is acted on. So a process may die at any moment. The next process on
-// that machine goes on from the record, or the run fails and names the member and
+// # How an upgrade works
+//
+// [Orchestrator.Stage] verifies an archive and waits until every member has a copy. [Orchestrator.Start] checks the
+// prerequisites, probes the new binary and begins the run. Each member's turn then passes through these states:
+//
+//	State       Set by       Meaning
+//	granted     leader       the other members are healthy, and this one may begin
+//	claimed     member       files next to the binary may now change
+//	prepared    member       the new binary is on disk; the member calls Drain and asks to restart
+//	restarting  leader       a restart is still safe; the member calls Stop, renames the binary and restarts
+//	rejoining   new process  the new binary is running
+//	accepted    leader       the new binary has been continuously healthy for MinHealthy
+//	done        member       the result is recorded
+//
+// A standalone server passes through the same states, but calls Drain right before Stop.
+//
+// Each step is written to the record with a compare-and-swap before it takes effect, so a process may crash at any
+// time. Either the next process on that machine continues from the record, or the run fails and names the member and
 // the reason.
 //
-// A server that is alone is a cluster of one, and goes through the same steps.
+// # Automatic rollback
 //
-// # A program that is no good
+// If a binary on trial keeps crashing or does not become healthy in time, the member restores and starts the previous
+// binary, and the run fails. The new binary does this itself, at startup or from a timer. If no supervisor restarts a
+// crashed server, a watchdog process of the previous binary does it instead: see [Watch].
 //
-// A new program is on trial until it is accepted. If it crashes at its starts, or is
-// not healthy in time, the previous program is put back and started. Boot does that,
-// or a guard inside the new program. The member's turn then fails, and with it the
-// run. The host takes part in this:
+// The application cooperates in three ways:
 //
-//   - [Started.PutBackFrom] tells it that it was put back.
-//   - With [Started.AskedToEndBy] it says that a start was ended on request and did
-//     not fail.
-//   - It calls [Started.NoWayBack] before it changes its data in a way that the
-//     previous program cannot read.
+//   - It checks [Started.PutBackFrom] to learn that a rollback has happened.
+//   - It calls [Started.AskedToEndBy], so that a requested shutdown does not count as a crash.
+//   - It calls [Started.NoWayBack] before a migration that makes its data unreadable for the previous binary.
 //
-// If nobody starts the server again after a crash, a process of the previous program
-// watches over the trial ([Config.Watch]). That process begins in Probe.
+// [Config.BakeTime] extends the monitoring beyond the run: a binary that keeps crashing or stays unhealthy in that time
+// is also rolled back.
 //
-// With [Config.BakeTime] the program is still watched after its run, and rolled back if it keeps
-// crashing or stays unhealthy.
+// # Requested rollback and commit
 //
-// # Releases that come by themselves
+// [Orchestrator.Rollback] starts a run that returns to the last version that ran on all members. Each member keeps the
+// binary of that version until another version has run on all members, or until [Orchestrator.Commit] deletes it.
 //
-// With [Config.Feed] the server follows the signed list of its releases. It tells of new ones, and
-// downloads and installs them as far as an operator's policy says: see [Orchestrator.Feed].
+// # Automatic updates
 //
-// # Servers that come and go
+// With [Config.Feed], the server polls a signed list of releases. It announces new ones, and also downloads or installs
+// them if the operator's policy allows. See [Orchestrator.Feed].
 //
-// With [Config.Fleet] the members are equal servers that share a database and need not reach each other. Those that
-// are silent are passed over, and late ones catch up by themselves: see docs/fleet.md. With [Config.Rollout], or that of a request,
-// members that hold no quorum go in waves: see docs/waves.md.
+// # Fleets and waves
 //
-// # The way back
+// With [Config.Fleet], the members are identical replicas that coordinate through a shared database and need not reach
+// each other. A run skips members that have missed their heartbeats, and members that join late update automatically.
+// See docs/fleet.md.
 //
-// [Orchestrator.Rollback] brings all members back to the last version that ran on all
-// of them, by a run like any other. Each member keeps the program of that version until
-// another version has run on all members, or until [Orchestrator.Commit] removes it.
+// Members that are not needed for a quorum can upgrade concurrently, in batches called waves. See [Config.Rollout] and
+// docs/waves.md.
 //
-// # What lies where
+// # Files
 //
-// Some files are kept beside the program: see [Executable]. Their names follow from the
-// path of the program alone. Archives are in the archive.Store of the Config. That
-// store belongs to the Orchestrator alone, which removes everything from it that the
-// record does not name.
+// The library keeps a few files next to the binary, whose names depend only on the binary's path: see [Executable].
+// Archives are stored in [Config.Archives]. Do not use that store for anything else, because the Orchestrator deletes
+// everything in it that the record does not refer to.
 //
-// # Rules of the loop and the verbs
+// # Guarantees
 //
-//   - A start is one swap of the run, with all options of the operator in it. If two operators start at the same
-//     moment, one wins, and no option of the other gets into that run.
-//   - An upload checks only what it needs itself. Checks that may be skipped are left to the start, except for the
-//     space that the archive takes.
-//   - Every member is asked before a rollback is on record: see [Orchestrator.Rollback]. The command and the status
-//     page send back the version that they have asked about, and another target is refused.
-//   - Ready is asked when a run starts, and the loop asks it again before Prepare and before Drain.
-//   - Status shows a cancelled run as cancelled, whatever it failed with.
-//   - What a machine cannot do, such as writing its journal, must not keep the run from ending. It is shown as the
-//     reason of the wait, and the time of that turn goes on.
-//   - Whenever the record or the journal cannot be written, clients are let in again. If the record cannot be written
-//     for lack of disk space or file descriptors, the member tries again, and its own status says so (OutOfResources).
-//   - A binary on trial leaves the record alone in the first 250 ms of Run, unless it is ready earlier. So its first
-//     clients do not wait for the disk.
+//   - A start is a single write that contains all of the operator's options. If two operators start at the same time,
+//     one wins, and none of the other's options apply.
+//   - Stage checks only what an upload needs. It leaves skippable checks to Start, except for the archive's disk space.
+//   - Every member is consulted before a rollback is recorded. The command and the status page send the version that
+//     the operator confirmed, and any other target is refused.
+//   - [Config.Ready] is called when a run starts, and again before a member prepares its binary and before it drains.
+//   - The status reports a cancelled run as cancelled, even if it also failed.
+//   - A local failure, such as an unwritable journal, never keeps a run from ending. The status shows it as the reason
+//     for the wait, and the turn's time limit keeps running.
+//   - If the record or the journal cannot be written, a drained member accepts clients again. If a lack of disk space
+//     or file descriptors prevents a write to the record, the member retries, and its status reports OutOfResources.
+//   - A binary on trial does not access the record in the first 250 ms of Run, unless it is ready earlier, so that its
+//     first clients do not wait for the disk.
 //
-// # Where to read on in the source
+// # Source files
 //
-// DESIGN.md has the architecture, and the doc.go at the top of the module says which package has what. This package
-// has the public types, the loop of one member, and a file for each verb of the operator:
+// DESIGN.md describes the architecture, and the module's root doc.go lists the packages. This package contains the
+// public types, the control loop of one member, and a file for each operator request:
 //
-//	started.go       Probe and Boot
-//	config.go        the settings and their defaults
-//	orchestrator.go  New, which puts the parts together
-//	loop.go          Run: observe, decide, and have a part do the step
+//	started.go        Probe and Boot
+//	config.go         the settings and their defaults
+//	orchestrator.go   New, which assembles the engine
+//	loop.go           Run: observe, decide, and take one step
 //	stage.go, start.go, pause.go, rollback.go, commit.go, unstage.go, check.go, plan.go, status.go
-//	                 the verbs; Retry is in start.go, Resume in pause.go, History in record.go
-//	launch.go        what Start, Retry and Rollback share
-//	exclude.go       going on without a member while a run works
-//	feed.go          the settings of the feed
-//	installation.go  the name of the sender in notifications
-//	catchup.go       keeping an outdated binary off the data of its fleet
-//	fleet*.go        the contract of a fleet, and how package fleet is put to work
-//	fetch_by_wave.go staging and checks when members fetch the release wave by wave
-//	waves.go         the settings of waves, and their part of a plan
-//	peer.go          what this member answers to others
+//	                  the requests; Retry is in start.go, Resume in pause.go, History in record.go
+//	launch.go         code shared by Start, Retry and Rollback
+//	exclude.go        excluding a member from a run in progress
+//	feed.go           the settings of automatic updates
+//	installation.go   the name of the sender in notifications
+//	catchup.go        keeping an outdated binary off the data of its fleet
+//	fleet*.go         the Fleet interface, and its connection to the engine
+//	fetch_by_wave.go  staging and checks when members fetch the release wave by wave
+//	waves.go          the settings of waves, and their part of a plan
+//	peer.go           responses to other members
 package upgrade

@@ -10,9 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// exclude makes the run of v, which works, go on without members that are gone for good. The plan
-// is written first, since leaders of every release obey it; the run only shows it. Repeating it
-// succeeds.
+// exclude makes the run in progress continue without the members in opt.Forget. It writes the plan first, because
+// leaders of every library version obey the plan; the list in the run is only for display. Repeating it succeeds.
 func (o *Orchestrator) exclude(ctx context.Context, v decide.View, opt RetryOptions) error {
 	fresh := &v // the first try needs no new view
 	observe := func(ctx context.Context) (decide.View, error) {

@@ -8,84 +8,87 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
 )
 
-// An Executable is the built-in Replacer. It replaces the program of the local server and
-// the files beside it that belong to it. Only Program is required.
+// An Executable is the default [Replacer]. It replaces the server's binary, and optionally companion files in the same
+// directory, by atomic renames. Only the Program field is required.
 //
-// All its files are in the directory of the program:
+// It keeps these files in the directory of the binary NAME:
 //
-//	.NAME.upgrade        the new program, until Commit
-//	.NAME.upgrade.list   what is prepared, so that a later process can go on
-//	.NAME.previous       the program that was replaced last
-//	.NAME.previous.next  what becomes .NAME.previous at Commit
+//	.NAME.upgrade        the new binary, until Commit
+//	.NAME.upgrade.list   the list of prepared files, so that a later process can continue
+//	.NAME.previous       the most recently replaced binary
+//	.NAME.previous.next  the file that becomes .NAME.previous at Commit
 //
-// Companions have such files too, except the list, under their own names. Every copy is
-// made at .NAME.upgrade. So a rule of sudo that lets capabilities be given to this one
-// path is enough.
+// Each companion has the same files under its own name, except for the list. Every copy is first written to
+// .NAME.upgrade, so a sudo rule for setting file capabilities needs to cover only that path.
 //
-// The file of the program is never written to, and never renamed away. Windows cannot
-// replace a running program by one rename: there all calls return an error that wraps
-// errors.ErrUnsupported.
+// The installed binary is never written to or renamed away. Windows cannot replace a running binary with a single
+// rename, so there all methods return an error that wraps [errors.ErrUnsupported].
 type Executable struct {
-	Program    Program             // that is replaced
-	Names      []string            // that it may have in an archive besides the name of its file
-	Platform   archive.Platform    // whose files are taken from an archive; that of this build if zero
-	Companions []string            // base names of files beside the program, replaced with it where present
-	Copier     capabilities.Copier // capabilities.File{} if nil
+	// Program is the binary to replace.
+	Program Program
+	// Names are other names that the binary may have in an archive, besides its file name.
+	Names []string
+	// Platform selects the files to take from an archive. The default is the platform of this build.
+	Platform archive.Platform
+	// Companions are the base names of files in the binary's directory that are replaced with it, where present.
+	Companions []string
+	// Copier copies Linux file capabilities to the new binary. The default is [capabilities.File].
+	Copier capabilities.Copier
 }
 
 var _ Replacer = (*Executable)(nil)
 
-// ErrChanged is wrapped by the error if a file is not as Prepare left it: somebody else
-// has replaced the program, or changed what was prepared. Find out who, then call Discard
-// and Prepare again.
+// ErrChanged is wrapped by the errors of an [Executable] if the installed binary or a prepared file has been modified
+// since Prepare. Find out what changed the file, and then call Discard and Prepare again.
 var ErrChanged = swap.ErrChanged
 
+// swap converts e to the internal type that implements its methods.
 func (e *Executable) swap() *swap.Executable {
 	return &swap.Executable{Program: e.Program.inner(), Names: e.Names, Platform: e.Platform,
 		Companions: e.Companions, Copier: e.Copier}
 }
 
-// Prepare implements Replacer. If the kernel refuses to keep the owner, the new program
-// belongs to the user of this process. If it refuses a hard link, the previous program is
-// kept as a copy. Notes say so, and also name companions that were left out. A setuid or
-// setgid program whose owner cannot be kept is refused.
+// Prepare writes the binary of the release v next to the installed one, without installing it. See [Replacer].
+//
+// If the kernel refuses to preserve the owner, the new binary belongs to the user of this process; for a setuid or
+// setgid binary, Prepare fails instead. If the kernel refuses a hard link, the previous binary is kept as a copy.
+// [Prepared.Notes] reports both fallbacks, and any companions that were omitted.
 func (e *Executable) Prepare(ctx context.Context, v archive.Verified) (Prepared, error) {
 	p, err := e.swap().Prepare(ctx, v)
 	return Prepared(p), err
 }
 
-// PrepareBack implements Replacer. It gives the previous file a second name, or copies it
-// where the kernel refuses that. Companions are put back only if their previous files are
-// kept; the others stay.
+// PrepareBack prepares a rollback, so that the next Commit installs the previous binary. See [Replacer]. It makes a
+// hard link to that binary, or a copy if the kernel refuses the link. Companions are rolled back only if their previous
+// files were kept.
 func (e *Executable) PrepareBack(ctx context.Context) (Prepared, error) {
 	p, err := e.swap().PrepareBack(ctx)
 	return Prepared(p), err
 }
 
-// Commit implements Replacer. It first compares all files with what Prepare left. If one
-// has changed, nothing is put in place.
+// Commit installs the prepared files by renaming them into place. See [Replacer]. If any file has changed since
+// Prepare, Commit installs nothing.
 func (e *Executable) Commit(ctx context.Context) error { return e.swap().Commit(ctx) }
 
-// Discard implements Replacer. If a Commit has stopped between two files, it puts back
-// those that were already in place.
+// Discard removes the prepared files. See [Replacer]. If a Commit was interrupted between two files, Discard also
+// restores the files that were already replaced.
 func (e *Executable) Discard(ctx context.Context) error { return e.swap().Discard(ctx) }
 
-// Restore implements Replacer. It discards what is prepared. Companions that were
-// replaced together with the program are put back before it. If the disk has no room for
-// a second name, the file that is put back is not kept as well.
+// Restore reinstalls the previous binary immediately, and discards any prepared files. See [Replacer]. Companions that
+// were replaced with the binary are restored first. If the disk is too full for a hard link, the restored file is no
+// longer also kept as the previous one.
 func (e *Executable) Restore(ctx context.Context) error { return e.swap().Restore(ctx) }
 
-// Forget implements Replacer. It removes the previous file of the server first: without
-// that file no companion is put back either.
+// Forget deletes the previous binary and companions, so that no rollback is possible. See [Replacer]. It deletes the
+// server's binary first, because no companion is restored without it.
 func (e *Executable) Forget(ctx context.Context) error { return e.swap().Forget(ctx) }
 
-// Sweep removes files that an interrupted call has left and nobody needs any more. It
-// keeps what is prepared, and a Commit that can be completed. Call it when no other call
-// is running, in this process or another.
+// Sweep deletes unneeded files that an interrupted call has left behind. It keeps prepared files, including those of a
+// Commit that can still be completed. Do not call it while another method is running, in any process.
 func (e *Executable) Sweep(ctx context.Context) error { return e.swap().Sweep(ctx) }
 
-// Previous returns the digest of the program that Restore would put back. If none is
-// kept, the error wraps fs.ErrNotExist. It reads the whole file.
+// Previous returns the digest of the previous binary, which [Executable.Restore] would reinstall. It reads the whole
+// file. If no previous binary is kept, the error wraps [io/fs.ErrNotExist].
 func (e *Executable) Previous(ctx context.Context) (archive.Digest, error) {
 	return e.swap().Previous(ctx)
 }

@@ -19,31 +19,34 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/autoupdate"
 )
 
-// FeedOptions are the settings of Config.Feed that few servers need.
+// FeedOptions are the advanced settings for automatic updates from the release feed at [Config.Feed].
 type FeedOptions struct {
-	// Keys may sign the feed besides Config.Keys, but no archive. So they can live in CI: their
-	// thief can hold releases back, and cannot install a program of their own.
+	// Keys are public keys that may sign the feed but not archives, in addition to [Config.Keys]. Their private keys
+	// can therefore be stored in CI: a thief could withhold releases, but could not install a binary.
 	Keys []archive.PublicKey
 
-	// TokenFile has a token that is sent as a bearer token, to the scheme, host and port of the
-	// feed alone. It is read for each request. PRODUCT_FEED_TOKEN_FILE in the environment goes first.
+	// TokenFile names a file with a bearer token for the feed. The file is read for each request, and the token is sent
+	// only to the feed's scheme, host and port. The environment variable PRODUCT_FEED_TOKEN_FILE overrides this field.
 	TokenFile string
 
-	// Client makes the requests, for an authority of your own or a private bucket. If it is nil,
-	// HTTPS_PROXY and NO_PROXY are obeyed. Its Timeout and CheckRedirect are not used.
+	// Client downloads the feed and its releases. Set it for a private CA or a private bucket. Its Timeout and
+	// CheckRedirect are ignored. The default client honors HTTPS_PROXY and NO_PROXY.
 	Client *http.Client
 
-	Interval time.Duration // between two polls; 1 h if zero
+	// Interval is the time between two polls of the feed. The default is one hour.
+	Interval time.Duration
 
-	// Dir is for downloads, and for the highest serial that this machine has seen. If it is
-	// empty, it is feed in StoreDir, or else a directory beside the program.
+	// Dir is the directory that holds downloads and the highest serial number of the feed that this machine has seen.
+	// The default is the subdirectory "feed" of [Config.StoreDir], or else a directory next to the binary.
 	Dir string
 }
 
-// A Notice is what Config.Notify is told: see api.Notice.
+// A Notice is an event that is passed to [Config.Notify], such as the start of an upgrade or a new release.
+// [api.Notice] documents the fields.
 type Notice = api.Notice
 
-// Feed returns the subscription of this server to Config.Feed. It is never nil.
+// Feed returns the interface to automatic updates, which lists and downloads the releases of [Config.Feed] and sets the
+// update policy. It is never nil, even if no feed is configured.
 func (o *Orchestrator) Feed() api.Feed { return o.feed }
 
 // withFeed applies the environment and the defaults to Feed and FeedOptions.
@@ -70,7 +73,7 @@ func (c Config) withFeed() Config {
 	return c
 }
 
-// newFollower returns the part that follows the feed, once all others are there.
+// newFollower creates the component for automatic updates. Call it after the other components of o are set.
 func (o *Orchestrator) newFollower(notices *events.Notices) *autoupdate.Follower {
 	c, product := o.c, o.started.Identity.Product
 	host, _ := os.Hostname()
@@ -84,5 +87,6 @@ func (o *Orchestrator) newFollower(notices *events.Notices) *autoupdate.Follower
 	})
 }
 
-// PeerEndBake ends the bake time of this member, for another one that is about to commit.
+// PeerEndBake ends this member's bake time, the monitoring period after an upgrade. Another member requests this before
+// it commits the upgrade. Package httpapi calls it; applications need not.
 func (o *Orchestrator) PeerEndBake(context.Context) error { return o.bake.End() }

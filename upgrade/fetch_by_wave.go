@@ -9,7 +9,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// stageFully has all members fetch the release that was staged by wave as run, unless that has started.
+// stageFully returns a run that was staged with FetchByWave to the staging state, so that all members fetch the release
+// now. It does nothing if the run has started or was replaced.
 func (o *Orchestrator) stageFully(ctx context.Context, run string) error {
 	return o.update(ctx, func(v decide.View) (*tracking.Run, error) {
 		if v.Run.ID != run || v.Run.Status != tracking.Staging && v.Run.Status != tracking.Staged {
@@ -21,7 +22,8 @@ func (o *Orchestrator) stageFully(ctx context.Context, run string) error {
 	})
 }
 
-// fetchesByWave reports whether the members fetch and check the release of opt by wave, or would.
+// fetchesByWave reports whether members would fetch and check the release wave by wave, rather than all before the
+// start. The release is opt.Head, or else the staged one.
 func fetchesByWave(v decide.View, opt CheckOptions) bool {
 	if opt.Head == nil {
 		return v.FetchesByWave()
@@ -29,7 +31,7 @@ func fetchesByWave(v decide.View, opt CheckOptions) bool {
 	return opt.Rollout.FetchByWave && v.CannotFetchByWave() == ""
 }
 
-// fetchNote says in a plan what Rollout.FetchByWave would do for the release of opt.
+// fetchNote returns the sentence in a plan that explains the effect of Rollout.FetchByWave for the release of opt.
 func fetchNote(v decide.View, opt CheckOptions) string {
 	switch why := v.CannotFetchByWave(); {
 	case fetchesByWave(v, opt):
@@ -41,7 +43,7 @@ func fetchNote(v decide.View, opt CheckOptions) string {
 	return "every member fetches the release before the start: it was staged without --fetch-by-wave"
 }
 
-// noteCheckedByWave notes in checks that the other members were not asked.
+// noteCheckedByWave rewrites the title of the members-own check to explain that the other members check later.
 func noteCheckedByWave(checks []Check) {
 	for i := range checks {
 		if checks[i].ID == api.CheckOwn {

@@ -8,48 +8,47 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// A Fleet is what equal servers share that come and go, and need not reach each other: usually a
-// database. Package sqlcluster has one over PostgreSQL, and package fleettest tests for everything
-// said here. Each process has a Fleet of its own, and joins it at most once.
+// A Fleet is the shared backend, usually a database, through which identical replicas coordinate their upgrades. The
+// replicas may join and leave at any time, and need not reach each other. Package sqlcluster implements Fleet for
+// PostgreSQL, and package fleettest tests other implementations. Each process has its own Fleet value and joins at most
+// once.
 //
-// Implementations must be safe for concurrent use. While the backend is away their calls fail, in
-// bounded time even if ctx has no deadline, and they work again once it is back.
+// Implementations must be safe for concurrent use. While the backend is unreachable, calls must fail in bounded time,
+// even if ctx has no deadline. They must work again once it is reachable.
 //
-// A Fleet may also have a method Name() string. A server whose disk was last used under another name then
-// forgets what it knew of that fleet. Without the method it notices only that it is on another machine.
+// A Fleet may have two optional methods, which a wrapper should forward:
 //
-// A Fleet that creates its own storage may also have a method ExpectRecord(). A server that was a member before calls
-// it at startup. The Fleet should then treat missing storage as an outage, so that it does not spoil a restore.
-//
-// A wrapper should forward both methods.
+//   - Name() string identifies the fleet. A server whose disk was last used under another name discards its state from
+//     that other fleet. Without this method, a server detects only that its disk is on another machine.
+//   - ExpectRecord() is for a Fleet that creates its own storage. A server that has been a member before calls it at
+//     startup. The Fleet should then treat missing storage as an outage, so that it does not disturb a restore.
 type Fleet interface {
-	// Record returns the record of the fleet, which works with or without Join. No revision is
-	// issued twice, even after the backend has lost writes: the engine notices such a loss itself.
-	// Every member waits on it at all times, so Wait should name the keys that have changed, and
-	// cost an idle member nothing beyond its heartbeat. Wait with "" returns the same position again
-	// as long as nothing has changed.
+	// Record returns the store for the shared upgrade state, which works with or without Join. It must never issue a
+	// revision twice, even after the backend has lost writes; the engine detects such a loss itself.
+	//
+	// Every member is always blocked in the store's Wait, so Wait should return the changed keys and cost an idle
+	// member nothing beyond its heartbeat. Wait with "" must return the same position as long as nothing changes.
 	Record() tracking.Store
 
-	// Archives returns the archives that all members share. Open may wait while many others read.
+	// Archives returns the archive store that all members share. Its Open may block while many members are reading.
 	Archives() archive.Store
 
-	// Join makes id a member and sends its heartbeats, in the background, until ctx is done. It
-	// returns at once.
+	// Join adds the member id to the fleet and sends its heartbeats in the background until ctx is done. It returns
+	// immediately.
 	//
-	// Every member is a voter, and is healthy while its heartbeats arrive. One that falls silent
-	// stays a member for long enough to restart, and is then evicted. Time in which the backend
-	// was away is no silence. If the leader falls silent or leaves, a healthy member takes over.
-	// A process that finds itself evicted joins again; its next Wait reports that any key may have
-	// changed.
+	// Every member is a voter, and is healthy while its heartbeats arrive. A member that misses its heartbeats stays
+	// listed long enough to restart, and is then evicted. An outage of the backend does not count toward that time. If
+	// the leader misses its heartbeats or leaves, a healthy member takes over. A process that finds itself evicted
+	// joins again, and its next Wait reports that any key may have changed.
 	//
-	// Members of the result answers from memory. It fails while the backend is away, and waits for
-	// the first attempt to join: it never shows a part of the fleet as the whole.
+	// The Members method of the result responds from memory. It fails while the backend is unreachable, and waits for
+	// the first attempt to join, so that it never returns a partial list.
 	//
-	// keys are those of the record that belong to this member. They are removed with it, which Wait
-	// need not report to others.
+	// keys are the record keys that belong to this member. They are deleted when the member is removed, which Wait need
+	// not report to other members.
 	Join(ctx context.Context, id cluster.MemberID, keys []string) cluster.Membership
 
-	// Leave removes the member id and its keys at once. It is no error if there is none. The ctx
-	// of its Join is done by then, and no heartbeat that is still under way brings it back.
+	// Leave immediately removes the member id and its keys. An unknown id is not an error. The context of the member's
+	// Join is done before Leave is called, and a heartbeat that is still in flight must not add the member again.
 	Leave(ctx context.Context, id cluster.MemberID) error
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// validateFleet returns what is wrong with the settings of c for a fleet, or with their use without one.
+// validateFleet returns an error if the fleet settings are invalid, or are used without Config.Fleet.
 func (c Config) validateFleet() error {
 	if c.Fleet == nil {
 		if c.MemberID != "" || c.MinAvailable != "" {
@@ -38,7 +38,8 @@ func (c Config) validateFleet() error {
 	return errors.Join(errs...)
 }
 
-// wireFleet gives c the record and the membership of its fleet. The results are nil if it has none.
+// wireFleet creates this server's fleet member, and sets c.Cluster and c.Tracking from c.Fleet. It returns the member
+// and the fleet settings for the record, or nils if c.Fleet is nil.
 func (c *Config) wireFleet(asOld *oldproc.Self) (*fleet.Member, *record.Fleet) {
 	if c.Fleet == nil {
 		return nil, nil
@@ -61,11 +62,11 @@ func (c *Config) wireFleet(asOld *oldproc.Self) (*fleet.Member, *record.Fleet) {
 	member := fleet.New(fencedFleet{backend, asOld}, id, started, c.Logger)
 	c.Cluster, c.Tracking = member, backend.Record()
 	c.Started.InFleet(func() Fleet { return backend })
-	least, _ := fleet.MinAvailable(c.MinAvailable) // checkFleet has seen it
+	least, _ := fleet.MinAvailable(c.MinAvailable) // validateFleet has checked it
 	return member, &record.Fleet{MinAvailable: least, Swapped: member.Swapped, Seen: saved.Rev, SeenMark: saved.Mark}
 }
 
-// A fencedFleet keeps a member from writing the record once it has a successor.
+// A fencedFleet refuses writes to the record once this process has started its successor in a hand-over.
 type fencedFleet struct {
 	Fleet
 	self *oldproc.Self
@@ -73,7 +74,7 @@ type fencedFleet struct {
 
 func (f fencedFleet) Record() tracking.Store { return f.self.Fence(f.Fleet.Record()) }
 
-// fleetParts are the parts that the member of a fleet uses, once all are there.
+// fleetParts returns the engine components that a fleet member uses. Call it after all of them are created.
 func (o *Orchestrator) fleetParts(notices *events.Notices) fleet.Parts {
 	return fleet.Parts{
 		Record: o.record, Health: o.health, Staging: o.staging, Archives: o.c.Archives, Turn: o.turn, Notices: notices, Output: &o.output,
@@ -83,13 +84,13 @@ func (o *Orchestrator) fleetParts(notices *events.Notices) fleet.Parts {
 		Observe: o.observeOwn, ObserveAll: o.observe,
 		ObserveRun: func(ctx context.Context) (decide.View, error) { return o.observeBy(ctx, o.record.ReadRun) },
 		Report: func(ctx context.Context) PeerReport {
-			r, _ := o.machineReport(ctx) // the loop meets the same error
+			r, _ := o.machineReport(ctx) // the loop gets the same error
 			return r
 		},
 	}
 }
 
-// rules are those of a run that begins here.
+// rules returns the limits for a run that is started on this member.
 func (c Config) rules() tracking.Rules {
 	return tracking.Rules{MaxUnavailable: 1, MemberTimeout: c.MemberTimeout, RestartLease: c.RestartLease, MinHealthy: c.MinHealthy}
 }

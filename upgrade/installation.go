@@ -10,7 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/events"
 )
 
-// nameSender has the hooks Ended and Notify learn which installation calls them.
+// nameSender wraps the Ended and Notify hooks so that each event names the server, cluster or fleet that sends it.
 func (c *Config) nameSender(store tracking.Store) {
 	i := &events.Installation{
 		Name:    plaintext.Value(os.Getenv(binfile.Variable(c.Started.Identity.Product, "INSTALLATION"))),

@@ -22,8 +22,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
-// launch begins a run, and returns its ID. may is asked first, with each new view. It returns done if
-// the run on record is the one that was asked for.
+// launch starts the run that l describes and returns its ID. It implements Start, Retry and Rollback.
+//
+// Each attempt first calls admit with the current state. admit returns an error to refuse the request, or done if the
+// recorded run already is the requested one; launch then returns that run's ID.
 func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, admit func(decide.View) (done bool, err error)) (string, error) {
 	select {
 	case o.starting <- struct{}{}:
@@ -38,8 +40,8 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, admit func(d
 	if err := o.life.AwaitRunning(); err != nil {
 		return "", err
 	}
-	var id, begun string       // of the run on record, if that is the answer; of the new run
-	var nudge []cluster.Member // members that do not follow the record now
+	var id, begun string       // the existing run, if admit reports done; the new run
+	var nudge []cluster.Member // members that may not be watching the record
 	deadline := time.Now().Add(peer.UnseenFor)
 	err := o.update(ctx, func(v decide.View) (*tracking.Run, error) {
 		id, begun, nudge, v.Named = "", "", nil, l.To
@@ -71,7 +73,7 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, admit func(d
 		if back && len(unseen) > 0 {
 			o.progress.CountStalled(ctx, &v, unseen)
 		}
-		if v.Run.Status == tracking.Staged && !back { // what was decided for the upload holds for the run
+		if v.Run.Status == tracking.Staged && !back { // members excluded at the upload stay excluded
 			l.Forget = decide.Union(l.Forget, slices.DeleteFunc(slices.Clone(v.Run.Forgotten), v.Healthy))
 		}
 		if err := v.Startable(l); err != nil {
@@ -105,9 +107,8 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, admit func(d
 	return begun, nil
 }
 
-// begin plans and checks the run that l asks for, and returns it in the state in which it works.
-// All options are in that one value: of two operators at the same moment one wins, with all that
-// it asked for.
+// begin plans and checks the run that l requests, and returns it in the Working state for the caller to write. That one
+// value holds all options, so the options of two concurrent requests are never mixed.
 func (o *Orchestrator) begin(ctx context.Context, v decide.View, l *decide.Launch) (tracking.Run, error) {
 	r, rel, err := o.newRun(ctx, v, *l)
 	if err != nil {
@@ -176,8 +177,8 @@ func (o *Orchestrator) begin(ctx context.Context, v decide.View, l *decide.Launc
 	return r, nil
 }
 
-// newRun is the run that is to begin, and the release that it is about; a
-// rollback has none.
+// newRun returns the initial value of the upgrade, retry or rollback that l requests, and the verified release to
+// install. A rollback has no release.
 func (o *Orchestrator) newRun(ctx context.Context, v decide.View, l decide.Launch) (r tracking.Run, rel archive.Verified, err error) {
 	old := v.Run
 	again := l.Again || l.Back && v.ResumesRollback() && v.WayBack().To == old.Archive.Version
@@ -210,14 +211,16 @@ func (o *Orchestrator) newRun(ctx context.Context, v decide.View, l decide.Launc
 	return r, rel, err
 }
 
-// runChecks checks this machine and the other members for the run r that is to begin.
+// runChecks tests the prerequisites of the new run r, and returns this member's result. It returns a refusal if a
+// blocking check fails here or on another member.
 func (o *Orchestrator) runChecks(ctx context.Context, v decide.View, r tracking.Run, rel archive.Verified,
 	l decide.Launch) (tracking.Checked, error) {
 	if r.Kind == tracking.KindRollback {
 		return o.checkRollback(ctx, v, r, l)
 	}
 	result, checks := o.checker.ForRun(ctx, v, r.ID, rel, l.Skip)
-	// The run finds the failure of an excused member again. A binary that does not start is refused now.
+	// If the run tolerates this member's failure, leave it for the run to find again. A binary that does not start is
+	// always refused now.
 	starts := !slices.ContainsFunc(checks, func(k Check) bool { return k.ID == precheck.Starts && k.Result == Fail })
 	excused := v.ExcuseMembers(slices.Clone(checks), r.Rules.Rollout)
 	if starts && precheck.Refuse(checks) != nil && precheck.Refuse(excused) == nil {

@@ -10,7 +10,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 )
 
-// Legacy stages an archive and starts it, as one request. It is for a single server.
+// Legacy upgrades a standalone server in a single call, which combines [Orchestrator.Stage] and [Orchestrator.Start].
+// If the start fails, an archive that this call has staged is removed again. It is refused in a cluster of several
+// members.
 func (o *Orchestrator) Legacy(ctx context.Context, body io.Reader, opt StageOptions) (Staged, error) {
 	members, err := o.c.Cluster.Members(ctx)
 	if err != nil {
@@ -24,7 +26,7 @@ func (o *Orchestrator) Legacy(ctx context.Context, body io.Reader, opt StageOpti
 		return st, err
 	}
 	if _, err := o.Start(ctx, StartOptions{By: opt.By, Note: opt.Note, Skip: opt.Skip}); err != nil {
-		// One request, one outcome: what it staged goes with it.
+		// A failed request must not leave its archive staged.
 		if !st.Already {
 			if e := o.Unstage(context.WithoutCancel(ctx), UnstageOptions{By: opt.By}); e != nil {
 				o.c.Logger.Warn("cannot unstage an archive that could not be started", "error", e)

@@ -20,12 +20,12 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// Run does this member's part in upgrades until ctx is done, and then returns nil.
-// Without it nothing moves. Call it once, and wait for it before main returns.
+// Run performs this member's part in upgrades until ctx is done, and then returns nil. No upgrade makes progress
+// without it. Call it once, and wait for it before main returns.
 //
-// It returns an error only if the server cannot go on: Stop was called, and neither the
-// new program nor the old one could be started. The process must end then. If somebody
-// else restarts the process, Run waits for ctx.
+// Run returns an error only if the server cannot continue: [Config.Stop] was called, but neither the new nor the old
+// binary could be started. The process must then exit. If the restart is left to another process, such as a supervisor,
+// Run waits for ctx.
 func (o *Orchestrator) Run(ctx context.Context) error {
 	o.announce()
 	defer o.binaries.Lock()()
@@ -49,7 +49,7 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 		select {
 		case <-o.shutdown.Requested():
 			cancel()
-		case <-o.asOld.Retired(): // its heartbeats would hide a crash of its successor
+		case <-o.asOld.Retired(): // this process's heartbeats would hide a crash of its successor
 			retire()
 			leaveFleet()
 		case <-looping.Done():
@@ -72,7 +72,7 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 	if err == nil {
 		err = o.shutdown.Park(ctx)
 	}
-	if !o.c.inCatchUp { // after CatchUp the server goes on
+	if !o.c.inCatchUp { // after CatchUp, the server keeps running
 		o.old.Stop(o.started.OnTrial())
 	}
 	if err != nil {
@@ -84,8 +84,8 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 	return nil
 }
 
-// runInBackground calls run in a goroutine. await waits for its end, since it writes files; but not for a disk
-// or a hook that hangs.
+// runInBackground calls run in a goroutine. await waits for run to return, because run may be writing files. It waits
+// at most five seconds, in case a disk or a hook hangs.
 func runInBackground(ctx context.Context, run func(context.Context)) (await func()) {
 	done := make(chan struct{})
 	go func() {
@@ -100,8 +100,8 @@ func runInBackground(ctx context.Context, run func(context.Context)) (await func
 	}
 }
 
-// announce logs how this process has started, and notes that the application knows of an automatic
-// rollback by now.
+// announce logs how this process started. It also records in the journal that the application has been notified of any
+// automatic rollback, so that later starts do not report it again.
 func (o *Orchestrator) announce() {
 	s, log := o.started, o.c.Logger
 	log.Info("started", "product", s.Identity.Product, "version", s.Identity.Version,
@@ -122,11 +122,11 @@ func (o *Orchestrator) announce() {
 	}
 }
 
-// startupGrace is how long a binary on trial leaves the record alone, unless it is ready earlier.
-// Clients have waited since the restart, and their answers go before any wait for the disk.
+// startupGrace is how long a binary on trial postpones reading the record, unless it is ready earlier. Clients have
+// been waiting since the restart, so their responses take priority over disk access.
 const startupGrace = 250 * time.Millisecond
 
-// loop does one step after the other until ctx is done. It returns only a *turn.FatalError.
+// loop takes steps until ctx is done, and retries failed steps with back-off. Its only error is a *turn.FatalError.
 func (o *Orchestrator) loop(ctx context.Context) error {
 	reader := o.record.NewReader()
 	failures := 0
@@ -143,7 +143,7 @@ func (o *Orchestrator) loop(ctx context.Context) error {
 			reader.Await(ctx, timeout)
 			continue
 		}
-		if errors.Is(err, tracking.ErrConflict) { // a leader would read every report again
+		if errors.Is(err, tracking.ErrConflict) { // Invalidate would make a leader reread every report
 			reader.InvalidateOwn()
 		} else {
 			reader.Invalidate()
@@ -151,10 +151,10 @@ func (o *Orchestrator) loop(ctx context.Context) error {
 		if errors.As(err, new(*turn.FatalError)) {
 			return err
 		}
-		if ctx.Err() != nil || errors.Is(err, tracking.ErrConflict) { // somebody else has written first
+		if ctx.Err() != nil || errors.Is(err, tracking.ErrConflict) { // another writer was first
 			continue
 		}
-		o.turn.Undrain() // clients do not wait for our problems
+		o.turn.Undrain() // clients must not wait while the step is retried
 		o.rolling.Undrain()
 		o.timers.interrupt()
 		o.noteShortage(err)
@@ -164,7 +164,7 @@ func (o *Orchestrator) loop(ctx context.Context) error {
 		}
 		repeated, delay := failures > 0, backoff.Delay(failures, 50*time.Millisecond, 5*time.Second)
 		failures++
-		if !repeated || o.c.Disabled == nil { // that cause lasts until a restart
+		if !repeated || o.c.Disabled == nil { // log only once if disabled, which lasts until a restart
 			o.c.Logger.Warn("upgrade step failed, retrying", "after", delay, "error", err)
 		}
 		wait.For(ctx, delay)
@@ -172,7 +172,8 @@ func (o *Orchestrator) loop(ctx context.Context) error {
 	return nil
 }
 
-// step observes, decides, and does one step. It returns the timeout for record.Reader.Await.
+// step is one iteration of the control loop: it observes the state, chooses the next action and performs it. It returns
+// how long the loop may then wait for a change, as the timeout for record.Reader.Await.
 func (o *Orchestrator) step(ctx context.Context, reader *record.Reader) (time.Duration, error) {
 	if err := reader.Subscribe(ctx); err != nil {
 		return 0, o.readFailed(ctx, err)
@@ -183,7 +184,7 @@ func (o *Orchestrator) step(ctx context.Context, reader *record.Reader) (time.Du
 	}
 	o.updateSnapshot(v)
 	o.turn.CollectOutput(ctx, v)
-	unproven := o.rolling.Observe(ctx, &v) // first, since it takes the cuts of a rolling restart
+	unproven := o.rolling.Observe(ctx, &v) // before ReportCuts, to claim work cut by a rolling restart
 	o.turn.ReportCuts(ctx)
 	if o.fleet != nil {
 		o.fleet.Follow(ctx, v)
@@ -204,7 +205,8 @@ func (o *Orchestrator) step(ctx context.Context, reader *record.Reader) (time.Du
 	o.successor.Observe(&v)
 	o.progress.Observe(ctx, v)
 	v.Local.Standing = o.standing()
-	// The time of a trial counts only while the record can be read, and a stalled replica reports no change.
+	// Reread the run at the next step: a trial's clock runs only while the record is readable, and a stalled replica
+	// reports no changes.
 	if v.Local.Trial != nil || v.Local.Standing.Stalled || v.PollsRestart() {
 		reader.InvalidateRun()
 	}
@@ -215,8 +217,7 @@ func (o *Orchestrator) step(ctx context.Context, reader *record.Reader) (time.Du
 		return decide.Soonest(decide.Soonest(s.Wait, o.peers.NudgeGranted(ctx, v)), eventsDue), nil
 	}
 	err = o.do(ctx, v, s)
-	// What this machine cannot do must not keep it from coordinating: limits still run out, and
-	// cancellations still take effect.
+	// A local failure must not keep the leader from coordinating: time limits and cancellations must still take effect.
 	if err != nil && s.Do != decide.ActSwap && ctx.Err() == nil &&
 		!errors.Is(err, tracking.ErrConflict) && !errors.As(err, new(*turn.FatalError)) {
 		if c := v.Coordinate(); c.Do == decide.ActSwap {
@@ -226,8 +227,8 @@ func (o *Orchestrator) step(ctx context.Context, reader *record.Reader) (time.Du
 	return -1, err
 }
 
-// decide returns the next step. Some things are too costly to observe each time, so it asks for them
-// only if the step depends on them, and then decides again.
+// decide returns the next step for v. Some inputs, such as the Ready hook and queries to other members, are too costly
+// for every iteration. It gathers them only if the chosen step depends on them, and then chooses again.
 func (o *Orchestrator) decide(ctx context.Context, v *decide.View) decide.Step {
 	o.turn.ObserveBusy(v)
 	s := decide.Next(*v)
@@ -254,7 +255,7 @@ func (o *Orchestrator) decide(ctx context.Context, v *decide.View) decide.Step {
 		o.progress.Confirm(ctx, v, witnesses, peer.Question{})
 		s = decide.Next(*v)
 	}
-	// The final result of a run calls no member down that serves.
+	// Before a run ends, query the unhealthy members, so that its result does not list a serving member as down.
 	ends := s.Run.Status == tracking.Failed || s.Run.Status == tracking.Finished
 	if s.Do == decide.ActSwap && ends && v.Run.Status == tracking.Working {
 		probed := *v
@@ -266,7 +267,7 @@ func (o *Orchestrator) decide(ctx context.Context, v *decide.View) decide.Step {
 	return s
 }
 
-// do has the part that owns it do the step s, which was decided from v.
+// do dispatches the step s, which was chosen from v, to the component that performs it.
 func (o *Orchestrator) do(ctx context.Context, v decide.View, s decide.Step) error {
 	switch s.Do {
 	case decide.ActSweep:
@@ -287,8 +288,8 @@ func (o *Orchestrator) do(ctx context.Context, v decide.View, s decide.Step) err
 	return err
 }
 
-// noteShortage remembers whether the last step has failed for lack of disk space or of file
-// descriptors, for Status. The record cannot show that: it may be what cannot be written.
+// noteShortage remembers for Status whether the last step failed for lack of disk space or file descriptors. This is
+// kept in memory, because the shortage may prevent writing the record.
 func (o *Orchestrator) noteShortage(err error) {
 	var remedy string
 	switch {
@@ -304,7 +305,7 @@ func (o *Orchestrator) noteShortage(err error) {
 		Reason: api.ReasonOutOfResources, Member: o.self, Because: []string{o.self}, Since: time.Now().UTC(),
 		Message: o.self + " cannot continue: " + err.Error(), Do: remedy + "; it retries automatically",
 	}
-	// The first message stays: each try names another temporary file.
+	// Keep the first message, because each attempt names a different temporary file.
 	if was := o.shortage.Load(); was == nil || was.Do != w.Do {
 		o.shortage.Store(w)
 	}

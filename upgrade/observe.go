@@ -10,21 +10,22 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// observe reads the whole record anew, for a request.
+// observe returns a fresh view of the cluster for an operator's request. It reads the whole record.
 func (o *Orchestrator) observe(ctx context.Context) (decide.View, error) {
 	return o.observeBy(ctx, o.record.ReadAll)
 }
 
-// observeOwn is observe for what every member may do at once: only the leader reads the reports of others.
+// observeOwn is a cheaper observe, for work that all members may do concurrently. It reads the reports of other members
+// only on the leader.
 func (o *Orchestrator) observeOwn(ctx context.Context) (decide.View, error) {
 	return o.observeBy(ctx, o.record.NewReader().ReadOwn)
 }
 
-// observeBy completes the view that read returns with what the parts know.
+// observeBy calls read for a view of the shared record, and adds the local state of this member's components.
 //
-// Each part fills its own fields of Local under its own lock, so the view is not of one instant.
-// That is safe: only the loop acts on Local, and outside the loop only staging changes its fields,
-// none of which has to agree with one of another part.
+// Each component fills its fields of View.Local under its own lock, so the view is not atomic. That is safe because
+// only the loop acts on Local. Outside the loop only staging changes its fields, and those need not agree with any
+// other component's.
 func (o *Orchestrator) observeBy(ctx context.Context, read func(context.Context) (decide.View, error)) (decide.View, error) {
 	v, err := read(ctx)
 	if err != nil {
@@ -57,17 +58,20 @@ func (o *Orchestrator) standing() tracking.Standing {
 	return s
 }
 
-// update changes the run as edit says: see record.Record.Request.
+// update calls edit with a fresh view and writes the run that it returns, retrying after conflicts. A nil run writes
+// nothing. See record.Record.Request.
 func (o *Orchestrator) update(ctx context.Context, edit func(decide.View) (*tracking.Run, error)) error {
 	return o.record.Request(ctx, o.observe, edit)
 }
 
-// probeUnhealthy asks the members that the membership calls unhealthy: see peer.Others.ProbeUnhealthy.
+// probeUnhealthy directly queries the members that the membership reports as unhealthy. It marks one as healthy in v if
+// counts accepts its report. See peer.Others.ProbeUnhealthy for the result.
 func (o *Orchestrator) probeUnhealthy(ctx context.Context, v *decide.View, counts func(PeerReport) bool) []string {
 	return o.peers.ProbeUnhealthy(ctx, v, o.PeerReport, counts)
 }
 
-// askVersions brings v up to date with what the members run and keep: see peer.Others.Versions.
+// askVersions asks the members which binaries they run and keep, updates v.Reports, and returns the responses by member
+// ID. See peer.Others.Versions.
 func (o *Orchestrator) askVersions(ctx context.Context, v decide.View) map[string]PeerReport {
 	own := v.Reports[v.Self]
 	own.Keeps = o.binaries.Kept()
@@ -75,7 +79,7 @@ func (o *Orchestrator) askVersions(ctx context.Context, v decide.View) map[strin
 	return o.peers.Versions(ctx, v)
 }
 
-// timers are decide.Timers on the real clock, shared by the loop and the requests.
+// timers wraps decide.Timers with the real clock and a lock, because the loop and the requests share it.
 type timers struct {
 	mu sync.Mutex
 	t  decide.Timers

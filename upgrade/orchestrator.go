@@ -36,18 +36,20 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/turn"
 )
 
-// An Orchestrator does one member's part in the upgrades of its cluster. Every member
-// runs one. They never command each other: each reads the shared record, computes the
-// next step with the same function, and does it only if it could write that into the
-// record first.
+// An Orchestrator performs one server's part in upgrades, and handles operator requests such as [Orchestrator.Stage],
+// [Orchestrator.Start] and [Orchestrator.Rollback]. Create it with [New], and then call [Orchestrator.Run].
 //
-// Its methods may be called at the same time. An operator can use any member.
+// Every member of a cluster runs an Orchestrator, and an operator can send a request to any of them. None commands
+// another: each reads the shared record, computes the next step with the same function, and takes that step only after
+// writing it to the record.
+//
+// An Orchestrator is safe for concurrent use.
 type Orchestrator struct {
 	c       Config
 	self    string
-	started *guard.Started // c.Started, and the guard of this process
+	started *guard.Started // the internal state behind c.Started
 
-	// The parts, from the bottom up. Each owns its state, and uses only those before it.
+	// The components, from the lowest layer up. Each owns its state, and uses only those listed before it.
 	life      *lifecycle.State
 	record    *record.Record
 	health    *health.Monitor
@@ -71,24 +73,25 @@ type Orchestrator struct {
 	turn      *turn.Turn
 	rolling   *rolling.Restarter
 
-	// These two use the verbs, as an operator does.
+	// These two call the Orchestrator's public methods, as an operator does.
 	bake *bake.Monitor
 	feed *autoupdate.Follower
 
-	fleet *fleet.Member // nil in any other cluster
+	fleet *fleet.Member // nil without Config.Fleet
 
 	// The state of the loop.
 	timers   *timers
-	snapshot atomic.Pointer[Snapshot]         // written by New, and then by the loop alone
-	shortage atomic.Pointer[tracking.Waiting] // why the last step failed, if the machine lacks something
+	snapshot atomic.Pointer[Snapshot]         // written by New, and then only by the loop
+	shortage atomic.Pointer[tracking.Waiting] // set if the last step lacked disk space or descriptors
 
-	// The state of the verbs. Checks of the machine have a queue of their own: other members ask
-	// for them, and two members that check the cluster at once would wait for each other.
+	// The state of operator requests. Machine checks have their own queue because other members request them: with one
+	// queue, two members that check the cluster at the same time would wait for each other.
 	starting                     chan struct{} // held while a run is being started
 	clusterChecks, machineChecks *checkQueue
 }
 
-// New returns an Orchestrator. The error names everything that is missing in c.
+// New returns an [Orchestrator] for c, which does nothing until you call [Orchestrator.Run]. It returns an error if c
+// is invalid, and that error lists all missing fields.
 func New(c Config) (*Orchestrator, error) {
 	c, err := c.withDefaults()
 	if err != nil {
@@ -216,7 +219,8 @@ func New(c Config) (*Orchestrator, error) {
 	return o, nil
 }
 
-// prepareHandOver connects the restart method with the engine, if that is a hand-over.
+// prepareHandOver returns the state that this process needs once it has handed its sockets to a successor. If c.Restart
+// is such a hand-over, prepareHandOver wraps it to maintain that state.
 func (c *Config) prepareHandOver(started *guard.Started) *oldproc.Self {
 	self := oldproc.NewSelf(started)
 	if !c.Restart.Overlaps {
@@ -231,7 +235,7 @@ func (c *Config) prepareHandOver(started *guard.Started) *oldproc.Self {
 	return self
 }
 
-// alternateNames are those that the program may have in an archive besides the name of its file.
+// alternateNames returns the names that the binary may have in an archive, other than its file name.
 func (c Config) alternateNames() (names []string) {
 	for _, name := range []string{c.ProgramName, c.Started.Identity.Product} {
 		if name != "" && name != c.Started.Program.Base() && !slices.Contains(names, name) {
@@ -241,7 +245,7 @@ func (c Config) alternateNames() (names []string) {
 	return names
 }
 
-// policy is which releases the application accepts.
+// policy returns the rules that an archive must satisfy: product, platform, signatures and size.
 func (c Config) policy(s *guard.Started) archive.Policy {
 	return archive.Policy{
 		Product: s.Identity.Product, Program: s.Program.Base(), Names: c.alternateNames(), Platforms: []archive.Platform{s.Platform()},
@@ -250,8 +254,7 @@ func (c Config) policy(s *guard.Started) archive.Policy {
 	}
 }
 
-// machine is what the checks of this machine know from the start. own says that the application
-// has a Replacer of its own.
+// machine returns the fixed inputs for the pre-upgrade checks of this machine.
 func (c Config) machine(s *guard.Started, customReplacer bool) precheck.Machine {
 	return precheck.Machine{
 		Member: string(c.Cluster.Self()), Program: s.Program, Names: c.alternateNames(), Platform: s.Platform(),
@@ -261,7 +264,8 @@ func (c Config) machine(s *guard.Started, customReplacer bool) precheck.Machine 
 	}
 }
 
-// withMeasurements adds to a what canary analysis measures; nothing if the application has turned that off.
+// withMeasurements returns a with the sources of traffic and resource data for canary analysis. If the application
+// skips that analysis, it disables the traffic meter and returns a unchanged.
 func (c Config) withMeasurements(a canary.Config) canary.Config {
 	if slices.Contains(c.SkipChecks, api.CheckCanary) {
 		if meter := c.Restart.Traffic; meter != nil {
@@ -278,7 +282,7 @@ func (c Config) withMeasurements(a canary.Config) canary.Config {
 	return a
 }
 
-// limits are those of the trial of the next binary.
+// limits returns the crash and time limits for the trial of the next binary.
 func (c Config) limits() turn.Limits {
 	return turn.Limits{
 		StartLimit: c.StartLimit, StartTime: c.StartTime, MinHealthy: c.MinHealthy,

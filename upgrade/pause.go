@@ -11,21 +11,22 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// Pause lets no further member begin its turn. Turns that have begun are completed. Pause
-// returns once it is on record. Pausing a paused run succeeds.
+// Pause suspends the upgrade or rollback in progress. Members that have begun their turn complete it, but no others
+// begin until [Orchestrator.Resume]. Pause returns once the pause is stored in the shared record. Pausing a paused run
+// succeeds.
 func (o *Orchestrator) Pause(ctx context.Context, opt PauseOptions) error {
 	return o.setDesired(ctx, func(v decide.View, r *tracking.Run) bool {
 		if r.Wish == tracking.Pause {
-			if r.PausedBy != decide.ByAnalysis && r.PausedBy != decide.ByPolicy { // those pauses can end by themselves
+			if r.PausedBy != decide.ByAnalysis && r.PausedBy != decide.ByPolicy { // those pauses can end automatically
 				return false
 			}
 			if r.PausedBy == decide.ByAnalysis {
-				r.Analysis.Held = false // this pause outlasts the alarm, and its end overrules nothing
+				r.Analysis.Held = false // this pause outlasts the alarm, and resuming does not override it
 			}
 		}
 		r.Wish, r.PausedBy, r.PausedAt = tracking.Pause, opt.By, v.Now
 		if r.Waiting != nil && r.Waiting.Reason == reasons.MemberBusy {
-			r.Waiting = nil // nobody would update it during the pause
+			r.Waiting = nil // it would go stale during the pause
 		}
 		text := "paused" + decide.By(opt.By) + "; no further member is started"
 		if n := len(r.Turns); n == 1 {
@@ -38,12 +39,13 @@ func (o *Orchestrator) Pause(ctx context.Context, opt PauseOptions) error {
 	})
 }
 
-// Resume lets a paused run go on. Resuming a run that is not paused succeeds. If canary analysis has paused the run,
-// that is overruled for the rest of the run. So is Config.Busy, if the run is not paused and waits for a busy member.
+// Resume continues a paused upgrade or rollback. Resuming a run that is not paused succeeds. Resume also overrides
+// these automatic holds:
 //
-// It also lets a fleet go on that is halted since its record has lost commits. A pause stays then.
-//
-// After the end of a run it overrules an alarm of canary analysis, which then ends with the analysis.
+//   - If canary analysis has paused the run, its alarm is overridden for the rest of the run.
+//   - If the run is not paused but waits for a busy member, [Config.Busy] is ignored for the rest of the run.
+//   - If a fleet is halted because its database has lost commits, the halt ends. A pause then stays in effect.
+//   - If canary analysis has raised an alarm and the run has ended, the alarm and the analysis both end.
 func (o *Orchestrator) Resume(ctx context.Context, opt PauseOptions) error {
 	if halted, err := o.resumeFleet(ctx, opt); halted || err != nil {
 		return err
@@ -73,7 +75,7 @@ func (o *Orchestrator) Resume(ctx context.Context, opt PauseOptions) error {
 	})
 }
 
-// resumeFleet ends the halt of a fleet, and reports whether there was one.
+// resumeFleet clears the halt that a fleet enters when its database loses commits, and reports whether it was halted.
 func (o *Orchestrator) resumeFleet(ctx context.Context, opt PauseOptions) (halted bool, err error) {
 	if o.fleet == nil {
 		return false, nil
@@ -90,8 +92,8 @@ func (o *Orchestrator) resumeFleet(ctx context.Context, opt PauseOptions) (halte
 	return halted, err
 }
 
-// setDesired edits the desired state of the run that works; edit returns false if there is
-// nothing to write.
+// setDesired applies edit to the run in progress, to pause or resume it. edit returns false if there is nothing to
+// write. The request is refused if no run is in progress, or if the run is being cancelled.
 func (o *Orchestrator) setDesired(ctx context.Context, edit func(decide.View, *tracking.Run) bool) error {
 	return o.update(ctx, func(v decide.View) (*tracking.Run, error) {
 		r := v.Draft()

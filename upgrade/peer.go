@@ -19,12 +19,11 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// peerReadyTimeout is how long a report waits for the Ready hook: the member that asks waits a second.
+// peerReadyTimeout is how long PeerReport waits for the Ready hook. The requesting member waits only one second.
 const peerReadyTimeout = 700 * time.Millisecond
 
-// PeerReport says what this member is, and whether it is ready. It waits less than a
-// second for the Ready hook of the application. An answer of the hook is used again for a
-// moment, so that frequent calls cost little.
+// PeerReport returns this member's version, readiness and other local state. Package httpapi serves it to the other
+// members. It waits less than a second for [Config.Ready], and caches that result briefly, so frequent calls are cheap.
 func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
 	r, err := o.machineReport(ctx)
 	if err != nil {
@@ -47,7 +46,7 @@ func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
 	return r, nil
 }
 
-// machineReport is the part of PeerReport that seldom changes.
+// machineReport returns the fields of a PeerReport that seldom change. It does not call the Ready hook.
 func (o *Orchestrator) machineReport(ctx context.Context) (PeerReport, error) {
 	s, r := o.started, o.localReport()
 	if broken := s.Ledger.Now().Broken; broken != nil {
@@ -64,7 +63,7 @@ func (o *Orchestrator) machineReport(ctx context.Context) (PeerReport, error) {
 	return r, err
 }
 
-// localReport is the part of PeerReport that this process knows without asking.
+// localReport returns the fields of a PeerReport that this process already knows, without querying anything.
 func (o *Orchestrator) localReport() PeerReport {
 	s, j := o.started, o.started.Ledger.Now()
 	r := PeerReport{
@@ -80,9 +79,11 @@ func (o *Orchestrator) localReport() PeerReport {
 	return r
 }
 
-// Healthy returns nil if this member should get clients: Run has begun, the Ready hook agrees, and in a fleet
-// its program is not too old for the shared data. The error is a *Refusal with the reason Outdated in that case.
-// Use it for the health check of a load balancer: frequent calls share one call of the hook.
+// Healthy returns nil if this member should receive clients. Use it for a load balancer's health check; frequent calls
+// share one call of [Config.Ready].
+//
+// It returns an error before [Orchestrator.Run] has begun, and while the Ready hook fails. If the binary is too old for
+// the shared data of its fleet, the error is a [*Refusal] with the reason Outdated.
 func (o *Orchestrator) Healthy(ctx context.Context) error {
 	if o.fleet != nil {
 		o.started.Gate.Used.Store(true)
@@ -93,8 +94,9 @@ func (o *Orchestrator) Healthy(ctx context.Context) error {
 	return o.health.Ready(ctx)
 }
 
-// PeerLook makes this member read the record again; until it has, its PeerReport names no
-// leader. It permits nothing.
+// PeerLook makes this member reread the shared record. Other members request it through package httpapi after they have
+// changed the record. It is only a wake-up call and authorizes nothing. Until the record is read,
+// [Orchestrator.PeerReport] names no leader.
 func (o *Orchestrator) PeerLook(context.Context) error {
 	o.peers.InvalidateLeader()
 	o.record.Wake()
@@ -102,9 +104,9 @@ func (o *Orchestrator) PeerLook(context.Context) error {
 	return nil
 }
 
-// PeerQuestion answers another member's question about the replica and the leadership of this one. Question and answer
-// are JSON objects that only members interpret. Without this method in the Upgrader of an httpapi.Handler, the other
-// members can neither check the progress of this one nor compare replicas with it.
+// PeerQuestion handles another member's query about this member's replication progress, checksum and leadership. Query
+// and response are JSON objects that only members interpret. If you wrap the Orchestrator for package httpapi, forward
+// this method, or other members can neither check this member's progress nor compare replicas with it.
 func (o *Orchestrator) PeerQuestion(ctx context.Context, question json.RawMessage) (json.RawMessage, error) {
 	var q peer.Question
 	if err := json.Unmarshal(question, &q); err != nil {
@@ -126,11 +128,11 @@ func (o *Orchestrator) PeerQuestion(ctx context.Context, question json.RawMessag
 	return json.Marshal(r)
 }
 
-// PeerProbe returns a function that asks a member how it is, for the field Probe of
-// cluster.Static. A member is healthy if it says that it is ready. If another member
-// answers than the one that was asked, that is an error. The answer also tells whether
-// the member leads; if it does not know who leads, that stays as it was. Path is the
-// Config.PeerPath of the members; DefaultPeerPath if empty.
+// PeerProbe returns a health probe for the Probe field of [cluster.Static]. The probe uses client to request a member's
+// report at path, which is the members' [Config.PeerPath], or [DefaultPeerPath] if empty.
+//
+// The member counts as healthy if it reports that it is ready. The probe also updates its Leader field, unless the
+// member knows no leader. A response from a different member is an error.
 func PeerProbe(client *http.Client, path string) func(ctx context.Context, m cluster.Member) (cluster.Member, error) {
 	p := peer.NewClient(client, path)
 	return func(ctx context.Context, m cluster.Member) (cluster.Member, error) {
@@ -149,10 +151,11 @@ func PeerProbe(client *http.Client, path string) func(ctx context.Context, m clu
 	}
 }
 
-// PeerBlob opens the archive d for another member, and returns its size. Only the archive
-// that the record names can be opened. At most Config.UploadSlots are open at a time. A
-// caller that would wait too long gets a *Refusal of kind Busy, and tries another member.
-// The caller must close the reader.
+// PeerBlob opens the archive with digest d for another member to download, and returns its size. The caller must close
+// the reader. Only the archive that the shared record refers to can be opened.
+//
+// At most [Config.UploadSlots] readers are open at a time. A caller that would wait too long gets a [*Refusal] of kind
+// [Busy], and should try another member.
 func (o *Orchestrator) PeerBlob(ctx context.Context, d archive.Digest) (r io.ReadSeekCloser, size int64, err error) {
 	return o.staging.Serve(ctx, d)
 }

@@ -19,7 +19,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
-// Plan says what a run would do. It changes nothing.
+// Plan previews an upgrade without changing anything. It reports the order of the members, the time limits, the effect
+// on clients and any failed checks, for the archive that opt.Head describes or else for the staged archive.
 func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, error) {
 	if err := rollout.Validate(opt.Rollout); err != nil {
 		return PlanReport{}, err
@@ -46,7 +47,7 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 	if c.Archive != nil {
 		p.To = c.Archive.Manifest.Version
 		if p.To == "" && v.Run.Archive.Sums == string(c.Archive.Sums) {
-			p.To = v.Brought() // it was started before
+			p.To = v.Brought() // an earlier start has probed the version
 		}
 		p.ID = o.plan(v, *c.Archive, rules.Rollout).ID
 	}
@@ -116,9 +117,8 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 	return p, nil
 }
 
-// targetDigest is the digest of what the member of r is to run, "" if that is not
-// known. It is taken to be of the platform of the member asked unless it says
-// otherwise.
+// targetDigest returns the digest of the binary in c.Archive that the member with report r would install, or "" if it
+// is unknown. If r names no platform, that of the local member is assumed.
 func targetDigest(c CheckReport, r tracking.Report) string {
 	if c.Archive == nil {
 		return ""
@@ -132,7 +132,7 @@ func targetDigest(c CheckReport, r tracking.Report) string {
 	return string(c.Archive.For(p)[c.Program].Digest)
 }
 
-// standaloneCost says what the clients of a server alone will notice.
+// standaloneCost describes, for a plan, how the restart of a standalone server affects its clients.
 func (o *Orchestrator) standaloneCost() []string {
 	cost := "the server restarts once (" + o.c.Restart.Name + "); "
 	if o.c.Drain == nil {
@@ -141,7 +141,8 @@ func (o *Orchestrator) standaloneCost() []string {
 	return []string{cost + "new connections wait meanwhile, requests in flight are finished first"}
 }
 
-// plan is what a run of rel with the rollout r would freeze now.
+// plan returns the members and rules for a run of rel with rollout r that starts now. The plan's ID is a hash of these
+// inputs, so that Start can detect a change since the operator's review.
 func (o *Orchestrator) plan(v decide.View, rel archive.Release, r tracking.Rollout) tracking.Plan {
 	p := tracking.Plan{Run: v.Run.ID, Rules: o.c.rules()}
 	p.Rules.Rollout = r

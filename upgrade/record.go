@@ -6,24 +6,26 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// Record returns the run on record.
+// Record returns the current or last run (upgrade or rollback), as stored in the record that all members share.
+// [Orchestrator.Status] returns a fuller picture that includes the members.
 func (o *Orchestrator) Record(ctx context.Context) (tracking.Run, error) {
 	return o.record.Run(ctx)
 }
 
-// Wait returns once the record has changed after since, which is the result of an earlier
-// Wait. With "" it returns at once. When the context of Run is done, Wait returns a
-// *Refusal with the reason ServerEnds, so that callers do not hold up the end of the
-// server.
+// Wait blocks until the shared upgrade state has changed after the revision since, and returns the new revision. Pass
+// the result of an earlier Wait, or "" to get the current revision immediately.
+//
+// When the context of [Orchestrator.Run] is done, Wait returns a [*Refusal] with the reason ServerEnds, so that callers
+// do not delay the shutdown.
 func (o *Orchestrator) Wait(ctx context.Context, since tracking.Revision) (tracking.Revision, error) {
 	return o.record.Wait(ctx, since)
 }
 
-// An Ending says how a run has ended: see tracking.Ending.
+// An Ending is the result of an upgrade or rollback that has finished, failed or been cancelled. [tracking.Ending]
+// documents the fields.
 type Ending = tracking.Ending
 
-// History returns how the last runs have ended, at most twenty, the latest first. A run
-// that still works is not among them.
+// History returns the results of up to twenty past upgrades and rollbacks, newest first. It omits a run in progress.
 func (o *Orchestrator) History(ctx context.Context) ([]Ending, error) {
 	return o.record.History(ctx)
 }

@@ -10,53 +10,50 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
 )
 
-// A Replacer installs releases as the program of the local server.
+// A Replacer installs a release as the local server's binary, and keeps the previous binary for a rollback. Most
+// servers use the default, [Executable]. Package upgradetest tests custom implementations.
 //
-// At every instant, the crash of the machine included, the path of the program
-// holds either the program from before or the new one, complete, with the mode,
-// owner and capabilities of the one before. Calls are never made concurrently,
-// but may be repeated, and may follow those of an earlier process. The previous
-// program lies at Program.PreviousPath, where Boot looks for it; what puts a program back
-// outside of New calls Restore if it was told of the Replacer (ProbeWith, BootWith), and
-// otherwise puts that file in place by itself. The prerequisites that are about files
-// beside the program are those of Executable: none is asked of another Replacer. Package
-// upgradetest tests for everything else that is said here.
+// At every instant, even if the machine crashes, the binary's path must hold the complete old or new binary, with the
+// mode, owner and capabilities of the old one. The previous binary must be kept at [Program.PreviousPath], where [Boot]
+// looks for it.
 //
-// In a rollback each call has a minute, and counts as failed after that.
+// Calls are never concurrent, but they may be repeated, and may continue the work of an earlier process. In a rollback,
+// a call that takes more than a minute counts as failed.
+//
+// A rollback can also happen before [New] is called. It uses a custom Replacer only if you pass that to [ProbeWith] and
+// [BootWith]; otherwise the library moves the previous binary into place itself. The pre-upgrade checks of the files
+// next to the binary apply only to Executable.
 type Replacer interface {
-	// Prepare does everything but the rename: afterwards the new program lies
-	// beside the old one, durable, complete and compared, and the old one is
-	// kept as the previous program. It may be repeated, with the same release or
-	// another. When it fails, nothing of what it made is left.
+	// Prepare does all the work of installing v except the final rename. Afterwards the new binary is stored next to
+	// the old one, complete, verified and durable, and the old one is kept as the previous binary. Prepare may be
+	// repeated, with the same release or another. If it fails, it leaves none of its files behind.
 	Prepare(ctx context.Context, v archive.Verified) (Prepared, error)
 
-	// Commit puts what was prepared in place by one rename a file, the server
-	// last, and returns when that is durable. If nothing is prepared the error
-	// wraps fs.ErrNotExist. After any other error the outcome is unknown, and
-	// either Commit or Discard may be called again.
+	// Commit installs the prepared files with one rename each, the server's binary last, and returns when that is
+	// durable. If nothing is prepared, the error wraps fs.ErrNotExist. After any other error the outcome is unknown,
+	// and either Commit or Discard may follow.
 	Commit(ctx context.Context) error
 
-	// Discard forgets what Prepare made. The previous program that was kept
-	// before stays. It is no error if nothing is prepared.
+	// Discard removes the files that Prepare created. A previous binary from an earlier upgrade is kept. Discard
+	// succeeds if nothing is prepared.
 	Discard(ctx context.Context) error
 
-	// Restore puts the previous program back, as durably. It can be repeated.
-	// If none is kept the error wraps fs.ErrNotExist.
+	// Restore durably reinstalls the previous binary. It may be repeated. If no previous binary is kept, the error
+	// wraps fs.ErrNotExist.
 	Restore(ctx context.Context) error
 
-	// PrepareBack is Prepare with the previous program, as it was, in place of a
-	// release. What Commit then displaces becomes the previous program; until it
-	// has been displaced the one that was kept stays. If none is kept the error
-	// wraps fs.ErrNotExist.
+	// PrepareBack prepares a rollback: it is like Prepare, but uses the unchanged previous binary instead of a release.
+	// The binary that Commit then replaces becomes the previous one; until then, the existing previous binary is kept.
+	// If there is none, the error wraps fs.ErrNotExist.
 	PrepareBack(ctx context.Context) (Prepared, error)
 
-	// Forget removes the previous program: there is no way back then. It is no
-	// error if none is kept. While something is prepared it is refused with an
-	// error that wraps fs.ErrExist, and nothing is removed.
+	// Forget deletes the previous binary, so that no rollback is possible. It succeeds if none is kept. While files are
+	// prepared, it deletes nothing and returns an error that wraps fs.ErrExist.
 	Forget(ctx context.Context) error
 }
 
-// restoreWith is how the guard restores the previous binary with a Replacer of the application's own.
+// restoreWith returns the function with which package guard restores the previous binary through a custom Replacer. It
+// returns nil if newReplacer is nil.
 func restoreWith(newReplacer func(Program) Replacer) guard.Back {
 	if newReplacer == nil {
 		return nil
@@ -66,14 +63,14 @@ func restoreWith(newReplacer func(Program) Replacer) guard.Back {
 	}
 }
 
-// Prepared is what a Prepare found and made.
+// Prepared describes a binary that a [Replacer] has written to disk but not yet installed.
 type Prepared struct {
-	Program archive.Digest // of the new program
-	Path    string         // where it lies until Commit: an executable file
-	Notes   []string       // what was done otherwise than usual, a sentence each
+	Program archive.Digest // digest of the new binary
+	Path    string         // path of the new binary until Commit; the file must be executable
+	Notes   []string       // one sentence for each deviation from the usual procedure
 }
 
-// asBuiltin returns r as package swap knows it; nil if r is the application's own.
+// asBuiltin returns the internal form of r if it is an *Executable, and nil if it is a custom Replacer.
 func asBuiltin(r Replacer) *swap.Executable {
 	if e, ok := r.(*Executable); ok {
 		return e.swap()
@@ -81,7 +78,7 @@ func asBuiltin(r Replacer) *swap.Executable {
 	return nil
 }
 
-// innerReplacer is a Replacer as package binaries takes it.
+// innerReplacer adapts a Replacer to the interface of package binaries.
 type innerReplacer struct{ Replacer }
 
 func (r innerReplacer) Prepare(ctx context.Context, v archive.Verified) (swap.Prepared, error) {

@@ -15,44 +15,45 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// Rollback begins a run that goes back to the previous version, and returns its ID.
+// Rollback starts a run that returns all members to the previous version, and returns the run's ID. As in an upgrade,
+// the members restart one at a time or in waves, the leader last, and each restored binary is on trial. Members that
+// already run the target are skipped, and a staged archive is removed.
 //
-// All members go to the last version that ran on all of them before the present one;
-// Status.Rollback names it. Releases that failed, were cancelled or are only staged do not
-// count. Members that run that version already are passed over. It is a run like any other:
-// one member at a time or in waves, the leader last, and each program is on trial. An archive that is
-// still there is removed.
+// The target, which Status.Rollback shows, is the last version that ran on all members before the current one. Releases
+// that failed, were cancelled or are only staged do not count. A release that was rolled back, or that is newer than
+// the running one, is a target only if opt.To names it. In a fleet, a member that lacks the target's binary installs it
+// from its archive.
 //
-// In a fleet, a member that does not keep that binary installs its archive. A release that was rolled back, or that
-// is newer than what runs (StatusRollback.Forward), is a target only if To names it.
+// With opt.Now, an upgrade in progress is cancelled first. The rollback starts automatically, under the returned ID,
+// when that upgrade has ended with any result. The request is stored in the record, so neither the caller nor this
+// process has to keep running. Repeating it changes nothing.
 //
-// The error is a *Refusal, and nothing is changed, for the same reasons as with Start,
-// and if
+// If there is a target, a rolling restart is cancelled before the members are checked. Rollback waits up to 40 seconds
+// for a member that is restarting.
 //
-//	NoPrevious         no program is kept to go back to
-//	PreviousIsRunning  the kept program is the one that runs
-//	PreviousChanged    the kept file was changed
-//	DataNotReadable    the kept program cannot read the data (Started.NoWayBack, Config.Readable)
-//	Committed          the way back was given up
-//	OtherTarget        the rollback would go to another version than To, or forward without To
-//	NoCopy             RestoreData is set, and there is no copy of the data for the kept program
-//	DataReplicated     RestoreData is set in a cluster over raft
+// # Refusals
 //
-// Every member is asked first, and the refusal names the one that cannot go back. With Forget
-// the rollback goes on without it. A member with an earlier version checks its files and data
-// only once the run has begun: then the run fails before any member is changed.
+// Rollback changes nothing and returns a [*Refusal] for the same reasons as [Orchestrator.Start], and for these:
 //
-// If the rollback works already, or has finished and is not committed, Rollback returns
-// its ID again, unless To names an older version that is still kept. If it has failed, Rollback
-// goes on with it, as Retry does. It also takes along a member that runs another version since
-// then, for example one that was given up and is back.
+//	NoPrevious         no previous binary is kept
+//	PreviousIsRunning  the kept binary is the running one
+//	PreviousChanged    the kept binary was modified
+//	DataNotReadable    the previous binary cannot read the data (Started.NoWayBack, Config.Readable)
+//	Committed          the upgrade was committed
+//	OtherTarget        the target differs from opt.To, or is a newer version and opt.To is empty
+//	NoCopy             opt.RestoreData is set, but there is no data copy for the previous binary
+//	DataReplicated     opt.RestoreData is set in a raft cluster
 //
-// If there is a rollback target, a rolling restart is cancelled before the members are checked. Rollback waits up to
-// 40 seconds for a member that is restarting.
+// Every member is checked first, and the refusal names the member that cannot roll back. List it in opt.Forget to
+// proceed without it. A member with an older library version checks its files and data only after the run has begun,
+// and the run then fails before any member is changed.
 //
-// With Now, a running upgrade is cancelled first. The rollback begins by itself when that
-// has ended, in whatever way, and has the ID that was returned. All of this is on record,
-// so neither the caller nor this process has to stay. Asking again changes nothing.
+// # Repeated calls
+//
+// If the rollback is in progress, or has finished and is not committed, Rollback returns its ID again, unless opt.To
+// names an older version that is still kept. If it has failed, Rollback continues it, like [Orchestrator.Retry]. A
+// repeated call also rolls back any member that now runs a different version, such as an excluded member that has
+// returned.
 func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (string, error) {
 	l := decide.Launch{Forget: opt.Forget, Back: true, To: opt.To}
 	l.StartOptions = StartOptions{By: opt.By, Note: opt.Note, Skip: opt.Skip, AllowOutage: opt.AllowOutage, Rollout: opt.Rollout}
@@ -61,7 +62,7 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (strin
 			Message: "data cannot be restored while an upgrade is running: it is not known yet which copy to use",
 			Remedy:  "cancel the upgrade, and roll back with the data once it has ended"}
 	}
-	if no, _ := o.life.Stalled(); no != nil && o.fleet == nil { // a fleet goes on without this member
+	if no, _ := o.life.Stalled(); no != nil && o.fleet == nil { // a fleet continues without this member
 		return "", no
 	}
 	if opt.Now {
@@ -105,7 +106,7 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (strin
 	})
 }
 
-// requireTarget refuses a rollback that goes to another version than the caller wants.
+// requireTarget returns a refusal if the caller has named a version, wanted, that differs from the rollback target to.
 func requireTarget(wanted, to string) error {
 	if wanted == "" || wanted == to {
 		return nil
@@ -115,6 +116,7 @@ func requireTarget(wanted, to string) error {
 		Remedy:  "look at the status, and try again if " + to + " is what you want"}
 }
 
+// refuseCancelling returns the refusal for a request that must wait until r has been cancelled.
 func refuseCancelling(r tracking.Run) *Refusal {
 	no := &Refusal{Kind: Conflict, Reason: reasons.Cancelling,
 		Message: fmt.Sprintf("run %s is being cancelled%s", r.ID, decide.By(r.CancelledBy)),
@@ -126,7 +128,7 @@ func refuseCancelling(r tracking.Run) *Refusal {
 	return no
 }
 
-// newRollbackRun is the rollback that begins from what v shows.
+// newRollbackRun returns the initial run for a rollback from the state v: its versions, and the run that it undoes.
 func (o *Orchestrator) newRollbackRun(v decide.View) tracking.Run {
 	to := v.WayBack().To
 	r := tracking.Run{Kind: tracking.KindRollback, From: v.Undone(to)}
@@ -136,12 +138,12 @@ func (o *Orchestrator) newRollbackRun(v decide.View) tracking.Run {
 	case !last.Started.IsZero() && v.Brought() == r.From && (r.From != to || last.Reason == ""):
 		r.RollbackOf = last.Chain()
 	case w != nil && string(w.New) == v.Local.Program && v.Local.Version == r.From:
-		r.RollbackOf = w.Run // the run on record brought nothing that still runs
+		r.RollbackOf = w.Run // the recorded run installed nothing that is still running
 	}
 	return r
 }
 
-// refuseNoPrevious is the refusal where there is nothing to go back to.
+// refuseNoPrevious returns the refusal for a rollback that has no target.
 func (o *Orchestrator) refuseNoPrevious(ctx context.Context, v decide.View, why string) *Refusal {
 	no := &Refusal{Kind: NotReady, Reason: reasons.NoPrevious, Member: o.self,
 		Message: "there is nothing to roll back to: " + why,
@@ -152,8 +154,8 @@ func (o *Orchestrator) refuseNoPrevious(ctx context.Context, v decide.View, why 
 	return no
 }
 
-// checkRollback has every member that answers check whether it can take part in the rollback
-// r, before that is on record. It returns the result of this member.
+// checkRollback asks every reachable member whether it can perform the rollback r, before r is written to the record.
+// It returns this member's result, and a refusal if a member that is not excluded cannot.
 func (o *Orchestrator) checkRollback(ctx context.Context, v decide.View, r tracking.Run, l decide.Launch) (tracking.Checked, error) {
 	var cannot []*Refusal
 	var stuck error
@@ -167,9 +169,9 @@ func (o *Orchestrator) checkRollback(ctx context.Context, v decide.View, r track
 	return own, cmp.Or(v.Leavable(cannot, l.Forget), stuck)
 }
 
-// requireVersions refuses to roll back past an upgrade that seems to have reached nobody, while a member
-// has not just said what it runs: it may have restarted after its last report. answers is nil if
-// members cannot be asked.
+// requireVersions refuses a rollback if a failed upgrade seems to have reached no member, but a healthy member is
+// missing from answers. That member may have restarted into the new version since its last report, which would change
+// the rollback target. answers is nil if members cannot be queried.
 func requireVersions(v decide.View, answers map[string]PeerReport, excluded []string) error {
 	r := v.Run
 	if answers == nil || r.Kind == tracking.KindRollback || r.Status != tracking.Failed || v.AnyRuns(v.Brought()) {

@@ -11,9 +11,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
-// rollbackNow writes down that the working upgrade is cancelled and that a rollback follows, and
-// returns the ID that the rollback will have. It waits for neither: the coordinator does both.
-// If no upgrade works, it returns "" and no error: that is a case for an ordinary rollback.
+// rollbackNow records that the upgrade in progress is cancelled and that a rollback follows, and returns the ID that
+// the rollback will have. It does not wait, because the coordinator performs both. If there is no upgrade to cancel, it
+// returns "" and no error, and the caller starts an ordinary rollback.
 func (o *Orchestrator) rollbackNow(ctx context.Context, opt RollbackOptions) (run string, err error) {
 	if err := cmp.Or(precheck.ValidateSkip(opt.Skip), rollout.Validate(opt.Rollout)); err != nil {
 		return "", err
@@ -25,7 +25,7 @@ func (o *Orchestrator) rollbackNow(ctx context.Context, opt RollbackOptions) (ru
 	err = o.update(ctx, func(v decide.View) (*tracking.Run, error) {
 		r := v.Run
 		if r.Status != tracking.Working {
-			o.askVersions(ctx, v) // nothing is written while nothing is staged
+			o.askVersions(ctx, v) // members write no reports while nothing is staged
 		}
 		run = ""
 		switch {

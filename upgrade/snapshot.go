@@ -9,44 +9,56 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// A Snapshot is what this process knew when it last looked at the record. Use it for
-// callers that ask every few seconds, such as metrics: Status asks the cluster each time.
+// A Snapshot is one member's cached view of the upgrade state, as of its last read of the shared record. Use it for
+// frequent callers such as metrics, because [Orchestrator.Status] queries the cluster on every call.
 type Snapshot struct {
+	// Product is the product name of the running binary.
 	Product string
-	Version string // of the program that runs
+	// Version is the version of the running binary.
+	Version string
 
-	// Run is the run on record, or what is left of the last one. It is zero before the
-	// first look. A member that has nothing to do in a run may learn of its steps late.
+	// Run is the current upgrade or rollback, or what the record retains of the last one. It is zero until the record
+	// is first read. A member that has nothing to do in a run may see its progress late.
 	Run tracking.Run
 
-	// Failing is since when this member cannot read the record; zero while it can. Run is
-	// as old as that.
+	// Failing is the time since which this member has been unable to read the record, so that Run is stale. It is zero
+	// while the record is readable.
 	Failing time.Time
 
-	// PutBack is when the previous program is put back, unless this one is healthy by
-	// then. It is zero if this one is not on trial.
+	// PutBack is the time at which a newly installed binary is rolled back unless it has become healthy. It is zero if
+	// the binary is not on trial.
 	PutBack time.Time
 
-	// Expected is the version that the last run left, if this member runs another one (drift).
+	// Expected is the version that the last run installed, if this member runs a different one (drift). Otherwise it is
+	// empty.
 	Expected string
 
-	// Outside a fleet these are zero. NotServing is as in StatusMember, and MinAvailable is at least 1.
-	NotServing   string
+	// NotServing is the reason why this fleet member serves no clients, such as "Outdated". It is empty if the member
+	// serves, and outside a fleet.
+	NotServing string
+	// MinAvailable is the number of fleet members that must keep serving, at least 1. It is 0 outside a fleet.
 	MinAvailable int
 
-	Previous string             // version that is kept to go back to; "" if none is
-	Rejected int                // programs that were put back on this machine and are remembered
-	Last     *tracking.LastWord // how the last turn of this member has ended; nil if it had none
+	// Previous is the version of the binary that is kept for a rollback, or "" if there is none.
+	Previous string
+	// Rejected is the number of binaries that are recorded as rolled back on this machine.
+	Rejected int
+	// Last is the result of this member's last upgrade or rollback, or nil if it has had none.
+	Last *tracking.LastWord
 
-	// Analysis is the canary analysis of the last upgrade of this member; nil if there is none.
+	// Analysis compares this member's traffic before and after its last upgrade (canary analysis). It is nil if there
+	// is no comparison.
 	Analysis *tracking.Analysis
 
-	Bake *api.StatusBake // of this member; nil if there is nothing to say
-	Feed *api.StatusFeed // at most a few minutes old; nil if it follows none, or has just started
+	// Bake is the state of this member's monitoring after an upgrade, or nil if there is nothing to report.
+	Bake *api.StatusBake
+	// Feed is the state of automatic updates, at most a few minutes old. It is nil if no feed is configured, and right
+	// after startup.
+	Feed *api.StatusFeed
 }
 
-// Snapshot returns what this process knows. It asks nobody, never waits, and may be
-// called at any time. Do not change what the result points to: it is shared.
+// Snapshot returns this member's cached view of the upgrade state. It queries no other member, never blocks, and may be
+// called at any time. Do not modify the values that the result points to, because they are shared.
 func (o *Orchestrator) Snapshot() Snapshot {
 	s := *o.snapshot.Load()
 	s.Bake, s.Feed, s.Analysis = o.bake.Status(), o.feed.Snapshot(), o.canary.Result()
@@ -59,7 +71,7 @@ func (o *Orchestrator) Snapshot() Snapshot {
 	return s
 }
 
-// localSnapshot is what this process knows without the record.
+// localSnapshot returns the fields of a Snapshot that do not depend on the shared record.
 func (o *Orchestrator) localSnapshot() *Snapshot {
 	return &Snapshot{
 		Product: o.started.Identity.Product, Version: o.started.Identity.Version,
@@ -67,19 +79,20 @@ func (o *Orchestrator) localSnapshot() *Snapshot {
 	}
 }
 
-// updateSnapshot keeps what the loop has observed.
+// updateSnapshot caches the state in v for later calls of Snapshot.
 func (o *Orchestrator) updateSnapshot(v decide.View) {
 	s := o.localSnapshot()
 	s.Run, s.Last, s.Expected = v.Run, v.Reports[o.self].Last, v.Drift(o.self)
 	o.snapshot.Store(s)
 }
 
-// A readError says that the loop could not read the record.
+// A readError marks a failure of the loop to read the record.
 type readError struct{ error }
 
 func (e readError) Unwrap() error { return e.error }
 
-// readFailed notes that in the snapshot, and returns err as a readError; unless ctx is done.
+// readFailed notes in the snapshot that the record is unreadable, and wraps err in a readError. If ctx is done, it only
+// returns err.
 func (o *Orchestrator) readFailed(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return err

@@ -16,31 +16,36 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// Stage takes an archive, verifies it here, and returns once every member has fetched and
-// verified it. It does not start an upgrade. With StageOptions.FetchByWave it returns once the fleet's store has
-// the archive; staging the same archive again without that option then has every member fetch it.
+// Stage reads a release archive from body, verifies it, and returns once every member has fetched and verified it. It
+// installs nothing; call [Orchestrator.Start] for that. The archive replaces a run that has ended, or the staged run
+// that opt.Replace names. Staging the same archive again succeeds.
 //
-// If the archive, the request or this machine is at fault, the error is a *Refusal, and
-// nothing of the archive is kept. Stage is refused
+// If a member is slow or becomes unreachable, Stage fails after [Config.StageTimeout]. The members keep fetching, and
+// staging the same archive again waits for them.
 //
-//   - before it reads body, while a member does not answer or cannot read the record;
-//   - while something else is staged or a run works. A run that has ended is replaced, and
-//     so is what was staged as the run StageOptions.Replace. Staging the same archive again
-//     succeeds. An upgrade is cancelled for it if NoWayBack has left no member of a fleet in service;
-//   - if the archive does not fit on the disk of a member. Other checks that may be
-//     skipped are made by Start.
+// When the server shuts down, Stage returns as soon as the current Read of body does. If body has an Abort method,
+// Stage calls it then, and it must unblock that Read.
 //
-// A fleet goes on without members that do not answer, refuse the archive or lack the space, unless most of its sound
-// members do. Start decides whether the upgrade can do without them.
+// # Refusals
 //
-// A fleet also takes the signed archive of its target or rollback target if that is below the counter floor of a
-// member. Nothing is staged then: see Staged.Stored.
+// If the archive, the request or this machine is at fault, the error is a [*Refusal], and nothing of the archive is
+// kept. In particular, Stage is refused:
 //
-// If a member is slow or gets lost, Stage gives up after Config.StageTimeout. The members
-// go on, and staging the same archive again waits for them.
+//   - before it reads body, if a member does not respond or cannot read the record;
+//   - while a different archive is staged, or a run is in progress;
+//   - if the archive does not fit on a member's disk. Other skippable checks are left to Start.
 //
-// When the server ends, Stage returns once a Read of body returns. If body has a method
-// Abort, it is called then, and has to end a Read that waits.
+// # Fleets
+//
+// A fleet proceeds without members that do not respond, reject the archive or lack the space, unless that applies to
+// most of its healthy members. Start then decides whether the upgrade can do without them. If [Started.NoWayBack] has
+// left no member in service, staging another archive cancels the upgrade in progress.
+//
+// With opt.FetchByWave, Stage returns once the archive is in the fleet's store. Staging it again without that option
+// makes every member fetch it.
+//
+// A fleet also accepts the signed archive of its target or rollback target if a member would refuse it as a downgrade.
+// The archive is then stored but not staged: see [api.Staged.Stored].
 func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptions) (Staged, error) {
 	if err := o.life.AwaitRunning(); err != nil {
 		return Staged{}, err
@@ -97,7 +102,7 @@ func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptio
 	return st, suggestOtherMember(v, err)
 }
 
-// suggestOtherMember adds to a refusal that another member of the fleet may take the upload, if this one may be at fault.
+// suggestOtherMember adds to a refusal the advice to upload to another fleet member, if this member may be the cause.
 func suggestOtherMember(v decide.View, err error) error {
 	no := new(Refusal)
 	if v.Fleet && !v.Alone() && errors.As(err, &no) && (len(no.Checks) > 0 || v.BehindTarget(v.Self)) {
@@ -106,8 +111,8 @@ func suggestOtherMember(v decide.View, err error) error {
 	return err
 }
 
-// admitUpload says whether an upload makes sense in the state of v. It returns
-// what is staged if the same archive is.
+// admitUpload decides whether an upload may proceed in the state v. It returns nil, nil if so, and a refusal if another
+// run blocks it. If the same archive is already staged, it waits until the members have it and returns its description.
 func (o *Orchestrator) admitUpload(ctx context.Context, v decide.View, upload *staging.Upload, opt StageOptions) (*Staged, error) {
 	if v.Run.GoesBack() {
 		return nil, refuseCancelling(v.Run)
@@ -140,7 +145,7 @@ func (o *Orchestrator) admitUpload(ctx context.Context, v decide.View, upload *s
 	if opt.Digest != "" && !same(opt.Digest) && replaces(opt.Replace, v.Run) {
 		return nil, nil
 	}
-	if opt.Digest == "" { // only the bytes can tell whether it is the same archive
+	if opt.Digest == "" { // hash the body to find out whether it is the same archive
 		opt.Digest = upload.Hash(v.Run.Archive.Size)
 	}
 	if !same(opt.Digest) {
@@ -167,17 +172,18 @@ func (o *Orchestrator) admitUpload(ctx context.Context, v decide.View, upload *s
 	return &Staged{Run: v.Run.ID, Release: rel.Release(), Already: true, FetchByWave: byWave}, nil
 }
 
-// replaces reports whether what was staged as r makes room for an upload that is to replace
-// run. The swap that follows holds that against a start at the same moment.
+// replaces reports whether an upload may replace r: r must have the ID run, and be staged but neither started nor
+// cancelled. The later compare-and-swap guards against a concurrent start.
 func replaces(run string, r tracking.Run) bool {
 	return run != "" && run == r.ID && r.Status == tracking.Staged && r.Wish != tracking.Cancel
 }
 
-// MaxArchive returns the size of the largest archive that Stage takes, in bytes: see Config.MaxArchive.
+// MaxArchive returns the size in bytes of the largest archive that [Orchestrator.Stage] accepts. See
+// [Config.MaxArchive].
 func (o *Orchestrator) MaxArchive() int64 { return cmp.Or(o.c.MaxArchive, archive.DefaultMaxSize) }
 
-// publish verifies the upload, whose digest is d, puts it on record, and waits until every member
-// holds it. Before it is unpacked anywhere, every member of v must have the free space for it.
+// publish verifies the upload with digest d, writes a new run for it to the record, and waits until every member has
+// the archive. No member unpacks it unless all members in v have enough free space.
 func (o *Orchestrator) publish(ctx context.Context, v decide.View, upload *staging.Upload, d archive.Digest,
 	opt StageOptions) (Staged, error) {
 	got, err := upload.Verify(ctx, func(ctx context.Context, need int64) error { return o.peers.RequireSpace(ctx, v, need) })
@@ -194,7 +200,7 @@ func (o *Orchestrator) publish(ctx context.Context, v decide.View, upload *stagi
 		switch s := v.Run.Status; {
 		case v.Run.Restart.InProgress():
 			return nil, v.Restarting()
-		case v.Replaceable() && string(d) != v.Run.Archive.Digest: // it ends first, for the history
+		case v.Replaceable() && string(d) != v.Run.Archive.Digest: // end that run first, for the history
 			err := o.record.Swap(ctx, v, v.Abandon(opt.By, "no member is serving, and another release replaces this one"))
 			if err != nil && !errors.Is(err, tracking.ErrConflict) {
 				return nil, record.Unavailable(err)
@@ -243,7 +249,7 @@ func (o *Orchestrator) awaitStaged(ctx context.Context, run string) error {
 	if full == nil {
 		return err
 	}
-	staged := false // after all
+	staged := false // set if staging has completed in the meantime
 	err = o.update(ctx, func(v decide.View) (*tracking.Run, error) {
 		if v.Run.ID != run || v.Run.Status != tracking.Staging {
 			staged = v.Run.ID == run && v.Run.Status == tracking.Staged

@@ -9,17 +9,15 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// Start begins the run of what is staged, and returns its ID. The run then works in the
-// background.
+// Start begins the upgrade to the staged archive and returns the run's ID. The upgrade continues in the background;
+// follow it with [Orchestrator.Status].
 //
-// Before that Start checks this member, and starts the new program once to ask for its
-// version. If a check fails, or another member does not answer, the error is a *Refusal,
-// and nothing is changed. The other members check themselves before the first one is
-// changed; if one of them finds something wrong, the run fails.
+// Start first checks this member, and briefly runs the new binary to query its version. If a check fails or another
+// member does not respond, Start changes nothing and returns a [*Refusal]. The other members run their checks before
+// any member is changed, and a failure there fails the run.
 //
-// If the run already works or has finished, Start returns its ID again: a reply may have
-// been lost. Members that are gone for good can be given up by name, also while the run
-// works.
+// If the run is already in progress or has finished, Start returns its ID again, so a caller can retry after a lost
+// response. opt.Forget excludes permanently removed members, even from a run in progress.
 func (o *Orchestrator) Start(ctx context.Context, opt StartOptions) (string, error) {
 	return o.launch(ctx, decide.Launch{StartOptions: opt, Forget: opt.Forget}, func(v decide.View) (done bool, err error) {
 		back := v.Run.Kind == tracking.KindRollback
@@ -56,14 +54,12 @@ func (o *Orchestrator) Start(ctx context.Context, opt StartOptions) (string, err
 	})
 }
 
-// Retry goes on after a run that failed, and returns the ID of a new run. That has the
-// same archive, or is the same rollback. Members that already run the target are passed
-// over; all others are checked again first. It is refused like Start. If that run already
-// works or has finished, Retry returns its ID again.
+// Retry repeats a failed upgrade or rollback as a new run, and returns its ID. Members that already run the target
+// version are skipped, and the others are checked again first. Retry is refused for the same reasons as
+// [Orchestrator.Start]. If the retry is already in progress or has finished, its ID is returned again.
 //
-// With Forget it can also be called while a run works: the run then does not wait for
-// these members any more. If one of them has died in its turn, the run ends. Call Retry
-// again then, without that member.
+// With opt.Forget, Retry may also be called during a run, which then stops waiting for those members. If one of them
+// died during its turn, the run ends; call Retry again to continue without it.
 func (o *Orchestrator) Retry(ctx context.Context, opt RetryOptions) (string, error) {
 	l := decide.Launch{Forget: opt.Forget, Again: true}
 	l.StartOptions = StartOptions{By: opt.By, Note: opt.Note, Skip: opt.Skip, AllowOutage: opt.AllowOutage}

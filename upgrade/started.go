@@ -19,38 +19,38 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// An Identity is what a program says of itself. It is compiled into the program.
+// An Identity names the product, version and build variant of a binary. Its values should be compiled into the binary.
 type Identity struct {
-	Product string // as in the manifest of its archives
+	// Product is the product name, which must match the manifest of its release archives.
+	Product string
+	// Version is the version of this binary, such as "1.2.0".
 	Version string
-	Variant string // of the build, as in bin/<os>/<arch>/<variant>; "" for the plain one
+	// Variant selects the directory bin/<os>/<arch>/<variant> in an archive. It is empty for the default build.
+	Variant string
 }
 
-// Probe must be the first line of main. If the old program has started this one to ask
-// for its version, Probe answers and ends the process. Otherwise it returns at once. It
-// leaves nothing open, and writes only the answer.
+// Probe responds to the version query that precedes an upgrade, and must be called on the first line of main. If the
+// old binary has started this process for that query, Probe writes id as the response and exits. In a normal start it
+// returns immediately, and leaves nothing open.
 //
-// Probe does three more things:
+// Probe also does the following:
 //
-//   - It records how the process was started: arguments, environment, working directory and
-//     umask. The next program, one that is put back and the watcher are started in the same
-//     way, whatever the server changes later. For the one exception see Config.CleanEnv.
-//   - If this process was started to watch the next program (Config.Watch), it does that
-//     here. Then Probe does not return: the process ends, or becomes the previous
-//     program.
-//   - If this program is on trial, Probe counts the start, durably. So a release is also
-//     put back if it ends before Boot, for example because it does not know a flag any
-//     more. Only a start with the arguments of the server counts, not other commands of
-//     the same binary. See Boot.
+//   - It records the arguments, environment, working directory and umask of the process. The next binary, a restored
+//     binary and the watchdog start with the same values, whatever the server changes later. [Config.CleanEnv]
+//     describes the one exception.
+//   - If this process was started as a watchdog (see [Watch]), Probe runs the watchdog and does not return: the process
+//     exits, or becomes the previous binary.
+//   - If this binary is newly installed and on trial, Probe durably counts the start. A release is therefore rolled
+//     back even if it exits before [Boot], for example on a flag that it no longer knows. Only starts with the server's
+//     arguments count, not other commands of the same binary.
 //
-// While crashes are counted, in a bake time or after a rollback for crashes, a stop during the
-// start is not one of them. For that, SIGTERM and SIGINT are caught from Probe until AskedToEndBy
-// or Run, and raised again. A handler that the application installs earlier receives them twice.
+// Crashes are also counted in a bake time and after a rollback for crashes. So that a shutdown during startup is not
+// mistaken for one, SIGTERM and SIGINT are then caught and raised again, from Probe until [Started.AskedToEndBy] or
+// [Orchestrator.Run]. A handler that the application installs before that point receives them twice.
 func Probe(id Identity) { ProbeWith(id, nil) }
 
-// ProbeWith is Probe for a server with a Replacer of its own, which own returns. That
-// Replacer is used when the previous program is put back. Probe and Boot call own before
-// the host has read any configuration.
+// ProbeWith is like [Probe], for a server with a custom [Replacer]. An automatic rollback restores the previous binary
+// with the Replacer that newReplacer returns. newReplacer must work before the application has read its configuration.
 func ProbeWith(id Identity, newReplacer func(Program) Replacer) {
 	startup.Record()
 	if startup.Getenv(guard.WaitsEnv) != "" && startup.Getenv(restart.Variable) != "" { // the successor of a hand-over
@@ -61,91 +61,94 @@ func ProbeWith(id Identity, newReplacer func(Program) Replacer) {
 	guard.Begin(guard.Identity(id), restoreWith(newReplacer))
 }
 
-// Started is what Boot has found out about this start.
+// Started describes how this process started, including whether it follows an upgrade or a rollback. [Boot] returns it,
+// and [Config.Started] takes it.
 type Started struct {
+	// Identity is the product and version that were passed to Boot.
 	Identity Identity
-	Program  Program
-	BootID   string    // of this process, never used before
-	At       time.Time // of the call of Boot
+	// Program is the running binary.
+	Program Program
+	// BootID uniquely identifies this start of the server.
+	BootID string
+	// At is the time at which Boot was called.
+	At time.Time
 
-	// UpgradedFrom is the version that ran before, if this program is on trial; otherwise
-	// it is "".
+	// UpgradedFrom is the version that ran before, if this binary is newly installed and still on trial. Otherwise it
+	// is empty.
 	//
-	// Copy your data at such a start, durably, before you open them, if the previous
-	// version must be able to go on with them. Do so even if the format has not changed.
-	// Copy once for each trial: an earlier start may have damaged the data. Remove the
-	// copy in Config.Committed. Package datacopy does all of this.
+	// If it is set, and the previous version must be able to continue with your data after a rollback, make a durable
+	// copy of the data before you open it, even if the format is unchanged. Copy only once per trial, because an
+	// earlier start may have damaged the data. Delete the copy in [Config.Committed]. Package datacopy does all of
+	// this.
 	UpgradedFrom string
 
-	// PutBackFrom is the version that was no good, if this program was put back in its
-	// place; otherwise it is "". PutBackWhy says why, as the end of a sentence that
-	// begins with that version. Both are set at each start until the host has called Run.
+	// PutBackFrom is the version that failed, if this machine has rolled back from it to this binary. Otherwise it is
+	// empty. It is set at every start until the application has called [Orchestrator.Run].
 	//
-	// Look at your data before you call Run. If this version can read them, keep them:
-	// clients were answered from them meanwhile. If not, take your copy. Set the others
-	// aside, and say where they are: only there is what was written during the trial. An
-	// operator may also put back a program long after its trial: then your copy is old.
+	// If it is set, check your data before you call Run. Keep the data if this version can read it, because clients
+	// have been served from it. Otherwise restore your copy, set the newer data aside and log where it is: it holds the
+	// only copy of the writes during the trial. Your copy may be old, because an operator can also roll back locally
+	// long after the trial.
 	PutBackFrom string
-	PutBackWhy  string
+	// PutBackWhy is the reason why the version PutBackFrom was rolled back. It is worded to complete a sentence that
+	// begins with that version, and is empty if PutBackFrom is.
+	PutBackWhy string
 
-	// Stuck says why this program was not put back although it was found to be no good;
-	// "" if that is not so. It serves as well as it can.
+	// Stuck is the reason why this binary could not be rolled back although it has failed. The binary keeps serving as
+	// far as it can. Stuck is normally empty.
 	Stuck string
 
-	guard *guard.Started // nil of one that a test has written by hand, until New completes it
+	guard *guard.Started // nil in a struct literal, until ensureGuard is called
 	data  *datafiles.Set // nil unless package datacopy keeps copies of the data
 	fleet func() Fleet   // nil unless InFleet was called
 }
 
-// A Process says how a server starts again and ends, if it is simulated or is not its own
-// executable. The zero value is the process of the operating system.
+// A Process tells [BootAt] how a server is restarted and when it has died. It is for simulated servers, and for servers
+// that upgrade a file other than their own executable. The zero value stands for the operating system's process.
 type Process struct {
-	// Start ends the process and starts the program at path in its place. It
-	// returns only if that failed, or if there is nothing to end yet.
+	// Start replaces the process with the binary at path. It returns only if that fails, or if there is no process to
+	// stop yet.
 	Start func(path string) error
 
-	// Gone is closed when the process has died: nothing of it acts any more.
+	// Gone is closed when the process has died, after which nothing acts on its behalf.
 	Gone <-chan struct{}
 }
 
-// Boot is called once when the program starts as a server, before it opens anything.
-// Other commands of the same binary do not call it. It finds the program and reads its
-// journal.
+// Boot locates the running binary, reads this machine's upgrade state, and rolls back a new binary that has failed.
+// Call it once when the binary starts as a server, before it opens anything. Other commands of the same binary must not
+// call it.
 //
-// If this program is on trial, Boot may put the previous one back. Then it does not
-// return: the previous program starts in this process, with the same arguments,
-// environment, descriptors and working directory. This happens
+// If Boot rolls back, it does not return: the previous binary starts in this process, with the same arguments,
+// environment, descriptors and working directory. A binary on trial is rolled back:
 //
-//   - if Config.StartLimit starts have failed. A start has failed if the process ended
-//     within Config.StartTime, unless AskedToEnd was called;
-//   - at once, if the program gives another version than it gave to the probe, or lacks
-//     file capabilities that the previous process had at its Boot. So give up rights
-//     after Boot, not before;
-//   - if the program is not accepted within Config.ConfirmTimeout. A goroutine watches
-//     this until the trial or Run ends. If Run was called, it calls Config.Drain and
-//     Config.Stop first, and keeps the sockets.
+//   - after [Config.StartLimit] failed starts. A start fails if the process exits within [Config.StartTime] without a
+//     call of [Started.AskedToEnd];
+//   - immediately, if its version differs from the one that it reported to the probe, or if it lacks file capabilities
+//     that the previous process had when it called Boot. Therefore drop privileges after Boot, not before;
+//   - if it is not accepted within [Config.ConfirmTimeout]. A goroutine enforces this until the trial ends or
+//     [Orchestrator.Run] returns. If Run has been called, the rollback first calls [Config.Drain] and [Config.Stop],
+//     and keeps the sockets open.
 //
-// The limits are those of the previous program's Config.
+// These limits come from the Config of the previous binary.
 //
-// The result is never nil. After an error the server can serve, but upgrades are refused
-// if the program was not found or its journal cannot be read. The error and the refusal
-// say why.
+// The result is never nil, and the server can serve even after an error. If the binary was not found or its journal is
+// unreadable, upgrades are refused, and both the error and the refusal give the reason.
 func Boot(id Identity) (*Started, error) { return BootWith(id, nil) }
 
-// BootWith is Boot for a server with a Replacer of its own, as ProbeWith is Probe. Give
-// the same Replacer to Config.Replacer.
+// BootWith is like [Boot], but rolls back with the custom [Replacer] that newReplacer returns. Use the same Replacer
+// for [ProbeWith] and [Config.Replacer].
 func BootWith(id Identity, newReplacer func(Program) Replacer) (*Started, error) {
 	return wrapStarted(guard.Boot(guard.Identity(id), restoreWith(newReplacer)))
 }
 
-// BootAt is Boot for the program at path and for process. It is for tests, and for
-// servers that are not their own executable. If Start of process returns, BootAt returns
-// too, with an error that wraps the one of Start.
+// BootAt is like [Boot], for the binary at path and the given process. It is for tests, and for servers that upgrade a
+// file other than their own executable. If a rollback calls process.Start and that returns, BootAt returns an error
+// that wraps its error.
 func BootAt(path string, id Identity, process Process) (*Started, error) {
 	return wrapStarted(guard.BootAt(path, guard.Identity(id), guard.Process(process)))
 }
 
-// wrapStarted is s as hosts see it.
+// wrapStarted converts the result of guard.Boot to the public type, and passes err through.
 func wrapStarted(s *guard.Started, err error) (*Started, error) {
 	return &Started{
 		Identity: Identity(s.Identity), Program: programOf(s.Program), BootID: s.BootID, At: s.At,
@@ -154,8 +157,8 @@ func wrapStarted(s *guard.Started, err error) (*Started, error) {
 	}, err
 }
 
-// ensureGuard makes a Started usable that was not made by Boot: it begins with an empty
-// journal.
+// ensureGuard returns the internal state behind s. If s is a struct literal rather than a result of Boot, it first
+// creates that state with an empty journal.
 func (s *Started) ensureGuard() *guard.Started {
 	if s.guard == nil {
 		s.guard = guard.Complete(&guard.Started{
@@ -166,19 +169,18 @@ func (s *Started) ensureGuard() *guard.Started {
 	return s.guard
 }
 
-// NoWayBack closes the way back, durably. Call it before a migration after which the
-// previous program cannot read the data of the host. From then on this program is not put
-// back, whatever happens. If it is no good, the turn of its member fails with that
-// reason, and a rollback is refused.
+// NoWayBack durably marks the upgrade to this binary as irreversible. Call it before a migration that makes the
+// application's data unreadable for the previous binary. From then on this binary is never rolled back automatically,
+// and requested rollbacks are refused. If the binary fails, its member's upgrade fails with that reason.
 //
-// If NoWayBack returns an error, the way back is still open: do not migrate. If no
-// previous program is kept, it changes nothing.
+// If NoWayBack returns an error, a rollback is still possible, so do not migrate. If no previous binary is kept, it has
+// no effect.
 //
-// In a fleet the data are shared, so it holds for all members, whatever this one keeps: from then on
-// those with an older program are out of service until they have caught up. After an error it may hold
-// for the others all the same. So migrate in a transaction, call NoWayBack last, and commit only if it
-// succeeds. It fails while this release is being rolled back. It also fails after an operator has declared the
-// schema unchanged, until this release is installed again.
+// In a [Fleet] the data is shared, so the call applies to all members, whether or not this one keeps a previous binary.
+// Members with an older binary go out of service until they have updated. That can happen even if the call returns an
+// error, so migrate in a transaction, call NoWayBack last, and commit only if it succeeds. The call fails while this
+// release is being rolled back. After an operator has declared the schema unchanged, it fails until this release is
+// installed again.
 func (s *Started) NoWayBack(ctx context.Context) error {
 	if s.fleet != nil && ctx.Err() == nil {
 		if f := s.fleet(); f != nil {
@@ -190,51 +192,45 @@ func (s *Started) NoWayBack(ctx context.Context) error {
 	return s.ensureGuard().NoWayBack(ctx)
 }
 
-// InFleet says where NoWayBack finds the fleet of this server before New is called; get may return nil.
-// Without it the fleet is told only once Run has begun. Packages httpserver and daemon call it for you.
+// InFleet registers a function that returns this server's [Fleet], or nil if it has none, so that [Started.NoWayBack]
+// can notify the fleet before [New] is called. Otherwise the fleet is notified only once [Orchestrator.Run] has begun.
+// Packages httpserver and daemon call InFleet for you.
 func (s *Started) InFleet(get func() Fleet) { s.fleet = get }
 
-// StillStarting gives a new program more time to start, for work that takes long once,
-// such as a migration or a replay. Each call starts Config.ConfirmTimeout anew. Call it
-// from that work as it makes progress, at least once a minute. Do not call it from a
-// timer: that would go on if the program hangs.
+// StillStarting gives a new binary more time to become healthy during slow, one-time startup work such as a migration
+// or a log replay. Each call resets [Config.ConfirmTimeout]. Call it from that work as it progresses, at least once a
+// minute. Do not call it from a timer, which would keep firing if the work hangs.
 //
-// It does not extend the limits of restart.Sockets.HandOver, where the old program waits
-// for this one.
+// It does not extend the limits of [restart.Sockets.HandOver], in which the old process waits for the new one.
 func (s *Started) StillStarting() { s.ensureGuard().StillStarting() }
 
-// AskedToEnd says that the server ends because somebody has asked it to, by SIGTERM for
-// example. So this start does not count as failed, however short it was. AskedToEndBy
-// calls it for you. Do not call it for a server that ends because of an error. It may be
-// called more than once.
+// AskedToEnd records that the server is shutting down on request, for example after SIGTERM, so that the exit does not
+// count as a crash, however soon after the start it comes. Do not call it when the server exits because of an error. It
+// may be called more than once, and [Started.AskedToEndBy] calls it for you.
 //
-// There is one exception. If the program should have been healthy by then and is not, by
-// its own fault, the next start puts the previous program back: whoever stops the server
-// has seen enough. This applies after three times what the previous program took to
-// start, and not within the first half minute.
+// There is one exception. If a binary on trial is overdue to become healthy, through its own fault, the shutdown is
+// taken as the operator's verdict, and the next start rolls back. A binary is overdue after three times the previous
+// binary's startup time, but never in its first 30 seconds.
 func (s *Started) AskedToEnd() { s.ensureGuard().AskedToEnd() }
 
-// AskedToEndBy calls AskedToEnd as soon as ctx is done. Use a context that ends when
-// somebody asks the server to end, such as that of signal.NotifyContext. Defer the
-// function that it returns:
+// AskedToEndBy calls [Started.AskedToEnd] as soon as ctx is done, so that a requested shutdown does not count as a
+// crash. Pass a context that such a request cancels, like that of [os/signal.NotifyContext], and defer the result:
 //
 //	defer started.AskedToEndBy(ctx)()
 //
-// That function makes sure that AskedToEnd has returned before the process ends. If ctx
-// is not done by then, the server ends for another reason, and ctx has no effect any
-// more.
+// If ctx is done, the deferred function ensures that AskedToEnd has returned before the process exits. Otherwise the
+// server is exiting for another reason, and ctx has no further effect.
 func (s *Started) AskedToEndBy(ctx context.Context) (stop func()) {
 	s.ensureGuard().LeaveSignals()
 	return s.ensureGuard().AskedToEndBy(ctx)
 }
 
-// Platform is what the running program was built for.
+// Platform returns the operating system, architecture and variant for which the running binary was built.
 func (s *Started) Platform() archive.Platform { return guard.PlatformOf(guard.Identity(s.Identity)) }
 
-// LeavesBy is for an application that opens its data between restart.New and New. If this
-// program fails its trial in that time, it is replaced by the previous one as m restarts,
-// and keeps the sockets. So clients wait while the data are opened, which may take long
-// or hang. Call it right after restart.New.
+// LeavesBy sets the restart method for an automatic rollback that happens before [New] is called. Call it right after
+// [restart.New] if the application then opens its data, which may be slow or hang. If the binary fails its trial in
+// that time, m starts the previous binary and keeps the sockets open, so that clients wait instead of being refused.
 func (s *Started) LeavesBy(m restart.Method) {
 	log := cutoff.Log(hclog.Default().Named("upgrade"))
 	shutdown := turn.NewShutdown(turn.App{Restart: m}, lifecycle.New(""), log)

@@ -15,13 +15,13 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// Status returns how far an upgrade is, as one document. Every member gives the same
-// answer, except for
+// Status returns the upgrade state of the whole cluster: the current or last run, each member's version and health, and
+// the possible next actions. Every member returns the same status, except for:
 //
 //   - ObservedAt, ObservedBy, Restart and ProgramPath;
-//   - why other members do not answer, and their certificates;
-//   - Waiting, if this member lacks resources or its engine is stalled;
-//   - Until, which is not on record and may differ by some seconds.
+//   - the reasons why other members do not respond, and their certificates;
+//   - Waiting, if this member lacks resources or its control loop is stalled;
+//   - Until, which is not stored in the record and may differ by a few seconds.
 func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	v, err := o.observe(ctx)
 	if err != nil {
@@ -55,14 +55,14 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	s.Unsigned = o.c.AllowUnsigned && !o.started.Ledger.Now().Signed
 	if r.ID != "" {
 		s.Run = v.StatusRun()
-		if wasCancelled(r) { // whatever came in between
+		if wasCancelled(r) { // even if it also failed
 			s.Run.Result = decide.Some("cancelled")
 		}
 	}
 	if r.Leader != "" {
 		s.Leader = &StatusLeader{Member: r.Leader, Takeover: r.Takeover}
 	}
-	if !v.Fleet { // a fleet has readiness on record
+	if !v.Fleet { // a fleet stores readiness in the record
 		unready = append(unready, o.peers.Unready(ctx, v, peerReports, o.health)...)
 	}
 	for i, m := range v.Members {
@@ -125,7 +125,7 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 		!slices.ContainsFunc(s.Members, func(m StatusMember) bool { return len(m.Old) > 0 })
 	moves := len(rollback.Members) > 0 || repeats
 	s.Actions = decide.Actions(r, commits, moves && !v.ResumesRollback())
-	if x := r.Archive.Expires; !x.IsZero() && !v.Now.Before(x) { // both would be refused
+	if x := r.Archive.Expires; !x.IsZero() && !v.Now.Before(x) { // an expired archive would be refused
 		s.Actions = slices.DeleteFunc(s.Actions, func(verb string) bool { return verb == "start" || verb == "retry" })
 	}
 	if r.Restart.InProgress() {
@@ -143,7 +143,8 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	return s, nil
 }
 
-// localWait returns what this member waits for and cannot write to the record; nil if there is nothing.
+// localWait returns a local obstacle that this member cannot write to the record: a stalled control loop, or a shortage
+// of resources during the run r. It returns nil if there is none.
 func localWait(life *lifecycle.State, shortage *tracking.Waiting, r tracking.Run) *tracking.Waiting {
 	if no, since := life.Stalled(); no != nil {
 		return &tracking.Waiting{Reason: no.Reason, Member: no.Member, Because: []string{no.Member}, Since: since,
@@ -156,10 +157,11 @@ func localWait(life *lifecycle.State, shortage *tracking.Waiting, r tracking.Run
 	return &own
 }
 
-// maxOutputs is for how many members a status has the output of the failed program.
+// maxOutputs is the number of failed members whose output a Status includes.
 const maxOutputs = 3
 
-// addOutputs sets Output in members, which are those of v: for the one that has failed the run, and the first few others.
+// addOutputs sets Output, the last lines from a failed binary, for up to maxOutputs failed members, beginning with the
+// one that failed the run. members must be in the order of v.Members.
 func (o *Orchestrator) addOutputs(ctx context.Context, v decide.View, members []StatusMember, peerReports map[string]PeerReport) {
 	var failed []cluster.Member
 	for i, m := range members {
@@ -183,13 +185,14 @@ func (o *Orchestrator) addOutputs(ctx context.Context, v decide.View, members []
 	}
 }
 
-// wasCancelled reports whether an operator has ended the run r, which is over.
+// wasCancelled reports whether r has ended because an operator cancelled it.
 func wasCancelled(r tracking.Run) bool {
 	e, ended := r.Ending()
 	return ended && e.Result == tracking.EndCancelled
 }
 
-// Installed reports whether this member already runs what is staged.
+// Installed reports whether this member already runs the binary of the staged release, or has completed the current
+// rollback. It returns a [*Refusal] if nothing is staged.
 func (o *Orchestrator) Installed(ctx context.Context) (bool, error) {
 	v, err := o.observe(ctx)
 	if err != nil {

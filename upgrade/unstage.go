@@ -9,17 +9,17 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// Unstage cancels a run that works. Otherwise it removes what is staged or has ended: the
-// archive, its unpacked files, and the record. It returns when that is done on this
-// member. If the turn of this member can no longer be stopped, it returns when the
-// cancellation is on record. Repeating it within a minute succeeds.
+// Unstage cancels the upgrade or rollback in progress. If there is none, it discards the staged or ended run, with its
+// archive and unpacked files. It returns when that is complete on this member or, if this member's turn can no longer
+// be stopped, once the cancellation is stored in the record. Repeating it within a minute succeeds.
 //
-// During a rolling restart it only cancels that, and returns at once. A member that is already restarting completes
-// its turn. Set Restart in opt, so that a late or repeated call removes nothing. Without it, the result of a restart
-// that has ended is removed too.
+// During a rolling restart, Unstage only cancels the restart and returns immediately. A member that is already
+// restarting completes its turn. Set opt.Restart, so that a late or repeated call removes nothing; otherwise such a
+// call also removes the result of an ended restart.
 //
-// With SchemaUnchanged it restores the fleet's limit from before the NoWayBack of that version. That is
-// refused (NotRetractable) after a commit of the version, and while a member serves with it or a newer one.
+// With opt.SchemaUnchanged, Unstage retracts that version's call of [Started.NoWayBack], so that older fleet members
+// may serve again. This is refused (NotRetractable) after the version is committed, and while a member serves with that
+// version or a newer one.
 func (o *Orchestrator) Unstage(ctx context.Context, opt UnstageOptions) error {
 	if opt.SchemaUnchanged != "" {
 		return o.update(ctx, func(v decide.View) (*tracking.Run, error) {
@@ -34,7 +34,7 @@ func (o *Orchestrator) Unstage(ctx context.Context, opt UnstageOptions) error {
 		r := v.Draft()
 		cancelled, removed = "", false
 		switch {
-		// A rollback that is to follow includes the cancellation, and can be cancelled once it works.
+		// A pending rollback already implies the cancellation, and can itself be cancelled once it has started.
 		case r.GoesBack(), r.Status == tracking.Working && r.Wish == tracking.Cancel:
 			cancelled = r.ID
 			return nil, nil
@@ -44,7 +44,7 @@ func (o *Orchestrator) Unstage(ctx context.Context, opt UnstageOptions) error {
 			r.SetNote(tracking.RunNote{Of: r.ID, By: opt.By, Cancel: true, Note: opt.Note})
 			r.Add(v.Now, "", "run.cancelling", "cancelling"+decide.By(opt.By)+"; no further member is started")
 			return &r, nil
-		case r.Restart.InProgress(): // it has begun just now
+		case r.Restart.InProgress(): // the restart began after the check above
 			return nil, v.Restarting()
 		case r.Status != tracking.None:
 			r, removed = v.Tombstone(opt.By).Run, true
@@ -68,12 +68,12 @@ func (o *Orchestrator) Unstage(ctx context.Context, opt UnstageOptions) error {
 	return o.staging.AwaitSweep(ctx)
 }
 
-// unstageRetryWindow is for how long a DELETE of what is gone is taken for the
-// repetition of one whose reply was lost: drpcli repeats for 20 s.
+// unstageRetryWindow is how long after a removal another Unstage counts as a retry after a lost response, and succeeds.
+// drpcli retries for 20 s.
 const unstageRetryWindow = time.Minute
 
-// awaitCancelled waits until the awaitCancelled run is gone, or until this member is about
-// to restart: then the caller must not hold it up.
+// awaitCancelled waits until the cancelled run is removed. It returns early if this member is about to restart, because
+// the open request would delay the restart.
 func (o *Orchestrator) awaitCancelled(ctx context.Context, run string) error {
 	err := o.record.Until(ctx, func(r tracking.Run) bool {
 		if t := r.Turn(o.self); t != nil && t.State != tracking.Granted && t.State != tracking.Claimed {

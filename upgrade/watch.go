@@ -8,42 +8,37 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/watchdog"
 )
 
-// A Watch says when a watcher is started. That is a process of the old program which
-// stays beside the new one until that is accepted. It is for servers that nobody starts
-// again after a crash.
+// A Watch selects when an upgrade starts a watchdog: a process of the old binary that monitors the new binary until
+// that is accepted. It protects servers that no supervisor restarts after a crash.
 //
-// As long as all is well a watcher does nothing. If the new program dies or hangs, the
-// watcher puts the previous program back and becomes it, with the arguments, environment
-// and working directory of the server. The process then has another PID. The watcher also
-// holds the listeners and packet connections (restart.Method.Lend), so clients and datagrams
-// wait meanwhile and are not refused.
+// If the new binary crashes or hangs, the watchdog restores the previous binary and executes it with the server's
+// arguments, environment and working directory. The server then has a different PID. The watchdog holds the listeners
+// and packet connections (restart.Method.Lend), so clients and datagrams wait instead of being refused.
 //
-// It does nothing if the process was asked to end: by Started.AskedToEnd, or by SIGINT,
-// SIGTERM or SIGHUP. A signal that the server survives does not count, nor does a terminal
-// that closes because the server has crashed: see docs/recovery.md.
+// The watchdog does nothing after a requested shutdown: [Started.AskedToEnd], SIGINT, SIGTERM or SIGHUP. A signal that
+// the server survives is not such a request, nor is a terminal that closes because the server crashed. See
+// docs/recovery.md.
 //
-// It lets go of each socket that the new program closes, and of all sockets before a
-// server ends that was asked to. So that server can be started again at once.
+// It releases each socket that the new binary closes, and all sockets before a requested shutdown completes, so that
+// the server can be started again immediately.
 //
-// There is no watcher if the restart is not made in place (restart.Method.InPlace), since
-// then another process is left that can act; nor if StartLimit is negative; nor on
-// Windows. After a hand-over there is one only in the bake time.
+// No watchdog runs on Windows, if [Config.StartLimit] is negative, or if the restart is not in place
+// (restart.Method.InPlace), because another process can then act. After a hand-over, one runs only during the bake
+// time.
 type Watch int
 
 const (
-	// WatchAuto starts a watcher if the Method sees nobody who would start the server
-	// again (restart.Method.Alone).
+	// WatchAuto, the default, starts a watchdog if the restart method detects no supervisor that would restart a
+	// crashed server (restart.Method.Alone).
 	WatchAuto Watch = iota
-	// WatchAlways always starts a watcher, for example for a supervisor that gives up at
-	// the first crash. If your supervisor does start the server again, there will be two
-	// servers.
+	// WatchAlways always starts a watchdog, for example under a supervisor that gives up after the first crash. If the
+	// supervisor does restart the server, two servers will run.
 	WatchAlways
-	// WatchNever starts no watcher. Use it if somebody starts your server again who
-	// cannot be seen.
+	// WatchNever starts no watchdog. Use it under a supervisor that the library cannot detect.
 	WatchNever
 )
 
-// validateWatch returns an error if c asks for a watcher that there cannot be.
+// validateWatch returns an error if c.Watch is invalid, or demands a watchdog where none can run.
 func (c Config) validateWatch() error {
 	switch {
 	case c.Watch < WatchAuto || c.Watch > WatchNever:
@@ -60,7 +55,7 @@ func (c Config) validateWatch() error {
 	return nil
 }
 
-// needsWatchdog returns a function that reports whether a watchdog is to watch the process after s.
+// needsWatchdog returns a function that reports whether a watchdog should monitor the next binary.
 func (c Config) needsWatchdog(s *guard.Started) func() bool {
 	possible := watchdog.CanWatch && (c.Restart.InPlace || c.Restart.Overlaps) && c.StartLimit >= 0
 	when, unsupervised := c.Watch, c.Restart.Alone

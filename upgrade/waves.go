@@ -15,7 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
 
-// validateRollout returns what is wrong with the settings of c for waves.
+// validateRollout returns an error if c.Rollout or c.Zone is invalid.
 func (c Config) validateRollout() error {
 	var errs []error
 	if no := new(Refusal); errors.As(rollout.Validate(c.Rollout), &no) {
@@ -31,7 +31,7 @@ func (c Config) validateRollout() error {
 	return errors.Join(errs...)
 }
 
-// requireSameRollout refuses to take a request for a repetition of the one that began the run r, if it asks for other waves or limits.
+// requireSameRollout refuses a repeated request for the run r if it asks for different waves or limits than r has.
 func requireSameRollout(r tracking.Run, asked tracking.Rollout) error {
 	if has := r.Rules.Rollout; rollout.Resolve(asked, has) != has {
 		return &Refusal{Kind: Conflict, Reason: reasons.RunInProgress,
@@ -41,7 +41,8 @@ func requireSameRollout(r tracking.Run, asked tracking.Rollout) error {
 	return nil
 }
 
-// planWaves says how a run with rules would go through the steps busy. opt says what it would install.
+// planWaves returns the waves in which a run with these rules would upgrade the members in pending, with notes for the
+// operator. opt identifies the release.
 func (o *Orchestrator) planWaves(ctx context.Context, v decide.View, rules tracking.Rules, opt CheckOptions, p PlanReport,
 	pending []PlanStep) *api.Waves {
 	var due []string
