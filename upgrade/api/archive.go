@@ -6,7 +6,8 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 )
 
-// RefuseArchive is the Refusal of an archive, wherever it was looked at.
+// RefuseArchive converts an error from verifying an archive into a [Refusal] of kind [Untrusted], [TooLarge] or
+// [Invalid].
 func RefuseArchive(bad *archive.Error) *Refusal {
 	r := &Refusal{Kind: Invalid, Reason: bad.Reason, Message: bad.Detail, Remedy: bad.Remedy()}
 	if bad.Name != "" {

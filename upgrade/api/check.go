@@ -7,175 +7,251 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// Severity of a Check.
+// A Severity determines whether a failed [Check] blocks the upgrade or only warns.
 type Severity string
 
-// Severities.
+// These are the severities of a [Check].
 const (
-	Blocker Severity = "blocker" // fails: the upgrade is refused
-	Warning Severity = "warning" // fails: it is said
+	Blocker Severity = "blocker" // a failure refuses the upgrade
+	Warning Severity = "warning" // a failure is only reported
 )
 
-// Result of a Check.
+// A Result states whether a [Check] passed, failed, was skipped or could not run.
 type Result string
 
-// Results.
+// These are the results of a [Check].
 const (
-	Pass    Result = "pass"
-	Fail    Result = "fail"
-	NotRun  Result = "not-run" // could not be judged here, Seen says why
-	Skipped Result = "skipped" // would fail; somebody chose to go on without it
+	// Pass means that the prerequisite is met.
+	Pass Result = "pass"
+	// Fail means that the prerequisite is not met.
+	Fail Result = "fail"
+	// NotRun means that the prerequisite could not be tested. Check.Seen gives the reason.
+	NotRun Result = "not-run"
+	// Skipped means that the check would fail, but the operator or the configuration has waived it.
+	Skipped Result = "skipped"
 )
 
-// IDs of the checks that are about an archive, a run or the cluster, and not about one
-// machine.
+// These are the IDs of the checks that concern an archive, a run or the cluster, rather than one machine.
+// docs/reasons.md lists all checks.
 const (
-	CheckSignature = "archive-signature"
-	CheckCounter   = "archive-counter"
-	CheckExpiry    = "archive-expiry"
-	CheckContents  = "archive-contents"
-	CheckOlder     = "archive-older" // warns where a release is older than what runs
+	CheckSignature = "archive-signature" // the archive is signed by trusted keys
+	CheckCounter   = "archive-counter"   // the release counter is high enough for this machine
+	CheckExpiry    = "archive-expiry"    // the archive has not expired
+	CheckContents  = "archive-contents"  // the archive has acceptable contents
+	CheckOlder     = "archive-older"     // warns if the release is older than the running version
 
-	CheckIdle  = "run-in-progress"
-	CheckAlarm = "canary-alarm" // warns
+	CheckIdle  = "run-in-progress" // no other run or rolling restart is in progress
+	CheckAlarm = "canary-alarm"    // warns if canary analysis has raised an alarm
 
-	CheckMembers   = "members-healthy"
-	CheckServing   = "members-serving"  // in a fleet; warns
-	CheckSkipped   = "member-skipped"   // in a fleet; warns, in place of a member's blocking checks
-	CheckDistinct  = "members-distinct" // in a fleet; warns
-	CheckLeader    = "leader-known"
-	CheckQuorum    = "quorum-without-one"
-	CheckTwoVoters = "two-voters"           // in place of CheckQuorum where there are two
-	CheckHandOver  = "leader-can-hand-over" // warns
-	CheckOwn       = "members-own"          // whether every member has judged its own machine
+	CheckMembers   = "members-healthy"      // all members respond
+	CheckServing   = "members-serving"      // warns if fleet members are out of service
+	CheckSkipped   = "member-skipped"       // warns that a fleet will skip a member that fails its checks
+	CheckDistinct  = "members-distinct"     // warns if several servers of a fleet share an ID
+	CheckLeader    = "leader-known"         // the cluster has a leader
+	CheckQuorum    = "quorum-without-one"   // the cluster keeps its quorum while a member restarts
+	CheckTwoVoters = "two-voters"           // replaces CheckQuorum in a cluster of two voters
+	CheckHandOver  = "leader-can-hand-over" // warns if leadership cannot be transferred
+	CheckOwn       = "members-own"          // every member has checked its own machine
 
-	CheckCertificate = "member-certificate" // of a member, whether it lasts
-	CheckPort        = "member-port-open"   // warns where the members' port lets anybody in
-	CheckGate        = "outdated-stops"     // in a fleet; warns where an outdated binary would go on working
+	CheckCertificate = "member-certificate" // a member's TLS certificate stays valid long enough
+	CheckPort        = "member-port-open"   // warns if the port for members admits any client
+	CheckGate        = "outdated-stops"     // warns if an outdated fleet member would keep working
 )
 
-// CheckNextStart is the ID of the check whether a server could start again. Where it warns,
-// the commands ask at a terminal before they go on.
+// CheckNextStart is the ID of the check that tests whether a server could start again. If it warns, interactive
+// commands ask for confirmation.
 const CheckNextStart = "next-start"
 
-// CheckCanary is the ID by which canary analysis is skipped. It is not a prerequisite, and has no Check.
+// CheckCanary is the ID to list among the skipped checks to turn off canary analysis, the comparison of a new binary's
+// traffic with that of the previous one. No [Check] has this ID.
 const CheckCanary = "canary-analysis"
 
-// CheckBusy is the ID by which the Busy hook is overruled. Like CheckCanary, it has no Check.
+// CheckBusy is the ID to list among the skipped checks to ignore the Busy hook, with which a server postpones its
+// upgrade. No [Check] has this ID.
 const CheckBusy = "busy"
 
-// A Check is one prerequisite, judged on one member.
+// A Check is the outcome of testing one prerequisite of an upgrade, such as free disk space or a valid signature.
 type Check struct {
-	ID        string    `json:"id"` // kebab-case; never renamed
-	Member    string    `json:"member"`
-	Severity  Severity  `json:"severity"`
-	Result    Result    `json:"result"`
-	Title     string    `json:"title"` // what is wrong (or right), one sentence
-	Seen      string    `json:"seen,omitempty"`
-	Why       string    `json:"why,omitempty"`
-	Fix       Fix       `json:"fix,omitzero"`     // never empty for a check that failed
-	Skippable bool      `json:"skippable"`        // whether to offer --skip-check; not where the upgrade would fail anyway
-	Reason    string    `json:"reason,omitempty"` // why an archive is refused, as its Refusal has it
-	At        time.Time `json:"at"`
+	// ID is the check's stable name in kebab-case, such as "archive-signature".
+	ID string `json:"id"`
+	// Member is the ID of the member that was checked, or "" for a check of the whole cluster.
+	Member string `json:"member"`
+	// Severity determines whether a failure blocks the upgrade or only warns.
+	Severity Severity `json:"severity"`
+	// Result states whether the check passed.
+	Result Result `json:"result"`
+	// Title summarizes the outcome in one sentence.
+	Title string `json:"title"`
+	// Seen gives the details that the check observed.
+	Seen string `json:"seen,omitempty"`
+	// Why explains why the prerequisite matters.
+	Why string `json:"why,omitempty"`
+	// Fix describes how to resolve a failure. It is never empty for a failed check.
+	Fix Fix `json:"fix,omitzero"`
+	// Skippable reports whether to suggest --skip-check. It is false if the upgrade would fail anyway.
+	Skippable bool `json:"skippable"`
+	// Reason is the machine-readable reason for rejecting an archive, as in [Refusal.Reason].
+	Reason string `json:"reason,omitempty"`
+	// At is the time at which the check ran.
+	At time.Time `json:"at"`
 }
 
-// A Fix is what the operator can do about a failed Check.
+// A Fix describes how an operator can resolve a failed [Check].
 type Fix struct {
-	Text    string `json:"text,omitempty"`
-	Command string `json:"command,omitempty"` // ready to paste
-	Where   string `json:"where,omitempty"`   // member to run it on
+	// Text is the advice in words.
+	Text string `json:"text,omitempty"`
+	// Command is a shell command that applies the fix, ready to paste.
+	Command string `json:"command,omitempty"`
+	// Where is the member on which to run Command.
+	Where string `json:"where,omitempty"`
 }
 
-// CheckOptions say what to check against.
+// CheckOptions describe the upgrade to check or plan.
 type CheckOptions struct {
-	Head *archive.Head // of an archive that is not here yet; what is staged if nil
-	Skip []string      // ids of checks to go on without; only skippable ones
+	// Head describes an archive that has not been uploaded yet. If it is nil, the staged archive is used.
+	Head *archive.Head
+	// Skip lists the IDs of checks whose failure is ignored. Only skippable checks may be listed.
+	Skip []string
 
-	AllowOutage bool     // as in StartOptions
-	Forget      []string // as in StartOptions
-	Replace     string   // as in StageOptions
+	// AllowOutage assumes that restarts may interrupt service. See [StartOptions.AllowOutage].
+	AllowOutage bool
+	// Forget lists the IDs of permanently removed members, which are excluded and not waited for.
+	Forget []string
+	// Replace is the run ID of a staged archive that the new one would replace. See [StageOptions.Replace].
+	Replace string
 
-	BakeTime time.Duration    // as in StartOptions; for a plan
-	Rollout  tracking.Rollout // likewise
+	// BakeTime is the monitoring period after the upgrade that a plan assumes. See [StartOptions.BakeTime].
+	BakeTime time.Duration
+	// Rollout holds the wave sizes and failure limits to assume. See [StartOptions.Rollout].
+	Rollout tracking.Rollout
 
-	// Here leaves out the other members and the cluster: members ask it of each other.
+	// Here checks only the local machine, not the other members or the cluster. Members set it in requests to each
+	// other.
 	Here bool
-	// Probe also starts the new program of what is staged once, as a run does first.
+	// Probe also starts the staged binary briefly to query its version, as the start of an upgrade does.
 	Probe bool
-	// Rollback, with Here, checks whether this member can go back to that version, and nothing else.
-	// RestoreData says that it would do so with the copy of its data.
-	Rollback    string
+	// Rollback is a version. If it is set together with Here, the only check is whether this member can roll back to
+	// that version.
+	Rollback string
+	// RestoreData makes the Rollback check assume that the member also restores the copy of its data.
 	RestoreData bool
 }
 
-// A RollbackCheck says why a member cannot go back, as a Refusal does. It is empty if it can.
+// A RollbackCheck explains why a member cannot roll back. It is empty if the member can.
 type RollbackCheck struct {
-	Reason  string `json:"reason,omitempty"`
+	// Reason is the machine-readable cause, as in [Refusal.Reason].
+	Reason string `json:"reason,omitempty"`
+	// Message describes the obstacle in one sentence.
 	Message string `json:"message,omitempty"`
-	Remedy  string `json:"remedy,omitempty"`
+	// Remedy suggests what the operator can do next.
+	Remedy string `json:"remedy,omitempty"`
 }
 
-// A CheckReport is the result of all checks on all members.
+// A CheckReport holds the results of testing the prerequisites of an upgrade on all members.
 type CheckReport struct {
-	Ready    bool             `json:"ready"`
-	Product  string           `json:"product"`
-	Version  string           `json:"version"` // that runs on the member asked
-	Program  string           `json:"program"` // base name
-	Platform archive.Platform `json:"platform"`
-	Archive  *archive.Release `json:"archive,omitempty"` // nil if there was none to check
-	Members  []MemberBrief    `json:"members"`
-	Checks   []Check          `json:"checks"`
-
-	Rollback *RollbackCheck `json:"rollback,omitempty"` // the answer to CheckOptions.Rollback
-}
-
-// A MemberBrief is one line of a table of members.
-type MemberBrief struct {
-	ID      string `json:"id"`
-	Role    string `json:"role"` // as in StatusMember
+	// Ready reports whether the upgrade may start, because no blocking check has failed.
+	Ready bool `json:"ready"`
+	// Product is the product name of the responding member.
+	Product string `json:"product"`
+	// Version is the version that the responding member runs.
 	Version string `json:"version"`
-	Healthy bool   `json:"healthy"`
+	// Program is the base name of the server's binary.
+	Program string `json:"program"`
+	// Platform is the platform for which the responding member's binary was built.
+	Platform archive.Platform `json:"platform"`
+	// Archive describes the release that was checked. It is nil if there was none.
+	Archive *archive.Release `json:"archive,omitempty"`
+	// Members lists the members of the cluster.
+	Members []MemberBrief `json:"members"`
+	// Checks holds the outcome of each check.
+	Checks []Check `json:"checks"`
+
+	// Rollback is the result of the rollback check, if [CheckOptions.Rollback] requested one.
+	Rollback *RollbackCheck `json:"rollback,omitempty"`
 }
 
-// A PlanReport says what a run would do.
+// A MemberBrief summarizes one member of the cluster in a [CheckReport].
+type MemberBrief struct {
+	// ID identifies the member in its cluster.
+	ID string `json:"id"`
+	// Role is the member's role, such as "leader" or "voter". See [StatusMember.Role].
+	Role string `json:"role"`
+	// Version is the version that the member runs.
+	Version string `json:"version"`
+	// Healthy reports whether the member responds.
+	Healthy bool `json:"healthy"`
+}
+
+// A PlanReport is a preview of an upgrade: the order of the members, the limits, and the effect on clients.
 type PlanReport struct {
-	ID       string           `json:"id"` // hash over archive, members and policy
-	Product  string           `json:"product"`
-	From     string           `json:"from"`
-	To       string           `json:"to"`
-	Voters   int              `json:"voters"`
-	Quorum   int              `json:"quorum"`
-	Steps    []PlanStep       `json:"steps"`
-	Limits   PlanLimits       `json:"limits"`
-	Cost     []string         `json:"cost"` // a sentence each
-	WayBack  string           `json:"way_back"`
-	Data     []string         `json:"data"` // a sentence each; null from servers of an earlier version
-	Ready    bool             `json:"ready"`
-	Archive  *archive.Release `json:"archive,omitempty"`
-	Problems []Check          `json:"problems,omitempty"` // checks that failed
+	// ID is a hash of the archive, the members and the limits. Pass it in [StartOptions.Plan] to start exactly this
+	// plan.
+	ID string `json:"id"`
+	// Product is the name of the product to upgrade.
+	Product string `json:"product"`
+	// From is the version before the upgrade.
+	From string `json:"from"`
+	// To is the version that the upgrade would install.
+	To string `json:"to"`
+	// Voters is the number of voting members.
+	Voters int `json:"voters"`
+	// Quorum is the number of voters that must stay up. In a fleet, it is the number of other members that must serve
+	// while one restarts.
+	Quorum int `json:"quorum"`
+	// Steps has one entry for each member, in the order in which they would upgrade.
+	Steps []PlanStep `json:"steps"`
+	// Limits holds the time limits of the upgrade.
+	Limits PlanLimits `json:"limits"`
+	// Cost describes the effects on clients, one sentence each.
+	Cost []string `json:"cost"`
+	// WayBack describes in words which version is kept for a rollback.
+	WayBack string `json:"way_back"`
+	// Data describes how the application's data is protected, in sentences. Servers with older library versions send
+	// null.
+	Data []string `json:"data"`
+	// Ready reports whether the upgrade may start, because no blocking check has failed.
+	Ready bool `json:"ready"`
+	// Archive describes the release that would be installed.
+	Archive *archive.Release `json:"archive,omitempty"`
+	// Problems lists the checks that failed.
+	Problems []Check `json:"problems,omitempty"`
 
-	Bake []string `json:"bake,omitempty"` // a sentence each; none without a bake time
+	// Bake describes the monitoring after the upgrade, in sentences. It is empty without a bake time.
+	Bake []string `json:"bake,omitempty"`
 
-	Fleet bool `json:"fleet,omitempty"` // members come and go; Quorum is how many must serve beside one that restarts
+	// Fleet reports whether the members are replicas that share a database and may join or leave at any time.
+	Fleet bool `json:"fleet,omitempty"`
 
-	Waves *Waves `json:"waves,omitempty"` // nil without a tracking.Rollout
+	// Waves describes the batches in which the members would upgrade. It is nil without a [tracking.Rollout].
+	Waves *Waves `json:"waves,omitempty"`
 }
 
-// A PlanStep is the turn of one member.
+// A PlanStep describes the upgrade of one member in a [PlanReport].
 type PlanStep struct {
-	Member  string        `json:"member"`
-	Addr    string        `json:"addr"`
-	From    string        `json:"from"`
-	To      string        `json:"to"`
-	Now     string        `json:"digest_now"`
-	Then    string        `json:"digest_then"`
-	Because string        `json:"because"`
-	Last    time.Duration `json:"last_time_ns"` // of its last turn, 0 if unknown
-	Zone    string        `json:"zone,omitempty"`
+	// Member is the member's ID.
+	Member string `json:"member"`
+	// Addr is the member's URL.
+	Addr string `json:"addr"`
+	// From is the version that the member runs now.
+	From string `json:"from"`
+	// To is the version that the member would install.
+	To string `json:"to"`
+	// Now is the digest of the binary that the member runs now.
+	Now string `json:"digest_now"`
+	// Then is the digest of the binary that the member would install, or "" if it is unknown.
+	Then string `json:"digest_then"`
+	// Because explains the member's position in the order, or why it is skipped.
+	Because string `json:"because"`
+	// Last is how long the member's last upgrade or rollback took, or 0 if that is unknown.
+	Last time.Duration `json:"last_time_ns"`
+	// Zone is the member's failure domain, if it has one.
+	Zone string `json:"zone,omitempty"`
 }
 
-// PlanLimits are the limits of a run.
+// PlanLimits are the time limits of a planned upgrade.
 type PlanLimits struct {
-	Member     time.Duration `json:"member_ns"`
+	// Member is the time allowed to upgrade one member.
+	Member time.Duration `json:"member_ns"`
+	// MinHealthy is how long a new binary must stay healthy to be accepted.
 	MinHealthy time.Duration `json:"min_healthy_ns"`
 }

@@ -5,36 +5,46 @@ import (
 	"time"
 )
 
-// StatusData are the data of a member, and what the library keeps of them.
+// StatusData describes a member's application data, and the copies of it that the library keeps for a rollback.
 type StatusData struct {
+	// Path is the file or directory that holds the data.
 	Path string `json:"path"`
 
-	// Outcome says what became of them when the program that runs came back to them, as in
-	// tracking.DataOutcome; "" if it did not.
+	// Outcome is what happened to the data in the rollback to the running binary: "kept", "unchecked" or "replaced". It
+	// is empty if there was no rollback. See [tracking.DataOutcome].
 	Outcome string `json:"outcome,omitempty"`
-	Text    string `json:"text,omitempty"`
-	Rest    string `json:"rest,omitempty"`
+	// Text describes Outcome in words.
+	Text string `json:"text,omitempty"`
+	// Rest is the path of the data that is not in use after the rollback: the copy, or the data that the copy replaced.
+	Rest string `json:"rest,omitempty"`
 
-	// A commit removes all of these. Of the copies for one version the latest comes first.
+	// Copies lists the copies of the data, for each version the newest first. A commit deletes them.
 	Copies []DataFile `json:"copies"`
-	Aside  []DataFile `json:"aside"` // data that a copy has replaced: what clients wrote may be only there
+	// Aside lists data that was set aside when a copy was restored. It may hold the only record of some client writes.
+	// A commit deletes it.
+	Aside []DataFile `json:"aside"`
 
-	Replicated bool `json:"replicated,omitempty"` // so they are never restored
+	// Replicated reports that the data is replicated between members, so that a copy is never restored.
+	Replicated bool `json:"replicated,omitempty"`
 
-	// PreviousUnchecked says that the kept program has an earlier version of the library, and
-	// does not check the data when a rollback starts it.
+	// PreviousUnchecked reports that the previous binary has an older library version, which does not check the data
+	// after a rollback.
 	PreviousUnchecked bool `json:"previous_unchecked,omitempty"`
 }
 
-// A DataFile is a copy of data, or data that were put aside.
+// A DataFile describes a copy of the application's data, or data that was set aside when a copy was restored.
 type DataFile struct {
-	Path    string    `json:"path"`
-	Version string    `json:"version,omitempty"` // that a copy belongs to
-	Written time.Time `json:"written_at"`        // last, by the server
-	Size    int64     `json:"size"`              // bytes
+	// Path is the location of the file or directory.
+	Path string `json:"path"`
+	// Version is the version for whose rollback a copy is kept.
+	Version string `json:"version,omitempty"`
+	// Written is the time at which the server last wrote this data.
+	Written time.Time `json:"written_at"`
+	// Size is the size of the data in bytes.
+	Size int64 `json:"size"`
 }
 
-// CopyFor returns the latest copy for version, nil if there is none. d may be nil.
+// CopyFor returns the newest data copy that is kept for a rollback to version, or nil if there is none. d may be nil.
 func (d *StatusData) CopyFor(version string) *DataFile {
 	if d == nil {
 		return nil

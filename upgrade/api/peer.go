@@ -6,91 +6,139 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// A PeerReport is what a member says of itself when another asks. It is asked
-// for also while nothing is staged, and nothing is written for it.
+// A PeerReport is the state that a member reports when another member queries it. It is available even while nothing is
+// staged, and producing it writes nothing.
 type PeerReport struct {
-	Member   string    `json:"member"`
-	Boot     string    `json:"boot"`
-	Version  string    `json:"version"`
-	Program  string    `json:"program,omitempty"` // digest of what runs
-	Platform string    `json:"platform"`
-	Previous string    `json:"previous,omitempty"` // version of the program that is kept beside it
-	Revoked  []string  `json:"revoked,omitempty"`  // keys that signed that one, and are not trusted there any more
-	Reads    []int     `json:"reads"`              // record formats
-	Writes   int       `json:"writes"`             // record format
-	Ready    bool      `json:"ready"`              // as the host says
-	Trouble  string    `json:"trouble,omitempty"`  // why it is not ready
-	Journal  string    `json:"journal,omitempty"`  // why its journal cannot be read
-	Leader   string    `json:"leader,omitempty"`   // if it was seen a moment ago
-	At       time.Time `json:"at"`
+	// Member is the ID of the reporting member.
+	Member string `json:"member"`
+	// Boot identifies the member's process, and changes at every restart.
+	Boot string `json:"boot"`
+	// Version is the version that the member runs.
+	Version string `json:"version"`
+	// Program is the digest of the running binary.
+	Program string `json:"program,omitempty"`
+	// Platform is the platform of the running binary, such as "linux/amd64".
+	Platform string `json:"platform"`
+	// Previous is the version of the binary that is kept for a rollback, if any.
+	Previous string `json:"previous,omitempty"`
+	// Revoked lists the keys that signed the Previous release, and that the member no longer trusts.
+	Revoked []string `json:"revoked,omitempty"`
+	// Reads lists the format versions of the shared upgrade state that the member can read.
+	Reads []int `json:"reads"`
+	// Writes is the format version of the shared upgrade state that the member writes.
+	Writes int `json:"writes"`
+	// Ready reports whether the application's Ready hook succeeds, or the operator has waived it.
+	Ready bool `json:"ready"`
+	// Trouble is the reason why the member is not ready.
+	Trouble string `json:"trouble,omitempty"`
+	// Journal is the error from reading the member's journal, its local upgrade state. It is normally empty.
+	Journal string `json:"journal,omitempty"`
+	// Leader is the ID of the cluster's leader, if the member has seen one moments ago.
+	Leader string `json:"leader,omitempty"`
+	// At is the time at which the report was made.
+	At time.Time `json:"at"`
 
-	Features []string `json:"features,omitempty"` // as in tracking.Report, of the process Boot
+	// Features lists the library features that the process identified by Boot supports. See [tracking.Report].
+	Features []string `json:"features,omitempty"`
 
-	Zone string `json:"zone,omitempty"` // as in StatusMember
+	// Zone is the member's failure domain, if it has one.
+	Zone string `json:"zone,omitempty"`
 
-	OnTrial   bool `json:"on_trial,omitempty"`    // with or without a turn
-	NoWayBack bool `json:"no_way_back,omitempty"` // as in StatusMember
+	// OnTrial reports that the member's binary is new and not yet accepted, even if its turn in the run has ended.
+	OnTrial bool `json:"on_trial,omitempty"`
+	// NoWayBack reports that the member's binary has declared its upgrade irreversible.
+	NoWayBack bool `json:"no_way_back,omitempty"`
 
-	AtPath      string `json:"at_path,omitempty"`      // as in StatusMember
-	ProgramPath string `json:"program_path,omitempty"` // as in StatusMember
+	// AtPath is [AtPathOther] or [AtPathNone] if the running binary was replaced or deleted on disk.
+	AtPath string `json:"at_path,omitempty"`
+	// ProgramPath is the path of the member's binary.
+	ProgramPath string `json:"program_path,omitempty"`
 
-	Output   []string `json:"output,omitempty"`    // as in StatusMember
-	OutputOf string   `json:"output_of,omitempty"` // ID of the run that Output is of
+	// Output holds the last output lines of a binary that failed on this member. See [StatusMember.Output].
+	Output []string `json:"output,omitempty"`
+	// OutputOf is the ID of the run in which Output was captured.
+	OutputOf string `json:"output_of,omitempty"`
 
-	Route string `json:"route,omitempty"` // as in StatusAnalysis, of this member's result
+	// Route is the request route that performed worst in this member's canary analysis. See [StatusAnalysis.Route].
+	Route string `json:"route,omitempty"`
 
-	// Members are the IDs of the cluster, if this member is Leader. A member that was removed
-	// may have no other way to learn of it.
+	// Members lists the IDs of all members, if the reporting member is the leader. A removed member may have no other
+	// way to learn of its removal.
 	Members []string `json:"members,omitempty"`
 
-	Data *StatusData `json:"data,omitempty"` // as in StatusMember
+	// Data describes the member's application data, if the library keeps copies of it.
+	Data *StatusData `json:"data,omitempty"`
 
-	Room *PeerRoom `json:"room,omitempty"` // for a new archive; nil if that is not known
+	// Room is the member's free disk space for a new archive, or nil if that is unknown.
+	Room *PeerRoom `json:"room,omitempty"`
 
-	Floor  uint64      `json:"floor,omitempty"`  // the lowest counter that it accepts
-	Failed []string    `json:"failed,omitempty"` // versions that were put back on its machine
-	Bake   *StatusBake `json:"bake,omitempty"`
-	Feed   *PeerFeed   `json:"feed,omitempty"` // nil if it follows none
+	// Floor is the lowest release counter that the member accepts, which prevents downgrades.
+	Floor uint64 `json:"floor,omitempty"`
+	// Failed lists the versions that were rolled back on the member's machine.
+	Failed []string `json:"failed,omitempty"`
+	// Bake is the state of the member's monitoring after an upgrade, if any.
+	Bake *StatusBake `json:"bake,omitempty"`
+	// Feed is the member's view of the release feed, or nil if no feed is configured.
+	Feed *PeerFeed `json:"feed,omitempty"`
 
-	Setback PeerSetback  `json:"setback,omitzero"`
-	Old     []OldProcess `json:"old_processes,omitempty"` // as in StatusMember
-	Damaged string       `json:"damaged,omitempty"`       // as in StatusMember
+	// Setback describes the member's last automatic rollback, if any.
+	Setback PeerSetback `json:"setback,omitzero"`
+	// Old lists the old processes that still run on the member's machine after a socket hand-over.
+	Old []OldProcess `json:"old_processes,omitempty"`
+	// Damaged is the reason why the member's replica may differ from the others. See [StatusMember.Damaged].
+	Damaged string `json:"damaged,omitempty"`
 
 	// ReadyTimedOut is true if the Ready hook has not returned in time, as opposed to having returned an error.
 	ReadyTimedOut bool `json:"ready_timed_out,omitempty"`
 }
 
-// A PeerSetback is the last automatic rollback of a member.
+// A PeerSetback describes the last automatic rollback on a member.
 type PeerSetback struct {
-	Version string    `json:"version"` // that was rolled back
-	At      time.Time `json:"at"`
-	Excused bool      `json:"excused,omitempty"` // the previous binary has failed in the same way
-	Pending bool      `json:"pending,omitempty"` // the previous binary is still being monitored for that failure
+	// Version is the version that was rolled back.
+	Version string `json:"version"`
+	// At is the time of the rollback.
+	At time.Time `json:"at"`
+	// Excused reports that the previous binary has failed in the same way, so the release may not be at fault.
+	Excused bool `json:"excused,omitempty"`
+	// Pending reports that the previous binary is still being monitored for the same failure.
+	Pending bool `json:"pending,omitempty"`
 }
 
-// A PeerFeed is what a member knows of the feed.
+// A PeerFeed is one member's view of the release feed, as it reports it to other members.
 type PeerFeed struct {
-	Serial    uint64            `json:"serial"`
-	CheckedAt time.Time         `json:"checked_at,omitzero"` // when it last asked the source itself
-	Failures  int               `json:"failures,omitempty"`  // of those requests, in a row
-	Problem   *tracking.Waiting `json:"problem,omitempty"`   // with the last one
-	Obstacle  *tracking.Waiting `json:"obstacle,omitempty"`  // that its last automatic step has met
-	Received  int64             `json:"received,omitempty"`  // bytes of the download that it is making
+	// Serial is the serial number of the member's copy of the feed.
+	Serial uint64 `json:"serial"`
+	// CheckedAt is the time at which this member itself last polled the feed's source.
+	CheckedAt time.Time `json:"checked_at,omitzero"`
+	// Failures is the number of consecutive polls that have failed.
+	Failures int `json:"failures,omitempty"`
+	// Problem describes the failure of the last poll, if any.
+	Problem *tracking.Waiting `json:"problem,omitempty"`
+	// Obstacle describes why the member's last step of an automatic update failed, if it did.
+	Obstacle *tracking.Waiting `json:"obstacle,omitempty"`
+	// Received is the number of bytes that the member has received of its current download.
+	Received int64 `json:"received,omitempty"`
 
-	CacheAge time.Duration `json:"cache_age_ns,omitempty"` // as in StatusFeed
+	// CacheAge is how long an HTTP cache had held the feed at CheckedAt.
+	CacheAge time.Duration `json:"cache_age_ns,omitempty"`
 
 	// ObstacleVersion is the version of the release that Obstacle blocks.
 	ObstacleVersion string `json:"obstacle_version,omitempty"`
 }
 
-// A SignedFeed is the feed as one member gives it to another, which verifies it for itself.
+// A SignedFeed is a copy of the release feed that one member passes to another. The receiver verifies it again.
 type SignedFeed struct {
-	File []byte               `json:"file"`
-	Seen map[string]time.Time `json:"seen"` // when each release was first seen
+	// File holds the contents of the signed feed file.
+	File []byte `json:"file"`
+	// Seen holds the time at which each release was first seen.
+	Seen map[string]time.Time `json:"seen"`
 }
 
-// PeerRoom is the room on the disk of a member's archive store.
+// PeerRoom describes the free space on the disk that holds a member's archives.
 type PeerRoom struct {
-	Free int64 `json:"free"` // bytes
-	Most int64 `json:"most"` // that a new archive and what is in it may take; the rest is the server's own
+	// Free is the free space in bytes.
+	Free int64 `json:"free"`
+	// Most is the number of bytes that a new archive and its unpacked contents may use. The rest is reserved for the
+	// server.
+	Most int64 `json:"most"`
 }

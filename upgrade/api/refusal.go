@@ -5,40 +5,52 @@ import (
 	"time"
 )
 
-// A Kind says what sort of "no" a Refusal is. Each has one exit code in the
-// commands and one status in the HTTP API, where some Reasons have one of their own.
+// A Kind is the category of a [Refusal]. It determines the exit code of the commands and the status code in the HTTP
+// API, although some reasons have a status code of their own.
 type Kind string
 
-// Kinds.
+// These are the categories of a [Refusal].
 const (
 	Invalid     Kind = "Invalid"     // the archive or request is not acceptable
-	Short       Kind = "Short"       // the body ended early
-	Untrusted   Kind = "Untrusted"   // not signed by a key that is trusted here
-	Forbidden   Kind = "Forbidden"   // the caller may not
-	NotFound    Kind = "NotFound"    // nothing staged, no such run
-	Conflict    Kind = "Conflict"    // not in this state
-	NotReady    Kind = "NotReady"    // a prerequisite or gate says no
-	TooLarge    Kind = "TooLarge"    // more bytes than allowed
+	Short       Kind = "Short"       // the request body ended early
+	Untrusted   Kind = "Untrusted"   // the archive or feed fails the signature or validity checks
+	Forbidden   Kind = "Forbidden"   // the caller lacks permission
+	NotFound    Kind = "NotFound"    // nothing is staged, or there is no such run
+	Conflict    Kind = "Conflict"    // the request is not possible in the current state
+	NotReady    Kind = "NotReady"    // a prerequisite or safety condition is not met
+	TooLarge    Kind = "TooLarge"    // a size limit is exceeded
 	NoSpace     Kind = "NoSpace"     // the disk is full
-	Busy        Kind = "Busy"        // somebody else is at it; try again
+	Busy        Kind = "Busy"        // other requests are in progress; try again
 	Unavailable Kind = "Unavailable" // the record or a member cannot be reached
-	Unsupported Kind = "Unsupported" // not on this server, ever
+	Unsupported Kind = "Unsupported" // this server does not support the request
 )
 
-// A Refusal is a "no" with a name. Nothing was changed by the call that
-// returned it, unless Message says so.
+// A Refusal is the error for a rejected request. It has a machine-readable reason, a message and a suggested remedy.
+// The call that returned it has changed nothing, unless Message states otherwise.
 type Refusal struct {
-	Kind    Kind
-	Reason  string // CamelCase, for programs; never renamed
-	Message string // what happened and where, one sentence
-	Remedy  string // what to do next, one sentence or a command; may be empty
-	Member  string // that it is about, if one
-	Gate    string // "A", "B" or "C" if a gate refused
-	Until   time.Time
-	Checks  []Check // that failed, if prerequisites did
-	Err     error   // cause, if any; Message does not repeat it
+	// Kind is the category of the refusal.
+	Kind Kind
+	// Reason is the stable, machine-readable cause in CamelCase, such as "AlreadyStaged". docs/reasons.md lists all
+	// reasons.
+	Reason string
+	// Message describes what happened and where, in one sentence.
+	Message string
+	// Remedy suggests what to do next, as a sentence or a command. It may be empty.
+	Remedy string
+	// Member is the ID of the member that the refusal concerns, if any.
+	Member string
+	// Gate names the safety gate that refused, if any: "A" before a member's upgrade (admission), "B" before its
+	// restart, or "C" before its new binary is accepted (health).
+	Gate string
+	// Until is the time at which the obstacle is expected to end, so that a retry may succeed. It is zero if unknown.
+	Until time.Time
+	// Checks lists the failed prerequisites, if they are the cause.
+	Checks []Check
+	// Err is the underlying error, if any. Message does not repeat it.
+	Err error
 }
 
+// Error returns the reason and the message, followed by the underlying error if there is one.
 func (r *Refusal) Error() string {
 	if r.Err != nil {
 		return fmt.Sprintf("%s: %s: %v", r.Reason, r.Message, r.Err)
@@ -46,4 +58,5 @@ func (r *Refusal) Error() string {
 	return r.Reason + ": " + r.Message
 }
 
+// Unwrap returns the underlying error, which may be nil.
 func (r *Refusal) Unwrap() error { return r.Err }

@@ -7,132 +7,173 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// StageOptions go with an upload.
+// StageOptions are the options for staging, which uploads an archive and distributes it to all members.
 type StageOptions struct {
-	By     string         // who asks, for the record
-	Size   int64          // bytes announced, -1 if unknown
-	Digest archive.Digest // announced; "" if not
-	Skip   []string       // ids of checks to go on without, now and in the run of this archive
-	Forget []string       // members that are gone for good: nobody waits for them, in the run neither
+	// By names the operator who makes the request, for the status and history.
+	By string
+	// Size is the expected size of the archive in bytes, or -1 if it is unknown.
+	Size int64
+	// Digest is the expected digest of the archive, or "" if it is unknown.
+	Digest archive.Digest
+	// Skip lists the IDs of checks whose failure is ignored, both now and in the upgrade to this archive.
+	Skip []string
+	// Forget lists the IDs of permanently removed members, which neither staging nor the upgrade waits for.
+	Forget []string
 
-	// Replace is the run of an archive that is staged, and whose place this one takes. If that
-	// run has begun meanwhile, or is another one, nothing is replaced. Digest is required then.
+	// Replace is the run ID of a staged archive that this one replaces. It requires Digest. Nothing is replaced if that
+	// run has started in the meantime, or if a different one is staged.
 	Replace string
 
-	// FetchByWave counts the release as staged once the fleet's store has it: see tracking.Rollout. It is ignored
-	// unless all members support it.
+	// FetchByWave completes staging once the archive is in the fleet's shared store. The members then fetch it during
+	// the upgrade, wave by wave: see [tracking.Rollout]. It is ignored unless all members support it.
 	FetchByWave bool
 
-	Note tracking.Note // of By
-}
-
-// Staged describes what lies staged now.
-type Staged struct {
-	Run     string
-	Release archive.Release
-	Already bool // it was staged before; nothing was read into the store
-
-	FetchByWave bool `json:",omitempty"` // the members fetch it during the run
-
-	// Stored means that a fleet has only stored the archive, for members that catch up or roll back. Run is then "".
-	Stored bool `json:",omitempty"`
-}
-
-// StartOptions go with a start.
-type StartOptions struct {
-	By   string
-	Plan string   // id of the plan to insist on; any if ""
-	Skip []string // ids of checks to go on without
-
-	// AllowOutage starts the run even where a member cannot be spared, as in a
-	// cluster of two voters: nobody can write while one of them restarts.
-	AllowOutage bool
-
-	Forget     []string // members that are gone for good: nobody waits for them
-	PauseAfter int      // pause once so many members have been upgraded; 0 is never
-
-	// BakeTime takes the place of the server's Config.BakeTime, unless it is zero. Negative is none.
-	BakeTime time.Duration
-
-	// Rollout has the waves and their limits. What it leaves out is taken from the server's Config.Rollout.
-	Rollout tracking.Rollout
-
-	// Note is that of By. If it has no Reason, the run keeps the one that the same caller gave with the upload.
+	// Note holds details about the request for the history, such as the operator's reason.
 	Note tracking.Note
 }
 
-// RetryOptions go with a retry. It keeps the waves and limits of the run that has failed.
-type RetryOptions struct {
-	By   string
-	Skip []string // ids of checks to go on without
+// Staged is the result of staging an archive, which distributes it to the members without installing it.
+type Staged struct {
+	// Run is the ID of the upgrade that will install the archive.
+	Run string
+	// Release describes the contents of the archive.
+	Release archive.Release
+	// Already reports that the same archive was staged before, so the upload was not stored again.
+	Already bool
 
-	// Forget names members that are gone for good: nobody waits for them.
-	Forget      []string
+	// FetchByWave reports that the members will fetch the archive only during the upgrade.
+	FetchByWave bool `json:",omitempty"`
+
+	// Stored reports that a fleet has not staged the archive but only stored it, for members that catch up or roll
+	// back. Run is then empty.
+	Stored bool `json:",omitempty"`
+}
+
+// StartOptions are the options for starting the upgrade to the staged archive.
+type StartOptions struct {
+	// By names the operator who makes the request, for the status and history.
+	By string
+	// Plan is the ID of a [PlanReport] that the operator has reviewed. If it is set and the plan has changed, the start
+	// is refused.
+	Plan string
+	// Skip lists the IDs of checks whose failure is ignored.
+	Skip []string
+
+	// AllowOutage proceeds even if a restart interrupts service. In a cluster of two voters, for example, writes fail
+	// while either one restarts.
 	AllowOutage bool
 
-	Note tracking.Note // of By
+	// Forget lists the IDs of permanently removed members, which are excluded and not waited for.
+	Forget []string
+	// PauseAfter pauses the run once this many members have been upgraded. Zero means never.
+	PauseAfter int
+
+	// BakeTime is how long the members monitor the new version after the upgrade. The default is the server's
+	// Config.BakeTime. A negative value disables the monitoring.
+	BakeTime time.Duration
+
+	// Rollout sets how many members upgrade concurrently, and how many may fail. Unset fields default to the server's
+	// Config.Rollout.
+	Rollout tracking.Rollout
+
+	// Note holds details about the request for the history. If it has no Reason, the run keeps the reason that the same
+	// caller gave with the upload.
+	Note tracking.Note
 }
 
-// PauseOptions go with a pause and with a resume.
+// RetryOptions are the options for retrying a failed upgrade or rollback. The retry keeps the failed run's waves and
+// limits.
+type RetryOptions struct {
+	// By names the operator who makes the request, for the status and history.
+	By string
+	// Skip lists the IDs of checks whose failure is ignored.
+	Skip []string
+
+	// Forget lists the IDs of permanently removed members, which are excluded and not waited for.
+	Forget []string
+	// AllowOutage proceeds even if a restart interrupts service. In a cluster of two voters, for example, writes fail
+	// while either one restarts.
+	AllowOutage bool
+
+	// Note holds details about the request for the history, such as the operator's reason.
+	Note tracking.Note
+}
+
+// PauseOptions are the options for pausing or resuming an upgrade or rollback.
 type PauseOptions struct {
+	// By names the operator who makes the request, for the status and history.
 	By string
 }
 
-// UnstageOptions go with an unstage.
+// UnstageOptions are the options for cancelling a run or discarding a staged archive.
 type UnstageOptions struct {
+	// By names the operator who makes the request, for the status and history.
 	By string
 
-	// SchemaUnchanged names a version that has called NoWayBack in a fleet, and declares that its migration has
-	// changed nothing. Older members then serve again. An upgrade to that version is cancelled; any other run stays.
+	// SchemaUnchanged names a version that has declared itself irreversible (NoWayBack) in a fleet, and asserts that
+	// its migration changed nothing. Older members then serve again. An upgrade to that version is cancelled; any other
+	// run is unaffected.
 	SchemaUnchanged string
 
 	// Restart is the ID of a rolling restart. If it is set, only that restart is cancelled, and nothing is removed.
 	Restart string
 
-	Note tracking.Note // of By
+	// Note holds details about the request for the history, such as the operator's reason.
+	Note tracking.Note
 }
 
-// RollbackOptions go with a rollback.
+// RollbackOptions are the options for rolling all members back to the previous version.
 type RollbackOptions struct {
-	By   string
-	Skip []string // ids of checks to go on without
+	// By names the operator who makes the request, for the status and history.
+	By string
+	// Skip lists the IDs of checks whose failure is ignored.
+	Skip []string
 
-	// Forget names members that are gone for good: nobody waits for them. It also takes members
-	// that answer and cannot go back. Those stay as they are, and count for the quorum.
-	Forget      []string
+	// Forget lists the IDs of members to exclude: permanently removed members, which are not waited for, or members
+	// that respond but cannot roll back. The latter keep their version and count toward the quorum.
+	Forget []string
+	// AllowOutage proceeds even if a restart interrupts service. In a cluster of two voters, for example, writes fail
+	// while either one restarts.
 	AllowOutage bool
 
-	// To is the version that the caller expects to go back to; any if "". If the rollback would go
-	// to another one, it is refused, unless To is in StatusRollback.ByName. A server with an earlier version ignores it.
+	// To is the version that the caller expects to roll back to, or "" for any. If the target differs, the rollback is
+	// refused, unless To is listed in [StatusRollback.ByName]. Servers with older library versions ignore it.
 	To string
 
-	// Now cancels an upgrade that works first. What that was allowed, an outage and
-	// members that are given up, is allowed the rollback too.
+	// Now first cancels an upgrade in progress. The rollback inherits that upgrade's AllowOutage and its excluded
+	// members.
 	Now bool
 
-	// RestoreData replaces the data of each member by the copy that belongs to the kept
-	// program. What was written since is put aside, and stays until a commit.
+	// RestoreData replaces each member's data with the copy that was made for the previous binary. The newer data is
+	// set aside, and kept until a commit.
 	RestoreData bool
 
-	// Rollout is as in StartOptions. With Now, what it leaves out is taken from the upgrade that is cancelled.
+	// Rollout sets how many members roll back concurrently, as in [StartOptions.Rollout]. With Now, unset fields
+	// default to those of the cancelled upgrade.
 	Rollout tracking.Rollout
 
-	Note tracking.Note // of By
+	// Note holds details about the request for the history, such as the operator's reason.
+	Note tracking.Note
 }
 
-// CommitOptions go with a commit.
+// CommitOptions are the options for a commit, which makes an upgrade final by deleting the previous binaries.
 type CommitOptions struct {
+	// By names the operator who makes the request, for the status and history.
 	By string
 }
 
-// RestartOptions are the options of a rolling restart.
+// RestartOptions are the options for a rolling restart, which restarts members without a new version.
 type RestartOptions struct {
-	By      string
-	Members []string // to restart, at most 200; all if empty
-	Skip    []string // IDs of checks to skip, such as busy or next-start
+	// By names the operator who makes the request, for the status and history.
+	By string
+	// Members lists the IDs of up to 200 members to restart. If it is empty, all members restart.
+	Members []string
+	// Skip lists the IDs of checks to skip, such as "busy" or "next-start".
+	Skip []string
 
 	// AllowOutage restarts members even if the cluster has no quorum without them, as with two voters.
 	AllowOutage bool
 
-	Note tracking.Note // of By
+	// Note holds details about the request for the history, such as the operator's reason.
+	Note tracking.Note
 }

@@ -7,164 +7,233 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// StatusSchema is the version of the Status document. Keys are added, never
-// renamed or removed, within one.
+// StatusSchema identifies the version of the JSON format of [Status]. Within one version, keys may be added but are
+// never renamed or removed.
 const StatusSchema = "leaderlast.status/1"
 
-// Status is what the API answers to "how far is it": the record, the members
-// and what may be done next, as one document.
+// Status is the upgrade state of a cluster: the current or last run (upgrade or rollback), the members, and the
+// possible next actions.
 type Status struct {
-	Schema     string        `json:"schema"`
-	ObservedAt time.Time     `json:"observed_at"`
-	ObservedBy string        `json:"observed_by"`
-	Stale      bool          `json:"stale"`    // from this member's own copy; the cluster did not answer
-	Revision   uint64        `json:"revision"` // of the record
-	Product    string        `json:"product"`
-	Status     string        `json:"status"` // none, staging, staged, working, finished, failed
-	Phase      *string       `json:"phase"`  // replicating, paused, handing-off, cancelling, untouched; null if there is no more to say
-	FinalState *string       `json:"final_state"`
-	Run        *StatusRun    `json:"run"`
-	Leader     *StatusLeader `json:"leader"`
-	Progress   Progress      `json:"progress"`
+	// Schema is the version of this document's format: see [StatusSchema].
+	Schema string `json:"schema"`
+	// ObservedAt is the time at which the status was collected.
+	ObservedAt time.Time `json:"observed_at"`
+	// ObservedBy is the ID of the responding member.
+	ObservedBy string `json:"observed_by"`
+	// Stale reports that the cluster did not respond, so that the status comes from this member's own copy.
+	Stale bool `json:"stale"`
+	// Revision is the revision of the shared upgrade state.
+	Revision uint64 `json:"revision"`
+	// Product is the product name of the responding member.
+	Product string `json:"product"`
+	// Status is the state of the run: "none", "staging", "staged", "working", "finished" or "failed".
+	Status string `json:"status"`
+	// Phase refines Status: "replicating", "paused", "handing-off", "cancelling" or "untouched". It is nil if none
+	// applies.
+	Phase *string `json:"phase"`
+	// FinalState describes the run's result in words, once it has ended.
+	FinalState *string `json:"final_state"`
+	// Run describes the current or last upgrade or rollback. It is nil if there is none.
+	Run *StatusRun `json:"run"`
+	// Leader identifies the member that coordinates upgrades, or is nil if none is recorded.
+	Leader *StatusLeader `json:"leader"`
+	// Progress counts the members that have completed the run.
+	Progress Progress `json:"progress"`
 
-	Versions   map[string]int    `json:"versions"` // members by version
-	Waiting    *tracking.Waiting `json:"waiting"`
-	Paused     *StatusPaused     `json:"paused"`
-	Members    []StatusMember    `json:"members"`
-	Transcript StatusTranscript  `json:"transcript"`
-	Actions    []string          `json:"actions"` // verbs that make sense now
-	Unsigned   bool              `json:"unsigned_allowed"`
-	Restart    *RestartReport    `json:"restart,omitempty"` // of the last restart of the member asked
+	// Versions maps each running version to the number of members that run it.
+	Versions map[string]int `json:"versions"`
+	// Waiting describes what the run is waiting for, or is nil if it is not waiting.
+	Waiting *tracking.Waiting `json:"waiting"`
+	// Paused describes the pause of the run, or is nil if it is not paused.
+	Paused *StatusPaused `json:"paused"`
+	// Members holds the state of each member.
+	Members []StatusMember `json:"members"`
+	// Transcript holds the newest lines of the run's event log.
+	Transcript StatusTranscript `json:"transcript"`
+	// Actions lists the commands that apply in this state, such as "start" or "rollback".
+	Actions []string `json:"actions"`
+	// Unsigned reports whether the responding member accepts unsigned archives.
+	Unsigned bool `json:"unsigned_allowed"`
+	// Restart describes how the responding member's last restart affected its clients.
+	Restart *RestartReport `json:"restart,omitempty"`
 
-	ProgramPath string `json:"program_path,omitempty"` // of the member asked
+	// ProgramPath is the path of the responding member's binary.
+	ProgramPath string `json:"program_path,omitempty"`
 
-	// Disabled is why the member asked refuses upgrades; "" if it does not.
+	// Disabled is the reason why the responding member refuses upgrades, or "" if it accepts them.
 	Disabled string `json:"upgrades_disabled,omitempty"`
 
-	// MaxArchive is the most bytes that the member asked takes in an archive. It is 0 from a server with an earlier version.
+	// MaxArchive is the size in bytes of the largest archive that the responding member accepts. Servers with older
+	// library versions report 0.
 	MaxArchive int64 `json:"max_archive,omitempty"`
 
-	// StopTimeout is that of the member asked, if it was raised. The member may be unreachable while it stops.
+	// StopTimeout is the responding member's limit for its Stop hook, if that exceeds the default. The member may be
+	// unreachable while it stops.
 	StopTimeout time.Duration `json:"stop_timeout_ns,omitempty"`
 
-	// Left is an estimate of how long the run still works, without pauses and waits; 0 if none does.
+	// Left estimates the run's remaining time, without pauses and waits. It is 0 if no run is in progress.
 	Left time.Duration `json:"left_ns,omitempty"`
 
-	// Rollback is what a rollback would do now. It is nil from a server with an earlier version.
+	// Rollback describes what a rollback would do now. Servers with older library versions leave it nil.
 	Rollback *StatusRollback `json:"rollback,omitempty"`
 
-	// Feed is nil if the member asked follows none.
+	// Feed is the state of automatic updates, or nil if the responding member has no release feed.
 	Feed *StatusFeed `json:"feed,omitempty"`
 
-	// Fleet is nil unless members come and go.
+	// Fleet is the state of a fleet of replicas that share a database. It is nil in other clusters.
 	Fleet *StatusFleet `json:"fleet,omitempty"`
 
-	// Waves is nil unless a run with a tracking.Rollout has begun.
+	// Waves describes the batches in which the members upgrade. It is nil unless a run with a [tracking.Rollout] has
+	// begun.
 	Waves *Waves `json:"waves,omitempty"`
 
-	// Analysis is nil until a member of an upgrade has compared its new binary with the previous one.
+	// Analysis is the comparison of the new binary's traffic with that of the previous one. It is nil until a member
+	// has made one.
 	Analysis *StatusAnalysis `json:"analysis,omitempty"`
 
-	// RollingRestart is the one in progress, or else the last one since the last run; nil if there is none.
+	// RollingRestart is the rolling restart in progress, or else the latest one since the last run. It is nil if there
+	// is none.
 	RollingRestart *tracking.Restart `json:"rolling_restart,omitempty"`
 
-	// Startable is set if the member asked has a Startable hook, and HandOver if its old process takes over again when
-	// a new one fails.
+	// Startable reports whether the responding member has a Startable hook, which tests that it could start again.
 	Startable bool `json:"startable_hook,omitempty"`
-	HandOver  bool `json:"hand_over,omitempty"`
+	// HandOver reports whether the responding member restarts by a socket hand-over in which the old process takes over
+	// again if the new one fails.
+	HandOver bool `json:"hand_over,omitempty"`
 }
 
-// StatusAnalysis is the canary analysis of a run.
+// StatusAnalysis is the result of an upgrade's canary analysis, which compares each new binary's responses and resource
+// use with those of the previous binary.
 type StatusAnalysis struct {
-	// Evidence is from the member that failed or is degraded, or else from one on trial, or else from the first that
-	// was judged.
+	// Evidence is the comparison from one member: one that failed or is degraded, or else one on trial, or else the
+	// first that was judged.
 	Evidence tracking.Analysis `json:"evidence"`
 
-	// Alarm is set while at least a quarter of the judged members are degraded. Held means that the run is paused for
-	// that reason, until the alarm clears or an operator resumes.
+	// Alarm describes the problem while at least a quarter of the judged members are degraded.
 	Alarm string `json:"alarm,omitempty"`
-	Held  bool   `json:"held,omitempty"`
+	// Held reports that the run is paused because of Alarm, until the alarm clears or an operator resumes.
+	Held bool `json:"held,omitempty"`
 
-	// Route is the worst route of Evidence, if its name was learned from request paths; Evidence.Text names a pattern of
-	// the router. It may contain secrets, so it is absent for read-only callers and in a fleet.
+	// Route is the request route that performed worst in Evidence, if its name was learned from request paths; a
+	// pattern of the router appears in Evidence.Text instead. It may contain secrets, so it is omitted for read-only
+	// callers and in a fleet.
 	Route string `json:"route,omitempty"`
 
-	Degraded []string `json:"degraded,omitempty"` // the first 200 members that are degraded now
-	Deferred []string `json:"deferred,omitempty"` // members that rolled back, and still get a second turn
+	// Degraded lists the first 200 members whose new binary currently performs worse than the previous one.
+	Degraded []string `json:"degraded,omitempty"`
+	// Deferred lists the members that the analysis has rolled back, and that get a second attempt in this run.
+	Deferred []string `json:"deferred,omitempty"`
 }
 
-// StatusFleet is what holds for a fleet beyond one run.
+// StatusFleet is the state of a fleet, a set of replicas that share a database, that persists from one run to the next.
 type StatusFleet struct {
-	Target       string   `json:"target"`        // version that late members catch up to; "" if there is none
-	Oldest       string   `json:"oldest"`        // version that can still use the shared data; "" if any can
-	MinAvailable int      `json:"min_available"` // members that must serve while another one restarts
-	CatchingUp   []string `json:"catching_up"`   // members that do so now
+	// Target is the version to which members that join late update, or "" if there is none.
+	Target string `json:"target"`
+	// Oldest is the oldest version that can still use the shared data, or "" if any can.
+	Oldest string `json:"oldest"`
+	// MinAvailable is the number of members that must serve while another one restarts.
+	MinAvailable int `json:"min_available"`
+	// CatchingUp lists the members that are currently updating to Target.
+	CatchingUp []string `json:"catching_up"`
 
-	// Migration is the version whose NoWayBack keeps older members out of service while no newer one serves.
-	// If its migration has failed, see UnstageOptions.SchemaUnchanged.
+	// Migration is the version whose irreversible migration (NoWayBack) keeps older members out of service while no
+	// newer member serves. If the migration has failed, see [UnstageOptions.SchemaUnchanged].
 	Migration string `json:"migration,omitempty"`
 
 	// LostRollback is a release whose rollback the database has lost. Repeat that rollback before a commit.
 	LostRollback string `json:"lost_rollback,omitempty"`
 }
 
-// StatusRollback says where a rollback would go, by what the members run and keep. A member in
-// neither list runs To already, was given up, or has not said what it runs. Files and data are
-// checked when the rollback is asked for.
+// StatusRollback describes what a rollback would do, judging by the binaries that the members run and keep. Files and
+// data are checked only when the rollback is requested. A member in neither Members nor Cannot already runs the target,
+// is excluded, or has not reported its version.
 type StatusRollback struct {
-	To      string   `json:"to"`      // version; "" if there is no way back
-	Members []string `json:"members"` // that would go back
-	Cannot  []string `json:"cannot"`  // that cannot go back; the rollback is refused unless they are forgotten
+	// To is the version that a rollback would restore, or "" if no rollback is possible.
+	To string `json:"to"`
+	// Members lists the members that would roll back.
+	Members []string `json:"members"`
+	// Cannot lists the members that cannot roll back. The rollback is refused unless [RollbackOptions.Forget] excludes
+	// them.
+	Cannot []string `json:"cannot"`
 
-	// Further says that a rollback has finished, and To is older than its target. To go there,
-	// name it in RollbackOptions.To: without that the request counts as a repetition.
+	// Further reports that a rollback has already finished, and that To is an even older version. To restore it, name
+	// it in [RollbackOptions.To]; otherwise the request counts as a repetition of the finished rollback.
 	Further bool `json:"further,omitempty"`
 
-	// Forward says that To is newer than what runs. A rollback goes there only if RollbackOptions.To names it, and
-	// no screen advises that.
+	// Forward reports that To is newer than the running version. A rollback installs it only if [RollbackOptions.To]
+	// names it, and neither the commands nor the status page suggest that.
 	Forward bool `json:"forward,omitempty"`
 
-	// ByName are other kept versions, such as one that was rolled back. A rollback goes to one of them only if
-	// RollbackOptions.To names it.
+	// ByName lists other kept versions, such as one that was rolled back. A rollback restores one of them only if
+	// [RollbackOptions.To] names it.
 	ByName []string `json:"by_name,omitempty"`
 }
 
-// StatusRun is the run part of a Status.
+// StatusRun describes the current or last run, an upgrade or rollback of all members, in a [Status].
 type StatusRun struct {
-	ID           string     `json:"id"`
-	Kind         string     `json:"kind"` // upgrade, rollback
-	Plan         string     `json:"plan"`
-	From         string     `json:"from"`
-	To           string     `json:"to"`
-	Archive      string     `json:"archive_digest"`
-	ArchiveSize  int64      `json:"archive_size"`
-	SignedBy     []string   `json:"signed_by"`
-	Unsigned     bool       `json:"unsigned"`
-	Expires      *time.Time `json:"expires,omitempty"` // from when on no run begins with the archive
-	Overrides    []string   `json:"overrides"`
-	AllowOutage  bool       `json:"allow_outage"`      // nobody can write while a member restarts, and somebody agreed
-	Forgotten    []string   `json:"forgotten"`         // members that are not waited for
-	RetryOf      *string    `json:"retry_of"`          // failed run that this one goes on with
-	RollbackOf   *string    `json:"rollback_of"`       // run that this one undoes
-	BackTo       *string    `json:"back_to,omitempty"` // version that a rollback would bring all members to now; null if there is none
-	StartedBy    string     `json:"started_by"`
-	StartedAt    *time.Time `json:"started_at"`
-	FinishedAt   *time.Time `json:"finished_at"`
-	Result       *string    `json:"result"` // finished, failed, cancelled
-	Reason       *string    `json:"reason"`
-	FailedMember *string    `json:"failed_member"`
-	FailedCheck  *string    `json:"failed_check,omitempty"` // that it failed, by its id, if it was that alone
-	CommittedAt  *time.Time `json:"committed_at"`           // when the way back was given up
-	CommittedBy  string     `json:"committed_by"`
+	// ID identifies the run.
+	ID string `json:"id"`
+	// Kind is "upgrade" or "rollback".
+	Kind string `json:"kind"`
+	// Plan is the ID of the plan with which the run started: see [PlanReport.ID].
+	Plan string `json:"plan"`
+	// From is the version before the run.
+	From string `json:"from"`
+	// To is the version that the run installs.
+	To string `json:"to"`
+	// Archive is the digest of the release archive.
+	Archive string `json:"archive_digest"`
+	// ArchiveSize is the size of the release archive in bytes.
+	ArchiveSize int64 `json:"archive_size"`
+	// SignedBy identifies the keys that signed the archive.
+	SignedBy []string `json:"signed_by"`
+	// Unsigned reports that the archive was accepted without a signature.
+	Unsigned bool `json:"unsigned"`
+	// Expires is the time from which no run may start with this archive, if there is one.
+	Expires *time.Time `json:"expires,omitempty"`
+	// Overrides lists the IDs of the checks that are skipped in this run.
+	Overrides []string `json:"overrides"`
+	// AllowOutage reports that the operator has accepted an interruption of service while a member restarts.
+	AllowOutage bool `json:"allow_outage"`
+	// Forgotten lists the members that are excluded from the run, and not waited for.
+	Forgotten []string `json:"forgotten"`
+	// RetryOf is the ID of the failed run that this one retries, if any.
+	RetryOf *string `json:"retry_of"`
+	// RollbackOf is the ID of the run that this rollback undoes, if any.
+	RollbackOf *string `json:"rollback_of"`
+	// BackTo is the version that a rollback would restore now, or nil if there is none.
+	BackTo *string `json:"back_to,omitempty"`
+	// StartedBy names the operator who staged or started the run.
+	StartedBy string `json:"started_by"`
+	// StartedAt is the time at which the run started, or nil before that.
+	StartedAt *time.Time `json:"started_at"`
+	// FinishedAt is the time at which the run ended with any result, or nil before that.
+	FinishedAt *time.Time `json:"finished_at"`
+	// Result is "finished", "failed" or "cancelled", or nil until the run has ended.
+	Result *string `json:"result"`
+	// Reason is the machine-readable cause of a failure or cancellation.
+	Reason *string `json:"reason"`
+	// FailedMember is the ID of the member on which the run failed, if any.
+	FailedMember *string `json:"failed_member"`
+	// FailedCheck is the ID of the check that FailedMember failed, if it failed only one.
+	FailedCheck *string `json:"failed_check,omitempty"`
+	// CommittedAt is the time at which the run was committed, which rules out a rollback. It is nil before that.
+	CommittedAt *time.Time `json:"committed_at"`
+	// CommittedBy names the operator who committed the run.
+	CommittedBy string `json:"committed_by"`
 
-	Note tracking.Note `json:"note,omitzero"` // of StartedBy
+	// Note holds the details that StartedBy gave with the request, such as a reason.
+	Note tracking.Note `json:"note,omitzero"`
 
-	Cut *tracking.CutWork `json:"cut,omitempty"` // nil if no work was cut
+	// Cut describes the requests and other work that the run's restarts aborted. It is nil if there were none.
+	Cut *tracking.CutWork `json:"cut,omitempty"`
 
-	Message     string `json:"message,omitempty"`      // why it has failed: Reason as a sentence
-	RestoreData bool   `json:"restore_data,omitempty"` // as in RollbackOptions
+	// Message explains in a sentence why the run failed.
+	Message string `json:"message,omitempty"`
+	// RestoreData reports that this rollback also restores the copies of the members' data.
+	RestoreData bool `json:"restore_data,omitempty"`
 
-	// GoesBack is the rollback that begins by itself once this run is cancelled.
+	// GoesBack is the rollback that starts automatically once this run has been cancelled, if one was requested.
 	GoesBack *StatusBack `json:"goes_back,omitempty"`
 
 	// FailedNextUpgrade is true if FailedMember has rolled this release back because it failed the next-upgrade check.
@@ -172,174 +241,233 @@ type StatusRun struct {
 	FailedNextUpgrade bool `json:"failed_next_upgrade,omitempty"`
 }
 
-// StatusBack is a rollback that has not begun yet.
+// StatusBack describes a requested rollback that is waiting for the current upgrade to be cancelled.
 type StatusBack struct {
-	Run string `json:"run"` // the id that it will have
-	To  string `json:"to"`  // version
-	By  string `json:"by"`
+	// Run is the ID that the rollback will have.
+	Run string `json:"run"`
+	// To is the version that the rollback will restore.
+	To string `json:"to"`
+	// By names the requester of the rollback.
+	By string `json:"by"`
 }
 
-// StatusPaused is whose pause it is.
+// StatusPaused describes the pause of an upgrade or rollback.
 type StatusPaused struct {
-	By    string    `json:"by"`
+	// By names the operator, or the automatic mechanism, that paused the run.
+	By string `json:"by"`
+	// Since is the time at which the pause began.
 	Since time.Time `json:"since"`
 }
 
-// StatusLeader is who coordinates, and which takeover that is.
+// StatusLeader identifies the member that coordinates upgrades.
 type StatusLeader struct {
-	Member   string `json:"member"`
+	// Member is the ID of the coordinating member.
+	Member string `json:"member"`
+	// Takeover is a counter that increases whenever another process begins to coordinate.
 	Takeover uint64 `json:"takeover"`
 }
 
-// Progress counts the members of a run. Those that ran the target before they had
-// a turn, those that are forgotten, and those in Waves.Failed, are skipped.
+// Progress counts how many members have completed an upgrade or rollback.
 type Progress struct {
-	Done    int `json:"done"`
+	// Done is the number of members that have installed the target version in this run.
+	Done int `json:"done"`
+	// Skipped is the number of members that already ran the target version, are excluded, or are listed in
+	// [Waves.Failed].
 	Skipped int `json:"skipped"`
-	Total   int `json:"total"`
+	// Total is the number of all members, once the run has started.
+	Total int `json:"total"`
 }
 
-// StatusMember is one member in a Status.
+// StatusMember is the state of one server in a [Status], including its turn: its part in the current upgrade or
+// rollback.
 type StatusMember struct {
-	ID       string     `json:"id"`
-	URL      string     `json:"url"`
-	Role     string     `json:"role"` // leader, voter, non-voter, single; member in a fleet
-	Healthy  bool       `json:"healthy"`
-	Ill      *time.Time `json:"unhealthy_since"` // as far as the record says; null if it does not
-	Version  string     `json:"version"`         // "" if it has not said yet
-	Holds    bool       `json:"holds"`           // what is staged, and has verified it by itself
-	Program  string     `json:"digest"`
-	State    string     `json:"state"` // a tracking.State
-	Since    *time.Time `json:"since"`
-	Until    *time.Time `json:"until"`
-	Took     float64    `json:"took_seconds"` // of its turn, once done
-	Away     float64    `json:"away_seconds"` // not reachable, once done
-	Attempt  int        `json:"attempt"`
-	Boot     string     `json:"boot"`
-	NewBoot  bool       `json:"boot_new"` // another than when its turn began
-	Reason   *string    `json:"reason"`   // why it is in this state, or what it waits for
-	Message  *string    `json:"message"`  // the same as a sentence
-	Previous *string    `json:"previous"` // version of the program that is kept
+	// ID identifies the member in its cluster.
+	ID string `json:"id"`
+	// URL is the member's address.
+	URL string `json:"url"`
+	// Role is "leader", "voter", "non-voter", "single" for a standalone server, or "member" in a fleet.
+	Role string `json:"role"`
+	// Healthy reports whether the member responds. It may still serve no clients: see NotServing.
+	Healthy bool `json:"healthy"`
+	// Ill is the time since which the run has been waiting for this member because it is unhealthy, or nil if no such
+	// time is recorded.
+	Ill *time.Time `json:"unhealthy_since"`
+	// Version is the version that the member runs, or "" if it has not reported one yet.
+	Version string `json:"version"`
+	// Holds reports whether the member has fetched and verified the staged archive.
+	Holds bool `json:"holds"`
+	// Program is the digest of the binary that the member runs.
+	Program string `json:"digest"`
+	// State is the member's progress in the run, as a [tracking.State] such as "pending" or "done".
+	State string `json:"state"`
+	// Since is the time at which the member entered State, while its turn is in progress.
+	Since *time.Time `json:"since"`
+	// Until is the next deadline of the member's turn, or of the wait for it while it is busy.
+	Until *time.Time `json:"until"`
+	// Took is how many seconds the member's upgrade or rollback took, once it is done.
+	Took float64 `json:"took_seconds"`
+	// Away is how many seconds the member was unreachable during its restart, once it is done.
+	Away float64 `json:"away_seconds"`
+	// Attempt counts the attempts at this member's turn.
+	Attempt int `json:"attempt"`
+	// Boot identifies the member's process, and changes at every restart.
+	Boot string `json:"boot"`
+	// NewBoot reports whether the member has restarted since its turn began.
+	NewBoot bool `json:"boot_new"`
+	// Reason is the machine-readable reason for the member's State, or for its wait.
+	Reason *string `json:"reason"`
+	// Message explains Reason in a sentence.
+	Message *string `json:"message"`
+	// Previous is the version of the binary that the member keeps for a rollback, if any.
+	Previous *string `json:"previous"`
 
-	Zone string `json:"zone,omitempty"` // as the member says
+	// Zone is the failure domain that the member reports, if any.
+	Zone string `json:"zone,omitempty"`
 
 	// NotServing is the reason why the member serves no clients, such as Outdated; "" if it does.
 	// Healthy only means that the member responds.
 	NotServing string `json:"not_serving,omitempty"`
-	NoWayBack  bool   `json:"no_way_back,omitempty"` // its binary has ruled out a rollback
+	// NoWayBack reports that the member's binary has declared its upgrade irreversible.
+	NoWayBack bool `json:"no_way_back,omitempty"`
 
-	// Damaged says why its replica may differ from those of the other members; "" if there is no reason. No upgrade
-	// transfers leadership to it, until an operator has repaired it and run the command repaired there.
+	// Damaged is the reason why the member's replica may differ from the others; it is normally empty. Upgrades do not
+	// transfer leadership to a damaged member until an operator has repaired it and run "upgrade repaired" there.
 	Damaged string `json:"damaged,omitempty"`
 
-	// Turn is nil before its turn in this run. With more than 1,000 members it is nil after that too.
+	// Turn holds the timestamps of the member's part in this run. It is nil before that begins and, with more than
+	// 1,000 members, also after it ends.
 	Turn *StatusTurn `json:"turn,omitempty"`
 
-	// ProgramPath is where its program lies; "" if it has not said. Only who may run upgrades is told.
+	// ProgramPath is the path of the member's binary, or "" if it has not reported one. Only callers that may run
+	// upgrades receive it.
 	ProgramPath string `json:"program_path,omitempty"`
 
-	// Output has the last lines that the program wrote which failed on this member in this run, or its panic.
-	// They may hold secrets, so only who may run upgrades is told.
+	// Output holds the last output lines, or the panic, of the binary that failed on this member in this run. It may
+	// contain secrets, so only callers that may run upgrades receive it.
 	Output []string `json:"output,omitempty"`
 
-	// Expected is the version that the last run left, if the member runs another one (drift).
-	// It is "" while a run works, and for a member that does not answer.
+	// Expected is the version that the last run installed, if the member runs a different one (drift). It is empty
+	// during a run, and for a member that does not respond.
 	Expected string `json:"expected_version,omitempty"`
-	// Behind says why a member of a fleet has not caught up by itself.
+	// Behind is the reason why a fleet member has not updated to the fleet's target version automatically.
 	Behind string `json:"behind,omitempty"`
-	// Duplicate says that several running servers of a fleet have this ID. The other fields describe only one of them.
+	// Duplicate reports that several running servers of a fleet have this ID. The other fields describe only one of
+	// them.
 	Duplicate bool `json:"duplicate,omitempty"`
 
-	// PutBackAt is when the program from before is put back, unless the new one is well by
-	// then. It is there while a member is on trial, or about to be.
+	// PutBackAt is the time at which the member rolls back unless its new binary has become healthy. It is set while
+	// the binary is on trial, or about to be.
 	PutBackAt *time.Time `json:"put_back_at,omitempty"`
 
-	// OnTrial says that its program is still on trial although its turn is over. The member
-	// finishes that trial by itself, and nobody gets a turn until then.
+	// OnTrial reports that the member's new binary is not yet accepted, although its turn has ended. The member
+	// completes the trial independently, and no member gets a turn until then.
 	OnTrial bool `json:"on_trial,omitempty"`
 
-	// AtPath says, while no run is under way, that the next start of this member does not
-	// run what runs now: AtPathOther or AtPathNone. "" if it does, or nobody knows.
+	// AtPath is [AtPathOther] or [AtPathNone] if the running binary was replaced or deleted on disk, so that a restart
+	// would not run it. It is empty otherwise, during a run, and if the state is unknown.
 	AtPath string `json:"at_path,omitempty"`
 
-	// Silent says why a member that is not healthy does not answer, as the member asked has
-	// seen it. Certificate is until when that of the member is valid, if it should have been
-	// renewed by now.
-	Silent      string     `json:"no_answer,omitempty"`
+	// Silent is the reason why an unhealthy member does not respond, as seen by the member that produced the status.
+	Silent string `json:"no_answer,omitempty"`
+	// Certificate is the expiry time of the member's TLS certificate, if its renewal is overdue.
 	Certificate *time.Time `json:"certificate_until,omitempty"`
 
-	// Revoked are the keys that signed the release of Previous, if the member would refuse
-	// it today because they are not trusted there any more.
+	// Revoked lists the keys that signed the Previous release, if the member would now refuse that release because it
+	// no longer trusts them.
 	Revoked []string `json:"previous_revoked,omitempty"`
 
-	// Data are there while no run works, if the library keeps copies of this member's data.
+	// Data describes the member's application data, if the library keeps copies of it. It is nil during a run.
 	Data *StatusData `json:"data,omitempty"`
 
-	// Bake is there while the member is in a bake time, or has failed the last one; not while a run is under way.
+	// Bake is set while the member monitors its new version after an upgrade, or if the version failed in that period.
+	// It is nil during a run.
 	Bake *StatusBake `json:"bake,omitempty"`
 
-	// Old are the processes that still run on its machine after a hand-over, the oldest first.
+	// Old lists the old processes that still run on the member's machine after a socket hand-over, oldest first.
 	Old []OldProcess `json:"old_processes,omitempty"`
 }
 
-// An OldProcess has handed over to a new one, and still runs.
+// An OldProcess is a server process that has handed its sockets to a new process, and is still running. Its counts of
+// unfinished work may be a few seconds old, and are zero in [OldStandby].
 type OldProcess struct {
-	PID     int       `json:"pid"`
-	Version string    `json:"version"`
-	State   string    `json:"state"`          // OldStandby, OldFinishing or OldStopping
-	Since   time.Time `json:"since"`          // the hand-over
-	Until   time.Time `json:"until,omitzero"` // when its work is cut; only in OldFinishing
+	// PID is the process ID.
+	PID int `json:"pid"`
+	// Version is the version that the process runs.
+	Version string `json:"version"`
+	// State is [OldStandby], [OldFinishing] or [OldStopping].
+	State string `json:"state"`
+	// Since is the time of the hand-over.
+	Since time.Time `json:"since"`
+	// Until is the time at which unfinished work will be aborted. It is set only in OldFinishing.
+	Until time.Time `json:"until,omitzero"`
 
-	// What it has not finished; zero in OldStandby. The figures may be a few seconds old.
-	Connections int  `json:"connections"`
-	Jobs        int  `json:"jobs"`    // reported with restart.Sockets.Request
-	InStop      bool `json:"in_stop"` // it waits for the application's stop functions
+	// Connections is the number of client connections that are still open.
+	Connections int `json:"connections"`
+	// Jobs is the number of unfinished jobs that were reported with restart.Sockets.Request.
+	Jobs int `json:"jobs"`
+	// InStop reports that the process is waiting for the application's stop functions.
+	InStop bool `json:"in_stop"`
 }
 
-// The states of an OldProcess.
+// These are the values of [OldProcess.State].
 const (
-	OldStandby   = "standby"   // it takes over again if its successor fails its trial
-	OldFinishing = "finishing" // it takes no new work
-	OldStopping  = "stopping"  // it exits within seconds, and cuts what is unfinished
+	OldStandby   = "standby"   // takes over again if the new process fails its trial
+	OldFinishing = "finishing" // finishes its work, and accepts no more
+	OldStopping  = "stopping"  // exits within seconds, and aborts unfinished work
 )
 
-// StatusTurn has the times of a member's turn, as far as that has come. They are read from the clocks of several members.
+// StatusTurn holds the timestamps of one member's upgrade or rollback. Steps that it has not reached are zero. The
+// times come from the clocks of different members.
 type StatusTurn struct {
-	Began time.Time `json:"began_at"`          // it prepares
-	Left  time.Time `json:"left_at,omitzero"`  // it is away
-	Back  time.Time `json:"back_at,omitzero"`  // the new program is on trial
-	Ended time.Time `json:"ended_at,omitzero"` // it was accepted, or has failed
+	// Began is the time at which the member began to prepare its new binary.
+	Began time.Time `json:"began_at"`
+	// Left is the time at which the member went down to restart.
+	Left time.Time `json:"left_at,omitzero"`
+	// Back is the time at which the member returned with its new binary on trial.
+	Back time.Time `json:"back_at,omitzero"`
+	// Ended is the time at which the new binary was accepted, or the turn failed.
+	Ended time.Time `json:"ended_at,omitzero"`
 }
 
-// StatusBake is the bake time of one member: after the run it watches the new version, and has it rolled
-// back if that keeps crashing or stays unhealthy.
+// StatusBake describes one member's bake time: a period after an upgrade in which the new version is still rolled back
+// if it keeps crashing or stays unhealthy.
 type StatusBake struct {
-	Version string    `json:"version"`
-	Until   time.Time `json:"until,omitzero"`  // at the earliest; zero once it is over
-	Crashes int       `json:"crashes"`         // so far
-	Alarm   string    `json:"alarm,omitempty"` // what is wrong, and what was done about it; "" if nothing is
+	// Version is the version that is being monitored.
+	Version string `json:"version"`
+	// Until is the earliest time at which the bake time ends, or zero once it is over.
+	Until time.Time `json:"until,omitzero"`
+	// Crashes is the number of crashes in the bake time so far.
+	Crashes int `json:"crashes"`
+	// Alarm describes a failure in the bake time and the action taken, or is "" if there was none.
+	Alarm string `json:"alarm,omitempty"`
 }
 
-// What may lie at the path of a program that runs, besides that.
+// These are the values of [StatusMember.AtPath], for a member whose running binary is no longer installed.
 const (
-	AtPathOther = "other" // another program
-	AtPathNone  = "none"  // nothing
+	AtPathOther = "other" // a different binary is at its path
+	AtPathNone  = "none"  // no file is at its path
 )
 
-// StatusTranscript is the newest part of the transcript.
+// StatusTranscript holds the newest part of the event log of an upgrade or rollback.
 type StatusTranscript struct {
-	Total int             `json:"total"` // lines ever written for this run
+	// Total is the number of lines ever logged for this run, including those no longer kept.
+	Total int `json:"total"`
+	// Lines holds the newest lines of the log.
 	Lines []tracking.Line `json:"lines"`
 }
 
-// RestartReport counts what the last restart did to clients.
+// A RestartReport describes how a server's last restart affected its clients.
 type RestartReport struct {
-	Waited  time.Duration `json:"waited_ns"` // for requests in flight
-	Away    time.Duration `json:"away_ns"`   // from the last accept of the old process to Ready of the new
-	Cut     int           `json:"cut"`       // connections closed with a request in flight
-	Retired int           `json:"retired"`
+	// Waited is how long the server waited for requests in flight.
+	Waited time.Duration `json:"waited_ns"`
+	// Away is how long new clients had to wait, from the old process's last accept until the new process was ready.
+	Away time.Duration `json:"away_ns"`
+	// Cut is the number of connections that were closed with a request in flight.
+	Cut int `json:"cut"`
+	// Retired is the number of connections that the drain ended with no request in flight.
+	Retired int `json:"retired"`
 }
 
-// ReasonOutOfResources in Status.Waiting says that the member that answers lacks disk space
-// or file descriptors, and tries again. It is not in the record: no other member tells it.
+// ReasonOutOfResources is the reason in [Status.Waiting] if the responding member lacks disk space or file descriptors,
+// and keeps retrying. It is not stored in the shared record, so other members do not report it.
 const ReasonOutOfResources = reasons.OutOfResources

@@ -6,20 +6,26 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// Waves say how a run goes through its members, or would. Only a run with a tracking.Rollout has them.
+// Waves describes the batches of members that upgrade concurrently, in a planned or actual run with a
+// [tracking.Rollout].
 type Waves struct {
-	Rollout tracking.Rollout `json:"rollout"` // with the defaults of the server
+	// Rollout holds the requested wave sizes and limits, with the server's defaults applied.
+	Rollout tracking.Rollout `json:"rollout"`
 
-	// Sizes are the members of each wave, as far as that can be foreseen. The leader is the last wave.
-	Sizes   []int `json:"sizes"`
-	Current int   `json:"current"` // number of the wave that was begun last, from 1; 0 before the first
-	AtOnce  int   `json:"at_once"` // the most turns in flight at a time in what is left of the run, by all limits
+	// Sizes is the expected number of members in each wave. The leader forms the last wave.
+	Sizes []int `json:"sizes"`
+	// Current is the number of the most recently started wave, counting from 1. It is 0 before the first.
+	Current int `json:"current"`
+	// AtOnce is the largest number of members that will upgrade concurrently in the rest of the run, given all limits.
+	AtOnce int `json:"at_once"`
 
-	// Left is an estimate of the time until the run has finished, without pauses; 0 once it has ended.
+	// Left estimates the run's remaining time, without pauses. It is 0 once the run has ended.
 	Left time.Duration `json:"left_ns"`
 
-	// Notes are a sentence each: why members go one at a time in spite of Rollout.Waves, and what else is not as one may expect.
+	// Notes explain, one sentence each, where the run departs from the request, for example by upgrading one member at
+	// a time.
 	Notes []string `json:"notes,omitempty"`
 
-	Failed []string `json:"failed,omitempty"` // members that have failed within Rollout.MaxFailures
+	// Failed lists the failed members that the run has tolerated under Rollout.MaxFailures.
+	Failed []string `json:"failed,omitempty"`
 }

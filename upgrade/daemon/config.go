@@ -8,63 +8,61 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// A Config describes your server. Product and Version are required, and either Keys or
-// Upgrade.AllowUnsigned.
+// A Config configures a [Server]. Product and Version are required, and either Keys or Upgrade.AllowUnsigned.
 type Config struct {
-	Product string // as in the manifest of its archives
-	Version string // of this program
-	Variant string // of the build, as in bin/<os>/<arch>/<variant>; "" for the plain one
+	// Product is the product name, which must match the manifest of its release archives.
+	Product string
+	// Version is the version of this binary, such as "1.2.0".
+	Version string
+	// Variant selects the directory bin/<os>/<arch>/<variant> in an archive. It is empty for the default build.
+	Variant string
 
-	// Keys may sign releases. Each is the text of a minisign public key (RW...), or the
-	// name of a file with one. A file that does not exist is skipped with a warning, if enough keys remain.
+	// Keys are the public keys that may sign releases. Each is the text of a minisign public key (RW...), or the name
+	// of a file that contains one. A missing file is skipped with a warning, if enough keys remain.
 	Keys []string
 
-	// Feed is the URL or directory in which new releases are published: see upgrade.Config.Feed.
-	// The server only tells of them until an operator says otherwise.
+	// Feed is the URL or directory of the release feed for automatic updates. The server only announces new releases
+	// until an operator sets a policy. See [upgrade.Config.Feed].
 	Feed string
 
-	// Dir is the directory for archives, the record of upgrades, and the socket of the
-	// operator's commands. Only the user of the server can enter it. If it is empty, it
-	// is the directory that the environment names, in HELLO_DIR for the product hello, or
-	// else hello-upgrades in the working directory.
+	// Dir is the upgrade directory, which holds archives, the upgrade state and the socket for the operator's commands.
+	// Only the server's user can access it. For the product hello, the default is $HELLO_DIR, or else hello-upgrades in
+	// the working directory.
 	Dir string
 
-	// Fleet makes this server one of equal ones that share a database, and come and go: see package
-	// sqlcluster. Set it before you call Started.NoWayBack. Upgrade has MemberID and MinAvailable.
+	// Fleet makes this server one of several identical replicas that coordinate through a shared database: see package
+	// sqlcluster. Set it before you call Started.NoWayBack. See also Upgrade.MemberID and Upgrade.MinAvailable.
 	Fleet upgrade.Fleet
 
-	// HealthDelay is how long the handler of Health answers 503 before a restart or the end; 3 s if
-	// zero, and none if negative. Nothing waits unless Health was called.
+	// HealthDelay is how long the handler of [Server.Health] returns 503 before a restart or shutdown, so that a load
+	// balancer can react. The default is 3 seconds. There is no delay if it is negative, or if Health was never called.
 	HealthDelay time.Duration
 
-	// Data names your data, if its Path is set. They are copied before a new version
-	// opens them. Set its Check too: it decides whether a version that comes back gets the
-	// copy. Open them once Boot has returned, and close them in a stop.
+	// Data, if its Path is set, names data to copy before a new version opens it. Also set its Check, which decides
+	// whether a rollback needs the copy. Open the data after [Server.Boot], and close it in a stop function.
 	Data datacopy.Config
 
-	// Upgrade has all settings of the engine. Fields that are nil or zero get values for
-	// a server that is alone. Its Stop is called after the stops of Add and OnStop, and only
-	// before a restart.
+	// Upgrade holds the hooks, limits and other settings of the upgrade engine. Unset fields get defaults for a
+	// standalone server. Its Stop hook runs only before a restart, after the stop functions of Add and OnStop.
 	Upgrade upgrade.Config
 
-	// Restart says how long a restart may make clients wait. Its CloseAfter is the policy for
-	// connections that never end.
+	// Restart limits how long a restart may keep clients waiting. Its CloseAfter field controls long-lived connections.
 	Restart restart.Config
 
-	// HandOver, if set, starts each new binary beside the old one, which then finishes its sessions and jobs for up to
-	// HandOver.Linger. Two processes must be able to run at the same time: see docs/hand-over.md. The old process calls
-	// Upgrade.Stop last, unless HandOver has a Stop or Release of its own.
+	// HandOver, if set, starts each new binary in a second process, while the old process finishes its sessions and
+	// jobs for up to HandOver.Linger. Both must be able to run at the same time: see docs/hand-over.md. The old process
+	// calls Upgrade.Stop last, unless HandOver has its own Stop or Release.
 	HandOver *restart.HandOverConfig
 
-	// SyncTimeout is how long clients may wait at a start until this member has what the
-	// other members of its cluster have; 10 s if zero. After that it serves what it has, and
-	// logs that. With a negative value it does not wait.
+	// SyncTimeout is how long clients wait at startup for this member to replicate the cluster's state. The default is
+	// 10 seconds. After that, the member logs a warning and serves its local state. A negative value disables the wait,
+	// for servers that consult the leader before they respond.
 	SyncTimeout time.Duration
 
-	// Serving, if set, is called once clients are accepted. An error ends the server.
+	// Serving, if set, is called once the server accepts clients. If it returns an error, the server shuts down.
 	Serving func() error
 
-	// ShutdownTimeout is how long the stops may take together when the server ends; 10 s if
-	// zero. Before a restart they have Upgrade.StopTimeout, which is 20 s if zero.
+	// ShutdownTimeout limits the total time of the stop functions at shutdown. The default is 10 seconds. Before a
+	// restart, Upgrade.StopTimeout applies instead, with a default of 20 seconds.
 	ShutdownTimeout time.Duration
 }

@@ -1,5 +1,5 @@
-// Package daemon makes a server replace its own program, whatever it speaks: UDP, a protocol of
-// its own over TCP, gRPC, or what a framework serves. It opens no port.
+// Package daemon adds self-upgrades to a server of any protocol: UDP, plain TCP, gRPC, or a framework that owns main.
+// It opens no port of its own. For a server built around net/http, use package httpserver.
 //
 //	func main() {
 //		self := daemon.New(daemon.Config{Product: "dnsd", Version: version, Keys: []string{"release.pub"}})
@@ -14,23 +14,23 @@
 //		}
 //	}
 //
-// The program now also has the operator's commands, which find the server by its directory:
+// The binary now also has the operator's commands, which reach the server through a socket in [Config.Dir]:
 //
 //	dnsd upgrade keygen --out release     # once: the key that signs releases
 //	dnsd upgrade dnsd-1.1.0.zip           # check, stage, start and watch
 //
-// docs/server.md has recipes for UDP, plain TCP, gRPC and frameworks. For a server that is built
-// around net/http there is package httpserver.
+// docs/server.md has recipes for UDP, plain TCP, gRPC and frameworks.
 //
-// # A restart
+// # Steps of a restart
 //
-//  1. Accepting pauses, and Sockets.Draining is closed. New clients wait in the queue of the
-//     kernel. Datagrams are still read. This much is undone if the restart is not permitted.
-//  2. The stops of [Server.Add] and [Server.OnStop] run, the last one first, and then
-//     Upgrade.Stop. They may close what Listen and ListenPacket have returned: the sockets stay
-//     open. Connections that stay are closed after Restart.CloseAfter.
-//  3. The next program starts in this process, with the sockets and all that waits in them. If
-//     that fails, this program is started again, or Run returns an error.
+//  1. The server stops accepting, and the channel [restart.Sockets.Draining] is closed. New clients wait in the
+//     kernel's queue, and datagrams are still read. This step is undone if the restart is not permitted.
+//  2. The stop functions of [Server.Add] and [Server.OnStop] run in reverse order, followed by Upgrade.Stop. They may
+//     close the results of Listen and ListenPacket; the underlying sockets stay open. Remaining connections are closed
+//     after Restart.CloseAfter.
+//  3. The next binary starts in this process, and inherits the sockets with their queued connections and datagrams. If
+//     that fails, the current binary starts again, or [Server.Run] returns an error.
 //
-// With Config.HandOver the next program starts beside this one instead, which then finishes its sessions and jobs.
+// With [Config.HandOver], the next binary starts in a new process instead, and the old process finishes its sessions
+// and jobs.
 package daemon

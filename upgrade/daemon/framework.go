@@ -16,17 +16,17 @@ import (
 // A framework connects Main with Run.
 type framework struct {
 	returned chan struct{} // closed when the function that Main runs has returned
-	result   chan error    // of Run
+	result   chan error    // receives the result of Run
 }
 
-// Main runs a framework that owns main, such as the Execute of a cobra root. Where that begins to
-// serve, call Listen and then Start. Main returns the errors of start and of Run.
+// Main runs start, the main function of a framework, such as the Execute method of a cobra command. Where the framework
+// begins to serve, call [Server.Listen] and then [Server.Start]. Main returns the errors of start and of [Server.Run].
 //
-// It keeps the process alive while it is needed: if start returns because a restart has shut its
-// server down, Main does not. If start returns at another time, Main ends Run and waits for it.
-// If Run fails, Main returns at once. If a signal ends Run, start has ShutdownTimeout to return.
+// Main keeps the process alive during a restart, even if start returns because its server was shut down. If start
+// returns at any other time, Main stops Run and waits for it. If Run fails, Main returns immediately. If a signal stops
+// Run, Main waits up to [Config.ShutdownTimeout] for start.
 //
-// With Config.Data, call Boot yourself, before the framework opens the data.
+// With [Config.Data], call [Server.Boot] yourself before the framework opens the data.
 func (s *Server) Main(start func() error) error {
 	f := &framework{returned: make(chan struct{}), result: make(chan error, 1)}
 	s.mu.Lock()
@@ -69,8 +69,8 @@ func (s *Server) Main(start func() error) error {
 	return errors.Join(failed, <-f.result)
 }
 
-// Start calls Run in the background, for a framework that serves by itself and that Main runs.
-// The result of Run goes to Main.
+// Start calls [Server.Run] in the background, for a framework that runs its own server under [Server.Main]. Main
+// returns the result of Run.
 func (s *Server) Start() error {
 	s.mu.Lock()
 	withoutMain := s.framework == nil
@@ -85,9 +85,9 @@ func (s *Server) Start() error {
 	return err
 }
 
-// asServer returns a server that ends with the framework. ctx is that of Run. If the framework has
-// returned because of a signal, the server waits until ctx has ended by the same one: a binary on
-// trial that ends without being asked to has failed.
+// asServer returns a serve function that blocks until the framework returns or ctx, the context of Run, is done. If a
+// signal made the framework return, the function also waits for that signal to cancel ctx. Otherwise the exit would not
+// count as requested, and a binary on trial would be charged with a crash.
 func (f *framework) asServer(ctx context.Context) func() error {
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
@@ -104,12 +104,13 @@ func (f *framework) asServer(ctx context.Context) func() error {
 	}
 }
 
-// AwaitDrain is for a framework that handles SIGTERM or SIGINT itself. Call it after the signal, before the framework
-// closes its port or database. It returns once the Health route has answered 503 for HealthDelay, and this member has
-// left its fleet. The stop functions may then run concurrently with the framework's shutdown.
+// AwaitDrain blocks during a shutdown until the [Server.Health] route has returned 503 for [Config.HealthDelay], and
+// this member has left its fleet. It is for a framework that handles SIGTERM or SIGINT itself: call it after the
+// signal, before the framework closes its port or database. The stop functions may then run concurrently with the
+// framework's shutdown.
 //
-// AwaitDrain never starts a shutdown. It returns immediately unless Run is running and has been asked to end, and it
-// never blocks a stop function or Upgrade.Stop. You may call it any number of times, from any goroutine.
+// AwaitDrain never starts a shutdown. It returns immediately unless [Server.Run] is running and has been asked to stop,
+// and it never blocks a stop function or Upgrade.Stop. You may call it any number of times, from any goroutine.
 func (s *Server) AwaitDrain() {
 	if s.shuttingDown() {
 		select {
@@ -126,7 +127,8 @@ type shutdown struct {
 	over    context.Context // done once Run has returned or called Upgrade.Stop
 }
 
-// trackShutdown enables AwaitDrain until release is called. ctx is that of Run, and stop points to Upgrade.Stop.
+// trackShutdown records the state that AwaitDrain needs, until release is called. ctx is the context of Run. It wraps
+// *stop, the Upgrade.Stop hook, so that AwaitDrain never blocks inside that hook.
 func (s *Server) trackShutdown(ctx context.Context, stop *func(context.Context) error) (release func()) {
 	over, end := context.WithCancel(context.Background())
 	if hook := *stop; hook != nil {
@@ -148,12 +150,12 @@ func (s *Server) shuttingDown() bool {
 	return d != nil && d.over.Err() == nil && (len(d.signals) > 0 || d.run.Err() != nil)
 }
 
-// Command returns the operator's commands, to be mounted in a cobra tree with AddCommand. They
-// work without that too, since New runs them; mounted, they show in the help, and may follow
-// flags of the root.
+// Command returns the "upgrade" command with its subcommands, to add to your cobra tree with AddCommand. This is
+// optional, because [New] runs the commands anyway. Once added, they appear in your help and may follow your root
+// flags.
 //
-// A command that does not succeed ends the process with its exit code. Frameworks drop the error
-// of a command, or end with 1 for each.
+// A command that fails exits the process with its own exit code, because frameworks discard a command's error or always
+// exit with 1.
 func (s *Server) Command() *cobra.Command {
 	group := s.settings().Command()
 	flagError := group.FlagErrorFunc()
@@ -162,6 +164,7 @@ func (s *Server) Command() *cobra.Command {
 	return group
 }
 
+// keepExitCodes wraps cmd and its subcommands, so that a failure exits the process with the command's exit code.
 func (s *Server) keepExitCodes(cmd *cobra.Command) {
 	if run := cmd.RunE; run != nil {
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -175,7 +178,7 @@ func (s *Server) keepExitCodes(cmd *cobra.Command) {
 	}
 }
 
-// exitOn ends the process if err has an exit code. The command has printed it.
+// exitOn exits the process if err carries an exit code, and otherwise returns err. The command has already printed it.
 func exitOn(err error) error {
 	var exit *upgradecmd.ExitError
 	if errors.As(err, &exit) {

@@ -18,24 +18,26 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/service"
 )
 
-// Add has Run call serve, in a goroutine, once this program is ready. stop is the server's own
-// graceful stop, such as its Shutdown: it ends accepting or reading, and makes serve return. It
-// is called as one of OnStop is, unless serve never was. The next stop waits until serve has returned.
+// Add registers a server. [Server.Run] calls serve in a goroutine once the process is ready, and serve must block until
+// it is stopped. stop is the server's graceful stop function, such as its Shutdown method: it must stop accepting or
+// reading, and make serve return.
 //
-// In a hand-over the stops of Add are called together, as soon as the new process is accepted.
+// stop is called like the functions of [Server.OnStop], but only if serve was called, and the next stop function waits
+// until serve has returned. In a hand-over, all stop functions of Add are called together, as soon as the new process
+// is accepted.
 //
-// If serve returns by itself, Run calls the stops and returns its error. In a restart it does not.
-// So serve must block: Run logs a warning if it returns nil within its first five seconds.
+// If serve returns without being stopped, outside a restart, Run calls the stop functions and returns the error of
+// serve. It logs a warning if serve returns nil within its first five seconds.
 //
-// Add panics if a function is nil, or Run has been called.
+// Add panics if a function is nil, or if Run has been called.
 func (s *Server) Add(serve func() error, stop func(context.Context) error) {
 	if serve == nil || stop == nil {
 		panic("daemon: Add needs a function that serves, and one that makes it return")
 	}
-	var begun atomic.Bool   // serve was called, or is not to be any more
+	var begun atomic.Bool   // serve was called, or must no longer be called
 	var stopped atomic.Bool // stop was called
 	returned := make(chan struct{})
-	var once sync.Once // a hand-over begins the stop ahead of its turn
+	var once sync.Once // a hand-over calls stop early, and the stop sequence calls it again
 	var err error
 	s.register(func(ctx context.Context) error {
 		once.Do(func() {
@@ -66,15 +68,15 @@ func (s *Server) Add(serve func() error, stop func(context.Context) error) {
 	})
 }
 
-// OnStop registers a stop, such as one that closes a database. The stops are called once: before
-// a restart, when nothing can refuse that any more, or when Run ends, as at SIGTERM. They run one
-// after the other, the last one that was registered first, like deferred functions.
+// OnStop registers a stop function, for example to close a database. Stop functions are called once: before a restart
+// that can no longer be refused, or when [Server.Run] shuts down, as on SIGTERM. They run one at a time in reverse
+// order of registration, like deferred functions.
 //
-// A stop may close what Listen and ListenPacket have returned. In a restart the next program
-// gets these sockets all the same. The next stop then waits for the connections of that
-// listener, which are closed after Restart.CloseAfter: see [restart.Sockets.AttachStop].
+// A stop function may close the results of Listen and ListenPacket; in a restart, the next binary still inherits those
+// sockets. The next stop function then waits for the listener's connections, which are closed after Restart.CloseAfter.
+// See [restart.Sockets.AttachStop].
 //
-// OnStop panics if stop is nil, or Run has been called.
+// OnStop panics if stop is nil, or if Run has been called.
 func (s *Server) OnStop(stop func(context.Context) error) {
 	if stop == nil {
 		panic("daemon: OnStop needs a function")
@@ -82,6 +84,7 @@ func (s *Server) OnStop(stop func(context.Context) error) {
 	s.register(stop)
 }
 
+// register adds a stop function, and the servers that it stops, if any. It panics once Run has been called.
 func (s *Server) register(stop func(context.Context) error, servers ...func(context.Context) error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -95,13 +98,13 @@ func (s *Server) register(stop func(context.Context) error, servers ...func(cont
 	}
 }
 
-// Run starts the servers of Add, lets clients in, and does this member's part in upgrades. It
-// serves the operator's commands on a socket in Dir, and opens no port. Call it once. main must
-// not return before Run has: see Main if a framework decides that.
+// Run starts the servers registered with [Server.Add], accepts clients, and performs this member's part in upgrades. It
+// serves the operator's commands on a socket in [Config.Dir], and opens no port. Call it once, and do not let main
+// return before it does. If a framework owns main, see [Server.Main].
 //
-// At SIGTERM or SIGINT, or when ctx is done, Run calls the stops and returns their errors; that
-// they take too long is only logged. It does not return in a restart, unless no program could be
-// started. After an error, end the process with a status other than 0.
+// On SIGTERM or SIGINT, or when ctx is done, Run calls the stop functions and returns their errors; a timeout is only
+// logged. It does not return in a restart, unless no binary could be started. If it returns an error, exit with a
+// nonzero status.
 func (s *Server) Run(ctx context.Context) error {
 	framework, err := s.begin()
 	if err != nil {
@@ -110,7 +113,7 @@ func (s *Server) Run(ctx context.Context) error {
 	return s.run(ctx, framework)
 }
 
-// begin lets one call of Run or Start through, and returns what Main runs, if anything.
+// begin marks the server as running, and fails if it already is. It returns the framework of Main, or nil without one.
 func (s *Server) begin() (*framework, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -122,6 +125,8 @@ func (s *Server) begin() (*framework, error) {
 	return s.framework, nil
 }
 
+// run implements Run and Start. It connects the registered stop functions to both restart and shutdown, and then
+// serves. If framework is not nil, it also receives the result.
 func (s *Server) run(ctx context.Context, framework *framework) (err error) {
 	ctx, unregister := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer unregister()
@@ -150,7 +155,7 @@ func (s *Server) run(ctx context.Context, framework *framework) (err error) {
 	fitIntoLease(&c.Upgrade)
 	app.Shutdown = func(last context.Context) error {
 		if ctx.Err() == nil && s.service.OnTrial(c) {
-			s.Sockets.Exec().KeepSockets() // else the watchdog would close them too, and the previous binary needs them
+			s.Sockets.Exec().KeepSockets() // or the watchdog would close its copies, which a rollback needs
 		}
 		err := stop(last)
 		if errors.Is(err, context.DeadlineExceeded) {
@@ -161,13 +166,13 @@ func (s *Server) run(ctx context.Context, framework *framework) (err error) {
 	app.Abort = app.Shutdown
 	app.StopServers = func(ctx context.Context) {
 		for _, stop := range s.addStops {
-			go stop(ctx) // the error is returned again in its turn
+			go stop(ctx) // the stop sequence returns the error later
 		}
 	}
 	return s.service.Run(ctx, c, app)
 }
 
-// withoutTimeouts returns those of the errors joined in err that are no timeouts.
+// withoutTimeouts removes the timeouts from the errors that are joined in err, and returns the rest.
 func withoutTimeouts(err error) (rest error) {
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		for _, err := range joined.Unwrap() {
@@ -179,16 +184,16 @@ func withoutTimeouts(err error) (rest error) {
 	return rest
 }
 
-// fitIntoLease gives the stops less time than the permission to restart lasts. One that takes all of its
-// time is then cut off; with the engine's defaults the permission would expire, and nothing be installed.
+// fitIntoLease sets defaults that make StopTimeout shorter than RestartLease. With the engine's defaults, a stop
+// function that used all its time would let the permission to restart expire, and nothing would be installed.
 func fitIntoLease(c *upgrade.Config) {
 	const stopTimeout, margin = 20 * time.Second, 10 * time.Second
 	c.StopTimeout = cmp.Or(c.StopTimeout, stopTimeout)
 	c.RestartLease = cmp.Or(c.RestartLease, max(c.StopTimeout, stopTimeout)+margin)
 }
 
-// beforeRestart is the Stop of the engine: stop, and then last, which may be nil. A SIGTERM in
-// the middle does not hurry stop, since it is not called again.
+// beforeRestart returns a Stop hook that calls stop and then last, which may be nil. stop keeps the context's deadline
+// but not its cancellation, so that a SIGTERM during the restart does not cut short its only call.
 func beforeRestart(stop, last func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		graceful := context.WithoutCancel(ctx)

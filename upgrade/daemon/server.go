@@ -16,27 +16,30 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// A Server is a process that replaces its own program. You may change Data and Restart of its
-// Config until Boot or the first Listen, and the rest until Run.
+// A Server runs your servers of any protocol in a process that can upgrade its own binary. You may change the Data and
+// Restart fields of its Config until [Server.Boot] or the first Listen, and the other fields until [Server.Run].
 type Server struct {
 	Config
 
-	Started *upgrade.Started // from Boot on
-	Sockets *restart.Sockets // from Boot on
+	// Started describes how this process started, such as after an upgrade or a rollback. Boot sets it.
+	Started *upgrade.Started
+	// Sockets opens listeners that stay open across a restart. Boot sets it.
+	Sockets *restart.Sockets
 
 	service  service.Service
-	shutdown atomic.Pointer[shutdown] // from Run on
+	shutdown atomic.Pointer[shutdown] // set by Run
 
-	mu        sync.Mutex                    // for Boot and the fields below
+	mu        sync.Mutex                    // guards Boot and the fields below
 	servers   []func(context.Context) error // each gets the context of Run
 	stops     []func(context.Context) error // in the order in which they are called
-	addStops  []func(context.Context) error // those of the stops that belong to a server of Add
+	addStops  []func(context.Context) error // the subset of stops that Add has registered
 	running   bool
 	framework *framework // nil unless Main was called
 
-	command sync.Mutex // held while a command of Command runs
+	command sync.Mutex // held while an upgrade command runs
 }
 
+// settings returns a copy of the server's current public fields, for package service.
 func (s *Server) settings() *service.Config {
 	return &service.Config{
 		Package: "daemon", Product: s.Product, Version: s.Version, Variant: s.Variant,
@@ -47,27 +50,29 @@ func (s *Server) settings() *service.Config {
 	}
 }
 
-// Orchestrator returns the engine, with which your own code can stage and start an upgrade. It is
-// nil until Serving is called, or would be.
+// Orchestrator returns the upgrade engine, with which your own code can stage and start upgrades. It returns nil until
+// the server is about to accept clients, and is available in [Config.Serving].
 func (s *Server) Orchestrator() *upgrade.Orchestrator { return s.service.Orchestrator() }
 
-// New must be the first line of main. It records how the process was started: see
-// [upgrade.Probe]. In two cases it does not return, but ends the process: if the old program
-// has started this one to ask for its version, and if the program was started as
-// "PROGRAM upgrade ...", which is a command of the operator.
+// New returns a [Server] for c. Call it on the first line of main, because it records how the process was started: see
+// [upgrade.Probe].
 //
-// If your program has a command "upgrade" of its own, call [upgrade.Probe] in place of New, make
-// the Server by a literal, and mount its Command under another name.
+// In two cases New does the work itself and exits the process: if the old binary has started this one to query its
+// version, and if the first argument is "upgrade", which runs an operator's command.
+//
+// If your binary has its own "upgrade" command, call [upgrade.Probe] instead of New, create the Server with a struct
+// literal, and mount [Server.Command] under another name.
 func New(c Config) *Server {
 	s := &Server{Config: c}
 	s.settings().Begin()
 	return s
 }
 
-// Boot must be called before you open anything that the next program, or the previous one, opens
-// too, and only if this process is to serve. If this program has failed, the previous one is put
-// back here. After Boot, Started tells which version ran before. Listen, ListenPacket and Run
-// call Boot if you have not. A second call does nothing.
+// Boot prepares the process to serve: it rolls back a new binary that has failed, prepares [Config.Data], and sets
+// Started and Sockets. If it rolls back, it does not return.
+//
+// Call it before you open a database or anything else that another version also opens, and only if this process is
+// going to serve. Listen, ListenPacket and Run call it if necessary. A second call does nothing.
 func (s *Server) Boot() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -80,9 +85,10 @@ func (s *Server) Boot() error {
 	return err
 }
 
-// CatchUp keeps an old binary off the data of its fleet. Call it once you have set Fleet and Upgrade, and before you
-// open those data. If the fleet runs a later version, CatchUp installs that and restarts into it. Exit after an
-// error. It calls Boot if you have not. See [upgrade.CatchUp] for its time limit.
+// CatchUp updates this server to the version of its fleet before the application starts, so that an outdated binary
+// never touches the shared data. Call it after you set Fleet and Upgrade, and before you open the data. If the fleet
+// runs a later version, CatchUp installs it and restarts. Exit if it returns an error. It calls [Server.Boot] if
+// necessary. See [upgrade.CatchUp] for its time limit.
 func (s *Server) CatchUp(ctx context.Context) error {
 	if err := s.bootImplicitly(); err != nil {
 		return err
@@ -90,8 +96,8 @@ func (s *Server) CatchUp(ctx context.Context) error {
 	return s.service.CatchUp(ctx, s.settings())
 }
 
-// bootImplicitly is Boot for the calls that need it. A framework has opened the data by then, and
-// may have migrated them, so that a copy would be worthless.
+// bootImplicitly calls Boot for methods that need it. It fails if Config.Data is set under a framework and Boot is
+// still due, because the framework may already have migrated the data, which would make a copy worthless.
 func (s *Server) bootImplicitly() error {
 	s.mu.Lock()
 	late := s.Sockets == nil && s.framework != nil && s.Data.Path != ""
@@ -102,7 +108,7 @@ func (s *Server) bootImplicitly() error {
 	return s.Boot()
 }
 
-// runWithin is how long clients wait in the queue of a listener until the log says why.
+// runWithin is how long after Listen a warning is logged if Run has not been called.
 const runWithin = 30 * time.Second
 
 func (s *Server) warnUnlessRunning() {
@@ -113,9 +119,8 @@ func (s *Server) warnUnlessRunning() {
 	}
 }
 
-// Listen is [net.Listen] for a socket that stays open when the program is replaced: see
-// [restart.Sockets.Listen]. Call it before Run, which closes the inherited sockets that nobody
-// has asked for. The listener accepts from Run on.
+// Listen is like [net.Listen], but the socket stays open across a restart: see [restart.Sockets.Listen]. Call it before
+// [Server.Run], which closes unclaimed inherited sockets. The listener accepts connections only once Run is called.
 func (s *Server) Listen(network, address string) (net.Listener, error) {
 	if err := s.bootImplicitly(); err != nil {
 		return nil, err
@@ -124,9 +129,9 @@ func (s *Server) Listen(network, address string) (net.Listener, error) {
 	return s.Sockets.Listen(context.Background(), network, address)
 }
 
-// ListenPacket is [net.ListenPacket] for such a socket, and returns the same type, such as a
-// *net.UDPConn. Datagrams that nobody has read wait for the next program, as many as the receive
-// buffer holds. Call it before Run, and read in a function that you give to Add.
+// ListenPacket is like [net.ListenPacket] and returns the same types, such as [*net.UDPConn], but the socket stays open
+// across a restart. Unread datagrams wait for the next binary, as far as the receive buffer holds them. Call it before
+// [Server.Run], and read from it in a function that you pass to [Server.Add].
 func (s *Server) ListenPacket(network, address string) (net.PacketConn, error) {
 	if err := s.bootImplicitly(); err != nil {
 		return nil, err
@@ -134,19 +139,21 @@ func (s *Server) ListenPacket(network, address string) (net.PacketConn, error) {
 	return s.Sockets.ListenPacket(context.Background(), network, address)
 }
 
-// Peers answers what the other members of a cluster ask of this one for upgrades, and
-// nothing else. Serve it on a port that only members reach. Also set Cluster, Tracking
-// and PeerClient of Upgrade. ServePeers provides the port and PeerClient.
+// Peers returns the handler for upgrade requests from other members of a cluster. It serves nothing else and does no
+// authentication, so serve it on a port that only members can reach. Also set Cluster, Tracking and PeerClient in
+// [Config.Upgrade]. [Server.ServePeers] provides both the port and PeerClient.
 func (s *Server) Peers() http.Handler { return s.service.Peers() }
 
-// ServePeers serves Peers on the TCP address addr with mutual TLS, and sets Upgrade.PeerClient. Call it once, before
-// Run or Start. It does not block, and calls Boot if you have not. The port accepts before the server is ready,
-// and stays open during a restart. Each cluster.Member.Addr must be the https URL of that member's port.
+// ServePeers serves requests from other cluster members on the TCP address addr with mutual TLS, and sets
+// Upgrade.PeerClient. Call it once, before Run or Start. It does not block, and calls [Server.Boot] if necessary. The port
+// accepts connections before the server is ready, and stays open during a restart. Each cluster.Member.Addr must be the
+// https URL of that member's port.
 //
-// config.RootCAs is the members' CA, for clients too unless ClientCAs is set. It must sign for nobody else. This
-// member's certificate is in Certificates, or comes from both GetCertificate and GetClientCertificate. It must be valid
-// for servers and clients, and name the host of its URL, or ServerName. ClientAuth and NextProtos are ignored. The
-// error wraps fs.ErrInvalid if the CA or the certificate is missing, or InsecureSkipVerify is set.
+// config.RootCAs is the members' CA, which must sign only member certificates. It also verifies clients, unless
+// ClientCAs is set. This member's certificate is in Certificates, or comes from both GetCertificate and
+// GetClientCertificate. It must be valid for server and client authentication, and name the host of the member's URL,
+// or ServerName. ClientAuth and NextProtos are ignored. The error wraps [io/fs.ErrInvalid] if the CA or the certificate
+// is missing, or if InsecureSkipVerify is set.
 func (s *Server) ServePeers(addr string, config *tls.Config) error {
 	if err := s.bootImplicitly(); err != nil {
 		return err
@@ -154,15 +161,16 @@ func (s *Server) ServePeers(addr string, config *tls.Config) error {
 	return s.service.ServePeers(s.settings(), &s.Upgrade, addr, config)
 }
 
-// Health returns a handler for your load balancer; call it before Run. It answers 200, or 503 while
-// Upgrade.Ready fails, while this program is too old for the data of its fleet, and for HealthDelay before
-// a restart or the end.
+// Health returns a health check handler for your load balancer. Call it before [Server.Run]. The handler normally
+// returns 200. It returns 503 while Upgrade.Ready fails, while this binary is too old for its fleet's data, and for
+// [Config.HealthDelay] before a restart or shutdown.
 func (s *Server) Health() http.Handler { return s.service.Health() }
 
-// Request reports a request or job to canary analysis: see [restart.Sockets.Request]. Call done with its error.
-// Before Boot, Request does nothing.
+// Request reports a request or job to canary analysis, which compares a new binary's results with those of the previous
+// one. Call it when the work begins, and call done with the work's error when it ends. Before [Server.Boot], it does
+// nothing. See [restart.Sockets.Request].
 func (s *Server) Request(name string) (done func(error)) { return s.service.Request(name) }
 
-// Snapshot returns what this process knows of upgrades, for package metrics: see
-// [upgrade.Orchestrator.Snapshot]. Before Run it has only product and version.
+// Snapshot returns this member's cached view of the upgrade state, for example for package metrics. Until the server is
+// serving, only Product and Version are set. See [upgrade.Orchestrator.Snapshot].
 func (s *Server) Snapshot() upgrade.Snapshot { return s.service.Snapshot(s.Product, s.Version) }

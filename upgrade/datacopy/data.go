@@ -14,63 +14,62 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/datafiles"
 )
 
-// ErrUnreadable is wrapped by the error of a Check for data that the program cannot read.
+// ErrUnreadable is the error that [Config.Check] wraps to report that this version cannot read the data.
 var ErrUnreadable = datafiles.ErrUnreadable
 
-// A Config says which data, and how to judge them. Path and Version are required.
+// A Config names the data to copy, and the functions that test its compatibility. Path and Version are required.
 type Config struct {
-	// Path is a file, or a directory with all that is in it. A link is followed. The copies
-	// lie beside the data, as PATH.copy.VERSION. Where they cannot, as beside a mount point,
-	// they lie in PATH/.leaderlast, and those of a single file beside the program.
-	Path    string
-	Version string // of the program that runs
+	// Path is the file or directory to copy. If it is a symbolic link, it is followed. Copies are stored next to the
+	// data, as PATH.copy.VERSION. Where that is impossible, as for a mount point, they are stored in PATH/.leaderlast,
+	// or next to the binary if Path is a file.
+	Path string
+	// Version is the version of the running binary.
+	Version string
 
-	// Check reports why this program cannot read the data at path, which may be a copy, by
-	// an error that wraps ErrUnreadable. It changes nothing. Any other error ends the start:
-	// a disk that does not answer says nothing about the data.
+	// Check tests whether this version can read the data at path, which may be a copy. If not, it returns an error that
+	// wraps [ErrUnreadable]. Any other error aborts the start, because an I/O failure proves nothing about the data.
+	// Check must not modify the data.
 	//
-	// It is called when this program comes back to data that another version had, by a
-	// put-back or a rollback, before the host opens them. If it is nil, the program goes on
-	// with them unless they are gone, empty or of another Format. The operator is told that
-	// they were not checked, and the copy stays.
+	// It is called after any rollback to this version, before the application opens the data. If Check is nil, the data
+	// is used unless it is missing, empty or has a different Format. The status then reports it as unchecked, and the
+	// copy is kept.
 	Check func(path string) error
 
-	// Format names the format of the data at path, which may be a copy. A rollback is
-	// refused if the copy of the kept program has another one than the data. If it is nil
-	// that is not known beforehand.
+	// Format returns the name of the format of the data at path, which may be a copy. A rollback is refused if the
+	// current data and the copy for the previous binary have different formats. If Format is nil, an incompatibility is
+	// not detected in advance.
 	//
-	// A rollback asks while the server has the data open; a start never does. So read them
-	// by the library that the server uses: to open and close an SQLite file in any other
-	// way drops the locks of this process. If Format waits for a lock, it is asked again
-	// after Stop.
+	// A rollback calls Format while the server has the data open; a start never does. So use the server's own driver:
+	// opening and closing an SQLite file in any other way drops this process's locks. If Format blocks on a lock, it is
+	// called again after the Stop hook.
 	Format func(path string) (string, error)
 
-	// Skip names files and directories below Path that are no data, such as logs or keys.
-	// They are never copied, replaced or put aside. Nor are the program, its companions and
-	// the files of this library, which need not be named.
+	// Skip names files and directories below Path that are never copied, replaced or set aside, such as logs or keys.
+	// The binary, its companions and this library's files are skipped automatically.
 	//
-	// A symbolic link below Path is copied without its target. If the target is outside Path,
-	// the check data-copy warns, unless the link is named here.
+	// A symbolic link below Path is copied without its target. If the target is outside Path, the check "data-copy"
+	// warns, unless the link is listed here.
 	Skip []string
 
-	// NoCopy leaves the copy out: the host writes nothing that the version from before
-	// cannot read, or calls upgrade.Started.NoWayBack first.
+	// NoCopy disables the copy. Set it if the application writes nothing that the previous version cannot read, or
+	// calls [upgrade.Started.NoWayBack] before it does.
 	NoCopy bool
 
-	Logger upgrade.Logger // hclog's default if nil
+	// Logger receives this package's log messages. The default is hclog's default logger.
+	Logger upgrade.Logger
 }
 
-// Data are the data of one server. Its methods are called by one goroutine, but for those
-// that Attach hands to the engine.
+// Data manages the copies of one server's data. Call its methods from one goroutine; only the hooks that [Data.Attach]
+// installs run in others.
 type Data struct {
 	Config
-	dir  string // that relative paths count from
+	dir  string // the base of relative paths
 	once sync.Once
 	set  *datafiles.Set
 }
 
-// New returns the data of c. It does not look at them. Relative paths count from the
-// working directory at this moment.
+// New returns a [Data] for c, without accessing the files. Relative paths are resolved against the current working
+// directory.
 func New(c Config) *Data {
 	c.Path = filepath.Clean(c.Path)
 	if c.Logger == nil {
@@ -81,7 +80,7 @@ func New(c Config) *Data {
 	return &Data{Config: c, dir: dir}
 }
 
-// files are the data as Config has them at the first use.
+// files returns the internal file set, which it creates from d.Config on first use.
 func (d *Data) files() *datafiles.Set {
 	d.once.Do(func() {
 		d.set = datafiles.New(datafiles.Config{
@@ -91,13 +90,14 @@ func (d *Data) files() *datafiles.Set {
 	return d.set
 }
 
-// Prepare sees to the data before the host opens them. A start that was cut off is made good
-// by the next.
+// Prepare copies, checks or restores the data at startup. Call it after [upgrade.Boot] and before you open the data. If
+// it is interrupted, the next start completes its work.
 //
-//   - On trial it copies them, once. If that fails, the previous program is put back at once,
-//     and this one is not blamed.
-//   - After a rollback it calls Check first. If that refuses, the newer program is put back.
-//   - Put back, it makes sure that this version finds data that it can read.
+//   - In a new binary on trial, it copies the data once. If that fails, the binary is rolled back immediately, but the
+//     release is not marked as bad.
+//   - After a requested rollback, it first calls [Config.Check]. If that rejects the data, the newer binary is
+//     restored.
+//   - After an automatic or local rollback, it ensures that this version finds data that it can read.
 func (d *Data) Prepare(started *upgrade.Started) error {
 	if started.PutBackFrom != "" {
 		d.Logger.Warn("rolled back to this version", "in_place_of", started.PutBackFrom, "which", started.PutBackWhy)
@@ -105,8 +105,8 @@ func (d *Data) Prepare(started *upgrade.Started) error {
 	return started.PrepareData(d.files())
 }
 
-// Attach has the engine of c keep the copies as long as they are of use, and no longer. It
-// is called once the data are open and c has its Restart; hooks that c has are called too.
+// Attach adds hooks to c that keep the copies as long as a rollback may need them, and then delete them. Hooks that c
+// already has are still called. Call Attach after the data is open and c.Restart is set, and before [upgrade.New].
 func (d *Data) Attach(c *upgrade.Config) {
 	files := d.files()
 	drain, stop, confirm, readable, committed := c.Drain, c.Stop, c.Restart.Confirm, c.Readable, c.Committed
@@ -163,30 +163,29 @@ func (d *Data) Attach(c *upgrade.Config) {
 	}
 }
 
-// Leave is called before another program takes the data over: an older copy for this version
-// gets a dated name, so that the trial has a fresh one. Attach calls it before Config.Stop; a
-// host that lets go of its data elsewhere, as for a hand-over, calls it there.
+// Leave prepares for another binary to take over the data. It gives an existing copy for this version a dated name, so
+// that the upgrade makes a fresh one. With [Data.Attach], it runs before [upgrade.Config.Stop]. Call it yourself if you
+// release the data elsewhere, as in a hand-over.
 func (d *Data) Leave() error { return d.files().Leave() }
 
-// TakeBack makes sure that this version finds data that it can read, after another program
-// had them. Prepare does so where this version was put back; a host whose process lives on
-// through a hand-over that came to nothing calls it before it opens the data again. It may
-// be called again wherever it was cut off.
+// TakeBack ensures that this version can read the data after another binary has used it, and restores the copy if
+// necessary. [Data.Prepare] does this after an automatic rollback. Call TakeBack yourself if this process resumes after
+// a failed hand-over, before it reopens the data. It may be repeated after an interruption.
 func (d *Data) TakeBack() error { return d.files().TakeBack() }
 
-// Readable says why version, which ran before, could not read the data: it has a copy in
-// its own format, and what was written since would be lost.
+// Readable returns an error if the earlier version could not read the current data, because its copy has a different
+// [Config.Format]. A rollback to that version would lose the writes since the copy.
 func (d *Data) Readable(version string) error {
 	return d.files().Readable(context.Background(), version)
 }
 
-// Forget removes all copies, and what was put aside: nobody goes back any more, and the
-// operator has said so.
+// Forget deletes all copies, and all data that was set aside. Call it only when the operator has ruled out a rollback.
+// With [Data.Attach], it runs after a commit.
 func (d *Data) Forget() error { return d.files().Forget() }
 
-// ForgetCopies removes the copies of kept programs, as before a change of format after which
-// there is no way back (upgrade.Started.NoWayBack). Those with a dated name stay.
+// ForgetCopies deletes the copies that are kept for a rollback, for example before an irreversible migration
+// ([upgrade.Started.NoWayBack]). Copies with a dated name are kept.
 func (d *Data) ForgetCopies() error { return d.files().ForgetCopies() }
 
-// CopyFor is where the latest copy for version lies, if there is one.
+// CopyFor returns the path of the newest copy that is kept for a rollback to version, and reports whether there is one.
 func (d *Data) CopyFor(version string) (path string, found bool) { return d.files().CopyFor(version) }

@@ -1,20 +1,20 @@
-// Package datacopy keeps a copy of a server's data for the version that may come back.
+// Package datacopy copies a server's data before an upgrade, so that a rollback finds data that it can read.
 //
-// A new version on trial serves, and may be no good in any way, so what it finds is copied
-// before it opens it. The copy stays as long as the program from before is kept. If that comes
-// back it keeps what it can read: clients were answered on that. If it cannot, it gets the
-// copy, and what was written since is put aside. After the trial that takes the operator's word.
+// A new version serves clients during its trial and may damage or migrate the data, so the data is copied before that
+// version opens it. The copy is kept as long as the previous binary. After a rollback, the previous version keeps the
+// current data if it can read it, so that no acknowledged write is lost. Otherwise the copy is restored and the newer
+// data is set aside. Once the trial is over, that happens only at the operator's request.
+//
+// With packages httpserver and daemon, set their Config.Data. With manual wiring:
 //
 //	data := datacopy.New(datacopy.Config{Path: "kv.db", Version: version, Check: check})
-//	if err := data.Prepare(started); err != nil { // of upgrade.Boot
+//	if err := data.Prepare(started); err != nil { // started is the result of upgrade.Boot
 //		return err
 //	}
 //	db, err := open("kv.db")
 //	...
-//	data.Attach(&config) // of upgrade.New
+//	data.Attach(&config) // before upgrade.New(config)
 //
-// With the packages httpserver and daemon it is their Config.Data. docs/data.md is the manual.
-//
-// It is for data that one process has to itself, small enough to be copied at a start. A
-// file system that can share blocks (Btrfs, XFS) copies any size at once.
+// Use this package for data that only one process uses, and that is small enough to copy at startup. On a file system
+// that shares blocks (Btrfs, XFS), a copy of any size is immediate. See docs/data.md.
 package datacopy

@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
+// fleetClauses returns the clauses that TestFleet checks.
 func fleetClauses() []clause {
 	return []clause{
 		{"join", "Join makes id a member at any time, and all come to see it as healthy.", joins, once},
@@ -33,6 +34,7 @@ func fleetClauses() []clause {
 	}
 }
 
+// joins checks that members with unusual IDs can join one after another, and that all see each other as healthy.
 func joins(ctx context.Context, f backend) error {
 	var all []*process
 	for _, id := range []cluster.MemberID{"b", "host-1.example:7001", "a 'ü' \\%"} {
@@ -49,6 +51,7 @@ func joins(ctx context.Context, f backend) error {
 	return nil
 }
 
+// wholeView checks that the first call of Members after Join lists every member.
 func wholeView(ctx context.Context, f backend) error {
 	if _, err := f.form(ctx, "a", "b"); err != nil {
 		return err
@@ -63,6 +66,7 @@ func wholeView(ctx context.Context, f backend) error {
 	return nil
 }
 
+// voters checks that every member is a voter, even after its heartbeats have stopped.
 func voters(ctx context.Context, f backend) error {
 	all, err := f.form(ctx, "a", "b")
 	if err != nil {
@@ -85,7 +89,7 @@ func voters(ctx context.Context, f backend) error {
 	return vote()
 }
 
-// heartbeats looks at two members for as long as it takes to evict a third.
+// heartbeats checks that two live members stay healthy and keep their keys for as long as it takes to evict a third.
 func heartbeats(ctx context.Context, f backend) error {
 	all, err := f.form(ctx, "a", "b", "c")
 	if err != nil {
@@ -94,7 +98,7 @@ func heartbeats(ctx context.Context, f backend) error {
 	a, b := all[0], all[1]
 	all[2].stop()
 	var wrong error
-	_ = until(ctx, func() error { // that it is evicted is another clause's
+	_ = until(ctx, func() error { // another clause tests the eviction
 		if wrong = errors.Join(a.checkState(ctx, "b", healthy), b.checkState(ctx, "a", healthy)); wrong != nil {
 			return nil
 		}
@@ -103,6 +107,7 @@ func heartbeats(ctx context.Context, f backend) error {
 	return errors.Join(wrong, a.checkKeys(ctx, true, keysOf("a")...), a.checkKeys(ctx, true, keysOf("b")...))
 }
 
+// fallsSilent checks that a member whose heartbeats stop becomes unhealthy, but stays listed for a while.
 func fallsSilent(ctx context.Context, f backend) error {
 	all, err := f.form(ctx, "a", "b")
 	if err != nil {
@@ -115,6 +120,7 @@ func fallsSilent(ctx context.Context, f backend) error {
 	return throughout(quietPeriod, func() error { return all[0].checkState(ctx, "b", silent) })
 }
 
+// restarts checks that a member that rejoins before its eviction stays a member and keeps its keys.
 func restarts(ctx context.Context, f backend) error {
 	all, err := f.form(ctx, "a", "b", "c")
 	if err != nil {
@@ -130,12 +136,12 @@ func restarts(ctx context.Context, f backend) error {
 	if err := awaitAllHealthy(ctx, a, b); err != nil {
 		return err
 	}
-	_ = a.awaitState(ctx, "c", gone) // by now the silence of the first b would have evicted it
+	_ = a.awaitState(ctx, "c", gone) // without its restart, b would have been evicted by now
 	return errors.Join(a.checkState(ctx, "b", healthy), b.checkKeys(ctx, true, keysOf("b")...))
 }
 
-// checkRemoval has the member b of a fleet checkRemoval, and looks at what is left of it and of others. The ID of one that stays
-// begins like b's, and so do its keys.
+// checkRemoval calls remove to remove member b, and checks that only b and its keys are gone. Member b2 catches
+// backends that delete by prefix.
 func checkRemoval(ctx context.Context, f backend, remove func(a, b *process) error) error {
 	all, err := f.form(ctx, "a", "b", "b2")
 	if err != nil {
@@ -158,15 +164,17 @@ func checkRemoval(ctx context.Context, f backend, remove func(a, b *process) err
 	)
 }
 
+// evicted checks that a member without heartbeats is eventually removed with its keys.
 func evicted(ctx context.Context, f backend) error {
 	return checkRemoval(ctx, f, func(a, _ *process) error { return a.awaitState(ctx, "b", gone) })
 }
 
+// leaves checks that Leave removes a member with its keys.
 func leaves(ctx context.Context, f backend) error {
 	return checkRemoval(ctx, f, func(_, b *process) error { return b.leave(ctx) })
 }
 
-// leave does what a process does when it is told to end.
+// leave stops the heartbeats of p and leaves the fleet, as a process does at shutdown.
 func (p *process) leave(ctx context.Context) error {
 	p.stop()
 	if err := p.Leave(ctx, p.id); err != nil {
@@ -175,6 +183,7 @@ func (p *process) leave(ctx context.Context) error {
 	return nil
 }
 
+// unknownMemberLeaves checks that Leave succeeds for a member that never joined or has already left.
 func unknownMemberLeaves(ctx context.Context, f backend) error {
 	if err := f.handle().Leave(ctx, "nobody"); err != nil {
 		return fmt.Errorf("Leave in an empty fleet, without a Join: %w", err)
@@ -186,7 +195,8 @@ func unknownMemberLeaves(ctx context.Context, f backend) error {
 	return errors.Join(all[0].leave(ctx), all[0].leave(ctx))
 }
 
-// leaveLasts has members leave at several moments, most of them while their first heartbeat may be under way.
+// leaveLasts checks that a heartbeat in flight does not add a member again after Leave. Members leave at various delays
+// after Join, mostly during their first heartbeat.
 func leaveLasts(ctx context.Context, f backend) error {
 	var left []cluster.MemberID
 	for _, after := range []time.Duration{0, 200 * time.Microsecond, time.Millisecond, 5 * time.Millisecond, 100 * time.Millisecond} {
@@ -208,7 +218,7 @@ func leaveLasts(ctx context.Context, f backend) error {
 	})
 }
 
-// leaderOf waits until all see the same one of them lead, and returns it and the others.
+// leaderOf waits until all processes agree that one of them is the leader, and returns it and the others.
 func leaderOf(ctx context.Context, all []*process) (leader *process, others []*process, err error) {
 	err = until(ctx, func() error {
 		var seen []cluster.MemberID
@@ -233,6 +243,7 @@ func leaderOf(ctx context.Context, all []*process) (leader *process, others []*p
 	return leader, others, err
 }
 
+// silentLeader checks that a healthy member replaces a leader whose heartbeats stop, before that one is evicted.
 func silentLeader(ctx context.Context, f backend) error {
 	all, err := f.form(ctx, "a", "b", "c")
 	if err != nil {
@@ -253,6 +264,7 @@ func silentLeader(ctx context.Context, f backend) error {
 	return nil
 }
 
+// leaderLeaves checks that another member takes over each time the leader leaves.
 func leaderLeaves(ctx context.Context, f backend) error {
 	all, err := f.form(ctx, "a", "b", "c")
 	if err != nil {
@@ -271,7 +283,7 @@ func leaderLeaves(ctx context.Context, f backend) error {
 	return nil
 }
 
-// position returns the place from which p would wait now.
+// position returns the current revision of the record, from which p can wait for changes.
 func (p *process) position(ctx context.Context) (tracking.Revision, error) {
 	_, now, err := p.Record().Wait(ctx, "")
 	if err != nil {
@@ -280,7 +292,8 @@ func (p *process) position(ctx context.Context) (tracking.Revision, error) {
 	return now, nil
 }
 
-// rejoins has another process remove the member, which to its own process is the same as an eviction.
+// rejoins checks that an evicted process joins again, and that its next Wait reports any key as changed. Another
+// process simulates the eviction by calling Leave.
 func rejoins(ctx context.Context, f backend) error {
 	all, err := f.form(ctx, "a", "b")
 	if err != nil {
@@ -294,7 +307,7 @@ func rejoins(ctx context.Context, f backend) error {
 	if err := a.Leave(ctx, "b"); err != nil {
 		return fmt.Errorf("Leave of b by a: %w", err)
 	}
-	if err := awaitAllHealthy(ctx, f.start(ctx, "new"), b); err != nil { // no view of "new" is from before the removal
+	if err := awaitAllHealthy(ctx, f.start(ctx, "new"), b); err != nil { // "new" cannot have a stale view
 		return fmt.Errorf("b was removed while its process lives: %w", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
@@ -305,6 +318,7 @@ func rejoins(ctx context.Context, f backend) error {
 	return nil
 }
 
+// barrier checks that the record's position changes with every write, and not with heartbeats.
 func barrier(ctx context.Context, f backend) error {
 	all, err := f.form(ctx, "a", "b")
 	if err != nil {
@@ -333,6 +347,7 @@ func barrier(ctx context.Context, f backend) error {
 	return nil
 }
 
+// sharedArchives checks that one process can read an archive that another has stored.
 func sharedArchives(ctx context.Context, f backend) error {
 	const content = "an archive"
 	d, err := f.handle().Archives().Put(ctx, "", strings.NewReader(content))

@@ -1,19 +1,20 @@
-// Package fleettest tests implementations of upgrade.Fleet, and has a fleet in memory for the tests of what uses one.
+// Package fleettest tests implementations of [upgrade.Fleet], and provides [Memory], an in-memory fleet for other
+// tests.
 //
-// TestFleet and TestOutage are the definition of the contract. Call them from a test of the implementation's own
-// package.
+// [TestFleet] and [TestOutage] define the contract, with one subtest for each clause. Call them from a test in the
+// implementation's package.
 //
 // # Timing
 //
-// The clauses wait for real silences and evictions, so give the backend short times: a heartbeat about every 100
-// milliseconds, not healthy after a silence of less than a second, and evicted after two to three seconds. Its calls
-// should give up on a backend that is away within a few seconds.
+// The clauses wait in real time for missed heartbeats and evictions, so configure the backend with short intervals: a
+// heartbeat about every 100 milliseconds, unhealthy after less than a second without one, and evicted after two to
+// three seconds. Calls to an unreachable backend should fail within a few seconds.
 //
-// What must come about is given 30 seconds. A clause that a pause of the whole machine could fail is tried up to three
-// times, each time on a new fleet.
+// Each expected event may take up to 30 seconds. A clause that could fail because the whole machine pauses is tried up
+// to three times, each time on a new fleet.
 //
-// # What is not tested
+// # Untested requirements
 //
-// That no revision is issued twice after the backend has lost writes, that Members answers from memory, and what an idle
-// member costs, cannot be seen from outside. These are up to the author of the backend.
+// Three requirements cannot be observed from outside, so the backend's author must verify them: no revision is issued
+// twice after lost writes, Members responds from memory, and an idle member costs only its heartbeat.
 package fleettest

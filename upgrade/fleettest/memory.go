@@ -15,17 +15,19 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// MemoryConfig says how a Memory treats members that fall silent. Both times count from the last heartbeat.
+// A MemoryConfig sets how a [Memory] treats members whose heartbeats stop.
 type MemoryConfig struct {
-	Silence time.Duration // after which a member is not healthy; 5 seconds if 0
-	Evict   time.Duration // after which it is removed with its keys; 5 minutes if 0
+	// Silence is the time without heartbeats after which a member is unhealthy. The default is 5 seconds.
+	Silence time.Duration
+	// Evict is the time without heartbeats after which a member and its keys are removed. The default is 5 minutes.
+	Evict time.Duration
 }
 
-// A Memory is the backend of a fleet in memory, for tests. It waits on channels only and keeps no goroutine, so that
-// time passes in a testing/synctest bubble; make it inside the bubble. Make one with NewMemory.
+// A Memory is an in-memory fleet backend for tests. Create it with [NewMemory]. It blocks only on channels and runs no
+// goroutines, so it works in a testing/synctest bubble if you create it there.
 //
-// Heartbeats arrive without a pause for as long as a process can send them. Wait does not tell others of keys that
-// are removed with a member, as the contract allows.
+// Heartbeats are continuous for as long as a process can reach the backend. As the contract allows, Wait does not
+// report the keys that are removed with another member.
 type Memory struct {
 	config   MemoryConfig
 	archives archivetest.Memory
@@ -34,12 +36,12 @@ type Memory struct {
 	unreachable bool
 	changed     chan struct{} // closed when a Wait may have something to return
 
-	settled time.Time // up to when silence has been counted
-	joined  []*Handle // whose Join has not ended, oldest first
+	settled time.Time // the time of the last call of settle
+	joined  []*Handle // the handles whose Join is still active, oldest first
 	members map[cluster.MemberID]*member
 	leader  cluster.MemberID
 
-	counter  uint64 // of swaps; never taken back
+	counter  uint64 // counts swaps; a restore does not reset it
 	restores int
 	values   map[string]value
 }
@@ -56,10 +58,11 @@ func NewMemory(c MemoryConfig) *Memory {
 	}
 }
 
-// Handle returns the Fleet of one more process.
+// A Handle is one simulated process's connection to a [Memory]. It implements [upgrade.Fleet].
 func (m *Memory) Handle() *Handle { return &Handle{m: m} }
 
-// SetAway takes the backend down for all, or brings it back. The time between is no silence.
+// SetAway starts or ends a simulated outage of the backend for all processes. The outage does not count as missed
+// heartbeats.
 func (m *Memory) SetAway(unreachable bool) { m.change(func() { m.unreachable = unreachable }) }
 
 // lock takes the lock, and brings the members up to date.
@@ -68,8 +71,8 @@ func (m *Memory) lock() {
 	m.settle()
 }
 
-// change calls f between two looks at the members: the time so far counts as things were, and what f has done
-// takes effect at once.
+// change calls f with the lock held, and wakes all waiters. It updates the members before and after f, so that the
+// elapsed time counts under the old state and the change takes effect immediately.
 func (m *Memory) change(f func()) {
 	m.lock()
 	defer m.mu.Unlock()
@@ -78,6 +81,7 @@ func (m *Memory) change(f func()) {
 	m.wake()
 }
 
+// wake unblocks all calls of Wait. m.mu must be held.
 func (m *Memory) wake() {
 	close(m.changed)
 	m.changed = make(chan struct{})
@@ -88,22 +92,23 @@ type Handle struct {
 	m           *Memory
 	unreachable bool
 
-	ctx     context.Context // of Join, nil before
+	ctx     context.Context // the context of Join; nil before Join
 	id      cluster.MemberID
 	keys    []string
-	row     *member // as which it has last sent a heartbeat
+	row     *member // the entry that its last heartbeat updated
 	rejoins int
 }
 
 var _ upgrade.Fleet = (*Handle)(nil)
 
-// SetAway cuts this process off from the backend, or ends that. Meanwhile its calls fail and it is silent.
+// SetAway disconnects this process from the backend, or reconnects it. While it is disconnected, its calls fail and it
+// misses its heartbeats.
 func (h *Handle) SetAway(unreachable bool) { h.m.change(func() { h.unreachable = unreachable }) }
 
-// Record implements upgrade.Fleet.
+// Record returns the store for the upgrade state that all members share.
 func (h *Handle) Record() tracking.Store { return record{h} }
 
-// Archives implements upgrade.Fleet.
+// Archives returns the archive store that all members share.
 func (h *Handle) Archives() archive.Store { return archives{h} }
 
 var errUnreachable = errors.New("the backend is away")
@@ -127,7 +132,7 @@ func (h *Handle) do(ctx context.Context, what string, f func() error) error {
 	return nil
 }
 
-// reach returns nil if a call can be made.
+// reach returns an error if ctx is done or the backend is unreachable. what names the operation in that error.
 func (h *Handle) reach(ctx context.Context, what string) error {
 	return h.do(ctx, what, func() error { return nil })
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 )
 
-// archives is what Handle.Archives returns. A call that has begun, and a reader that is open, outlast an outage.
+// archives is the store that Handle.Archives returns. An outage fails new calls, but not running calls or open readers.
 type archives struct{ h *Handle }
 
 func (a archives) Put(ctx context.Context, want archive.Digest, r io.Reader) (archive.Digest, error) {

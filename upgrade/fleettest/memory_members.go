@@ -11,14 +11,15 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 )
 
-// A member is what a Memory knows of one.
+// A member is a Memory's entry for one fleet member.
 type member struct {
 	keys    []string
 	beating bool
-	silent  time.Duration // since its last heartbeat, without the time that the backend was away
+	silent  time.Duration // time since its last heartbeat, excluding outages of the backend
 }
 
-// Join implements upgrade.Fleet. It panics if it is called twice.
+// Join adds the member id to the fleet, and keeps it healthy until ctx is done. See [upgrade.Fleet]. It panics if it is
+// called twice.
 func (h *Handle) Join(ctx context.Context, id cluster.MemberID, keys []string) cluster.Membership {
 	h.m.change(func() {
 		if h.ctx != nil {
@@ -27,11 +28,11 @@ func (h *Handle) Join(ctx context.Context, id cluster.MemberID, keys []string) c
 		h.ctx, h.id, h.keys = ctx, id, slices.Clone(keys)
 		h.m.joined = append(h.m.joined, h)
 	})
-	context.AfterFunc(ctx, func() { h.m.change(func() {}) }) // silence begins then, not when somebody looks
+	context.AfterFunc(ctx, func() { h.m.change(func() {}) }) // note the moment at which the heartbeats stop
 	return membership{h}
 }
 
-// Leave implements upgrade.Fleet. A member whose process still sends heartbeats loses its keys, and joins again.
+// Leave removes the member id and its keys. If that member's process still sends heartbeats, it joins again.
 func (h *Handle) Leave(ctx context.Context, id cluster.MemberID) error {
 	return h.do(ctx, "leave", func() error {
 		h.m.remove(id)
@@ -40,8 +41,9 @@ func (h *Handle) Leave(ctx context.Context, id cluster.MemberID) error {
 	})
 }
 
-// settle does what the backend has done since the last call. Whatever starts or ends heartbeats calls it, so a member
-// has been either beating or silent for all that time.
+// settle applies the time that has passed since its last call: it counts missed heartbeats, evicts members, and
+// replaces an unhealthy leader. It is called whenever heartbeats start or stop, so each member was in one state for all
+// that time.
 func (m *Memory) settle() {
 	now := time.Now()
 	passed := now.Sub(m.settled)
@@ -69,7 +71,7 @@ func (m *Memory) settle() {
 	}
 }
 
-// beat takes a heartbeat of h.
+// beat records a heartbeat of h, and adds its member again if that was removed.
 func (m *Memory) beat(h *Handle) {
 	mb := m.members[h.id]
 	if mb == nil {
@@ -98,7 +100,7 @@ func (m *Memory) healthy(id cluster.MemberID) bool {
 	return mb != nil && mb.silent < m.config.Silence
 }
 
-// successor returns the member of the oldest process that sends heartbeats, other than not: "" if there is none.
+// successor returns the next leader: the longest-joined reachable member other than not, or "" if there is none.
 func (m *Memory) successor(not cluster.MemberID) cluster.MemberID {
 	for _, h := range m.joined {
 		if !h.unreachable && h.id != not {
@@ -108,7 +110,7 @@ func (m *Memory) successor(not cluster.MemberID) cluster.MemberID {
 	return ""
 }
 
-// A membership is what Join returns.
+// A membership is the cluster.Membership that Join returns.
 type membership struct{ h *Handle }
 
 func (s membership) Self() cluster.MemberID { return s.h.id }

@@ -12,7 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// A value is what a key holds. The zero value is that of a key that has none.
+// A value is the content of one key in the record. The zero value means that the key is absent.
 type value struct {
 	swap uint64 // the counter of the swap that wrote it
 	data []byte // never changed
@@ -25,9 +25,9 @@ func (v value) revision() tracking.Revision {
 	return tracking.Revision(strconv.FormatUint(v.swap, 10))
 }
 
-// Backup notes what the record holds. Each call of restore takes the record back to that, as a failover does that
-// loses commits. No revision is issued twice, and a Wait from any earlier place reports that any key may have changed.
-// Members and archives stay as they are.
+// Backup takes a snapshot of the shared upgrade state. Each call of restore resets the state to that snapshot, like a
+// database failover that loses commits. No revision is issued twice, and a Wait from any earlier position reports that
+// any key may have changed. Members and archives are unaffected.
 func (m *Memory) Backup() (restore func()) {
 	m.lock()
 	defer m.mu.Unlock()
@@ -40,7 +40,7 @@ func (m *Memory) Backup() (restore func()) {
 	}
 }
 
-// A record is what Handle.Record returns.
+// A record is the tracking.Store that Handle.Record returns.
 type record struct{ h *Handle }
 
 func (r record) Load(ctx context.Context, key string) (data []byte, rev tracking.Revision, err error) {
@@ -70,8 +70,8 @@ func (r record) Swap(ctx context.Context, key string, old tracking.Revision, dat
 	return rev, err
 }
 
-// Wait has places that begin with the numbers of restores and of this process's evictions, so that it knows none from
-// before either.
+// Wait implements tracking.Store. Its positions begin with the counts of restores and of this process's evictions, so
+// that a position from before either event reports any key as changed.
 func (r record) Wait(ctx context.Context, since tracking.Revision) (keys []string, now tracking.Revision, err error) {
 	m := r.h.m
 	for {
@@ -102,7 +102,7 @@ func (r record) Wait(ctx context.Context, since tracking.Revision) (keys []strin
 	}
 }
 
-// writtenAfter returns the keys that swaps after the one numbered seen have written, sorted.
+// writtenAfter returns the sorted keys that were written after swap number seen.
 func (m *Memory) writtenAfter(seen uint64) (keys []string) {
 	for key, v := range m.values {
 		if v.swap > seen {

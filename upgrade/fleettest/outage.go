@@ -14,6 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
+// outageClauses returns the clauses that TestOutage checks.
 func outageClauses() []clause {
 	return []clause{
 		{"calls fail", "While the backend is away calls fail, in bounded time even if ctx has no deadline.", callsFail, once},
@@ -23,14 +24,15 @@ func outageClauses() []clause {
 	}
 }
 
-// duringOutage calls during while the backend is duringOutage.
+// duringOutage calls during while the backend is unreachable.
 func (f backend) duringOutage(during func() error) error {
 	f.setAway(true)
 	defer f.setAway(false)
 	return during()
 }
 
-// awaitMembersError returns once Members of p fails. It answers from memory, so it may take a heartbeat to notice an outage.
+// awaitMembersError waits until Members fails for p. Members responds from memory, so it may need a heartbeat to notice
+// an outage.
 func (p *process) awaitMembersError(ctx context.Context) error {
 	return until(ctx, func() error {
 		if _, err := p.members(ctx); err == nil {
@@ -40,6 +42,8 @@ func (p *process) awaitMembersError(ctx context.Context) error {
 	})
 }
 
+// callsFail checks that during an outage every call fails in bounded time, with an error that cannot be mistaken for a
+// result.
 func callsFail(ctx context.Context, f backend) error {
 	all, err := f.form(ctx, "a")
 	if err != nil {
@@ -60,7 +64,7 @@ func callsFail(ctx context.Context, f backend) error {
 		}
 		waited <- err
 	}()
-	time.Sleep(quietPeriod) // nothing tells that a call has begun to wait
+	time.Sleep(quietPeriod) // there is no signal that the call has begun to wait
 	d := archive.DigestOf([]byte("an archive"))
 	calls := []struct {
 		name string
@@ -97,6 +101,7 @@ func callsFail(ctx context.Context, f backend) error {
 	})
 }
 
+// callsWorkAgain checks that calls succeed after an outage, and that Wait still reports a write from before it.
 func callsWorkAgain(ctx context.Context, f backend) error {
 	all, err := f.form(ctx, "a", "b")
 	if err != nil {
@@ -110,7 +115,8 @@ func callsWorkAgain(ctx context.Context, f backend) error {
 	if err := b.write(ctx, "run"); err != nil {
 		return err
 	}
-	_ = f.duringOutage(func() error { return errors.Join(a.awaitMembersError(ctx), b.awaitMembersError(ctx)) }) // that they do is another clause's
+	// Another clause tests that the calls fail.
+	_ = f.duringOutage(func() error { return errors.Join(a.awaitMembersError(ctx), b.awaitMembersError(ctx)) })
 	if err := awaitAllHealthy(ctx, a, b); err != nil {
 		return err
 	}
@@ -135,6 +141,7 @@ func callsWorkAgain(ctx context.Context, f backend) error {
 	})
 }
 
+// joinsLater checks that Join returns immediately during an outage, and takes effect once the outage ends.
 func joinsLater(ctx context.Context, f backend) error {
 	a := &process{id: "a"}
 	err := f.duringOutage(func() error {
@@ -153,8 +160,9 @@ func joinsLater(ctx context.Context, f backend) error {
 	return awaitAllHealthy(ctx, a, f.start(ctx, "b"))
 }
 
-// noSilence first measures how long an eviction takes. The process of c ends as the outage begins, as if it restarted:
-// it cannot save itself by being the first to send a heartbeat afterwards.
+// noSilence checks that an outage does not count toward eviction. It measures how long an eviction takes, and then
+// causes a longer outage. Member c stops when the outage begins, as if it restarted, so that it cannot escape eviction
+// with a quick heartbeat afterwards.
 func noSilence(ctx context.Context, f backend) error {
 	all, err := f.form(ctx, "a", "b", "c", "d")
 	if err != nil {

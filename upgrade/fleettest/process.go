@@ -12,18 +12,20 @@ import (
 )
 
 const (
-	waitTimeout  = 30 * time.Second       // for what must come about
-	quietPeriod  = 500 * time.Millisecond // for what must not: several heartbeats, and far less than an eviction takes
-	pollInterval = 10 * time.Millisecond  // between two looks
+	waitTimeout = 30 * time.Second // how long an expected event may take
+	// quietPeriod is how long to watch for an event that must not happen: several heartbeats, but far less than an
+	// eviction takes.
+	quietPeriod  = 500 * time.Millisecond
+	pollInterval = 10 * time.Millisecond // between two checks of a condition
 )
 
 // A backend is the fleet that a clause works with.
 type backend struct {
 	handle  func() upgrade.Fleet
-	setAway func(bool) // only for the clauses of outages
+	setAway func(bool) // starts or ends an outage; set only for TestOutage
 }
 
-// A process is one that has joined.
+// A process is a simulated server that has joined the fleet.
 type process struct {
 	upgrade.Fleet
 	id   cluster.MemberID
@@ -36,7 +38,7 @@ func keysOf(id cluster.MemberID) []string {
 	return []string{"report/" + string(id), "other/" + string(id)}
 }
 
-// start has one more process join, until ctx is done.
+// start joins a new process to the fleet as id. It sends heartbeats until it is stopped or ctx is done.
 func (f backend) start(ctx context.Context, id cluster.MemberID) *process {
 	p := &process{Fleet: f.handle(), id: id}
 	ctx, p.stop = context.WithCancel(ctx)
@@ -60,7 +62,7 @@ func (f backend) form(ctx context.Context, ids ...cluster.MemberID) (all []*proc
 	return all, nil
 }
 
-// awaitAllHealthy waits until each of all sees each as healthy.
+// awaitAllHealthy waits until every process sees every process as healthy.
 func awaitAllHealthy(ctx context.Context, all ...*process) error {
 	return until(ctx, func() error {
 		for _, p := range all {
@@ -74,7 +76,7 @@ func awaitAllHealthy(ctx context.Context, all ...*process) error {
 	})
 }
 
-// A memberState is what a view says of a member.
+// A memberState is how a member appears in the result of Members.
 type memberState string
 
 const (
@@ -91,7 +93,7 @@ func (p *process) members(ctx context.Context) ([]cluster.Member, error) {
 	return members, nil
 }
 
-// checkState returns nil if id has one of the standings in the view of p.
+// checkState returns an error unless p sees member id in one of the states in want.
 func (p *process) checkState(ctx context.Context, id cluster.MemberID, want ...memberState) error {
 	members, err := p.members(ctx)
 	if err != nil {
@@ -110,12 +112,12 @@ func (p *process) checkState(ctx context.Context, id cluster.MemberID, want ...m
 	return nil
 }
 
-// awaitState waits until id has one of the standings in the view of p.
+// awaitState waits until p sees member id in one of the states in want.
 func (p *process) awaitState(ctx context.Context, id cluster.MemberID, want ...memberState) error {
 	return until(ctx, func() error { return p.checkState(ctx, id, want...) })
 }
 
-// write gives keys a value.
+// write stores a fixed value under each of the record keys.
 func (p *process) write(ctx context.Context, keys ...string) error {
 	for _, key := range keys {
 		_, old, err := p.Record().Load(ctx, key)
@@ -129,7 +131,7 @@ func (p *process) write(ctx context.Context, keys ...string) error {
 	return nil
 }
 
-// checkKeys returns nil if the keys hold what write has written, or if they are empty and should not be kept.
+// checkKeys checks that the keys still hold the value from write if kept is true, and that they are empty otherwise.
 func (p *process) checkKeys(ctx context.Context, kept bool, keys ...string) error {
 	for _, key := range keys {
 		value, _, err := p.Record().Load(ctx, key)
@@ -145,7 +147,7 @@ func (p *process) checkKeys(ctx context.Context, kept bool, keys ...string) erro
 	return nil
 }
 
-// until asks again and again until ok returns nil, and otherwise reports its last word.
+// until polls ok until it returns nil. After waitTimeout, or when ctx is done, it returns the last error.
 func until(ctx context.Context, ok func() error) error {
 	for end := time.Now().Add(waitTimeout); ; time.Sleep(pollInterval) {
 		err := ok()
@@ -158,7 +160,7 @@ func until(ctx context.Context, ok func() error) error {
 	}
 }
 
-// throughout returns the first error of ok within d.
+// throughout polls ok for the duration d, and returns its first error.
 func throughout(d time.Duration, ok func() error) error {
 	for end := time.Now().Add(d); ; time.Sleep(pollInterval) {
 		if err := ok(); err != nil || time.Now().After(end) {
@@ -169,7 +171,7 @@ func throughout(d time.Duration, ok func() error) error {
 
 var errHangs = errors.New("the call does not return")
 
-// within calls f, and gives up on it after d.
+// within returns the result of f, or errHangs if f takes longer than d.
 func within(d time.Duration, f func() error) error {
 	done := make(chan error, 1)
 	go func() { done <- f() }()

@@ -15,11 +15,12 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// TestFleet tests what upgrade.Fleet says, but for outages, and runs the suites of its record, its archives and its
-// membership. It calls newFleet once per clause for an empty fleet, which has the timing that the package's comment
-// asks for. Each call of handle returns the Fleet of one more process; a clause has at most eight.
+// TestFleet tests an implementation against the contract of [upgrade.Fleet], except for outages, which [TestOutage]
+// covers. It also runs the suites for the fleet's record, archive store and membership.
 //
-// Clauses run in parallel, and have ended when TestFleet returns. newFleet cleans up with t.Cleanup.
+// newFleet is called for each clause. It must create an empty fleet with the timing that the package documentation
+// describes, and clean up with t.Cleanup. Each call of handle must return the Fleet of a new process; a clause needs at
+// most eight. Clauses run in parallel, and have ended when TestFleet returns.
 func TestFleet(t *testing.T, newFleet func(t *testing.T) (handle func() upgrade.Fleet)) {
 	t.Run("contract", func(t *testing.T) {
 		runClauses(t, fleetClauses(), func(t *testing.T) backend { return backend{handle: newFleet(t)} })
@@ -47,9 +48,9 @@ func TestFleet(t *testing.T, newFleet func(t *testing.T) (handle func() upgrade.
 	})
 }
 
-// TestOutage tests what upgrade.Fleet says of a backend that is away. newFleet is as for TestFleet, and also returns a
-// switch: once setAway(true) has returned no process of that fleet reaches the backend, until setAway(false). Other
-// fleets must not be affected, for clauses run in parallel.
+// TestOutage tests how an [upgrade.Fleet] behaves while its backend is unreachable. newFleet is as for [TestFleet], but
+// also returns a switch: once setAway(true) has returned, no process of that fleet may reach the backend until
+// setAway(false). The switch must not affect other fleets, because clauses run in parallel.
 func TestOutage(t *testing.T, newFleet func(t *testing.T) (handle func() upgrade.Fleet, setAway func(bool))) {
 	t.Run("contract", func(t *testing.T) {
 		runClauses(t, outageClauses(), func(t *testing.T) (f backend) {
@@ -59,20 +60,21 @@ func TestOutage(t *testing.T, newFleet func(t *testing.T) (handle func() upgrade
 	})
 }
 
-// A clause is one promise of the contract. It is a function of a backend, not of a testing.T, so that it can be tried
-// on fleets that break it.
+// A clause is one requirement of the contract. Its check returns an error instead of using a testing.T, so that it can
+// itself be tested against broken fleets.
 type clause struct {
 	name, contract string
 	check          func(context.Context, backend) error
 	tries          int
 }
 
-// How often a clause is tried.
+// These are the values of clause.tries.
 const (
 	once  = 1
-	timed = 3 // a correct backend fails it if the machine stands still for as long as a silence
+	timed = 3 // for clauses that a correct backend fails if the machine pauses long enough to miss heartbeats
 )
 
+// runClauses runs each clause as a parallel subtest, with a new backend for each attempt.
 func runClauses(t *testing.T, clauses []clause, newBackend func(*testing.T) backend) {
 	for _, c := range clauses {
 		t.Run(c.name, func(t *testing.T) {
@@ -96,6 +98,7 @@ func (c clause) try(ctx context.Context, f backend) error {
 	return c.check(ctx, f)
 }
 
+// mustForm starts a member for each ID, and fails the test unless all come to see each other as healthy.
 func mustForm(t *testing.T, f backend, ids ...cluster.MemberID) []*process {
 	t.Helper()
 	var all []*process

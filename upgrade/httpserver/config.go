@@ -10,83 +10,83 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// A Config describes your server. Product and Version are required, and either Keys or
-// Upgrade.AllowUnsigned.
+// A Config configures a [Server]. Product and Version are required, and either Keys or Upgrade.AllowUnsigned.
 type Config struct {
-	Product string // as in the manifest of its archives
-	Version string // of this program
-	Variant string // of the build, as in bin/<os>/<arch>/<variant>; "" for the plain one
+	// Product is the product name, which must match the manifest of its release archives.
+	Product string
+	// Version is the version of this binary, such as "1.2.0".
+	Version string
+	// Variant selects the directory bin/<os>/<arch>/<variant> in an archive. It is empty for the default build.
+	Variant string
 
-	// Keys may sign releases. Each is the text of a minisign public key (RW...), or the
-	// name of a file with one. A file that does not exist is skipped with a warning, if enough keys remain.
+	// Keys are the public keys that may sign releases. Each is the text of a minisign public key (RW...), or the name
+	// of a file that contains one. A missing file is skipped with a warning, if enough keys remain.
 	Keys []string
 
-	// Feed is the URL or directory in which new releases are published: see upgrade.Config.Feed.
-	// The server only tells of them until an operator says otherwise.
+	// Feed is the URL or directory of the release feed for automatic updates. The server only announces new releases
+	// until an operator sets a policy. See [upgrade.Config.Feed].
 	Feed string
 
-	// Dir is the directory for archives, the record of upgrades, and the socket of the
-	// operator's commands. Only the user of the server can enter it. If it is empty, it
-	// is the directory that the environment names, in HELLO_DIR for the product hello, or
-	// else hello-upgrades in the working directory.
+	// Dir is the upgrade directory, which holds archives, the upgrade state and the socket for the operator's commands.
+	// Only the server's user can access it. For the product hello, the default is $HELLO_DIR, or else hello-upgrades in
+	// the working directory.
 	Dir string
 
-	// Admin says who may upgrade from other machines, over the port of the server. If it
-	// is nil, nobody may. An error refuses the request, with 401 if it wraps
-	// httpapi.ErrUnauthenticated. Whoever can enter Dir needs no permission.
+	// Admin enables remote upgrades through the server's own port, and authorizes each request. An error refuses the
+	// request, with status 401 if it wraps [httpapi.ErrUnauthenticated]. If both Admin and API.Authorize are nil, there
+	// is no remote access. Local users who can access Dir need no authorization.
 	Admin func(r *http.Request) error
 
-	// API has all settings of the HTTP API over the port of the server. If its Authorize
-	// is set, it is used in place of Admin: for servers where some people may look, but
-	// not upgrade.
+	// API configures the HTTP API on the server's port. If its Authorize function is set, it replaces Admin and allows
+	// finer permissions, such as read-only access.
 	API httpapi.Config
 
-	// Mux, if set, gets the whole API: everything below its prefix that the host does not
-	// serve itself, as clients of Digital Rebar Provision expect it. If it is nil, only
-	// the routes for upgrades are added to the handler of the host.
+	// Mux, if set, is where the whole API is registered. It then handles every path below its prefix that the
+	// application does not, as clients of Digital Rebar Provision expect. If Mux is nil, only the upgrade routes are
+	// added to the application's handler.
 	Mux *http.ServeMux
 
-	// Fleet makes this server one of equal ones that share a database, and come and go: see package
-	// sqlcluster. Set it before you call Started.NoWayBack. Upgrade has MemberID and MinAvailable.
+	// Fleet makes this server one of several identical replicas that coordinate through a shared database: see package
+	// sqlcluster. Set it before you call Started.NoWayBack. See also Upgrade.MemberID and Upgrade.MinAvailable.
 	Fleet upgrade.Fleet
 
-	// Health is the path of a route for your load balancer, such as "/healthz"; "" for none. It answers
-	// 200, or 503 while Upgrade.Ready fails, while this program is too old for the data of its fleet, and
-	// for HealthDelay before a restart or the end. HealthDelay is 3 s if zero, and none if negative.
-	Health      string
+	// Health is the path of an optional health route for your load balancer, such as "/healthz". The route normally
+	// returns 200. It returns 503 while Upgrade.Ready fails, while this binary is too old for its fleet's data, and for
+	// HealthDelay before a restart or shutdown.
+	Health string
+	// HealthDelay is how long the Health route returns 503 before a restart or shutdown, so that a load balancer can
+	// react. The default is 3 seconds, and a negative value disables the delay.
 	HealthDelay time.Duration
 
-	// Data names your data, if its Path is set. They are copied before a new version
-	// opens them. Set its Check too: it decides whether a version that comes back gets the
-	// copy. They are ready once Boot has returned.
+	// Data, if its Path is set, names data to copy before a new version opens it. Also set its Check, which decides
+	// whether a rollback needs the copy. Open the data after [Server.Boot].
 	Data datacopy.Config
 
-	// Upgrade has all settings of the engine. Fields that are nil or zero get values for
-	// a server that is alone.
+	// Upgrade holds the hooks, limits and other settings of the upgrade engine. Unset fields get defaults for a
+	// standalone server.
 	Upgrade upgrade.Config
 
-	// Restart says how long a restart may make clients wait.
+	// Restart limits how long a restart may keep clients waiting.
 	Restart restart.Config
 
-	// HandOver, if set, starts each new binary beside the old one, which then finishes its sessions and jobs for up to
-	// HandOver.Linger. Two processes must be able to run at the same time: see docs/hand-over.md. The old process calls
-	// Upgrade.Stop last, unless HandOver has a Stop or Release of its own.
+	// HandOver, if set, starts each new binary in a second process, while the old process finishes its sessions and
+	// jobs for up to HandOver.Linger. Both must be able to run at the same time: see docs/hand-over.md. The old process
+	// calls Upgrade.Stop last, unless HandOver has its own Stop or Release.
 	HandOver *restart.HandOverConfig
 
-	// SyncTimeout is how long clients may wait at a start until this member has what the
-	// other members of its cluster have; 10 s if zero. After that it serves what it has, and
-	// logs that. With a negative value it does not wait: for servers that ask the leader
-	// before they answer.
+	// SyncTimeout is how long clients wait at startup for this member to replicate the cluster's state. The default is
+	// 10 seconds. After that, the member logs a warning and serves its local state. A negative value disables the wait,
+	// for servers that consult the leader before they respond.
 	SyncTimeout time.Duration
 
-	// Serving, if set, is called once clients are accepted. An error ends the server.
+	// Serving, if set, is called once the server accepts clients. If it returns an error, the server shuts down.
 	Serving func() error
 
-	// NoSocket leaves out the socket in Dir. Then operators on this machine also log in
-	// over the port of the server, and other users may enter Dir.
+	// NoSocket disables the command socket in Dir. Local operators must then log in through the server's port, and Dir
+	// may be accessible to other users.
 	NoSocket bool
 
-	// ShutdownTimeout is how long requests in flight may take when the server ends; 10 s
-	// if zero. Longer ones are cut off, and logged.
+	// ShutdownTimeout is how long a shutdown waits for requests in flight. The default is 10 seconds. Requests that
+	// take longer are aborted, with a warning in the log.
 	ShutdownTimeout time.Duration
 }

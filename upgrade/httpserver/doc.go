@@ -1,4 +1,4 @@
-// Package httpserver makes a server with net/http replace its own program:
+// Package httpserver adds self-upgrades to a net/http server:
 //
 //	func main() {
 //		self := httpserver.New(httpserver.Config{Product: "hello", Version: version, Keys: []string{"release.pub"}})
@@ -8,14 +8,14 @@
 //		}
 //	}
 //
-// That is all. The program now also has the operator's commands. They find the server by its
-// directory, and need no login:
+// The binary now also has the operator's commands. They reach the server through a socket in [Config.Dir], and need no
+// login:
 //
 //	hello upgrade keygen --out release     # once: the key that signs releases
 //	hello upgrade hello-1.1.0.zip          # check, stage, start and watch
 //
-// If the server has a database, open it between Boot and ListenAndServe. Close it in
-// Upgrade.Stop, which is called just before the next program starts:
+// If the server has a database, open it between [Server.Boot] and [Server.ListenAndServe]. Close it in Upgrade.Stop,
+// which is called right before the next binary starts:
 //
 //	if err := self.Boot(); err != nil {
 //		log.Fatal(err)
@@ -23,9 +23,9 @@
 //	db := open()
 //	self.Upgrade.Stop = func(context.Context) error { return db.Close() }
 //
-// docs/server.md shows more: TLS, a login, commands of your own, other limits. For a server
-// that is not built around net/http there is package daemon.
+// docs/server.md covers TLS, remote access, your own commands and the limits. For a server that is not built around
+// net/http, use package daemon.
 //
-// The package only calls [upgrade.New], [httpapi.New], [upgradecmd.New] and [restart.New], whose
-// settings are fields of [Config]. If your server needs something else, call them yourself.
+// This package only combines [upgrade.New], [httpapi.New], upgradecmd.New and [restart.New], whose settings are fields
+// of [Config]. If it does not fit your server, call those functions yourself.
 package httpserver

@@ -11,7 +11,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// mount puts the API beside the handler of the host, if anybody may use it there.
+// mount adds the upgrade API to s.Mux, or else to the handler of srv. It does nothing unless Admin or c.Authorize is
+// set. The routes for members are always refused on this port.
 func (s *Server) mount(srv *http.Server, c httpapi.Config) error {
 	prefix := strings.TrimRight(cmp.Or(c.Prefix, httpapi.DefaultPrefix), "/")
 	authorize := c.Authorize
@@ -47,7 +48,7 @@ func handlerOf(srv *http.Server) http.Handler {
 	return srv.Handler
 }
 
-// health returns the handler of the route Health; nil if there is none.
+// health returns the handler for the path Config.Health, or nil if that is not set.
 func (s *Server) health() (http.Handler, error) {
 	switch {
 	case s.Health == "":
@@ -58,12 +59,12 @@ func (s *Server) health() (http.Handler, error) {
 	return s.service.Health(), nil
 }
 
-// A router gives the API its own routes, and the application every other request as it came.
-// An http.ServeMux would redirect paths with // or .., and refuse CONNECT and the preface of h2c.
+// A router sends requests for the library's routes to api, and all others unchanged to app. An http.ServeMux would
+// redirect paths with // or .., and refuse CONNECT and the h2c preface.
 type router struct {
 	app, api http.Handler
-	roots    []string // of the routes of api
-	exact    string   // one more of them; may be ""
+	roots    []string // path prefixes that api serves
+	exact    string   // an exact path that api serves; may be ""
 }
 
 func (h *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {

@@ -21,17 +21,21 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// A Server is a process that serves HTTP and replaces its own program. You may change its
-// Config until you call ListenAndServe or Serve.
+// A Server runs an [http.Server] in a process that can upgrade its own binary. You may change the Data and Restart
+// fields of its Config until [Server.Boot], and the other fields until you call [Server.ListenAndServe] or
+// [Server.Serve].
 type Server struct {
 	Config
 
-	Started *upgrade.Started // from Boot on
-	Sockets *restart.Sockets // from Boot on: what listens by its Listen lives on
+	// Started describes how this process started, such as after an upgrade or a rollback. Boot sets it.
+	Started *upgrade.Started
+	// Sockets opens listeners that stay open across a restart. Boot sets it.
+	Sockets *restart.Sockets
 
 	service service.Service
 }
 
+// settings returns a copy of the server's current public fields, for package service.
 func (s *Server) settings() *service.Config {
 	return &service.Config{
 		Package: "httpserver", Product: s.Product, Version: s.Version, Variant: s.Variant,
@@ -42,19 +46,21 @@ func (s *Server) settings() *service.Config {
 	}
 }
 
-// Peers answers what the other members of a cluster ask of this one for upgrades, and
-// nothing else. Serve it on a port that only members reach. Also set Cluster, Tracking
-// and PeerClient of Upgrade. ServePeers provides the port and PeerClient.
+// Peers returns the handler for upgrade requests from other members of a cluster. It serves nothing else and does no
+// authentication, so serve it on a port that only members can reach. Also set Cluster, Tracking and PeerClient in
+// [Config.Upgrade]. [Server.ServePeers] provides both the port and PeerClient.
 func (s *Server) Peers() http.Handler { return s.service.Peers() }
 
-// ServePeers serves Peers on the TCP address addr with mutual TLS, and sets Upgrade.PeerClient. Call it once, before
-// ListenAndServe. It does not block, and calls Boot if you have not. The port accepts before the server is ready,
-// and stays open during a restart. Each cluster.Member.Addr must be the https URL of that member's port.
+// ServePeers serves requests from other cluster members on the TCP address addr with mutual TLS, and sets
+// Upgrade.PeerClient. Call it once, before ListenAndServe. It does not block, and calls [Server.Boot] if necessary. The port
+// accepts connections before the server is ready, and stays open during a restart. Each cluster.Member.Addr must be the
+// https URL of that member's port.
 //
-// config.RootCAs is the members' CA, for clients too unless ClientCAs is set. It must sign for nobody else. This
-// member's certificate is in Certificates, or comes from both GetCertificate and GetClientCertificate. It must be valid
-// for servers and clients, and name the host of its URL, or ServerName. ClientAuth and NextProtos are ignored. The
-// error wraps fs.ErrInvalid if the CA or the certificate is missing, or InsecureSkipVerify is set.
+// config.RootCAs is the members' CA, which must sign only member certificates. It also verifies clients, unless
+// ClientCAs is set. This member's certificate is in Certificates, or comes from both GetCertificate and
+// GetClientCertificate. It must be valid for server and client authentication, and name the host of the member's URL,
+// or ServerName. ClientAuth and NextProtos are ignored. The error wraps [io/fs.ErrInvalid] if the CA or the certificate
+// is missing, or if InsecureSkipVerify is set.
 func (s *Server) ServePeers(addr string, config *tls.Config) error {
 	if err := s.ensureBooted(); err != nil {
 		return err
@@ -62,40 +68,42 @@ func (s *Server) ServePeers(addr string, config *tls.Config) error {
 	return s.service.ServePeers(s.settings(), &s.Upgrade, addr, config)
 }
 
-// Request reports a request or job to canary analysis: see [restart.Sockets.Request]. Call done with its error.
-// Before Boot, Request does nothing.
+// Request reports a request or job to canary analysis, which compares a new binary's results with those of the previous
+// one. Call it when the work begins, and call done with the work's error when it ends. Before [Server.Boot], it does
+// nothing. See [restart.Sockets.Request].
 func (s *Server) Request(name string) (done func(error)) { return s.service.Request(name) }
 
-// Snapshot returns what this process knows of upgrades, for package metrics: see
-// [upgrade.Orchestrator.Snapshot]. Before the server serves, it has only product and
-// version.
+// Snapshot returns this member's cached view of the upgrade state, for example for package metrics. Until the server is
+// serving, only Product and Version are set. See [upgrade.Orchestrator.Snapshot].
 func (s *Server) Snapshot() upgrade.Snapshot { return s.service.Snapshot(s.Product, s.Version) }
 
-// Orchestrator returns the engine, with which your own code can stage and start an upgrade. It is
-// nil until Serving is called, or would be.
+// Orchestrator returns the upgrade engine, with which your own code can stage and start upgrades. It returns nil until
+// the server is about to accept clients, and is available in [Config.Serving].
 func (s *Server) Orchestrator() *upgrade.Orchestrator { return s.service.Orchestrator() }
 
-// New must be the first line of main. It records how the process was started: see
-// [upgrade.Probe]. In two cases it does not return, but ends the
-// process: if the old program has started this one to ask for its version, and if the
-// program was started as "PROGRAM upgrade ...", which is a command of the operator.
+// New returns a [Server] for c. Call it on the first line of main, because it records how the process was started: see
+// [upgrade.Probe].
 //
-// If your program has a command "upgrade" of its own, mount Command instead, and call
-// [upgrade.Probe] in place of New.
+// In two cases New does the work itself and exits the process: if the old binary has started this one to query its
+// version, and if the first argument is "upgrade", which runs an operator's command.
+//
+// If your binary has its own "upgrade" command, call [upgrade.Probe] instead of New, create the Server with a struct
+// literal, and mount [Server.Command] under another name.
 func New(c Config) *Server {
 	s := &Server{Config: c}
 	s.settings().Begin()
 	return s
 }
 
-// Command returns the operator's commands, for a program that has commands of its own.
-// Mount them in your tree with AddCommand.
+// Command returns the "upgrade" command with its subcommands. If your binary has its own cobra commands, add it to them
+// with AddCommand.
 func (s *Server) Command() *cobra.Command { return s.settings().Command() }
 
-// Boot must be called before you open anything that the next program, or the previous
-// one, opens too. If this program is no good, the previous one is put back here. After
-// Boot, Started tells which version ran before. ListenAndServe and Serve call Boot if you
-// have not.
+// Boot prepares the process to serve: it rolls back a new binary that has failed, prepares [Config.Data], and sets
+// Started and Sockets. If it rolls back, it does not return.
+//
+// Call it before you open a database or anything else that another version also opens. ListenAndServe and Serve call it
+// if necessary.
 func (s *Server) Boot() error {
 	c := s.settings()
 	err := s.service.Boot(c)
@@ -103,9 +111,10 @@ func (s *Server) Boot() error {
 	return err
 }
 
-// CatchUp keeps an old binary off the data of its fleet. Call it once you have set Fleet and Upgrade, and before you
-// open those data. If the fleet runs a later version, CatchUp installs that and restarts into it. Exit after an
-// error. It calls Boot if you have not. See [upgrade.CatchUp] for its time limit.
+// CatchUp updates this server to the version of its fleet before the application starts, so that an outdated binary
+// never touches the shared data. Call it after you set Fleet and Upgrade, and before you open the data. If the fleet
+// runs a later version, CatchUp installs it and restarts. Exit if it returns an error. It calls [Server.Boot] if
+// necessary. See [upgrade.CatchUp] for its time limit.
 func (s *Server) CatchUp(ctx context.Context) error {
 	if err := s.ensureBooted(); err != nil {
 		return err
@@ -113,23 +122,26 @@ func (s *Server) CatchUp(ctx context.Context) error {
 	return s.service.CatchUp(ctx, s.settings())
 }
 
-// ListenAndServe serves srv on srv.Addr. It returns nil when SIGTERM, SIGINT or an
-// upgrade has ended the server. It also does as soon as you call Shutdown or Close of srv,
-// unless that is a part of a restart. Its listening socket stays open when the program is
-// replaced: clients wait for a moment, and lose nothing. A member of a cluster opens its
-// port at once, and lets clients in when it has what the others have: see SyncTimeout.
+// ListenAndServe serves srv on srv.Addr and performs this server's part in upgrades. The listening socket stays open
+// across a restart, so clients wait briefly and no request is lost. A cluster member opens its port immediately, but
+// accepts clients only once it is up to date: see [Config.SyncTimeout].
+//
+// ListenAndServe returns nil when SIGTERM, SIGINT or an upgrade has stopped the server. It also returns nil as soon as
+// you call srv.Shutdown or srv.Close, unless that is part of a restart.
 func (s *Server) ListenAndServe(srv *http.Server) error {
 	return s.listen(cmp.Or(srv.Addr, ":http"), func(ctx context.Context, l net.Listener) error { return s.Serve(ctx, srv, l) })
 }
 
-// ListenAndServeTLS is ListenAndServe with TLS. The names of the files may be "" if
-// srv.TLSConfig has a certificate.
+// ListenAndServeTLS is like [Server.ListenAndServe], but serves HTTPS. The file names may be empty if srv.TLSConfig has
+// a certificate.
 func (s *Server) ListenAndServeTLS(srv *http.Server, certFile, keyFile string) error {
 	return s.listen(cmp.Or(srv.Addr, ":https"), func(ctx context.Context, l net.Listener) error {
 		return s.ServeTLS(ctx, srv, l, certFile, keyFile)
 	})
 }
 
+// listen opens a listener on addr that survives restarts, and calls serve with a context that SIGTERM or SIGINT
+// cancels.
 func (s *Server) listen(addr string, serve func(context.Context, net.Listener) error) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -143,13 +155,13 @@ func (s *Server) listen(addr string, serve func(context.Context, net.Listener) e
 	return serve(ctx, l)
 }
 
-// Serve serves srv on l, which is from Sockets.Listen, until ctx is done or srv is shut
-// down.
+// Serve is like [Server.ListenAndServe], but serves on l until ctx is done or srv is shut down. The listener must come
+// from s.Sockets.Listen.
 func (s *Server) Serve(ctx context.Context, srv *http.Server, l net.Listener) error {
 	return s.serve(ctx, srv, func() error { return srv.Serve(l) }, "http://"+hostOf(l))
 }
 
-// ServeTLS is Serve with TLS. The files are PEM or DER. Their names may be "" if
+// ServeTLS is like [Server.Serve], but serves HTTPS. The files may be PEM or DER. Their names may be empty if
 // srv.TLSConfig has a certificate.
 func (s *Server) ServeTLS(ctx context.Context, srv *http.Server, l net.Listener, certFile, keyFile string) error {
 	if err := s.ensureBooted(); err != nil {
@@ -173,7 +185,7 @@ func (s *Server) ServeTLS(ctx context.Context, srv *http.Server, l net.Listener,
 	return s.serve(ctx, srv, func() error { return srv.ServeTLS(l, "", "") }, "https://"+hostOf(l), reads...)
 }
 
-// hostOf is how others reach l, as far as its address tells.
+// hostOf returns the host and port of l for a URL. It uses localhost if l has no specific IP address.
 func hostOf(l net.Listener) string {
 	host, port, err := net.SplitHostPort(l.Addr().String())
 	if err != nil {
@@ -192,7 +204,8 @@ func (s *Server) ensureBooted() error {
 	return s.Boot()
 }
 
-// serve serves srv by accept. reads repeat what the caller has read from files.
+// serve adds the API and the health route to srv, and runs the engine while accept serves clients. Before a restart,
+// the functions in reads reread the caller's files to check that the next start would succeed.
 func (s *Server) serve(ctx context.Context, srv *http.Server, accept func() error, url string, reads ...func() error) error {
 	if err := s.ensureBooted(); err != nil {
 		return err
@@ -223,7 +236,7 @@ func (s *Server) serve(ctx context.Context, srv *http.Server, accept func() erro
 			return err
 		}},
 		Shutdown: func(ctx context.Context) error {
-			if shutDown.Load() { // the application waits for its requests as long as it likes, and its hooks run once
+			if shutDown.Load() { // the application has called Shutdown; do not limit its wait or repeat its hooks
 				return nil
 			}
 			return c.ShutdownHTTP(ctx, srv)

@@ -1,14 +1,13 @@
-// Package metrics shows Prometheus how far an upgrade is:
+// Package metrics exports the state of upgrades to Prometheus:
 //
 //	registry.MustRegister(metrics.New(metrics.Config{Source: orchestrator}))
 //
-// docs/monitoring.md lists all metrics, and docs/leaderlast.rules.yml has alerts for them. About
-// the run every member says the same; about a single server each member says only its own
-// values. All metrics are gauges, made anew at each scrape: a counter would start at zero again
-// whenever the program is replaced.
+// docs/monitoring.md lists all metrics, and docs/leaderlast.rules.yml has alerts for them. All members export the same
+// values about the current upgrade or rollback, and each exports its own per-server values. All metrics are gauges that
+// are computed at each scrape, because a counter would reset whenever the binary is replaced.
 //
-// For OpenTelemetry or anything else read [upgrade.Orchestrator.Snapshot], as the example shows.
-// This is the only package here that imports the client of Prometheus.
+// For OpenTelemetry or another system, read [upgrade.Orchestrator.Snapshot], as its example shows. No other package of
+// the library imports the Prometheus client.
 package metrics
 
 import (
@@ -25,23 +24,26 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// A Config says where the values come from. Source is required.
+// A Config configures the collector that [New] returns.
 type Config struct {
+	// Source supplies the upgrade state at each scrape. It is required.
 	Source Source
 
-	// Certificates returns the certificates that this member needs to come back after a
-	// restart, as they are now; may be nil. An expired certificate is not noticed
-	// earlier, because it is checked only when a connection is made.
+	// Certificates, if set, returns the current certificates that this member needs to rejoin after a restart. Their
+	// earliest expiry is exported. Without this, an expiry may go unnoticed until the restart, because certificates are
+	// checked only on new connections.
 	Certificates func() []*x509.Certificate
 }
 
-// A Source knows how far an upgrade is. *upgrade.Orchestrator and *httpserver.Server are
-// Sources.
+// A Source supplies the upgrade state to export. [*upgrade.Orchestrator], *httpserver.Server and *daemon.Server
+// implement it.
 type Source interface {
+	// Snapshot returns the member's current view of the upgrade state. It is called at each scrape.
 	Snapshot() upgrade.Snapshot
 }
 
-// New returns a Collector without state. Register it once for each server in a process.
+// New returns a stateless Prometheus collector that exports the upgrade state of c.Source. Register one for each server
+// in a process.
 func New(c Config) prometheus.Collector {
 	m := &collector{Config: c}
 	for _, d := range []struct {
@@ -194,7 +196,8 @@ func (m *collector) Collect(to chan<- prometheus.Metric) {
 	}
 }
 
-// collectAnalysis exports this member's own evidence. Ratios and latencies without requests are absent, not 0.
+// collectAnalysis exports this member's canary analysis. Without requests, ratios and latencies are absent rather than
+// 0.
 func (m *collector) collectAnalysis(a tracking.Analysis, set func(*prometheus.Desc, float64, ...string)) {
 	set(m.verdict, 1, a.Version, a.Verdict)
 	for period, t := range map[string]tracking.Traffic{"before": a.Before, "after": a.After} {
@@ -210,7 +213,7 @@ func (m *collector) collectAnalysis(a tracking.Analysis, set func(*prometheus.De
 	}
 }
 
-// collectTurns tells what the run r, which works, is at.
+// collectTurns exports the current wait of the active run r, and the state and deadlines of each upgrading member.
 func (m *collector) collectTurns(r tracking.Run, setTime func(*prometheus.Desc, time.Time, ...string)) {
 	switch w := r.WaitsFor(); {
 	case r.Wish == tracking.Pause:
@@ -229,7 +232,7 @@ func (m *collector) collectTurns(r tracking.Run, setTime func(*prometheus.Desc, 
 	}
 }
 
-// unhealthy reports whether the member of t has restarted, and its new program is not known to be healthy.
+// unhealthy reports whether the member of t has restarted, and its new binary is not known to be healthy.
 func unhealthy(r tracking.Run, t tracking.Turn) bool {
 	w := t.Waiting
 	if r.Waiting != nil && r.Waiting.Member == t.Member {
@@ -239,8 +242,8 @@ func unhealthy(r tracking.Run, t tracking.Turn) bool {
 		(w == nil || w.Reason != reasons.Soaking && w.Reason != reasons.Stopping)
 }
 
-// printable replaces what does not print as itself. Prometheus refuses a whole scrape for bytes that are not UTF-8, and
-// control characters would reach terminals and chats through it.
+// printable replaces the unprintable characters in label. Prometheus rejects a whole scrape for invalid UTF-8, and
+// would pass control characters on to terminals and chats.
 func printable(label string) string {
 	return strings.Map(func(c rune) rune {
 		if !unicode.IsGraphic(c) {

@@ -18,8 +18,9 @@ type chat struct {
 	UnfurlMedia bool   `json:"unfurl_media"`
 }
 
-// chatOf returns a message that shows text as it is. Slack takes & < > for control characters. Other chats that read its format
-// ignore mrkdwn and parse, so a zero-width space breaks up mentions and addresses.
+// chatOf returns a chat message that displays text literally. It escapes &, < and >, which Slack treats as control
+// characters. Slack-compatible chats ignore mrkdwn and parse, so it also breaks up mentions and URLs with a zero-width
+// space.
 func chatOf(product, installation, text string) chat {
 	if installation != "" {
 		product += " on " + installation
@@ -29,7 +30,7 @@ func chatOf(product, installation, text string) chat {
 	return chat{Text: escape.Replace(line), Parse: "none"}
 }
 
-// summary says in one line which run has ended, and how.
+// summary describes the result of a run in one line.
 func summary(e upgrade.Ending) string {
 	text := e.Kind + " from " + e.From + " to " + e.To
 	if e.By != "" {

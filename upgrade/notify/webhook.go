@@ -1,13 +1,12 @@
-// Package notify has functions for upgrade.Config.Ended, which tell somebody how an upgrade
-// has ended:
+// Package notify sends upgrade events to a webhook or a chat. [Webhook] reports the result of each upgrade or rollback:
 //
 //	config.Ended, err = notify.Webhook(address, secret)
 //
-// and for upgrade.Config.Notify, which tell of a start, a wait for a person, releases and alarms:
+// [Notices] reports other events, such as a start, a wait for an operator, a new release or an alarm:
 //
 //	config.Notify, err = notify.Notices(address, secret)
 //
-// docs/monitoring.md shows the request that is sent.
+// docs/monitoring.md shows the requests.
 package notify
 
 import (
@@ -30,36 +29,40 @@ import (
 )
 
 const (
-	requestTimeout = 15 * time.Second // for one request, with its answer
-	maxEventAge    = 24 * time.Hour   // after the end of a run
-	minSecretBytes = 24               // bytes
+	requestTimeout = 15 * time.Second // for one request, including its response
+	maxEventAge    = 24 * time.Hour   // older events are no longer sent
+	minSecretBytes = 24
 	secretPrefix   = "whsec_"
 	noSecret       = "none" // for a chat, which verifies no signature
-	maxExcerpt     = 200    // bytes of an answer that are told
+	maxExcerpt     = 200    // bytes of a response that an error quotes
 )
 
-// An Event is the body of a signed request, as JSON. The body also has the key text, with one line for a chat.
+// An Event is the JSON body of a signed request from [Webhook]. The body also has a "text" key with a one-line summary
+// for chats.
 type Event struct {
-	Type      string         `json:"type"`      // upgrade.finished, upgrade.failed or upgrade.cancelled
-	Timestamp time.Time      `json:"timestamp"` // when the run ended
-	Data      upgrade.Ending `json:"data"`
+	// Type is "upgrade.finished", "upgrade.failed" or "upgrade.cancelled".
+	Type string `json:"type"`
+	// Timestamp is the time at which the upgrade or rollback ended.
+	Timestamp time.Time `json:"timestamp"`
+	// Data holds the full result of the upgrade or rollback.
+	Data upgrade.Ending `json:"data"`
 }
 
-// Webhook returns a function for upgrade.Config.Ended that sends an Event to address by
-// POST. address is an http or https URL.
+// Webhook returns a hook for [upgrade.Config.Ended] that posts the result of each upgrade or rollback to address, an
+// http or https URL, as an [Event].
 //
-// The request is signed with HMAC-SHA256 as in Standard Webhooks 1.0, whose libraries can
-// verify it. secret is whsec_ and the base64 of at least 24 bytes. The header webhook-id
-// is the ID of the run, and stays the same if the request is sent again.
+// Requests are signed with HMAC-SHA256 according to Standard Webhooks 1.0, whose libraries can verify them. secret is
+// "whsec_" followed by the base64 of at least 24 bytes. The webhook-id header is the run's ID, and is the same in
+// retries.
 //
-// For an incoming webhook of Slack, or of a chat that reads its format, secret is "none". The request is not signed then, and
-// has only the text. No error shows more of address than its host.
+// For an incoming webhook of Slack or a compatible chat, pass "none" as secret. Requests are then unsigned and contain
+// only the text.
 //
-// Any status of 2xx ends it. Redirects are not followed, and Retry-After is heeded. After a 410, or a day after the
-// run has ended, that end is not sent again.
+// Any 2xx status counts as delivered. Redirects are not followed, and Retry-After is honored. Retries stop after status
+// 410, or a day after the run ended. Errors reveal only the host of address.
 //
-// Take address and secret from the configuration of the server, never from users of its
-// API: the request is sent from within your network.
+// Take address and secret from the server's configuration, never from users of its API, because the request is sent
+// from inside your network.
 func Webhook(address, secret string) (func(context.Context, upgrade.Ending) error, error) {
 	w, err := newWebhook(address, secret)
 	if err != nil {
@@ -68,8 +71,9 @@ func Webhook(address, secret string) (func(context.Context, upgrade.Ending) erro
 	return w.send, nil
 }
 
-// Notices is Webhook for upgrade.Config.Notify. The body has the same keys as an Event: type
-// and timestamp are those of the upgrade.Notice, which is its data.
+// Notices is like [Webhook], but returns a hook for [upgrade.Config.Notify], which reports events such as starts, new
+// releases and alarms. The body has the same keys as an [Event], with the [upgrade.Notice] as its data and the notice's
+// type and time.
 func Notices(address, secret string) (func(context.Context, upgrade.Notice) error, error) {
 	w, err := newWebhook(address, secret)
 	if err != nil {
@@ -86,7 +90,7 @@ func Notices(address, secret string) (func(context.Context, upgrade.Notice) erro
 func newWebhook(address, secret string) (*webhook, error) {
 	u, err := url.Parse(strings.TrimSpace(address))
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		// Not the address itself: whoever knows it may often post there.
+		// Omit the address, because knowing it is often enough to post there.
 		return nil, errors.New("notify: the address of the webhook is not a URL that begins with https:// or http:// and names a host")
 	}
 	key, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(strings.TrimSpace(secret), secretPrefix))
@@ -109,6 +113,7 @@ type webhook struct {
 	client *http.Client
 }
 
+// send posts the result of a run, unless it is older than maxEventAge.
 func (w *webhook) send(ctx context.Context, e upgrade.Ending) error {
 	if age := time.Since(e.Ended); age > maxEventAge {
 		return fmt.Errorf("notify: run %s ended %v ago: %w", e.ID, age.Round(time.Minute), upgrade.ErrGivenUp)
@@ -124,8 +129,10 @@ type body struct {
 	chat
 }
 
+// post sends b in one request, and returns an error unless the status is 2xx. It signs the request if w has a key, and
+// otherwise sends only the chat fields.
 func (w *webhook) post(ctx context.Context, id string, b body) error {
-	if w.key == nil { // Mattermost has a key type of its own
+	if w.key == nil { // Mattermost gives the key "type" another meaning
 		b = body{chat: b.chat}
 	}
 	data, err := json.Marshal(b)
@@ -144,7 +151,7 @@ func (w *webhook) post(ctx context.Context, id string, b body) error {
 		r.Header.Set("webhook-timestamp", now)
 		r.Header.Set("webhook-signature", "v1,"+sign(w.key, id, now, data))
 	}
-	r.Close = true // the next one may be in a year
+	r.Close = true // the next request may be a year away
 	a, err := w.client.Do(r)
 	if err != nil {
 		var failed *url.Error
@@ -168,7 +175,8 @@ func sign(key []byte, id, at string, body []byte) string {
 	return base64.StdEncoding.EncodeToString(h.Sum(nil))
 }
 
-// responseError is what an answer says that is no 2xx.
+// responseError converts a response with a status other than 2xx into an error that quotes a redacted excerpt of its
+// body.
 func (w *webhook) responseError(a *http.Response) error {
 	excerpt, _ := io.ReadAll(io.LimitReader(a.Body, maxExcerpt+int64(len(w.to.String()))))
 	text := strconv.Itoa(a.StatusCode)
@@ -184,18 +192,18 @@ func (w *webhook) responseError(a *http.Response) error {
 	return &retryableError{text, retryAfter(a.Header.Get("Retry-After"))}
 }
 
-// redact overwrites the parts of the address in an answer that repeats them, as pages for 404 do.
+// redact masks the parts of the webhook's URL in a response body that repeats them, as 404 pages do.
 func (w *webhook) redact(answer string) string {
 	isSeparator := func(c rune) bool { return strings.ContainsRune("/?&=", c) }
 	for part := range strings.FieldsFuncSeq(w.to.RequestURI()+"/"+w.to.Path, isSeparator) {
-		if len(part) >= 6 { // shorter ones are no secrets, and may be part of any word
+		if len(part) >= 6 { // shorter parts are not secrets, and may occur in any word
 			answer = strings.ReplaceAll(answer, part, strings.Repeat("*", len(part)))
 		}
 	}
 	return answer
 }
 
-// retryableError is an answer after which the request is sent again.
+// A retryableError is a failed response after which the request is sent again.
 type retryableError struct {
 	text  string
 	pause time.Duration

@@ -12,7 +12,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// CatchUp is upgrade.CatchUp with the defaults of Run. Boot has been called.
+// CatchUp calls upgrade.CatchUp with the same defaults as Run, and serves the operator's commands meanwhile. Boot must
+// have been called.
 func (s *Service) CatchUp(ctx context.Context, c *Config) error {
 	if c.Fleet() == nil {
 		return nil
@@ -35,8 +36,8 @@ func (s *Service) CatchUp(ctx context.Context, c *Config) error {
 	})
 }
 
-// serveCommands answers the operator's commands until ctx is done. The listeners of Sockets accept nobody before Run,
-// so it makes one of its own, unless the previous process has left one open.
+// serveCommands serves the operator's commands until ctx is done. The listeners of Sockets do not accept before Run, so
+// it opens its own, unless the previous process has left the socket open.
 func (s *Service) serveCommands(ctx context.Context, c *Config, o *upgrade.Orchestrator, dir string) error {
 	if c.NoSocket {
 		return nil
@@ -45,7 +46,7 @@ func (s *Service) serveCommands(ctx context.Context, c *Config, o *upgrade.Orche
 	if conn, err := dialSocket(ctx, path); err == nil {
 		return conn.Close()
 	}
-	_ = os.Remove(path) // or else Listen fails, and says why
+	_ = os.Remove(path) // if this fails, Listen reports the problem
 	commands, err := s.commandSocket(c, o, dir)
 	if err != nil {
 		return err

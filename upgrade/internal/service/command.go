@@ -23,12 +23,14 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// operatorHeader says who types a command at this machine.
+// operatorHeader carries the name of the local user who runs a command.
 const operatorHeader = "Upgrade-Operator"
 
-// Command returns the operator's commands, which find the server by its directory.
+// Command returns the operator's commands. By default they reach the server through the socket in the upgrade
+// directory.
 func (c *Config) Command() *cobra.Command {
-	dir := cmp.Or(os.Getenv(c.dirVariable()), c.dir()) // the server may have been given another one by a flag
+	// The variable wins, because the server may have set Dir from a flag.
+	dir := cmp.Or(os.Getenv(c.dirVariable()), c.dir())
 	socket := filepath.Join(dir, socketName)
 	here := "http://" + c.Product
 	return upgradecmd.New(upgradecmd.Config{
@@ -75,7 +77,7 @@ func awaitSocket(ctx context.Context, path string) error {
 	}
 }
 
-// noServer says why no server is found by the directory dir, and how to name the right one.
+// noServer returns the refusal for a command that finds no server in dir, with advice on selecting the right directory.
 func (c *Config) noServer(dir string, err error) error {
 	if whole, err := filepath.Abs(dir); err == nil {
 		dir = whole
@@ -100,8 +102,8 @@ func (c *Config) noServer(dir string, err error) error {
 		Message: "no server was found with " + dir + " as its upgrade directory: " + lacks, Remedy: todo}
 }
 
-// nearbyServerDirs are directories for upgrades in which a server answers, near dir and where the
-// command was given. It looks only where servers usually have them.
+// nearbyServerDirs returns upgrade directories in which a server responds. It searches only the usual names, below dir
+// and below the entries of the working directory.
 func (c *Config) nearbyServerDirs(dir string) (found []string) {
 	var near []string
 	if entries, err := os.ReadDir("."); err == nil {
@@ -109,7 +111,7 @@ func (c *Config) nearbyServerDirs(dir string) (found []string) {
 			near = append(near, e.Name())
 		}
 	}
-	if here, err := filepath.Abs("."); err != nil || filepath.Dir(dir) != here { // else it is among them
+	if here, err := filepath.Abs("."); err != nil || filepath.Dir(dir) != here { // otherwise near already has dir
 		near = append(near, dir)
 	}
 	for _, parent := range near {
@@ -131,7 +133,7 @@ func (c *Config) nearbyServerDirs(dir string) (found []string) {
 	return found
 }
 
-// operator is who types, also behind sudo.
+// operator returns the name of the user who runs the command; under sudo, that of the invoking user.
 func operator() string {
 	if name := os.Getenv("SUDO_USER"); name != "" {
 		return name
@@ -142,7 +144,7 @@ func operator() string {
 	return ""
 }
 
-// rootCommand is the root of the commands where the host has none.
+// rootCommand returns a root for the upgrade commands, for an application that does not mount them itself.
 func (c *Config) rootCommand() *cobra.Command {
 	root := &cobra.Command{Use: filepath.Base(os.Args[0]), SilenceUsage: true}
 	root.SetErrPrefix("error:")

@@ -24,7 +24,7 @@ import (
 // A Config is a copy of the public fields of a httpserver.Server or a daemon.Server, which
 // describe them. Applications change those between calls, so each call gets a new copy.
 type Config struct {
-	Package string // the one that the application has called; errors begin with it
+	Package string // "httpserver" or "daemon"; the prefix of errors
 
 	Product, Version, Variant string
 
@@ -39,7 +39,7 @@ type Config struct {
 	HandOver *restart.HandOverConfig
 	Serving  func() error
 
-	Fleet func() upgrade.Fleet // as it is set at that moment: applications open their database after Boot
+	Fleet func() upgrade.Fleet // returns the current value, because applications open their database after Boot
 
 	SyncTimeout, ShutdownTimeout, HealthDelay time.Duration
 
@@ -48,13 +48,13 @@ type Config struct {
 	Sockets *restart.Sockets
 }
 
-// defaultTimeout stands for a SyncTimeout or ShutdownTimeout of zero.
+// defaultTimeout is the default of SyncTimeout and ShutdownTimeout.
 const defaultTimeout = 10 * time.Second
 
-// ShutdownLimit is ShutdownTimeout, or its default.
+// ShutdownLimit returns ShutdownTimeout, or its default.
 func (c *Config) ShutdownLimit() time.Duration { return cmp.Or(c.ShutdownTimeout, defaultTimeout) }
 
-// APIConfig is API for the engine o, with the defaults that it has for every port.
+// APIConfig returns c.API for the engine o, with the defaults that apply on every port.
 func (c *Config) APIConfig(o *upgrade.Orchestrator) httpapi.Config {
 	api := c.API
 	api.Upgrader = o
@@ -75,9 +75,10 @@ func (c *Config) identity() upgrade.Identity {
 	return upgrade.Identity{Product: c.Product, Version: c.Version, Variant: c.Variant}
 }
 
-// dirVariable is the name in the environment that stands for Dir.
+// dirVariable returns the name of the environment variable for the upgrade directory, such as HELLO_DIR.
 func (c *Config) dirVariable() string { return binfile.Variable(c.Product, "DIR") }
 
+// dir returns the upgrade directory: Dir, or else the environment variable, or else PRODUCT-upgrades.
 func (c *Config) dir() string {
 	return cmp.Or(c.Dir, os.Getenv(c.dirVariable()), c.Product+"-upgrades")
 }
@@ -89,7 +90,7 @@ const (
 	recordName   = "record.json"
 )
 
-// makeDir makes the directory, for this user alone.
+// makeDir creates the upgrade directory. Unless NoSocket is set, it fails if other users can access the directory.
 func (c *Config) makeDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return c.errorf("create the upgrade directory: %w", err)
@@ -133,7 +134,8 @@ func (c *Config) meetsThreshold(keys []archive.PublicKey) bool {
 	return len(distinct) >= max(1, c.Upgrade.Threshold)
 }
 
-// engineConfig gives the engine what a server alone needs, where nothing is set.
+// engineConfig returns c.Upgrade with the wiring of a standalone server in its unset fields. It opens the keys, and the
+// stores in dir.
 func (s *Service) engineConfig(c *Config, url, dir string) (u upgrade.Config, err error) {
 	u = c.Upgrade
 	if u.Started, u.Feed = c.Started, cmp.Or(c.Feed, u.Feed); c.Fleet != nil {

@@ -1,20 +1,22 @@
-// Package service is what the packages httpserver and daemon have in common. It wires engine, sockets, data copies and
-// the operator's commands around one directory, and runs them with the application's servers.
+// Package service is the shared implementation of packages httpserver and daemon. It sets up the engine, the sockets,
+// the data copies and the operator's commands in one upgrade directory, and runs them with the application's servers.
 //
-//	config.go    the settings, and what a server that is alone gets where nothing is set
-//	files.go     opening keys, archives and record, or serving without them
+//	config.go    the settings, and the defaults for a standalone server
+//	files.go     opening keys, archives and the record, or serving without them
 //	service.go   the first line of main, and Boot
-//	run.go       serving, and the end of it
-//	restarts.go  whether a restart is under way
-//	peers.go     the peer port, and the client for those of other members
-//	health.go    the route for a load balancer
-//	reread.go    the check that the next start would read what this one has
-//	socket.go    the socket of the operator's commands
-//	command.go   those commands, and how they find that socket
+//	probe.go     the settings that a probe reports
+//	catchup.go   updating a fleet member before the application starts
+//	run.go       serving and shutdown
+//	restarts.go  tracking whether a restart is in progress
+//	peers.go     the peer port, and the client for other members' ports
+//	health.go    the health route for a load balancer
+//	reread.go    checking that the next start could read its files
+//	socket.go    the socket for the operator's commands
+//	command.go   the commands, and how they find the socket
 //
-// # When a server of the application returns
+// # When an application server returns
 //
-// Outside a restart that ends [Service.Run]. From Drain on it does not: the application has shut the server down as a
-// part of the restart, and a main that returned now would end the process before the exec. Run ends only if that restart
-// is called off, since nobody would serve then.
+// If one of the application's servers returns, [Service.Run] normally returns too. Once a restart has called Drain, it
+// does not: the application may shut its servers down as part of the restart, and returning from main would exit before
+// the exec. Run then returns only if the restart is aborted, because nothing would serve clients any more.
 package service

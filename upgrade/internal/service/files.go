@@ -17,9 +17,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// openFiles makes the upgrade directory dir, and gives u its keys and the stores that it lacks. A standalone server
-// goes on without what is unavailable, and with upgrades disabled. Members fail, since the others would count on them.
-// Only a removed key does not stop a member that has started before: that is how an operator revokes one.
+// openFiles creates the upgrade directory dir, and sets the keys and any missing stores in u. If a file is unavailable,
+// a standalone server continues with upgrades disabled, but a cluster member fails, because the others would rely on
+// it. As an exception, a member that has started before tolerates a removed key file, which is how an operator revokes
+// a key.
 func (c *Config) openFiles(u *upgrade.Config, dir string) error {
 	standalone := u.Cluster == nil && u.Fleet == nil
 	var fatal error

@@ -16,18 +16,18 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// defaultHealthDelay stands for a HealthDelay of zero. It suits a load balancer that asks every second, and
-// takes a server out after two failures.
+// defaultHealthDelay is the default of HealthDelay. It suits a load balancer that checks every second, and removes a
+// server after two failures.
 const defaultHealthDelay = 3 * time.Second
 
-// warning is what a load balancer is told ahead of a drain or of the end.
+// A warning makes the health route fail ahead of a drain or shutdown, so that the load balancer can react.
 type warning struct {
 	mu    sync.Mutex
-	count int       // of reasons
-	since time.Time // of the first of them
+	count int       // calls of begin that have not ended
+	since time.Time // when the route began to fail
 }
 
-// begin makes the route fail until end is called, and returns when it will have done so for delay.
+// begin makes the health route fail until end is called. until is the time at which it will have failed for delay.
 func (w *warning) begin(delay time.Duration) (until time.Time, end func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -47,13 +47,14 @@ func (w *warning) active() bool {
 	return w.count > 0
 }
 
-// healthDelay is how long the route fails before clients are affected.
+// healthDelay returns how long the health route fails before clients are affected.
 func (c *Config) healthDelay() time.Duration {
 	return max(0, cmp.Or(c.HealthDelay, defaultHealthDelay))
 }
 
-// warnBeforeDrain makes the Drain of u wait for the load balancer first. The library's own drain begins by asking
-// connections to leave while it serves on, and does that meanwhile.
+// warnBeforeDrain wraps u.Drain so that the health route fails for HealthDelay before the server stops accepting. The
+// library's own drain starts immediately instead, and spends that time asking clients to disconnect while it still
+// serves.
 func (s *Service) warnBeforeDrain(c *Config, u *upgrade.Config) {
 	delay, drain := c.healthDelay(), u.Drain
 	own := c.Upgrade.Drain == nil && s.data == nil
@@ -85,7 +86,8 @@ func (s *Service) warnBeforeDrain(c *Config, u *upgrade.Config) {
 	}
 }
 
-// Health returns the route for a load balancer. Call it before Run. The reasons that it gives are fixed words: anybody may ask.
+// Health returns the health route for a load balancer. Call it before Run. It responds only with fixed words, because
+// it is unauthenticated.
 func (s *Service) Health() http.Handler {
 	s.hasHealthRoute.Store(true)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -106,6 +108,7 @@ func (s *Service) Health() http.Handler {
 	})
 }
 
+// healthResponse maps the result of Orchestrator.Healthy to the status and body of the health route.
 func healthResponse(unhealthy error) (status int, word string) {
 	var no *upgrade.Refusal
 	switch {
@@ -117,15 +120,15 @@ func healthResponse(unhealthy error) (status int, word string) {
 	return http.StatusServiceUnavailable, "not ready"
 }
 
-// InHealthDelay reports whether a server that was asked to end must still serve for its load balancer.
+// InHealthDelay reports whether a server that is shutting down must keep serving until its load balancer has reacted.
 func (s *Service) InHealthDelay(c *Config) bool {
 	until, end := s.warning.begin(c.healthDelay())
 	defer end()
 	return s.hasHealthRoute.Load() && time.Now().Before(until)
 }
 
-// warnAtShutdown makes the route fail as soon as the server is asked to end. await waits for the load balancer
-// then, unless a restart has drained the server already.
+// warnAtShutdown makes the health route fail as soon as asked is done. await then sleeps for the rest of HealthDelay,
+// which a drain may already have used up.
 func (r *running) warnAtShutdown(asked context.Context) (await func()) {
 	until := sync.OnceValue(func() time.Time {
 		until, _ := r.warning.begin(r.c.healthDelay())

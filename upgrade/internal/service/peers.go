@@ -59,6 +59,7 @@ func (s *Service) ServePeers(c *Config, u *upgrade.Config, addr string, config *
 	return nil
 }
 
+// listenPeers opens the TLS port for other members on addr, and serves it in the background.
 func (s *Service) listenPeers(c *Config, addr string, config *tls.Config) error {
 	l, err := c.Sockets.ListenPeers(context.Background(), "tcp", addr)
 	if err != nil {
@@ -82,8 +83,9 @@ func (s *Service) listenPeers(c *Config, addr string, config *tls.Config) error 
 	return nil
 }
 
-// answerWhileDrained keeps the peer port accepting from the end of a drain until the stop or the restart. Members are
-// probed several times in between, and clients would have to wait until each probe of this one has timed out.
+// answerWhileDrained wraps the hooks of u so that the peer port keeps accepting between the end of a drain and the stop
+// or restart. Other members probe this one several times in that period, and clients would have to wait for each probe
+// to time out.
 func (s *Service) answerWhileDrained(u *upgrade.Config) {
 	l, ok := s.peerListener.(pausable)
 	if !ok {

@@ -19,9 +19,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// addStartupChecks makes the Check of the restart method repeat what this package has read at the start:
-// the keys and the directory. more has further reads, such as that of the certificate. If the
-// next program failed there, so would this one when it is put back.
+// addStartupChecks extends u.Restart.Check to reread the files that a start needs: the keys, the upgrade directory, and
+// those that the functions in more read, such as a certificate. A problem with them would stop both the next binary and
+// a rollback.
 func (c *Config) addStartupChecks(u *upgrade.Config, dir string, more []func() error) {
 	standalone, sources := c.Upgrade.Cluster == nil && u.Fleet == nil, slices.Clone(c.Keys)
 	for i, text := range sources {
@@ -34,12 +34,12 @@ func (c *Config) addStartupChecks(u *upgrade.Config, dir string, more []func() e
 		reads = append(reads, func() error { _, err := archive.OpenDir(filepath.Join(dir, archivesName)); return err })
 	}
 	method, start := u.Restart, startup.Get()
-	// A supervisor starts the next program with the rights that this one may have dropped.
+	// A supervisor starts the next binary with any privileges that this process has dropped.
 	regains := func() bool {
 		return !method.InPlace && !method.Overlaps && start.Rights != nil && start.Rights.UID != startup.CurrentRights().UID
 	}
-	// A rollback target serves without these files, unless it has an earlier version of the library. If upgrades are
-	// disabled, that check names the cause. A rolling restart has no such check.
+	// A rollback target serves without these files, unless it has an older library version. If upgrades are disabled,
+	// another check already reports the cause, except in a rolling restart.
 	dispensable := func(ctx context.Context, path string, err error) bool {
 		if !cutoff.InRollback(ctx) {
 			return u.Disabled != nil && (cutoff.RestartID(ctx) == "" || standalone && unavailable(err))
@@ -71,8 +71,9 @@ func (c *Config) addStartupChecks(u *upgrade.Config, dir string, more []func() e
 	}
 }
 
-// skipsRemovedKeys reports whether the binary that replaces p starts without one of its key files, as all with rolling
-// restarts do. A release is judged once it is unpacked, which is before the server stops.
+// skipsRemovedKeys reports whether the binary that will replace p can start with a missing key file, as all binaries
+// that support rolling restarts can. It returns true for a release that is not unpacked yet; the check runs again
+// before the server stops.
 func skipsRemovedKeys(ctx context.Context, p binfile.Program) bool {
 	if cutoff.InRollback(ctx) {
 		return scan.File(p.PreviousPath(), decide.RestartMark)
@@ -81,7 +82,7 @@ func skipsRemovedKeys(ctx context.Context, p binfile.Program) bool {
 	return errors.Is(err, fs.ErrNotExist) || scan.File(p.NextPath(), decide.RestartMark)
 }
 
-// Absolute names the file that path names now, wherever the working directory is later.
+// Absolute returns the absolute form of path, or path itself if that cannot be determined.
 func Absolute(path string) string {
 	if whole, err := filepath.Abs(path); err == nil {
 		return whole
@@ -89,7 +90,7 @@ func Absolute(path string) string {
 	return path
 }
 
-// An unstartable is an error of restart.Method.Check that says what to do.
+// An unstartable is an error of restart.Method.Check which means that the next start would fail.
 type unstartable struct{ error }
 
 func (e unstartable) Unwrap() error { return e.error }
@@ -97,6 +98,7 @@ func (e unstartable) Unwrap() error { return e.error }
 // Unstartable marks an error that would stop any binary: see precheck.Machine.RestartFault.
 func (unstartable) Unstartable() {}
 
+// Fix returns the advice that the failed check shows to the operator.
 func (unstartable) Fix() (text, command string) {
 	return "Fix this first: it would affect the new binary and the old one alike. The server keeps running meanwhile.", ""
 }

@@ -12,18 +12,18 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// restarts knows whether a restart is under way. The application may shut its servers
-// down as a part of one, and main must not end then.
+// restarts tracks whether a restart is in progress. The application may shut its servers down as part of one, and main
+// must not return then.
 type restarts struct {
 	mu    sync.Mutex
-	steps int           // that have begun, and were not undone
-	over  chan struct{} // closed when the last of them is; nil while there is none
+	steps int           // restart steps that have begun and were not undone
+	over  chan struct{} // closed when steps drops to 0; nil while it is 0
 
 	stopServers func(context.Context) // App.StopServers
 	serverEnded atomic.Bool           // a server of the application has returned
 }
 
-// track wraps the hooks of c that are steps of a restart.
+// track wraps the Drain, Stop and Restart hooks of c, so that r knows when a restart begins and when it is aborted.
 func (r *restarts) track(c *upgrade.Config) {
 	drain, stop, start, overlaps := c.Drain, c.Stop, c.Restart.Restart, c.Restart.Overlaps
 	c.Drain = func(ctx context.Context) (func(), error) {
@@ -42,7 +42,7 @@ func (r *restarts) track(c *upgrade.Config) {
 	}
 	if stop != nil {
 		c.Stop = func(ctx context.Context) error {
-			r.begin() // never undone: a program is started after it, or Run returns
+			r.begin() // never undone: after Stop, either a binary starts or Run returns
 			return stop(ctx)
 		}
 	}
@@ -50,7 +50,7 @@ func (r *restarts) track(c *upgrade.Config) {
 		end := r.begin()
 		err := start(linger.With(ctx, func(h *linger.Hooks) { h.StopServers, h.CloseIdle = r.stopServers, true }), path)
 		switch {
-		case err == nil, errors.Is(err, restart.ErrNotReacquired): // after that error the engine starts a program
+		case err == nil, errors.Is(err, restart.ErrNotReacquired): // after that error, the engine starts a binary
 		case overlaps && r.serverEnded.Load():
 			err = fmt.Errorf("%w; %w: the application has shut its server down", err, restart.ErrNotReacquired)
 		default:
@@ -60,6 +60,7 @@ func (r *restarts) track(c *upgrade.Config) {
 	}
 }
 
+// begin records that a step of a restart has begun. Call end if the step fails or is undone.
 func (r *restarts) begin() (end func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -76,8 +77,7 @@ func (r *restarts) begin() (end func()) {
 	})
 }
 
-// aborted returns a channel that is closed when the restart that is under way has been
-// called off, or nil if there is none.
+// aborted returns a channel that is closed if the current restart is aborted, or nil if no restart is in progress.
 func (r *restarts) aborted() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -19,30 +19,30 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// errShutDown is why Run ends if the application has shut one of its servers down.
+// errShutDown is the cause with which Run stops if the application has shut down one of its servers.
 var errShutDown = errors.New("the server was shut down")
 
-// An App is what Run serves.
+// An App describes the application's servers to Run.
 type App struct {
-	URL     string         // at which operators reach it; may be ""
-	Rereads []func() error // repeat what the caller has read from files
+	URL     string         // where operators reach the server; may be ""
+	Rereads []func() error // reread the caller's startup files, to check the next start
 
-	// Mount is called when the engine is there, before any client is accepted. It may be nil.
+	// Mount is called once the engine exists, before any client is accepted. It may be nil.
 	Mount func(*upgrade.Orchestrator) error
 
-	// Servers run side by side. One that returns nil or http.ErrServerClosed was shut down by
-	// the application.
+	// Servers run concurrently. A result of nil or http.ErrServerClosed means that the application shut the server
+	// down.
 	Servers []func() error
 
-	// Shutdown ends the servers when the process is to end. Abort is called in its place if Run
-	// fails before it has started them, and may be nil.
+	// Shutdown stops the servers before the process exits. Abort, which may be nil, is called instead if Run fails
+	// before it has started them.
 	Shutdown, Abort func(context.Context) error
 
-	// StopServers is that of linger.Hooks. It may be nil.
+	// StopServers stops the servers in the old process of a hand-over: see linger.Hooks. It may be nil.
 	StopServers func(context.Context)
 }
 
-// running is what a Service has while it serves.
+// running holds the state of one call of Service.Run.
 type running struct {
 	*Service
 	c        *Config
@@ -52,8 +52,8 @@ type running struct {
 	commands *commandSocket // nil with NoSocket
 }
 
-// Run serves until ctx is done, which counts as a request to end, or until a server of app has
-// returned. Boot has been called.
+// Run runs the engine and the servers of app until ctx is done, which counts as a requested shutdown, or until one of
+// the servers returns. Boot must have been called.
 func (s *Service) Run(ctx context.Context, c *Config, app App) error {
 	s.Starting()
 	if s.peerServer != nil {
@@ -80,7 +80,8 @@ func (s *Service) Run(ctx context.Context, c *Config, app App) error {
 // OnTrial reports whether this binary has yet to be accepted.
 func (s *Service) OnTrial(c *Config) bool { return c.Started.UpgradedFrom != "" && !s.accepted.Load() }
 
-// prepare does all that may fail before the first client is accepted.
+// prepare creates the engine, the command socket and the API handlers. It does all the setup that can fail before the
+// first client is accepted.
 func (r *running) prepare(ctx context.Context) error {
 	c := r.c
 	u, err := r.engineConfig(c, r.app.URL, r.dir)
@@ -90,7 +91,7 @@ func (r *running) prepare(ctx context.Context) error {
 	c.addStartupChecks(&u, r.dir, r.app.Rereads)
 	if r.hasHealthRoute.Load() {
 		r.warnBeforeDrain(c, &u)
-		c.Started.Outdated() // the route will ask, so the check need not warn until it does
+		c.Started.Outdated() // mark it as used now, so that check does not warn before the route's first request
 	}
 	r.answerDuringStop(&u)
 	r.answerWhileDrained(&u)
@@ -113,8 +114,8 @@ func (r *running) prepare(ctx context.Context) error {
 		r.commands.quiet = u.Disabled != nil
 		r.commands.listen(ctx)
 	}
-	if u.Fleet == nil { // its members have no data of their own
-		c.sync(ctx, u.Cluster) // before members are answered: they would take this one for ready
+	if u.Fleet == nil { // fleet members have no replica
+		c.sync(ctx, u.Cluster) // before serving other members, which would take this one for ready
 	}
 	r.engine.Store(r.o)
 	members := c.APIConfig(r.o)
@@ -130,8 +131,8 @@ func (r *running) prepare(ctx context.Context) error {
 	return r.app.Mount(r.o)
 }
 
-// sync waits until this member has what the others have. The port is open by then, and
-// clients wait in its queue: a member that joins by a request to this one is not refused.
+// sync waits up to SyncTimeout for this member to replicate the cluster's state. The port is already open, so clients,
+// and members that join through this one, queue instead of being refused.
 func (c *Config) sync(ctx context.Context, members cluster.Membership) {
 	timeout := cmp.Or(c.SyncTimeout, defaultTimeout)
 	if timeout < 0 {
@@ -144,7 +145,7 @@ func (c *Config) sync(ctx context.Context, members cluster.Membership) {
 	}
 }
 
-// peersOnly is for a port that only members reach.
+// peersOnly is the Authorize function of the peer port. It permits only the routes for members.
 func peersOnly(_ *http.Request, right httpapi.Right) error {
 	if right != httpapi.RightPeer {
 		return errors.New("this route is not available between members")
@@ -152,6 +153,8 @@ func peersOnly(_ *http.Request, right httpapi.Right) error {
 	return nil
 }
 
+// serve runs the application's servers, the command socket and the engine until asked is done or one of the servers
+// returns, and then shuts them down.
 func (r *running) serve(asked context.Context) error {
 	ctx, cancel := context.WithCancelCause(asked)
 	var keeper sync.WaitGroup
@@ -175,7 +178,7 @@ func (r *running) serve(asked context.Context) error {
 	var failed []error
 	if why := context.Cause(ctx); asked.Err() == nil && why != errShutDown {
 		failed = append(failed, why)
-	} else if !r.OnTrial(r.c) { // in a bake time, an end that the application has chosen is no crash
+	} else if !r.OnTrial(r.c) { // in a bake time, an intentional shutdown is not a crash
 		r.c.Started.AskedToEnd()
 	}
 	last, stop := context.WithTimeout(context.WithoutCancel(ctx), r.c.ShutdownLimit())
@@ -198,7 +201,7 @@ func (r *running) awaitOldProcesses() {
 	}
 }
 
-// begin lets clients in, and says so.
+// begin starts accepting clients, logs that the server is serving, and calls the Serving hook.
 func (r *running) begin() error {
 	c := r.c
 	if err := c.Sockets.Ready(); err != nil {
@@ -215,8 +218,8 @@ func (r *running) begin() error {
 	return c.Serving()
 }
 
-// afterServer returns why Run ends, now that a server has returned err. In a restart it returns
-// only when that is called off.
+// afterServer converts err, the result of one of the application's servers, into the cause with which Run stops. During
+// a restart it blocks until the restart is aborted or ctx is done.
 func (r *running) afterServer(ctx context.Context, err error) error {
 	r.restarts.serverEnded.Store(true)
 	if calledOff := r.restarts.aborted(); calledOff != nil {

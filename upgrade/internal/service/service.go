@@ -27,14 +27,13 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// A Service is the state of a process that replaces its own program. The zero value has not
-// booted.
+// A Service holds the state of a self-upgrading process. The zero value is ready for Boot.
 type Service struct {
-	booted         *bootSettings                        // from Boot on
-	data           *datacopy.Data                       // likewise, if there are any
-	meter          atomic.Pointer[traffic.Meter]        // from Boot on
-	engine         atomic.Pointer[upgrade.Orchestrator] // once it serves
-	peers          atomic.Pointer[httpapi.Handler]      // likewise
+	booted         *bootSettings                        // set by Boot
+	data           *datacopy.Data                       // set by Boot, if Config.Data names any
+	meter          atomic.Pointer[traffic.Meter]        // set by Boot
+	engine         atomic.Pointer[upgrade.Orchestrator] // set when the server is about to serve
+	peers          atomic.Pointer[httpapi.Handler]      // set when the server is about to serve
 	accepted       atomic.Bool                          // the trial of this binary is over
 	hasHealthRoute atomic.Bool                          // the application has a route for a load balancer
 	restarts       restarts
@@ -43,10 +42,10 @@ type Service struct {
 	mu           sync.Mutex
 	starting     bool
 	peerServer   *http.Server // nil without ServePeers; does not change once starting is set
-	peerListener net.Listener // of peerServer
+	peerListener net.Listener // the listener of peerServer
 }
 
-// bootSettings are those that only Boot reads, as far as they can be compared.
+// bootSettings are the comparable settings that only Boot reads. Run warns if they have changed since.
 type bootSettings struct {
 	data                                    string
 	lameDuck, drainBound, quiet, closeAfter time.Duration
@@ -58,8 +57,8 @@ func (c *Config) bootSettings() bootSettings {
 	return bootSettings{c.Data.Path, r.LameDuck, r.DrainBound, r.Quiet, r.CloseAfter, r.CutRequests, r.KeepChildren}
 }
 
-// Begin is the first line of main. It does not return if this process is a probe, a watchdog or
-// a command of the operator.
+// Begin does the work of the first line of main. If this process was started as a probe, a watchdog or an operator's
+// command, it performs that role and does not return.
 func (c *Config) Begin() {
 	c.cleanEnv()
 	guard.AnswerProbe(guard.Identity(c.identity()), c.probeSettings, decide.Features()...)
@@ -72,7 +71,7 @@ func (c *Config) Begin() {
 	}
 }
 
-// cleanEnv applies that setting before the engine does: Begin and Boot may roll back.
+// cleanEnv applies Upgrade.CleanEnv before the engine exists, because Begin and Boot may already roll back.
 func (c *Config) cleanEnv() {
 	if c.Upgrade.CleanEnv {
 		startup.Clean()
@@ -97,7 +96,7 @@ func (s *Service) Boot(c *Config) error {
 		return c.errorf("%w", err)
 	}
 	sockets := c.Restart
-	sockets.AcceptWhenReady = true // Run says when
+	sockets.AcceptWhenReady = true // Run calls Ready
 	if sockets.Logger == nil {
 		sockets.Logger = c.Upgrade.Logger
 	}
@@ -111,14 +110,14 @@ func (s *Service) Boot(c *Config) error {
 	return nil
 }
 
-// prepareData copies the application's data, or restores them, if it has named them.
+// prepareData copies or restores the application's data, if Config.Data names any.
 func (s *Service) prepareData(c *Config) error {
 	data := c.Data
 	if data.Path == "" {
 		return nil
 	}
 	data.Version = c.Version
-	dir := Absolute(c.dir()) // it may be among the data, or be their directory
+	dir := Absolute(c.dir()) // it may be inside the data directory, or be that directory
 	data.Skip = append(slices.Clip(data.Skip), dir, filepath.Join(dir, archivesName), filepath.Join(dir, recordName),
 		filepath.Join(dir, feedName))
 	if data.Logger == nil {
@@ -128,7 +127,7 @@ func (s *Service) prepareData(c *Config) error {
 	return s.data.Prepare(c.Started)
 }
 
-// Peers answers the requests of other members, once this one serves.
+// Peers returns the handler for requests from other members. It responds with 503 until this member serves.
 func (s *Service) Peers() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		traffic.Ignore(r.Context())
@@ -140,13 +139,13 @@ func (s *Service) Peers() http.Handler {
 	})
 }
 
-// Request is that of the Sockets. Before Boot it counts nothing.
+// Request reports a request or job to canary analysis, like restart.Sockets.Request. Before Boot it counts nothing.
 func (s *Service) Request(name string) (done func(error)) { return s.meter.Load().Request(name) }
 
 // Orchestrator returns the engine; nil until the server is about to serve.
 func (s *Service) Orchestrator() *upgrade.Orchestrator { return s.engine.Load() }
 
-// Snapshot is that of the engine. Until there is one, it has only product and version.
+// Snapshot returns the engine's snapshot, or only product and version until the engine exists.
 func (s *Service) Snapshot(product, version string) upgrade.Snapshot {
 	if o := s.engine.Load(); o != nil {
 		return o.Snapshot()

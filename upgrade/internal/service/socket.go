@@ -19,8 +19,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// socketName is that of the socket in Dir at which the operator's commands find the
-// server. Who can enter Dir is let in: its user, and root.
+// socketName is the name of the command socket in the upgrade directory. Access to that directory, which only its owner
+// and root have, is the only authorization.
 const socketName = "socket"
 
 // maxSocket is how long the address of a socket may be: 107 bytes on Linux, 103 on the BSDs.
@@ -29,21 +29,21 @@ const maxSocket = 103
 // socketCheck is how often the server checks that its socket is still there.
 const socketCheck = 5 * time.Second
 
-// A commandSocket serves the commands of operators at this machine. Trouble with it is
-// logged, and never ends the server.
+// A commandSocket serves the commands of local operators. Its failures are logged, and never stop the server.
 type commandSocket struct {
 	*http.Server
 	config   *Config
 	restarts *restarts
 	dir      string
-	quiet    bool // upgrades are disabled, and the log already says why
+	quiet    bool // upgrades are disabled, and the reason is already logged
 
 	listener net.Listener // nil while there is none
 	file     fs.FileInfo
 	ended    chan struct{} // closed when listener accepts no more
-	failure  string        // that was logged last
+	failure  string        // the last error that was logged
 }
 
+// commandSocket creates the HTTP server for local commands, which grants every permission. It does not listen yet.
 func (s *Service) commandSocket(config *Config, o *upgrade.Orchestrator, dir string) (*commandSocket, error) {
 	api, err := httpapi.New(httpapi.Config{
 		Upgrader:  o,
@@ -63,10 +63,10 @@ func (s *Service) commandSocket(config *Config, o *upgrade.Orchestrator, dir str
 // A pausable is a listener of restart.Sockets.
 type pausable interface{ AcceptMeanwhile() (end func()) }
 
-// slowStop is how long commands wait for the application's Stop, as other clients do.
+// slowStop is how long the Stop hook may run before the command socket accepts again.
 const slowStop = time.Second
 
-// answerDuringStop makes the socket accept commands again while the Stop of u is slow.
+// answerDuringStop wraps u.Stop so that the command socket accepts again while the hook runs for longer than slowStop.
 func (r *running) answerDuringStop(u *upgrade.Config) {
 	stop := u.Stop
 	if stop == nil {
@@ -90,8 +90,8 @@ func (r *running) answerDuringStop(u *upgrade.Config) {
 	}
 }
 
-// serve accepts commands until ctx is done. It makes the socket again whenever that is gone:
-// cleaners of old files remove sockets too.
+// serve accepts commands until ctx is done. It recreates the socket whenever that disappears, because cleaners of old
+// files also remove sockets.
 func (c *commandSocket) serve(ctx context.Context) {
 	c.accept()
 	for wait.For(ctx, socketCheck) == nil {
@@ -107,6 +107,7 @@ func (c *commandSocket) serve(ctx context.Context) {
 
 func (c *commandSocket) path() string { return filepath.Join(c.dir, socketName) }
 
+// accept serves the current listener, if any, in a goroutine.
 func (c *commandSocket) accept() {
 	if l := c.listener; l != nil {
 		ended := make(chan struct{})
@@ -118,6 +119,7 @@ func (c *commandSocket) accept() {
 	}
 }
 
+// works reports whether the listener still accepts, and its socket file is still in place.
 func (c *commandSocket) works() bool {
 	select {
 	case <-c.ended:
@@ -144,6 +146,7 @@ func (c *commandSocket) listen(ctx context.Context) {
 	}
 }
 
+// bind creates the upgrade directory if necessary, and listens on the command socket in it.
 func (c *commandSocket) bind(ctx context.Context) (net.Listener, error) {
 	if err := c.config.makeDir(c.dir); err != nil {
 		return nil, err
@@ -153,7 +156,7 @@ func (c *commandSocket) bind(ctx context.Context) (net.Listener, error) {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
 		return nil, errors.New("another server or another file uses that path; give each server a directory of its own")
-	case errors.As(err, &op): // without the address, which may be another at each try
+	case errors.As(err, &op): // omit the address, which may differ at each attempt
 		return nil, fmt.Errorf("%w; check that the server can write there, on a file system that supports sockets", op.Err)
 	}
 	return l, err
@@ -174,7 +177,7 @@ func viaShortPath[T any](path string, use func(addr string) (T, error)) (v T, er
 		return v, err
 	}
 	for _, parent := range []string{os.TempDir(), "/tmp", "/dev/shm"} {
-		temp, err := os.MkdirTemp(parent, "") // nobody else can change the link in it
+		temp, err := os.MkdirTemp(parent, "") // private, so that other users cannot change the link
 		if err != nil {
 			continue
 		}
