@@ -14,9 +14,8 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// Where the new version was put back at the machine before the rollback that was asked for
-// begins, this does not say that nothing was replaced, and nobody is led to give up the
-// way back that an earlier upgrade has left.
+// If a member rolls back locally before a requested rollback begins, the result must not claim that nothing was
+// replaced, or suggest a commit that would delete the rollback target of an earlier upgrade.
 func TestRollbackNowAfterPutBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")

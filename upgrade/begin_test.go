@@ -14,8 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 )
 
-// probeOnly is Probe at a start of the server, and nothing else. Where that puts the program from
-// before back, started is its path.
+// probeOnly simulates a start that gets no further than Probe. If it rolls back, started is the restored binary's path.
 func probeOnly(m *Machine) (started string) {
 	m.T.Helper()
 	s := guard.NewStarted(guard.Identity{Product: "kvd", Version: m.Installed()})
@@ -33,8 +32,7 @@ func probeOnly(m *Machine) (started string) {
 	return started
 }
 
-// A program that ends between the first line of main and Boot is put back like one
-// that ends after it.
+// A binary that exits between Probe and Boot is rolled back like one that exits later.
 func TestPutBackBeforeBoot(t *testing.T) {
 	t.Setenv(guard.BegunEnv, "")
 	synctest.Test(t, func(t *testing.T) {
@@ -43,7 +41,7 @@ func TestPutBackBeforeBoot(t *testing.T) {
 			if started := probeOnly(m); started != "" || m.Installed() != "1.1.0" {
 				t.Fatalf("start %d: started %q, installed %s", n, started, m.Installed())
 			}
-			os.Unsetenv(guard.BegunEnv) // with the process that ends
+			os.Unsetenv(guard.BegunEnv) // the variable disappears with the process
 		}
 		if started := probeOnly(m); started != m.Path || m.Installed() != "1.0.0" {
 			t.Errorf("started %q, installed %s", started, m.Installed())
@@ -54,8 +52,7 @@ func TestPutBackBeforeBoot(t *testing.T) {
 	})
 }
 
-// One start is counted once, and the last one that is allowed is no reason against
-// itself.
+// Each start is counted once, and the last permitted start does not trigger a rollback.
 func TestCountedOnce(t *testing.T) {
 	t.Setenv(guard.BegunEnv, "")
 	synctest.Test(t, func(t *testing.T) {
@@ -69,7 +66,7 @@ func TestCountedOnce(t *testing.T) {
 			if os.Getenv(guard.BegunEnv) != "" {
 				t.Error("it would be inherited")
 			}
-			GuardOf(s).Trial.End() // dead
+			GuardOf(s).Trial.End() // simulates a crash
 			time.Sleep(2 * time.Hour)
 		}
 		if m.Installed() != "1.1.0" {
@@ -82,7 +79,7 @@ func TestCountedOnce(t *testing.T) {
 	})
 }
 
-// What hangs before Boot is put back when its time is up.
+// A binary that hangs before Boot is rolled back at its deadline.
 func TestPutBackHungBeforeBoot(t *testing.T) {
 	t.Setenv(guard.BegunEnv, "")
 	synctest.Test(t, func(t *testing.T) {
@@ -96,7 +93,7 @@ func TestPutBackHungBeforeBoot(t *testing.T) {
 	})
 }
 
-// What somebody else has installed meanwhile stays.
+// The rollback does not overwrite a binary that was installed externally in the meantime.
 func TestHungBeforeBootAndReplaced(t *testing.T) {
 	t.Setenv(guard.BegunEnv, "")
 	synctest.Test(t, func(t *testing.T) {
@@ -113,7 +110,7 @@ func TestHungBeforeBootAndReplaced(t *testing.T) {
 	})
 }
 
-// Only what is meant for this process keeps it from counting.
+// Only a marker that is meant for this process keeps its start from being counted.
 func TestSeenFromOutside(t *testing.T) {
 	self, parent := strconv.Itoa(os.Getpid()), strconv.Itoa(os.Getppid())
 	for _, c := range []struct {

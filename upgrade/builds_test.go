@@ -16,18 +16,17 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// extraField is the name of the fields that the later build has and the earlier has not.
+// extraField is the name of the field that only the later build knows.
 const extraField = "further"
 
-// A build is the record as one of two releases has it. The later one has a further
-// field in every object that it writes.
+// A build is the record as one of two releases uses it. The later one adds a field to every object that it writes.
 type build struct {
 	tracking.Store
 	later bool
 	all   *builds
 }
 
-// builds knows which fields have to be there, by where they are.
+// builds tracks which objects in the record must have the extra field.
 type builds struct {
 	t     *testing.T
 	mu    sync.Mutex
@@ -44,7 +43,7 @@ func (b build) Swap(ctx context.Context, key string, old tracking.Revision, valu
 	b.all.mu.Lock()
 	defer b.all.mu.Unlock()
 	marks := map[string]bool{}
-	whose := "boot" // a process makes its report anew
+	whose := "boot" // each process creates a new report
 	if key == tracking.KeyRun || key == tracking.KeyPlan {
 		whose = "id"
 	}
@@ -68,8 +67,7 @@ func (b build) Swap(ctx context.Context, key string, old tracking.Revision, valu
 	return rev, nil
 }
 
-// mark notes for v, and for each object in it, whether it has the further field, which
-// the later build adds.
+// mark records whether v, and each object in it, has the extra field.
 func (b build) mark(marks map[string]bool, where string, v map[string]any) {
 	if b.later {
 		v[extraField] = map[string]any{"deep": []any{1, "two"}}
@@ -86,9 +84,8 @@ func (b build) mark(marks map[string]bool, where string, v map[string]any) {
 	}
 }
 
-// A cluster goes from a release to one that has further fields in the record, and to
-// one that has fewer, whoever leads meanwhile: each goes on with what the other wrote,
-// and takes nothing away.
+// A cluster upgrades to a release with more fields in the record, and to one with fewer. Under either leader, each
+// release continues from the other's writes and drops no field.
 func TestBuildsWithFurtherFields(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for _, later := range []string{"1.1.0", "1.0.0"} {
@@ -124,9 +121,7 @@ func TestBuildsWithFurtherFields(t *testing.T) {
 	}
 }
 
-// A run that a later release has written in a further format is nobody's to change who
-// does not know it: members stay as they are and say why, and go on once they can read
-// it again.
+// Members never modify a run in a format that they do not know. They report that, and continue once it is readable.
 func TestBuildsWithFurtherFormat(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for _, state := range []tracking.State{tracking.Granted, tracking.Prepared, tracking.Rejoining} {

@@ -13,8 +13,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// While a run is being cancelled, nothing else begins, and whoever wants it to is told
-// why, and not to cancel.
+// While a run is being cancelled, other requests are refused with that reason, and without the advice to cancel.
 func TestBeginWhileCancelling(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
@@ -51,14 +50,14 @@ func TestBeginWhileCancelling(t *testing.T) {
 	})
 }
 
-// A run that was cancelled is that for everybody, also if a member had put its program
-// back by then. Nobody is advised to go on with an archive that is gone.
+// Every member reports a cancelled run as cancelled, even if one had already rolled back. None suggests continuing with
+// the deleted archive.
 func TestCancelledForAll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
 		f.Machines["m2"].Edit = func(c *Config) {
 			c.ConfirmTimeout = time.Minute
-			if c.Started.Identity.Version == "1.1.0" { // it cannot even say that it is back
+			if c.Started.Identity.Version == "1.1.0" { // it cannot even report its restart
 				c.Tracking = trackingtest.Faulty(c.Tracking, func(op, _ string) (bool, error) {
 					if op == trackingtest.OpSwap {
 						return false, errors.New("read-only")

@@ -18,10 +18,9 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// A staticCluster is a cluster that stands still: "m1* m2 m3! m4?" is led by m1, m3 does not
-// answer and m4 has no vote.
+// A staticCluster is a fixed membership. In "m1* m2 m3! m4?", m1 leads, m3 does not respond and m4 has no vote.
 type staticCluster struct {
-	mu      sync.Mutex // of what a test may change while the Orchestrator looks
+	mu      sync.Mutex // guards the fields that a test changes while the Orchestrator runs
 	members []cluster.Member
 	letGo   error
 	to      []cluster.MemberID
@@ -51,7 +50,7 @@ func (c *staticCluster) TransferLeadership(_ context.Context, to cluster.MemberI
 	return c.letGo
 }
 
-// at is an Orchestrator of m1 in that cluster; what is staged there is by it alone.
+// at boots m as member m1 of the cluster. No other member takes part in staging.
 func (c *staticCluster) at(t *testing.T, m *Machine) *Proc {
 	m.Edit = func(config *Config) { config.Cluster = c }
 	return m.Boot()
@@ -73,7 +72,7 @@ func TestClusterChecks(t *testing.T) {
 		"two, and one voteless": {members: "m1* m2 m3?", want: "members-healthy pass, leader-known pass, two-voters fail, leader-can-hand-over pass, members-own not-run"},
 		"one, and one voteless": {members: "m1* m2?", want: "members-healthy pass, leader-known pass, quorum-without-one fail, leader-can-hand-over fail, members-own not-run"},
 		"never handed over":     {members: "m1* m2 m3", letGo: never, want: "members-healthy pass, leader-known pass, quorum-without-one pass, leader-can-hand-over fail, members-own not-run"},
-		"cannot be told":        {members: "m1* m2 m3", letGo: errors.New("election"), want: "members-healthy pass, leader-known pass, quorum-without-one pass, leader-can-hand-over not-run, members-own not-run"},
+		"transfer unknown":      {members: "m1* m2 m3", letGo: errors.New("election"), want: "members-healthy pass, leader-known pass, quorum-without-one pass, leader-can-hand-over not-run, members-own not-run"},
 		"alone":                 {members: "m1*", letGo: never, want: ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -190,8 +189,8 @@ func TestClusterPlan(t *testing.T) {
 
 func (c *staticCluster) record(_ *testing.T, p *Proc) tracking.Store { return p.Config.Tracking }
 
-// The members run two versions after a release that stopped half-way: whoever is asked,
-// the plan leaves the one that ran on all, and a rollback would go there.
+// After a partial upgrade, the members run two versions. On every member, the plan starts from the version that ran on
+// all of them, which is also the rollback target.
 func TestClusterPlanOfTwoVersions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := failed12(t)
@@ -215,7 +214,7 @@ func TestClusterPlanOfTwoVersions(t *testing.T) {
 	})
 }
 
-// Who may only look cannot hold up an upgrade, however many ask, and however often.
+// Read-only callers cannot delay an upgrade, however many requests they make.
 func TestLookersHoldNothingUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var checks atomic.Int32

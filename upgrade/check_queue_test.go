@@ -10,15 +10,14 @@ import (
 	"time"
 )
 
-// Who asks for the same shares the answer; who asks for something else waits, and
-// is told to come back where too many do.
+// Identical requests share a result. Different requests wait, and are refused if the queue is full.
 func TestChecksAreShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, made := newCheckQueue(), 0
 		ask := func(ctx context.Context, what int) error {
 			_, err := l.share(ctx, CheckOptions{Skip: []string{fmt.Sprint(what)}},
 				func(context.Context, CheckOptions) (CheckReport, error) {
-					made++ // one at a time, or the race detector says so
+					made++ // the race detector catches concurrent checks
 					time.Sleep(time.Second)
 					return CheckReport{}, nil
 				})

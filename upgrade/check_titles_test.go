@@ -11,7 +11,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// A check that passes says nothing of the cluster that is untrue.
+// The title of a passing check makes no false claim about the cluster.
 func TestCheckTitles(t *testing.T) {
 	gone := []string{"m3"}
 	for _, tt := range []struct {

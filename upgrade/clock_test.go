@@ -14,8 +14,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// A skewedStore is the record as a member has it whose clock is ahead of the others: what
-// they write is older for it than it is, and the other way round.
+// A skewedStore is the record as seen by a member whose clock is ahead. It shifts timestamps on reads and writes.
 type skewedStore struct {
 	tracking.Store
 	ahead *atomic.Int64 // time.Duration
@@ -63,9 +62,7 @@ func settles(f *Cluster) {
 	f.Sim.Lead("m1")
 }
 
-// A clock that is set an hour forward or back, on the member that leads or on the one
-// that takes over from it, neither fails a run nor holds it up: limits are held against
-// time that has passed.
+// A one-hour clock jump on the leader or its successor neither fails nor delays a run, because limits use elapsed time.
 func TestClocksJump(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for _, by := range []time.Duration{time.Hour, -time.Hour} {

@@ -17,14 +17,14 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// keeps reports whether a previous program lies beside that of m.
+// keeps reports whether m has a previous binary.
 func keeps(m *Machine) bool {
 	_, err := os.Lstat(filepath.Join(filepath.Dir(m.Path), ".kvd.previous"))
 	return err == nil
 }
 
-// A commit gives the way back up on every member, on one that is down once it is
-// back, and tells each host until it has heard.
+// A commit deletes the previous binary on every member, including one that returns later, and calls each Committed hook
+// until it succeeds.
 func TestClusterCommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
@@ -89,7 +89,7 @@ func TestClusterCommit(t *testing.T) {
 		if err := f.At("m2").Commit(t.Context(), CommitOptions{}); err != nil {
 			t.Errorf("again, after it was removed: %v", err)
 		}
-		// The next upgrade has a way back of its own.
+		// The next upgrade can be rolled back again.
 		synctest.Wait()
 		f.Away = time.Second
 		Stage(t, f.At("m1"), "1.2.0")
@@ -113,7 +113,7 @@ func TestClusterCommitRefused(t *testing.T) {
 		}
 		RefusedFor(t, f.At("m1").Commit(t.Context(), CommitOptions{}), "NotFinished")
 		f.Ends()
-		// One that joined since, with the program from before.
+		// A member has joined since, with the old binary.
 		f.Sim.Add(cluster.Member{ID: "m4", Addr: "http://m4", Voter: true})
 		f.Add("m4")
 		time.Sleep(time.Minute)
@@ -121,7 +121,7 @@ func TestClusterCommitRefused(t *testing.T) {
 			t.Errorf("%+v", no)
 		}
 		f.Sim.Remove("m4")
-		// The record may be gone; then all have to answer.
+		// If the run was removed from the record, all members must respond.
 		if err := f.At("m1").Unstage(t.Context(), UnstageOptions{}); err != nil {
 			t.Fatal(err)
 		}

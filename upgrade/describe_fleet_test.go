@@ -50,7 +50,7 @@ func states(s Status) string {
 	return strings.Join(all, ", ")
 }
 
-// Before, in the middle and after: whoever is asked says the same.
+// All members report the same status before, during and after a run.
 func TestClusterStatus(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
@@ -89,7 +89,7 @@ func TestClusterStatus(t *testing.T) {
 		if !looked {
 			t.Error("nobody looked")
 		}
-		time.Sleep(time.Minute) // the last one is back and has said so
+		time.Sleep(time.Minute) // the last member has restarted and reported
 		s = same(f)
 		if got := states(s); s.Status != "finished" || got != "m1 1.1.0 done, m2 1.1.0 done, m3 1.1.0 done" || s.Progress != (Progress{Done: 3, Total: 3}) {
 			t.Errorf("at last: %s, %s, %+v", s.Status, got, s.Progress)
@@ -102,8 +102,7 @@ func TestClusterStatus(t *testing.T) {
 	})
 }
 
-// What a plan says of an archive that is not here yet is what is started once it
-// is.
+// A plan for an archive that is not uploaded yet still holds after staging.
 func TestClusterPlanBeforeStaging(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
@@ -133,7 +132,7 @@ func TestClusterPlanBeforeStaging(t *testing.T) {
 	})
 }
 
-// The reply to a retry may be lost, and the run over before it is asked for again.
+// A retry may be repeated after a lost response, even if its run has already ended.
 func TestRetryRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)
@@ -167,7 +166,7 @@ func TestRetryRepeated(t *testing.T) {
 	})
 }
 
-// Paused, resumed, and the words for it.
+// The status describes a pause and a resume.
 func TestClusterPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")

@@ -9,7 +9,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// drifts fails unless every member names the same ones as drifted, and each knows it of itself.
+// drifts fails unless every member reports the members in want as drifted, and each of those detects its own drift.
 func drifts(f *Cluster, when, want string) {
 	f.T.Helper()
 	synctest.Wait()
@@ -31,14 +31,14 @@ func drifts(f *Cluster, when, want string) {
 	}
 }
 
-// startsAs restarts a member with a program that somebody has put there.
+// startsAs restarts a member with a manually installed binary.
 func startsAs(f *Cluster, id, version string) {
 	f.Machines[id].Put(version)
 	f.At(id).Kill(ErrKilled)
 	f.Rest()
 }
 
-// Drift shows whatever becomes of the record, until a run has mended it.
+// Drift is reported, whatever happens to the record, until a run fixes it.
 func TestDrift(t *testing.T) {
 	for _, ids := range [][]string{{"m1"}, {"m1", "m2", "m3"}} {
 		InBubble(t, strings.Join(ids, " "), func(t *testing.T) {

@@ -20,8 +20,8 @@ import (
 
 var identity = upgrade.Identity{Product: "app", Version: "1.0.0"}
 
-// A whole server, call by call: it serves its API and, below /api/v3/, upgrades of
-// itself. Package httpserver does all this in one call.
+// This example wires a complete server manually. It serves the upgrade API below /api/v3/, next to its own routes.
+// Package httpserver does all of this in one call.
 func Example() {
 	upgrade.Probe(identity) // the first line of main
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -98,7 +98,7 @@ func upgrades(mux *http.ServeMux, started *upgrade.Started, sockets *restart.Soc
 	return o, err
 }
 
-// allowed is the host's own decision; here only reading is free.
+// allowed is the application's authorization. This one permits only reading.
 func allowed(_ *http.Request, right httpapi.Right) error {
 	if right == httpapi.RightStatus {
 		return nil
@@ -106,7 +106,7 @@ func allowed(_ *http.Request, right httpapi.Right) error {
 	return httpapi.ErrUnauthenticated
 }
 
-// A refusal has a name for programs and a sentence for people.
+// A Refusal has a machine-readable reason and a message for people.
 func ExampleRefusal() {
 	var err error = &upgrade.Refusal{
 		Kind: upgrade.Conflict, Reason: "AlreadyStaged",

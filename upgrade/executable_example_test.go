@@ -13,8 +13,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// A server finds its program when it starts, sweeps what a crash left, and asks
-// for a way back that it does not have yet.
+// At startup, a server locates its binary and removes the leftovers of a crash. It cannot roll back yet, because it has
+// no previous binary.
 func ExampleExecutable() {
 	dir, err := os.MkdirTemp("", "example")
 	if err != nil {

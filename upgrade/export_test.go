@@ -2,5 +2,5 @@ package upgrade
 
 import "github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 
-// BackBy is how BootWith gives the guard a Replacer of the application's own.
+// BackBy exports restoreWith for tests.
 func BackBy(own func(Program) Replacer) guard.Back { return restoreWith(own) }

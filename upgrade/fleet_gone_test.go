@@ -13,7 +13,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// waitingForDeadMember is a cluster whose run waits because m5 has died before its turn.
+// waitingForDeadMember returns a cluster whose run waits because m5 died before its turn.
 func waitingForDeadMember(t *testing.T) *Cluster {
 	t.Helper()
 	f := NewCluster(t, "m1", "m2", "m3", "m4", "m5")
@@ -25,8 +25,7 @@ func waitingForDeadMember(t *testing.T) *Cluster {
 	return f
 }
 
-// A run does not wait for ever for a member that died before its turn, and says
-// for how long it does.
+// A run waits only a limited time for a member that died before its turn, and reports the deadline.
 func TestClusterWaitsForTheDeadNoLongerThanATurn(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
@@ -37,7 +36,7 @@ func TestClusterWaitsForTheDeadNoLongerThanATurn(t *testing.T) {
 		if left := time.Until(w.Until); w.Reason != "MemberUnhealthy" || left > time.Hour || left < 59*time.Minute || !strings.Contains(w.Do, "retry --forget m5") {
 			t.Errorf("waits %+v, for %v", w, left)
 		}
-		// Time that passes while the run is paused is nobody's.
+		// Time does not count while the run is paused.
 		if err := f.At("m1").Pause(t.Context(), PauseOptions{}); err != nil {
 			t.Fatal(err)
 		}
@@ -56,7 +55,7 @@ func TestClusterWaitsForTheDeadNoLongerThanATurn(t *testing.T) {
 	})
 }
 
-// A member that is gone for good can be given up while the run works.
+// A permanently removed member can be excluded during a run.
 func TestClusterGivesTheDeadUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := waitingForDeadMember(t)
@@ -76,8 +75,7 @@ func TestClusterGivesTheDeadUp(t *testing.T) {
 	})
 }
 
-// One that dies between its grant and its turn has begun nothing: the grant is taken back,
-// and it can be given up as one that died before.
+// If a member dies before it claims its turn, the grant is revoked, and the member can be excluded as usual.
 func TestClusterGivesUpWhoHasAGrant(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3", "m4", "m5")
@@ -100,8 +98,7 @@ func TestClusterGivesUpWhoHasAGrant(t *testing.T) {
 	})
 }
 
-// One that dies in its turn can be given up: that ends the run at once, and the next one goes
-// on without it.
+// Excluding a member that died in its turn ends the run immediately, and the next run proceeds without it.
 func TestClusterGivesUpWhoHasItsTurn(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for _, state := range []tracking.State{tracking.Claimed, tracking.Restarting} {
@@ -136,8 +133,8 @@ func TestClusterGivesUpWhoHasItsTurn(t *testing.T) {
 	}
 }
 
-// Of three voters one is gone for good, so that none of the others can be spared: the wait
-// says that an outage can be allowed, and that is taken while the run works.
+// With one of three voters removed, neither of the others can be spared. The status suggests allowing an outage, which
+// is accepted during the run.
 func TestClusterAllowsAnOutageLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
@@ -172,8 +169,8 @@ func TestClusterAllowsAnOutageLater(t *testing.T) {
 	})
 }
 
-// Who was given up in a rollback and is back has what the others left. Going back again
-// takes it along, and it counts until then.
+// A member that was excluded from a rollback returns with the newer version. It counts as a member again, and repeating
+// the rollback includes it.
 func TestRollbackTakesWhoIsBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")
@@ -202,8 +199,7 @@ func TestRollbackTakesWhoIsBack(t *testing.T) {
 	})
 }
 
-// Once that run is gone nobody is given up any more: check does not call a cluster ready that
-// no run begins in.
+// Exclusions end when their run is removed, so Check must not call a cluster ready in which no run could start.
 func TestCheckSeesWhoWasGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := waitingForDeadMember(t)

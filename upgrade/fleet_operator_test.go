@@ -37,8 +37,7 @@ func TestClusterPauseResume(t *testing.T) {
 	})
 }
 
-// A cancellation in any state leaves each member on one whole program, says
-// which, and cleans up everywhere.
+// A cancellation in any state leaves each member with one complete binary, reports which, and cleans up everywhere.
 func TestClusterCancel(t *testing.T) {
 	for _, member := range []string{"m2", "m1"} {
 		for _, state := range []tracking.State{tracking.Granted, tracking.Claimed, tracking.Prepared, tracking.Restarting, tracking.Rejoining, tracking.Accepted} {
@@ -71,8 +70,8 @@ func TestClusterCancel(t *testing.T) {
 	}
 }
 
-// A member that never gets well puts its old program back, and fails the run; once
-// it is mended, a retry goes on with those that still need it.
+// A member that never becomes healthy rolls back and fails the run. After a fix, a retry upgrades the remaining
+// members.
 func TestClusterFailsAndRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")

@@ -13,9 +13,8 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// onePort has the members of f ask each other on the port that Drain closes:
-// who drains seems to be away. closed counts those that have let nobody in, and
-// longest is for how long one of them did, in a row, without going away.
+// onePort makes the members of f communicate on the port that Drain closes, so that a drained member appears to be
+// down. closed counts the drained members, and longest is the longest drain that was not followed by a restart.
 func onePort(f *Cluster) (closed *atomic.Int32, longest *atomic.Int64) {
 	closed, longest = new(atomic.Int32), new(atomic.Int64)
 	for id, m := range f.Machines {
@@ -38,7 +37,7 @@ func onePort(f *Cluster) (closed *atomic.Int32, longest *atomic.Int64) {
 	return closed, longest
 }
 
-// A member that drains, and answers nobody for that, gets its answer.
+// A drained member gets its permission to restart, although it responds to no requests.
 func TestClusterOnOnePort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
@@ -55,8 +54,7 @@ func TestClusterOnOnePort(t *testing.T) {
 	})
 }
 
-// A member that nobody answers lets its clients in again within seconds, and asks
-// again later.
+// A member that gets no permission to restart accepts clients again within seconds, and asks again later.
 func TestClusterNobodyAnswers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")

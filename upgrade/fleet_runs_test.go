@@ -122,7 +122,7 @@ func TestTrapHoldsTheMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
 		f.Once(InState("m2", tracking.Restarting), func() {
-			synctest.Wait() // everybody has gone as far as it can
+			synctest.Wait() // every member is blocked
 			if got := f.Versions(); got != "m1 1.0.0, m2 1.0.0, m3 1.0.0" {
 				t.Error(got)
 			}

@@ -21,9 +21,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
 )
 
-// What these tests compare with lies in testdata/format. Programs of other versions
-// read these bytes, and wrote them: what is there stays as it is. A new field is
-// added by hand, with omitempty or omitzero.
+// The golden files of these tests are in testdata/format. Other versions read and write these bytes, so existing
+// content must not change. Add a new field manually, with omitempty or omitzero.
 
 func formatFile(t *testing.T, name string) string {
 	t.Helper()
@@ -34,8 +33,7 @@ func formatFile(t *testing.T, name string) string {
 	return string(data)
 }
 
-// TestFormat holds each value that is stored to its bytes: with every field set, and
-// in a second line with none.
+// TestFormat compares each stored type with its golden encoding: one line with every field set, and one with none.
 func TestFormat(t *testing.T) {
 	t.Run("journal", func(t *testing.T) { checkFormat(t, encodeJSON[journal.Journal], decodeJSON[journal.Journal]) })
 	t.Run("list", func(t *testing.T) { checkFormat(t, encodeJSON[swap.List], decodeJSON[swap.List]) })
@@ -73,8 +71,7 @@ func checkFormat[T any](t *testing.T, encode func(T) ([]byte, error), decode fun
 	}
 }
 
-// fill sets everything that v reaches: text to the name of its field, so that no two
-// fields can change places.
+// fill sets every field that v reaches. Strings get their field's name, so that swapped fields are detected.
 func fill(v reflect.Value, name string) {
 	switch v.Kind() {
 	case reflect.Pointer:
@@ -111,7 +108,7 @@ func fill(v reflect.Value, name string) {
 	}
 }
 
-// A program reads the journal that another has left in any phase, and writes it as it was.
+// A binary reads a journal that another has left in any phase, and writes it back unchanged.
 func TestFormatJournalFile(t *testing.T) {
 	const program = "program"
 	line, _, _ := strings.Cut(formatFile(t, "journal.json"), "\n")
@@ -132,7 +129,7 @@ func TestFormatJournalFile(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := s.NoWayBack(t.Context()); err != nil { // it says so already, and is written all the same
+			if err := s.NoWayBack(t.Context()); err != nil { // already set, but rewrites the journal
 				t.Fatal(err)
 			}
 			if after, err := os.Stat(journal); err != nil || os.SameFile(before, after) {
@@ -142,7 +139,7 @@ func TestFormatJournalFile(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			// It is longer than it need be while a program may have to be put back.
+			// The journal is padded while a rollback may be needed.
 			if got := strings.TrimRight(string(got), " "); got != want {
 				t.Errorf("written:\n%swant:\n%s", got, want)
 			}
@@ -157,7 +154,7 @@ func writeFile(t *testing.T, path, content string) {
 	}
 }
 
-// The list says the same of the same files, on the way to a new program and on the way back.
+// The list of prepared files keeps its format, in an upgrade and in a rollback.
 func TestFormatListFile(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("a running program cannot be replaced there")
@@ -192,8 +189,8 @@ func TestFormatListFile(t *testing.T) {
 	}
 }
 
-// steady replaces what is of this file system and this moment. The time of change
-// of a new file is there only if it was not too recent.
+// steady normalizes the values that depend on the file system and the time. A new file's change time is present only if
+// it is not too recent.
 func steady(list string) string {
 	for _, r := range [][2]string{
 		{`("next": \{[^}]*?),\s*"changed": "[^"]*"`, `$1`},

@@ -20,8 +20,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// smallDisk gives m a file system of its own, and returns what fills that to the
-// last byte and, with names, to the last file.
+// smallDisk gives m its own file system. fill uses up all its bytes and, if names is true, all its inodes.
 func smallDisk(m *Machine, names bool) (fill func()) {
 	m.T.Helper()
 	if os.Geteuid() != 0 {
@@ -61,8 +60,7 @@ func smallDisk(m *Machine, names bool) (fill func()) {
 	}
 }
 
-// wantNoLeftovers fails the test if anything of the upgrade is left on the disk, the way
-// back excepted.
+// wantNoLeftovers fails the test if the upgrade has left any files other than those for a rollback.
 func wantNoLeftovers(m *Machine) {
 	m.T.Helper()
 	left := slices.DeleteFunc(m.Leftovers(), func(name string) bool { return strings.HasPrefix(name, "log") })
@@ -71,9 +69,8 @@ func wantNoLeftovers(m *Machine) {
 	}
 }
 
-// A disk that is full from the moment of the swap on, even for a name, does not
-// keep the starts of a new program from being counted, nor the old one from being
-// put back, nor the machine from saying so.
+// If the disk runs out of bytes or inodes after the binary is replaced, starts are still counted, and the rollback
+// still happens and is reported.
 func TestPutBackOnAFullDisk(t *testing.T) {
 	for _, names := range []bool{false, true} {
 		InBubble(t, fmt.Sprint("dies, no more names ", names), func(t *testing.T) {
@@ -91,8 +88,8 @@ func TestPutBackOnAFullDisk(t *testing.T) {
 				if err != nil || s.UpgradedFrom != "1.0.0" {
 					t.Fatalf("%+v, %v", s, err)
 				}
-				GuardOf(s).Trial.End() // dead
-				fill()                 // whatever the journal gave free
+				GuardOf(s).Trial.End() // simulates a crash
+				fill()                 // use up any space that the journal has freed
 			}
 			if _, err := m.Start(); !errors.Is(err, ErrKilled) || m.Installed() != "1.0.0" {
 				t.Fatalf("installed %s: %v", m.Installed(), err)
@@ -122,7 +119,7 @@ func TestPutBackOnAFullDisk(t *testing.T) {
 	}
 }
 
-// wantRollbackReported boots the old program, which ends its turn.
+// wantRollbackReported boots the restored binary, and checks that it ends its turn with the reason why.
 func wantRollbackReported(m *Machine, why string) {
 	m.T.Helper()
 	p := m.Boot()
@@ -141,7 +138,7 @@ func wantRollbackReported(m *Machine, why string) {
 	}
 }
 
-// The same where the process of the old program serves on meanwhile.
+// A failed hand-over also rolls back on a full disk, while the old process keeps serving.
 func TestTakeBackOnAFullDisk(t *testing.T) {
 	for _, names := range []bool{false, true} {
 		InBubble(t, fmt.Sprint("no more names ", names), func(t *testing.T) {
@@ -182,9 +179,8 @@ func TestTakeBackOnAFullDisk(t *testing.T) {
 	}
 }
 
-// On a disk that can only be read from the swap on nothing can be counted, nor put
-// back: each start says so, and serves as well as it can. Nothing is lost by it: once the
-// disk can be written again, the starts count and the old program is put back.
+// If the disk becomes read-only after the binary is replaced, starts cannot be counted and no rollback is possible.
+// Each start reports that and keeps serving. Once the disk is writable, starts count and the rollback happens.
 func TestReadOnlyFromTheSwapOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)
@@ -206,9 +202,9 @@ func TestReadOnlyFromTheSwapOn(t *testing.T) {
 			if !errors.Is(err, syscall.EROFS) || !strings.Contains(err.Error(), "count this start") || s.UpgradedFrom != "1.0.0" {
 				t.Fatalf("%+v, %v", s, err)
 			}
-			GuardOf(s).Trial.End() // dead
+			GuardOf(s).Trial.End() // simulates a crash
 		}
-		m.Damaged = true // one that lives
+		m.Damaged = true // this start keeps running
 		q := m.Boot()
 		if err := q.Until(t.Context(), func(r tracking.Run) bool {
 			return r.Waiting != nil && r.Waiting.Reason == "JournalNotWritable"

@@ -11,8 +11,8 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// Loss of contact is no reason to put a program back; what is wrong with it is
-// one again once there is contact, when the rest of its time is up.
+// Losing contact with the record causes no rollback. Once contact returns, an unhealthy binary is rolled back after the
+// rest of its time.
 func TestNotPutBackWithoutContact(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var away atomic.Bool
@@ -24,7 +24,7 @@ func TestNotPutBackWithoutContact(t *testing.T) {
 			t.Fatal("put back while nobody could have accepted it")
 		}
 		away.Store(false)
-		time.Sleep(28 * time.Minute) // it has used one of thirty
+		time.Sleep(28 * time.Minute) // it has used one of its thirty minutes
 		synctest.Wait()
 		if m.Installed() != "1.1.0" {
 			t.Fatal("the time without contact has counted")
@@ -38,7 +38,7 @@ func TestNotPutBackWithoutContact(t *testing.T) {
 	})
 }
 
-// A program that is confirmed is not put back, nor one that has closed the way.
+// A binary is not rolled back once it is accepted, or has called NoWayBack.
 func TestNotPutBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := Swapped(t)

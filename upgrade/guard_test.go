@@ -16,8 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// Nobody reads a program that is just taking over from the old one: the clients that have
-// waited need the core.
+// A new binary is not read right after the restart, because the waiting clients need the CPU.
 func TestNewProgramIsNotRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := Swapped(t)
@@ -39,8 +38,8 @@ func TestNewProgramIsNotRead(t *testing.T) {
 	})
 }
 
-// A program that dies at each start is put back at the one after the third, and
-// the cluster is told by the old one.
+// A binary that crashes at each start is rolled back at the fourth, and the previous binary reports that to the
+// cluster.
 func TestPutBackAfterDeaths(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := Swapped(t)
@@ -49,7 +48,7 @@ func TestPutBackAfterDeaths(t *testing.T) {
 			if err != nil || s.UpgradedFrom != "1.0.0" {
 				t.Fatalf("%+v, %v", s, err)
 			}
-			GuardOf(s).Trial.End() // dead
+			GuardOf(s).Trial.End() // simulates a crash
 		}
 		started := ""
 		s := guard.NewStarted(guard.Identity{Product: "kvd", Version: "1.1.0"})
@@ -91,7 +90,7 @@ func TestStartsThatLast(t *testing.T) {
 	})
 }
 
-// What hangs before it serves is put back when its time is up.
+// A binary that hangs before it serves is rolled back at its deadline.
 func TestPutBackHung(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := Swapped(t)
@@ -114,7 +113,7 @@ func TestPutBackHung(t *testing.T) {
 	})
 }
 
-// What serves and is never ready, or not for long, is put back too.
+// A binary that serves but is never ready for long enough is also rolled back.
 func TestPutBackNeverWell(t *testing.T) {
 	for name, ready := range map[string]func(age time.Duration) error{
 		"never ready": func(time.Duration) error { return errors.New("no licence") },
@@ -153,9 +152,8 @@ func TestPutBackNeverWell(t *testing.T) {
 	}
 }
 
-// The host of a program that was put back is told until a start of it has come to
-// Run: one that dies before may not have restored its data. Nothing is written
-// before that, and what was done lasts then.
+// A rollback is reported to the application at every start until one reaches Run, because a start that crashes earlier
+// may not have restored its data. Only then is the acknowledgement written.
 func TestPutBackToldUntilRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := Swapped(t)
@@ -164,7 +162,7 @@ func TestPutBackToldUntilRun(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			GuardOf(s).Trial.End() // dead
+			GuardOf(s).Trial.End() // simulates a crash
 		}
 		if _, err := m.Start(); !errors.Is(err, ErrKilled) || m.Installed() != "1.0.0" {
 			t.Fatalf("installed %s: %v", m.Installed(), err)
@@ -185,6 +183,6 @@ func TestPutBackToldUntilRun(t *testing.T) {
 		if err != nil || s.PutBackFrom != "" {
 			t.Errorf("told again after Run: %+v, %v", s, err)
 		}
-		GuardOf(s).Trial.End() // the run that WantPutBack began may have come to the new program
+		GuardOf(s).Trial.End() // the run that WantPutBack started may have installed the new binary
 	})
 }

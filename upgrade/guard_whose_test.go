@@ -9,8 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// After a restart the journal knows both files, by what they are: no start reads
-// them.
+// After a restart, the journal identifies both binaries by their file metadata, so no start has to read them.
 func TestJournalKnowsTheFiles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := Swapped(t)

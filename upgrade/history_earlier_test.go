@@ -16,9 +16,8 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// simulateOlderLibrary makes the programs of version on m behave, as far as the history goes, as those
-// of the first release: what they write lacks the fields that came later, and they give no
-// program a name of its own.
+// simulateOlderLibrary makes the binaries of version on m behave like the first library release: they omit later
+// fields, and keep no additional binaries.
 func simulateOlderLibrary(m *Machine, version string) {
 	edit := m.Edit
 	m.Edit = func(c *Config) {
@@ -34,7 +33,7 @@ func simulateOlderLibrary(m *Machine, version string) {
 type olderLibraryStore struct {
 	tracking.Store
 	m    *Machine
-	were []string // files beside the program, at its start
+	were []string // files next to the binary at its start
 }
 
 func (f olderLibraryStore) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
@@ -56,8 +55,7 @@ func (f olderLibraryStore) Swap(ctx context.Context, key string, old tracking.Re
 	return f.Store.Swap(ctx, key, old, value)
 }
 
-// Programs of the first release take part: as what is upgraded first, and as a release
-// in between.
+// Rollback works with binaries of the first library release, both as the initial version and as one in between.
 func TestRollbackPastEarlierPrograms(t *testing.T) {
 	for _, version := range []string{"1.0.0", "1.1.0"} {
 		InBubble(t, version, func(t *testing.T) {

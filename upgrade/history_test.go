@@ -11,8 +11,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// A release that stopped half-way is no version to go back to, although a member ran it
-// right before the next one.
+// A partially installed release is not a rollback target, even if a member ran it right before the next one.
 func TestRollbackPastAReleaseThatStopped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
@@ -31,8 +30,7 @@ func TestRollbackPastAReleaseThatStopped(t *testing.T) {
 	})
 }
 
-// What did not run on all members takes the place of nothing: after it was undone there
-// is still the way back from before it.
+// A release that did not run on all members does not displace the earlier rollback target.
 func TestRollbackAfterReleasesThatFailed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")
@@ -67,7 +65,7 @@ func TestRollbackSkipsRejectedRelease(t *testing.T) {
 	})
 }
 
-// A program that is put back leaves what was kept before it.
+// An automatic rollback preserves the earlier rollback target.
 func TestRollbackAfterPutBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")

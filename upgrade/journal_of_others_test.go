@@ -10,8 +10,8 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// A member that cannot read its journal cannot be upgraded. Whoever is asked says so: the
-// check does not call ready what the start refuses.
+// A member that cannot read its journal cannot be upgraded. Check reports that on every member, consistently with
+// Start.
 func TestJournalOfAnotherMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")

@@ -9,7 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// What to do about a run that is in the way depends on how far it is.
+// The remedy for a blocking run depends on its state.
 func TestRunInTheWay(t *testing.T) {
 	for status, want := range map[tracking.Status]string{
 		tracking.Staging: "wait until it is staged",

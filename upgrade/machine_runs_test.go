@@ -90,7 +90,7 @@ func TestKilledAnywhere(t *testing.T) {
 	}
 }
 
-// drive does what an operator does until the run ends or the process.
+// drive acts as the operator until the run ends or the process exits.
 func drive(m *Machine, p *Proc) {
 	for p.Ctx.Err() == nil {
 		switch m.Run().Status {

@@ -38,8 +38,7 @@ func TestMemberIDs(t *testing.T) {
 	})
 }
 
-// An ID that the record or an operator cannot say is refused before anything is
-// done.
+// An ID that cannot be stored or typed is refused up front.
 func TestMemberIDRefused(t *testing.T) {
 	m := NewMachine(t)
 	var err error

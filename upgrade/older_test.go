@@ -11,8 +11,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// A release that is older than what runs is taken, and said to be older, also by a machine
-// that was never upgraded.
+// A release older than the running version is accepted with a warning, even on a machine that was never upgraded.
 func TestOlderRelease(t *testing.T) {
 	for version, older := range map[string]bool{"1.1.0": true, "1.2.0": false, "1.3.0": false} {
 		InBubble(t, version, func(t *testing.T) {

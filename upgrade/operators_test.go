@@ -16,8 +16,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// sendRequest has somebody ask a member for something; id is that of the run, if that
-// began or goes on.
+// sendRequest sends the operator request named what to p. id is the run that it started or continued, if any.
 func sendRequest(t *testing.T, p *Proc, what string) (id string, err error) {
 	skip := []string{"failed-before"}
 	switch what {
@@ -36,8 +35,8 @@ func sendRequest(t *testing.T, p *Proc, what string) (id string, err error) {
 	return p.Start(t.Context(), StartOptions{By: what, Skip: skip})
 }
 
-// justRolledBack is an upgraded fleet at the moment when m3 has put 1.1.0 back and
-// its process is gone: nobody knows of it yet.
+// justRolledBack returns an upgraded cluster in which m3 has just rolled back 1.1.0 and exited. No other member knows
+// yet.
 func justRolledBack(t *testing.T) *Cluster {
 	f := Upgraded(t, "m1", "m2", "m3")
 	f.Sim.Lead("m1")
@@ -59,18 +58,17 @@ func justRolledBack(t *testing.T) *Cluster {
 	return f
 }
 
-// Two operators ask two members for something at the same moment, around a revert:
-// one of them has it, or nobody, and the others are refused by name; whatever it is, it
-// comes to an end, and the record says what the machines run.
+// Two operators send conflicting requests to two members at once, around a rollback. At most one succeeds, and the
+// other is refused with a reason. Every run ends, and the record matches what the machines run.
 func TestTwoOperators(t *testing.T) {
 	for _, c := range []struct {
 		when  string
 		fleet func(*testing.T) *Cluster
 		asks  []string
-		none  bool // of them but unstage can have it
+		none  bool // no request except unstage can succeed
 	}{
 		{"after one was put back", failed12, []string{"retry", "rollback", "unstage", "stage"}, false},
-		{"after all went well", func(t *testing.T) *Cluster {
+		{"after a successful upgrade", func(t *testing.T) *Cluster {
 			return Upgraded(t, "m1", "m2", "m3")
 		}, []string{"rollback", "commit", "unstage", "stage"}, false},
 		{"while one is put back", justRolledBack, []string{"retry", "rollback", "unstage", "commit"}, true},
@@ -81,7 +79,7 @@ func TestTwoOperators(t *testing.T) {
 		for i, one := range c.asks {
 			for _, other := range c.asks[i:] {
 				if one == other && i > 1 {
-					continue // that is no matter of reverts
+					continue // this pair has nothing to do with rollbacks
 				}
 				t.Run(fmt.Sprintf("%s, %s and %s", c.when, one, other), func(t *testing.T) {
 					if !testing.Short() && (i > 0 || other != c.asks[1]) {
@@ -126,7 +124,7 @@ func TestTwoOperators(t *testing.T) {
 	}
 }
 
-// settled waits until nothing goes on any more, and looks at what there is.
+// settled waits until the cluster is idle, and checks that the record matches the machines.
 func settled(f *Cluster, t *testing.T, outcome string) {
 	t.Helper()
 	f.Ends()

@@ -15,18 +15,12 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// The restart fails: the old program is on disk again, serves on, and the run
-// says what happened.
-// The same after Stop: the host cannot serve any more, so the old program is
-// started over.
-// Neither can be started: Run says so, and the host has to end.
-// The new program never gets ready: the run fails when the time of the member is
-// up, and names the reason.
+// If the new binary never becomes ready, the run fails after MemberTimeout and names the reason.
 func TestNeverReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begin := time.Now()
 		m, p := Begun(t, func(c *Config) {
-			c.StartLimit = -1 // or the old program would be put back
+			c.StartLimit = -1 // disable automatic rollback
 			UnreadyAs(c, "1.1.0", "no database")
 		})
 		<-p.Ended
@@ -40,11 +34,11 @@ func TestNeverReady(t *testing.T) {
 	})
 }
 
-// The time of a member does not begin anew with each process.
+// MemberTimeout does not restart with each process.
 func TestBudgetOutlivesProcesses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, p := Begun(t, func(c *Config) {
-			c.StartLimit = -1 // or the old program would be put back
+			c.StartLimit = -1 // disable automatic rollback
 			UnreadyAs(c, "1.1.0", "no database")
 		})
 		<-p.Ended
@@ -61,12 +55,12 @@ func TestBudgetOutlivesProcesses(t *testing.T) {
 	})
 }
 
-// A cancellation does not wait for a program that may never get ready, and a
-// version that was never well keeps no older one out.
+// A cancellation does not wait for a binary that may never become ready, and a version that was never healthy does not
+// bar older ones.
 func TestCancelUnwell(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, p := Begun(t, func(c *Config) {
-			c.StartLimit = -1 // or the old program would be put back
+			c.StartLimit = -1 // disable automatic rollback
 			UnreadyAs(c, "1.1.0", "no database")
 		})
 		<-p.Ended
@@ -91,15 +85,7 @@ func TestCancelUnwell(t *testing.T) {
 	})
 }
 
-// The record cannot be written any more once clients have left: they are let in
-// again while it is tried, and it goes on when it can.
-// The journal cannot be written any more: the run fails by name, and clients are
-// let in again.
-// Somebody replaces the program while clients leave: it is not overwritten, and
-// nothing older is put back.
-// The journal cannot be written after the restart: the run says so and ends, by
-// its limit or by the operator.
-// What the record says of counter and signature moves no trust.
+// The counter and signature in the record do not affect which releases a machine trusts.
 func TestTrustIsLocal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)
@@ -142,7 +128,7 @@ func TestNotRunning(t *testing.T) {
 	})
 }
 
-// MinHealthy starts over when the new program is not well in between.
+// MinHealthy starts over whenever the new binary is unhealthy.
 func TestFlapping(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var well atomic.Bool
@@ -172,8 +158,7 @@ func TestFlapping(t *testing.T) {
 	})
 }
 
-// A cancellation in each state of the turn leaves one complete program, nothing
-// beside it, and says which it is.
+// A cancellation in any state of the turn leaves one complete binary and no other files, and reports which binary.
 func TestCancel(t *testing.T) {
 	for _, state := range []tracking.State{tracking.Granted, tracking.Claimed, tracking.Prepared, tracking.Restarting, tracking.Rejoining} {
 		t.Run(string(state), func(t *testing.T) {
@@ -223,10 +208,7 @@ func TestCancel(t *testing.T) {
 	}
 }
 
-// A drain that does not come to its end is tried again, and then fails the turn
-// with nothing touched.
-// Without Drain a restart waits, so that replies get out.
-// What is staged already runs: nothing is replaced, and that is said.
+// If the staged release is already running, nothing is replaced, and the result reports that.
 func TestSameAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)

@@ -17,8 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 )
 
-// A helper is a Replacer of a host's own, which does what it is asked with rights that the
-// server does not have, and remembers the calls.
+// A helper is a custom Replacer that stands for a privileged helper process. It records its calls.
 type helper struct {
 	Executable
 	mu    *sync.Mutex
@@ -50,8 +49,7 @@ func (h *helper) Restore(ctx context.Context) error {
 	return h.Executable.Restore(ctx)
 }
 
-// A Replacer of the host's own is asked to put the previous program back: by a start for
-// which none is left, and by a program that never gets well.
+// Automatic rollback uses a custom Replacer, both after too many failed starts and for a binary that stays unhealthy.
 func TestOwnReplacerPutsBack(t *testing.T) {
 	InBubble(t, "at a start", func(t *testing.T) {
 		own := newHelper()
@@ -68,7 +66,7 @@ func TestOwnReplacerPutsBack(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			GuardOf(s).Trial.End() // dead
+			GuardOf(s).Trial.End() // simulates a crash
 		}
 		s := guard.NewStarted(guard.Identity{Product: "kvd", Version: "1.1.0"})
 		s.Process.Start, s.Back = func(string) error { return ErrKilled }, BackBy(own)
@@ -109,8 +107,8 @@ func wantCalls(t *testing.T, m *Machine, own func(Program) Replacer) {
 	}
 }
 
-// A server whose programs are put in place by a helper need not be able to write beside
-// its own: what it notes lies in a directory that was made for that.
+// If a helper installs the binaries, the server needs no write access next to its own. It keeps its journal in a
+// dedicated directory.
 func TestNotesDirectory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		own := newHelper()

@@ -17,8 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 )
 
-// plain is an archive as zip and sha256sum make it: without manifest.json, and so without
-// a version or a counter.
+// plain returns an archive as zip and sha256sum make it: without manifest.json, and so without a version or counter.
 func plain(t *testing.T, program string) []byte {
 	t.Helper()
 	files := map[string]string{"bin/" + guard.Goos + "/" + guard.Goarch + "/kvd": program, "tools/install.sh": "#!/bin/sh\n"}
@@ -44,11 +43,11 @@ func plain(t *testing.T, program string) []byte {
 	return b.Bytes()
 }
 
-// missingVersion finds what is said of a version that nobody knows.
+// missingVersion matches messages in which a version is blank.
 var missingVersion = regexp.MustCompile(`kvd  |-> [,;]|-> $|into $|runs $| {2}on `)
 
-// An archive without manifest.json is signed, installed and rolled back like any other.
-// Each text names the version that the new program has told.
+// An archive without manifest.json is signed, installed and rolled back like any other. Messages name the version that
+// the new binary reported.
 func TestPlainArchive(t *testing.T) {
 	key, err := archive.GenerateKey()
 	if err != nil {
@@ -94,8 +93,7 @@ func TestPlainArchive(t *testing.T) {
 	}
 }
 
-// Programs of an earlier version have put no version on record for such an archive. What
-// they installed is rolled back all the same.
+// Older library versions record no version for an archive without a manifest. It can still be rolled back.
 func TestPlainArchiveOfEarlierVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, p := Begun(t, nil)

@@ -15,9 +15,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 )
 
-// A server whose file is called otherwise than in the archive is upgraded, and keeps its
-// name: the archive is asked for that name first, then for the one that is set, then for
-// the product.
+// A binary whose name differs from that in the archive is upgraded, and keeps its name. The archive is searched for the
+// file name, then ProgramName, then the product.
 func TestProgramUnderAnotherName(t *testing.T) {
 	const client = "#!/bin/sh\necho a client, no server\n"
 	for name, c := range map[string]struct {

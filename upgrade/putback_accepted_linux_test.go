@@ -19,7 +19,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/putback"
 )
 
-// whileServing starts the server, calls f once that rests, and kills it.
+// whileServing starts the server, calls f once it is idle, and kills it.
 func whileServing(m *Machine, f func(p *Proc)) {
 	m.T.Helper()
 	p := m.Boot()
@@ -49,7 +49,7 @@ func endsWith(m *Machine, version string) {
 	}
 }
 
-// acceptedAndDead is a machine that was upgraded to 1.1.0, and on which no server runs.
+// acceptedAndDead returns a machine that was upgraded to 1.1.0, and on which no server runs.
 func acceptedAndDead(t *testing.T) *Machine {
 	t.Helper()
 	m := NewMachine(t)
@@ -58,7 +58,7 @@ func acceptedAndDead(t *testing.T) *Machine {
 	return m
 }
 
-// putBackByOperator does what the command does, and returns the reason if that is refused.
+// putBackByOperator does the work of the put-back command, and returns the reason if it is refused.
 func putBackByOperator(m *Machine, to string) (refused string) {
 	m.T.Helper()
 	plan, err := putback.Look(m.T.Context(), m.Path, to, false)
@@ -75,7 +75,8 @@ func putBackByOperator(m *Machine, to string) (refused string) {
 	return ""
 }
 
-// wantRolledBack fails unless version starts, is told of from, keeps that, and stays.
+// wantRolledBack fails unless version starts, reports a rollback from the version from, keeps that binary, and stays
+// installed.
 func wantRolledBack(m *Machine, version, from string) {
 	m.T.Helper()
 	whileServing(m, func(p *Proc) {
@@ -93,7 +94,7 @@ func wantRolledBack(m *Machine, version, from string) {
 	}
 }
 
-// An accepted program is put back without a server, whatever has been tried since.
+// An accepted binary can be rolled back locally without a server, whatever has been tried since.
 func TestPutBackAccepted(t *testing.T) {
 	hotfixFails := func(m *Machine) {
 		beginsUpgrade(m, "1.2.0")
@@ -144,7 +145,7 @@ func TestPutBackAccepted(t *testing.T) {
 	}
 }
 
-// The program that was removed comes again only on the operator's word.
+// After a local rollback, the newer binary returns only at the operator's explicit request.
 func TestForwardAfterPutBack(t *testing.T) {
 	back := func(t *testing.T) *Machine {
 		m := acceptedAndDead(t)
@@ -202,7 +203,7 @@ func TestPutBackAcceptedRefused(t *testing.T) {
 	}
 }
 
-// A member that was put back stays so while the others run the release, and a rollback takes them along.
+// A locally rolled back member keeps its version while the others run the release, until a rollback moves them too.
 func TestPutBackAcceptedInCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
@@ -231,7 +232,7 @@ func TestPutBackAcceptedInCluster(t *testing.T) {
 	})
 }
 
-// Companions go back with the program, also when the turn that named them is long closed.
+// Companions roll back with the binary, even long after the turn that installed them.
 func TestPutBackAcceptedCompanions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := acceptedAndDead(t)
@@ -255,7 +256,7 @@ func TestPutBackAcceptedCompanions(t *testing.T) {
 	})
 }
 
-// A member that is put back after its turn, while the run still works, is not upgraded again by that run.
+// A run does not upgrade a member again that was rolled back locally after its turn.
 func TestPutBackAcceptedDuringRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")

@@ -17,12 +17,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// servedKey makes this binary a server that calls Boot, and says on descriptor 3
-// that it serves: TestServed.
+// servedKey is the variable that makes this binary run TestServed, which calls Boot and reports on descriptor 3.
 const servedKey = "LEADERLAST_TEST_SERVED"
 
-// servedVersion is written at the end of a copy of this binary: bytes behind an
-// executable change nothing but its digest.
+// servedVersion reads the version that is appended to a copy of this binary. Trailing bytes change only its digest.
 func servedVersion(path string) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -50,7 +48,7 @@ func TestServed(t *testing.T) {
 	os.Exit(0)
 }
 
-// A served is a directory with a program that was replaced and is no good.
+// A served is a directory in which a faulty binary has been installed.
 type served struct {
 	dir, path string
 	old, bad  archive.Digest
@@ -78,8 +76,7 @@ func newServed(b *testing.B) *served {
 	return s
 }
 
-// place has version v lie at the path, as after the renames of an upgrade; a
-// spent one is out of starts.
+// place installs version v as an upgrade would. If spent is true, it has used up its starts.
 func (s *served) place(b *testing.B, v string, spent bool) {
 	b.Helper()
 	p := Program{Path: s.path}
@@ -113,7 +110,7 @@ func (s *served) stamp(b *testing.B, v string) binfile.Stamp {
 	return binfile.StampOf(info)
 }
 
-// start is how long the server takes from its start until it serves, and what it says.
+// start starts the server, and returns the time until it serves and the line that it reports.
 func (s *served) start(b *testing.B) (time.Duration, string) {
 	b.Helper()
 	r, w, err := os.Pipe()
@@ -136,9 +133,8 @@ func (s *served) start(b *testing.B) (time.Duration, string) {
 	return took, said
 }
 
-// BenchmarkPutBack is the time from the start of a program that has no starts
-// left to the one from before serving in its place, beside the bare start of
-// that. Both are copies of this binary.
+// BenchmarkPutBack measures the time from starting a binary that has used up its starts until the previous binary
+// serves, and compares it with a plain start. Both are copies of this binary.
 func BenchmarkPutBack(b *testing.B) {
 	s := newServed(b)
 	var bare, back []time.Duration

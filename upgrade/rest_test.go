@@ -12,8 +12,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// A turn that has failed ends the run, also where the release is gone by then: it
-// is not failed again and again.
+// A failed turn ends the run once, even if the release has been deleted by then.
 func TestFailedTurnEndsWithoutTheRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)

@@ -34,21 +34,14 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// rollLimit is the processor time after which a roll is given up: the figure is
-// missed by far then.
+// rollLimit is the CPU time after which the benchmark aborts an upgrade, far beyond its target.
 const rollLimit = 2 * time.Minute
 
-// A roll of a whole cluster, from the upload to the end: bytes of values written
-// to the record and processor time, both for each member. The record, the
-// members, the archives and the replacement of programs are fakes that cost next
-// to nothing; journals are files. Each member's own prerequisites are left out,
-// save those of the member that is asked to start.
-//
-// Part of the time is of the journals, which are written out to the file system
-// of TMPDIR, and part is of a garbage collector that works for all members at
-// once: in a process of its own a member allocates less during a roll
-// (B-allocated/member) than the 4 MiB at which Go collects first. GOGC shows how
-// much that is.
+// BenchmarkRoll measures the upgrade of a whole cluster, as bytes written to the record and CPU time per member. The
+// record, membership, archives and Replacer are cheap fakes; journals are real files. Only the member that starts the
+// run checks its prerequisites. The time includes journal writes in TMPDIR, and a garbage collector that all members
+// share. In its own process, a member would allocate less (B-allocated/member) than the 4 MiB at which Go first
+// collects. Vary GOGC to see that share.
 func BenchmarkRoll(b *testing.B) {
 	for _, n := range []int{10, 100, 1000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
@@ -126,7 +119,7 @@ type roll struct {
 
 	mu    sync.Mutex
 	alive map[string]*Proc
-	list  []cluster.Member // nil after a change; nobody writes to it
+	list  []cluster.Member // nil after a change; never modified
 
 	bytes, swaps, loads atomic.Int64
 }
@@ -221,7 +214,7 @@ func (r *roll) play(before time.Duration) (done int) {
 			r.t.Error(err)
 		}
 	})
-	for cpuTime()-before < rollLimit { // seldom: what watching costs is no member's
+	for cpuTime()-before < rollLimit { // poll rarely, since polling counts as the members' time
 		wait.For(r.ctx, 10*time.Second)
 		data, _, _ := r.record.Load(r.ctx, tracking.KeyRun)
 		g, err := tracking.DecodeGist(data)
@@ -266,8 +259,7 @@ func (r *roll) RoundTrip(q *http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: 200, Header: http.Header{}, Body: io.NopCloser(bytes.NewReader(body)), Request: q}, err
 }
 
-// listed makes the list of members once for all of them: only leadership moves
-// during a roll.
+// listed caches one member list for all members, because only leadership changes during the upgrade.
 type listed struct {
 	cluster.Membership
 	r *roll

@@ -52,7 +52,7 @@ func TestClusterRollback(t *testing.T) {
 				t.Errorf("%+v", m)
 			}
 		}
-		synctest.Wait() // each sorts out what it keeps
+		synctest.Wait() // each member prunes its kept binaries
 		for id, m := range f.Machines {
 			if left := m.Beside(); len(left) > 0 {
 				t.Errorf("left over at %s: %v", id, left)
@@ -61,7 +61,7 @@ func TestClusterRollback(t *testing.T) {
 	})
 }
 
-// After the record was removed it is undone as well; and so is the rollback, if the version is named.
+// An upgrade can be rolled back after its run was removed. So can that rollback, if the version is named.
 func TestClusterRollbackOfWhatWasRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")
@@ -103,7 +103,7 @@ func TestClusterRollbackPastWhatNeverBegan(t *testing.T) {
 	})
 }
 
-// A member that was taken back by hand has gone ahead: the others follow it.
+// If one member was rolled back manually, a rollback moves the others to the same version.
 func TestClusterRollbackAfterOneByHand(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")
@@ -123,7 +123,7 @@ func TestClusterRollbackAfterOneByHand(t *testing.T) {
 	})
 }
 
-// badOn3 makes 1.2.0 a program that never gets well on m3.
+// badOn3 makes 1.2.0 permanently unhealthy on m3.
 func badOn3(f *Cluster) {
 	f.Machines["m3"].Edit = func(c *Config) {
 		c.ConfirmTimeout = 2 * time.Minute // simulated time is not free: all members poll meanwhile
@@ -136,8 +136,8 @@ func badOn3(f *Cluster) {
 	}
 }
 
-// failed12 has the upgrade of an upgraded fleet to 1.2.0 fail at m3: m2 runs it, m3
-// was put back, m1 was not touched and keeps 1.0.0 from before.
+// failed12 returns a cluster whose upgrade from 1.1.0 to 1.2.0 failed on m3: m2 runs 1.2.0, m3 has rolled back, and m1
+// is untouched and still keeps 1.0.0.
 func failed12(t *testing.T) *Cluster {
 	t.Helper()
 	f := Upgraded(t, "m1", "m2", "m3")
@@ -157,8 +157,7 @@ func failed12(t *testing.T) *Cluster {
 	return f
 }
 
-// After a run that failed only those go back that it brought forward: nobody goes
-// to what it keeps from a run before.
+// After a failed run, only the members that it upgraded roll back. None returns to a binary from an earlier run.
 func TestClusterRollbackAfterFailed(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for _, at := range []string{"m1", "m2", "m3"} {
@@ -199,7 +198,7 @@ func TestClusterRollbackAfterFailed(t *testing.T) {
 	})
 }
 
-// A rollback that fails is tried again, and undoes the same.
+// The retry of a failed rollback undoes the same upgrade.
 func TestClusterRollbackFailsAndRetries(t *testing.T) {
 	for _, again := range []string{"retry", "rollback"} {
 		t.Run(again, func(t *testing.T) {
@@ -249,8 +248,7 @@ func TestClusterRollbackFailsAndRetries(t *testing.T) {
 	}
 }
 
-// The old program is on trial when it comes back: if it is no good, the one that it
-// took the place of is put back.
+// The restored binary is on trial too. If it fails, the newer binary is reinstalled.
 func TestRollbackOnTrial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1")

@@ -46,8 +46,8 @@ func awaitRunID(f *Cluster, run string) {
 	}
 }
 
-// upgradeAndRollBack upgrades to 1.1.0, and asks the member at for a rollback when the run is as
-// when says. It returns the name that the rollback will have.
+// upgradeAndRollBack starts an upgrade to 1.1.0, and requests a rollback on the member at once the run satisfies when.
+// It returns the ID that the rollback will have.
 func upgradeAndRollBack(f *Cluster, at string, when func(tracking.Run) bool, then func(*Proc)) string {
 	f.T.Helper()
 	asked := requestRollbackWhen(f, at, when, then)
@@ -73,14 +73,14 @@ func requestRollbackWhen(f *Cluster, at string, when func(tracking.Run) bool, th
 	return asked
 }
 
-// A rollback that is asked for while the cluster is half-way begins by itself, whoever was
-// asked and whatever becomes of it.
+// A rollback that is requested during an upgrade starts automatically, whichever member got the request, even if that
+// member dies.
 func TestRollbackNow(t *testing.T) {
 	for _, c := range []struct {
 		name  string
-		at    string // is asked
+		at    string // the member that gets the request
 		when  func(tracking.Run) bool
-		kills bool // that member then
+		kills bool // kill that member afterwards
 	}{
 		{"the leader", "m1", InState("m2", tracking.Restarting), false},
 		{"who is next, and dies", "m3", InState("m2", tracking.Rejoining), true},
@@ -107,8 +107,7 @@ func TestRollbackNow(t *testing.T) {
 	}
 }
 
-// Where no member had the new release there is nothing to take back: what ran before the
-// upgrade is left alone, however often it is asked for.
+// If no member got the new release, the rollback changes nothing, however often it is requested.
 func TestRollbackNowOfNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")
@@ -133,8 +132,7 @@ func TestRollbackNowOfNothing(t *testing.T) {
 	})
 }
 
-// Somebody may have cancelled the upgrade while the wish was on its way: then it takes
-// back nothing that ran before.
+// If the upgrade was cancelled while the request was in flight, the rollback must not undo an earlier upgrade.
 func TestRollbackNowAfterCancel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")
@@ -158,8 +156,7 @@ func TestRollbackNowAfterCancel(t *testing.T) {
 	})
 }
 
-// Without Now it is refused while an upgrade works, and told how; with it, what has ended
-// is undone as ever.
+// During an upgrade, a rollback without Now is refused with advice. After the upgrade, Now makes no difference.
 func TestRollbackNowOrNot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
@@ -180,14 +177,13 @@ func TestRollbackNowOrNot(t *testing.T) {
 	})
 }
 
-// A run that fails while it is being cancelled is undone all the same, also if somebody
-// removes it as soon as it has failed.
+// A run that fails during its cancellation is still rolled back, even if it is unstaged right after the failure.
 func TestRollbackNowAfterFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
 		f.Machines["m3"].Edit = func(c *Config) {
 			c.ConfirmTimeout = time.Minute
-			if c.Started.Identity.Version == "1.1.0" { // it cannot even say that it is back
+			if c.Started.Identity.Version == "1.1.0" { // it cannot even report its restart
 				c.Tracking = trackingtest.Faulty(c.Tracking, func(op, _ string) (bool, error) {
 					if op == trackingtest.OpSwap {
 						return false, errors.New("read-only")
@@ -213,7 +209,7 @@ func TestRollbackNowAfterFailure(t *testing.T) {
 	})
 }
 
-// While it is going back nothing else begins, and whoever wants it to is told why.
+// While a rollback is pending, other requests are refused with that reason.
 func TestBeginWhileGoingBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
@@ -235,7 +231,7 @@ func TestBeginWhileGoingBack(t *testing.T) {
 	})
 }
 
-// Who cannot go back is named in the run, and nobody tries for ever.
+// The run names a member that cannot roll back, and does not retry forever.
 func TestRollbackNowRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
@@ -263,8 +259,7 @@ func TestRollbackNowRefused(t *testing.T) {
 	})
 }
 
-// Programs of the first release lead, or all others are that: they do not know the wish,
-// and carry it along.
+// Binaries of the first library release do not know a pending rollback, but preserve it as leaders and as followers.
 func TestRollbackNowWithEarlierPrograms(t *testing.T) {
 	for name, ids := range map[string][]string{"leader": {"m1"}, "all": {"m1", "m2", "m3"}} {
 		InBubble(t, name, func(t *testing.T) {
@@ -289,7 +284,7 @@ func TestRollbackNowWithEarlierPrograms(t *testing.T) {
 	}
 }
 
-// unaware is the record as programs see it that do not know the wish to go back.
+// unaware is the record as seen by binaries that do not know the field for a pending rollback.
 type unaware struct{ tracking.Store }
 
 func (u unaware) Load(ctx context.Context, key string) ([]byte, tracking.Revision, error) {
@@ -301,7 +296,7 @@ func (u unaware) Swap(ctx context.Context, key string, old tracking.Revision, va
 	return u.Store.Swap(ctx, key, old, bytes.Replace(value, []byte(`"unknown":{`), []byte(`"back":{`), 1))
 }
 
-// A server that is alone goes back in the same way.
+// Now also works on a standalone server.
 func TestRollbackNowAlone(t *testing.T) {
 	for state, want := range map[tracking.State]string{
 		tracking.Prepared:  "cancelled before the server was upgraded: it runs 1.0.0",

@@ -20,7 +20,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// failsEverywhere installs a 1.2.0 that the first member puts back.
+// failsEverywhere starts an upgrade to a 1.2.0 that fails on the first member.
 func failsEverywhere(f *Cluster) {
 	f.T.Helper()
 	for _, m := range f.Machines {
@@ -36,7 +36,7 @@ func failsEverywhere(f *Cluster) {
 
 func noSupervisor(context.Context, string) error { return errors.New("no supervisor") }
 
-// offers fails unless the status of every member says want of a rollback: "to members cannot".
+// offers fails unless every member's Status.Rollback matches want, in the form "to members cannot".
 func offers(f *Cluster, want string) {
 	f.T.Helper()
 	for id := range f.Machines {
@@ -55,7 +55,7 @@ func offers(f *Cluster, want string) {
 	}
 }
 
-// replace makes a member one on a new machine, which keeps nothing.
+// replace moves a member to a new machine without a previous binary.
 func replace(f *Cluster, id string) {
 	f.T.Helper()
 	f.Must(f.At(id).Journalize(func(j *journal.Journal) { *j = journal.Journal{} }))
@@ -66,8 +66,7 @@ func replace(f *Cluster, id string) {
 	f.Rest()
 }
 
-// Whatever came after the upgrade from 1.0.0 to 1.1.0, the status names the kept program, and
-// the rollback goes there.
+// Whatever follows the upgrade from 1.0.0 to 1.1.0, the status names the kept binary, and a rollback restores it.
 func TestKeptProgramIsReached(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	restored := func(before func(*Cluster), since ...string) func(*Cluster) {
@@ -85,7 +84,7 @@ func TestKeptProgramIsReached(t *testing.T) {
 	staged := func(f *Cluster) { Stage(f.T, f.At("m1"), "1.2.0") }
 	commit := func(f *Cluster) { f.Must(f.At("m1").Commit(f.Ctx, CommitOptions{})) }
 	for name, c := range map[string]struct {
-		cluster  bool // too
+		cluster  bool // also test in a cluster
 		then     func(*Cluster)
 		from, to string
 	}{
@@ -119,10 +118,10 @@ func TestKeptProgramIsReached(t *testing.T) {
 		}, "1.3.0", "1.0.0"},
 		"the record is one upgrade behind":  {false, restored(nothing, "1.2.0"), "1.2.0", "1.1.0"},
 		"the record is two upgrades behind": {true, restored(nothing, "1.2.0", "1.3.0"), "1.3.0", "1.2.0"},
-		"the old record says staged":        {false, restored(staged, "1.2.0"), "1.2.0", "1.1.0"},
-		"the old record says committed":     {true, restored(commit, "1.2.0"), "1.2.0", "1.1.0"},
-		"the old record says failed":        {false, restored(failsEverywhere, "1.3.0"), "1.3.0", "1.1.0"},
-		"the old record says rolled back": {false,
+		"the old record is staged":          {false, restored(staged, "1.2.0"), "1.2.0", "1.1.0"},
+		"the old record is committed":       {true, restored(commit, "1.2.0"), "1.2.0", "1.1.0"},
+		"the old record is failed":          {false, restored(failsEverywhere, "1.3.0"), "1.3.0", "1.1.0"},
+		"the old record is rolled back": {false,
 			restored(func(f *Cluster) { f.RollsBack("m1", RollbackOptions{}) }, "1.2.0", "1.3.0"), "1.3.0", "1.2.0"},
 	} {
 		for _, ids := range [][]string{{"m1"}, {"m1", "m2", "m3"}} {
@@ -145,7 +144,7 @@ func TestKeptProgramIsReached(t *testing.T) {
 	}
 }
 
-// A commit that came back with a backup is about an older version: a new one can be made.
+// A commit from a restored backup concerns an older version, so a new commit is possible.
 func TestCommitAfterRestoredCommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1")
@@ -164,8 +163,8 @@ func TestCommitAfterRestoredCommit(t *testing.T) {
 	})
 }
 
-// After a release that stopped half-way the first rollback undoes that alone, however often it
-// is asked for. The version before is reached by its name.
+// After a partial upgrade, a rollback undoes only that, however often it is requested. The version before must be
+// named.
 func TestRollbackGoesFurtherByName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := failed12(t)
@@ -183,8 +182,8 @@ func TestRollbackGoesFurtherByName(t *testing.T) {
 	})
 }
 
-// A replaced machine is named before anything is on record. The others go back without it, and
-// it counts for their quorum: no outage has to be allowed.
+// The refusal names a replaced machine before anything is written. The others can roll back without it, and it counts
+// toward their quorum, so no outage is needed.
 func TestRollbackWithoutWhoKeepsNothing(t *testing.T) {
 	for _, c := range []struct {
 		name, at, leader string
@@ -215,7 +214,7 @@ func TestRollbackWithoutWhoKeepsNothing(t *testing.T) {
 				}
 			}
 			_, err = f.At(c.at).Rollback(t.Context(), RollbackOptions{Forget: append([]string{"m1"}, c.replaced...)})
-			RefusedFor(t, err, map[int]string{1: "NotGone", 2: "NoPrevious"}[len(c.replaced)]) // m1 can go back
+			RefusedFor(t, err, map[int]string{1: "NotGone", 2: "NoPrevious"}[len(c.replaced)]) // m1 can roll back
 			if f.Machines["m1"].Run().Rev != before.Rev {
 				t.Errorf("something was written: %s", f.Machines["m1"].Transcript())
 			}
@@ -231,7 +230,7 @@ func TestRollbackWithoutWhoKeepsNothing(t *testing.T) {
 	}
 }
 
-// A rollback that cancels an upgrade names such a member before it cancels.
+// With Now, a member without a previous binary is reported before the upgrade is cancelled.
 func TestRollbackNowWithoutWhoKeepsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
@@ -251,8 +250,7 @@ func TestRollbackNowWithoutWhoKeepsNothing(t *testing.T) {
 	})
 }
 
-// earlierWire is a network on which members ignore the question about a rollback, as released
-// programs do.
+// earlierWire is a transport on which members ignore the rollback check, as older library versions do.
 type earlierWire struct{ http.RoundTripper }
 
 func (w earlierWire) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -281,7 +279,7 @@ func TestRollbackAmongEarlierMembers(t *testing.T) {
 		}
 		both := []string{"m2", "m3"}
 		_, err = f.At("m3").Retry(t.Context(), RetryOptions{Forget: both})
-		if no := RefusedFor(t, err, "EarlierVersion"); no.Member != "m1" { // it would find nobody to hand over to
+		if no := RefusedFor(t, err, "EarlierVersion"); no.Member != "m1" { // it would find no successor as leader
 			t.Error(no)
 		}
 		if r := f.RollsBack("m1", RollbackOptions{Forget: both}); f.Versions() != "m1 1.0.0, m2 1.1.0, m3 1.1.0" {
@@ -303,7 +301,8 @@ func (w muteWire) RoundTrip(r *http.Request) (*http.Response, error) {
 	return w.RoundTripper.RoundTrip(r)
 }
 
-// A member may have got the failed release after its last report. Nobody goes further back on that word.
+// A member may have installed the failed release since its last report, so a stale report must not select an older
+// target.
 func TestRollbackPastAFailureAsksEverybody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")

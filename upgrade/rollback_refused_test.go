@@ -15,7 +15,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// A run that brought nothing leaves nothing to undo.
+// A run that installed nothing leaves nothing to roll back.
 func TestRollbackOfNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1")
@@ -35,11 +35,11 @@ func TestRollbackOfNothing(t *testing.T) {
 		}
 		synctest.Wait()
 		_, err = f.At("m1").Rollback(t.Context(), RollbackOptions{})
-		RefusedFor(t, err, "PreviousIsRunning") // it was put back
+		RefusedFor(t, err, "PreviousIsRunning") // it was rolled back
 	})
 }
 
-// A rollback that was committed is not begun again, nor said to have been.
+// After its commit, a rollback is neither started again nor reported as started.
 func TestRollbackAfterItsCommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")
@@ -62,7 +62,7 @@ func TestRollbackAfterItsCommit(t *testing.T) {
 	})
 }
 
-// Where everybody was put back there is nothing to commit, and one version runs.
+// If all members have rolled back automatically, they run one version and there is nothing to commit.
 func TestCommitAfterPutBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
@@ -95,14 +95,13 @@ func TestCommitAfterPutBack(t *testing.T) {
 	})
 }
 
-// What keeps a member from going back is found before anything is written, whichever member
-// is asked.
+// An obstacle to a member's rollback is found before anything is written, whichever member gets the request.
 func TestClusterRollbackRefused(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for _, c := range []struct {
 		reason string
 		spoil  func(f *Cluster, m *Machine)
-		cause  string // of the host
+		cause  string // the application's error
 	}{
 		{"NoPrevious", func(f *Cluster, m *Machine) { m.Spoil(".kvd.previous", "") }, ""},
 		{"PreviousIsRunning", func(f *Cluster, m *Machine) { m.Spoil(".kvd.previous", Script("1.1.0")) }, ""},
@@ -166,8 +165,8 @@ func TestClusterRollbackPausedAndCancelled(t *testing.T) {
 		if got := f.Versions(); got != "m1 1.1.0, m2 1.0.0, m3 1.1.0" {
 			t.Fatal(got)
 		}
-		// Two versions: nothing is given up. What was cancelled is undone by another
-		// rollback, which takes the one that went back forward again, if it names the version.
+		// With two versions running, a commit is refused. Another rollback that names the newer version undoes the
+		// cancelled one.
 		err = f.At("m1").Commit(t.Context(), CommitOptions{})
 		RefusedFor(t, err, "NotFinished")
 		_, err = f.At("m2").Rollback(t.Context(), RollbackOptions{})

@@ -14,8 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// The way back outlives a turn that comes to nothing, and ends with what took its
-// place.
+// The rollback target survives an aborted turn, and lasts until another target replaces it.
 func TestJournalKeepsTheWay(t *testing.T) {
 	j := journal.Journal{Phase: journal.PhaseRunning, Run: "R2", Origin: "R1", Old: "a", New: "b", OldVersion: "1", NewVersion: "2", Confirmed: true}
 	want := journal.RollbackTarget{Run: "R1", Old: "a", New: "b", OldVersion: "1", NewVersion: "2"}
@@ -43,7 +42,7 @@ func TestJournalKeepsTheWay(t *testing.T) {
 	}
 }
 
-// A program that no longer starts, or failed here before, is not gone back to.
+// A rollback refuses a binary that no longer starts, or that has failed here before.
 func TestRollbackChecksTheProgram(t *testing.T) {
 	f := func(t *testing.T, spoil func(p *Proc, m *Machine)) error {
 		m := Swapped(t)
@@ -52,7 +51,7 @@ func TestRollbackChecksTheProgram(t *testing.T) {
 			t.Fatalf("%v: %s", err, r.FinalState)
 		}
 		defer p.Dies()
-		synctest.Wait() // until it rests: what is spoilt is its own
+		synctest.Wait() // wait until it is idle before damaging its files
 		spoil(p, m)
 		_, err := p.Rollback(t.Context(), RollbackOptions{})
 		return err

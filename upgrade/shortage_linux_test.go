@@ -12,7 +12,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// A new program that cannot write the record says why in its status, for as long as that lasts.
+// While a new binary cannot write the record, its status reports the reason.
 func TestStatusNamesAShortage(t *testing.T) {
 	for lack, todo := range map[error]string{syscall.ENOSPC: "free space", syscall.EMFILE: "limit of open files"} {
 		InBubble(t, lack.Error(), func(t *testing.T) {

@@ -13,8 +13,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// What may be skipped at the start keeps nothing from being staged, and what is skipped
-// is skipped on every member, to the end of the run.
+// Checks that Start can skip do not block staging, and a skip applies on every member until the run ends.
 func TestSkippedToTheEnd(t *testing.T) {
 	for name, c := range map[string]struct{ stage, start, server []string }{
 		"at the start":   {nil, []string{"restart-method"}, nil},
@@ -53,7 +52,7 @@ func TestSkippedToTheEnd(t *testing.T) {
 	}
 }
 
-// A check of what is staged goes on without what was skipped to stage it.
+// Checking a staged archive skips the checks that were skipped for its upload.
 func TestCheckOfWhatIsStaged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)
@@ -76,7 +75,7 @@ func TestCheckOfWhatIsStaged(t *testing.T) {
 	})
 }
 
-// A setting that no run could heed is refused where it is made.
+// New rejects an invalid SkipChecks.
 func TestSkipChecksIsChecked(t *testing.T) {
 	var no *Refusal
 	if _, err := New(Config{SkipChecks: []string{"dir-writable"}}); !errors.As(err, &no) || no.Reason != "CheckNotSkippable" {

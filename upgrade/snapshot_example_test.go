@@ -9,8 +9,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// A host with something else than Prometheus reads a snapshot whenever it is asked. Here it
-// is expvar, which serves it at /debug/vars; a callback of OpenTelemetry does the same.
+// For a monitoring system other than Prometheus, read a snapshot on each request. This example uses expvar, which
+// serves it at /debug/vars. An OpenTelemetry callback works the same way.
 func ExampleOrchestrator_Snapshot() {
 	publish := func(o interface{ Snapshot() upgrade.Snapshot }) expvar.Var {
 		return expvar.Func(func() any {
@@ -25,12 +25,12 @@ func ExampleOrchestrator_Snapshot() {
 		})
 	}
 
-	// In a host: expvar.Publish("upgrade", publish(orchestrator))
+	// In a server: expvar.Publish("upgrade", publish(orchestrator))
 	fmt.Println(publish(onTrial{}))
 	// Output: {"failed":false,"put_back_at":"2026-12-20T12:30:00Z","rejected":0,"run":"working","version":"1.1.0"}
 }
 
-// onTrial is an Orchestrator whose program is not confirmed yet.
+// onTrial stands in for an Orchestrator whose binary is not accepted yet.
 type onTrial struct{}
 
 func (onTrial) Snapshot() upgrade.Snapshot {

@@ -13,8 +13,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// What a process knows is there before Run has begun, follows the record, and tells how
-// the turn of this member went.
+// A snapshot is available before Run, follows the record, and includes the result of this member's turn.
 func TestSnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
@@ -35,7 +34,7 @@ func TestSnapshot(t *testing.T) {
 	})
 }
 
-// unhealthyAs1_1 makes version 1.1.0 no good: it is put back when its time is up.
+// unhealthyAs1_1 makes version 1.1.0 unhealthy, so that it is rolled back at its deadline.
 func unhealthyAs1_1(c *Config) {
 	c.ConfirmTimeout = 10 * time.Minute
 	if c.Started.Identity.Version == "1.1.0" {
@@ -43,8 +42,7 @@ func unhealthyAs1_1(c *Config) {
 	}
 }
 
-// Everybody can tell when a program on trial is put back, to the second, and it is put
-// back then.
+// Every member reports the rollback deadline of a binary on trial to the second, and the rollback happens then.
 func TestPutBackAt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewClusterWith(t, unhealthyAs1_1, "m1", "m2", "m3")
@@ -85,8 +83,7 @@ func TestPutBackAt(t *testing.T) {
 	})
 }
 
-// Each word of a host that is still starting gives it more time; the others hear of it,
-// and not more often than once a minute.
+// Each call of StillStarting extends the deadline. Other members learn of it at most once a minute.
 func TestPutBackAtMoves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewClusterWith(t, unhealthyAs1_1, "m1", "m2", "m3")
@@ -123,7 +120,7 @@ func TestPutBackAtMoves(t *testing.T) {
 	})
 }
 
-// A record that is out of reach holds nobody up who asks for a snapshot, and shows in it.
+// An unreachable record does not block Snapshot, and is reported in it.
 func TestSnapshotOutOfReach(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var hangs atomic.Bool
@@ -155,7 +152,7 @@ func TestSnapshotOutOfReach(t *testing.T) {
 	})
 }
 
-// hangTime is how long a hanging store takes to say no.
+// hangTime is how long a hanging store takes to fail.
 const hangTime = 3 * time.Second
 
 type hanging struct {

@@ -106,8 +106,7 @@ func TestWhileWorking(t *testing.T) {
 	})
 }
 
-// The new program is tried before anything is touched, and not by who may only
-// stage.
+// Start probes the new binary before changing anything. Stage never executes it.
 func TestProbeRefuses(t *testing.T) {
 	for name, c := range map[string]struct{ script, says string }{
 		"crashes":       {"#!/bin/sh\necho no such library >&2\nexit 127\n", "no such library"},
@@ -140,8 +139,7 @@ func TestProbeRefuses(t *testing.T) {
 	}
 }
 
-// Trust outlives releases: once a signed one was confirmed, the latch holds, and
-// the counter does not go back.
+// Once a signed release is accepted, unsigned archives and lower counters stay refused.
 func TestTrustMovesOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)
@@ -156,7 +154,7 @@ func TestTrustMovesOn(t *testing.T) {
 	})
 }
 
-// What was removed while a Start looked at it is not what this machine lacks.
+// If the archive is unstaged during Start, the refusal does not blame this machine.
 func TestUnstagedWhileStarting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)
@@ -178,8 +176,7 @@ func TestUnstagedWhileStarting(t *testing.T) {
 	})
 }
 
-// An archive takes the place of one that is staged and was not started, if it is told which.
-// A run that has begun meanwhile goes on.
+// An upload replaces the staged run that it names, unless that run has started in the meantime.
 func TestStageReplaces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)
@@ -219,7 +216,7 @@ func TestStageReplaces(t *testing.T) {
 			}
 			return n, nil
 		}), o)
-		if !errors.As(err, new(*Refusal)) { // for the run, or for the program that it has put in place by then
+		if !errors.As(err, new(*Refusal)) { // because of the run, or of the binary that it has installed
 			t.Errorf("an upload beside a run that has begun: %v", err)
 		}
 		if r := m.Run(); r.ID != st.Run || r.Status == tracking.Staged || r.Wish == tracking.Cancel {

@@ -14,7 +14,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// headIn is what check sends of an archive that is not there yet.
+// headIn returns the part of an archive that the check command sends before an upload.
 func headIn(t *testing.T, text []byte) *archive.Head {
 	t.Helper()
 	head, err := archive.ReadHead(bytes.NewReader(text), int64(len(text)))
@@ -24,8 +24,7 @@ func headIn(t *testing.T, text []byte) *archive.Head {
 	return &head
 }
 
-// A member that is gone for good keeps no release out: check, upload and start go on without
-// it, and whoever does not give it up is told how.
+// Check, Stage and Start can proceed without a permanently removed member. Otherwise they explain how to exclude it.
 func TestClusterStartsWithoutTheDead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3", "m4", "m5")
@@ -54,7 +53,7 @@ func TestClusterStartsWithoutTheDead(t *testing.T) {
 		if err := upload("m5"); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := f.At("m1").Start(t.Context(), StartOptions{By: "jane"}); err != nil { // the upload has said it
+		if _, err := f.At("m1").Start(t.Context(), StartOptions{By: "jane"}); err != nil { // the upload has excluded it
 			t.Fatal(err)
 		}
 		r := f.Ends()
@@ -64,7 +63,7 @@ func TestClusterStartsWithoutTheDead(t *testing.T) {
 	})
 }
 
-// One that died once the archive was staged is given up at the start, or while the run works.
+// A member that dies after staging can be excluded at the start, or during the run.
 func TestClusterStartForgets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3", "m4", "m5")
@@ -88,7 +87,7 @@ func TestClusterStartForgets(t *testing.T) {
 	})
 }
 
-// A run pauses by itself once as many members are upgraded as the start said, and once only.
+// A run pauses automatically after PauseAfter members, and only once.
 func TestClusterPausesAfter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")

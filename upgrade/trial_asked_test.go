@@ -9,8 +9,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// A server that ends by its context has said so when the deferred function has
-// returned, and only then.
+// When the deferred function returns, a requested shutdown is recorded if, and only if, the context is done.
 func TestAskedToEndBy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := Swapped(t)
@@ -38,7 +37,7 @@ func TestAskedToEndBy(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		s, stop = start(ctx)
 		defer GuardOf(s).Trial.End()
-		stop() // by an error
+		stop() // an exit because of an error
 		cancel()
 		synctest.Wait()
 		if GuardOf(s).Ledger.Now().Starts != 1 {
@@ -47,7 +46,7 @@ func TestAskedToEndBy(t *testing.T) {
 	})
 }
 
-// doneJustNow is done, and has told nobody so far.
+// doneJustNow is a context that is done, but has not run its AfterFunc callbacks yet.
 type doneJustNow struct{ context.Context }
 
 func (doneJustNow) Err() error                                  { return context.Canceled }

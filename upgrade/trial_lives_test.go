@@ -11,16 +11,15 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// A program whose starts all last, or are asked to end, and that never gets well
-// in any of them, is put back once they come to the time that one has; one that
-// has lost contact is not. That is so where nobody knows what a start takes, as with
-// a program before that does not measure it: else the first late stop is enough.
+// A binary that never crashes but is never healthy is rolled back once its starts add up to ConfirmTimeout, unless it
+// has lost contact. This matters if the previous binary did not measure its startup time; otherwise the first overdue
+// shutdown suffices.
 func TestStartsAddUp(t *testing.T) {
 	for name, c := range map[string]struct {
 		lives time.Duration
 		ends  func(s *Started)
-		serve bool // without contact
-		most  int  // starts; 0 if it stays
+		serve bool // it serves, without contact to the record
+		most  int  // starts until the rollback; 0 if there is none
 	}{
 		"dies late":           {90 * time.Second, func(s *Started) { GuardOf(s).Trial.End() }, false, 30},
 		"is asked to end":     {45 * time.Second, func(s *Started) { s.AskedToEnd() }, false, 40},

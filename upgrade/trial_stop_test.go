@@ -15,8 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// An operator who stops a program that should have been well long ago gets the one
-// from before. Any other stop says nothing.
+// Stopping a binary that is long overdue to become healthy causes a rollback. Other requested shutdowns do not.
 func TestStopPutsBack(t *testing.T) {
 	guarded := func(change func(*journal.Guard)) func(*Machine) {
 		return func(m *Machine) { m.Rewrite(func(j *journal.Journal) { change(j.Guard) }) }
@@ -33,10 +32,10 @@ func TestStopPutsBack(t *testing.T) {
 		GuardOf(s).Trial.Judged(time.Now(), journal.NotReady(errors.New("no licence")))
 	}
 	for name, c := range map[string]struct {
-		before func(*Machine)   // the start
+		before func(*Machine)   // called before the start
 		lives  time.Duration    // until the operator stops it
-		is     func(s *Started) // just before
-		why    string           // it is put back; "" if it stays
+		is     func(s *Started) // called just before the stop
+		why    string           // reason for the rollback; "" if there is none
 	}{
 		"hangs":                      {nil, 31 * time.Second, nil, "was stopped 31s after its start, and had not become ready (1.0.0 took "},
 		"early":                      {nil, 29 * time.Second, nil, ""},
@@ -44,7 +43,7 @@ func TestStopPutsBack(t *testing.T) {
 		"late for one that is slow":  {guarded(func(g *journal.Guard) { g.Took = time.Minute }), 181 * time.Second, nil, "(1.0.0 took 1m0s)"},
 		"nobody knows what it takes": {guarded(func(g *journal.Guard) { g.Took = 0 }), 10 * time.Minute, nil, ""},
 		"is not ready":               {nil, time.Minute, ill, "and was not healthy: is not ready: no licence (1.0.0 took "},
-		"is well":                    {nil, time.Minute, func(s *Started) { serves(s); GuardOf(s).Trial.Judged(time.Now(), journal.Failure{}) }, ""},
+		"is healthy":                 {nil, time.Minute, func(s *Started) { serves(s); GuardOf(s).Trial.Judged(time.Now(), journal.Failure{}) }, ""},
 		"nobody has looked":          {nil, time.Minute, serves, ""},
 		"is at something long":       {nil, time.Minute, func(s *Started) { s.StillStarting() }, ""},
 		"has never read the record":  {nil, time.Minute, func(s *Started) { GuardOf(s).Trial.Runs() }, ""},

@@ -12,7 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 )
 
-// A process on a file system that gives no capabilities is not to blame.
+// A binary is not blamed for missing capabilities on a file system that grants none.
 func TestRightsOf(t *testing.T) {
 	now, err := capabilities.OfProcess()
 	if err != nil {

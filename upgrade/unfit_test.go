@@ -20,14 +20,13 @@ const (
 	every      = ^capabilities.Set(0)
 )
 
-// A firstStart is one of a new program whose process has to have lowPorts and
-// rawSockets.
+// A firstStart describes the first start of a new binary that must have lowPorts and rawSockets.
 type firstStart struct {
-	calls   string // itself; 1.1.0 if ""
+	calls   string // the version that it reports; 1.1.0 if ""
 	rights  *guard.Rights
 	freely  bool // without a guard
-	closed  bool // it has closed the way back
-	started bool // what lies at the path was, in its place
+	closed  bool // it has called NoWayBack
+	started bool // set if the installed binary was started in its place
 }
 
 func (c *firstStart) boot(t *testing.T, m *Machine) (*Started, error) {
@@ -56,8 +55,7 @@ func (c *firstStart) boot(t *testing.T, m *Machine) (*Started, error) {
 	return Hosted(s, s.BootAs(Inner(p)))
 }
 
-// A start that is no good however long it lasts is not waited for: the program
-// from before is put back at once.
+// A start that can never succeed is rolled back immediately.
 func TestUnfit(t *testing.T) {
 	for name, c := range map[string]struct {
 		firstStart
@@ -82,8 +80,7 @@ func TestUnfit(t *testing.T) {
 	}
 }
 
-// There is no going back from what was not to be guarded, nor where that cannot
-// read the data any more.
+// There is no rollback if automatic rollback is off, or if the previous binary can no longer read the data.
 func TestUnfitStays(t *testing.T) {
 	for name, c := range map[string]struct {
 		firstStart
@@ -105,8 +102,7 @@ func TestUnfitStays(t *testing.T) {
 	}
 }
 
-// A process that lacks nothing that its program is to blame for is on trial like
-// any other.
+// A process that lacks nothing through its binary's fault gets an ordinary trial.
 func TestFit(t *testing.T) {
 	for name, r := range map[string]*guard.Rights{
 		"all that it has to have": {Permitted: lowPorts | rawSockets, Attainable: every},

@@ -36,11 +36,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// watchedKey makes this binary a server whose next program is watched: how that
-// one, or the old one, fares.
+// watchedKey is the variable that makes this binary a server with a watchdog. Its value names the scenario.
 const watchedKey = "LEADERLAST_TEST_WATCHED"
 
-// listenKey is the address at which it answers with its version.
+// listenKey is the variable for the address at which that server responds with its version.
 const listenKey = "KVD_TEST_LISTEN"
 
 func TestMain(m *testing.M) {
@@ -58,11 +57,11 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// A watchedServer is one life of a server in a test. It says on its standard
-// output what it does, and ends when its standard input does.
+// A watchedServer is one process of a test server. It logs its actions to standard output, and exits when standard
+// input closes.
 type watchedServer struct {
 	how     string
-	version string // the last two bytes of the program
+	version string // the last two bytes of the binary
 	sockets *restart.Sockets
 	*Started
 	listener net.Listener
@@ -79,7 +78,7 @@ func (s *watchedServer) must(err error) {
 	}
 }
 
-// inheritance writes what this child has of its parent that is the library's.
+// inheritance prints any state of the library that this child has inherited.
 func inheritance() {
 	for _, kv := range os.Environ() {
 		name, _, _ := strings.Cut(kv, "=")
@@ -97,8 +96,7 @@ func inheritance() {
 	os.Exit(0)
 }
 
-// leavesNothing starts a child, as any server may, and says what that has
-// inherited that it should not have.
+// leavesNothing starts a child, as any server may, and reports anything that has leaked into it.
 func (s *watchedServer) leavesNothing() {
 	cmd := exec.Command("/proc/self/exe")
 	cmd.Env = append(os.Environ(), watchedKey+"=inherits")
@@ -135,7 +133,7 @@ func (s *watchedServer) main() {
 	s.sockets = sockets
 	s.Started, err = Boot(Identity{Product: "kvd", Version: s.version})
 	s.must(err)
-	if s.version == "v2" && s.how == "never well" {
+	if s.version == "v2" && s.how == "never healthy" {
 		s.guard.Trial.Runs() // from here on, the guard waits for the first contact with the record
 	}
 	s.leavesNothing()
@@ -157,7 +155,7 @@ func (s *watchedServer) main() {
 	os.Exit(0)
 }
 
-// listen answers whoever asks, once the server is ready.
+// listen responds to clients once the server is ready.
 func (s *watchedServer) listen() {
 	l, err := s.sockets.Listen(context.Background(), "tcp", os.Getenv(listenKey))
 	s.must(err)
@@ -184,14 +182,14 @@ func (s *watchedServer) beforeBoot() {
 		}
 		s.say("closed")
 		s.wait()
-	case "is told to end":
+	case "is asked to stop":
 		s.say("serves")
 		s.wait()
 		time.Sleep(time.Minute) // the signal is on its way
 	}
 }
 
-// next is the new program on trial.
+// next plays the new binary on trial.
 func (s *watchedServer) next() {
 	k := s.guard.Life.Get()
 	unwatched := func() {
@@ -205,9 +203,9 @@ func (s *watchedServer) next() {
 	case "is killed":
 		syscall.Kill(os.Getpid(), syscall.SIGKILL)
 	case "stops":
-		s.say("stops") // and is judged by the watcher alone
+		s.say("stops") // only the watchdog can detect this
 		syscall.Kill(os.Getpid(), syscall.SIGSTOP)
-	case "never well":
+	case "never healthy":
 		go func() {
 			for range time.Tick(10 * time.Millisecond) {
 				s.guard.Trial.Judged(time.Now(), journal.CauseOther.Failure("has no licence"))
@@ -242,10 +240,10 @@ func (s *watchedServer) next() {
 		}
 		s.must(s.NoWayBack(context.Background()))
 		os.Exit(3)
-	case "dies in putting back":
-		// As far as the seal, and no further.
+	case "dies in its rollback":
+		// Record the start of a rollback, but do not perform it.
 		s.guard.Life.Say(guard.WordReturns)
-		s.must(s.guard.Ledger.Seal(func(j *journal.Journal) { j.Phase, j.Why = journal.PhaseReturning, "was never well" }))
+		s.must(s.guard.Ledger.Seal(func(j *journal.Journal) { j.Phase, j.Why = journal.PhaseReturning, "was never healthy" }))
 		syscall.Kill(os.Getpid(), syscall.SIGKILL)
 	}
 }
@@ -259,13 +257,13 @@ func (s *watchedServer) config(method restart.Method) Config {
 	}
 }
 
-// confirm ends the trial, as the acceptance of the new program does.
+// confirm ends the trial, as the acceptance of the new binary does.
 func (s *watchedServer) confirm() {
 	parts := turn.Parts{Started: s.guard, Log: hclog.NewNullLogger(), Staging: new(staging.Stager)}
 	s.must(turn.NewTrial(parts, turn.TrialConfig{}).End(context.Background(), decide.View{}, true))
 }
 
-// leave is the old program in its turn.
+// leave plays the old binary in its turn.
 func (s *watchedServer) leave() {
 	ctx := context.Background()
 	s.say("listens")
@@ -277,7 +275,7 @@ func (s *watchedServer) leave() {
 	if s.how == "old is killed" {
 		method.Restart = func(context.Context, string) error { return syscall.Kill(os.Getpid(), syscall.SIGKILL) }
 	}
-	if s.how == "never well" { // the watcher gives it a minute for the way to Boot
+	if s.how == "never healthy" { // the watchdog allows a minute to reach Boot
 		become := method.Restart
 		method.Restart = func(ctx context.Context, path string) error {
 			s.must(s.guard.Ledger.Edit(func(j *journal.Journal) {
@@ -290,14 +288,14 @@ func (s *watchedServer) leave() {
 	}
 	c := s.config(method)
 	switch s.how {
-	case "stops", "never well":
+	case "stops", "never healthy":
 		c.ConfirmTimeout = 10 * time.Second
 	case "hangs before Boot":
 		c.ConfirmTimeout = 500 * time.Millisecond
 	case "exits, and clients left slowly":
 		c.ConfirmTimeout, c.StopTimeout = 3*time.Second, 100*time.Millisecond
 		c.Drain = func(context.Context) (func(), error) {
-			time.Sleep(9 * time.Second) // both, and more than the five that a watcher gives besides
+			time.Sleep(9 * time.Second) // longer than both timeouts plus the watchdog's five-second margin
 			return nil, nil
 		}
 	}
@@ -321,7 +319,7 @@ func (s *watchedServer) leave() {
 		Turns: []tracking.Turn{{Member: "m1", Digest: string(archive.DigestOf(next))}}}}))
 	s.must(o.binaries.Discard(ctx))
 	after, _ := os.ReadDir("/proc/self/fd")
-	if len(after) > len(before)+1 { // the poller's
+	if len(after) > len(before)+1 { // one belongs to the network poller
 		s.say("%d descriptors, %d before", len(after), len(before))
 	}
 	kids, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/children", os.Getpid(), os.Getpid()))

@@ -20,8 +20,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 )
 
-// A watchedTest is a server in a directory of its own, and all processes that
-// come of it.
+// A watchedTest is a server in its own directory, with all the processes that it starts.
 type watchedTest struct {
 	t     *testing.T
 	how   string
@@ -64,7 +63,7 @@ func startWatched(t *testing.T, how string) *watchedTest {
 	return w
 }
 
-// start starts what lies at the path.
+// start starts the installed binary.
 func (w *watchedTest) start() {
 	t := w.t
 	t.Helper()
@@ -99,8 +98,8 @@ func (w *watchedTest) start() {
 	})
 }
 
-// clients ask again and again, each on a connection of its own, until want has
-// answered after stop was called. None may be refused or left without an answer.
+// clients sends requests on fresh connections until, after stop is called, version want has responded. Every request
+// must get a response.
 func (w *watchedTest) clients() (stop func(want string)) {
 	answers, over := make(chan string), make(chan struct{})
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
@@ -162,8 +161,7 @@ func (w *watchedTest) line(text string) string {
 	}
 }
 
-// end waits until no process is left, and wants version at the path and nothing
-// left over.
+// end waits until all processes have exited, and checks that version is installed and no files are left over.
 func (w *watchedTest) end(version string) {
 	w.t.Helper()
 	w.input.Close()
@@ -191,7 +189,7 @@ func (w *watchedTest) end(version string) {
 	for _, e := range entries {
 		switch e.Name() {
 		case "kvd", "next", ".kvd.previous", ".kvd.upgrade.json", ".kvd.upgrade.json.spare": // no Run ends the turn here
-		case ".kvd.upgrade.list", "..kvd.upgrade.json.tmp-0": // nor does one of the new program sweep
+		case ".kvd.upgrade.list", "..kvd.upgrade.json.tmp-0": // and no Run of the new binary sweeps
 			if version != "v2" {
 				w.t.Error("left over: ", e.Name())
 			}
@@ -201,8 +199,7 @@ func (w *watchedTest) end(version string) {
 	}
 }
 
-// A new program that comes to nothing is put back by the watcher, and the old one
-// serves. Clients wait for that.
+// The watchdog rolls back a failed binary, and clients wait until the previous one serves.
 func TestWatcherPutsBack(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel() // it waits most of the time
@@ -212,8 +209,8 @@ func TestWatcherPutsBack(t *testing.T) {
 		"is killed":            "died before it was confirmed (signal: killed)",
 		"hangs before Boot":    "did not become ready within 500ms" + guard.MoreTime,
 		"stops":                "was not confirmed within 10s of its start, and hung",
-		"never well":           "has no licence, 3s after its start" + guard.MoreTime,
-		"dies in putting back": "was never well",
+		"never healthy":        "has no licence, 3s after its start" + guard.MoreTime,
+		"dies in its rollback": "was never healthy",
 		"old is killed":        "died before it became ready (signal: killed)",
 
 		"exits, and clients left slowly": "died before it became ready (exit status 3)",
@@ -225,7 +222,7 @@ func TestWatcherPutsBack(t *testing.T) {
 			t.Parallel()
 			w := startWatched(t, how)
 			stop := func(string) {}
-			if how != "never well" { // that puts it back by itself
+			if how != "never healthy" { // in that scenario the binary rolls itself back
 				stop = w.clients()
 				w.line("; the watchdog rolls back to the previous binary and starts it")
 			}
@@ -238,7 +235,7 @@ func TestWatcherPutsBack(t *testing.T) {
 	}
 }
 
-// A watcher goes when there is nothing to be watched any more.
+// The watchdog exits when there is nothing left to monitor.
 func TestWatcherEnds(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel() // it waits most of the time
@@ -267,14 +264,14 @@ func TestWatcherEnds(t *testing.T) {
 	})
 	t.Run("SIGTERM", func(t *testing.T) {
 		t.Parallel()
-		w := startWatched(t, "is told to end")
+		w := startWatched(t, "is asked to stop")
 		w.line("serves")
 		w.cmd.Process.Signal(syscall.SIGTERM) // which it does not handle
 		w.end("v2")
 	})
 	t.Run("Ctrl-C", func(t *testing.T) {
 		t.Parallel()
-		w := startWatched(t, "is told to end")
+		w := startWatched(t, "is asked to stop")
 		w.line("serves")
 		syscall.Kill(-w.cmd.Process.Pid, syscall.SIGINT)
 		w.end("v2")
@@ -290,14 +287,13 @@ func TestWatcherEnds(t *testing.T) {
 	})
 }
 
-// Whoever asks a server to end, and starts it at once, finds its port free, in whatever
-// state its trial was.
+// After a requested shutdown in any state of the trial, the port is free for an immediate start.
 func TestWatcherLetsGo(t *testing.T) {
 	t.Parallel() // it waits most of the time
 	for how, state := range map[string]string{
-		"is told to end":  "serves", // before Boot, and has no handler
-		"ends when asked": "serves",
-		"confirmed":       "unwatched",
+		"is asked to stop": "serves", // before Boot, and has no handler
+		"ends when asked":  "serves",
+		"confirmed":        "unwatched",
 	} {
 		t.Run(how, func(t *testing.T) {
 			t.Parallel()
@@ -315,10 +311,10 @@ func TestWatcherLetsGo(t *testing.T) {
 	}
 }
 
-// A port that the new program closes is free, although that is on trial still.
+// A port that the new binary closes is free, even during its trial.
 func TestWatcherLetsGoOfClosed(t *testing.T) {
 	t.Parallel()
-	for _, how := range []string{"closes", "closes before Boot"} { // that one does not tell
+	for _, how := range []string{"closes", "closes before Boot"} { // the latter does not notify the watchdog
 		t.Run(how, func(t *testing.T) {
 			t.Parallel()
 			w := startWatched(t, how)
@@ -338,7 +334,7 @@ func TestWatcherLetsGoOfClosed(t *testing.T) {
 	}
 }
 
-// Without a watcher that watches nothing is replaced.
+// Nothing is replaced if the watchdog fails to start.
 func TestWatcherDoesNotStart(t *testing.T) {
 	t.Parallel() // it waits most of the time
 	w := startWatched(t, "watcher dies")
@@ -349,7 +345,7 @@ func TestWatcherDoesNotStart(t *testing.T) {
 	w.end("v1")
 }
 
-// What has closed the way back is started once more, and is what it is.
+// After NoWayBack, the watchdog starts the new binary once more instead of rolling back.
 func TestWatcherNoWayBack(t *testing.T) {
 	t.Parallel() // it waits most of the time
 	w := startWatched(t, "closes the way")

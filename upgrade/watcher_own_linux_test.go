@@ -13,8 +13,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/watchdog"
 )
 
-// A process that is asked to watch another program than its own does not: it may
-// have rights by its file that whoever asks has not.
+// A watchdog refuses to monitor a binary other than its own, because its file may have privileges that the caller
+// lacks.
 func TestWatcherOwnProgramOnly(t *testing.T) {
 	t.Setenv(watchedKey, "watches") // the processes that are started begin with Probe
 	self, err := os.Executable()

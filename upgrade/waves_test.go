@@ -20,11 +20,12 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// A waveFleet has the members m00, which leads, m01 and so on. Its record takes time, and notes what becomes of the run.
+// A waveFleet has the members m00 (the leader), m01 and so on. Its record adds latency, and logs the changes to the
+// run.
 type waveFleet struct {
 	*Servers
 	ids  []string
-	deaf atomic.Bool // to nudges
+	deaf atomic.Bool // members receive no nudges
 
 	mu        sync.Mutex
 	grants    []string // the members of each swap that has granted any
@@ -292,7 +293,7 @@ func TestFailuresInWaves(t *testing.T) {
 	}
 }
 
-// A retry keeps the rollout. The member that has put the release back fails its check, which counts as a failure.
+// A retry keeps the rollout. The member that rolled the release back fails its check, which counts as a failure.
 func TestRetryGoesOnWithoutAFailedCanary(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	inWaveFleet(t, 5, nil, func(t *testing.T, f *waveFleet) {

@@ -25,7 +25,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// booted returns a server whose program is a file of the test.
+// booted returns a booted server whose binary is a temporary file.
 func booted(t *testing.T) *Server {
 	t.Helper()
 	program := filepath.Join(t.TempDir(), "hello")
@@ -65,8 +65,8 @@ func TestEverySettingIsPassedOn(t *testing.T) {
 	}
 }
 
-// The stops run the last one first, each when the server before has returned, even if its stop failed.
-// Upgrade.Stop is for restarts alone.
+// Stop functions run in reverse order. Each waits for the previous server to return, even if its stop failed.
+// Upgrade.Stop is called only in restarts.
 func TestStopsAtTheEnd(t *testing.T) {
 	s, events, full := booted(t), make(chan string, 10), errors.New("the disk is full")
 	s.Upgrade.Stop = func(context.Context) error { events <- "Upgrade.Stop"; return nil }
@@ -119,7 +119,7 @@ func TestStopsFitIntoTheLease(t *testing.T) {
 	}
 }
 
-// A server that returns by itself ends Run, after the stops.
+// If a server returns without being stopped, Run calls the stop functions and returns.
 func TestServerReturns(t *testing.T) {
 	for _, returns := range []error{nil, errors.New("too many open files")} {
 		s, stopped := booted(t), false
@@ -130,7 +130,7 @@ func TestServerReturns(t *testing.T) {
 	}
 }
 
-// A server that its stop does not end is cut off. That is no failure, and hides none.
+// A server that ignores its stop function is abandoned. That is not an error, and hides no other error.
 func TestStopIsTooSlow(t *testing.T) {
 	for _, other := range []error{nil, errors.New("the disk is full")} {
 		s := booted(t)
@@ -144,8 +144,8 @@ func TestStopIsTooSlow(t *testing.T) {
 	}
 }
 
-// A program that cannot serve, or is asked to end before it does, reads nothing: what waits is for the
-// next one. It calls the stops of OnStop alone.
+// A process that fails or shuts down before serving leaves queued clients for the next one. It calls only the stop
+// functions of OnStop.
 func TestEndBeforeServing(t *testing.T) {
 	for _, keys := range [][]string{nil, {os.Args[0]}} {
 		s, closed := booted(t), false
@@ -163,11 +163,11 @@ func TestEndBeforeServing(t *testing.T) {
 	}
 }
 
-// When Run fails, Close closes, unless this binary is on trial.
+// After Run has failed, Close really closes a socket, unless the binary is on trial.
 func TestCloseAfterAFailure(t *testing.T) {
 	for _, from := range []string{"", "0.9.0"} {
 		s, addr := booted(t), proctest.Listen(t).Addr().String()
-		s.Started.UpgradedFrom, s.Keys = from, []string{os.Args[0]} // which is no key
+		s.Started.UpgradedFrom, s.Keys = from, []string{os.Args[0]} // not a valid key
 		pc, err := s.ListenPacket("udp", addr)
 		if err != nil {
 			t.Fatal(err)
@@ -185,7 +185,7 @@ func TestCloseAfterAFailure(t *testing.T) {
 	}
 }
 
-// Clients that wait because nobody has called Run are explained in the log.
+// The log explains why clients wait if Run is never called.
 func TestRunIsForgotten(t *testing.T) {
 	var log bytes.Buffer
 	s, addr := booted(t), proctest.Listen(t).Addr().(*net.TCPAddr).IP.String()
@@ -203,7 +203,7 @@ func TestRunIsForgotten(t *testing.T) {
 	}
 }
 
-// Under a framework, data that Boot would copy only after they are opened are refused.
+// Under a framework, Config.Data requires an explicit Boot, because an implicit one would copy the data too late.
 func TestDataNeedAnEarlyBoot(t *testing.T) {
 	s := &Server{Config: Config{Product: "hello", Version: "1.0.0"}}
 	s.Data.Path = filepath.Join(t.TempDir(), "data")

@@ -25,8 +25,8 @@ func read(path string) (string, error) {
 	return string(b), err
 }
 
-// A copy lives until the commit, and where the format has changed a rollback is refused. Only that
-// asks about data that are open. The hooks of the host are called too.
+// A copy is kept until the commit, and a format change refuses a rollback. Only a rollback inspects open data. The
+// application's own hooks are still called.
 func TestAttach(t *testing.T) {
 	for _, format := range []string{"1", "2"} {
 		path, open := filepath.Join(t.TempDir(), "kv"), false
@@ -68,7 +68,7 @@ func TestAttach(t *testing.T) {
 	}
 }
 
-// A program leaves the copy for itself once the host has closed the data, and only then.
+// The old binary makes the copy itself, but only if the application has closed the data successfully.
 func TestStopLeavesACopy(t *testing.T) {
 	for _, stop := range []error{nil, errors.New("busy")} {
 		t.Chdir(t.TempDir())

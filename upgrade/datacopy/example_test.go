@@ -29,7 +29,7 @@ func checkSchema(path string) error {
 	return nil
 }
 
-// With package httpserver the data are ready once Boot has returned.
+// With package httpserver, open the data after Boot has returned.
 func Example() {
 	self := httpserver.New(httpserver.Config{Product: "notes", Version: "1.1.0", Keys: []string{"release.pub"},
 		Data: datacopy.Config{Path: "notes.db", Check: checkSchema}}) // a file, or a directory

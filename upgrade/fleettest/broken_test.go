@@ -18,7 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// A broken Fleet does one thing wrong: what is not nil replaces that part of its Handle.
+// A broken is a Fleet with one defect. Each non-nil field replaces that part of its Handle.
 type broken struct {
 	*Handle
 	store tracking.Store
@@ -65,7 +65,7 @@ func (v brokenView) Members(ctx context.Context) ([]cluster.Member, error) {
 	return v.b.view(v.Membership.Members(ctx))
 }
 
-// each has b change every member in its views.
+// each makes b apply f to every member that it lists.
 func (b *broken) each(f func(*cluster.Member)) {
 	b.view = func(all []cluster.Member, err error) ([]cluster.Member, error) {
 		for i := range all {
@@ -75,14 +75,14 @@ func (b *broken) each(f func(*cluster.Member)) {
 	}
 }
 
-// joinsWith has b name other keys as its own.
+// joinsWith makes b join with modified keys.
 func (b *broken) joinsWith(change func([]string) []string) {
 	b.join = func(ctx context.Context, id cluster.MemberID, keys []string) cluster.Membership {
 		return b.Handle.Join(ctx, id, change(keys))
 	}
 }
 
-// firstLeader has b show no other leader than the first that it has seen, for as long as keep says so.
+// firstLeader makes b report the first leader that it saw, as long as keep returns true.
 func (b *broken) firstLeader(keep func(listed bool) bool) {
 	var first cluster.MemberID
 	b.view = func(all []cluster.Member, err error) ([]cluster.Member, error) {
@@ -263,7 +263,7 @@ func tryInBubble(t *testing.T, c clause, ruin func(*broken)) (err error) {
 			ruin(b)
 			return b
 		}})
-		time.Sleep(time.Hour) // for calls that were given up
+		time.Sleep(time.Hour) // let abandoned calls return
 	})
 	return err
 }

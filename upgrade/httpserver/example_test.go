@@ -15,8 +15,8 @@ import (
 
 var version = "1.0.0" // go build -ldflags '-X main.version=1.1.0'
 
-// This is the whole main function of a server that replaces its own program. Its operator
-// runs "hello upgrade hello-1.1.0.zip" in the same directory.
+// This is the whole main function of a self-upgrading server. To upgrade it, run "hello upgrade hello-1.1.0.zip" in the
+// same directory.
 func Example() {
 	self := httpserver.New(httpserver.Config{Product: "hello", Version: version, Keys: []string{"release.pub"}})
 	http.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
@@ -27,8 +27,7 @@ func Example() {
 	}
 }
 
-// What the next program opens too, a database or a file, is opened after Boot and closed
-// in Stop.
+// Open a database, or any file that the next binary also opens, after Boot, and close it in Stop.
 func ExampleServer_Boot() {
 	self := httpserver.New(httpserver.Config{Product: "hello", Version: version, Keys: []string{"release.pub"}})
 	if err := self.Boot(); err != nil { // a failed new version is rolled back here, before it opens the file

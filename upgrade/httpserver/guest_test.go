@@ -19,7 +19,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// With Admin set, what is not ours reaches the handler as it came.
+// With Admin set, all other requests reach the application's handler unchanged.
 func TestRequestsUntouched(t *testing.T) {
 	s := config(t)
 	s.Admin = func(*http.Request) error { return errors.New("no") }
@@ -47,7 +47,7 @@ func TestRequestsUntouched(t *testing.T) {
 	}
 }
 
-// serving starts s, and returns once it serves. What Serve returns comes on ended.
+// serving starts s, and returns once it serves. ended receives the result of Serve.
 func serving(t *testing.T, s *Server, srv *http.Server) (host string, ended <-chan error) {
 	t.Helper()
 	l, serves, result := proctest.Listen(t), make(chan struct{}), make(chan error, 1)
@@ -104,8 +104,7 @@ func (l lines) await(text string) {
 	}
 }
 
-// Whatever keeps the command socket from being made, the server serves, the log says why, and
-// the socket is made once that is over.
+// If the command socket cannot be created, the server still serves, logs the reason, and creates it later.
 func TestSocketTrouble(t *testing.T) {
 	for name, block := range map[string]func(path string) (io.Closer, error){
 		"a file": func(path string) (io.Closer, error) { return os.Create(path) },

@@ -31,7 +31,7 @@ func awaitAnswer(t *testing.T, host, path, want string) {
 
 func TestHealth(t *testing.T) {
 	backend := fleettest.NewMemory(fleettest.MemoryConfig{})
-	backend.SetAway(true) // that blocks no start
+	backend.SetAway(true) // an outage does not block the start
 	var ill atomic.Bool
 	s := config(t)
 	s.Fleet, s.Health, s.HealthDelay = backend.Handle(), "/healthz", 2*time.Second

@@ -14,8 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// A host may give each right by itself, and have the whole API below its prefix beside
-// what it serves there.
+// An application can grant each permission separately, and mount the whole API next to its own routes.
 func TestRights(t *testing.T) {
 	s := config(t)
 	s.Mux = http.NewServeMux()
@@ -32,7 +31,7 @@ func TestRights(t *testing.T) {
 		text string
 	}{
 		"/system/upgrade/status?view=2": {http.StatusOK, `"hello"`},
-		"/system/upgrade/peer/report":   {http.StatusForbidden, "members"}, // whatever the host says
+		"/system/upgrade/peer/report":   {http.StatusForbidden, "members"}, // even if the application allows it
 		"/profiles":                     {http.StatusOK, "[]"},
 		"/info":                         {http.StatusOK, "host: /api/v3/info"},
 		"/nothing":                      {http.StatusNotFound, `"Messages"`},
@@ -51,8 +50,8 @@ func TestRights(t *testing.T) {
 	}
 }
 
-// What members ask is answered where the host serves it, and nothing else is. A member that
-// has yet to start says so: it is not one of an earlier version, which knows no such route.
+// Peers serves only the routes for members. A starting member reports that it is starting, so that it is not mistaken
+// for an older library version without those routes.
 func TestPeers(t *testing.T) {
 	s := config(t)
 	l := proctest.Listen(t)
@@ -75,8 +74,7 @@ func TestPeers(t *testing.T) {
 	ask("/system/upgrade/status", http.StatusForbidden)
 }
 
-// Without the socket others may enter the directory; and who is told that the server
-// serves can end it.
+// With NoSocket, other users may access the directory. An error from Serving stops the server.
 func TestNoSocket(t *testing.T) {
 	s := config(t)
 	if err := os.Mkdir(s.Dir, 0o755); err != nil {
@@ -93,7 +91,7 @@ func TestNoSocket(t *testing.T) {
 	}
 }
 
-// A request that does not end is cut off when its time is up, and a stop is no failure.
+// A shutdown aborts a hanging request after its timeout, and does not report that as an error.
 func TestShutdownCutsOff(t *testing.T) {
 	s := config(t)
 	s.ShutdownTimeout = 50 * time.Millisecond

@@ -31,10 +31,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// socketName is that of the socket for commands in Dir.
+// socketName is the name of the command socket in Dir.
 const socketName = "socket"
 
-// config is that of a server whose program is a file of the test.
+// config returns a booted server whose binary is a temporary file.
 func config(t *testing.T) *Server {
 	t.Helper()
 	program := filepath.Join(t.TempDir(), "hello")
@@ -54,7 +54,7 @@ func config(t *testing.T) *Server {
 	return s
 }
 
-// begin serves until stop is called, which returns what Serve did.
+// begin serves until stop is called. stop returns the result of Serve.
 func begin(t *testing.T, s *Server, srv *http.Server) (host string, stop func() error) {
 	t.Helper()
 	free := proctest.Listen(t)
@@ -111,10 +111,10 @@ func get(t *testing.T, url string, header ...string) (int, string) {
 
 const statusPath = httpapi.DefaultPrefix + "/system/upgrade/status?view=2"
 
-// appHandler answers everything, so that it can be told who was asked.
+// appHandler responds to every path with a marker, so that tests can see which handler got a request.
 var appHandler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprintf(w, "host: %s", r.URL.Path) })
 
-// Over the port of the server nobody may upgrade unless the host says who.
+// Remote upgrades are refused unless the application authorizes them.
 func TestAdmin(t *testing.T) {
 	s := config(t)
 	host, stop := begin(t, s, &http.Server{Handler: appHandler})
@@ -146,7 +146,7 @@ func TestAdmin(t *testing.T) {
 		{statusPath, "Bearer admin", http.StatusOK, `"hello"`},
 		{httpapi.DefaultPrefix + "/system/upgrade/peer/report", "Bearer admin", http.StatusForbidden, "members"},
 		{"/", "", http.StatusOK, "host: /"},
-		{httpapi.DefaultPrefix + "/users", "", http.StatusOK, "host: "}, // the host's own API lies beside ours
+		{httpapi.DefaultPrefix + "/users", "", http.StatusOK, "host: "}, // the application's routes share the prefix
 	} {
 		var header []string
 		if c.token != "" {
@@ -173,8 +173,7 @@ func command(t *testing.T, s *Server, args ...string) (int, string) {
 	return code, out.String()
 }
 
-// Where no server is found, the command says where it looked, what is missing there, and
-// which directory is the right one.
+// If no server is found, the command reports where it looked, what is missing, and the right directory.
 func TestCommandsElsewhere(t *testing.T) {
 	work := t.TempDir()
 	t.Chdir(work)
@@ -208,8 +207,8 @@ func TestCommandsElsewhere(t *testing.T) {
 	}
 }
 
-// The commands find the server by its directory, whatever it serves on, and need no
-// login. The socket of a server that was killed is in nobody's way.
+// The commands find the server through its directory, whatever its port, and need no login. The stale socket of a
+// killed server is replaced.
 func TestCommands(t *testing.T) {
 	s := config(t)
 	if code, text := command(t, s, "status"); code == 0 || !strings.Contains(text, "no server was found with "+s.Dir) {
@@ -241,7 +240,7 @@ func TestCommands(t *testing.T) {
 	}
 }
 
-// What is wrong with the settings is said at the start, with what to do.
+// Invalid settings are reported at startup, with a remedy.
 func TestSettings(t *testing.T) {
 	key, err := archive.GenerateKey()
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 )
 
-// behind is a cluster whose local member has what the others have once there is closed.
+// behind is a membership whose Sync blocks until the channel there is closed.
 type behind struct {
 	cluster.Membership
 	asked func()
@@ -32,7 +32,7 @@ func (b behind) Sync(ctx context.Context) error {
 	}
 }
 
-// A member opens its port before it has what the others have, and lets nobody in until then.
+// A member opens its port immediately, but accepts clients only once it is up to date.
 func TestClientsWaitForSync(t *testing.T) {
 	s := config(t)
 	s.SyncTimeout = time.Hour
@@ -64,7 +64,7 @@ func TestClientsWaitForSync(t *testing.T) {
 	}
 }
 
-// A member that cannot get what the others have serves all the same, and says so.
+// A member that cannot catch up serves anyway, and logs a warning.
 func TestServesWithoutSync(t *testing.T) {
 	for name, c := range map[string]struct {
 		limit time.Duration

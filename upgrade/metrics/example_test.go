@@ -10,7 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/metrics"
 )
 
-// A host that has a registry adds the collector to it. This one has none yet.
+// This example creates a registry. If your application already has one, add the collector to it.
 func Example() {
 	var o *upgrade.Orchestrator // from upgrade.New
 

@@ -12,7 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// What a member that does not lead really exports sets the alert off while another hangs, and not while a healthy one is on trial.
+// A follower's real metrics fire the alert while another member hangs, but not while a healthy member is on trial.
 func TestHangAlertsThroughAnotherMember(t *testing.T) {
 	const alert = `[{exp_labels: {job: kvd, member: m2, severity: warning}, exp_annotations: {summary: ` +
 		`"m2 is not healthy after its restart, and rolls back in 9m 0s. Next: upgrade status"}}]`

@@ -23,10 +23,10 @@ type source upgrade.Snapshot
 
 func (s source) Snapshot() upgrade.Snapshot { return upgrade.Snapshot(s) }
 
-// at is the second n.
+// at returns the Unix time n.
 func at(n int64) time.Time { return time.Unix(n, 0) }
 
-// busy knows of everything that there is a metric for.
+// busy has a value for every metric.
 var busy = Config{
 	Source: source{
 		Product: "kvd", Version: "1.1.0", Failing: at(7), PutBack: at(8), Previous: "1.0.0", Rejected: 2, Expected: "1.2.0",
@@ -62,7 +62,7 @@ func scrape(t *testing.T, c Config) string {
 	return w.Body.String()
 }
 
-// samples is a scrape without its comments and the statuses that are not.
+// samples strips the comments and the inactive statuses from a scrape.
 func samples(text string) string {
 	var b strings.Builder
 	for line := range strings.Lines(text) {
@@ -160,7 +160,7 @@ func TestLabelsAreText(t *testing.T) {
 	}
 }
 
-// promtool runs the tool of Prometheus, which finds fault with names, units and rules.
+// promtool runs Prometheus's linter for names, units and rules.
 func promtool(t *testing.T, stdin string, args ...string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), hosttest.Tool(t, "promtool"), args...)
@@ -174,7 +174,7 @@ func TestNamesAreConventional(t *testing.T) {
 	promtool(t, scrape(t, busy), "check", "metrics")
 }
 
-// The series of a wave are those of its turns, and one for the wait that tells most.
+// A wave exports series for each turn, and one for the most significant wait.
 func TestMetricsOfAWave(t *testing.T) {
 	s := source{Run: tracking.Run{ID: "A", Status: tracking.Working, Wave: tracking.Wave{Of: "A", Number: 3}}}
 	for i := range 50 {

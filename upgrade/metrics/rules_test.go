@@ -48,7 +48,7 @@ func TestEachRuleFiresAndIsQuiet(t *testing.T) {
 	}
 }
 
-// shapes returns the series in text as their names with those of their labels, but for the two that Prometheus adds.
+// shapes returns the metric and label names of each series in text, without the two labels that Prometheus adds.
 func shapes(text string) (all []string) {
 	label := regexp.MustCompile(`(\w+)="`)
 	for _, series := range regexp.MustCompile(`(?m)(?:^|series: ')(leaderlast_\w+)(\{.*?"\})?`).FindAllStringSubmatch(text, -1) {
@@ -64,7 +64,7 @@ func shapes(text string) (all []string) {
 	return all
 }
 
-// The alerts ask for nothing that no member tells, and are tested with series as members tell them.
+// The alerts use only exported metrics, and their tests use series of the exported shape.
 func TestRulesFitTheMetrics(t *testing.T) {
 	told := scrape(t, busy)
 	names, tested := regexp.MustCompile(`leaderlast_\w+`).FindAllString(read(t, rules), -1), shapes(read(t, ruleTests...))

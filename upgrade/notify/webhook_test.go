@@ -38,7 +38,7 @@ func hook(t *testing.T, path string, h http.HandlerFunc) (*httptest.Server, func
 	return s, send
 }
 
-// The example of the specification, with its key: what others compute as well.
+// The signature matches the example in the Standard Webhooks specification.
 func TestSign(t *testing.T) {
 	key := []byte{0x31, 0xf2, 0x90, 0xf6, 0xbf, 0x06, 0x29, 0x8a, 0xab, 0x4f, 0x08, 0xd4, 0x3c, 0x3f, 0x08, 0x2c, 0xf6, 0x48, 0xa3, 0x62, 0xda, 0x2d, 0xa4, 0xb0}
 	got := sign(key, "msg_p5jXN8AQM9LWM0D4loKWxJek", "1614265330", []byte(`{"test": 2432232314}`))
@@ -103,8 +103,7 @@ func TestNotices(t *testing.T) {
 	}
 }
 
-// What goes wrong at the other end is told with its host, and without the address: that may
-// be all that it takes to post there.
+// Errors name the webhook's host but not its URL, which may be enough to post there.
 func TestWebhookFaults(t *testing.T) {
 	followed := false
 	for name, c := range map[string]struct {
@@ -142,7 +141,7 @@ func TestWebhookFaults(t *testing.T) {
 	}
 }
 
-// Who refuses the connection, or never answers, is tried again.
+// A refused connection or a timeout is retried.
 func TestWebhookUnreached(t *testing.T) {
 	s, send := hook(t, "/secret", nil)
 	s.Close()
@@ -170,7 +169,7 @@ func TestWebhookIsGivenUpAfterADay(t *testing.T) {
 	}
 }
 
-// What somebody has typed wrong is told at the start, and not shown.
+// An invalid address or secret is reported at startup, without revealing it.
 func TestWebhookSettings(t *testing.T) {
 	const good = "https://hooks.invalid/x"
 	for _, c := range []struct{ address, secret, says string }{

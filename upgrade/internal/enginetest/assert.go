@@ -12,13 +12,14 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// InBubble runs a test in a bubble of its own.
+// InBubble runs f as a subtest in its own testing/synctest bubble.
 func InBubble(t *testing.T, name string, f func(t *testing.T)) {
 	t.Helper()
 	t.Run(name, func(t *testing.T) { synctest.Test(t, f) })
 }
 
-// WantPutBack boots the old program and expects it to tell.
+// WantPutBack boots m and checks that it has rolled back from 1.1.0 to 1.0.0 for a reason that contains why. It also
+// checks that the run has failed, and that 1.1.0 starts again only if the failed-before check is skipped.
 func WantPutBack(t *testing.T, m *Machine, why string) {
 	t.Helper()
 	p := m.Boot()
@@ -31,11 +32,11 @@ func WantPutBack(t *testing.T, m *Machine, why string) {
 		!strings.Contains(r.FinalState, why) {
 		t.Errorf("%v: the run is %s %s: %s", err, r.Status, r.Reason, r.FinalState)
 	}
-	synctest.Wait() // for what it writes after the end
+	synctest.Wait() // let it finish its writes after the run
 	if left := m.Leftovers(); len(left) > 0 {
 		t.Errorf("left beside the program: %v", left)
 	}
-	// It is remembered, and refused unless somebody means it.
+	// The failed release is remembered, and refused unless the operator skips that check.
 	if err := p.Unstage(t.Context(), upgrade.UnstageOptions{}); err != nil {
 		t.Fatal(err)
 	}

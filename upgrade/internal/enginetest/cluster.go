@@ -17,8 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// A Cluster is a cluster of machines, each of which somebody starts again whenever
-// its process ends.
+// A Cluster is a simulated cluster of Machines, each with a supervisor that restarts its process whenever it exits.
 type Cluster struct {
 	T        *testing.T
 	Ctx      context.Context
@@ -30,13 +29,13 @@ type Cluster struct {
 
 	mu      sync.Mutex
 	alive   map[string]*Proc
-	left    map[string]bool // by our own hand, and not back yet
-	Out     []string        // members that went away to restart, in their order
-	down    int             // how many of them are away now
+	left    map[string]bool // members that exited to restart, and are not back yet
+	Out     []string        // members that have restarted, in order
+	down    int             // how many of them are down now
 	Away    time.Duration
-	elected time.Time // when somebody may have come to lead
+	elected time.Time // when the leader last changed
 	edit    func(*upgrade.Config)
-	Fixed   bool // leadership cannot be handed over
+	Fixed   bool // leadership cannot be transferred
 }
 
 // NewCluster starts a cluster of members of version 1.0.0; m1 leads. It ends with
@@ -46,7 +45,7 @@ func NewCluster(t *testing.T, ids ...string) *Cluster {
 	return NewClusterWith(t, nil, ids...)
 }
 
-// NewClusterWith is NewCluster, of members that are configured by edit.
+// NewClusterWith is like NewCluster, but calls edit on the Config of every process.
 func NewClusterWith(t *testing.T, edit func(*upgrade.Config), ids ...string) *Cluster {
 	t.Helper()
 	f := &Cluster{T: t, edit: edit, Sim: clustertest.NewSim(), Record: trackingtest.NewMemory(),
@@ -64,6 +63,8 @@ func NewClusterWith(t *testing.T, edit func(*upgrade.Config), ids ...string) *Cl
 	return f
 }
 
+// Add creates and starts a supervised machine for member id. The test fails if that member restarts while another is
+// down for a restart, or while it leads and could transfer leadership.
 func (f *Cluster) Add(id string) {
 	m := NewMachine(f.T)
 	m.ID, m.sim, m.Record = id, f.Sim, f.Record
@@ -83,7 +84,7 @@ func (f *Cluster) Add(id string) {
 		if f.down++; f.down > 1 {
 			f.T.Errorf("%d members are away at once", f.down)
 		}
-		// Who comes to lead at this very moment could not know.
+		// A member that was elected at this very instant could not have known.
 		if f.Leader() == m.ID && len(f.Machines) > 1 && !f.Fixed && time.Since(f.elected) > 0 {
 			f.T.Errorf("%s goes away while it leads", m.ID)
 		}
@@ -92,7 +93,7 @@ func (f *Cluster) Add(id string) {
 	f.wg.Go(func() { f.supervise(m) })
 }
 
-// supervise starts the program of m again and again.
+// supervise boots m, and boots it again f.Away after each exit, until the test ends.
 func (f *Cluster) supervise(m *Machine) {
 	for f.Ctx.Err() == nil {
 		p := m.Boot()
@@ -118,13 +119,14 @@ func (f *Cluster) supervise(m *Machine) {
 	}
 }
 
-// StayAway is how long a member that ends from now on is away.
+// StayAway sets how long members that exit from now on stay down.
 func (f *Cluster) StayAway(d time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.Away = d
 }
 
+// elect holds an election if one is needed, and records the time if the leader changes.
 func (f *Cluster) elect() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -133,6 +135,7 @@ func (f *Cluster) elect() {
 	}
 }
 
+// Leader returns the ID of the current leader, or "" if there is none.
 func (f *Cluster) Leader() string {
 	all, err := f.Sim.Handles()[0].Members(f.Ctx)
 	if err != nil {
@@ -146,6 +149,7 @@ func (f *Cluster) Leader() string {
 	return ""
 }
 
+// At returns the latest process of member id.
 func (f *Cluster) At(id string) *Proc {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -168,6 +172,7 @@ func (f *Cluster) Ends() tracking.Run {
 	}
 }
 
+// Versions returns the installed version of each member, such as "m1 1.0.0, m2 1.1.0".
 func (f *Cluster) Versions() string {
 	var all []string
 	for id, m := range f.Machines {
@@ -177,6 +182,7 @@ func (f *Cluster) Versions() string {
 	return strings.Join(all, ", ")
 }
 
+// Start stages version 1.1.0 on the member at, and starts the upgrade.
 func (f *Cluster) Start(at string, opt upgrade.StartOptions) {
 	f.T.Helper()
 	Stage(f.T, f.At(at), "1.1.0")
@@ -185,7 +191,7 @@ func (f *Cluster) Start(at string, opt upgrade.StartOptions) {
 	}
 }
 
-// TranscriptHas fails unless the transcript has a line of that type.
+// TranscriptHas fails the test unless a line of the run's transcript contains both typ and text.
 func (f *Cluster) TranscriptHas(typ, text string) {
 	f.T.Helper()
 	log := f.Machines["m1"].Transcript()
@@ -197,7 +203,7 @@ func (f *Cluster) TranscriptHas(typ, text string) {
 	f.T.Errorf("no line %s with %q:\n%s", typ, text, log)
 }
 
-// Gone waits until the record is a tombstone.
+// Gone waits until the run has been removed from the record.
 func (f *Cluster) Gone() {
 	f.T.Helper()
 	for since := tracking.Revision(""); f.Machines["m1"].Run().Status != tracking.None; {

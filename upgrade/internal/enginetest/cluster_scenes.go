@@ -22,7 +22,7 @@ func (f *Cluster) UpgradesTo(version string) tracking.Run {
 	return f.Ends()
 }
 
-// Restart ends all processes, and waits until the next ones have settled.
+// Restart kills all processes, and waits until their successors have settled.
 func (f *Cluster) Restart() {
 	for id := range f.Machines {
 		f.At(id).Kill(ErrKilled)
@@ -31,7 +31,7 @@ func (f *Cluster) Restart() {
 	synctest.Wait()
 }
 
-// Pastless is the record as a program uses it that knows of no history.
+// Pastless is a store that refuses to load the history, to simulate an older library version that has none.
 type Pastless struct{ tracking.Store }
 
 var errPastless = errors.New("an earlier program does not do this")
@@ -56,7 +56,7 @@ func (f *Cluster) Goes(version string) {
 	synctest.Wait()
 }
 
-// Stops upgrades the cluster to version, and cancels that when one member is done.
+// Stops starts an upgrade to version and cancels it during the turn of m2, which keeps the new version.
 func (f *Cluster) Stops(version string) {
 	f.T.Helper()
 	f.Sim.Lead("m1")
@@ -74,8 +74,7 @@ func (f *Cluster) Stops(version string) {
 	}
 }
 
-// Back rolls the cluster back, and fails unless all members then run version, and the
-// record says so.
+// Back rolls the cluster back, and fails the test unless all members and the record then have version.
 func (f *Cluster) Back(version string) {
 	f.T.Helper()
 	if _, err := f.At("m3").Rollback(f.T.Context(), upgrade.RollbackOptions{}); err != nil {
@@ -97,10 +96,10 @@ func (f *Cluster) Unstage() {
 	synctest.Wait()
 }
 
-// Rest lets a member that was killed come back.
+// Rest waits long enough for a killed member to restart.
 func (f *Cluster) Rest() { time.Sleep(5 * time.Second) }
 
-// Upgraded is a cluster that has finished an upgrade to 1.1.0.
+// Upgraded returns a cluster that has finished an upgrade to 1.1.0.
 func Upgraded(t *testing.T, ids ...string) *Cluster {
 	t.Helper()
 	f := NewCluster(t, ids...)
@@ -121,7 +120,7 @@ func (f *Cluster) Must(err error) {
 	}
 }
 
-// Install upgrades to version, and returns the run once it has ended.
+// Install is like UpgradesTo, but names no operator, and lets the members settle afterwards.
 func (f *Cluster) Install(version string) tracking.Run {
 	f.T.Helper()
 	Stage(f.T, f.At("m1"), version)
@@ -132,7 +131,7 @@ func (f *Cluster) Install(version string) tracking.Run {
 	return r
 }
 
-// RecordKeys is an empty record.
+// RecordKeys returns the record's keys with nil values, which Restore treats as an empty record.
 func (f *Cluster) RecordKeys() map[string][]byte {
 	keys := map[string][]byte{tracking.KeyRun: nil, tracking.KeyPlan: nil, tracking.KeyHistory: nil}
 	for id := range f.Machines {
@@ -141,7 +140,7 @@ func (f *Cluster) RecordKeys() map[string][]byte {
 	return keys
 }
 
-// BackUp returns the record as it is now.
+// BackUp returns a copy of the record, for Restore.
 func (f *Cluster) BackUp() map[string][]byte {
 	saved := f.RecordKeys()
 	for key := range saved {
@@ -152,7 +151,7 @@ func (f *Cluster) BackUp() map[string][]byte {
 	return saved
 }
 
-// Restore puts a record in place while all members are down.
+// Restore kills all members, overwrites the record with saved, and lets them restart.
 func (f *Cluster) Restore(saved map[string][]byte) {
 	for id := range f.Machines {
 		f.At(id).Kill(ErrKilled)
@@ -167,7 +166,7 @@ func (f *Cluster) Restore(saved map[string][]byte) {
 	f.Rest()
 }
 
-// RollsBack fails unless a rollback that is asked for at a member finishes.
+// RollsBack requests a rollback on the member at, and returns the run. It fails the test unless the run finishes.
 func (f *Cluster) RollsBack(at string, opt upgrade.RollbackOptions) tracking.Run {
 	f.T.Helper()
 	id, err := f.At(at).Rollback(f.Ctx, opt)

@@ -16,7 +16,7 @@ type Trap struct {
 	acting chan struct{} // is closed when act has returned; nil until a trap has sprung
 }
 
-// inLoop is the key of a value that the context of Run has, and that of an operator lacks.
+// inLoop is the key of a context value that distinguishes the engine's loop from operator requests.
 type inLoop struct{}
 
 // trapped is a store whose swaps spring a trap.
@@ -28,7 +28,7 @@ type trapped struct {
 func (s trapped) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
 	t := s.trap
 	t.hold(ctx)
-	t.mu.Lock() // over the swap too: whoever reads its value finds the trap sprung
+	t.mu.Lock() // held during the swap, so that any reader of the new value finds the trap sprung
 	rev, err := s.Store.Swap(ctx, key, old, value)
 	if err == nil && key == tracking.KeyRun && t.when != nil {
 		if r, err := tracking.DecodeRun(value); err == nil && t.when(r) {
@@ -46,8 +46,7 @@ func (s trapped) Load(ctx context.Context, key string) ([]byte, tracking.Revisio
 	return s.Store.Load(ctx, key)
 }
 
-// hold keeps the loop of a member waiting while the test acts. What the test itself asks of a
-// member goes through.
+// hold blocks a member's loop while the trap's action runs. Requests from the test itself are not blocked.
 func (t *Trap) hold(ctx context.Context) {
 	t.mu.Lock()
 	acting := t.acting
@@ -57,7 +56,8 @@ func (t *Trap) hold(ctx context.Context) {
 	}
 }
 
-// Once calls act when the run is as ok says, in the middle of the step that made it so.
+// Once calls act the first time that a run satisfying ok is written, before any member proceeds. The test fails if that
+// never happens.
 func (f *Cluster) Once(ok func(tracking.Run) bool, act func()) {
 	f.T.Helper()
 	done := make(chan struct{})
@@ -73,6 +73,7 @@ func (f *Cluster) Once(ok func(tracking.Run) bool, act func()) {
 	})
 }
 
+// InState returns a condition that is true while the turn of member is in state.
 func InState(member string, state tracking.State) func(tracking.Run) bool {
 	return func(r tracking.Run) bool {
 		t := r.Turn(member)

@@ -15,10 +15,11 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// A clusterWire takes requests between the members of a cluster to the methods that
-// a handler would call: no sockets, so that it works in a bubble.
+// A clusterWire is an http.RoundTripper that turns requests between members into direct method calls. It uses no
+// sockets, so it works in a synctest bubble.
 type clusterWire struct{ f *Cluster }
 
+// ErrAway is the error of a request to a member that is down.
 var ErrAway = errors.New("connection refused")
 
 func (w clusterWire) RoundTrip(r *http.Request) (*http.Response, error) {

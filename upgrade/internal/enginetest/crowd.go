@@ -32,30 +32,31 @@ import (
 
 const peerToken = "Bearer the members' own"
 
-// hangLimit ends a wait that would never end. In real time, under the race detector on a busy machine, a few megabytes
-// take half a minute.
+// hangLimit is the timeout for waits that may hang. It is long because a few megabytes take half a minute under the
+// race detector on a busy machine.
 const hangLimit = 3 * time.Minute
 
-// A Crowd is a cluster in one process: each member with an HTTP server, an archive store and an Orchestrator of its
-// own, over one record. The first of them leads.
+// A Crowd is an in-process cluster whose members communicate over HTTP and never restart. Each has its own server,
+// archive store and Orchestrator, and all share one record. The first member leads.
 //
-// Members that ask each other need a bubble: they wait at most two seconds for an answer.
+// Use a synctest bubble if members query each other, because they wait at most two seconds for a response.
 type Crowd struct {
 	T       testing.TB
 	Sim     *clustertest.Sim
 	Record  *trackingtest.Memory
 	Members map[string]*Member
-	Edit    func(id string, c *upgrade.Config) // of every member that is added
+	Edit    func(id string, c *upgrade.Config) // edits the Config of every member that boots
 	Key     archive.PrivateKey
 
 	pipes     *Pipes // nil in a benchmark, which measures loopback
 	transport *http.Transport
 }
 
+// A Member is one server of a Crowd.
 type Member struct {
 	*upgrade.Orchestrator
 	id    string
-	Path  string // of its program
+	Path  string // path of its binary
 	Srv   *httptest.Server
 	Blobs archive.Store
 	Wire  *Wire // its requests to others
@@ -65,11 +66,13 @@ type Member struct {
 	boots int
 }
 
+// NewCrowd starts a Crowd with the given members.
 func NewCrowd(t testing.TB, ids ...string) *Crowd {
 	t.Helper()
 	return CrowdWith(t, nil, ids...)
 }
 
+// CrowdWith is like NewCrowd, but calls edit on each member's Config.
 func CrowdWith(t testing.TB, edit func(id string, c *upgrade.Config), ids ...string) *Crowd {
 	t.Helper()
 	key, err := archive.GenerateKey()
@@ -92,7 +95,7 @@ func CrowdWith(t testing.TB, edit func(id string, c *upgrade.Config), ids ...str
 	return c
 }
 
-// Join makes a member that is in the cluster, but runs nothing yet.
+// Join adds a member to the cluster without starting its engine. It responds with 404 until Boot.
 func (c *Crowd) Join(id string, leads bool) *Member {
 	c.T.Helper()
 	m := &Member{id: id, Path: filepath.Join(hosttest.FastDir(c.T), "kvd"), Blobs: &archivetest.Memory{}, Wire: &Wire{}}
@@ -111,6 +114,7 @@ func (c *Crowd) Join(id string, leads bool) *Member {
 	return m
 }
 
+// serve starts an HTTP server for member id, in memory or, in a benchmark, on loopback.
 func (c *Crowd) serve(id string, h http.Handler) *httptest.Server {
 	if c.pipes == nil {
 		return httptest.NewServer(h)
@@ -120,6 +124,7 @@ func (c *Crowd) serve(id string, h http.Handler) *httptest.Server {
 	return s
 }
 
+// Boot starts a new Orchestrator and its HTTP API on m, and returns m once it runs.
 func (c *Crowd) Boot(m *Member) *Member {
 	c.T.Helper()
 	started, err := upgrade.BootAt(m.Path, upgrade.Identity{Product: "kvd", Version: "1.0.0"}, upgrade.Process{})
@@ -163,7 +168,7 @@ func (c *Crowd) Boot(m *Member) *Member {
 	return m
 }
 
-// Release is an archive of the crowd's product with size bytes of ballast.
+// Release returns a signed archive of version, padded with size bytes.
 func (c *Crowd) Release(version string, size int) archivetest.Packed {
 	c.T.Helper()
 	return archivetest.Pack(c.T, archivetest.Spec{
@@ -172,7 +177,7 @@ func (c *Crowd) Release(version string, size int) archivetest.Packed {
 	})
 }
 
-// noise is the same for the same size, and cannot be compressed.
+// noise returns size deterministic, incompressible bytes.
 func noise(size int) []byte {
 	b := make([]byte, 0, size+32)
 	for sum := sha256.Sum256([]byte("noise")); len(b) < size; sum = sha256.Sum256(sum[:]) {
@@ -193,7 +198,7 @@ func (c *Crowd) Report(id string) tracking.Report {
 	return load(c.T, c.Record, tracking.MemberKey(id), tracking.DecodeReport)
 }
 
-// Until waits until the record is as ok wants it.
+// Until waits until ok returns true, checking after each change of the record. It fails the test after hangLimit.
 func (c *Crowd) Until(what string, ok func() bool) {
 	c.T.Helper()
 	ctx, cancel := context.WithTimeout(c.T.Context(), hangLimit)
@@ -215,21 +220,20 @@ func (c *Crowd) Until(what string, ok func() bool) {
 	}
 }
 
-// Holds reports whether the store of member has the archive, whole, and what is
-// in it.
+// Holds returns nil if the store of member id has the complete archive p and its unpacked files.
 func (c *Crowd) Holds(id string, p archivetest.Packed) error {
 	_, err := archive.Check(c.T.Context(), noPut{c.Members[id].Blobs}, p.Digest, p.Policy)
 	return err
 }
 
-// noPut is a store that takes nothing.
+// noPut is an archive store that refuses writes.
 type noPut struct{ archive.Store }
 
 func (noPut) Put(context.Context, archive.Digest, io.Reader) (archive.Digest, error) {
 	return "", errors.New("was not there")
 }
 
-// Empty reports whether the store of a member is.
+// Empty reports whether the archive store of member id is empty.
 func (c *Crowd) Empty(id string) bool {
 	for range c.Members[id].Blobs.List(context.Background()) {
 		return false
@@ -237,6 +241,7 @@ func (c *Crowd) Empty(id string) bool {
 	return true
 }
 
+// WriteProgram writes a fake binary for this platform to path. text distinguishes it from others.
 func WriteProgram(t testing.TB, path, text string) {
 	t.Helper()
 	if err := os.WriteFile(path, archivetest.Program(Platform(), text), 0o755); err != nil {

@@ -13,22 +13,24 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 )
 
-// A Wire makes requests as its owner, and does to them what a test wants.
+// A Wire is a member's HTTP transport. It adds the members' token, and lets a test intercept requests and responses.
 type Wire struct {
 	next http.RoundTripper
 
 	mu     sync.Mutex
 	before func(r *http.Request) error
 	after  func(r *http.Request, resp *http.Response)
-	seen   []string // of archives: host, range, status
+	seen   []string // archive requests: host, range, status
 }
 
+// Set installs hooks that may fail each request and modify each response. Either may be nil.
 func (w *Wire) Set(before func(*http.Request) error, after func(*http.Request, *http.Response)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.before, w.after = before, after
 }
 
+// Asked returns the archive requests so far, each as "URL RANGE STATUS".
 func (w *Wire) Asked() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -63,6 +65,7 @@ func (w *Wire) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
+// IsBlob reports whether r requests an archive from another member.
 func IsBlob(r *http.Request) bool { return strings.Contains(r.URL.Path, "/peer/blob/") }
 
 // Cut ends a body with an error after Left bytes.
@@ -84,7 +87,7 @@ func (c *Cut) Read(p []byte) (int, error) {
 
 func Platform() archive.Platform { return archive.Platform{OS: runtime.GOOS, Arch: runtime.GOARCH} }
 
-// Unread is a body that must not be touched.
+// Unread is a reader that fails the test if it is read.
 type Unread struct{ T *testing.T }
 
 func (u Unread) Read([]byte) (int, error) {

@@ -25,13 +25,13 @@ type Servers struct {
 	T       *testing.T
 	Ctx     context.Context
 	Backend *fleettest.Memory
-	Edit    func(id string, c *upgrade.Config) // of every process that boots; may be nil
+	Edit    func(id string, c *upgrade.Config) // edits the Config of every process that boots; may be nil
 	all     sync.WaitGroup
 	key     *archive.PrivateKey // signs the releases; nil if they are unsigned
 
 	mu       sync.Mutex
 	machines map[string]*server
-	restarts []string // of members by themselves, in their order
+	restarts []string // members that the engine has restarted, in order
 }
 
 type server struct {
@@ -39,7 +39,7 @@ type server struct {
 	proc    *Proc
 	handle  *fleettest.Handle
 	stopped bool
-	ended   chan struct{} // closed when nobody starts it again
+	ended   chan struct{} // closed once the server is no longer restarted
 }
 
 // NewServers starts a fleet of version 1.0.0, whose first member leads. It ends with the test.
@@ -55,7 +55,7 @@ func NewServers(t *testing.T, edit func(id string, c *upgrade.Config), ids ...st
 	return f
 }
 
-// Add starts a new machine with the program of that version.
+// Add starts a new machine with the binary of version.
 func (f *Servers) Add(id, version string) {
 	s := &server{Machine: NewMachine(f.T)}
 	s.ID = id
@@ -104,14 +104,16 @@ func (f *Servers) Start(id string) {
 	synctest.Wait()
 }
 
-// Kill ends the process of a member without a word, and Terminate as SIGTERM does. Nobody starts it again.
+// Kill stops a member as a crash would, without leaving the fleet. It is not restarted.
 func (f *Servers) Kill(id string) {
 	f.server(id).handle.SetAway(true)
 	f.stop(id, func(p *Proc) { p.Guard.Trial.End() })
 }
 
+// Terminate stops a member as SIGTERM would. It is not restarted.
 func (f *Servers) Terminate(id string) { f.stop(id, func(p *Proc) { p.Guard.AskedToEnd() }) }
 
+// stop disables the restarts of member id, calls before, kills the process and waits for its exit.
 func (f *Servers) stop(id string, before func(*Proc)) {
 	f.locked(func() { f.machines[id].stopped = true })
 	s := f.server(id)
@@ -120,18 +122,22 @@ func (f *Servers) stop(id string, before func(*Proc)) {
 	<-s.ended
 }
 
-// At returns the latest process of a member, Machine its machine, and Link its way to the backend.
-func (f *Servers) At(id string) *Proc               { return f.server(id).proc }
-func (f *Servers) Machine(id string) *Machine       { return f.server(id).Machine }
+// At returns the latest process of member id.
+func (f *Servers) At(id string) *Proc { return f.server(id).proc }
+
+// Machine returns the machine of member id.
+func (f *Servers) Machine(id string) *Machine { return f.server(id).Machine }
+
+// Link returns the connection of member id to the fleet's backend.
 func (f *Servers) Link(id string) *fleettest.Handle { return f.server(id).handle }
 
-// Restarts returns the members that have restarted by themselves since the last call.
+// Restarts returns the members that the engine has restarted since the last call, separated by spaces.
 func (f *Servers) Restarts() (ids string) {
 	f.locked(func() { ids, f.restarts = strings.Join(f.restarts, " "), nil })
 	return ids
 }
 
-// Rest lets time pass.
+// Rest advances the fake clock by d, and waits until all goroutines are blocked.
 func (f *Servers) Rest(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
@@ -179,14 +185,14 @@ func (f *Servers) Ends(want tracking.Status) tracking.Run {
 	return r
 }
 
-// Upgrade brings the fleet to version, asked at a member.
+// Upgrade upgrades the fleet to version through the member at, and fails the test unless the run finishes.
 func (f *Servers) Upgrade(at, version string) tracking.Run {
 	f.T.Helper()
 	f.Begin(at, version)
 	return f.Ends(tracking.Finished)
 }
 
-// Have fails the test unless the machines have those programs, such as "a 1.0.0, b 1.1.0".
+// Have fails the test unless the installed versions are as in want, such as "a 1.0.0, b 1.1.0".
 func (f *Servers) Have(want string) {
 	f.T.Helper()
 	var ids, all []string
@@ -199,7 +205,7 @@ func (f *Servers) Have(want string) {
 	}
 }
 
-// Status returns what a member says of the member id.
+// Status returns the status of member id, as the member at reports it.
 func (f *Servers) Status(at, id string) upgrade.StatusMember {
 	f.T.Helper()
 	s, err := f.At(at).Status(f.Ctx)

@@ -32,31 +32,32 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// A Machine is a server in a test: a directory with a program, a record and an
-// archive store that outlive its processes.
+// A Machine is a simulated server: a directory with a binary, a record and an archive store, which outlive its
+// processes.
 type Machine struct {
 	T      *testing.T
-	Path   string // of the program
+	Path   string // path of the binary
 	Record *trackingtest.Memory
 	Blobs  *archivetest.Memory
 
-	ID      string                // of the member
+	ID      string                // member ID
 	sim     *clustertest.Sim      // nil: a cluster of one
-	peers   http.RoundTripper     // of the other members; nil if there are none
+	peers   http.RoundTripper     // reaches the other members; nil if there are none
 	booted  func(*Proc)           // is called before the loop of a new process begins
 	Leaving func()                // is called when a process is about to restart
-	Seen    func(tracking.Run)    // is called when a swap of the run has happened, before its caller knows
-	trap    *Trap                 // of the cluster that it is a part of, if any
-	Edit    func(*upgrade.Config) // of every process that boots
-	Damaged bool                  // the journal is, and the start says so
+	Seen    func(tracking.Run)    // is called after each write of the run, before Swap returns
+	trap    *Trap                 // the trap of its Cluster, if any
+	Edit    func(*upgrade.Config) // edits the Config of every process that boots
+	Damaged bool                  // the journal is damaged, so Boot tolerates an error
 	Boots   int
 	Execs   int
-	Crash   int  // kills the process at this operation on the record; 0 never
-	After   bool // the operation is applied before it dies
+	Crash   int  // number of the write to the record that kills the process; 0 for none
+	After   bool // that write is applied before the process dies
 	Ops     atomic.Int64
 	Killed  atomic.Int64
 }
 
+// NewMachine returns a standalone machine with version 1.0.0 installed and no process running.
 func NewMachine(t *testing.T) *Machine {
 	t.Helper()
 	m := &Machine{T: t, ID: "m1", Path: filepath.Join(hosttest.FastDir(t), "kvd"), Record: trackingtest.NewMemory(),
@@ -67,12 +68,13 @@ func NewMachine(t *testing.T) *Machine {
 	return m
 }
 
-// Ballast may stand before a Script, to make it as large as a program. It begins with the texts that programs are scanned for.
+// Ballast returns a prefix that makes a Script as large as a real binary. It begins with the markers that binaries are
+// scanned for.
 var Ballast = sync.OnceValue(func() string {
 	return "#!/bin/sh\n# LEADERLAST_PROBE json:\"args_sum\n#" + strings.Repeat(" ", 4<<20) + "\n"
 })
 
-// Installed is the version that starting the server would start.
+// Installed returns the version of the binary on disk.
 func (m *Machine) Installed() string {
 	m.T.Helper()
 	b, err := os.ReadFile(m.Path)
@@ -88,14 +90,13 @@ func (m *Machine) Installed() string {
 	return ""
 }
 
-// Leftovers are the files beside the program that should not be there once
-// nothing is in flight.
+// Leftovers returns the files next to the binary that should not remain after a turn.
 func (m *Machine) Leftovers() []string {
 	return slices.DeleteFunc(m.Beside(), func(name string) bool { return strings.HasPrefix(name, ".kvd.kept.") })
 }
 
-// Beside are the files beside the program but for those that are always there. Programs
-// that a rollback may go to are among them unless all members run one version.
+// Beside returns the files in the binary's directory, other than the binary, the previous binary and the journal. They
+// include additional rollback targets unless all members run one version.
 func (m *Machine) Beside() []string {
 	entries, err := os.ReadDir(filepath.Dir(m.Path))
 	if err != nil {
@@ -112,10 +113,11 @@ func (m *Machine) Beside() []string {
 	return left
 }
 
-// Boot starts the program at the path.
+// Boot starts a simulated process of the installed binary, with a running engine. If that start rolls back, Boot starts
+// the restored binary.
 func (m *Machine) Boot() *Proc {
 	m.T.Helper()
-	swap.AwaitForks() // the child of a parallel test has the last process's lock on the program until its exec
+	swap.AwaitForks() // a parallel test's child holds the previous process's lock on the binary until its exec
 	m.Boots++
 	p := &Proc{Ended: make(chan struct{})}
 	p.Ctx, p.Kill = context.WithCancelCause(m.T.Context())
@@ -129,13 +131,13 @@ func (m *Machine) Boot() *Proc {
 		return ErrKilled
 	}
 	own.Clock = NewClock()
-	own.Parent = os.Getpid // who waits for it is in the same process here
+	own.Parent = os.Getpid // here the parent runs in the same process
 	own.Exit = func(int) { p.Kill(ErrKilled) }
 	program, err := upgrade.ProgramAt(m.Path)
 	if err == nil {
 		err = own.BootAs(Inner(program))
 	}
-	if errors.Is(err, ErrKilled) && !m.Damaged { // this start has put the previous program back
+	if errors.Is(err, ErrKilled) && !m.Damaged { // this start has rolled back
 		p.Kill(ErrKilled)
 		return m.Boot()
 	}
@@ -198,8 +200,8 @@ func (m *Machine) Boot() *Proc {
 	return p
 }
 
-// watched is a store that tells of the runs that are swapped into it. It fails the test for a value
-// with a text that fmt could not format: vet accepts any verb for an error.
+// watched is a store that passes each written run to seen. It fails the test if a value contains a fmt formatting
+// error, which vet misses because it accepts any verb for an error.
 type watched struct {
 	tracking.Store
 	t    testing.TB
@@ -226,15 +228,14 @@ func (m *Machine) membership() cluster.Membership {
 	return cluster.Single(cluster.MemberID(m.ID), "http://"+m.ID)
 }
 
-// Live boots the machine again and again until the run of the record has ended, and
-// the last program rests.
+// Live boots the machine after each exit until the run has ended. It then stops the last process and returns the run.
 func (m *Machine) Live() tracking.Run {
 	m.T.Helper()
 	for range 20 {
 		p := m.Boot()
 		run, err := p.EndOfRun()
 		if err == nil {
-			synctest.Wait() // for what it tidies up after the end
+			synctest.Wait() // let it clean up after the run
 		}
 		p.Kill(ErrKilled)
 		<-p.Ended
@@ -271,7 +272,7 @@ func (m *Machine) Transcript() string {
 	return b.String()
 }
 
-// Spoil replaces a file beside the program, or removes it.
+// Spoil replaces the file name in the binary's directory with content, or removes it if content is empty.
 func (m *Machine) Spoil(name, content string) {
 	m.T.Helper()
 	path := filepath.Join(filepath.Dir(m.Path), name)

@@ -15,7 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// Put has an operator put a program at the path, as a package manager does.
+// Put installs the binary of version without the engine, as a package manager would.
 func (m *Machine) Put(version string) {
 	m.T.Helper()
 	if err := errors.Join(os.WriteFile(m.Path+".new", []byte(Script(version)), 0o755), os.Rename(m.Path+".new", m.Path)); err != nil {
@@ -23,8 +23,8 @@ func (m *Machine) Put(version string) {
 	}
 }
 
-// Unwell is a machine whose new program runs, is on trial, and never gets ready;
-// the record is out of its reach while away.
+// Unwell returns a machine and its process, whose new binary is on trial and never becomes ready. The record is
+// unreachable for it while away is true.
 func Unwell(t *testing.T, away *atomic.Bool) (*Machine, *Proc) {
 	m := NewMachine(t)
 	m.Edit = func(c *upgrade.Config) {
@@ -51,8 +51,7 @@ func Unwell(t *testing.T, away *atomic.Bool) (*Machine, *Proc) {
 	return m, q
 }
 
-// Swapped is a machine whose new program has been put in place, and whose process
-// is gone.
+// Swapped returns a machine in the middle of an upgrade: 1.1.0 is installed, but has not started yet.
 func Swapped(t *testing.T) *Machine {
 	m := NewMachine(t)
 	p := m.Boot()
@@ -67,7 +66,7 @@ func Swapped(t *testing.T) *Machine {
 	return m
 }
 
-// Start is Boot and nothing else.
+// Start simulates only the call of upgrade.Boot, without an engine. The error wraps ErrKilled if it rolls back.
 func (m *Machine) Start() (*upgrade.Started, error) {
 	m.T.Helper()
 	s := guard.NewStarted(guard.Identity{Product: "kvd", Version: m.Installed()})
@@ -79,7 +78,7 @@ func (m *Machine) Start() (*upgrade.Started, error) {
 	return Hosted(s, s.BootAs(Inner(p)))
 }
 
-// Begun is a machine whose first process has staged 1.1.0 and started it.
+// Begun returns a machine and its first process, which has staged 1.1.0 and started the upgrade.
 func Begun(t *testing.T, edit func(*upgrade.Config)) (*Machine, *Proc) {
 	t.Helper()
 	m := NewMachine(t)
@@ -92,14 +91,14 @@ func Begun(t *testing.T, edit func(*upgrade.Config)) (*Machine, *Proc) {
 	return m, p
 }
 
-// UnreadyAs makes the program of that version say that it is not ready.
+// UnreadyAs makes the Ready hook fail with why, if c belongs to a binary of version.
 func UnreadyAs(c *upgrade.Config, version, why string) {
 	if c.Started.Identity.Version == version {
 		c.Ready = func(context.Context) error { return errors.New(why) }
 	}
 }
 
-// DiesAtEachStart has the program at the path use up its starts: it is put back.
+// DiesAtEachStart simulates crashes of the installed binary until it is rolled back.
 func (m *Machine) DiesAtEachStart() {
 	m.T.Helper()
 	for range 3 {
@@ -107,27 +106,27 @@ func (m *Machine) DiesAtEachStart() {
 		if err != nil {
 			m.T.Fatal(err)
 		}
-		GuardOf(s).Trial.End() // dead
+		GuardOf(s).Trial.End() // simulates a crash
 	}
 	if _, err := m.Start(); !errors.Is(err, ErrKilled) {
 		m.T.Fatal(err)
 	}
 }
 
-// A Handed is a server that starts its next program while it serves on.
+// A Handed configures and observes a simulated hand-over, in which the old process keeps serving while its successor
+// starts.
 type Handed struct {
 	*Machine
-	Next  func(*upgrade.Config) // of the successor
-	After func(*Proc)           // it runs; returns when it is to be seen dead
-	Fails error                 // Restart returns it beside the end of the successor
-	Heard int                   // words of the successor that it is confirmed
-	Hooks int                   // calls of Drain and Stop of the old program
-	Over  string                // what was started in place of the old process
-	Left  bool                  // the successor put something back by itself
+	Next  func(*upgrade.Config) // edits the successor's Config
+	After func(*Proc)           // runs while the successor lives; the successor dies when it returns
+	Fails error                 // an additional error for Restart to return
+	Heard int                   // the successor's calls of Confirm
+	Hooks int                   // the old binary's calls of Drain and Stop
+	Over  string                // path of the binary that replaced the old process, if any
+	Left  bool                  // the successor has rolled itself back
 }
 
-// Rewrite changes the journal beside the program, as another program might have
-// written it.
+// Rewrite edits the journal on disk, as if another binary had written it.
 func (m *Machine) Rewrite(change func(*journal.Journal)) {
 	m.T.Helper()
 	p, err := upgrade.ProgramAt(m.Path)

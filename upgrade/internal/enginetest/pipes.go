@@ -7,7 +7,8 @@ import (
 	"syscall"
 )
 
-// Pipes is a network in memory. Unlike a socket, it lets the time of a bubble pass while a goroutine waits for it.
+// Pipes is an in-memory network. Unlike with sockets, the clock of a synctest bubble advances while a goroutine waits
+// on it.
 type Pipes struct{ listeners sync.Map } // by address
 
 func (p *Pipes) Listen(addr string) net.Listener {

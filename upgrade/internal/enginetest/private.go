@@ -11,8 +11,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 )
 
-// Private returns the one field of type T in the struct that owner points to. Package upgrade keeps
-// every exported name for ever, so it exports none for tests.
+// Private returns a pointer to the field of type T, even if unexported, in the struct that owner points to. Package
+// upgrade exports nothing for tests, because it could never remove such a name.
 func Private[T any](owner any) *T {
 	v := reflect.ValueOf(owner).Elem()
 	for i := range v.NumField() {
@@ -26,7 +26,7 @@ func Private[T any](owner any) *T {
 // GuardOf returns the guard behind s.
 func GuardOf(s *upgrade.Started) *guard.Started { return *Private[*guard.Started](s) }
 
-// Hosted returns what upgrade.Boot would for the guard g, which a test has booted.
+// Hosted wraps the guard g, which a test has booted, as upgrade.Boot would. It passes err through.
 func Hosted(g *guard.Started, err error) (*upgrade.Started, error) {
 	s := &upgrade.Started{
 		Identity: upgrade.Identity(g.Identity), Program: upgrade.Program{Path: g.Program.Path, Info: g.Program.Info},
@@ -38,7 +38,7 @@ func Hosted(g *guard.Started, err error) (*upgrade.Started, error) {
 	return s, err
 }
 
-// Inner returns p as the parts know it.
+// Inner converts p to the type that the internal packages use.
 func Inner(p upgrade.Program) binfile.Program {
 	return binfile.Program{Path: p.Path, Info: p.Info, Sum: p.Digest}
 }

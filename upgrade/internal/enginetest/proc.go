@@ -16,24 +16,24 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/staging"
 )
 
-// A Proc is one life of the server.
+// A Proc is one simulated process of a Machine, from its start to its exit.
 type Proc struct {
 	*upgrade.Orchestrator
 	Ctx   context.Context
 	Kill  context.CancelCauseFunc
 	Ended chan struct{}
-	Err   error // of Run
+	Err   error // the result of Run
 
 	Guard    *guard.Started
 	Binaries *binaries.Set
 	Trust    staging.Trust
 
 	mu     sync.Mutex
-	Config upgrade.Config // of New; see Reconfigure
+	Config upgrade.Config // as passed to New; see Reconfigure
 }
 
-// Reconfigure changes, while the process rests, its hooks Readable, Committed, Restart.Check and
-// Restart.Restart, or the transport of its PeerClient.
+// Reconfigure waits until the process is idle, and calls edit on its Config. Only changes to Readable, Committed,
+// Restart.Check, Restart.Restart and the transport of PeerClient take effect.
 func (p *Proc) Reconfigure(edit func(*upgrade.Config)) {
 	synctest.Wait()
 	p.mu.Lock()
@@ -77,9 +77,10 @@ type transportFunc func(*http.Request) (*http.Response, error)
 
 func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
+// ErrKilled is the cause with which a simulated process exits.
 var ErrKilled = errors.New("killed")
 
-// EndOfRun waits until the run has ended, or the process.
+// EndOfRun waits until the run has ended, and returns it. It returns an error if the process exits first.
 func (p *Proc) EndOfRun() (tracking.Run, error) {
 	var last tracking.Run
 	err := p.Until(p.Ctx, func(r tracking.Run) bool {
@@ -96,16 +97,17 @@ func (p *Proc) Until(ctx context.Context, ok func(tracking.Run) bool) error {
 
 func (p *Proc) Journal() journal.Journal { return p.Guard.Ledger.Now() }
 
+// Journalize edits and saves the journal of the process.
 func (p *Proc) Journalize(edit func(*journal.Journal)) error { return p.Guard.Ledger.Edit(edit) }
 
-// Dies is the end of a process that nobody asked for.
+// Dies simulates a crash of the process, and waits for its exit.
 func (p *Proc) Dies() {
 	p.Guard.Trial.End()
 	p.Kill(ErrKilled)
 	<-p.Ended
 }
 
-// End ends a process that is still there.
+// End stops the process if it is still running, and waits for its exit.
 func (p *Proc) End() {
 	p.Kill(ErrKilled)
 	<-p.Ended

@@ -13,7 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// Script is a program that answers a probe as version of kvd.
+// Script returns a shell script that stands in for a binary. It responds to a probe as the given version of kvd.
 func Script(version string) string {
 	return fmt.Sprintf(`#!/bin/sh
 if [ -n "$LEADERLAST_PROBE" ]; then
@@ -24,17 +24,19 @@ echo %s # %s
 `, version, guard.Goos, guard.Goarch, version, decide.WavesMark+" "+decide.FleetRollbackMark)
 }
 
-// Packed is an archive of version, unsigned.
+// Packed returns an unsigned archive of version.
 func Packed(t *testing.T, version string) []byte {
 	t.Helper()
 	return PackedAs(t, version, Script(version))
 }
 
+// PackedAs returns an unsigned archive of version whose binary has the given contents.
 func PackedAs(t *testing.T, version, program string) []byte {
 	t.Helper()
 	return PackedWith(t, archive.Manifest{Product: "kvd", Version: version, Counter: 1}, program)
 }
 
+// PackedWith returns an unsigned archive with the given manifest and binary.
 func PackedWith(t *testing.T, manifest archive.Manifest, program string) []byte {
 	t.Helper()
 	var b bytes.Buffer
@@ -51,6 +53,7 @@ func PackedWith(t *testing.T, manifest archive.Manifest, program string) []byte 
 	return b.Bytes()
 }
 
+// Stage stages an unsigned archive of version on p, and fails the test on an error.
 func Stage(t *testing.T, p *Proc, version string) {
 	t.Helper()
 	if _, err := p.Stage(t.Context(), strings.NewReader(string(Packed(t, version))), upgrade.StageOptions{By: "jane",

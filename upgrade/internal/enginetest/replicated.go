@@ -30,7 +30,7 @@ type App struct {
 	Tick func(r *Replica)
 
 	Entries time.Duration           // between two log entries; a quarter of a second if zero
-	Scheme  func(r *Replica) string // of the checksum; nil if there is none
+	Scheme  func(r *Replica) string // names the checksum scheme; nil for no checksum
 	OnDisk  bool                    // the state outlives the process, and is not rebuilt from the log
 
 	// Hook makes the cluster one of another consensus library, whose membership offers no observer. It returns
@@ -86,7 +86,7 @@ func NewReplicated(t *testing.T, app App, ids ...string) *Replicated {
 	return c
 }
 
-// After lets d pass.
+// After advances the fake clock by d, and waits until all goroutines are blocked.
 func (c *Replicated) After(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
@@ -124,6 +124,8 @@ func (c *Replicated) Wrong(ids ...string) (wrong []string) {
 	return wrong
 }
 
+// boot creates the Replica of a starting process, connects it to config, and restores its state from the snapshot and
+// the log.
 func (c *Replicated) boot(config *upgrade.Config) {
 	r := &Replica{
 		Member: string(config.Cluster.Self()), New: config.Started.Identity.Version != "1.0.0", Born: time.Now(),
@@ -179,6 +181,7 @@ func (c *Replicated) catchUp(r *Replica) {
 	}
 }
 
+// serve drives the simulation: four times a second, it appends a log entry if one is due, and steps each live replica.
 func (c *Replicated) serve() {
 	const tick = 250 * time.Millisecond
 	for n := 1; wait.For(c.Ctx, tick) == nil; n++ {
@@ -200,6 +203,8 @@ func (c *Replicated) serve() {
 	}
 }
 
+// step advances one replica by a tick: it applies the log, takes a snapshot if requested and permitted, and sends
+// client requests.
 func (c *Replicated) step(r *Replica, p *Proc, snapshot bool) {
 	if c.app.Tick != nil {
 		c.app.Tick(r)

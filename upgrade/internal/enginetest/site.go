@@ -18,13 +18,14 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/publish"
 )
 
-// A Site is the static host of a feed of kvd. It needs no network, so it works in a bubble.
+// A Site simulates the static web server of a release feed for kvd. It needs no network, so it works in a synctest
+// bubble.
 type Site struct {
 	T   *testing.T
 	Dir string
 	Key archive.PrivateKey
 
-	Prefix string // that the binaries of Publish put before their version
+	Prefix string // prepended to the version that published binaries report
 
 	mu    sync.Mutex
 	asked []string // "MEMBER PATH"
@@ -42,11 +43,13 @@ func NewSite(t *testing.T) *Site {
 	return s
 }
 
+// change edits the feed and signs it with s.Key. If begin is true, it creates the feed.
 func (s *Site) change(begin bool, edit func(*publish.Folder) error) {
 	s.T.Helper()
 	s.changeAs(publish.Config{Keys: []archive.PrivateKey{s.Key}, New: begin}, edit)
 }
 
+// changeAs opens the feed with the keys in c, calls edit, and saves it.
 func (s *Site) changeAs(c publish.Config, edit func(*publish.Folder) error) {
 	s.T.Helper()
 	syscall.ForkLock.RLock() // the child of a parallel test would hold the folder's lock until its exec
@@ -92,14 +95,14 @@ func (s *Site) Edit(version string, edit func(*feed.Release)) {
 	})
 }
 
-// Answer has edit change each answer from now on; nil ends that.
+// Answer installs edit to modify every later response. nil removes it.
 func (s *Site) Answer(edit func(member string, r *http.Request, a *http.Response)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.edit = edit
 }
 
-// Asked returns who has asked for a file with that ending, once for each request.
+// Asked returns the requesting member of each request whose path has the suffix ending.
 func (s *Site) Asked(ending string) (members []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -111,7 +114,7 @@ func (s *Site) Asked(ending string) (members []string) {
 	return members
 }
 
-// Follow makes a member follow the site.
+// Follow configures a member to use the site as its release feed.
 func (s *Site) Follow(c *upgrade.Config) {
 	member := string(c.Cluster.Self())
 	c.Keys, c.Feed, c.FeedOptions.Dir = []archive.PublicKey{s.Key.Public()}, "https://site", filepath.Join(s.Dir, "machines", member)

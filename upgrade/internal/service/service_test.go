@@ -22,7 +22,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// config is that of a booted server whose program is a file of the test.
+// config returns the settings of a booted server whose binary is a temporary file.
 func config(t *testing.T) *Config {
 	t.Helper()
 	program := filepath.Join(t.TempDir(), "hello")
@@ -41,7 +41,7 @@ func config(t *testing.T) *Config {
 	return c
 }
 
-// run runs s with one server, and returns once it serves. What Run returns comes on the channel.
+// run runs s with one server, and returns once it serves. The channel receives the result of Run.
 func run(t *testing.T, s *Service, c *Config, server func() error) <-chan error {
 	t.Helper()
 	serves, result := make(chan struct{}), make(chan error, 1)
@@ -57,7 +57,7 @@ func run(t *testing.T, s *Service, c *Config, server func() error) <-chan error 
 	return result
 }
 
-// A server that returns in a restart, in whatever way, ends Run only when that is called off.
+// If a server returns during a restart, with any result, Run returns only when the restart is aborted.
 func TestServerReturnsInARestart(t *testing.T) {
 	for returns, want := range map[error]string{
 		nil:                  "a restart that did not take place",
@@ -87,7 +87,7 @@ func TestServerReturnsInARestart(t *testing.T) {
 	}
 }
 
-// A setting that only Boot reads is not passed over in silence if it comes later.
+// Changing a setting that only Boot reads causes a warning after Boot.
 func TestSettingAfterBoot(t *testing.T) {
 	for _, late := range []bool{false, true} {
 		var log bytes.Buffer
@@ -114,7 +114,7 @@ func TestDirectoryOfAnotherUser(t *testing.T) {
 	}
 }
 
-// What the start has read is read again by the check of any restart method, from where it was.
+// The check of every restart method rereads the startup files from their original paths.
 func TestReread(t *testing.T) {
 	t.Chdir(t.TempDir())
 	c := config(t)
@@ -138,8 +138,7 @@ func TestTwoRestartMethods(t *testing.T) {
 	}
 }
 
-// The data that the application names are copied for the version from before, and the copy goes
-// with the commit.
+// The application's data is copied for the previous version, and a commit deletes the copy.
 func TestData(t *testing.T) {
 	c, service := config(t), new(Service)
 	c.Data.Path = filepath.Join(t.TempDir(), "notes.db")
