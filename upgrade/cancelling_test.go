@@ -68,13 +68,13 @@ func TestCancelledForAll(t *testing.T) {
 		}
 		f.At("m2").Kill(ErrKilled)
 		f.Rest()
-		var said []Status
+		var statuses []Status
 		f.Once(func(r tracking.Run) bool { return r.Status == tracking.Failed }, func() {
 			s, err := f.At("m3").Status(t.Context())
 			if err != nil {
 				t.Error(err)
 			}
-			said = append(said, s)
+			statuses = append(statuses, s)
 		})
 		f.Start("m3", StartOptions{})
 		time.Sleep(30 * time.Second)
@@ -86,7 +86,7 @@ func TestCancelledForAll(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, s := range append(said, s) {
+		for _, s := range append(statuses, s) {
 			if got := deref(s.Run.Result); got != "cancelled" || !strings.Contains(deref(s.FinalState), "cancelled by jane") || strings.Contains(deref(s.FinalState), "Next:") {
 				t.Errorf("%s: %s, %s", s.Status, got, deref(s.FinalState))
 			}

@@ -73,7 +73,7 @@ func TestClusterChecks(t *testing.T) {
 		"one, and one voteless": {members: "m1* m2?", want: "members-healthy pass, leader-known pass, quorum-without-one fail, leader-can-hand-over fail, members-own not-run"},
 		"never handed over":     {members: "m1* m2 m3", letGo: never, want: "members-healthy pass, leader-known pass, quorum-without-one pass, leader-can-hand-over fail, members-own not-run"},
 		"transfer unknown":      {members: "m1* m2 m3", letGo: errors.New("election"), want: "members-healthy pass, leader-known pass, quorum-without-one pass, leader-can-hand-over not-run, members-own not-run"},
-		"alone":                 {members: "m1*", letGo: never, want: ""},
+		"standalone":            {members: "m1*", letGo: never, want: ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -28,7 +28,7 @@ func keeps(m *Machine) bool {
 func TestClusterCommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
-		var told, deaf atomic.Int64
+		var notified, deaf atomic.Int64
 		for _, m := range f.Machines {
 			m.Edit = func(c *Config) {
 				c.Committed = func(context.Context) error {
@@ -38,7 +38,7 @@ func TestClusterCommit(t *testing.T) {
 					if m.ID == "m2" && deaf.Add(1) == 1 {
 						return errors.New("busy")
 					}
-					told.Add(1)
+					notified.Add(1)
 					return nil
 				}
 			}
@@ -58,12 +58,12 @@ func TestClusterCommit(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
-		if keeps(f.Machines["m1"]) || keeps(f.Machines["m2"]) || !keeps(down) || told.Load() != 2 || deaf.Load() != 2 {
-			t.Errorf("told %d, m2 asked %d times; m1 keeps: %v", told.Load(), deaf.Load(), keeps(f.Machines["m1"]))
+		if keeps(f.Machines["m1"]) || keeps(f.Machines["m2"]) || !keeps(down) || notified.Load() != 2 || deaf.Load() != 2 {
+			t.Errorf("told %d, m2 asked %d times; m1 keeps: %v", notified.Load(), deaf.Load(), keeps(f.Machines["m1"]))
 		}
 		time.Sleep(2 * time.Hour)
-		if keeps(down) || told.Load() != 3 {
-			t.Errorf("m3 is back, and keeps: %v; told %d", keeps(down), told.Load())
+		if keeps(down) || notified.Load() != 3 {
+			t.Errorf("m3 is back, and keeps: %v; told %d", keeps(down), notified.Load())
 		}
 		f.TranscriptHas("run.committed", "committed by jane: 1.1.0 stays, 1.0.0 is removed from all members")
 		s, err := f.At("m2").Status(t.Context())
@@ -149,10 +149,10 @@ func TestCommitKilledAnywhere(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := Upgraded(t, "m1")
 				m := f.Machines["m1"]
-				var told, died atomic.Int64
+				var notified, died atomic.Int64
 				dies := func() { died.Add(1); f.At("m1").Kill(ErrKilled) }
 				m.Edit = func(c *Config) {
-					c.Committed = func(context.Context) error { told.Add(1); return nil }
+					c.Committed = func(context.Context) error { notified.Add(1); return nil }
 					if died.Load() > 0 {
 						return
 					}
@@ -168,8 +168,8 @@ func TestCommitKilledAnywhere(t *testing.T) {
 					t.Fatal(err)
 				}
 				time.Sleep(time.Minute)
-				if keeps(m) || told.Load() != 1 || died.Load() != 1 {
-					t.Errorf("keeps: %v, told %d times, died %d times", keeps(m), told.Load(), died.Load())
+				if keeps(m) || notified.Load() != 1 || died.Load() != 1 {
+					t.Errorf("keeps: %v, told %d times, died %d times", keeps(m), notified.Load(), died.Load())
 				}
 				if got := f.At("m1").Binaries.PreviousVersion(); got != "" {
 					t.Errorf("the journal says that it keeps %s", got)

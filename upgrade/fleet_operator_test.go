@@ -75,10 +75,10 @@ func TestClusterCancel(t *testing.T) {
 func TestClusterFailsAndRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
-		var mended atomic.Bool
+		var fixed atomic.Bool
 		f.Machines["m3"].Edit = func(c *Config) {
 			c.Ready = func(context.Context) error {
-				if c.Started.UpgradedFrom != "" && !mended.Load() {
+				if c.Started.UpgradedFrom != "" && !fixed.Load() {
 					return errors.New("the port is taken")
 				}
 				return nil
@@ -92,7 +92,7 @@ func TestClusterFailsAndRetries(t *testing.T) {
 		if got := fmt.Sprint(f.Out); got != "[m2 m3]" {
 			t.Errorf("%s went away", got)
 		}
-		mended.Store(true)
+		fixed.Store(true)
 		if _, err := f.At("m2").Retry(t.Context(), RetryOptions{By: "jane", Forget: []string{"m2"}}); err == nil ||
 			!strings.Contains(err.Error(), "NotGone") {
 			t.Errorf("forgetting a member that answers: %v", err)

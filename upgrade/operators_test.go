@@ -67,11 +67,11 @@ func TestTwoOperators(t *testing.T) {
 		asks  []string
 		none  bool // no request except unstage can succeed
 	}{
-		{"after one was put back", failed12, []string{"retry", "rollback", "unstage", "stage"}, false},
+		{"after one rolled back", failed12, []string{"retry", "rollback", "unstage", "stage"}, false},
 		{"after a successful upgrade", func(t *testing.T) *Cluster {
 			return Upgraded(t, "m1", "m2", "m3")
 		}, []string{"rollback", "commit", "unstage", "stage"}, false},
-		{"while one is put back", justRolledBack, []string{"retry", "rollback", "unstage", "commit"}, true},
+		{"while one rolls back", justRolledBack, []string{"retry", "rollback", "unstage", "commit"}, true},
 	} {
 		if testing.Short() {
 			c.asks = c.asks[:2]

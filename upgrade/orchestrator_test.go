@@ -131,24 +131,24 @@ func TestNotRunning(t *testing.T) {
 // MinHealthy starts over whenever the new binary is unhealthy.
 func TestFlapping(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var well atomic.Bool
+		var healthy atomic.Bool
 		m, p := Begun(t, func(c *Config) {
 			c.Ready = func(context.Context) error {
-				if c.Started.Identity.Version == "1.1.0" && !well.Load() {
+				if c.Started.Identity.Version == "1.1.0" && !healthy.Load() {
 					return errors.New("overloaded")
 				}
 				return nil
 			}
 		})
 		<-p.Ended
-		well.Store(true)
+		healthy.Store(true)
 		begin := time.Now()
 		q := m.Boot()
 		defer q.End()
 		time.Sleep(9 * time.Second)
-		well.Store(false)
+		healthy.Store(false)
 		time.Sleep(time.Second)
-		well.Store(true)
+		healthy.Store(true)
 		if r, err := q.EndOfRun(); err != nil || r.Status != tracking.Finished {
 			t.Fatalf("%s %v", r.Status, err)
 		}

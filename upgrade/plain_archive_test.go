@@ -68,7 +68,7 @@ func TestPlainArchive(t *testing.T) {
 			if _, err := f.At("m1").Start(f.Ctx, StartOptions{}); err != nil {
 				t.Fatal(err)
 			}
-			told := func(r tracking.Run, want string) {
+			wantResult := func(r tracking.Run, want string) {
 				t.Helper()
 				log := f.Machines["m1"].Transcript()
 				if r.Status != tracking.Finished || !strings.Contains(r.FinalState, want) || r.Archive.Version == "" {
@@ -80,12 +80,12 @@ func TestPlainArchive(t *testing.T) {
 					}
 				}
 			}
-			told(f.Ends(), "finished: kvd 1.1.0 on "+members)
+			wantResult(f.Ends(), "finished: kvd 1.1.0 on "+members)
 			synctest.Wait()
 			if _, err := f.At("m1").Rollback(f.Ctx, RollbackOptions{}); err != nil {
 				t.Fatal(err)
 			}
-			told(f.Ends(), "finished: kvd 1.0.0 on "+members)
+			wantResult(f.Ends(), "finished: kvd 1.0.0 on "+members)
 			if all := f.Versions(); strings.Contains(all, "1.1.0") {
 				t.Errorf("after the rollback: %s", all)
 			}

@@ -252,16 +252,16 @@ func TestClusterRollbackFailsAndRetries(t *testing.T) {
 func TestRollbackOnTrial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1")
-		var spoilt atomic.Bool
+		var broken atomic.Bool
 		f.Machines["m1"].Edit = func(c *Config) {
 			c.Ready = func(context.Context) error {
-				if spoilt.Load() && c.Started.Identity.Version == "1.0.0" {
+				if broken.Load() && c.Started.Identity.Version == "1.0.0" {
 					return errors.New("cannot open its database")
 				}
 				return nil
 			}
 		}
-		spoilt.Store(true)
+		broken.Store(true)
 		if _, err := f.At("m1").Rollback(t.Context(), RollbackOptions{}); err != nil {
 			t.Fatal(err)
 		}

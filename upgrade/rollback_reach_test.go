@@ -88,8 +88,8 @@ func TestKeptProgramIsReached(t *testing.T) {
 		then     func(*Cluster)
 		from, to string
 	}{
-		"a release was put back": {true, failsEverywhere, "1.1.0", "1.0.0"},
-		"a release is staged":    {true, staged, "1.1.0", "1.0.0"},
+		"a release was rolled back automatically": {true, failsEverywhere, "1.1.0", "1.0.0"},
+		"a release is staged":                     {true, staged, "1.1.0", "1.0.0"},
 		"a release was cancelled": {false, func(f *Cluster) {
 			f.Once(InState("m1", tracking.Claimed), func() {
 				go f.At("m1").Unstage(f.Ctx, UnstageOptions{})
@@ -111,7 +111,7 @@ func TestKeptProgramIsReached(t *testing.T) {
 			last.Reconfigure(func(c *Config) { c.Restart.Check = check })
 		}, "1.1.0", "1.0.0"},
 		"the record is missing": {true, func(f *Cluster) { f.Restore(f.RecordKeys()) }, "1.1.0", "1.0.0"},
-		"a program was installed by hand": {false, func(f *Cluster) {
+		"a binary was installed manually": {false, func(f *Cluster) {
 			f.Machines["m1"].Put("1.3.0")
 			f.At("m1").Kill(ErrKilled)
 			f.Rest()

@@ -108,11 +108,11 @@ func TestWhileWorking(t *testing.T) {
 
 // Start probes the new binary before changing anything. Stage never executes it.
 func TestProbeRefuses(t *testing.T) {
-	for name, c := range map[string]struct{ script, says string }{
-		"crashes":       {"#!/bin/sh\necho no such library >&2\nexit 127\n", "no such library"},
-		"other version": {Script("9.9.9"), "9.9.9"},
-		"no probe":      {"#!/bin/sh\nexit 0\n", "upgrade.Probe"},
-		"not a program": {"#!/does/not/exist\n", "does not start"},
+	for name, c := range map[string]struct{ script, wantText string }{
+		"crashes":        {"#!/bin/sh\necho no such library >&2\nexit 127\n", "no such library"},
+		"other version":  {Script("9.9.9"), "9.9.9"},
+		"no probe":       {"#!/bin/sh\nexit 0\n", "upgrade.Probe"},
+		"not executable": {"#!/does/not/exist\n", "does not start"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -125,8 +125,8 @@ func TestProbeRefuses(t *testing.T) {
 				}
 				_, err := p.Start(t.Context(), StartOptions{})
 				no := WantRefusal(t, err, NotReady, "PrerequisiteFailed")
-				if !strings.Contains(no.Message, "new-program-starts") || !strings.Contains(no.Checks[0].Seen, c.says) {
-					t.Errorf("message %q and check %q do not say %q", no.Message, no.Checks[0].Seen, c.says)
+				if !strings.Contains(no.Message, "new-program-starts") || !strings.Contains(no.Checks[0].Seen, c.wantText) {
+					t.Errorf("message %q and check %q do not say %q", no.Message, no.Checks[0].Seen, c.wantText)
 				}
 				if strings.Contains(no.Message, "no such library") {
 					t.Errorf("the message, which may go into logs and notices, has the output of the program: %q", no.Message)

@@ -27,7 +27,7 @@ func TestStopPutsBack(t *testing.T) {
 		}
 	}
 	serves := func(s *Started) { GuardOf(s).Trial.Runs(); GuardOf(s).Trial.Reached(time.Now()) }
-	ill := func(s *Started) {
+	unhealthy := func(s *Started) {
 		serves(s)
 		GuardOf(s).Trial.Judged(time.Now(), journal.NotReady(errors.New("no licence")))
 	}
@@ -41,22 +41,22 @@ func TestStopPutsBack(t *testing.T) {
 		"early":                      {nil, 29 * time.Second, nil, ""},
 		"early for one that is slow": {guarded(func(g *journal.Guard) { g.Took = time.Minute }), 179 * time.Second, nil, ""},
 		"late for one that is slow":  {guarded(func(g *journal.Guard) { g.Took = time.Minute }), 181 * time.Second, nil, "(1.0.0 took 1m0s)"},
-		"nobody knows what it takes": {guarded(func(g *journal.Guard) { g.Took = 0 }), 10 * time.Minute, nil, ""},
-		"is not ready":               {nil, time.Minute, ill, "and was not healthy: is not ready: no licence (1.0.0 took "},
+		"startup time unknown":       {guarded(func(g *journal.Guard) { g.Took = 0 }), 10 * time.Minute, nil, ""},
+		"is not ready":               {nil, time.Minute, unhealthy, "and was not healthy: is not ready: no licence (1.0.0 took "},
 		"is healthy":                 {nil, time.Minute, func(s *Started) { serves(s); GuardOf(s).Trial.Judged(time.Now(), journal.Failure{}) }, ""},
-		"nobody has looked":          {nil, time.Minute, serves, ""},
+		"health not checked yet":     {nil, time.Minute, serves, ""},
 		"is at something long":       {nil, time.Minute, func(s *Started) { s.StillStarting() }, ""},
 		"has never read the record":  {nil, time.Minute, func(s *Started) { GuardOf(s).Trial.Runs() }, ""},
-		"has lost the record":        {nil, time.Minute, func(s *Started) { ill(s); GuardOf(s).Trial.ShutOut(time.Now(), "") }, ""},
+		"has lost the record":        {nil, time.Minute, func(s *Started) { unhealthy(s); GuardOf(s).Trial.ShutOut(time.Now(), "") }, ""},
 		"is shut out": {nil, 2 * time.Minute, func(s *Started) {
 			GuardOf(s).Trial.Runs()
 			GuardOf(s).Trial.ShutOut(time.Now().Add(-time.Minute), "cannot rejoin")
 		}, "and cannot rejoin"},
-		"nobody can be reached":  {others, time.Minute, reach(), ""},
+		"no member is reachable": {others, time.Minute, reach(), ""},
 		"too few can be reached": {others, time.Minute, reach("m2:1"), ""},
 		"most can be reached":    {others, time.Minute, reach("m2:1", "m4:1"), "had not become ready"},
-		"there is no way back":   {nil, time.Minute, func(s *Started) { s.NoWayBack(context.Background()) }, ""},
-		"nothing is kept to go back to": {func(m *Machine) {
+		"irreversible":           {nil, time.Minute, func(s *Started) { s.NoWayBack(context.Background()) }, ""},
+		"no previous binary": {func(m *Machine) {
 			p, _ := ProgramAt(m.Path)
 			os.Remove(p.PreviousPath())
 		}, time.Minute, nil, ""},

@@ -86,8 +86,8 @@ func TestUnfitStays(t *testing.T) {
 		firstStart
 		stuck string
 	}{
-		"no way back": {firstStart{calls: "2", closed: true}, `reports version "2", not "1.1.0", and the previous binary cannot read its data any more`},
-		"no guard":    {firstStart{calls: "2", freely: true}, ""},
+		"irreversible": {firstStart{calls: "2", closed: true}, `reports version "2", not "1.1.0", and the previous binary cannot read its data any more`},
+		"no guard":     {firstStart{calls: "2", freely: true}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -32,11 +32,11 @@ func awaitAnswer(t *testing.T, host, path, want string) {
 func TestHealth(t *testing.T) {
 	backend := fleettest.NewMemory(fleettest.MemoryConfig{})
 	backend.SetAway(true) // an outage does not block the start
-	var ill atomic.Bool
+	var unhealthy atomic.Bool
 	s := config(t)
 	s.Fleet, s.Health, s.HealthDelay = backend.Handle(), "/healthz", 2*time.Second
 	s.Upgrade.Ready = func(context.Context) error {
-		if ill.Load() {
+		if unhealthy.Load() {
 			return errors.New("a secret")
 		}
 		return nil
@@ -45,7 +45,7 @@ func TestHealth(t *testing.T) {
 	host, stop := begin(t, s, &http.Server{Handler: own})
 	awaitAnswer(t, host, "/healthz", "200 ok")
 	awaitAnswer(t, host, "/healthz/more", "200 own")
-	ill.Store(true)
+	unhealthy.Store(true)
 	awaitAnswer(t, host, "/healthz", "503 not ready")
 
 	ended := make(chan error, 1)

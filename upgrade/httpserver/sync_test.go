@@ -68,7 +68,7 @@ func TestClientsWaitForSync(t *testing.T) {
 func TestServesWithoutSync(t *testing.T) {
 	for name, c := range map[string]struct {
 		limit time.Duration
-		said  bool
+		warns bool
 	}{
 		"after a limit":     {time.Millisecond, true},
 		"without any delay": {-1, false},
@@ -86,8 +86,8 @@ func TestServesWithoutSync(t *testing.T) {
 			if err := stop(); err != nil {
 				t.Errorf("Serve returned %v", err)
 			}
-			if got := strings.Contains(log.String(), "may be behind the other members"); got != c.said {
-				t.Errorf("it said that it may be behind: %v, want %v\n%s", got, c.said, log.String())
+			if got := strings.Contains(log.String(), "may be behind the other members"); got != c.warns {
+				t.Errorf("it said that it may be behind: %v, want %v\n%s", got, c.warns, log.String())
 			}
 		})
 	}

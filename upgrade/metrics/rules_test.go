@@ -66,18 +66,18 @@ func shapes(text string) (all []string) {
 
 // The alerts use only exported metrics, and their tests use series of the exported shape.
 func TestRulesFitTheMetrics(t *testing.T) {
-	told := scrape(t, busy)
+	exported := scrape(t, busy)
 	names, tested := regexp.MustCompile(`leaderlast_\w+`).FindAllString(read(t, rules), -1), shapes(read(t, ruleTests...))
 	if len(names) < 10 || len(tested) < 10 {
 		t.Fatalf("the rules ask for %q, and are tested with %q", names, tested)
 	}
 	for _, name := range names {
-		if !strings.Contains(told, "# TYPE "+name+" gauge\n") {
+		if !strings.Contains(exported, "# TYPE "+name+" gauge\n") {
 			t.Errorf("there is no %s", name)
 		}
 	}
 	for _, shape := range tested {
-		if !slices.Contains(shapes(told), shape) {
+		if !slices.Contains(shapes(exported), shape) {
 			t.Errorf("no member exports %s", shape)
 		}
 	}

@@ -107,9 +107,9 @@ func TestNotices(t *testing.T) {
 func TestWebhookFaults(t *testing.T) {
 	followed := false
 	for name, c := range map[string]struct {
-		answer  http.HandlerFunc
-		says    string
-		givenUp bool
+		answer   http.HandlerFunc
+		wantText string
+		givenUp  bool
 	}{
 		"an error":   {func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "no \"data\"\n", 400) }, `has answered 400 "no \"data\""`, false},
 		"overloaded": {func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(503) }, "has answered 503", false},
@@ -128,7 +128,7 @@ func TestWebhookFaults(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s, send := hook(t, "/secret", c.answer)
 			err := send(t.Context(), ending())
-			if err == nil || !strings.Contains(err.Error(), c.says) || errors.Is(err, upgrade.ErrGivenUp) != c.givenUp || len(err.Error()) > 500 {
+			if err == nil || !strings.Contains(err.Error(), c.wantText) || errors.Is(err, upgrade.ErrGivenUp) != c.givenUp || len(err.Error()) > 500 {
 				t.Fatalf("%v", err)
 			}
 			if !strings.Contains(err.Error(), strings.TrimPrefix(s.URL, "http://")) || strings.Contains(err.Error(), "secret") {
@@ -172,7 +172,7 @@ func TestWebhookIsGivenUpAfterADay(t *testing.T) {
 // An invalid address or secret is reported at startup, without revealing it.
 func TestWebhookSettings(t *testing.T) {
 	const good = "https://hooks.invalid/x"
-	for _, c := range []struct{ address, secret, says string }{
+	for _, c := range []struct{ address, secret, wantText string }{
 		{good, secret, ""},
 		{good + "\n", " " + secret + "\r\n", ""},
 		{good, strings.TrimPrefix(secret, "whsec_"), ""},
@@ -187,10 +187,10 @@ func TestWebhookSettings(t *testing.T) {
 	} {
 		send, err := Webhook(c.address, c.secret)
 		switch {
-		case c.says == "" && (err != nil || send == nil):
+		case c.wantText == "" && (err != nil || send == nil):
 			t.Errorf("%q, %q: %v", c.address, c.secret, err)
-		case c.says != "" && (err == nil || !strings.Contains(err.Error(), "the "+c.says+" of")):
-			t.Errorf("%q, %q: %v, want it to speak of the %s", c.address, c.secret, err, c.says)
+		case c.wantText != "" && (err == nil || !strings.Contains(err.Error(), "the "+c.wantText+" of")):
+			t.Errorf("%q, %q: %v, want it to speak of the %s", c.address, c.secret, err, c.wantText)
 		case err != nil && (strings.Contains(err.Error(), "hooks") || strings.Contains(err.Error(), "MfKQ")):
 			t.Errorf("shown: %v", err)
 		}

@@ -181,16 +181,16 @@ func TestPutBackAcceptedRefused(t *testing.T) {
 		since    func(m *Machine)
 		to, want string
 	}{
-		"no way back": {want: putback.NoWayBack, to: "1.0.0", since: func(m *Machine) {
+		"irreversible": {want: putback.NoWayBack, to: "1.0.0", since: func(m *Machine) {
 			whileServing(m, func(p *Proc) { _ = p.Guard.NoWayBack(m.T.Context()) })
 		}},
 		"committed": {want: putback.Committed, since: func(m *Machine) {
 			whileServing(m, func(p *Proc) { _ = p.Commit(m.T.Context(), CommitOptions{}); time.Sleep(time.Minute) })
 		}},
-		"kept file changed": {want: putback.NoPrevious, since: func(m *Machine) { m.Spoil(".kvd.previous", Script("1.3.0")) }},
-		"kept file gone":    {want: putback.NoPrevious, since: func(m *Machine) { m.Spoil(".kvd.previous", "") }},
-		"installed by hand": {want: putback.NoPrevious, since: func(m *Machine) { m.Spoil("kvd", Script("1.3.0")) }},
-		"another version":   {want: putback.NoPrevious, to: "0.9.0", since: func(*Machine) {}},
+		"kept file changed":  {want: putback.NoPrevious, since: func(m *Machine) { m.Spoil(".kvd.previous", Script("1.3.0")) }},
+		"kept file gone":     {want: putback.NoPrevious, since: func(m *Machine) { m.Spoil(".kvd.previous", "") }},
+		"installed manually": {want: putback.NoPrevious, since: func(m *Machine) { m.Spoil("kvd", Script("1.3.0")) }},
+		"another version":    {want: putback.NoPrevious, to: "0.9.0", since: func(*Machine) {}},
 	} {
 		InBubble(t, name, func(t *testing.T) {
 			m := acceptedAndDead(t)

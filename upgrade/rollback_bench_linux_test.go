@@ -125,12 +125,12 @@ func (s *served) start(b *testing.B) (time.Duration, string) {
 		b.Fatal(err)
 	}
 	w.Close()
-	said, err := bufio.NewReader(r).ReadString('\n')
+	line, err := bufio.NewReader(r).ReadString('\n')
 	took := time.Since(began)
 	if e := cmd.Wait(); err != nil || e != nil {
 		b.Fatal(err, e)
 	}
-	return took, said
+	return took, line
 }
 
 // BenchmarkPutBack measures the time from starting a binary that has used up its starts until the previous binary
@@ -140,14 +140,14 @@ func BenchmarkPutBack(b *testing.B) {
 	var bare, back []time.Duration
 	for b.Loop() {
 		s.place(b, "1.0.0", false)
-		took, said := s.start(b)
-		if said != "1.0.0 \"\" <nil>\n" {
-			b.Fatal(said)
+		took, line := s.start(b)
+		if line != "1.0.0 \"\" <nil>\n" {
+			b.Fatal(line)
 		}
 		bare = append(bare, took)
 		s.place(b, "1.1.0", true)
-		if took, said = s.start(b); said != "1.0.0 \"1.1.0\" <nil>\n" {
-			b.Fatal(said)
+		if took, line = s.start(b); line != "1.0.0 \"1.1.0\" <nil>\n" {
+			b.Fatal(line)
 		}
 		back = append(back, took)
 	}
