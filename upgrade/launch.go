@@ -118,7 +118,8 @@ func (o *Orchestrator) begin(ctx context.Context, v decide.View, l *decide.Launc
 	if r.RetryOf != "" {
 		defaults = v.Run.Rules.Rollout
 	}
-	if defaults.FetchByWave = v.FetchesByWave() && r.Kind != tracking.KindRollback; defaults.FetchByWave {
+	defaults.FetchByWave = v.FetchesByWave() && r.Kind != tracking.KindRollback
+	if defaults.FetchByWave {
 		r.Fetch = tracking.Fetch{Of: r.ID, Takeover: v.Run.Fetch.Takeover}
 	}
 	plan := o.plan(v, rel.Release(), rollout.Resolve(l.Rollout, defaults))
@@ -204,7 +205,8 @@ func (o *Orchestrator) newRun(ctx context.Context, v decide.View, l decide.Launc
 		if rel, err = o.staging.Release(ctx, v.Run); err == nil {
 			err = o.trust.Admit(old, rel)
 		}
-		if r.From = v.UpgradeFrom(r.Archive.Version); !again {
+		r.From = v.UpgradeFrom(r.Archive.Version)
+		if !again {
 			r.Ran = v.RanAtStart()
 		}
 	}

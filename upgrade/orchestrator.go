@@ -276,7 +276,8 @@ func (c Config) withMeasurements(a canary.Config) canary.Config {
 	if c.Fleet == nil {
 		a.Cluster = c.Cluster
 	}
-	if a.Meter = c.Restart.Traffic; a.Started.Booted { // otherwise the server shares its process, as in a test
+	a.Meter = c.Restart.Traffic
+	if a.Started.Booted { // otherwise the server shares its process, as in a test
 		a.Usage = traffic.ReadUsage
 	}
 	return a

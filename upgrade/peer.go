@@ -52,7 +52,8 @@ func (o *Orchestrator) machineReport(ctx context.Context) (PeerReport, error) {
 	if broken := s.Ledger.Now().Broken; broken != nil {
 		r.Journal = broken.Error()
 	}
-	if r.Data = o.data.Status(); s.Program.Path == "" {
+	r.Data = o.data.Status()
+	if s.Program.Path == "" {
 		return r, nil
 	}
 	digest, err := s.Program.Digest(ctx)

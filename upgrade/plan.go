@@ -76,7 +76,8 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 		return s.Now != "" && s.Now == s.Then || skipped[s.Member]
 	})
 	atOnce := 1
-	if p.Waves = o.planWaves(ctx, v, rules, opt, p, pending); p.Waves != nil {
+	p.Waves = o.planWaves(ctx, v, rules, opt, p, pending)
+	if p.Waves != nil {
 		atOnce = p.Waves.AtOnce
 	}
 	switch {

@@ -57,7 +57,8 @@ import (
 func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (string, error) {
 	l := decide.Launch{Forget: opt.Forget, Back: true, To: opt.To}
 	l.StartOptions = StartOptions{By: opt.By, Note: opt.Note, Skip: opt.Skip, AllowOutage: opt.AllowOutage, Rollout: opt.Rollout}
-	if l.RestoreData = opt.RestoreData; opt.Now && opt.RestoreData {
+	l.RestoreData = opt.RestoreData
+	if opt.Now && opt.RestoreData {
 		return "", &Refusal{Kind: Invalid, Reason: reasons.BadRequest,
 			Message: "data cannot be restored while an upgrade is running: it is not known yet which copy to use",
 			Remedy:  "cancel the upgrade, and roll back with the data once it has ended"}

@@ -87,10 +87,12 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 				sm.AtPath, sm.Damaged = o.binaries.AtPath(ctx), v.Local.Standing.Damaged
 			}
 		}
-		if sm.Data = peerReports[sm.ID].Data; sm.ID == o.self && r.Status != tracking.Working {
+		sm.Data = peerReports[sm.ID].Data
+		if sm.ID == o.self && r.Status != tracking.Working {
 			sm.Data = o.data.Status()
 		}
-		if sm.Bake = peerReports[sm.ID].Bake; sm.ID == o.self && r.Status != tracking.Working {
+		sm.Bake = peerReports[sm.ID].Bake
+		if sm.ID == o.self && r.Status != tracking.Working {
 			sm.Bake = o.bake.Status()
 		}
 		sm.Old = o.old.On(sm.ID, v, peerReports)
@@ -113,7 +115,8 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	rollback := v.PossibleRollback()
 	rollback.Forward = v.LeadsForward(rollback.To)
 	s.Rollback, s.Feed, s.Fleet = &rollback, o.feed.Status(ctx, v, peerReports), v.StatusFleet()
-	if s.Waves = v.StatusWaves(); s.Waves != nil {
+	s.Waves = v.StatusWaves()
+	if s.Waves != nil {
 		s.Progress.Skipped += len(s.Waves.Failed)
 	}
 	s.Left, s.Analysis = v.TimeLeft(s.Waves), v.StatusAnalysis()

@@ -111,7 +111,8 @@ func (s slowRecord) Swap(ctx context.Context, key string, old tracking.Revision,
 			granted = append(granted, t.Member)
 		}
 	}
-	if f.won, f.most = f.won+1, max(f.most, len(is.Turns)); granted != nil {
+	f.won, f.most = f.won+1, max(f.most, len(is.Turns))
+	if granted != nil {
 		f.grants = append(f.grants, strings.Join(granted, " "))
 	}
 	return rev, nil

@@ -150,7 +150,8 @@ func TestEndBeforeServing(t *testing.T) {
 	for _, keys := range [][]string{nil, {os.Args[0]}} {
 		s, closed := booted(t), false
 		ctx, cancel := context.WithCancel(t.Context())
-		if s.Keys = keys; keys == nil {
+		s.Keys = keys
+		if keys == nil {
 			cancel()
 		}
 		s.OnStop(func(context.Context) error { closed = true; return nil })

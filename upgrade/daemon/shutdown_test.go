@@ -105,7 +105,8 @@ func TestFrameworkReturnsBeforeHealthDelay(t *testing.T) {
 	for _, balanced := range []bool{false, true} {
 		s := booted(t)
 		log := warnings(s)
-		if s.HealthDelay = 3 * time.Second; balanced {
+		s.HealthDelay = 3 * time.Second
+		if balanced {
 			s.Health()
 		}
 		err := underFramework(s, func() error { terminate(); return nil })

@@ -45,10 +45,12 @@ func config(t *testing.T) *Server {
 	s.Upgrade.AllowUnsigned, s.Upgrade.Watch = true, upgrade.WatchNever
 	s.Upgrade.Logger = hclog.NewNullLogger()
 	var err error
-	if s.Started, err = upgrade.BootAt(program, upgrade.Identity{Product: s.Product, Version: s.Version}, upgrade.Process{}); err != nil {
+	s.Started, err = upgrade.BootAt(program, upgrade.Identity{Product: s.Product, Version: s.Version}, upgrade.Process{})
+	if err != nil {
 		t.Fatal(err)
 	}
-	if s.Sockets, err = restart.New(s.Restart); err != nil {
+	s.Sockets, err = restart.New(s.Restart)
+	if err != nil {
 		t.Fatal(err)
 	}
 	return s

@@ -98,7 +98,8 @@ func TestNotices(t *testing.T) {
 	if s.Close(); err != nil || got.Type != want.Type || !cmp.Equal(got.Data, want) {
 		t.Fatalf("%v, %+v", err, got)
 	}
-	if want.At = want.At.Add(-25 * time.Hour); !errors.Is(send(t.Context(), want), upgrade.ErrGivenUp) {
+	want.At = want.At.Add(-25 * time.Hour)
+	if !errors.Is(send(t.Context(), want), upgrade.ErrGivenUp) {
 		t.Error("a notice of yesterday is still tried")
 	}
 }

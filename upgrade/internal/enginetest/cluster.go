@@ -81,7 +81,8 @@ func (f *Cluster) Add(id string) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		f.Out, f.left[m.ID] = append(f.Out, m.ID), true
-		if f.down++; f.down > 1 {
+		f.down++
+		if f.down > 1 {
 			f.T.Errorf("%d members are away at once", f.down)
 		}
 		// A member that was elected at this very instant could not have known.

@@ -144,7 +144,8 @@ func (c *Crowd) Boot(m *Member) *Member {
 		c.Edit(m.id, &conf)
 	}
 	m.Blobs = conf.Archives
-	if m.Orchestrator, err = upgrade.New(conf); err != nil {
+	m.Orchestrator, err = upgrade.New(conf)
+	if err != nil {
 		c.T.Fatal(err)
 	}
 	face, err := httpapi.New(httpapi.Config{Upgrader: m.Orchestrator, Authorize: func(r *http.Request, right httpapi.Right) error {

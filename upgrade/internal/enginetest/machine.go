@@ -188,7 +188,8 @@ func (m *Machine) Boot() *Proc {
 		m.Edit(&c)
 	}
 	p.Config = c
-	if p.Orchestrator, err = upgrade.New(p.reconfigurable()); err != nil {
+	p.Orchestrator, err = upgrade.New(p.reconfigurable())
+	if err != nil {
 		m.T.Fatal(err)
 	}
 	p.Guard, p.Binaries = own, *Private[*binaries.Set](p.Orchestrator)

@@ -155,7 +155,8 @@ func (c *Replicated) boot(config *upgrade.Config) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if r.state = c.snapshots[r.Member]; c.app.OnDisk && c.replicas[r.Member] != nil {
+	r.state = c.snapshots[r.Member]
+	if c.app.OnDisk && c.replicas[r.Member] != nil {
 		r.state = c.replicas[r.Member].state
 	}
 	c.replicas[r.Member] = r

@@ -138,7 +138,8 @@ func (c *Config) meetsThreshold(keys []archive.PublicKey) bool {
 // stores in dir.
 func (s *Service) engineConfig(c *Config, url, dir string) (u upgrade.Config, err error) {
 	u = c.Upgrade
-	if u.Started, u.Feed = c.Started, cmp.Or(c.Feed, u.Feed); c.Fleet != nil {
+	u.Started, u.Feed = c.Started, cmp.Or(c.Feed, u.Feed)
+	if c.Fleet != nil {
 		u.Fleet = c.Fleet()
 	}
 	u.FeedOptions.Dir = cmp.Or(u.FeedOptions.Dir, filepath.Join(dir, feedName))

@@ -34,7 +34,8 @@ func (c *Config) openFiles(u *upgrade.Config, dir string) error {
 	}
 	hasDir := succeeds(c.makeDir(dir))
 	keys, removed, err := c.keys(c.Keys)
-	if u.Keys = keys; removed != nil && c.meetsThreshold(keys) {
+	u.Keys = keys
+	if removed != nil && c.meetsThreshold(keys) {
 		c.Upgrade.Logger.Warn("a release signing key is missing, so only the others are trusted", "error", removed)
 	} else if removed != nil {
 		removed = c.errorf("the release signing key: %w; restore that file, or if there is no key yet, "+

@@ -31,7 +31,8 @@ type warning struct {
 func (w *warning) begin(delay time.Duration) (until time.Time, end func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.count++; w.count == 1 {
+	w.count++
+	if w.count == 1 {
 		w.since = time.Now()
 	}
 	return w.since.Add(delay), sync.OnceFunc(func() {

@@ -64,13 +64,15 @@ func (r *restarts) track(c *upgrade.Config) {
 func (r *restarts) begin() (end func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.steps++; r.over == nil {
+	r.steps++
+	if r.over == nil {
 		r.over = make(chan struct{})
 	}
 	return sync.OnceFunc(func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if r.steps--; r.steps == 0 {
+		r.steps--
+		if r.steps == 0 {
 			close(r.over)
 			r.over = nil
 		}

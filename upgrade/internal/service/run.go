@@ -104,11 +104,13 @@ func (r *running) prepare(ctx context.Context) error {
 			confirm()
 		}
 	}
-	if r.o, err = upgrade.New(u); err != nil {
+	r.o, err = upgrade.New(u)
+	if err != nil {
 		return err
 	}
 	if !c.NoSocket {
-		if r.commands, err = r.commandSocket(c, r.o, r.dir); err != nil {
+		r.commands, err = r.commandSocket(c, r.o, r.dir)
+		if err != nil {
 			return err
 		}
 		r.commands.quiet = u.Disabled != nil

@@ -88,7 +88,8 @@ func (s *Service) Boot(c *Config) error {
 	}
 	c.cleanEnv()
 	var err error
-	if c.Started, err = upgrade.Boot(c.identity()); err != nil {
+	c.Started, err = upgrade.Boot(c.identity())
+	if err != nil {
 		cutoff.Log(c.Upgrade.Logger).Warn("the server is serving, but cannot upgrade itself", "error", err)
 	}
 	c.Started.InFleet(c.Fleet)
@@ -100,7 +101,8 @@ func (s *Service) Boot(c *Config) error {
 	if sockets.Logger == nil {
 		sockets.Logger = c.Upgrade.Logger
 	}
-	if c.Sockets, err = restart.New(sockets); err != nil {
+	c.Sockets, err = restart.New(sockets)
+	if err != nil {
 		return c.errorf("%w", err)
 	}
 	s.meter.Store(c.Sockets.Exec().Traffic)

@@ -32,10 +32,12 @@ func config(t *testing.T) *Config {
 	c := &Config{Package: "test", Product: "hello", Version: "1.0.0", Dir: filepath.Join(t.TempDir(), "u")}
 	c.Upgrade = upgrade.Config{AllowUnsigned: true, Watch: upgrade.WatchNever, Logger: hclog.NewNullLogger()}
 	var err error
-	if c.Started, err = upgrade.BootAt(program, c.identity(), upgrade.Process{}); err != nil {
+	c.Started, err = upgrade.BootAt(program, c.identity(), upgrade.Process{})
+	if err != nil {
 		t.Fatal(err)
 	}
-	if c.Sockets, err = restart.New(c.Restart); err != nil {
+	c.Sockets, err = restart.New(c.Restart)
+	if err != nil {
 		t.Fatal(err)
 	}
 	return c

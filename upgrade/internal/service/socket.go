@@ -136,7 +136,8 @@ func (c *commandSocket) listen(ctx context.Context) {
 		c.listener.Close()
 	}
 	var err error
-	if c.listener, err = c.bind(ctx); err == nil {
+	c.listener, err = c.bind(ctx)
+	if err == nil {
 		c.file, _ = os.Stat(c.path())
 		c.failure = ""
 	} else if err.Error() != c.failure && ctx.Err() == nil && !c.quiet {
