@@ -412,9 +412,7 @@ func (c Config) withDefaults() (Config, error) {
 	if c.UploadSlots <= 0 {
 		c.UploadSlots = 2
 	}
-	if c.PeerPath == "" {
-		c.PeerPath = DefaultPeerPath
-	}
+	c.PeerPath = cmp.Or(c.PeerPath, DefaultPeerPath)
 	if d, ok := c.Archives.(*archive.Dir); ok && c.StoreDir == "" {
 		c.StoreDir = d.LocalPath()
 	}
@@ -446,20 +444,14 @@ func (c Config) withDefaults() (Config, error) {
 		&c.ProbeTimeout: 10 * time.Second, &c.GraceTime: 2 * time.Second, &c.StartTime: time.Minute,
 		&c.BusyTimeout: time.Hour,
 	} {
-		if *d == 0 {
-			*d = v
-		}
+		*d = cmp.Or(*d, v)
 	}
 	c.RestartLease = min(c.RestartLease, c.MemberTimeout)
-	if c.ConfirmTimeout == 0 {
-		c.ConfirmTimeout = max(c.MemberTimeout/2, 2*c.MinHealthy)
-	}
+	c.ConfirmTimeout = cmp.Or(c.ConfirmTimeout, max(c.MemberTimeout/2, 2*c.MinHealthy))
 	if c.ConfirmTimeout <= c.MinHealthy {
 		return c, fmt.Errorf("upgrade: Config.ConfirmTimeout is %v, but a new binary must be healthy for MinHealthy, %v: every upgrade would be rolled back", c.ConfirmTimeout, c.MinHealthy)
 	}
-	if c.StartLimit == 0 {
-		c.StartLimit = 3
-	}
+	c.StartLimit = cmp.Or(c.StartLimit, 3)
 	c.disabledBy = cmp.Or(c.Disabled, disabledByEnv(c.Started.Identity.Product))
 	return c.withFeed(), c.validateWatch()
 }

@@ -34,7 +34,7 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	r, duplicated := v.Run, v.Duplicates()
 	s := Status{
 		Schema: StatusSchema, ObservedAt: v.Now, ObservedBy: o.self, Revision: r.Rev,
-		Product: o.started.Identity.Product, Status: string(r.Status),
+		Product: o.started.Identity.Product, Status: cmp.Or(string(r.Status), "none"),
 		Phase: decide.Some(decide.PhaseOf(r)), FinalState: decide.Some(r.FinalState), Waiting: v.Waiting(), Versions: map[string]int{},
 		Members:    []StatusMember{},
 		Paused:     decide.Paused(r),
@@ -44,9 +44,6 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 		MaxArchive:  o.MaxArchive(),
 
 		RollingRestart: r.Restart, Startable: o.c.Startable != nil, HandOver: o.c.Restart.ConfirmTimeout > 0,
-	}
-	if r.Status == tracking.None {
-		s.Status = "none"
 	}
 	if o.c.StopTimeout > defaultStopTimeout && o.c.Stop != nil && !o.c.Restart.Overlaps {
 		s.StopTimeout = o.c.StopTimeout
@@ -87,13 +84,9 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 				sm.AtPath, sm.Damaged = o.binaries.AtPath(ctx), v.Local.Standing.Damaged
 			}
 		}
-		sm.Data = peerReports[sm.ID].Data
+		sm.Data, sm.Bake = peerReports[sm.ID].Data, peerReports[sm.ID].Bake
 		if sm.ID == o.self && r.Status != tracking.Working {
-			sm.Data = o.data.Status()
-		}
-		sm.Bake = peerReports[sm.ID].Bake
-		if sm.ID == o.self && r.Status != tracking.Working {
-			sm.Bake = o.bake.Status()
+			sm.Data, sm.Bake = o.data.Status(), o.bake.Status()
 		}
 		sm.Old = o.old.On(sm.ID, v, peerReports)
 		s.Members = append(s.Members, sm)

@@ -142,7 +142,7 @@ func (m *collector) Collect(to chan<- prometheus.Metric) {
 		set(m.needed, float64(s.MinAvailable))
 	}
 	for _, status := range []tracking.Status{tracking.None, tracking.Staging, tracking.Staged, tracking.Working, tracking.Finished, tracking.Failed} {
-		set(m.status, oneIf(r.Status == status), statusLabel(status))
+		set(m.status, oneIf(r.Status == status), cmp.Or(string(status), "none"))
 	}
 	if r.Status != tracking.None {
 		set(m.run, 1, r.Kind, r.From, r.Archive.Version, r.Reason)
@@ -258,13 +258,6 @@ func oneIf(is bool) float64 {
 		return 1
 	}
 	return 0
-}
-
-func statusLabel(s tracking.Status) string {
-	if s == tracking.None {
-		return "none"
-	}
-	return string(s)
 }
 
 func firstExpiry(all []*x509.Certificate) (first time.Time) {

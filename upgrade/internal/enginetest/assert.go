@@ -53,15 +53,9 @@ func WantPutBack(t *testing.T, m *Machine, why string) {
 // WantRefusal fails unless err is a refusal of that kind and reason, with a message and a remedy.
 func WantRefusal(t testing.TB, err error, kind upgrade.Kind, reason string) *upgrade.Refusal {
 	t.Helper()
-	var no *upgrade.Refusal
-	if !errors.As(err, &no) {
-		t.Fatalf("error %v is no Refusal, want %s", err, reason)
-	}
-	if no.Kind != kind || no.Reason != reason {
+	no := RefusedFor(t, err, reason)
+	if no.Kind != kind {
 		t.Fatalf("refused as %s %s (%s), want %s %s", no.Kind, no.Reason, no.Message, kind, reason)
-	}
-	if no.Message == "" || no.Remedy == "" {
-		t.Errorf("%s has no message or remedy: %+v", reason, no)
 	}
 	return no
 }
@@ -76,7 +70,7 @@ func CheckOf(all []upgrade.Check, member, id string) upgrade.Check {
 }
 
 // RefusedFor fails unless err is a refusal for that reason.
-func RefusedFor(t *testing.T, err error, reason string) *upgrade.Refusal {
+func RefusedFor(t testing.TB, err error, reason string) *upgrade.Refusal {
 	t.Helper()
 	var no *upgrade.Refusal
 	if !errors.As(err, &no) || no.Reason != reason {

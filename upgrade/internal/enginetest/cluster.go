@@ -101,8 +101,7 @@ func (f *Cluster) supervise(m *Machine) {
 		select {
 		case <-p.Ended:
 		case <-f.Ctx.Done():
-			p.Kill(ErrKilled)
-			<-p.Ended
+			p.End()
 			return
 		}
 		f.Sim.SetHealthy(cluster.MemberID(m.ID), false)
@@ -187,9 +186,8 @@ func (f *Cluster) Versions() string {
 func (f *Cluster) Start(at string, opt upgrade.StartOptions) {
 	f.T.Helper()
 	Stage(f.T, f.At(at), "1.1.0")
-	if _, err := f.At(at).Start(f.Ctx, opt); err != nil {
-		f.T.Fatal(err)
-	}
+	_, err := f.At(at).Start(f.Ctx, opt)
+	f.Must(err)
 }
 
 // TranscriptHas fails the test unless a line of the run's transcript contains both typ and text.
@@ -209,9 +207,7 @@ func (f *Cluster) Gone() {
 	f.T.Helper()
 	for since := tracking.Revision(""); f.Machines["m1"].Run().Status != tracking.None; {
 		_, now, err := f.Record.Wait(f.Ctx, since)
-		if err != nil {
-			f.T.Fatal(err)
-		}
+		f.Must(err)
 		since = now
 	}
 }

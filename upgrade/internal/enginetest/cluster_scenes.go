@@ -16,9 +16,8 @@ import (
 func (f *Cluster) UpgradesTo(version string) tracking.Run {
 	f.T.Helper()
 	Stage(f.T, f.At("m1"), version)
-	if _, err := f.At("m1").Start(f.T.Context(), upgrade.StartOptions{By: "jane"}); err != nil {
-		f.T.Fatal(err)
-	}
+	_, err := f.At("m1").Start(f.T.Context(), upgrade.StartOptions{By: "jane"})
+	f.Must(err)
 	return f.Ends()
 }
 
@@ -47,9 +46,8 @@ func (p Pastless) Load(ctx context.Context, key string) ([]byte, tracking.Revisi
 func (f *Cluster) Goes(version string) {
 	f.T.Helper()
 	Stage(f.T, f.At("m1"), version)
-	if _, err := f.At("m1").Start(f.T.Context(), upgrade.StartOptions{}); err != nil {
-		f.T.Fatal(err)
-	}
+	_, err := f.At("m1").Start(f.T.Context(), upgrade.StartOptions{})
+	f.Must(err)
 	if r := f.Ends(); r.Status != tracking.Finished {
 		f.T.Fatalf("to %s: %s: %s", version, r.Status, r.FinalState)
 	}
@@ -64,9 +62,8 @@ func (f *Cluster) Stops(version string) {
 	f.Once(InState("m2", tracking.Rejoining), func() {
 		go f.At("m1").Unstage(f.T.Context(), upgrade.UnstageOptions{})
 	})
-	if _, err := f.At("m1").Start(f.T.Context(), upgrade.StartOptions{}); err != nil {
-		f.T.Fatal(err)
-	}
+	_, err := f.At("m1").Start(f.T.Context(), upgrade.StartOptions{})
+	f.Must(err)
 	f.Gone()
 	synctest.Wait()
 	if got := f.Machines["m2"].Installed(); got != version {
@@ -77,9 +74,8 @@ func (f *Cluster) Stops(version string) {
 // Back rolls the cluster back, and fails the test unless all members and the record then have version.
 func (f *Cluster) Back(version string) {
 	f.T.Helper()
-	if _, err := f.At("m3").Rollback(f.T.Context(), upgrade.RollbackOptions{}); err != nil {
-		f.T.Fatal(err)
-	}
+	_, err := f.At("m3").Rollback(f.T.Context(), upgrade.RollbackOptions{})
+	f.Must(err)
 	r := f.Ends()
 	all := fmt.Sprintf("m1 %s, m2 %[1]s, m3 %[1]s", version)
 	if got := f.Versions(); r.Status != tracking.Finished || got != all || r.Archive.Version != version {
@@ -90,9 +86,7 @@ func (f *Cluster) Back(version string) {
 
 func (f *Cluster) Unstage() {
 	f.T.Helper()
-	if err := f.At("m1").Unstage(f.T.Context(), upgrade.UnstageOptions{}); err != nil {
-		f.T.Fatal(err)
-	}
+	f.Must(f.At("m1").Unstage(f.T.Context(), upgrade.UnstageOptions{}))
 	synctest.Wait()
 }
 

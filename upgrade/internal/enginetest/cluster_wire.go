@@ -46,17 +46,19 @@ func (w clusterWire) RoundTrip(r *http.Request) (*http.Response, error) {
 		b, _ := json.Marshal(map[string]any{"Reason": no.Reason, "Messages": []string{no.Message}})
 		return reply(status, io.NopCloser(bytes.NewReader(b)), header)
 	}
-	switch route, d, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, upgrade.DefaultPeerPath+"/"), "/"); route {
-	case "report":
-		report, err := p.PeerReport(r.Context())
+	replyJSON := func(value any, err error) (*http.Response, error) {
 		if err != nil {
 			return refused(err)
 		}
-		b, err := json.Marshal(report)
+		b, err := json.Marshal(value)
 		if err != nil {
 			return nil, err
 		}
 		return reply(http.StatusOK, io.NopCloser(bytes.NewReader(b)), nil)
+	}
+	switch route, d, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, upgrade.DefaultPeerPath+"/"), "/"); route {
+	case "report":
+		return replyJSON(p.PeerReport(r.Context()))
 	case "check":
 		if r.Method != http.MethodPost {
 			return reply(http.StatusMethodNotAllowed, http.NoBody, nil)
@@ -68,22 +70,9 @@ func (w clusterWire) RoundTrip(r *http.Request) (*http.Response, error) {
 				return nil, err
 			}
 		}
-		report, err := p.Check(r.Context(), opt)
-		if err != nil {
-			return refused(err)
-		}
-		b, err := json.Marshal(report)
-		if err != nil {
-			return nil, err
-		}
-		return reply(http.StatusOK, io.NopCloser(bytes.NewReader(b)), nil)
+		return replyJSON(p.Check(r.Context(), opt))
 	case "feed":
-		signed, err := p.Feed().Signed(r.Context(), r.Method == http.MethodPost)
-		if err != nil {
-			return refused(err)
-		}
-		b, _ := json.Marshal(signed)
-		return reply(http.StatusOK, io.NopCloser(bytes.NewReader(b)), nil)
+		return replyJSON(p.Feed().Signed(r.Context(), r.Method == http.MethodPost))
 	case "bake":
 		if err := p.PeerEndBake(r.Context()); err != nil {
 			return nil, err

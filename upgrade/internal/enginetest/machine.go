@@ -125,8 +125,7 @@ func (m *Machine) Boot() *Proc {
 	own := guard.NewStarted(guard.Identity(id))
 	own.BootID, own.Process.Start = fmt.Sprintf("%s-boot%d", m.ID, m.Boots), func(string) error {
 		if p.Orchestrator != nil { // its goroutines end with the process
-			p.Kill(ErrKilled)
-			<-p.Ended
+			p.End()
 		}
 		return ErrKilled
 	}
@@ -238,8 +237,7 @@ func (m *Machine) Live() tracking.Run {
 		if err == nil {
 			synctest.Wait() // let it clean up after the run
 		}
-		p.Kill(ErrKilled)
-		<-p.Ended
+		p.End()
 		if err == nil {
 			return run
 		}

@@ -103,8 +103,7 @@ func (p *Proc) Journalize(edit func(*journal.Journal)) error { return p.Guard.Le
 // Dies simulates a crash of the process, and waits for its exit.
 func (p *Proc) Dies() {
 	p.Guard.Trial.End()
-	p.Kill(ErrKilled)
-	<-p.Ended
+	p.End()
 }
 
 // End stops the process if it is still running, and waits for its exit.

@@ -79,9 +79,7 @@ func awaitSocket(ctx context.Context, path string) error {
 
 // noServer returns the refusal for a command that finds no server in dir, with advice on selecting the right directory.
 func (c *Config) noServer(dir string, err error) error {
-	if whole, err := filepath.Abs(dir); err == nil {
-		dir = whole
-	}
+	dir = Absolute(dir)
 	if errors.Is(err, fs.ErrPermission) {
 		return &upgrade.Refusal{Kind: upgrade.Forbidden, Reason: reasons.NoLogin,
 			Message: "only the user of the server and root can access " + dir + ", its upgrade directory",
