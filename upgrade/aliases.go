@@ -5,35 +5,63 @@ import "github.com/leaderlast/leaderlast/upgrade/api"
 // These aliases name the options and results of the [Orchestrator] methods. Package [api] declares the types, so that
 // clients can use them without the engine, and documents their fields.
 type (
-	StageOptions    = api.StageOptions    // options of [Orchestrator.Stage]
-	StartOptions    = api.StartOptions    // options of [Orchestrator.Start]
-	PauseOptions    = api.PauseOptions    // options of [Orchestrator.Pause] and [Orchestrator.Resume]
-	UnstageOptions  = api.UnstageOptions  // options of [Orchestrator.Unstage]
-	RetryOptions    = api.RetryOptions    // options of [Orchestrator.Retry]
-	RollbackOptions = api.RollbackOptions // options of [Orchestrator.Rollback]
-	CommitOptions   = api.CommitOptions   // options of [Orchestrator.Commit]
-	RestartOptions  = api.RestartOptions  // options of [Orchestrator.Restart]
-	CheckOptions    = api.CheckOptions    // options of [Orchestrator.Check] and [Orchestrator.Plan]
+	// StageOptions are the options of [Orchestrator.Stage], which distributes an archive to all members.
+	StageOptions = api.StageOptions
+	// StartOptions are the options of [Orchestrator.Start], which begins the upgrade to the staged archive.
+	StartOptions = api.StartOptions
+	// PauseOptions are the options of [Orchestrator.Pause] and [Orchestrator.Resume].
+	PauseOptions = api.PauseOptions
+	// UnstageOptions are the options of [Orchestrator.Unstage], which cancels a run or discards a staged archive.
+	UnstageOptions = api.UnstageOptions
+	// RetryOptions are the options of [Orchestrator.Retry], which repeats a failed upgrade or rollback.
+	RetryOptions = api.RetryOptions
+	// RollbackOptions are the options of [Orchestrator.Rollback], which returns all members to the previous version.
+	RollbackOptions = api.RollbackOptions
+	// CommitOptions are the options of [Orchestrator.Commit], which makes an upgrade final.
+	CommitOptions = api.CommitOptions
+	// RestartOptions are the options of [Orchestrator.Restart], which begins a rolling restart.
+	RestartOptions = api.RestartOptions
+	// CheckOptions describe the upgrade that [Orchestrator.Check] tests or [Orchestrator.Plan] previews.
+	CheckOptions = api.CheckOptions
 
-	Staged           = api.Staged           // the release that [Orchestrator.Stage] has distributed
-	CheckReport      = api.CheckReport      // the results of the checks before an upgrade
-	RollbackCheck    = api.RollbackCheck    // the reason why a member cannot roll back
-	RestartReport    = api.RestartReport    // how a server's last restart affected its clients
-	PlanReport       = api.PlanReport       // a preview of an upgrade, from [Orchestrator.Plan]
-	PlanStep         = api.PlanStep         // one member's entry in a PlanReport
-	PlanLimits       = api.PlanLimits       // the time limits in a PlanReport
-	Answer           = api.Answer           // a binary's response to the version probe: see [Probe]
-	PeerReport       = api.PeerReport       // the state that a member reports to other members
-	PeerRoom         = api.PeerRoom         // a member's free disk space for archives
-	Status           = api.Status           // the upgrade state of the cluster, from [Orchestrator.Status]
-	StatusRun        = api.StatusRun        // the current or last upgrade or rollback in a Status
-	StatusRollback   = api.StatusRollback   // the version that a rollback would restore, and on which members
-	StatusPaused     = api.StatusPaused     // the operator who paused an upgrade or rollback, and when
-	StatusLeader     = api.StatusLeader     // the member that coordinates upgrades
-	StatusMember     = api.StatusMember     // one member's entry in a Status
-	StatusTranscript = api.StatusTranscript // the newest lines of the event log of an upgrade or rollback
-	MemberBrief      = api.MemberBrief      // a member's ID, role, version and health
-	Progress         = api.Progress         // how many members have completed an upgrade or rollback
+	// Staged describes the release that [Orchestrator.Stage] has distributed to the members.
+	Staged = api.Staged
+	// A CheckReport holds the results of [Orchestrator.Check], which tests the prerequisites of an upgrade.
+	CheckReport = api.CheckReport
+	// A RollbackCheck explains why a member cannot roll back. It is empty if the member can.
+	RollbackCheck = api.RollbackCheck
+	// A RestartReport describes how a server's last restart affected its clients.
+	RestartReport = api.RestartReport
+	// A PlanReport is the preview of an upgrade that [Orchestrator.Plan] returns.
+	PlanReport = api.PlanReport
+	// A PlanStep describes the upgrade of one member in a [PlanReport].
+	PlanStep = api.PlanStep
+	// PlanLimits are the time limits of a planned upgrade.
+	PlanLimits = api.PlanLimits
+	// An Answer is a binary's response to the version query before an upgrade. See [Probe].
+	Answer = api.Answer
+	// A PeerReport is the state that a member reports when another member queries it.
+	PeerReport = api.PeerReport
+	// PeerRoom describes the free space on the disk that holds a member's archives.
+	PeerRoom = api.PeerRoom
+	// Status is the upgrade state of the whole cluster, as [Orchestrator.Status] returns it.
+	Status = api.Status
+	// StatusRun describes the current or last upgrade or rollback in a [Status].
+	StatusRun = api.StatusRun
+	// StatusRollback describes the version that a rollback would restore, and on which members.
+	StatusRollback = api.StatusRollback
+	// StatusPaused records who paused an upgrade or rollback, and when.
+	StatusPaused = api.StatusPaused
+	// StatusLeader identifies the member that coordinates upgrades.
+	StatusLeader = api.StatusLeader
+	// StatusMember is the version, health and upgrade progress of one server in a [Status].
+	StatusMember = api.StatusMember
+	// StatusTranscript holds the newest part of the event log of an upgrade or rollback.
+	StatusTranscript = api.StatusTranscript
+	// A MemberBrief gives a member's ID, role, version and health in a [CheckReport].
+	MemberBrief = api.MemberBrief
+	// Progress counts how many members have completed an upgrade or rollback.
+	Progress = api.Progress
 )
 
 // A Refusal is the error that the [Orchestrator] methods return when they reject a request. It has a machine-readable

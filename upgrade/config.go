@@ -81,8 +81,8 @@ type Config struct {
 	Stop func(ctx context.Context) error
 
 	// Drain stops accepting clients before a restart. It returns once no request is in flight, with a function that
-	// resumes accepting. It is usually [restart.Sockets.Drain]. If Drain is nil, the restart waits for GraceTime
-	// instead.
+	// resumes accepting. Packages httpserver and daemon default to [restart.Sockets.Drain]. Otherwise, if Drain is nil,
+	// the restart waits for GraceTime instead.
 	//
 	// A cluster member drains before it asks the leader for permission to restart, and calls undo if that is refused. A
 	// standalone server drains as late as possible, right before Stop.
@@ -92,7 +92,7 @@ type Config struct {
 	Drain func(ctx context.Context) (undo func(), err error)
 
 	// Startable returns nil if the server could start again now: its configuration would load, and the files that it
-	// reads at startup still exist. Such a problem would stop both the new binary and a rollback, so an error refuses
+	// reads at startup still exist. A failure here would stop both the new binary and a rollback, so an error refuses
 	// the upgrade or rolling restart, unless the operator skips the check "next-start".
 	//
 	// It is called for a check, a plan and a start, before this member drains, and again before Stop if seconds have
