@@ -1,5 +1,5 @@
-// Package certfile reads certificates and private keys as people save and export them:
-// PEM, however an editor has saved it, and DER, which Windows exports.
+// Package certfile reads certificates and private keys from files. It accepts PEM, in any text encoding that an editor
+// may have used, and DER, which Windows exports.
 package certfile
 
 import (
@@ -18,8 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/plaintext"
 )
 
-// Pair reads a certificate, with those that lead to its authority behind it, and its
-// private key.
+// Pair reads a certificate, followed by any intermediate certificates, and its private key.
 func Pair(certFile, keyFile string) (tls.Certificate, error) {
 	cert, err := certificates(certFile)
 	if err != nil {
@@ -36,7 +35,7 @@ func Pair(certFile, keyFile string) (tls.Certificate, error) {
 	return pair, nil
 }
 
-// Pool reads the certificates of authorities.
+// Pool reads a file of CA certificates.
 func Pool(file string) (*x509.CertPool, error) {
 	text, err := certificates(file)
 	if err != nil {
@@ -49,7 +48,7 @@ func Pool(file string) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// certificates returns the certificates of a file in PEM.
+// certificates reads a PEM or DER file and returns it as PEM. It fails if the file contains no certificate.
 func certificates(file string) ([]byte, error) {
 	b, err := os.ReadFile(file)
 	if err != nil {
@@ -58,7 +57,7 @@ func certificates(file string) ([]byte, error) {
 	if list, err := x509.ParseCertificates(b); err == nil && len(list) > 0 {
 		var text bytes.Buffer
 		for _, c := range list {
-			_ = pem.Encode(&text, &pem.Block{Type: "CERTIFICATE", Bytes: c.Raw}) // to memory
+			_ = pem.Encode(&text, &pem.Block{Type: "CERTIFICATE", Bytes: c.Raw}) // writing to a buffer cannot fail
 		}
 		return text.Bytes(), nil
 	}
@@ -74,8 +73,7 @@ func certificates(file string) ([]byte, error) {
 	}
 }
 
-// lines returns a text in PEM without what may surround its lines: PEM begins at the
-// first column.
+// lines strips whitespace and quotes from each line of a PEM text, because pem.Decode accepts no indentation.
 func lines(b []byte) []byte {
 	var text bytes.Buffer
 	for _, line := range plaintext.Lines(b) {
@@ -84,7 +82,8 @@ func lines(b []byte) []byte {
 	return text.Bytes()
 }
 
-// privateKey returns the private key of a file in PEM.
+// privateKey reads a PEM or DER file and returns it as PEM. It fails if the file contains no private key, or an
+// encrypted one.
 func privateKey(file string) ([]byte, error) {
 	b, err := os.ReadFile(file)
 	if err != nil {
@@ -124,7 +123,8 @@ func isKey(b []byte) bool {
 	return err == nil
 }
 
-// instead names what lies in a file in place of what was looked for.
+// instead describes the content b of a file that lacks the expected certificate or key. The result is a clause to
+// append to the error message, or "" if the content is not recognized.
 func instead(b []byte) string {
 	if len(bytes.TrimSpace(b)) == 0 {
 		return ", which is empty"
@@ -132,7 +132,7 @@ func instead(b []byte) string {
 	if block, _ := pem.Decode(b); block != nil {
 		return ", but a " + block.Type
 	}
-	// PKCS #12: a sequence that begins with the version 3 and the type of its content.
+	// PKCS #12 is an ASN.1 sequence that starts with version 3, followed by the content type.
 	if len(b) > 16 && b[0] == 0x30 && bytes.Contains(b[:16], []byte{2, 1, 3, 0x30}) {
 		return ", but both in one file (PKCS #12, .pfx); split them with openssl pkcs12 -nodes"
 	}

@@ -12,21 +12,21 @@ import (
 	"sync"
 )
 
-// A Transport makes requests as Base, and believes the authorities in File as it is at
-// that moment: who watches a server for an hour sees its certificate renewed. A file that
-// cannot be read any more changes nothing.
+// A Transport sends requests with the settings of Base, and trusts the CA certificates in File. It rereads File for
+// each request, so that a long-running client survives a certificate renewal. If File becomes unreadable, the
+// certificates that were read last stay in use.
 type Transport struct {
-	Base *http.Transport // is left as it is
+	Base *http.Transport // cloned, never modified
 	File string
 
-	// Besides are authorities that are believed as well; may be nil.
+	// Besides holds additional trusted CAs. It may be nil.
 	Besides *x509.CertPool
 
-	// Optional believes the authorities of this machine until there is a file.
+	// Optional allows File to be missing. The system's CAs are trusted until it exists.
 	Optional bool
 
 	mu   sync.Mutex
-	read []byte // of File, that now goes by
+	read []byte // the content of File from which the current transport was built
 	now  *http.Transport
 }
 
@@ -51,7 +51,7 @@ func (t *Transport) CloseIdleConnections() {
 	}
 }
 
-// fresh returns the transport that goes by what File holds.
+// fresh returns a transport that trusts the CAs in File. It builds a new one if the file has changed.
 func (t *Transport) fresh() (*http.Transport, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -70,7 +70,7 @@ func (t *Transport) fresh() (*http.Transport, error) {
 			err = fmt.Errorf("the certificate in %s is damaged: %w", t.File, fs.ErrInvalid)
 		}
 		if err != nil {
-			if t.now != nil { // somebody is writing it
+			if t.now != nil { // the file is probably being rewritten
 				return t.now, nil
 			}
 			return nil, err
@@ -81,7 +81,7 @@ func (t *Transport) fresh() (*http.Transport, error) {
 		next.TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS12}
 	}
 	next.TLSClientConfig.RootCAs = pool
-	next.TLSClientConfig.NextProtos = nil // Clone has HTTP/2 there, also where the clone will not speak it
+	next.TLSClientConfig.NextProtos = nil // Clone lists HTTP/2 here even if the clone will not use it
 	if t.now != nil {
 		t.now.CloseIdleConnections()
 	}
@@ -89,7 +89,8 @@ func (t *Transport) fresh() (*http.Transport, error) {
 	return next, nil
 }
 
-// Plain is the transport of net/http that does the work of t; nil if none is known.
+// Plain returns the http.Transport that underlies t, or nil if t has an unknown type. A nil t means
+// http.DefaultTransport.
 func Plain(t http.RoundTripper) *http.Transport {
 	switch t := t.(type) {
 	case nil:

@@ -5,16 +5,17 @@ import (
 	"time"
 )
 
-// stopAfterHang is short, because Stop probably waits for whatever the requests wait for, and all clients wait with it.
+// stopAfterHang limits the application's Stop hook after requests have hung. It is short, because Stop is probably
+// blocked by the same cause as the requests, and no client is served meanwhile.
 const stopAfterHang = 5 * time.Second
 
 type hangKey struct{}
 
-// Hang marks ctx as that of the automatic rollback of a binary whose requests hang.
+// Hang marks ctx as belonging to the automatic rollback of a binary whose requests hang.
 func Hang(ctx context.Context) context.Context { return context.WithValue(ctx, hangKey{}, true) }
 
-// ShortAfterHang returns stop with a short limit for contexts that have that mark. It is for applications that have set
-// no StopTimeout.
+// ShortAfterHang wraps stop so that it is abandoned after a few seconds if its context was marked by [Hang]. It is used
+// for applications that have set no StopTimeout.
 func ShortAfterHang(stop func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		if ctx.Value(hangKey{}) == nil {

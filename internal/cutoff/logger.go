@@ -9,7 +9,7 @@ import (
 // A Warner is the logger of package restart.
 type Warner interface{ Warn(msg string, args ...any) }
 
-// A Logger is upgrade.Logger.
+// A Logger has the same methods as upgrade.Logger.
 type Logger interface {
 	Warner
 	Debug(msg string, args ...any)
@@ -17,8 +17,8 @@ type Logger interface {
 	Error(msg string, args ...any)
 }
 
-// Log returns a Logger that waits for each call of to, but for two seconds at most. While an abandoned call blocks,
-// lines are dropped. Their number is logged before the next line.
+// Log wraps a Logger so that no call blocks for more than two seconds. While an abandoned call is still blocked,
+// further lines are dropped. Their number is logged before the next line.
 func Log(to Logger) Logger {
 	if l, ok := to.(*logger); ok {
 		return l
@@ -26,7 +26,7 @@ func Log(to Logger) Logger {
 	return &logger{debug: to.Debug, info: to.Info, warn: to.Warn, fail: to.Error}
 }
 
-// Warnings is Log for a Warner.
+// Warnings is like [Log], but wraps a Warner.
 func Warnings(to Warner) Warner {
 	if l, ok := to.(Logger); ok {
 		return Log(l)
@@ -36,7 +36,7 @@ func Warnings(to Warner) Warner {
 
 type logger struct {
 	debug, info, warn, fail func(string, ...any)
-	blocked, dropped        atomic.Int64 // abandoned calls that have not returned; lines
+	blocked, dropped        atomic.Int64 // counts of abandoned calls still running, and of dropped lines
 }
 
 func (l *logger) Debug(msg string, args ...any) { l.write(l.debug, msg, args) }

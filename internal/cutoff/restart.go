@@ -4,12 +4,12 @@ import "context"
 
 type restartKey struct{}
 
-// Restart marks ctx as that of the rolling restart with the given ID, in which the binary stays the same.
+// Restart marks ctx as belonging to the rolling restart with the given ID. A rolling restart keeps the binary.
 func Restart(ctx context.Context, id string) context.Context {
 	return context.WithValue(ctx, restartKey{}, id)
 }
 
-// RestartID returns the ID in that mark; "" if ctx has none.
+// RestartID returns the ID that [Restart] stored in ctx, or "" if there is none.
 func RestartID(ctx context.Context) string {
 	id, _ := ctx.Value(restartKey{}).(string)
 	return id

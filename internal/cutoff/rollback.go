@@ -12,13 +12,14 @@ var ErrNeedsExec = errors.New("only a restart by exec is possible")
 
 type rollbackKey struct{}
 
-// Rollback marks ctx as that of a rollback.
+// Rollback marks ctx as belonging to a rollback.
 func Rollback(ctx context.Context) context.Context {
 	return context.WithValue(ctx, rollbackKey{}, new(atomic.Int64))
 }
 
-// InRollback reports whether ctx has that mark.
+// InRollback reports whether ctx was marked by [Rollback].
 func InRollback(ctx context.Context) bool { return ctx.Value(rollbackKey{}) != nil }
 
-// Unfinished is where the drain of a rollback stores how many requests it has left in flight. ctx must have the mark.
+// Unfinished returns the counter in which the drain of a rollback stores how many requests it has left in flight. ctx
+// must have been marked by [Rollback].
 func Unfinished(ctx context.Context) *atomic.Int64 { return ctx.Value(rollbackKey{}).(*atomic.Int64) }

@@ -1,10 +1,10 @@
-// Package durable writes files that are complete or absent whatever dies, and names the few file system operations
-// that this rests on.
+// Package durable writes files atomically, so that a crash or power loss never leaves a partial file. It also defines
+// the file system operations that this requires, as the interface [FS].
 //
-// An fsync is never repeated after an error, and the file is thrown away. The kernel reports a write-back error only
-// once, and may have dropped the data.
+// A failed fsync is never retried, and the file is discarded. The kernel reports a write-back error only once, and may
+// have dropped the data.
 //
-// An fsync of the application, such as that of its raft log, waits for everything that the disk was given before it.
-// So archives and binaries are synced in steps while they are written ([WriteBehind]). A step is 1 MiB, and up to
-// 16 MiB on a disk that is slow to answer.
+// An fsync by the application, for example of its raft log, waits for all earlier writes to the disk. Archives and
+// binaries are therefore synced in steps while they are written ([WriteBehind]). A step is 1 MiB, and up to 16 MiB on a
+// disk with high latency.
 package durable

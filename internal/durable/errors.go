@@ -5,12 +5,12 @@ import (
 	"syscall"
 )
 
-// NoRoom reports whether err says that a disk, or somebody's share of it, is full.
+// NoRoom reports whether err means that the disk is full or a disk quota is exceeded.
 func NoRoom(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// NoDescriptor reports whether err says that no more files can be open at this moment.
+// NoDescriptor reports whether err means that the process or the system has run out of file descriptors.
 func NoDescriptor(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }

@@ -7,8 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// exchange gives each of two files the name of the other; where the file system
-// cannot, b is replaced by a.
+// exchange atomically swaps the files a and b. If the file system cannot do that, or b is missing, it renames a to b.
 func exchange(a, b string) error {
 	err := unix.Renameat2(unix.AT_FDCWD, a, unix.AT_FDCWD, b, unix.RENAME_EXCHANGE)
 	if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.ENOENT) {

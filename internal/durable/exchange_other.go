@@ -4,5 +4,5 @@ package durable
 
 import "os"
 
-// exchange replaces b by a: there is no other way here.
+// exchange renames a to b. Swapping two files atomically is implemented only on Linux.
 func exchange(a, b string) error { return os.Rename(a, b) }

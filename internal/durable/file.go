@@ -11,23 +11,18 @@ import (
 	"strings"
 )
 
-// tempMark stands between the name of a file and the random end of the name of
-// its temporary: ".run.json.tmp-482917" for "run.json".
+// tempMark precedes the random suffix in the name of a temporary file: ".run.json.tmp-482917" for "run.json".
 const tempMark = ".tmp-"
 
-// WriteFile replaces the file at path by one that holds data, or makes it.
-// Whatever dies, and whenever, path holds all of the old content or all of the
-// new one; once WriteFile has returned nil it holds the new one across a loss
-// of power too.
+// WriteFile atomically creates or replaces the file at path. After a crash at any point, path holds either the complete
+// old content or all of data. Once WriteFile has returned nil, the new content also survives a power loss.
 //
-// The new file has the mode perm before the umask, and the owner of the
-// process. A symbolic link at path is replaced, not followed. Several writers
-// of one path do not mix their contents; the last one to rename wins.
+// The new file has the mode perm (before the umask) and belongs to the user of the process. A symbolic link at path is
+// replaced, not followed. Concurrent writers never mix their contents; the last rename wins.
 //
-// After an error path still holds the old content, unless the error wraps
-// ErrUnsynced. The temporary file is removed; one that a crash leaves behind is
-// found by SweepTemps. A refused fsync is not repeated: the kernel may drop the
-// pages it could not write and report success the second time.
+// After an error, path still holds the old content, unless the error wraps [ErrUnsynced]. The temporary file is
+// removed; use [SweepTemps] for those left by a crash. A failed fsync is not retried, because the kernel may drop the
+// pages that it could not write and report success the second time.
 func WriteFile(path string, data []byte, perm fs.FileMode) error {
 	f, err := createTemp(path, perm)
 	if err != nil {
@@ -69,10 +64,10 @@ func renameSynced(rename func(from, to string) error, from, to string) error {
 	return nil
 }
 
-// FreeLater takes the wait for the disk out of a rename over the file at path: its blocks
-// are freed in the background once free is called, and not within the rename.
+// FreeLater speeds up a rename over the file at path. It holds the file open, so that the rename does not have to free
+// its disk blocks. Call free after the rename to release them in the background.
 func FreeLater(path string) (free func()) {
-	if runtime.GOOS == "windows" { // replaces no file that is open
+	if runtime.GOOS == "windows" { // Windows cannot replace an open file
 		return func() {}
 	}
 	f, err := OS{}.Open(path)
@@ -82,13 +77,12 @@ func FreeLater(path string) (free func()) {
 	return func() { go f.Close() }
 }
 
-// ErrUnsynced says that a file was replaced but that its directory was not
-// written out: the new content is seen now, and a crash may bring back the old.
+// ErrUnsynced means that a file was replaced, but its directory could not be synced. The new content is visible, but a
+// crash may restore the old content.
 var ErrUnsynced = errors.New("replaced, but a crash may undo it")
 
-// SweepTemps removes the temporary files that writes of path have left behind
-// because their process died. Only somebody who knows that nobody is writing
-// path may call it.
+// SweepTemps removes the temporary files left by processes that crashed while writing path. The caller must ensure that
+// no write of path is in progress.
 func SweepTemps(path string) error {
 	dir, name := filepath.Split(path)
 	if dir == "" {
@@ -100,7 +94,7 @@ func SweepTemps(path string) error {
 	}
 	var errs []error
 	for _, e := range entries {
-		// Only what createTemp makes: a name of the user's may begin alike.
+		// Match exactly the names from createTemp, since a user's file may have the same prefix.
 		end, ours := strings.CutPrefix(e.Name(), "."+name+tempMark)
 		if !ours || strings.Trim(end, "0123456789") != "" || !e.Type().IsRegular() {
 			continue
@@ -112,8 +106,7 @@ func SweepTemps(path string) error {
 	return errors.Join(errs...)
 }
 
-// createTemp creates a file that did not exist, beside path, so that a rename
-// stays within one file system.
+// createTemp creates a new temporary file in the directory of path, so that a rename stays within one file system.
 func createTemp(path string, perm fs.FileMode) (*os.File, error) {
 	dir, name := filepath.Split(path)
 	for range 10000 {

@@ -2,5 +2,5 @@ package durable
 
 import "errors"
 
-// ErrLocked says that somebody else has locked a file.
+// ErrLocked means that a file is already locked through another open file.
 var ErrLocked = errors.New("locked by another open file")

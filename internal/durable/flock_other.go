@@ -7,8 +7,8 @@ import (
 	"os"
 )
 
-// Flock fails: this operating system has no such locks.
+// Flock returns errors.ErrUnsupported, because this operating system has no flock(2).
 func Flock(*os.File) error { return errors.ErrUnsupported }
 
-// Flocked is always false.
+// Flocked always returns false, because this operating system has no flock(2).
 func Flocked(*os.File) bool { return false }

@@ -8,11 +8,11 @@ import (
 	"syscall"
 )
 
-// Flock locks f until it is closed. It does not wait: the error wraps ErrLocked if
-// somebody else has the lock, and errors.ErrUnsupported where there are no such locks.
+// Flock takes an exclusive lock on f until f is closed. It does not block: the error wraps [ErrLocked] if the lock is
+// already held, and errors.ErrUnsupported if locks are not supported.
 //
-// The lock belongs to the open file, not to the process. So it keeps out a second open
-// file of the same process too, and the kernel frees it whatever ends the process.
+// The lock belongs to the open file, not to the process. It therefore also excludes other open files of the same
+// process. The kernel releases it when the process exits for any reason.
 func Flock(f *os.File) error {
 	conn, err := f.SyscallConn()
 	if err != nil {
@@ -31,7 +31,8 @@ func Flock(f *os.File) error {
 	return errors.Join(cerr, err)
 }
 
-// Flocked reports whether somebody else holds the lock of Flock on f. If not, f has a shared lock until it is closed.
+// Flocked reports whether another open file holds an exclusive lock on f. If not, f keeps a shared lock until it is
+// closed.
 func Flocked(f *os.File) bool {
 	return errors.Is(syscall.Flock(int(f.Fd()), syscall.LOCK_SH|syscall.LOCK_NB), syscall.EWOULDBLOCK)
 }

@@ -6,8 +6,8 @@ import (
 	"os"
 )
 
-// OpenFile is os.OpenFile for a file that may exist and is to be written. It refuses a symbolic link, and gives a new
-// file to its owner alone.
+// OpenFile is like os.OpenFile, but refuses a symbolic link and creates files with mode 0600. Use it to write to a file
+// that may already exist.
 func OpenFile(path string, flag int) (*os.File, error) {
 	f, err := os.OpenFile(path, flag|noFollow, 0o600)
 	if err != nil && IsSymlink(path) {
@@ -22,7 +22,8 @@ func IsSymlink(path string) bool {
 	return err == nil && info.Mode()&fs.ModeSymlink != 0
 }
 
-// RemoveLink removes path if writing to it would change another file: if it is a symbolic link, or has a second name.
+// RemoveLink removes path if writing to it could change another file, as with a symbolic link or a hard link. It leaves
+// a regular file that has only one name.
 func RemoveLink(path string) error {
 	if info, err := os.Lstat(path); err != nil || info.Mode().IsRegular() && !hasOtherNames(info) {
 		return nil

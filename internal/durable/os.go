@@ -50,7 +50,7 @@ func (OS) Remove(path string) error     { return os.Remove(path) }
 func (OS) SyncDir(path string) error    { return syncNames(path) }
 
 type osFile struct {
-	f      *os.File // not embedded: its ReadFrom would pass Write by
+	f      *os.File // not embedded, because its ReadFrom would bypass Write
 	behind *WriteBehind
 }
 

@@ -12,7 +12,7 @@ import (
 
 func changeTime(st *syscall.Stat_t) time.Time { return time.Unix(st.Ctim.Unix()) }
 
-// control calls do with the descriptor, again when a signal interrupts it.
+// control calls do with the file descriptor, and retries on EINTR. It wraps an error in an fs.PathError for op.
 func (f *osFile) control(op string, do func(fd int) error) error {
 	raw, err := f.f.SyscallConn()
 	if err != nil {
@@ -79,7 +79,7 @@ func (f *osFile) Xattrs() (map[string][]byte, error) {
 		})
 		switch {
 		case errors.Is(err, unix.ENODATA), errors.Is(err, unix.EACCES), errors.Is(err, unix.EPERM), errors.Is(err, unix.EOPNOTSUPP):
-			continue // removed meanwhile, or listed and not ours to read
+			continue // removed since the listing, or not readable by this process
 		case err != nil:
 			return nil, err
 		}
@@ -88,7 +88,8 @@ func (f *osFile) Xattrs() (map[string][]byte, error) {
 	return attrs, nil
 }
 
-// grow asks for the size, then for the content, until both fit.
+// grow reads a value of unknown size into *dst. It calls get with nil to learn the size and then with a buffer, and
+// starts again if the value has grown in between.
 func grow(dst *[]byte, get func([]byte) (int, error)) error {
 	for {
 		n, err := get(nil)

@@ -16,7 +16,7 @@ const (
 	nonBlock = syscall.O_NONBLOCK
 )
 
-// InfoOf is what OS tells of a file that i was told of.
+// InfoOf converts an fs.FileInfo to an Info.
 func InfoOf(i fs.FileInfo) Info {
 	info := Info{Mode: i.Mode(), Size: i.Size(), UID: -1, GID: -1, Written: i.ModTime()}
 	if st, ok := i.Sys().(*syscall.Stat_t); ok {
@@ -39,6 +39,7 @@ func syncNames(dir string) error {
 	return err
 }
 
+// syncOpenDir syncs the open directory d. It returns nil if the file system cannot sync directories.
 func syncOpenDir(d *os.File) error {
 	err := d.Sync()
 	if errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {

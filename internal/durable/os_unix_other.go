@@ -7,6 +7,6 @@ import (
 	"time"
 )
 
-// changeTime is not told: the field has a name of its own on each system, and
-// without it content is compared instead.
+// changeTime returns the zero time, because each system has another name for the ctime field. Callers then compare file
+// contents instead.
 func changeTime(*syscall.Stat_t) time.Time { return time.Time{} }

@@ -9,20 +9,18 @@ import (
 	"os"
 )
 
-// MakeSpare makes a file that WriteSpare can use: one that has room for size bytes
-// on its disk, whatever else fills that.
+// MakeSpare creates a spare file that reserves size bytes, so that [WriteSpare] works even when the disk is full.
 func MakeSpare(spare string, size int, perm fs.FileMode) error {
-	return WriteFile(spare, bytes.Repeat([]byte{' '}, size), perm) // in blocks, not in a hole
+	return WriteFile(spare, bytes.Repeat([]byte{' '}, size), perm) // real data, since a sparse file reserves nothing
 }
 
-// WriteSpare is WriteFile where there is no room for a new file: data is written
-// into the file spare, which takes the place of the one at path. Data is filled up
-// with spaces to the size of spare, which must not be less. What was at path is
-// the spare then, so that it can be done again if that has the same size; where the
-// system cannot exchange two files there is none any more.
+// WriteSpare atomically replaces the file at path without needing free disk space. It writes data into the existing
+// file spare, padded with spaces, and swaps the two files. The data must fit into spare. The old file becomes the new
+// spare, so the call can be repeated if that file is large enough. On systems that cannot swap files, the spare is used
+// up.
 //
-// If there is no spare the error wraps fs.ErrNotExist. After an error path still
-// holds the old content, unless the error wraps ErrUnsynced.
+// If spare is missing, the error wraps fs.ErrNotExist. After an error, path still holds the old content, unless the
+// error wraps [ErrUnsynced].
 func WriteSpare(path, spare string, data []byte) error {
 	if err := fillSpare(path, spare, data); err != nil {
 		return fmt.Errorf("durable: write %s into the spare file: %w", path, err)
@@ -33,6 +31,8 @@ func WriteSpare(path, spare string, data []byte) error {
 	return nil
 }
 
+// fillSpare overwrites spare in place with data, pads it with spaces to its present size, and syncs it. It fails if
+// spare is too small, is not a regular file, or is the same file as path.
 func fillSpare(path, spare string, data []byte) (err error) {
 	info, err := os.Lstat(spare)
 	if err != nil {

@@ -2,6 +2,5 @@
 
 package durable
 
-// SyncDir does nothing: this operating system writes out a rename together with
-// the file, and has no way to ask for a directory.
+// SyncDir does nothing. This operating system persists a rename together with the file, and cannot sync a directory.
 func SyncDir(dir string) error { return nil }

@@ -4,11 +4,11 @@ package durable
 
 import "fmt"
 
-// SyncDir makes the entries of the directory dir durable: files created in it,
-// renamed into it and removed from it before the call stay so across a loss of
-// power once it has returned nil. An error is final; repeating the call proves
-// nothing. A file system that cannot be asked (EINVAL, ENOTSUP: some network
-// and user-space ones) is taken to need no asking, as PostgreSQL does.
+// SyncDir makes the entries of the directory dir durable. Once it has returned nil, all earlier creations, renames and
+// removals in dir survive a power loss. An error is final; a retry that succeeds proves nothing.
+//
+// Like PostgreSQL, SyncDir ignores EINVAL and ENOTSUP, which some network and user-space file systems return because
+// they cannot sync a directory.
 func SyncDir(dir string) error {
 	if err := syncNames(dir); err != nil {
 		return fmt.Errorf("durable: sync directory %s: %w", dir, err)

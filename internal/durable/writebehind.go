@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	firstStep = 256 << 10 // bytes; so few that their sync shows the latency of the disk
+	firstStep = 256 << 10 // bytes; small, so that the first sync measures the latency of the disk
 	minStep   = 1 << 20
 	maxStep   = 16 << 20
 
@@ -21,18 +21,18 @@ type SyncWriter interface {
 	Sync() error
 }
 
-// A WriteBehind fills a large file without keeping the disk from others. An fsync of the
-// host, such as that of a raft log, waits for all that the disk was given before it. So
-// the file is synced in small steps, each while the next one is written. It is not enough
-// to start the write-back early: the bytes then pile up in the cache of the disk.
+// A WriteBehind writes a large file without monopolizing the disk. An fsync by the application, for example of a raft
+// log, waits for all earlier writes to the disk. WriteBehind therefore syncs the file in small steps, each in the
+// background while the next is written. Starting the write-back early would not be enough, because the data would pile
+// up in the disk's cache.
 //
-// The first error of a sync is returned by every later call, because the kernel tells it
-// only once. A WriteBehind is for one goroutine.
+// After a sync has failed, every call returns that error, because the kernel reports it only once. A WriteBehind is not
+// safe for concurrent use.
 type WriteBehind struct {
 	f       SyncWriter
 	step    int           // bytes from one sync to the next
 	pending int           // bytes written since the last sync began
-	latency time.Duration // of the quickest sync
+	latency time.Duration // duration of the fastest sync so far
 	syncing chan synced   // nil if no sync is under way
 	err     error
 }
@@ -42,13 +42,13 @@ type synced struct {
 	err  error
 }
 
-// NewWriteBehind writes to f, whose Sync must be safe to call during a Write. Call Sync
-// or Wait before f is closed.
+// NewWriteBehind returns a WriteBehind that writes to f. It must be safe to call f.Sync during f.Write. Call Sync or
+// Wait before closing f.
 func NewWriteBehind(f SyncWriter) *WriteBehind {
 	return &WriteBehind{f: f, step: firstStep, latency: time.Second}
 }
 
-// Write waits while the disk is more than a step behind.
+// Write writes p to the file. If a full step is unsynced, it first waits for the previous sync and starts the next.
 func (b *WriteBehind) Write(p []byte) (int, error) {
 	if b.pending >= b.step && b.Wait() == nil {
 		b.beginSync()
@@ -71,12 +71,13 @@ func (b *WriteBehind) beginSync() {
 	}()
 }
 
-// Wait returns when no sync is under way.
+// Wait waits for the background sync, if any, and adapts the step size to its duration. It returns the first error of
+// any sync.
 func (b *WriteBehind) Wait() error {
 	if b.syncing != nil {
 		s := <-b.syncing
 		b.syncing, b.err, b.latency = nil, s.err, min(b.latency, s.took)
-		// Steps grow by doubling: one slow sync is not taken for a slow disk.
+		// The step at most doubles, so that one slow sync is not mistaken for a slow disk.
 		fitting := int(b.latency.Milliseconds()) * stepPerMillisecond
 		b.step = min(2*b.step, max(minStep, fitting), maxStep)
 	}

@@ -1,5 +1,5 @@
-// Package humanize writes numbers as people read them, and parses durations as they write them.
-// It imports nothing of ours.
+// Package humanize formats sizes, counts and lists for people, and parses durations such as "3d". It imports no other
+// package of this module.
 package humanize
 
 import (
@@ -7,16 +7,16 @@ import (
 	"strings"
 )
 
-// units are powers of ten, a thousand apart.
+// units are the decimal (SI) byte units.
 var units = [...]string{"B", "kB", "MB", "GB", "TB", "PB", "EB"}
 
-// Bytes writes a number of bytes: 999 B, 41.2 MB.
+// Bytes formats a size, such as "999 B" or "41.2 MB".
 func Bytes(n int64) string {
 	i := unitOf(n)
 	return scaled(n, i) + " " + units[i]
 }
 
-// BytesOf writes a part of a number of bytes in the unit of the whole: 12.4 of 41.2 MB.
+// BytesOf formats two sizes in the unit of whole, such as "12.4 of 41.2 MB".
 func BytesOf(part, whole int64) string {
 	return scaled(part, unitOf(whole)) + " of " + Bytes(whole)
 }
@@ -30,6 +30,7 @@ func unitOf(n int64) int {
 	return i
 }
 
+// scaled formats n bytes as a number in units[unit], without the unit's name.
 func scaled(n int64, unit int) string {
 	if unit == 0 {
 		return fmt.Sprint(n)
@@ -41,7 +42,7 @@ func scaled(n int64, unit int) string {
 	return fmt.Sprintf("%.1f", v)
 }
 
-// Count writes a number and its noun: 1 voter, 2 voters.
+// Count formats n with the singular or plural noun, such as "1 voter" or "2 voters".
 func Count(n int, one, many string) string {
 	if n == 1 {
 		return "1 " + one
@@ -49,7 +50,7 @@ func Count(n int, one, many string) string {
 	return fmt.Sprintf("%d %s", n, many)
 }
 
-// List joins at most that many names with commas, and counts the rest.
+// List joins names with commas. Beyond the first most names, it only appends "and N more".
 func List(names []string, most int) string {
 	if len(names) <= most {
 		return strings.Join(names, ", ")

@@ -1,22 +1,22 @@
-// Package lameduck lets package restart tell the long polls of package httpapi that a drain
-// waits for them, and lets a server that warns its load balancer prolong the first step of a drain.
-// They do not import each other.
+// Package lameduck passes signals about the lame-duck phase through contexts, between packages that do not import each
+// other.
 //
-// A drain begins by waiting until each connection has been asked to leave, and only an
-// answer can ask. A long poll from before would hold that up for restart.Config.Quiet.
+// The lame-duck phase is the first step of a drain. It waits until each connection has received a response with
+// "Connection: close". A pending long poll would delay that for restart.Config.Quiet, so package restart notifies the
+// long polls of package httpapi. A server that warns its load balancer can also prolong the phase.
 package lameduck
 
 import "context"
 
 type key struct{}
 
-// With returns the context of a connection, for whose requests Awaited calls awaited.
+// With returns a connection context in which [Awaited] returns the result of awaited.
 func With(ctx context.Context, awaited func() <-chan struct{}) context.Context {
 	return context.WithValue(ctx, key{}, awaited)
 }
 
-// Awaited returns a channel that is closed when the request of ctx should be answered, with
-// Connection: close. It is nil if no lame duck will wait for this request.
+// Awaited returns a channel that is closed when a drain is waiting for the request of ctx. The handler should then
+// respond, with "Connection: close". The channel is nil if no drain will wait for this request.
 func Awaited(ctx context.Context) <-chan struct{} {
 	if awaited, ok := ctx.Value(key{}).(func() <-chan struct{}); ok {
 		return awaited()
@@ -26,12 +26,13 @@ func Awaited(ctx context.Context) <-chan struct{} {
 
 type prolongKey struct{}
 
-// Prolong returns the context for a drain whose lame duck lasts at least until end is closed.
+// Prolong returns a context that makes the lame-duck phase of a drain last at least until end is closed.
 func Prolong(ctx context.Context, end <-chan struct{}) context.Context {
 	return context.WithValue(ctx, prolongKey{}, end)
 }
 
-// AwaitEnd returns once the lame duck of the drain with ctx may end, or with the cause of the end of ctx.
+// AwaitEnd waits until the channel that [Prolong] stored in ctx is closed, and returns at once if there is none. If ctx
+// is done first, it returns the cause.
 func AwaitEnd(ctx context.Context) error {
 	end, ok := ctx.Value(prolongKey{}).(<-chan struct{})
 	if !ok {

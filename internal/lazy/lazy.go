@@ -1,5 +1,5 @@
-// Package lazy makes things when they are first used. Whatever a package makes at the
-// start of a process, the clients of a server wait for at each of its restarts.
+// Package lazy defers initialization until first use. Work done during package initialization delays every restart of a
+// server, while its clients wait.
 package lazy
 
 import (
@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// Regexp is regexp.MustCompile, at the first call.
+// Regexp returns a function that compiles text with regexp.MustCompile on its first call, and caches the result.
 func Regexp(text string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(text) })
 }

@@ -11,18 +11,18 @@ import (
 // ErrNotStarted is wrapped by the error of a hand-over that has failed through no fault of the new binary.
 var ErrNotStarted = errors.New("the new binary was not started")
 
-// Hooks are what the caller of a hand-over adds to it. Each field may be zero.
+// Hooks holds the settings and callbacks that a caller adds to a hand-over. All fields are optional.
 type Hooks struct {
-	StopTimeout time.Duration // of the application's stop functions
+	StopTimeout time.Duration // time limit for the application's stop functions
 	Data        string        // the path of data that two processes must not have open
 	OwnLock     string        // the base name of a lock file that Begin releases
 	CloseIdle   bool          // idle HTTP connections do not linger, since they would bring new requests
 
-	// Begin is called right before the successor starts. Once unwanted is done, this process stops within a short
-	// bound, and reports the cause. holds returns the work of this process while it stands by.
+	// Begin is called right before the successor starts. holds returns the unfinished work of this process while it
+	// stands by. When the returned context is done, this process stops promptly and reports the cause.
 	Begin func(holds func() Work) (unwanted context.Context, err error)
 
-	// LetGo is called when this process can no longer take over again.
+	// LetGo is called when this process stops standing by, and so can no longer replace a failed successor.
 	LetGo func(Terms)
 
 	// StopServers calls the stop functions of the application's servers together, without waiting for them.
@@ -32,18 +32,18 @@ type Hooks struct {
 	End func(cut string)
 }
 
-// Terms say how an old process finishes its work.
+// Terms describes how the old process of a hand-over finishes its work.
 type Terms struct {
-	Limit int         // on the number of old processes
-	Holds func() Work // what it has not finished yet
+	Limit int         // maximum number of old processes
+	Holds func() Work // returns the work that is still unfinished
 }
 
-// Work is what an old process has not finished.
+// Work describes the unfinished work of an old process.
 type Work struct {
 	Connections, Jobs int
-	Until             time.Time // when it is cut
+	Until             time.Time // deadline at which the work is aborted
 	InStop            bool      // a stop function has not returned
-	Hurried           bool      // it is being stopped ahead of Until
+	Hurried           bool      // the process is being stopped before Until
 }
 
 type key struct{}

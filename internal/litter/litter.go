@@ -1,4 +1,4 @@
-// Package litter knows what desktops and archivers leave beside the files of people.
+// Package litter recognizes the metadata files that desktop environments and archivers create, such as .DS_Store.
 package litter
 
 import (
@@ -6,9 +6,8 @@ import (
 	"strings"
 )
 
-// Desktop reports whether a file or directory of that name, without the path to it, is
-// one that a desktop makes by itself: thumbnails, settings of a folder, and what macOS
-// keeps of a file where a file system or an archive has no room for it.
+// Desktop reports whether name is the base name of a file or directory that a desktop environment creates
+// automatically, such as a thumbnail cache, folder settings or a macOS AppleDouble file.
 func Desktop(name string) bool {
 	return slices.Contains([]string{".ds_store", "__macosx", "thumbs.db", "ehthumbs.db", "desktop.ini",
 		".directory", "icon\r",
@@ -16,9 +15,8 @@ func Desktop(name string) bool {
 		strings.HasPrefix(name, "._") || strings.HasPrefix(name, ".Trash-")
 }
 
-// Archived reports whether an archive has the file of that name, with the path to it,
-// only because of where or by what it was packed: something of a desktop, or what jar
-// says of itself.
+// Archived reports whether the archive entry with the path name is a by-product of packing: desktop metadata (see
+// [Desktop]) or the manifest that jar adds.
 func Archived(name string) bool {
 	return name == "META-INF/MANIFEST.MF" || slices.ContainsFunc(strings.Split(name, "/"), Desktop)
 }

@@ -7,7 +7,8 @@ import (
 	"slices"
 )
 
-// find returns the directory of PostgreSQL's programs: that on the PATH, or else one where packages put them.
+// find returns the directory of the PostgreSQL server binaries. It tries the PATH first, and then the usual locations
+// of package managers.
 func find() (string, error) {
 	var candidates []string
 	if path, err := exec.LookPath("initdb"); err == nil {
@@ -28,7 +29,8 @@ func find() (string, error) {
 		candidates = append(candidates, dirs...)
 	}
 	for _, dir := range candidates {
-		if _, err := exec.LookPath(filepath.Join(dir, "postgres")); err == nil { // a package of clients has the directory too
+		// A client-only package creates the directory too.
+		if _, err := exec.LookPath(filepath.Join(dir, "postgres")); err == nil {
 			return dir, nil
 		}
 	}

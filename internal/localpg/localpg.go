@@ -1,8 +1,8 @@
-// Package localpg starts a throw-away PostgreSQL from the installed programs, for demos and tests.
+// Package localpg starts a throw-away PostgreSQL server from the installed binaries, for demos and tests.
 //
-// The server listens on 127.0.0.1, lets everybody in without a password, and does not fsync: keep nothing in it that matters.
-// PostgreSQL refuses to run as root, so root starts it as the user postgres or nobody. On Linux and FreeBSD it ends with the
-// process that started it, however that ends.
+// The server listens on 127.0.0.1, requires no password and does not fsync, so store nothing of value in it. PostgreSQL
+// refuses to run as root, so root starts it as the user "postgres" or "nobody". On Linux and FreeBSD it exits with the
+// process that started it, even if that process is killed.
 package localpg
 
 import (
@@ -23,13 +23,13 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
-// A Server is one PostgreSQL with its data. Its methods must not be called concurrently, but for Addr and URL.
+// A Server is a PostgreSQL server with its data. Only Addr and URL are safe for concurrent use.
 type Server struct {
-	bin   string // the directory of the programs
+	bin   string // the directory of the PostgreSQL binaries
 	dir   string // holds the data and the log
 	port  int
 	owner owner
-	ended chan struct{} // closed once the process has ended; nil while it is stopped
+	ended chan struct{} // closed when the process exits; nil while the server is stopped
 }
 
 // Start makes an empty database in a new directory below dir, and returns once it accepts connections. The temporary directory
@@ -44,14 +44,14 @@ func Start(ctx context.Context, dir string) (*Server, error) {
 	return create(ctx, bin, dir, "initdb", "--username=postgres", "--auth=trust", "--encoding=UTF8", "--locale=C", "--no-sync")
 }
 
-// Replica starts a read-only standby that follows s, on a port of its own. What s commits while the replica is stopped is
+// Replica starts a read-only standby of s on another port. Transactions that s commits while the replica is stopped are
 // lost if the replica then takes over.
 func (s *Server) Replica(ctx context.Context) (*Server, error) {
 	return create(ctx, s.bin, filepath.Dir(s.dir), "pg_basebackup", "--dbname="+s.URL(), "--write-recovery-conf", "--checkpoint=fast",
 		"--no-sync")
 }
 
-// create has tool fill a new data directory, and starts a server on it.
+// create runs tool to initialize a new data directory, and starts a server on it.
 func create(ctx context.Context, bin, parent, tool string, args ...string) (*Server, error) {
 	owner, err := findOwner()
 	if err != nil {
@@ -65,7 +65,7 @@ func create(ctx context.Context, bin, parent, tool string, args ...string) (*Ser
 	if err := s.run(ctx, tool, args...); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
-	for range 5 { // somebody else may take the port before the server does
+	for range 5 { // another process may take the port before the server does
 		s.port = freePort()
 		if err = s.Resume(ctx); err == nil {
 			return s, nil
@@ -74,7 +74,8 @@ func create(ctx context.Context, bin, parent, tool string, args ...string) (*Ser
 	return nil, errors.Join(err, s.Close())
 }
 
-// freePort picks a port below those that systems give to outgoing connections, so that none takes it while the server is stopped.
+// freePort returns an unused port below the ephemeral range, so that no outgoing connection takes it while the server
+// is stopped.
 func freePort() (port int) {
 	for range 100 {
 		port = 20000 + rand.IntN(12000)
@@ -89,14 +90,14 @@ func freePort() (port int) {
 // Addr returns the host and port of the server.
 func (s *Server) Addr() string { return "127.0.0.1:" + strconv.Itoa(s.port) }
 
-// URL returns what a driver needs to connect to the database postgres, as its superuser. It has a query, so further options
-// are appended with "&".
+// URL returns the connection URL of the database "postgres", for its superuser. The URL already has a query, so append
+// further options with "&".
 func (s *Server) URL() string { return "postgres://postgres@" + s.Addr() + "/postgres?sslmode=disable" }
 
 // Resume starts a stopped server again, with the same data and port, and returns once it accepts connections.
 func (s *Server) Resume(ctx context.Context) error { return s.start(ctx) }
 
-// TakeOver is a failover: it stops the replica s and then primary, and promotes s on the port that primary had.
+// TakeOver performs a failover: it stops the replica s and then primary, and promotes s on the port that primary had.
 func (s *Server) TakeOver(ctx context.Context, primary *Server) error {
 	if err := errors.Join(s.Stop(), primary.Stop()); err != nil {
 		return err
@@ -111,7 +112,7 @@ func (s *Server) TakeOver(ctx context.Context, primary *Server) error {
 // Promote makes the replica s a primary, on its own port.
 func (s *Server) Promote(ctx context.Context) error { return s.run(ctx, "pg_ctl", "promote", "--wait") }
 
-// Tool returns the path of one of PostgreSQL's programs, such as pg_dump, in the version of the server.
+// Tool returns the path of a PostgreSQL binary, such as pg_dump, of the same version as the server.
 func (s *Server) Tool(name string) string { return filepath.Join(s.bin, name) }
 
 func (s *Server) start(ctx context.Context, settings ...string) error {
@@ -133,12 +134,12 @@ func (s *Server) start(ctx context.Context, settings ...string) error {
 	started, ended := make(chan error), make(chan struct{})
 	go func() {
 		defer close(ended)
-		// Linux signals the child when the thread that started it ends, so that thread is kept.
+		// Linux sends the parent-death signal when the starting thread exits, so keep that thread alive.
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		err := cmd.Start()
 		if started <- err; err == nil {
-			_ = cmd.Wait() // the log says more than the exit status
+			_ = cmd.Wait() // the log is more informative than the exit status
 		}
 	}()
 	if err := <-started; err != nil {
@@ -154,7 +155,7 @@ func (s *Server) start(ctx context.Context, settings ...string) error {
 		default:
 		}
 		if err := wait.For(ctx, 10*time.Millisecond); err != nil {
-			_ = cmd.Process.Kill() // it may have ended by itself
+			_ = cmd.Process.Kill() // it may already have exited
 			<-ended
 			s.ended = nil
 			return fmt.Errorf("localpg: wait for PostgreSQL to start: %w", err)
@@ -163,17 +164,17 @@ func (s *Server) start(ctx context.Context, settings ...string) error {
 	return nil
 }
 
-// ready reads the state that the process pid has written to its lock file, as pg_ctl does.
+// ready reports whether the server process pid accepts connections. Like pg_ctl, it reads the lock file.
 func (s *Server) ready(pid int) bool {
 	text, _ := os.ReadFile(filepath.Join(s.data(), "postmaster.pid"))
 	lines := strings.Split(string(text), "\n")
 	return len(lines) > 7 && strings.TrimSpace(lines[0]) == strconv.Itoa(pid) && strings.TrimSpace(lines[7]) == "ready"
 }
 
-// Stop ends all connections and the server, and keeps the data. It does nothing if the server is stopped.
+// Stop closes all connections and stops the server, but keeps the data. It does nothing if the server is stopped.
 func (s *Server) Stop() error { return s.stop("fast") }
 
-// Close ends the server and removes its data.
+// Close stops the server and removes its data.
 func (s *Server) Close() error { return errors.Join(s.stop("immediate"), os.RemoveAll(s.dir)) }
 
 func (s *Server) stop(mode string) error {
@@ -182,7 +183,7 @@ func (s *Server) stop(mode string) error {
 	}
 	ctx, cancel := wait.Within(context.Background(), time.Minute)
 	defer cancel()
-	err := s.run(ctx, "pg_ctl", "stop", "--no-wait", "--mode="+mode) // fails if the server has ended by itself
+	err := s.run(ctx, "pg_ctl", "stop", "--no-wait", "--mode="+mode) // fails if the server has already exited
 	select {
 	case <-s.ended:
 		s.ended = nil

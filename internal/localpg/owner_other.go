@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 )
 
-// An owner is the user that PostgreSQL runs as: here always that of this process.
+// An owner is the user that PostgreSQL runs as. On this system it is always the current user.
 type owner struct{}
 
 func findOwner() (owner, error) { return owner{}, nil }

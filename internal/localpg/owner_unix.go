@@ -33,7 +33,7 @@ func findOwner() (owner, error) {
 	return owner{}, errors.New("localpg: PostgreSQL does not run as root, and there is no user postgres or nobody: run as another user")
 }
 
-// makeDir makes a directory of o below parent, or below the temporary directory if o cannot reach parent.
+// makeDir creates a directory owned by o in parent, or in the temporary directory if o cannot access parent.
 func (o owner) makeDir(parent string) (string, error) {
 	if parent == "" {
 		parent = os.TempDir()
@@ -66,6 +66,7 @@ func reachable(dir string) bool {
 	return err == nil && info.Mode()&0o001 != 0 && (filepath.Dir(dir) == dir || reachable(filepath.Dir(dir)))
 }
 
+// apply configures cmd to run as o and, where possible, to exit with this process.
 func (o owner) apply(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: o.other}
 	endWithParent(cmd.SysProcAttr)

@@ -4,5 +4,6 @@ package localpg
 
 import "syscall"
 
-// endWithParent can do nothing here. The child stays in this process's group, so that Ctrl-C ends it too.
+// endWithParent does nothing, because this system has no parent-death signal. The child stays in this process group, so
+// Ctrl-C stops it too.
 func endWithParent(*syscall.SysProcAttr) {}

@@ -4,8 +4,8 @@ package localpg
 
 import "syscall"
 
-// endWithParent has the child shut down at once when this process ends. In a group of its own it is spared by Ctrl-C, so
-// that its clients can end first.
+// endWithParent makes the child shut down immediately when this process exits. The child gets its own process group, so
+// that Ctrl-C does not reach it and its clients can stop first.
 func endWithParent(attr *syscall.SysProcAttr) {
 	attr.Pdeathsig = syscall.SIGQUIT
 	attr.Setpgid = true

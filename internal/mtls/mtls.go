@@ -12,7 +12,7 @@ import (
 // nil. The copy also serves for dialing. The error wraps fs.ErrInvalid if the CA or the certificate is missing.
 func Config(c *tls.Config) (*tls.Config, error) {
 	switch {
-	case c == nil || c.RootCAs == nil: // the system's CAs sign for anybody
+	case c == nil || c.RootCAs == nil: // the system's CAs also sign for non-members
 		return nil, fmt.Errorf("set RootCAs to the CA of the members: %w", fs.ErrInvalid)
 	case len(c.Certificates) == 0 && (c.GetCertificate == nil || c.GetClientCertificate == nil):
 		return nil, fmt.Errorf("set Certificates to this member's certificate, "+

@@ -8,9 +8,9 @@ import (
 	"unicode/utf8"
 )
 
-// Fault says why a text may not be what it looks like, for "FILE ...", and what to do:
-// it is no plain text, or a sign in it does not show or is taken for another. It is ""
-// where nothing of that is found: then the text is wrong as everybody sees it.
+// Fault explains why a file may look right and yet fail to parse: it is not plain text, or it contains an invisible or
+// look-alike character. The result includes advice, and continues a sentence that starts with the file's name. Fault
+// returns "" if it finds no such problem.
 func Fault(b []byte) string {
 	text := strings.ToLower(Trim(string(Unix(b[:min(len(b), 1<<10)]))))
 	switch {
@@ -27,7 +27,7 @@ func Fault(b []byte) string {
 	return ""
 }
 
-// Strange names the first sign of a text that does not show, or is taken for another.
+// Strange describes the first invisible or look-alike character in s, or returns "" if there is none.
 func Strange(s string) string {
 	for i, r := range s {
 		what := hidden(r)
@@ -45,7 +45,7 @@ func Strange(s string) string {
 	return ""
 }
 
-// hidden names a sign that takes no room, "" for any other.
+// hidden describes r if it is an invisible character without width, and otherwise returns "".
 func hidden(r rune) string {
 	switch r {
 	case 0:
@@ -60,8 +60,7 @@ func hidden(r rune) string {
 	return ""
 }
 
-// Quoted reports whether all lines of a text stand in quotes, as a spreadsheet saves
-// them.
+// Quoted reports whether every line of b is enclosed in double quotes, as a spreadsheet saves them.
 func Quoted(b []byte) bool {
 	lines := bytes.Split(bytes.TrimSpace(Unix(b)), []byte{'\n'})
 	for _, line := range lines {

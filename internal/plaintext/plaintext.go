@@ -1,5 +1,5 @@
-// Package plaintext reads text as people save it: editors on Windows begin a file with
-// a byte-order mark, and PowerShell writes UTF-16.
+// Package plaintext normalizes text files that were saved manually. For example, editors on Windows add a byte-order
+// mark, and PowerShell writes UTF-16.
 package plaintext
 
 import (
@@ -13,11 +13,11 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// marks are those of UTF-8 and of UTF-16, either end first.
+// marks are the byte-order marks of UTF-8, UTF-16BE and UTF-16LE.
 var marks = []string{"\xef\xbb\xbf", "\xfe\xff", "\xff\xfe"}
 
-// Decode returns the content of a file in UTF-8, without a byte-order mark. Line ends
-// are left as they are. What has no mark is taken as it is.
+// Decode converts text with a byte-order mark to UTF-8 without one, and preserves its line endings. It returns other
+// input unchanged.
 func Decode(b []byte) []byte {
 	for _, mark := range marks {
 		if !bytes.HasPrefix(b, []byte(mark)) {
@@ -30,9 +30,9 @@ func Decode(b []byte) []byte {
 	return b
 }
 
-// Unix is Decode for a format that has no NUL in it: UTF-16 is known without a mark too,
-// and what old systems put behind a text is taken off. Lines end as Unix ends them, also
-// those of old Macs, which some spreadsheets still write.
+// Unix converts text to UTF-8 with Unix line endings. It replaces CRLF, and also a bare CR, which some spreadsheets
+// still write. Unlike [Decode], it detects UTF-16 without a byte-order mark, and removes trailing NUL bytes and DOS
+// end-of-file marks. Use it only for formats that cannot contain NUL.
 func Unix(b []byte) []byte {
 	if text, ok := unmarked(b); ok {
 		b = text
@@ -42,13 +42,13 @@ func Unix(b []byte) []byte {
 	return bytes.ReplaceAll(b, []byte{'\r'}, []byte{'\n'})
 }
 
-// unmarked decodes UTF-16 that has no byte-order mark: most of its characters are Latin,
-// and none is NUL. Random bytes are not like that.
+// unmarked decodes b as UTF-16 without a byte-order mark, and reports whether that is plausible: most characters must
+// be Latin, and none NUL. Random bytes do not pass this test.
 func unmarked(b []byte) ([]byte, bool) {
 	if len(b)%2 != 0 || bytes.IndexByte(bytes.TrimRight(b, "\x00"), 0) < 0 {
 		return nil, false
 	}
-	var high [2]int // bytes that are 0, by whether they come first or second
+	var high [2]int // number of zero bytes at even and at odd offsets
 	for i, c := range b {
 		if c == 0 {
 			high[i%2]++
@@ -66,8 +66,8 @@ func unmarked(b []byte) ([]byte, bool) {
 	return text, err == nil && bytes.IndexByte(inside, 0) < 0 && !bytes.ContainsRune(inside, utf8.RuneError)
 }
 
-// Trimmed is Unix, with each line trimmed. None is left out: a fault has the number of
-// its line in the file.
+// Trimmed normalizes b with [Unix] and trims each line. It keeps blank lines, so that line numbers in errors match the
+// file.
 func Trimmed(b []byte) []byte {
 	lines := strings.Split(string(Unix(b)), "\n")
 	for i, line := range lines {
@@ -76,9 +76,8 @@ func Trimmed(b []byte) []byte {
 	return []byte(strings.Join(lines, "\n"))
 }
 
-// Lines yields the lines of a file that say something, with their numbers from 1:
-// trimmed, without blank lines, comments, which begin with "#", and the fences that a text
-// had on a page of Markdown.
+// Lines yields the trimmed lines of b with their numbers, starting at 1. It skips blank lines, "#" comments and
+// Markdown code fences.
 func Lines(b []byte) iter.Seq2[int, string] {
 	return func(yield func(int, string) bool) {
 		n := 0
@@ -91,12 +90,11 @@ func Lines(b []byte) iter.Seq2[int, string] {
 	}
 }
 
-// Trim takes off what surrounds a value and does not show: spaces of any kind, and what
-// has no width.
+// Trim removes leading and trailing whitespace and zero-width characters.
 func Trim(s string) string {
 	for {
 		s = strings.TrimFunc(s, func(r rune) bool { return unicode.IsSpace(r) || hidden(r) != "" })
-		// The non-breaking space of Windows-1252, in a text that is no UTF-8.
+		// Also remove a trailing Windows-1252 non-breaking space, which is invalid UTF-8.
 		if r, n := utf8.DecodeLastRuneInString(s); r != utf8.RuneError || n != 1 || s[len(s)-1] != 0xa0 {
 			return s
 		}
@@ -104,17 +102,16 @@ func Trim(s string) string {
 	}
 }
 
-// Value is Trim for a value that has no quotes of its own: it takes off those that a
-// spreadsheet, or a setting that it was copied from, had around it.
+// Value is like [Trim], but also removes surrounding quotes, which a value may have if it was copied from a spreadsheet
+// or a configuration file. Use it only for values that have no quotes of their own.
 func Value(s string) string { return Trim(strings.Trim(Trim(s), `"'“”`)) }
 
-// Cell is Value for what has no comma at its end: it takes off the empty columns that a
-// spreadsheet has saved behind it.
+// Cell is like [Value], but also removes the trailing commas and semicolons that a spreadsheet writes for empty
+// columns.
 func Cell(s string) string { return Value(strings.TrimRight(Trim(s), ",;")) }
 
-// Trace says what an editor or a system has done to a text that has to stay as it was
-// written, for "the file ...": how it is encoded, or how its lines end. It is "" where
-// nothing of that shows.
+// Trace describes signs that an editor has changed the encoding or line endings of b. It is for error messages about
+// files that must stay byte for byte, and continues the phrase "the file ...". It returns "" if there is no such sign.
 func Trace(b []byte) string {
 	_, wide := unmarked(b)
 	switch {

@@ -7,11 +7,11 @@ import (
 	"fmt"
 )
 
-// Replicas are compared at a marker: an ordinary write to the record, whose value is a random text. Every released
-// binary applies that like any other. A replica computes its checksum only for a marker that it was told to expect,
-// so replaying the log costs nothing.
+// Replicas are compared at a marker: an ordinary write of a random text to the record, which older library versions
+// apply like any other. A replica computes its checksum only for the marker passed to Expect, so replaying the log
+// costs nothing.
 
-// A Checksummer is raftcluster.Checksummer.
+// A Checksummer has the same method as raftcluster.Checksummer.
 type Checksummer interface {
 	Checksum() (scheme string, sum []byte, err error)
 }
@@ -27,7 +27,7 @@ const maxChecksum = 1024
 
 type marker struct {
 	text []byte
-	done chan struct{} // closed once the rest is set
+	done chan struct{} // closed once sum and err are set
 	sum  Checksum
 	err  error
 }
@@ -35,7 +35,8 @@ type marker struct {
 // Checksums reports whether the state machine offers a checksum.
 func (o *Observer) Checksums() bool { return o.machine != nil }
 
-// Expect has the checksum computed when the marker with that text is applied, in place of any earlier marker.
+// Expect arranges for the checksum to be computed when the log entry with the marker text is applied. It replaces any
+// marker that was expected before.
 func (o *Observer) Expect(text string) {
 	if o.Checksums() {
 		o.marker.Store(&marker{text: []byte(text), done: make(chan struct{})})
@@ -45,13 +46,14 @@ func (o *Observer) Expect(text string) {
 // IsMarker reports whether an entry of the record is the expected marker, and has not been applied before.
 func (o *Observer) IsMarker(entry []byte) bool { return o.expected(entry) != nil }
 
+// expected returns the pending checksum marker if the log entry writes it for the first time, and otherwise nil.
 func (o *Observer) expected(entry []byte) *marker {
 	m := o.marker.Load()
 	if m == nil || !bytes.HasSuffix(entry, m.text) { // the value is the end of an entry
 		return nil
 	}
 	select {
-	case <-m.done: // a write that was proposed again
+	case <-m.done: // a duplicate, because the write was proposed twice
 		return nil
 	default:
 		return m
@@ -71,7 +73,7 @@ func (o *Observer) Marked(entry []byte) {
 // Compute calls the application's checksum function. A panic or an oversized result is an error.
 func Compute(checksum func() (scheme string, sum []byte, err error)) (_ Checksum, err error) {
 	defer func() {
-		if v := recover(); v != nil { // or all members would crash at the same entry
+		if v := recover(); v != nil { // otherwise all members would crash at the same entry
 			err = fmt.Errorf("its Checksum panicked: %v", v)
 		}
 	}()
@@ -82,7 +84,8 @@ func Compute(checksum func() (scheme string, sum []byte, err error)) (_ Checksum
 	return Checksum{scheme, bytes.Clone(sum)}, err
 }
 
-// Checksum waits until the marker with that text is applied, and returns the checksum there.
+// Checksum waits until the marker passed to [Observer.Expect] is applied, and returns the checksum of the state at that
+// log position.
 func (o *Observer) Checksum(ctx context.Context, text string) (Checksum, error) {
 	m := o.marker.Load()
 	if m == nil || string(m.text) != text {

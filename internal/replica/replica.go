@@ -28,14 +28,14 @@ type Observer struct {
 	rejected          [kept]atomic.Uint64
 
 	rebuilt   atomic.Bool
-	snapshot  atomic.Uint64             // one more than failed was at the last snapshot; 0 before the first
-	postponed atomic.Pointer[time.Time] // until when; nil if snapshots are allowed
+	snapshot  atomic.Uint64             // 1 + the value of failed at the last snapshot; 0 before the first
+	postponed atomic.Pointer[time.Time] // snapshots are refused until this time; may be nil
 
 	marker atomic.Pointer[marker]
 }
 
-// New returns the Observer of a state machine, which may be a Checksummer. rebuilt says that its state is rebuilt
-// from a snapshot and the log at every start.
+// New returns an Observer for a state machine, which may be a Checksummer. Set rebuilt if the state is rebuilt from a
+// snapshot and the log at every start.
 func New(machine any, rebuilt bool) *Observer {
 	o := new(Observer)
 	o.machine, _ = machine.(Checksummer)
@@ -43,7 +43,8 @@ func New(machine any, rebuilt bool) *Observer {
 	return o
 }
 
-// Applied counts an entry of the application by the result of its Apply. It neither allocates nor locks.
+// Applied records the result of applying the application's log entry at index. A result that is an error counts as a
+// rejection. Applied neither allocates nor locks.
 func (o *Observer) Applied(index uint64, result any) {
 	if o.last.Load() == 0 {
 		o.since.Store(index - 1)
@@ -66,10 +67,10 @@ func (o *Observer) Counts() (succeeded, failed uint64) { return o.succeeded.Load
 type Rejections struct {
 	Since   uint64   `json:"since"`
 	Last    uint64   `json:"last"`
-	Indexes []uint64 `json:"indexes,omitempty"` // of those that it rejected, in ascending order
+	Indexes []uint64 `json:"indexes,omitempty"` // the rejected entries, in ascending order
 }
 
-// Rejections returns the results for the most recent entries.
+// Rejections returns which of the most recent log entries the state machine has rejected.
 func (o *Observer) Rejections() Rejections {
 	r := Rejections{Last: o.last.Load()}
 	for i := range o.rejected {
@@ -111,13 +112,13 @@ func (o *Observer) Restoring() {
 // Rebuilt reports whether this process has built its state from a snapshot and the log, rather than found it on disk.
 func (o *Observer) Rebuilt() bool { return o.rebuilt.Load() }
 
-// ErrPostponed is why no snapshot is taken.
+// ErrPostponed is returned by [Observer.Snapshotting] while snapshots are postponed.
 var ErrPostponed = errors.New("snapshots are postponed while an upgrade is on trial, for ten minutes at most")
 
-// Postpone refuses snapshots until that time. The zero time allows them again.
+// Postpone refuses snapshots until the given time. The zero time allows them again.
 func (o *Observer) Postpone(until time.Time) { o.postponed.Store(&until) }
 
-// Snapshotting returns ErrPostponed, or notes a snapshot that is about to be taken.
+// Snapshotting records that a snapshot is about to be taken, or returns [ErrPostponed] if none may be taken now.
 func (o *Observer) Snapshotting() error {
 	if until := o.postponed.Load(); until != nil && time.Now().Before(*until) {
 		return ErrPostponed
@@ -126,5 +127,5 @@ func (o *Observer) Snapshotting() error {
 	return nil
 }
 
-// Snapshotted reports whether this process has begun a snapshot after at least that many entries had failed.
+// Snapshotted reports whether this process has begun a snapshot since its count of rejected log entries reached failed.
 func (o *Observer) Snapshotted(failed uint64) bool { return o.snapshot.Load() > failed }

@@ -1,4 +1,4 @@
-// Package scan tells what a program knows without running it, by a text that its file has.
+// Package scan searches files for a string. It detects the features of a binary without running it.
 package scan
 
 import (
@@ -7,8 +7,8 @@ import (
 	"os"
 )
 
-// File reports whether the file at path contains text. It is false if the file cannot be
-// read, and for a compressed program.
+// File reports whether the file at path contains text. It returns false if the file cannot be read, and does not look
+// inside a compressed binary.
 func File(path, text string) bool {
 	f, err := os.Open(path)
 	if err != nil {
@@ -22,7 +22,7 @@ func File(path, text string) bool {
 // Contains reports whether r contains text.
 func Contains(r io.Reader, text string) (bool, error) {
 	buf := make([]byte, 256<<10)
-	kept := 0 // of the last piece, which may end in the middle of text
+	kept := 0 // bytes carried over from the previous read, which may end in the middle of text
 	for {
 		n, err := r.Read(buf[kept:])
 		if bytes.Contains(buf[:kept+n], []byte(text)) {

@@ -6,11 +6,11 @@ import (
 )
 
 const (
-	// TimeSlice is how long a loop works at least before it is the host's turn.
+	// TimeSlice is the minimum time for which a loop runs before it yields to the application.
 	TimeSlice = time.Millisecond
 
-	// A slice is also a multiple of the time that the last Yield took. The least multiple is
-	// small, or loops that yield to each other would lengthen their slices turn by turn.
+	// A time slice is also at least a multiple of the duration of the last Yield. minBackoff is the smallest multiple.
+	// It is small so that loops that yield to each other do not keep lengthening their slices.
 	minBackoff = 0.25
 	// MaxBackoff is the largest multiple.
 	MaxBackoff = 16
@@ -19,11 +19,11 @@ const (
 	preempted = 10 * time.Millisecond
 )
 
-// Yielding returns r for a loop that may run long: a Read first calls Yield if the time
-// slice is over.
+// Yielding wraps r so that a long read loop does not starve other goroutines. Each Read first calls [Yield] if the
+// loop's time slice is over.
 //
-// If the host's own goroutines run until they are preempted, yielding helps no client and
-// only makes the loop miss its deadlines. So slices double while each Yield takes that long.
+// If the application's goroutines run until they are preempted, yielding helps no client and only makes the loop miss
+// its deadlines. The slices therefore double as long as each Yield takes that long.
 func Yielding(r io.Reader) io.Reader { return newReader(r, Yield) }
 
 type reader struct {

@@ -5,9 +5,9 @@ import (
 	"sync"
 )
 
-// ReserveThreads leaves idle threads with the Go runtime, which keeps them. The runtime aborts if it cannot create a
-// thread, so a process needs them if it must outlive a release that shares its limit. Threads that are idle already
-// count, so repeated calls add none.
+// ReserveThreads makes the Go runtime create idle OS threads for later use. The runtime aborts if it cannot create a
+// thread, so a process needs this reserve to survive a faulty release that exhausts their shared thread limit. Idle
+// threads are reused, so repeated calls add none.
 func ReserveThreads() {
 	const threads = 12
 	var locked, done sync.WaitGroup

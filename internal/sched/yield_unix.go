@@ -8,16 +8,15 @@ import (
 	"time"
 )
 
-// yieldBound ends a Yield on a server whose cores are never free.
+// yieldBound limits the duration of a Yield on a server whose cores are always busy.
 const yieldBound = 2 * time.Millisecond
 
-// Yield lets other goroutines run, also those for which something has arrived from the
-// network. It leaves no core idle.
+// Yield lets other goroutines run, including those whose network input has just arrived. It leaves no core idle.
 //
-// Gosched alone does not do that: while any goroutine can run, the runtime polls the
-// network only every 10 ms. So Yield waits for the poller itself, on a pipe that is ready.
+// runtime.Gosched is not enough: while any goroutine is runnable, the runtime polls the network only every 10 ms. Yield
+// therefore blocks in the network poller, on a pipe that is already readable.
 func Yield() {
-	defer runtime.Gosched() // to those that were woken with this one
+	defer runtime.Gosched() // run the goroutines that the same poll has woken
 	r, w, err := os.Pipe()
 	if err != nil {
 		return

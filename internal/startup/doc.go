@@ -1,12 +1,14 @@
-// Package startup records how this process was started, and starts the next program in the same way: with the same
+// Package startup records how this process was started, and starts the next binary in the same way: with the same
 // arguments, environment, working directory and umask, whatever the application has changed since.
 //
-// Like os.Args, the record belongs to the process: upgrade.Probe makes it in the first line of main, and returns
-// nothing that could carry it to Boot and restart.New. Where nobody has called [Record], every function uses the
-// process as it is now. The watchdog gets a copy, byte for byte, and the journal has directory and umask for put-back.
+// Like os.Args, the recorded state is global: upgrade.Probe records it in the first line of main, and returns nothing
+// that could carry it to Boot and restart.New. If [Record] was not called, every function uses the current state of the
+// process. The watchdog gets an exact copy, and the journal stores the directory and umask for the put-back command.
 //
-//   - On Linux the environment is the one that the kernel gave, so changes by init functions do not count.
-//   - Variables that the application has set are passed on, because applications may rely on that. The library changes
-//     its own and the supervisor's in the record, so those are never replayed.
-//   - Rights are compared, and never regained. Many servers start well without them, so a loss is only a warning.
+//   - On Linux the initial environment is read from the kernel, so changes by init functions do not count.
+//   - Variables that the application has set are passed on, because applications may rely on that. When the library
+//     changes its own or the supervisor's variables, it also updates the recorded state, so stale values are never
+//     restored.
+//   - Dropped privileges are detected, but never regained. Many servers can start without them, so a loss only causes a
+//     warning.
 package startup

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// initialEnviron returns the environment that the kernel gave this program, where that can be
-// read: an init function may have loaded an .env file or removed a secret before main.
+// initialEnviron returns the environment with which this process was started, or the current one if /proc is not
+// available. They differ if an init function has loaded an .env file or removed a secret before main.
 func initialEnviron() []string {
 	b, err := os.ReadFile("/proc/self/environ")
 	if err != nil || len(b) == 0 {
@@ -16,15 +16,15 @@ func initialEnviron() []string {
 	return strings.Split(strings.TrimSuffix(string(b), "\x00"), "\x00")
 }
 
-// Clean makes Environ leave out what the application has set.
+// Clean makes [Environ] ignore the environment variables that the application has set since the start.
 func Clean() {
 	process.Lock()
 	defer process.Unlock()
 	process.clean = true
 }
 
-// Environ returns the environment of the next program: that of the start, and on top of it
-// what the application has set. A variable that it has removed or emptied comes back.
+// Environ returns the environment for the next binary: the initial environment, plus the variables that the application
+// has set. A variable that the application has removed or emptied gets its initial value.
 func Environ() []string {
 	process.Lock()
 	defer process.Unlock()
@@ -34,6 +34,8 @@ func Environ() []string {
 	return merge(process.env, os.Environ(), process.clean)
 }
 
+// merge returns the environment initial, extended and overridden by present unless clean is set. An empty value never
+// overrides.
 func merge(initial, present []string, clean bool) []string {
 	env, at := []string{}, map[string]int{}
 	add := func(entries []string, override bool) {
@@ -46,15 +48,15 @@ func merge(initial, present []string, clean bool) []string {
 			}
 		}
 	}
-	add(initial, false) // of two with one name the first counts, as for os.Getenv
+	add(initial, false) // the first of two duplicates wins, as in os.Getenv
 	if !clean {
 		add(present, true)
 	}
 	return env
 }
 
-// Getenv reads a variable of the library or of a supervisor, also if the application has
-// removed it since the start.
+// Getenv returns an environment variable of the library or a supervisor. It falls back to the initial environment, in
+// case the application has removed the variable.
 func Getenv(name string) string {
 	if value := os.Getenv(name); value != "" {
 		return value
@@ -69,7 +71,7 @@ func Getenv(name string) string {
 	return ""
 }
 
-// Setenv sets a variable of the library or of a supervisor, for this program and the next.
+// Setenv sets an environment variable of the library or a supervisor, for this process and for the next binary.
 func Setenv(name, value string) {
 	Unsetenv(name)
 	process.Lock()
@@ -80,7 +82,8 @@ func Setenv(name, value string) {
 	}
 }
 
-// Unsetenv removes a variable that was meant for this program alone. It does not come back.
+// Unsetenv removes a variable from both the current and the recorded environment, so that the next binary does not
+// inherit it.
 func Unsetenv(name string) {
 	process.Lock()
 	defer process.Unlock()

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Exec replaces this process by the program at path, started as s says, in dir unless that is
-// "". It returns only if that failed, and leaves the process as it was.
+// Exec replaces this process with the binary at path, using the arguments and umask of s. It first changes to dir,
+// unless dir is "". Exec returns only on failure, and then restores the state of the process.
 func (s Start) Exec(path, dir string, env []string) (err error) {
 	if dir != "" {
 		back, unknown := os.Getwd()
@@ -21,13 +21,13 @@ func (s Start) Exec(path, dir string, env []string) (err error) {
 			return fmt.Errorf("change to the original working directory: %w", err)
 		}
 		defer func() {
-			if unknown == nil { // else it had been removed
+			if unknown == nil { // otherwise the previous directory has been removed
 				err = errors.Join(err, os.Chdir(back))
 			}
 		}()
 	}
 	defer s.setUmask()()
-	// syscall.Exec lowers this limit to that of the start, and leaves it there if it fails.
+	// syscall.Exec resets the open-file limit to its initial value, and does not restore it on failure.
 	var files syscall.Rlimit
 	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) == nil {
 		defer syscall.Setrlimit(syscall.RLIMIT_NOFILE, &files)
@@ -36,13 +36,13 @@ func (s Start) Exec(path, dir string, env []string) (err error) {
 	return os.NewSyscallError("execve", syscall.Exec(path, s.Args, env))
 }
 
-// ForkExec is syscall.ForkExec with the arguments and the umask of the start.
+// ForkExec is like syscall.ForkExec, but uses the arguments and umask of s.
 func (s Start) ForkExec(path string, attr *syscall.ProcAttr) (pid int, err error) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		// A thread with a umask of its own ends with this goroutine. Where there can be
-		// none, files that the server makes during the fork get the umask of the start.
+		// A thread with a private umask stays locked, so that it exits with this goroutine. Without a private umask,
+		// files that the server creates during the fork also get s.Umask.
 		runtime.LockOSThread()
 		if s.Umask == nil || !unshareUmask() {
 			defer runtime.UnlockOSThread()
@@ -62,7 +62,7 @@ func (s Start) setUmask() (undo func()) {
 	return func() { unix.Umask(was) }
 }
 
-// readUmask has to set the umask to learn it, and sets one that gives nothing away.
+// readUmask returns the umask. It can only be read by setting it, so a restrictive one is set for a moment.
 func readUmask() *int {
 	mask := unix.Umask(0o077)
 	unix.Umask(mask)

@@ -17,7 +17,7 @@ func CatchHangUp() {
 	}
 }
 
-// ReleaseHangUp undoes CatchHangUp.
+// ReleaseHangUp restores the handling of SIGHUP from before [CatchHangUp].
 func ReleaseHangUp() {
 	process.Lock()
 	defer process.Unlock()

@@ -6,16 +6,16 @@ import (
 	"strings"
 )
 
-// Rights are those of a process that an exec does not give back once they are dropped.
+// Rights holds the privileges of a process that an exec does not restore once they are dropped.
 type Rights struct {
-	UID, GID int // the effective ones
+	UID, GID int // effective IDs
 	Groups   []int
 
 	// The values of CapBnd, CapAmb and Seccomp in proc_pid_status(5); "" on other systems.
 	Bounding, Ambient, Seccomp string
 }
 
-// CurrentRights returns those of this process.
+// CurrentRights returns the current privileges of this process.
 func CurrentRights() *Rights {
 	r := &Rights{UID: os.Geteuid(), GID: os.Getegid()}
 	r.Groups, _ = os.Getgroups() // Windows has none

@@ -8,12 +8,12 @@ import (
 	"github.com/leaderlast/leaderlast/internal/children"
 )
 
-// A Start is how a process was started, except for its environment, which Environ has.
+// A Start describes how a process was started. For the environment, see [Environ].
 type Start struct {
 	Args   []string
 	Dir    string
 	DirErr error   // why Dir is not known
-	Umask  *int    // nil leaves it as it is
+	Umask  *int    // nil leaves the umask unchanged
 	Rights *Rights // nil if they were not recorded; they are compared, never regained
 
 	later string // the working directory when Get was called
@@ -28,7 +28,8 @@ var process struct {
 	hangUps chan os.Signal // nil unless CatchHangUp is in effect
 }
 
-// Record notes how this process was started. Only the first call counts.
+// Record saves the arguments, environment, working directory, umask, privileges and existing children of this process.
+// Only the first call has an effect.
 func Record() {
 	process.Lock()
 	defer process.Unlock()
@@ -48,7 +49,7 @@ func now() Start {
 	return Start{Args: slices.Clone(os.Args), Dir: dir, DirErr: err}
 }
 
-// Get returns what Record has noted, or else the present arguments and working directory.
+// Get returns the state saved by [Record], or the current arguments and working directory if Record was not called.
 func Get() Start {
 	present := now()
 	process.Lock()
@@ -61,9 +62,9 @@ func Get() Start {
 	return s
 }
 
-// WorkDir returns the directory in which the next program starts. That is Dir, unless it
-// cannot be entered any more and the application had left it before Get: a server that is
-// started in /root, changes to /srv/app and drops its rights can start again in /srv/app.
+// WorkDir returns the directory in which to start the next binary. It prefers Dir. If Dir is no longer accessible, it
+// uses the working directory at the time of [Get]. For example, a server that starts in /root, changes to /srv/app and
+// drops its privileges restarts in /srv/app.
 func (s Start) WorkDir() (string, error) {
 	err := s.DirErr
 	if err == nil {

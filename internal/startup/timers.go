@@ -7,8 +7,8 @@ import (
 	"unsafe"
 )
 
-// stopTimers disarms the three timers of setitimer(2). They outlive an exec and their signal
-// handlers do not, so the timer of a running CPU profile would kill the next program.
+// stopTimers disarms the three timers of setitimer(2), and returns a function that rearms them. Timers survive an exec
+// but signal handlers do not, so the timer of a running CPU profile would kill the next binary.
 func stopTimers() (restart func()) {
 	type itimerval struct{ interval, value syscall.Timeval }
 	set := func(which int, to, was *itimerval) {

@@ -4,8 +4,8 @@ package startup
 
 import "runtime/pprof"
 
-// stopTimers ends a running CPU profile, whose timer would outlive the exec and kill the next
-// program. Go has no way to call setitimer(2) here, so the profile stays off if the exec fails.
+// stopTimers stops a running CPU profile, whose timer would survive the exec and kill the next binary. Go cannot call
+// setitimer(2) on this system, so the profile stays off if the exec fails.
 func stopTimers() (restart func()) {
 	pprof.StopCPUProfile()
 	return func() {}

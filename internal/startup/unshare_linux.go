@@ -2,6 +2,6 @@ package startup
 
 import "golang.org/x/sys/unix"
 
-// unshareUmask gives the calling thread a umask of its own. The main thread cannot end, so
-// it keeps that of the process.
+// unshareUmask gives the calling thread a private umask, and reports whether it succeeded. It refuses on the main
+// thread, which cannot be discarded afterwards.
 func unshareUmask() bool { return unix.Gettid() != unix.Getpid() && unix.Unshare(unix.CLONE_FS) == nil }

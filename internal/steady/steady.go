@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// A Clock remembers every timestamp that it is given, so it suits those of rare events. It is safe for concurrent use.
+// A Clock measures the age of timestamps. It remembers each one, so use it only for rare events. It is safe for
+// concurrent use.
 type Clock struct {
 	start, wallStart time.Time
 	skew             func() time.Duration
@@ -39,15 +40,15 @@ func (c *Clock) wall(now time.Time) time.Time {
 	return now.UTC()
 }
 
-// Stepped returns the sum of all steps of the wall clock since New.
+// Stepped returns how far the wall clock has jumped in total since [New], relative to the monotonic clock.
 func (c *Clock) Stepped() time.Duration { return c.stepped(time.Now()) }
 
 func (c *Clock) stepped(now time.Time) time.Duration {
 	return c.wall(now).Sub(c.wallStart) - now.Sub(c.start)
 }
 
-// Correct returns stamp as the wall clock would show it now, to within a second. The zero time stays zero, and a nil
-// Clock corrects nothing.
+// Correct shifts stamp to compensate for jumps of the wall clock, so that its distance from [Clock.Now] is its real
+// age, to within a second. It returns stamp unchanged if stamp is zero or c is nil.
 func (c *Clock) Correct(stamp time.Time) time.Time {
 	if c == nil || stamp.IsZero() {
 		return stamp
@@ -70,8 +71,8 @@ func (c *Clock) Correct(stamp time.Time) time.Time {
 // Since returns the age of stamp.
 func (c *Clock) Since(stamp time.Time) time.Duration { return c.Now().Sub(c.Correct(stamp)) }
 
-// Implausible reports whether stamp was more than a day in the future when the Clock first saw it. Such a timestamp
-// was written under a wrong clock. To count it as now would restart its wait with every process.
+// Implausible reports whether stamp was more than a day in the future when the Clock first saw it. Such a timestamp was
+// written by a wrong clock. Treating it as the present would restart any wait that counts from it in every new process.
 func (c *Clock) Implausible(stamp time.Time) bool {
 	if c == nil {
 		return false

@@ -1,5 +1,5 @@
-// Package subprocess is what starting a command of somebody else takes: an end for all
-// that it starts, and its last words. It imports nothing of ours.
+// Package subprocess helps to run external commands: it kills a command with its descendants, and captures the end of
+// its output. It imports no other package of this module.
 package subprocess
 
 import (
@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// LastWords stands between an error and the quoted output of the program that it is about.
+// LastWords separates an error message from the quoted last output of the process that failed.
 const LastWords = "; last words "
 
 // Failed reports whether err, a result of exec.Cmd.Wait, means that the command has failed. A command has not failed
@@ -23,7 +23,7 @@ type Tail struct {
 	b []byte
 }
 
-// Write never fails.
+// Write appends p and discards all but the last Max bytes. It never fails.
 func (t *Tail) Write(p []byte) (int, error) {
 	t.b = append(t.b, p...)
 	if over := len(t.b) - t.Max; over > 0 {
@@ -32,10 +32,10 @@ func (t *Tail) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// String returns the bytes as they were written.
+// String returns the retained bytes unchanged.
 func (t *Tail) String() string { return string(t.b) }
 
-// Line returns them as one line of valid text.
+// Line returns the retained bytes as a single line of valid UTF-8.
 func (t *Tail) Line() string {
 	return strings.Join(strings.Fields(string(bytes.ToValidUTF8(t.b, nil))), " ")
 }

@@ -7,14 +7,15 @@ import (
 	"github.com/leaderlast/leaderlast/internal/lazy"
 )
 
-// Numbers returns major, minor and patch of v; ok is false if it is no version of at most three numbers.
+// Numbers returns the major, minor and patch numbers of v. ok is false if v is not a version or has more than three
+// numbers.
 func Numbers(v string) (n [3]uint64, ok bool) {
 	x, ok := parse(v)
 	copy(n[:], x.numbers)
 	return n, ok && len(x.numbers) <= len(n)
 }
 
-// Prerelease reports whether v is known to come before the release with its numbers.
+// Prerelease reports whether v is known to be a pre-release, such as 1.2.0-rc1.
 func Prerelease(v string) bool {
 	x, ok := parse(v)
 	return ok && early(x.pre)

@@ -12,21 +12,22 @@ import (
 )
 
 var (
-	// numbered is an identifier such as rc, 10 or rc10. A commit hash is usually none.
+	// numbered matches an identifier such as rc, 10 or rc10. A commit hash usually does not match.
 	numbered = lazy.Regexp(`^([a-z]*)(\d{0,19})$`)
 
 	earlyWord = lazy.Regexp(`^-(alpha|beta|rc|pre|preview|dev|devel|snapshot|nightly|canary|next|milestone|test)([^a-z]|$)`)
 )
 
-// early reports whether a suffix says "before the release". Others, such as -hotfix or -1, may mean after it.
+// early reports whether a version suffix clearly marks a pre-release. Other suffixes, such as -hotfix or -1, may mark a
+// version after the release.
 func early(pre string) bool {
 	return earlyWord().MatchString(strings.ToLower(pre)) || module.IsPseudoVersion("v1.0.0"+pre)
 }
 
-// stage is the rank of a word whose order all makers agree on, from 1; 0 for any other.
+// stage returns 1, 2 or 3 for "alpha", "beta" or "rc". It returns 0 for other words, which have no agreed order.
 func stage(word string) int { return 1 + slices.Index([]string{"alpha", "beta", "rc"}, word) }
 
-// tokens splits a suffix into words and numbers: -rc10 and -RC.10 have the same two.
+// tokens splits a version suffix into lower-case words and numbers. Both -rc10 and -RC.10 yield "rc" and "10".
 func tokens(pre string) (all []string) {
 	for _, id := range strings.FieldsFunc(strings.ToLower(pre), func(r rune) bool { return r == '.' || r == '-' }) {
 		if m := numbered().FindStringSubmatch(id); m != nil {
@@ -38,7 +39,8 @@ func tokens(pre string) (all []string) {
 	return slices.DeleteFunc(all, func(token string) bool { return token == "" })
 }
 
-// comparePre is Compare for the different suffixes of two versions with the same numbers.
+// comparePre orders two versions that have the same numbers by their different suffixes a and b. The results are as for
+// [Compare].
 func comparePre(a, b string) (order int, ok bool) {
 	switch {
 	case b == "":

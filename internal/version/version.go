@@ -1,5 +1,5 @@
-// Package version compares versions as those who made them mean them: semantic ones,
-// those of git describe, and dates. What it does not know for sure it does not compare.
+// Package version compares semantic versions, the output of git describe, and dates. If the order of two versions is
+// uncertain, it reports that rather than guess.
 package version
 
 import (
@@ -10,12 +10,12 @@ import (
 	"github.com/leaderlast/leaderlast/internal/lazy"
 )
 
-// A version is taken apart into what makers compare, in this order.
+// A version is a parsed version string. Its fields are compared in this order.
 type version struct {
 	numbers []uint64 // 1.2.0, or a date
-	pre     string   // of a semantic version: what comes before the release
-	commits uint64   // since the tag, as git describe counts them
-	rest    string   // "+build", "-dirty" and the like: says something, but not which is newer
+	pre     string   // pre-release suffix of a semantic version, such as "-rc1"
+	commits uint64   // number of commits since the tag, from git describe
+	rest    string   // a suffix such as "+build" or "-dirty", which distinguishes versions but does not order them
 }
 
 var (
@@ -25,8 +25,8 @@ var (
 	semantic = lazy.Regexp(`^[0-9A-Za-z-]+(\.[0-9A-Za-z-]+)*$`)
 )
 
-// Compare is negative if a is older than b, positive if it is newer, and 0 if they are
-// the same; ok is false where that cannot be told.
+// Compare returns a negative order if version a is older than b, a positive one if it is newer, and 0 if they are
+// equal. ok is false if the order cannot be determined.
 func Compare(a, b string) (order int, ok bool) {
 	if a == b {
 		return 0, true
@@ -87,12 +87,13 @@ func parse(s string) (v version, ok bool) {
 	return v, s == "" || s[0] == '-' && semantic().MatchString(s[1:])
 }
 
-// isDate reports whether the numbers begin with a year, alone or with month and day.
+// isDate reports whether the first number of v looks like a year (YYYY) or a date (YYYYMMDD).
 func (v version) isDate() bool {
 	first := v.numbers[0]
 	return first >= 1990 && first < 2200 || first >= 19900101 && first < 22000101
 }
 
+// at returns list[i], or 0 if the list is too short.
 func at(list []uint64, i int) uint64 {
 	if i < len(list) {
 		return list[i]

@@ -1,6 +1,5 @@
-// Package apitest holds an HTTP API to its description in OpenAPI: it looks at each
-// request and each reply that tests send through it. The validation itself is done by the
-// program internal/testsupport/testtools/openapi.
+// Package apitest checks an HTTP API against its OpenAPI document, by validating every request and reply of a test. The
+// validation runs in the command internal/testsupport/testtools/openapi.
 package apitest
 
 import (
@@ -17,7 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tooltest"
 )
 
-// validator is one process for all tests of a test binary.
+// validator returns the validator process, which all tests of a test binary share.
 var validator = sync.OnceValues(func() (*tooltest.Tool, error) { return tooltest.Start("openapi") })
 
 // A Description is an OpenAPI document.
@@ -28,8 +27,8 @@ type Description struct {
 	operations []Operation
 }
 
-// Load reads a document, and fails the test unless it is valid. Its paths lie below prefix.
-// Clients must ignore keys that they do not know; here they are errors.
+// Load parses an OpenAPI document whose paths are served under prefix, and fails the test if it is invalid.
+// Undocumented keys count as errors, although real clients must ignore them.
 func Load(t testing.TB, text []byte, prefix string) *Description {
 	t.Helper()
 	tooltest.Need(t)
@@ -72,6 +71,7 @@ func (d *Description) route(r *http.Request) (best Operation, values map[string]
 	return best, values, found
 }
 
+// match reports whether path matches an OpenAPI path pattern, and returns the values of its {parameters}.
 func match(pattern, path string) (map[string]string, bool) {
 	want, got, values := strings.Split(pattern, "/"), strings.Split(path, "/"), map[string]string{}
 	if len(want) != len(got) {
@@ -87,8 +87,8 @@ func match(pattern, path string) (map[string]string, bool) {
 	return values, true
 }
 
-// Watch wraps next, and calls wrong for each reply that is not as described, and for each
-// request that succeeds although it is not.
+// Watch wraps next, and calls wrong for each reply that violates the OpenAPI document, and for each invalid request
+// that succeeds.
 func (d *Description) Watch(next http.Handler, wrong func(error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		seen := &recorder{ResponseWriter: w}
@@ -125,7 +125,7 @@ func (d *Description) Watch(next http.Handler, wrong func(error)) http.Handler {
 	})
 }
 
-// failing ends a body as the real one ended.
+// failing is a reader that returns the read error of the original body, or io.EOF if there was none.
 type failing struct{ err error }
 
 func (f failing) Read([]byte) (int, error) {
@@ -135,7 +135,7 @@ func (f failing) Read([]byte) (int, error) {
 	return 0, io.EOF
 }
 
-// A recorder keeps what is written through it.
+// A recorder is a ResponseWriter that keeps a copy of the status and the body.
 type recorder struct {
 	http.ResponseWriter
 	status int

@@ -2,8 +2,7 @@ package apitest
 
 import "net/http"
 
-// The types in this file are what this package and the program internal/testsupport/testtools/openapi
-// send each other.
+// This file defines the messages exchanged with the command internal/testsupport/testtools/openapi.
 
 // An Operation is one method of one path of a document.
 type Operation struct {
@@ -27,5 +26,5 @@ type Exchange struct {
 	Reply       []byte
 }
 
-// A Verdict says what is wrong with each half of an Exchange; "" if nothing is.
+// A Verdict holds the validation errors of an Exchange. A field is "" if that half is valid.
 type Verdict struct{ Request, Reply string }

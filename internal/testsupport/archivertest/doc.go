@@ -1,3 +1,3 @@
-// Package archivertest writes archives byte for byte as the tools of people write them,
-// where no Debian has the tool; and, field by field, as none does.
+// Package archivertest builds archives for tests. It reproduces the exact output of archivers that Debian does not
+// package, and builds malformed archives field by field.
 package archivertest

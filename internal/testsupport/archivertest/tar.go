@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Tar writes headers and contents as archive/tar does.
+// Tar returns a tar archive of the entries. An entry defaults to a regular file with mode 0755.
 func Tar(t testing.TB, entries ...TarEntry) []byte {
 	t.Helper()
 	var b bytes.Buffer
@@ -34,7 +34,7 @@ func Tar(t testing.TB, entries ...TarEntry) []byte {
 	return b.Bytes()
 }
 
-// A TarEntry is a header and what lies behind it.
+// A TarEntry is a tar header with the content of its file.
 type TarEntry struct {
 	tar.Header
 	Content string

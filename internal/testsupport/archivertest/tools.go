@@ -9,11 +9,10 @@ import (
 	"testing"
 )
 
-// A File is written as a tool of people does, in the order of that tool.
+// A File is an input file for one of the [Tools].
 type File struct{ Name, Content string }
 
-// directories returns those that files lie in, the outer ones first, with a slash behind
-// each.
+// directories returns all parent directories of files, outermost first, each with a trailing slash.
 func directories(files []File) []string {
 	var all []string
 	for _, f := range files {
@@ -25,8 +24,7 @@ func directories(files []File) []string {
 	return slices.Compact(all)
 }
 
-// Tools are the forms of archives whose tools no Debian has, byte for byte as those tools
-// write them, by the tool.
+// Tools maps the name of an archiver that Debian does not package to a function that reproduces its output.
 var Tools = map[string]func(t testing.TB, files []File) []byte{
 	"macOS Finder": func(_ testing.TB, files []File) []byte {
 		times := ExtraField(0x5855, "\x01\x02\x03\x04\x05\x06\x07\x08")
@@ -113,6 +111,6 @@ var Tools = map[string]func(t testing.TB, files []File) []byte{
 	},
 }
 
-// appleDouble is what macOS keeps of a file beside it: a header, and no entry.
+// appleDouble is an empty AppleDouble file, in which macOS stores the metadata of another file.
 var appleDouble = string(binary.BigEndian.AppendUint32(nil, 0x00051607)) +
 	"\x00\x02\x00\x00Mac OS X        \x00\x00"

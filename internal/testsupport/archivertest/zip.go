@@ -7,15 +7,15 @@ import (
 	"hash/crc32"
 )
 
-// A ZipFile is an entry of a zip archive, with every field of both its headers
-// open to lies. Zip fills in honest values for what is not set.
+// A ZipFile is an entry of a zip archive. Every field of its local and central headers can be overridden with a wrong
+// value. [Zip] computes the correct values for unset fields.
 type ZipFile struct {
 	Name    string
 	Content string
 	Deflate bool
 
-	LocalName     string // "" is name
-	Data          []byte // as stored; made from content if nil
+	LocalName     string // defaults to Name
+	Data          []byte // stored bytes; computed from Content if nil
 	Method        *uint16
 	LocalMethod   *uint16
 	Flags         uint16
@@ -29,24 +29,24 @@ type ZipFile struct {
 	Attributes    *uint32 // external
 	MadeBy        uint16
 	Disk          uint16
-	Extra         []byte // of the central record
+	Extra         []byte // extra field of the central directory record
 	LocalExtra    []byte
 	Comment       string
-	Descriptor    []byte  // behind the data; honest if nil and the flag is set
-	Offset        *uint32 // of the local header, as the directory says
+	Descriptor    []byte  // data descriptor; computed if nil and Flags asks for one
+	Offset        *uint32 // offset of the local header, as listed in the directory
 	Before        []byte  // bytes in front of the local header
-	NoLocal       bool    // list only
-	NoCentral     bool    // do not list
+	NoLocal       bool    // omit the local header and the data
+	NoCentral     bool    // omit the central directory record
 }
 
-// A ZipEnd is what Zip puts behind the entries.
+// A ZipEnd overrides the end record of a zip archive, and adds bytes around its parts.
 type ZipEnd struct {
 	Gap         []byte // before the directory
 	AfterDir    []byte // between directory and end record
 	Comment     string
 	CommentLen  *uint16
 	Trailer     []byte
-	Prefix      []byte // in front of all, offsets not adjusted
+	Prefix      []byte // prepended to the archive, without adjusting offsets
 	Count       *uint16
 	Disk        uint16
 	DirOffset   *uint32
@@ -54,7 +54,7 @@ type ZipEnd struct {
 	CountOnDisk *uint16
 }
 
-// Ptr returns a pointer to v, for the fields that are nil where they are honest.
+// Ptr returns a pointer to v, for overriding a field of a ZipFile or ZipEnd.
 func Ptr[T any](v T) *T { return &v }
 
 func or[T any](p *T, v T) T {
@@ -73,7 +73,7 @@ func Deflated(content string) []byte {
 	return b.Bytes()
 }
 
-// Zip writes an archive of these files.
+// Zip returns a zip archive of files.
 func Zip(files []ZipFile, end ZipEnd) []byte {
 	le := binary.LittleEndian
 	out := bytes.NewBuffer(nil)
@@ -170,7 +170,7 @@ func Zip(files []ZipFile, end ZipEnd) []byte {
 	return append(bytes.Clone(end.Prefix), out.Bytes()...)
 }
 
-// Descriptor is what follows the data of a file whose header was written before it.
+// Descriptor returns a zip data descriptor, which follows the data of a streamed entry.
 func Descriptor(crc, packed, size uint32) []byte {
 	le := binary.LittleEndian
 	d := le.AppendUint32(nil, 0x08074b50)

@@ -1,7 +1,5 @@
-// Package browsertest drives Chromium through the pages of servers that a test has
-// started, as a person would: it clicks, types, looks and reads. Chromium is looked for
-// on the PATH, and reaches nothing but loopback. The program internal/testsupport/testtools/browser
-// speaks to it.
+// Package browsertest drives Chromium through the web pages of test servers, with mouse and keyboard. Chromium must be
+// on the PATH, and can reach only loopback addresses. The command internal/testsupport/testtools/browser controls it.
 package browsertest
 
 import (
@@ -25,26 +23,26 @@ const (
 	Enter = "\r"
 )
 
-// A Browser is one tab of a Chromium of its own. It ends with its test.
+// A Browser is one tab of a dedicated Chromium process, which exits at the end of the test.
 type Browser struct {
 	t      testing.TB
 	driver *tooltest.Tool
 }
 
-// A Config says how to start one. The zero value is fine.
+// A Config holds the options of [Start]. The zero value is valid.
 type Config struct {
-	// Trust are the keys of certificates that are taken without an authority: the
-	// SHA-256 of each SubjectPublicKeyInfo, in base64.
+	// Trust lists the public keys whose certificates are accepted without a CA. Each is the base64 SHA-256 digest of a
+	// SubjectPublicKeyInfo.
 	Trust []string
 
-	// Login answers the question of the browser itself for a user and a password.
+	// User and Password are entered in the browser's HTTP authentication dialog.
 	User, Password string
 
-	// Patience is how long anything may take; a minute if zero.
+	// Patience is the time limit of each operation. The default is one minute.
 	Patience time.Duration
 }
 
-// Start starts Chromium, or skips the test where there is none.
+// Start starts Chromium, or skips the test if it is not installed.
 func Start(t testing.TB, c Config) *Browser {
 	t.Helper()
 	program := hosttest.Tool(t, "chromium")
@@ -78,7 +76,7 @@ func Start(t testing.TB, c Config) *Browser {
 	return b
 }
 
-// call calls a method of the driver. If that fails, so does the test, with what it tried.
+// call calls a method of the driver, and fails the test on an error. what describes the action in the message.
 func (b *Browser) call(what, method string, arg, reply any) {
 	b.t.Helper()
 	if err := b.driver.Call(method, arg, reply); err != nil {
@@ -86,7 +84,7 @@ func (b *Browser) call(what, method string, arg, reply any) {
 	}
 }
 
-// Errors returns what the console of the page has in red.
+// Errors returns the errors and exceptions in the page's console.
 func (b *Browser) Errors() (lines []string) {
 	b.t.Helper()
 	b.call("read the console", "Errors", None{}, &lines)
@@ -103,7 +101,7 @@ func (b *Browser) Open(address string) {
 	b.call("open "+address, "Open", address, nil)
 }
 
-// eval returns what a script says, once it is no promise any more.
+// eval runs script in the page and returns its result. If the result is a promise, eval waits for it.
 func eval[T any](b *Browser, script string) (v T, err error) {
 	var result []byte
 	if err = b.driver.Call("Evaluate", script, &result); err == nil {
@@ -112,7 +110,7 @@ func eval[T any](b *Browser, script string) (v T, err error) {
 	return v, err
 }
 
-// Eval returns what a script in the page says.
+// Eval runs script in the page and returns its result. It fails the test on an error.
 func Eval[T any](b *Browser, script string) T {
 	b.t.Helper()
 	v, err := eval[T](b, script)
@@ -122,8 +120,7 @@ func Eval[T any](b *Browser, script string) T {
 	return v
 }
 
-// Await returns once condition, a script, is true. It is looked at whenever the page
-// changes.
+// Await waits until the JavaScript expression condition is true. It reevaluates it whenever the page changes.
 func (b *Browser) Await(condition string) {
 	b.t.Helper()
 	_, err := eval[bool](b, `new Promise(done => {
@@ -137,7 +134,7 @@ func (b *Browser) Await(condition string) {
 	}
 }
 
-// Says returns once the text of the page has all of that.
+// Says waits until the page has shown each of the texts.
 func (b *Browser) Says(texts ...string) {
 	b.t.Helper()
 	for _, text := range texts {
@@ -145,20 +142,20 @@ func (b *Browser) Says(texts ...string) {
 	}
 }
 
-// Text is what the page shows.
+// Text returns the visible text of the page.
 func (b *Browser) Text() string {
 	b.t.Helper()
 	return Eval[string](b, "document.body.innerText")
 }
 
-// button is a script for the button with a label that can be pressed now: in the dialog,
-// if one is open.
+// button returns a JavaScript expression that finds the visible, enabled button with the given label. If a dialog is
+// open, only the dialog is searched.
 func button(label string) string {
 	return fmt.Sprintf(`[...(document.querySelector('dialog[open]') || document).querySelectorAll('button')]
 		.find(b => b.textContent === %s && !b.disabled && b.ariaDisabled !== 'true' && b.checkVisibility())`, quote(label))
 }
 
-// Click presses the button with a label, once it is there, with the mouse.
+// Click waits for the button with the given label, and clicks it.
 func (b *Browser) Click(label string) {
 	b.t.Helper()
 	b.call("click "+label, "Click", b.middle(button(label)), nil)
@@ -171,19 +168,19 @@ func (b *Browser) Tick(text string) {
 	b.call("tick "+text, "Click", b.middle(box), nil)
 }
 
-// Choose presses the button with a label, and picks a file in the picker that it opens.
+// Choose clicks the button with the given label, and selects path in the file picker that opens.
 func (b *Browser) Choose(label, path string) {
 	b.t.Helper()
 	b.call("choose "+path, "Choose", File{Path: path, At: b.middle(button(label))}, nil)
 }
 
-// Drop drags a file onto the button with a label.
+// Drop drags the file at path onto the button with the given label.
 func (b *Browser) Drop(label, path string) {
 	b.t.Helper()
 	b.call("drop "+path, "Drop", File{Path: path, At: b.middle(button(label))}, nil)
 }
 
-// middle waits for the element that a script gives, scrolls to it, and returns where it is.
+// middle waits until the JavaScript expression element finds an element, scrolls to it, and returns its center.
 func (b *Browser) middle(element string) Point {
 	b.t.Helper()
 	b.Await(element)
@@ -194,13 +191,13 @@ func (b *Browser) middle(element string) Point {
 	})(`+element+`)`)
 }
 
-// Press presses keys: text, Tab, Enter.
+// Press types keys, which may contain text, [Tab] and [Enter].
 func (b *Browser) Press(keys string) {
 	b.t.Helper()
 	b.call("press keys", "Press", keys, nil)
 }
 
-// Focus puts the focus on what a selector finds.
+// Focus waits until the element that matches selector is visible, and focuses it.
 func (b *Browser) Focus(selector string) {
 	b.t.Helper()
 	b.Await("document.querySelector(" + quote(selector) + ")?.checkVisibility()")
@@ -214,31 +211,31 @@ func (b *Browser) Type(selector, text string) {
 	b.Press(text)
 }
 
-// Focused is the text of what has the focus, or its id if it has none.
+// Focused returns the text of the focused element. If the text is empty or long, it returns the ID or the tag name.
 func (b *Browser) Focused() string {
 	b.t.Helper()
 	return Eval[string](b, "document.activeElement.textContent.trim().length < 40 && document.activeElement.textContent.trim() || document.activeElement.id || document.activeElement.tagName")
 }
 
-// Buttons are the labels of those that the page has.
+// Buttons returns the labels of the page's action buttons.
 func (b *Browser) Buttons() []string {
 	b.t.Helper()
 	return Eval[[]string](b, "[...document.querySelectorAll('#actions button')].map(b => b.textContent)")
 }
 
-// Tone is the colour of the headline: calm, good, waits or bad.
+// Tone returns the colour class of the headline: "calm", "good", "waits" or "bad".
 func (b *Browser) Tone() string {
 	b.t.Helper()
 	return Eval[string](b, "document.getElementById('hero').dataset.tone")
 }
 
-// Size gives the window another size, and says whether it is dark there.
+// Size resizes the window, and selects the dark or the light colour scheme.
 func (b *Browser) Size(width, height int64, dark bool) {
 	b.t.Helper()
 	b.call("set the size", "Resize", Window{Width: width, Height: height, Dark: dark}, nil)
 }
 
-// Keep writes a picture of the page to DIR/name.png, if the variable LEADERLAST_PICTURES names a directory DIR.
+// Keep saves a screenshot as name.png in the directory $LEADERLAST_PICTURES. It does nothing if that is not set.
 func (b *Browser) Keep(name string) {
 	b.t.Helper()
 	if !Pictures() {
@@ -250,18 +247,18 @@ func (b *Browser) Keep(name string) {
 	}
 }
 
-// Pictures reports whether Keep writes any.
+// Pictures reports whether screenshots are saved, which LEADERLAST_PICTURES enables.
 func Pictures() bool { return os.Getenv("LEADERLAST_PICTURES") != "" }
 
-// Picture is a PNG of the whole page.
+// Picture returns a screenshot of the whole page as PNG.
 func (b *Browser) Picture() (png []byte) {
 	b.t.Helper()
 	b.call("take a picture", "Screenshot", None{}, &png)
 	return png
 }
 
-// quote returns text as a string of JavaScript.
+// quote returns text as a JavaScript string literal.
 func quote(text string) string {
-	b, _ := json.Marshal(text) // of a string that always works
+	b, _ := json.Marshal(text) // cannot fail for a string
 	return string(b)
 }

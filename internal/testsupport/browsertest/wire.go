@@ -1,18 +1,18 @@
 package browsertest
 
-// The types in this file are what this package sends to the program internal/testsupport/testtools/browser.
+// This file defines the messages sent to the command internal/testsupport/testtools/browser.
 
-// A Launch says which Chromium to start, and how.
+// A Launch specifies which Chromium to start, and how.
 type Launch struct {
 	Config
 	Program string
-	Dir     string // for all that it writes
+	Dir     string // Chromium's home and profile directory
 }
 
 // A Point is a place in the window, in CSS pixels.
 type Point struct{ X, Y float64 }
 
-// A File is one that is given to the page at a place.
+// A File is a file to upload, with the position at which to click or drop it.
 type File struct {
 	Path string
 	At   Point

@@ -16,17 +16,14 @@ import (
 
 const module = "github.com/leaderlast/leaderlast"
 
-// Build returns the path of the program that the package pkg, such as
-// "examples/server", was at a commit, which is given in full. The values are set
-// when it is linked: "main.version=1.0.0".
+// Build builds the package pkg, such as "examples/server", as of the commit with the given full hash, and returns the
+// path of the binary. values are assignments for the linker's -X flag, such as "main.version=1.0.0".
 //
-// All that is built lies below dir, which belongs to the caller: a directory that
-// TestMain removes, say. Each program is built once there, whoever asks for it and
-// however many at a time, and is the same file for all: install a copy of it.
+// All output is stored under dir, which the caller must remove, for example in TestMain. Each binary is built only once
+// per dir, even for concurrent callers. They share the file, so install a copy of it.
 //
-// The source comes from the history of the checkout that the test runs in. Where
-// that does not have the commit, as in a shallow clone or the module cache, the test
-// is skipped; with LEADERLAST_NOSKIP in the environment it fails.
+// The source comes from the Git history of the checkout. If the commit is missing, as in a shallow clone or the module
+// cache, the test is skipped, or fails if LEADERLAST_NOSKIP is set.
 func Build(t testing.TB, dir, commit, pkg string, values ...string) string {
 	t.Helper()
 	needs(t, commit)
@@ -37,8 +34,7 @@ func Build(t testing.TB, dir, commit, pkg string, values ...string) string {
 	return program
 }
 
-// BuildWith is Build of a program of today, the source file main, with the packages of a
-// commit.
+// BuildWith is like [Build], but compiles the current source file main against the library as of commit.
 func BuildWith(t testing.TB, dir, commit, main string) string {
 	t.Helper()
 	needs(t, commit)
@@ -49,6 +45,7 @@ func BuildWith(t testing.TB, dir, commit, main string) string {
 	return program
 }
 
+// needs skips the test if the Git history lacks commit, or fails it if LEADERLAST_NOSKIP is set.
 func needs(t testing.TB, commit string) {
 	t.Helper()
 	if err := run(exec.Command("git", "cat-file", "-e", commit+"^{commit}")); err != nil {
@@ -60,6 +57,8 @@ func needs(t testing.TB, commit string) {
 	}
 }
 
+// build exports commit into dir and builds pkg there, reusing earlier results. If main is not "", that file is first
+// copied to pkg as its main.go.
 func build(dir, commit, pkg, main string, values []string) (string, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
@@ -98,12 +97,13 @@ func build(dir, commit, pkg, main string, values []string) (string, error) {
 		cmd := exec.Command("go", "build", "-mod=readonly", "-trimpath", "-buildvcs=false",
 			"-ldflags", flags, "-o", to, module+"/"+pkg)
 		cmd.Dir = filepath.Join(source, pkg)      // the package may be in a nested module
-		cmd.Env = append(os.Environ(), "GOWORK=") // the source's own, if it has one
+		cmd.Env = append(os.Environ(), "GOWORK=") // use the exported source's go.work, if any
 		return run(cmd)
 	})
 }
 
-// once has path made by a function, unless it is there. What lies there is whole.
+// once creates path unless it exists. It calls make with a temporary path and renames the result, so path is never
+// incomplete.
 func once(path string, make func(to string) error) error {
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -120,7 +120,8 @@ func once(path string, make func(to string) error) error {
 
 // export writes the files of a commit into the new directory dir.
 func export(commit, dir string) error {
-	top, err := exec.Command("git", "rev-parse", "--show-toplevel").Output() // of all files, not of those below here
+	// git archive covers only its working directory.
+	top, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
 	if err != nil {
 		return fmt.Errorf("git rev-parse --show-toplevel: %w", err)
 	}

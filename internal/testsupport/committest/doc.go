@@ -1,3 +1,3 @@
-// Package committest builds programs of this module as they were at a released
-// commit, for tests that run them beside the ones of today.
+// Package committest builds binaries from the released commits of this module, for tests of compatibility with older
+// library versions.
 package committest

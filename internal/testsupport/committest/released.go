@@ -30,7 +30,7 @@ func Each(t *testing.T, test func(t *testing.T, commit string)) {
 	Since(t, First, test)
 }
 
-// Since is Each for a feature that was released with the commit first.
+// Since is like [Each], but omits the commits before first. Use it for a feature that first introduced.
 func Since(t *testing.T, first string, test func(t *testing.T, commit string)) {
 	t.Helper()
 	for _, commit := range selected(t, first) {

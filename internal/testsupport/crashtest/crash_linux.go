@@ -18,12 +18,11 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 )
 
-// variable names the directory to a process that is traced.
+// variable is the environment variable that passes the directory to the traced process.
 const variable = "LEADERLAST_CRASHTEST"
 
-// Trace has write change files in an empty directory, in a process of its own, and
-// returns a log of what it did there. It is the first call of a test: that process runs
-// the same test up to here.
+// Trace runs write on an empty directory, in a child process under strace, and returns a log of its file operations. It
+// must be the first call in a test, because the child runs the same test up to this point.
 func Trace(t *testing.T, write func(dir string) error) *faultfs.Log {
 	t.Helper()
 	if dir := os.Getenv(variable); dir != "" {
@@ -66,11 +65,11 @@ func Trace(t *testing.T, write func(dir string) error) *faultfs.Log {
 	return r.fs.Log
 }
 
-// A replay makes the calls of a trace once more, in a directory that has a log.
+// A replay repeats the system calls of a trace in another directory, through a faultfs.FS that logs them.
 type replay struct {
 	from, to string
 	fs       *faultfs.FS
-	open     map[string]durable.File // that were created, by the name that they have now
+	open     map[string]durable.File // the created files, by their current path
 	begun    map[string]string       // calls that another thread has interrupted, by thread
 	calls    int
 }
@@ -88,6 +87,7 @@ var (
 	handle  = regexp.MustCompile(`^\d+<((?:\\x[0-9a-f]{2}|[^>])*)>`)
 )
 
+// line parses one line of strace output, and replays the system call if it is complete and succeeded.
 func (r *replay) line(s string) error {
 	thread, s, _ := strings.Cut(s, " ")
 	s = strings.TrimLeft(s, " ")
@@ -100,7 +100,7 @@ func (r *replay) line(s string) error {
 	}
 	m := call.FindStringSubmatch(s)
 	if m == nil || m[3][0] == '-' {
-		return nil // a signal, an end, or a call that failed
+		return nil // a signal, an exit or a failed call
 	}
 	var texts []string
 	for _, q := range text.FindAllStringSubmatch(m[2], -1) {
@@ -120,18 +120,20 @@ func unhex(s string) string {
 	return s
 }
 
-// here returns the path in the replay of one in the traced directory.
+// here maps a path in the traced directory to the replay directory. It returns false for any other path.
 func (r *replay) here(path string) (string, bool) {
 	rest, ok := strings.CutPrefix(path, r.from)
 	return r.to + rest, ok && (rest == "" || rest[0] == '/')
 }
 
+// again repeats the system call name if it concerns the traced directory. args is its raw argument list, on is the path
+// of its first file descriptor, and texts are its string arguments.
 func (r *replay) again(name, args, on string, texts []string) (err error) {
 	subject := on
 	switch name {
 	case "openat", "rename", "renameat", "renameat2", "link", "linkat", "unlink", "unlinkat":
 		subject = texts[0]
-	case "copy_file_range": // from, its offset, to, ...
+	case "copy_file_range": // the destination is the third argument
 		if h := handle.FindStringSubmatch(strings.Split(args, ", ")[2]); h != nil {
 			subject = unhex(h[1])
 		}
@@ -175,7 +177,7 @@ func (r *replay) again(name, args, on string, texts []string) (err error) {
 	switch name {
 	case "write":
 		_, err = file.Write([]byte(texts[0]))
-	case "copy_file_range": // of a whole file
+	case "copy_file_range": // assumed to copy a whole file
 		from, _ := r.here(on)
 		var text []byte
 		if text, err = os.ReadFile(from); err == nil {

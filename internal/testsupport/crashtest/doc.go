@@ -1,3 +1,3 @@
-// Package crashtest says what a power cut may leave of files that a piece of code writes,
-// by the system calls that it really makes.
+// Package crashtest traces the system calls of code that writes files, to compute the states in which a power loss
+// could leave those files.
 package crashtest

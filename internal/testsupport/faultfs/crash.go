@@ -14,20 +14,17 @@ import (
 	"github.com/leaderlast/leaderlast/internal/durable"
 )
 
-// A Log records what is done to the files of one directory, in order to say
-// what a power cut at any moment could have left of it.
+// A Log records the file operations in one directory, to enumerate the states that a power loss could leave.
 //
-// The model is harsher than any one file system. Between two syncs of the
-// directory each create, rename, link and remove may have reached the disk or
-// not, whatever became of the others; a rename is never seen half. Of a file
-// that was not synced since it was last changed there may be all of the
-// content, none, the first half, or zeros of its length, or what it had at its
-// last sync; and separately the attributes of then or of now.
+// The model is harsher than any real file system. Each create, rename, link and remove since the last directory sync
+// may or may not have reached the disk, independently of the others. A rename is atomic. A file with unsynced changes
+// may hold its full content, nothing, the first half, zeros of the same length, or its last synced content.
+// Independently, its attributes are either the synced or the current ones.
 type Log struct {
 	mu     sync.Mutex
 	nodes  []*node
 	first  map[string]int // inode by base name when the Log began
-	names  map[string]int // now
+	names  map[string]int // current inode by base name
 	events []event
 }
 
@@ -48,7 +45,7 @@ const (
 type event struct {
 	kind  kind
 	inode int
-	path  string // base name; of an attribute its name
+	path  string // base name of the file, or name of the extended attribute
 	to    string
 	data  []byte
 	mode  fs.FileMode
@@ -123,8 +120,8 @@ func (l *Log) lookup(path string) int {
 	return l.names[filepath.Base(path)]
 }
 
-// info replaces what differs between a disk and a copy of it by what does not.
-// The time of the last change is not known then.
+// info replaces the inode, device and times in info with fixed values, so that a copy of the directory looks like the
+// original. The change time becomes unknown.
 func (l *Log) info(inode int, info durable.Info) durable.Info {
 	info.Inode, info.Device = uint64(inode)+1, 1
 	info.Written, info.Changed = time.Unix(0, 0), time.Time{}
@@ -150,7 +147,7 @@ func (l *Log) put(e event) {
 	l.events = append(l.events, e)
 }
 
-// apply does to names what e does to a directory.
+// apply applies the event to names, which maps the entries of a directory to their inodes.
 func (e event) apply(names map[string]int) {
 	switch e.kind {
 	case created:
@@ -169,15 +166,15 @@ func (e event) apply(names map[string]int) {
 	}
 }
 
-// A State is what a disk may hold after a power cut.
+// A State is a possible content of the directory after a power loss.
 type State struct {
-	Final bool // all that is in the Log had happened
+	Final bool // power was lost after the last operation in the Log
 	names map[string]int
 	nodes map[int]node
 }
 
-// Crashes yields every state that a power cut could leave, each once; those of a
-// power cut after all that is in the Log come last, again once each, Final.
+// Crashes yields every distinct state that a power loss could leave. The states that are possible after the last
+// operation come last, with Final set, even if they were yielded before.
 func (l *Log) Crashes() iter.Seq[State] {
 	return func(yield func(State) bool) {
 		seen := make(map[string]bool)
@@ -185,7 +182,7 @@ func (l *Log) Crashes() iter.Seq[State] {
 		for i, n := range l.nodes {
 			now[i], disk[i] = n.clone(), n.clone()
 		}
-		names := maps.Clone(l.first) // on the disk
+		names := maps.Clone(l.first) // the directory entries that are durable
 		var pending []event          // changes of names since the last sync
 		for after := 0; ; after++ {
 			final := after == len(l.events)
@@ -237,7 +234,8 @@ func (l *Log) Crashes() iter.Seq[State] {
 	}
 }
 
-// variants yields what the files that have a name may hold.
+// variants yields every combination of contents that the files in names could have after a power loss. now and disk
+// hold the current and the last synced state of each inode.
 func variants(names map[string]int, now, disk []node) iter.Seq[map[int]node] {
 	used := slices.Compact(slices.Sorted(maps.Values(names)))
 	var choices [][]node
@@ -268,6 +266,7 @@ func variants(names map[string]int, now, disk []node) iter.Seq[map[int]node] {
 	}
 }
 
+// contents returns the states that one file could have after a power loss, given its current and last synced states.
 func contents(now, disk node) []node {
 	datas := [][]byte{now.data}
 	if string(now.data) != string(disk.data) {
@@ -289,7 +288,7 @@ func contents(now, disk node) []node {
 // String lists the files, and is the same for states that look the same.
 func (s State) String() string {
 	var out string
-	label := make(map[int]int) // inodes by first name: their numbers are ours
+	label := make(map[int]int) // renumbers the inodes in name order, since their own numbers are arbitrary
 	for _, name := range slices.Sorted(maps.Keys(s.names)) {
 		i := s.names[name]
 		if _, ok := label[i]; !ok {
@@ -301,8 +300,7 @@ func (s State) String() string {
 	return out
 }
 
-// Mount makes dir, which must be empty, hold the state, and returns a Log of it
-// that goes on numbering files as the one before did.
+// Mount writes the state into the empty directory dir, and returns a new Log for it that preserves the inode numbers.
 func (s State) Mount(dir string) (*Log, error) {
 	if err := s.write(dir); err != nil {
 		return nil, err

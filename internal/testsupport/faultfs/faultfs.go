@@ -1,6 +1,5 @@
-// Package faultfs makes file systems fail on purpose: at the nth operation, from
-// then on, or by losing power. It is for tests of what is built on package
-// durable.
+// Package faultfs injects file system faults: an error at the nth operation, errors from then on, or a power loss. It
+// is for testing code that uses package durable.
 package faultfs
 
 import (
@@ -16,7 +15,7 @@ import (
 // An Op is one operation, counted from 1.
 type Op struct {
 	N    int
-	Name string // of the method: create, write, sync, rename, …
+	Name string // the method, such as "create", "write", "sync" or "rename"
 	Path string
 	To   string // second name of a rename or link
 }
@@ -29,17 +28,15 @@ func (o Op) String() string {
 	return s
 }
 
-// An FS passes operations on to another, unless Before objects. It is safe for
-// concurrent use as far as the other is.
+// An FS forwards operations to Under, unless Before returns an error. It is safe for concurrent use if Under is.
 type FS struct {
 	Under durable.FS
 
-	// Before is called before each operation, if it is not nil. An error takes
-	// the place of the operation's result, and nothing is done; Close closes
-	// all the same.
+	// Before, if not nil, is called before each operation. If it returns an error, the operation fails with that error
+	// and has no effect, except that Close still closes the file.
 	Before func(Op) error
 
-	// Short makes a write that Before fails do its first half.
+	// Short makes a failing write store the first half of its data.
 	Short bool
 
 	// Log, if not nil, records what is done, and numbers the files: see
@@ -52,8 +49,8 @@ type FS struct {
 
 var _ durable.FS = (*FS)(nil)
 
-// FailAt returns a Before that fails operation n with err, and all later ones
-// too if forever: to those who look at the disk that is a killed process.
+// FailAt returns an [FS.Before] hook that fails operation n with err. If forever is set, all later operations fail too,
+// which leaves the disk as a killed process would.
 func FailAt(n int, err error, forever bool) func(Op) error {
 	return func(o Op) error {
 		if o.N == n || forever && o.N > n {
@@ -70,6 +67,7 @@ func (f *FS) Count() int {
 	return f.n
 }
 
+// before counts an operation, and returns the error that the Before hook injects for it, if any.
 func (f *FS) before(name, path, to string) error {
 	f.mu.Lock()
 	f.n++
@@ -84,7 +82,7 @@ func (f *FS) before(name, path, to string) error {
 	return nil
 }
 
-// done records an event, if it happened.
+// done adds e to the Log if err is nil, and returns err.
 func (f *FS) done(err error, e event) error {
 	if err == nil && f.Log != nil {
 		f.Log.add(e)
@@ -211,7 +209,7 @@ func (h *file) Allocate(size int64) error {
 	return h.under.Allocate(size)
 }
 
-// Share fails: what a power cut leaves of shared blocks is not modelled.
+// Share always fails, because the power-loss model does not cover shared blocks.
 func (h *file) Share(syscall.Conn) error { return errors.ErrUnsupported }
 
 func (h *file) Chown(uid, gid int) error {

@@ -1,5 +1,4 @@
-// Package hosttest is what tests of several packages need of the machine: a tool,
-// rights, a file system that can do something.
+// Package hosttest checks and provides what tests require of the machine: tools, privileges and file system features.
 package hosttest
 
 import (
@@ -11,7 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/durable"
 )
 
-// Needs skips a test that cannot run here, or fails it where all must run.
+// Needs skips the test unless ok is true, or fails it if LEADERLAST_NOSKIP is set. what names the requirement.
 func Needs(t testing.TB, ok bool, what string) {
 	t.Helper()
 	if ok {
@@ -23,7 +22,7 @@ func Needs(t testing.TB, ok bool, what string) {
 	t.Skip("needs " + what)
 }
 
-// Tool returns where a program lies, and needs it.
+// Tool returns the path of the named executable. If it is not on the PATH, Tool skips the test as [Needs] does.
 func Tool(t testing.TB, name string) string {
 	t.Helper()
 	path, err := exec.LookPath(name)
@@ -31,7 +30,7 @@ func Tool(t testing.TB, name string) string {
 	return path
 }
 
-// Setcap gives the file at path capabilities, which takes root.
+// Setcap sets file capabilities on path. It requires root.
 func Setcap(t testing.TB, caps, path string) {
 	t.Helper()
 	Needs(t, os.Geteuid() == 0, "root, for setcap")
@@ -46,10 +45,10 @@ func Setcap(t testing.TB, caps, path string) {
 	}
 }
 
-// Attribute is an extended attribute that needs no rights.
+// Attribute is an extended attribute that can be set without privileges.
 const Attribute = "user.leaderlast.capability"
 
-// FastDir returns a directory in memory where that has extended attributes.
+// FastDir returns a temporary directory in /dev/shm if that supports extended attributes, and otherwise t.TempDir().
 func FastDir(t testing.TB) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("/dev/shm", "leaderlast")
@@ -69,7 +68,7 @@ func FastDir(t testing.TB) string {
 	return dir
 }
 
-// WriteFile makes the file name below root, and the directories above it.
+// WriteFile creates the file name under root, including its parent directories.
 func WriteFile(t testing.TB, root, name, text string) {
 	t.Helper()
 	path := filepath.Join(root, name)

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Mount mounts a file system of its own for the test.
+// Mount mounts a file system on a temporary directory until the end of the test, and returns the directory.
 func Mount(t testing.TB, source, fstype string, flags uintptr, data string) string {
 	t.Helper()
 	Needs(t, os.Geteuid() == 0, "root")
@@ -25,8 +25,8 @@ func Mount(t testing.TB, source, fstype string, flags uintptr, data string) stri
 	return dir
 }
 
-// SharingDisk returns a directory on a file system of its own, whose files can share
-// blocks, and a function that tells its room once all is written.
+// SharingDisk mounts a new XFS file system, whose files can share blocks. It returns the directory, and a function that
+// syncs and then returns the free space in bytes.
 func SharingDisk(t testing.TB) (dir string, free func() int64) {
 	t.Helper()
 	Needs(t, os.Geteuid() == 0, "root")

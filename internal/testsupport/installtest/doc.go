@@ -1,5 +1,5 @@
-// Package installtest takes the project home as a user does: by go get and go
-// install, from a git repository, into places that know nothing of the checkout.
+// Package installtest installs the project as a user would: with go get and go install, from a Git repository, into an
+// environment that is isolated from the checkout.
 //
 //	go test ./internal/testsupport/installtest -run Install
 package installtest

@@ -12,17 +12,17 @@ import (
 	"time"
 )
 
-// ownGroups makes a control group for one machine, in each hierarchy in which a systemd
-// keeps track of its processes, and removes it when the test ends. systemd-nspawn puts its
-// machine below the group that it is started in. Two machines of one group would be one
-// group to their systemds: each kills, and removes, what the other has under that name.
+// ownGroups creates a cgroup for one machine in each hierarchy that systemd uses, and removes them after the test.
+// systemd-nspawn places a machine under the cgroup in which it is started. If two machines shared that cgroup, their
+// systemd instances would kill each other's processes and remove each other's groups.
 func ownGroups(t testing.TB) []string {
 	t.Helper()
 	text, err := os.ReadFile("/proc/self/cgroup")
 	if err != nil {
 		t.Fatal(err)
 	}
-	name := "machinetest-" + rand.Text() // one for all: systemd-nspawn takes the other path from the first
+	// The same in all hierarchies, because systemd-nspawn derives one path from the other.
+	name := "machinetest-" + rand.Text()
 	var groups []string
 	for _, line := range strings.Split(strings.TrimSpace(string(text)), "\n") {
 		mount := hierarchy(line)
@@ -40,8 +40,8 @@ func ownGroups(t testing.TB) []string {
 	return groups
 }
 
-// hierarchy returns where the hierarchy in a line of /proc/self/cgroup is mounted. It is ""
-// unless systemd keeps track of processes there: in the one named systemd, and in version 2.
+// hierarchy returns the mount point of the hierarchy in a line of /proc/self/cgroup. It returns "" except for the two
+// in which systemd tracks processes: name=systemd and cgroup v2.
 func hierarchy(line string) string {
 	var mounts []string
 	switch {
@@ -58,8 +58,8 @@ func hierarchy(line string) string {
 	return ""
 }
 
-// removeGroup removes a group, and what is below it, as soon as the kernel has let go of
-// the processes that ended there.
+// removeGroup removes a cgroup and its children. It retries for a second, until the kernel has released the exited
+// processes.
 func removeGroup(group string) {
 	for range 100 {
 		var all []string
@@ -79,7 +79,7 @@ func removeGroup(group string) {
 	}
 }
 
-// inGroups is a command that is a member of these groups from its first step on.
+// inGroups returns a command that joins the given cgroups before it executes the binary.
 func inGroups(groups []string, program string, args ...string) *exec.Cmd {
 	join := ""
 	for _, group := range groups {

@@ -1,4 +1,3 @@
-// Package machinetest starts small machines for a test, each a container on the programs
-// of this one: everything else is empty, it has its own processes and a loopback of its
-// own, and it ends with the test.
+// Package machinetest starts containers that act as machines in a test. Each uses the binaries installed on this
+// machine, in an otherwise empty file system. It has its own processes and loopback interface, and stops with the test.
 package machinetest

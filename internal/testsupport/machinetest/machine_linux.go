@@ -19,20 +19,19 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 )
 
-// A Machine is a container that runs.
+// A Machine is a running container.
 type Machine struct {
-	Init int // PID of its first process, as seen from here
+	Init int // PID of the container's init process, as seen from outside
 
 	t     testing.TB
 	cmd   *exec.Cmd
 	log   string
-	ended chan struct{} // closed when it has
+	ended chan struct{} // closed when the container has exited
 }
 
-// Start starts a machine in which the directories of binds are there under the given
-// paths, and in it a program, its first process. Options of systemd-nspawn may stand
-// before that. Where systemd-nspawn or a right is missing the test is skipped, or fails if
-// LEADERLAST_NOSKIP is set.
+// Start starts a container with the given command line as its init process. Options for systemd-nspawn may precede the
+// command. binds maps paths in the container to the directories to mount there. Without root or systemd-nspawn the test
+// is skipped, or fails if LEADERLAST_NOSKIP is set.
 func Start(t testing.TB, binds map[string]string, program ...string) *Machine {
 	t.Helper()
 	hosttest.Needs(t, os.Getuid() == 0, "root")
@@ -63,14 +62,14 @@ func Start(t testing.TB, binds map[string]string, program ...string) *Machine {
 	return m
 }
 
-// Needs skips a test that cannot run a tool, which a package of Debian has.
+// Needs skips the test if tool is not installed. pkg is the Debian package to suggest.
 func Needs(t testing.TB, tool, pkg string) {
 	t.Helper()
 	_, err := exec.LookPath(tool)
 	hosttest.Needs(t, err == nil, tool+": apt-get install "+pkg)
 }
 
-// Stop powers the machine off, as a power switch does if that takes too long.
+// Stop shuts the machine down, and kills it if that takes more than 20 seconds.
 func (m *Machine) Stop() {
 	m.cmd.Process.Signal(syscall.SIGTERM)
 	select {
@@ -81,14 +80,13 @@ func (m *Machine) Stop() {
 	}
 }
 
-// Idle is a first process that does nothing, and waits for those that lose their parents.
+// Idle returns the command line of an init process that only reaps orphans.
 func Idle() []string { return []string{"/bin/sh", "-c", "while sleep 1000; do :; done"} }
 
-// Ended is closed when the machine has ended.
+// Ended returns a channel that is closed when the machine has exited.
 func (m *Machine) Ended() <-chan struct{} { return m.ended }
 
-// Await returns when done does, and fails the test if that takes too long or the machine
-// ends.
+// Await waits until done returns true. It fails the test after a minute, or if the machine exits.
 func (m *Machine) Await(what string, done func() bool) {
 	m.t.Helper()
 	for limit := time.Now().Add(time.Minute); !done(); time.Sleep(20 * time.Millisecond) {
@@ -104,7 +102,7 @@ func (m *Machine) Await(what string, done func() bool) {
 	}
 }
 
-// childOf is the only child of a process; 0 if there is none yet.
+// childOf returns the PID of the only child of a process, or 0 if there is none yet.
 func childOf(pid int) int {
 	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", pid))
 	for _, word := range strings.Fields(string(text)) {
@@ -122,13 +120,13 @@ func (m *Machine) command(script string) *exec.Cmd {
 	return cmd
 }
 
-// Run runs a shell command in the machine, as root, and returns what it says.
+// Run runs a shell command in the machine as root, and returns its combined output.
 func (m *Machine) Run(script string) (string, error) {
 	out, err := m.command(script).CombinedOutput()
 	return strings.TrimSpace(string(out)), err
 }
 
-// Must is Run of what has to succeed.
+// Must is like Run, but fails the test if the command fails.
 func (m *Machine) Must(script string) string {
 	m.t.Helper()
 	out, err := m.Run(script)
@@ -146,7 +144,7 @@ func (m *Machine) Dial(ctx context.Context, network, addr string) (net.Conn, err
 	}
 	done := make(chan dialled, 1)
 	go func() {
-		runtime.LockOSThread() // and never unlocked: the thread ends with this goroutine
+		runtime.LockOSThread() // never unlocked, so the thread exits with this goroutine
 		ns, err := os.Open(fmt.Sprintf("/proc/%d/ns/net", m.Init))
 		if err == nil {
 			defer ns.Close()

@@ -1,6 +1,5 @@
-// Package proctest is for tests that start servers as processes of their own: it
-// gives each an address that nobody else uses, and ends them with the test binary,
-// however that ends.
+// Package proctest supports tests that start servers as separate processes. It gives each server an unused address, and
+// kills the servers when the test binary exits for any reason.
 //
 //	func TestMain(m *testing.M) {
 //		proctest.Guard()

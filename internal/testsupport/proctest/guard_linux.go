@@ -15,37 +15,34 @@ import (
 	"github.com/leaderlast/leaderlast/internal/procstat"
 )
 
-// Variable is in the environment of everything that a guarded test binary starts.
+// Variable is the environment variable that marks the processes started by a guarded test binary.
 const Variable = "LEADERLAST_TEST_RUN"
 
-// guardVariable makes a process of the test binary the guardian of the run that it
-// names.
+// guardVariable makes the test binary run as the guardian process. Its value identifies the test run to clean up.
 const guardVariable = "LEADERLAST_TEST_GUARD"
 
-// Guard has everything end with this test binary that it starts, and what that
-// starts in turn: also when the test binary is killed, or panics because its time is
-// up. It is the first line of TestMain.
+// Guard starts a guardian process that kills all descendants of the test binary when that exits, even if it is killed
+// or times out. Call it in the first line of TestMain.
 //
-// What belongs to it is known by Variable in its environment, which children
-// inherit, and by its parent. One that is started with an environment of its own, and
-// may outlive its parent, has to be given the variable.
+// The guardian recognizes a process by its parent, or by [Variable] in its inherited environment. Pass the variable
+// explicitly to a process that has a custom environment and may outlive its parent.
 func Guard() {
 	if run := os.Getenv(guardVariable); run != "" {
-		io.Copy(io.Discard, os.Stdin) // ends when the test binary has ended
+		io.Copy(io.Discard, os.Stdin) // returns when the test binary has exited
 		endAll(Variable + "=" + run)
 		os.Exit(0)
 	}
 	if os.Getenv(Variable) != "" {
-		return // a test has started this process: it has a guardian
+		return // a test started this process, so it already has a guardian
 	}
 	run := rand.Text()
-	var pipe [2]int // the other end is closed when this process has ended
+	var pipe [2]int // the write end stays open until this process exits
 	if err := syscall.Pipe2(pipe[:], syscall.O_CLOEXEC); err != nil {
 		panic(os.NewSyscallError("pipe2", err))
 	}
 	r := os.NewFile(uintptr(pipe[0]), "pipe")
 	defer r.Close()
-	// It holds nothing that go test waits for, and hears no Ctrl-C.
+	// The guardian inherits no output that go test would wait for, and does not receive Ctrl-C.
 	cmd := exec.Command("/proc/self/exe")
 	cmd.Args = []string{"(ends what the tests in process " + strconv.Itoa(os.Getpid()) + " leave)"}
 	cmd.Env = append(os.Environ(), guardVariable+"="+run)
@@ -56,8 +53,8 @@ func Guard() {
 	os.Setenv(Variable, run)
 }
 
-// endAll ends all processes that belong to a run, until none is seen any more. One
-// that is just being started may have no environment for a moment.
+// endAll kills all processes that have entry in their environment, and their descendants. It keeps searching for a
+// moment after the last kill, because a starting process briefly has no environment.
 func endAll(entry string) {
 	const pause = 10 * time.Millisecond
 	begun := time.Now()
@@ -69,8 +66,8 @@ func endAll(entry string) {
 	}
 }
 
-// stopped is family once all of it stands still. Whoever were killed before that could
-// leave a child that nobody looked for.
+// stopped sends SIGSTOP to the processes marked with entry and their descendants until it finds no new ones, and
+// returns them all. Killing them at once could orphan a child that has not been found yet.
 func stopped(entry string) []*os.Process {
 	still := map[int]bool{}
 	for {
@@ -87,7 +84,7 @@ func stopped(entry string) []*os.Process {
 	}
 }
 
-// family is Marked and all descendants of those.
+// family returns the processes that have entry in their environment, and all their descendants.
 func family(entry string) []*os.Process {
 	all := Marked(entry)
 	known := map[int]bool{}
@@ -109,17 +106,16 @@ func family(entry string) []*os.Process {
 	return all
 }
 
-// Marked returns the processes that were started with an entry, such as KEY=value,
-// in their environment, but for this one.
+// Marked returns all other processes that were started with entry, such as KEY=value, in their environment.
 func Marked(entry string) []*os.Process {
 	var found []*os.Process
 	for _, pid := range processes() {
-		// First the process, then its environment: the number may be another's soon.
+		// Get the handle before reading the environment, because the PID may be reused.
 		p, err := os.FindProcess(pid)
 		if err != nil || pid == os.Getpid() {
 			continue
 		}
-		env, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid)) // none if it has ended
+		env, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid)) // empty if the process has exited
 		if strings.Contains("\x00"+string(env), "\x00"+entry+"\x00") {
 			found = append(found, p)
 		} else {
@@ -139,7 +135,7 @@ func processes() (pids []int) {
 	return pids
 }
 
-// parent is that of a process; 0 if it has ended.
+// parent returns the parent PID of a process, or 0 if the process has exited.
 func parent(pid int) int {
 	if s := procstat.Of(pid); !s.Exited() {
 		return s.Parent

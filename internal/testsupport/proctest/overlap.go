@@ -5,9 +5,8 @@ import (
 	"strconv"
 )
 
-// Overlap has so many parallel tests run at the same time, unless -parallel says how
-// many: for packages whose tests wait most of their time, whatever the number of
-// cores. Call it in TestMain, after [flag.Parse].
+// Overlap lets n parallel tests run at once, regardless of the number of cores, unless -parallel is given. It is for
+// packages whose tests mostly wait. Call it in TestMain, after [flag.Parse].
 func Overlap(n int) {
 	asked := false
 	flag.Visit(func(f *flag.Flag) { asked = asked || f.Name == "test.parallel" })

@@ -1,4 +1,4 @@
-// Package schedtest tests that a loop leaves room for the host's requests (package sched).
+// Package schedtest checks that a long loop yields to the application's requests (see package sched).
 package schedtest
 
 import (
@@ -12,21 +12,21 @@ import (
 	"github.com/leaderlast/leaderlast/internal/sched"
 )
 
-// Steps is how many steps a loop has to take at least.
+// Steps is the minimum number of steps that the loop under test must take.
 const Steps = 32
 
-// A Host gets requests while a loop uses its only processor.
+// A Host simulates an application that receives requests while a loop occupies its only processor.
 type Host struct {
 	t        *testing.T
 	client   *os.File
 	steps    int
 	sent     int64
 	answered atomic.Int64
-	lastStep time.Time // its end
+	lastStep time.Time // when the last step ended
 }
 
-// NewHost sets GOMAXPROCS to 1 for the test, which must not be parallel. The test fails
-// unless requests are answered after at least half of the steps.
+// NewHost starts a simulated application, and sets GOMAXPROCS to 1 for the test, which must not be parallel. The test
+// fails unless requests are answered after at least half of the steps.
 func NewHost(t *testing.T) *Host {
 	t.Helper()
 	if runtime.GOOS == "windows" {
@@ -78,7 +78,7 @@ func (h *Host) Step() {
 	}
 }
 
-// Read gives Steps zeros, and takes a step for each.
+// Read calls Step and returns one zero byte. After [Steps] steps it returns io.EOF.
 func (h *Host) Read(p []byte) (int, error) {
 	if h.steps == Steps {
 		return 0, io.EOF

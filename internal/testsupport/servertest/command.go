@@ -32,7 +32,7 @@ func (s *Server) Begin(cmd *exec.Cmd) (wait func() (string, int)) {
 	}
 }
 
-// Expect is Begin for a command that must exit with the code that is passed to wait.
+// Expect starts cmd. wait returns its combined output, and fails the test unless it exits with the given code.
 func (s *Server) Expect(cmd *exec.Cmd) (wait func(code int) string) {
 	s.Helper()
 	result := s.Begin(cmd)

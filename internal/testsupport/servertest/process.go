@@ -88,7 +88,7 @@ func (s *Server) runsBinary(proc string) bool {
 	return strings.HasPrefix(exe, s.Dir+"/")
 }
 
-// family returns Processes, and the processes that have inherited the marker.
+// family returns the PIDs of the processes that run a binary in Dir or have the server's marker in their environment.
 func (s *Server) family() []int {
 	return findProcesses(func(proc string) bool {
 		env, _ := os.ReadFile(proc + "/environ")

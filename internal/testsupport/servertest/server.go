@@ -29,13 +29,13 @@ type Server struct {
 	Root    string        // temporary directory, removed after the test
 	Dir     string        // working directory, which contains the binary; Root/app by default
 	Addr    string        // unused address on a loopback IP of its own
-	Env     []string      // of the server and its commands, which otherwise inherit only PATH
+	Env     []string      // environment of the server and its commands, which otherwise inherit only PATH
 	Tool    string        // binary that runs the upgrade commands
-	Timeout time.Duration // of each command and each wait
+	Timeout time.Duration // time limit of each command and each wait
 
 	marker  string // environment entry that identifies the processes of this server
 	reaper  *reaper
-	process *process // the latest one that Start has started
+	process *process // the process from the latest call of Start
 }
 
 // New creates an empty installation. After the test it kills all its processes, and logs the server's last output if

@@ -1,4 +1,3 @@
-// Package surface keeps the promise that what was written against this module
-// goes on compiling: its test compares what a program can use of the public
-// packages with a list of what there was. It has nothing but that test.
+// Package surface guards source compatibility. It consists of one test, which compares the API of the public packages
+// with a recorded list.
 package surface

@@ -1,3 +1,3 @@
-// Package systemdtest boots a real systemd for a test, to run units in: a machine of
-// package machinetest that comes up within seconds.
+// Package systemdtest boots a real systemd in a machinetest container, so that tests can run units. Booting takes a few
+// seconds.
 package systemdtest

@@ -7,17 +7,15 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/machinetest"
 )
 
-// A Machine is a systemd with its units.
+// A Machine is a container that runs systemd.
 type Machine = machinetest.Machine
 
-// Boot starts a machine in which the directories of binds are there under the given
-// paths. Where systemd-nspawn or a right is missing the test is skipped, or fails if
-// LEADERLAST_NOSKIP is set.
+// Boot starts a container and waits until its systemd is up. binds maps paths in the container to the directories to
+// mount there. Without root or systemd-nspawn the test is skipped, or fails if LEADERLAST_NOSKIP is set.
 func Boot(t testing.TB, binds map[string]string) *Machine {
 	t.Helper()
 	machinetest.Needs(t, "systemctl", "systemd")
-	// Nobody is there to answer the questions of a first boot, and no network to wait for.
-	// supervisord is a test's to start, when it has a configuration.
+	// Skip the first-boot prompts and the wait for a network. Tests start supervisord themselves, after configuring it.
 	m := machinetest.Start(t, binds, "--boot", "systemd.firstboot=off", "systemd.mask=systemd-networkd-wait-online.service", "systemd.mask=supervisor.service")
 	m.Await("a systemd that is up", func() bool {
 		out, _ := m.Run("systemctl is-system-running 2>/dev/null")

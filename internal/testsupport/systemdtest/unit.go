@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Unit is one of the units that a page of the docs shows, by the name in its first line.
+// Unit extracts a systemd unit from the Markdown file page: the ini block whose first line is "# name".
 func Unit(t testing.TB, page, name string) string {
 	t.Helper()
 	text, err := os.ReadFile(page)

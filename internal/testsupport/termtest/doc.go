@@ -1,3 +1,4 @@
-// Package termtest is a terminal for tests. A Screen shows what was written to it, and fails the test on anything that
-// the commands never write. Run runs a real program on one. Runbook compares what it shows with docs/operating.md.
+// Package termtest emulates a terminal for tests. A [Screen] renders output, and fails the test on control sequences
+// that the commands should never write. Run runs a real binary on a pseudo-terminal. A [Runbook] compares the output
+// with the screens in docs/operating.md.
 package termtest

@@ -20,7 +20,7 @@ func (r Runbook) Check(t testing.TB, name, output, first, last string) {
 	t.Helper()
 	page, err := os.ReadFile(r.Path)
 	if err != nil {
-		t.Skip(err) // the module was taken without it
+		t.Skip(err) // this copy of the module lacks the docs
 	}
 	head := "<!-- screen: " + name + " -->\n```\n"
 	before, rest, found := strings.Cut(string(page), head)
@@ -41,6 +41,8 @@ func (r Runbook) Check(t testing.TB, name, output, first, last string) {
 	}
 }
 
+// excerpt returns the lines of output from the first that contains first to the next that contains last, including its
+// wrapped continuation. It returns "" if either is missing.
 func excerpt(output, first, last string) string {
 	lines := slices.Collect(strings.Lines(output))
 	from := slices.IndexFunc(lines, func(line string) bool { return strings.Contains(line, first) })
@@ -59,15 +61,14 @@ func excerpt(output, first, last string) string {
 	return strings.Join(lines[:end], "")
 }
 
-// isWrapped reports whether next goes on with line: it is indented further, and is no row with a word in front.
+// isWrapped reports whether next is a wrapped continuation of line: it is indented further, and is not a table row.
 func isWrapped(line, next string) bool {
 	indent := func(s string) int { return len(s) - len(strings.TrimLeft(s, " ")) }
 	return indent(next) > indent(line) && !strings.Contains(strings.TrimSpace(next), "  ")
 }
 
-// steady is a screen without what differs from one run to the next: times, sizes, processes, names of runs, digests and
-// keys, which member it is and whether that leads, what a failed program wrote, and where lines are wrapped.
-// Versions and counts stay.
+// steady masks the parts of a screen that vary between test runs: times, sizes, PIDs, run IDs, digests, keys, member
+// names, leadership, the output of a failed binary, and line wrapping. It keeps versions and counts.
 func steady(screen string) string {
 	unsteady := regexp.MustCompile(`(\d{4}-\d\d-\d\d[T ])?\d\d:\d\d(:\d\dZ?)?|\b(\d+m )?[\d.]+m?s\b|[\d.]+ [kMG]?B\b|` +
 		`process \d+|\(\d+\)|run [0-9A-Z]{4,}|plan [0-9a-f]+|\b[0-9a-f]{6}\.\.[0-9a-f]{4}|\b[0-9A-F]{16}\b|\bm\d\b`)

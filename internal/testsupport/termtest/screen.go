@@ -7,21 +7,20 @@ import (
 	"testing"
 )
 
-// A Screen is as much of a terminal as the commands use: printable characters,
-// CR, LF, cursor up, erase to the end and colours. It fails the test on any other
-// byte. What scrolled off the top stays readable, as in a real one. The commands
-// write LF alone, and the line discipline adds the CR.
+// A Screen emulates the terminal features that the commands use: printable characters, CR, LF, cursor up, erase to the
+// end, and colours. It fails the test on any other byte. Lines that scroll off the top are kept. LF implies CR, which a
+// real terminal's line discipline would add.
 type Screen struct {
 	t testing.TB
 
 	mu     sync.Mutex
 	w, h   int
-	lines  [][]rune // with what scrolled off
+	lines  [][]rune // including the scrollback
 	row    int
 	col    int
 	esc    string
-	rest   string // of a character that was cut
-	colour bool   // one is on
+	rest   string
+	colour bool
 	Codes  map[string]int
 
 	written []byte
@@ -107,7 +106,7 @@ func (s *Screen) escape(code string) {
 	}
 }
 
-// Resize breaks lines anew, as terminals do that keep their history.
+// Resize changes the size of the screen and rewraps long lines, as terminals with a scrollback do.
 func (s *Screen) Resize(w, h int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -126,21 +125,21 @@ func (s *Screen) Resize(w, h int) {
 	s.w, s.h, s.lines, s.row = w, h, lines, row
 }
 
-// Written is all that was written, with its escapes, also what was redrawn since.
+// Written returns the raw output, including escape sequences and text that was since overwritten.
 func (s *Screen) Written() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return string(s.written)
 }
 
-// Size returns its columns and rows.
+// Size returns the number of columns and rows.
 func (s *Screen) Size() (int, int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.w, s.h
 }
 
-// Count is how often an escape was used.
+// Count returns how often the escape sequence code was written.
 func (s *Screen) Count(code string) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -148,7 +147,7 @@ func (s *Screen) Count(code string) int {
 	return n
 }
 
-// Text is all that can be read, history included.
+// Text returns the rendered text, including the scrollback.
 func (s *Screen) Text() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -1,4 +1,4 @@
-// Package texttest writes a text as people, editors and Windows save it.
+// Package texttest generates the variants of a text that editors, spreadsheets and operating systems produce.
 package texttest
 
 import (
@@ -9,8 +9,8 @@ import (
 	"golang.org/x/text/encoding/unicode"
 )
 
-// Saved returns the forms in which a text of lines is saved, by name. All mean the same
-// where blank lines and spaces at the ends do not count.
+// Saved returns named variants of text that differ only in encoding, line endings, blank lines and invisible trailing
+// characters. A parser should treat them all alike.
 func Saved(t testing.TB, text string) map[string]string {
 	t.Helper()
 	text = strings.TrimRight(text, "\n") + "\n"
@@ -43,8 +43,8 @@ func Saved(t testing.TB, text string) map[string]string {
 	return forms
 }
 
-// Marred returns the forms in which more of a text was changed than does not show, by
-// name. A reader may take them for the text, or says what is wrong.
+// Marred returns named variants of text with heavier damage than [Saved], such as added quotes or markup. A parser must
+// either accept each as the original, or explain what is wrong.
 func Marred(text string) map[string]string {
 	text = strings.TrimRight(text, "\n") + "\n"
 	quoted := strings.ReplaceAll(strings.TrimSuffix(text, "\n"), `"`, `""`)

@@ -1,9 +1,8 @@
-// Package tooltest runs the programs of the module internal/testsupport/testtools for tests, and calls
-// them by net/rpc over their standard input and output.
+// Package tooltest runs the tools in the module internal/testsupport/testtools, and calls them with net/rpc over their
+// standard input and output.
 //
-// Those programs are built on modules that only tests need. If a test imported such a
-// module, it would be in the go.mod of the library, and raise its version in every
-// application that uses the library.
+// The tools depend on modules that only tests need. If a test imported such a module, it would be in the library's
+// go.mod, and raise its version in every application that uses the library.
 package tooltest
 
 import (
@@ -21,7 +20,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 )
 
-// dir is the directory of the module with the programs, or "" if there is none above the test.
+// dir returns the directory of the testtools module, searching upwards from the test. It returns "" if there is none.
 var dir = sync.OnceValue(func() string {
 	for at, _ := os.Getwd(); ; at = filepath.Dir(at) {
 		tools := filepath.Join(at, "internal", "testsupport", "testtools")
@@ -34,17 +33,17 @@ var dir = sync.OnceValue(func() string {
 	}
 })
 
-// Available reports whether the source of the programs is there. It is in a clone. It is
-// not in the module cache, which leaves out nested modules.
+// Available reports whether the source of the test tools is present. A clone has it, but the module cache omits nested
+// modules.
 func Available() bool { return dir() != "" }
 
-// Need skips the test if the programs are not available, or fails it where all must run.
+// Need skips the test if the test tools are not available, or fails it if LEADERLAST_NOSKIP is set.
 func Need(t testing.TB) {
 	t.Helper()
 	hosttest.Needs(t, Available(), "the module internal/testsupport/testtools, which a clone of the project has")
 }
 
-// A Tool is a running program. It ends with Close, or with the test binary.
+// A Tool is a running test tool. It exits on Close, or with the test binary.
 type Tool struct {
 	name   string
 	client *rpc.Client
@@ -52,15 +51,14 @@ type Tool struct {
 	wait   func() error
 }
 
-// starting keeps parallel tests from compiling the same program at the same time.
+// starting keeps parallel tests from compiling the same tool at the same time.
 var starting sync.Mutex
 
-// Start builds and starts the program in the directory name of the module, and returns
-// once it serves.
+// Start builds and starts the tool in the directory name of the testtools module, and waits until it answers.
 func Start(name string) (*Tool, error) {
 	starting.Lock()
 	defer starting.Unlock()
-	// go test reuses a result unless a file has changed that the test has looked at.
+	// Reading the directory makes go test discard its cached result when the tool's source changes.
 	if _, err := os.ReadDir(filepath.Join(dir(), name)); err != nil {
 		return nil, fmt.Errorf("tooltest: start %s: %w", name, err)
 	}
@@ -86,8 +84,8 @@ func Start(name string) (*Tool, error) {
 	return tool, nil
 }
 
-// Call calls a method of the value that the program has given to Serve. reply may be nil.
-// If the program has died, the error has its output.
+// Call calls a method of the receiver that the tool has passed to [Serve]. reply may be nil. If the tool has crashed,
+// the error includes its output.
 func (t *Tool) Call(method string, arg, reply any) error {
 	return t.call(service+"."+method, arg, reply)
 }
@@ -100,7 +98,7 @@ func (t *Tool) call(method string, arg, reply any) error {
 	return errors.Join(fmt.Errorf("tooltest: call %s of %s: %w", method, t.name, err), t.Close())
 }
 
-// Close ends the program, and waits for that.
+// Close stops the tool and waits for it to exit.
 func (t *Tool) Close() error {
 	t.client.Close()
 	if err := t.wait(); err != nil {
@@ -109,8 +107,7 @@ func (t *Tool) Close() error {
 	return nil
 }
 
-// Serve is for the programs: it answers calls of the methods of receiver, which have the
-// form that net/rpc asks for, until the standard input ends.
+// Serve is the main loop of a tool. It serves the methods of receiver with net/rpc until standard input is closed.
 func Serve(receiver any) error {
 	server := rpc.NewServer()
 	err := errors.Join(server.RegisterName(service, receiver), server.RegisterName(readiness, pinger{}))
@@ -121,10 +118,10 @@ func Serve(receiver any) error {
 	return nil
 }
 
-// The names of the services of each program.
+// The names of the RPC services of each tool.
 const service, readiness = "Tool", "Ready"
 
-// A pinger tells Start that the program serves.
+// A pinger answers the call by which Start checks that the tool is ready.
 type pinger struct{}
 
 func (pinger) Ping(bool, *bool) error { return nil }

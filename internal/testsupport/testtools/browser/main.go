@@ -1,5 +1,4 @@
-// Browser drives one tab of a Chromium of its own, for package browsertest. Chromium ends
-// with it.
+// Browser starts Chromium and drives one tab of it, for package browsertest. It stops Chromium when it exits.
 package main
 
 import (
@@ -36,7 +35,7 @@ func main() {
 type driver struct {
 	tab     context.Context
 	stop    func()
-	timeout time.Duration // of each call
+	timeout time.Duration // time limit of each call
 
 	mu      sync.Mutex
 	console []string // errors and exceptions of the page
@@ -72,8 +71,8 @@ func (d *driver) Launch(l browsertest.Launch, _ *browsertest.None) error {
 	return d.answerLogins(l.User, l.Password)
 }
 
-// recordConsole keeps the errors of the page, except those of the network: a server that
-// restarts does not answer.
+// recordConsole collects the page's console errors. It ignores network errors, which are expected while a server
+// restarts.
 func (d *driver) recordConsole() {
 	for m := range chromedp.Console(d.tab) {
 		if m.Type == chromedp.ConsoleException || m.Type == chromedp.ConsoleError && m.Source != "network" {
@@ -194,7 +193,7 @@ func (d *driver) Press(keys string, _ *browsertest.None) error {
 	return err
 }
 
-// Resize sets the size and the colour scheme. A narrow window is that of a phone.
+// Resize sets the window size and the colour scheme. A width below 500 pixels emulates a phone.
 func (d *driver) Resize(w browsertest.Window, _ *browsertest.None) error {
 	scheme := "light"
 	if w.Dark {

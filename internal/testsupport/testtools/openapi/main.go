@@ -93,7 +93,7 @@ func (v *validator) parse(document string) (*openapi3.T, error) {
 	return doc, nil
 }
 
-// forbidUnknownKeys has a schema allow no other keys than those that it names.
+// forbidUnknownKeys changes a schema and its nested schemas to reject properties that they do not declare.
 func forbidUnknownKeys(s *openapi3.SchemaRef) {
 	if s == nil || s.Ref != "" {
 		return
