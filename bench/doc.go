@@ -1,4 +1,3 @@
-// Package bench holds the figures that the library promises for one server, each
-// beside its yardstick in the same run. It is a module of its own, so that no yardstick
-// enters the go.mod of the library.
+// Package bench measures the library's performance on one server, each figure together with its baseline. It is a
+// separate module, so that the libraries used for comparison stay out of the library's go.mod.
 package bench

@@ -47,9 +47,9 @@ func read(ctx context.Context, s *etcdserver.EtcdServer, r *pb.RangeRequest) (*p
 	})
 }
 
-// propose sends a write. A leader drops writes while it transfers leadership. It reports that for its own, which are
-// then repeated. A follower would only time out, so propose returns ErrLeaderChanged as soon as there is a new leader.
-// Such a write may or may not take effect.
+// propose submits a write to etcd. A leader drops writes during a leadership transfer. On the leader that is an error,
+// and propose retries. A follower would only time out, so propose returns ErrLeaderChanged as soon as there is a new
+// leader. Such a write may or may not take effect.
 func propose[In, Out any](ctx context.Context, s *etcdserver.EtcdServer,
 	write func(context.Context, In) (Out, error), in In) (Out, error) {
 	for {

@@ -30,13 +30,13 @@ const (
 // A demo upgrades three real processes while clients write to them.
 type demo struct {
 	show.Scene
-	fault string // of the new version
+	fault string // the fault built into the new version
 	link  func(ctx context.Context, path, version, fault string) error
 	addr  func() string
 
 	nodes  []*node
 	load   *load
-	status api.Status // the latest
+	status api.Status // the latest status
 }
 
 // exitAfterDemo runs the demo if args ask for it, and otherwise returns.
@@ -69,7 +69,7 @@ func exitAfterDemo(args []string) {
 	os.Exit(0)
 }
 
-// run returns nil if the release met its expected end. Call stop afterwards.
+// run runs the demo, and returns nil if the release was accepted or rolled back as expected. Call stop afterwards.
 func (d *demo) run(ctx context.Context) error {
 	for _, step := range []func(context.Context) error{d.build, d.start, d.upgrade, d.verify} {
 		if err := step(ctx); err != nil {

@@ -60,7 +60,7 @@ func (n *node) start() (err error) {
 	return err
 }
 
-// values returns the content of its replica.
+// values returns the content of the node's replica.
 func (n *node) values(ctx context.Context) (all map[string]string, err error) {
 	err = n.api.Call(ctx, show.Client(true, nil), http.MethodGet, "/", "", &all)
 	return all, err
@@ -77,8 +77,8 @@ func writeCertificate(caFile, certFile, keyFile string, hosts []net.IP) error {
 		os.WriteFile(caFile, ca.PEM(), 0o600), os.WriteFile(certFile, cert, 0o600), os.WriteFile(keyFile, key, 0o600))
 }
 
-// freeAddresses returns a source of unused addresses. Their ports are below those of outgoing connections, one of
-// which could take etcd's port during a restart. If none is free, the member reports that when it starts.
+// freeAddresses returns a generator of unused loopback addresses. The ports are below the ephemeral range, so that no
+// outgoing connection takes one during a restart. If no port is free, the member fails when it starts.
 func freeAddresses() func() string {
 	port := 10_000 + rand.IntN(9_000)
 	return func() (addr string) {

@@ -17,7 +17,7 @@ const (
 	faultApply   = "APPLY"   // converts the values in its own replica at the start, bypassing the log
 )
 
-// withDemoFault returns next in a good release.
+// withDemoFault injects the fault that this binary was linked with. Without a fault it returns next unchanged.
 func withDemoFault(s *etcdserver.EtcdServer, next http.Handler) http.Handler {
 	switch fault {
 	case faultLeading:

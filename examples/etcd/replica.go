@@ -45,7 +45,7 @@ func (r replica) checksum(ctx context.Context, at tracking.Revision) (scheme str
 	}
 }
 
-// versionFile holds the version of etcd in a release that has run here.
+// versionFile returns the path of the file that records which etcd version a release embeds.
 func (r replica) versionFile(release string) string {
 	return filepath.Join(r.dir, "etcd-of-"+url.PathEscape(release))
 }

@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	dataPrefix     = "data/" // of the clients' keys in etcd
+	dataPrefix     = "data/" // prefix of the clients' keys in etcd
 	maxValue       = 1 << 20
 	requestTimeout = 20 * time.Second
 )
@@ -71,7 +71,7 @@ func parseFlags(args []string) (o options, err error) {
 	return o, nil
 }
 
-// startEtcd does not wait for a quorum.
+// startEtcd starts the embedded etcd server. It does not wait for a quorum.
 func startEtcd(o options) (*embed.Etcd, error) {
 	https := func(addr string) []url.URL { return []url.URL{{Scheme: "https", Host: addr}} }
 	c := embed.NewConfig()

@@ -13,8 +13,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// A store is a tracking.Store in the keys with a prefix, which nobody else may write or delete. Its revisions are
-// etcd's. A value of tracking.MaxValue fits etcd's default request limit of 1.5 MiB.
+// A store implements tracking.Store on the etcd keys under a prefix, which no other code may write or delete. It uses
+// etcd's revisions. A value of tracking.MaxValue fits etcd's default request limit of 1.5 MiB.
 type store struct {
 	etcd   *etcdserver.EtcdServer
 	prefix string
@@ -27,7 +27,7 @@ func revision(n int64) tracking.Revision {
 	return tracking.Revision(strconv.FormatInt(n, 10))
 }
 
-// get returns nil for a missing key.
+// get returns the entry for key, or nil if the key is missing.
 func (s store) get(ctx context.Context, key string) (*mvccpb.KeyValue, error) {
 	got, err := read(ctx, s.etcd, &pb.RangeRequest{Key: []byte(s.prefix + key)})
 	if err != nil || len(got.Kvs) == 0 {

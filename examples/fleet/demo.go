@@ -25,31 +25,31 @@ const (
 	demoNew     = "1.1.0"
 	demoArchive = "./shop-" + demoNew + ".zip"
 
-	demoPatience = 3 * time.Minute // for anything that is to happen
+	demoPatience = 3 * time.Minute // time limit of each wait
 )
 
-// demoZones are given to the servers in turn.
+// demoZones are assigned to the servers round-robin.
 var demoZones = []string{"a", "b", "c"}
 
-// A demo shows how a fleet upgrades itself on real processes: while servers come and go, or in waves.
+// A demo upgrades a fleet of real processes, either in waves or while servers leave and join.
 type demo struct {
 	show.Scene
 	size   int
 	json   bool
-	given  string // URL of a database
+	given  string // the URL from --database
 	waves  string // as for upgrade start; "" for one at a time
-	broken string // what is to go wrong; "" for nothing
+	broken string // the fault from --break, if any
 
 	database    database
 	servers     []*server
 	killed      *server
 	balancer    balancer
-	load        *load // nil unless it runs
+	load        *load // nil unless clients are running
 	supervisors sync.WaitGroup
 	sum         summary
 }
 
-// run does everything but the report. What it started has ended when it returns.
+// run runs the demo, except for the final report. It stops all processes before it returns.
 func (d *demo) run(asked context.Context) {
 	ctx, cancel := context.WithCancel(asked)
 	var err error
@@ -70,7 +70,7 @@ func (d *demo) run(asked context.Context) {
 	d.clean(asked.Err() != nil)
 }
 
-// prepare makes the directory and the database.
+// prepare creates the demo's directory and database.
 func (d *demo) prepare(ctx context.Context) (err error) {
 	if d.Dir, err = os.MkdirTemp("", "shop-demo-"); err != nil {
 		return err
@@ -83,7 +83,7 @@ func (d *demo) prepare(ctx context.Context) (err error) {
 	return nil
 }
 
-// build makes both versions.
+// build builds the old and the new version.
 func (d *demo) build(ctx context.Context) error {
 	begin := time.Now()
 	if err := d.Build(ctx, d.Program, ".", "main.version="+demoOld); err != nil {
@@ -108,7 +108,7 @@ func (d *demo) build(ctx context.Context) error {
 	return nil
 }
 
-// sign makes a key, and a signed archive of the new version.
+// sign creates a release key and a signed archive of the new version.
 func (d *demo) sign(ctx context.Context) error {
 	return d.operate(ctx,
 		[]string{"keygen", "--no-password", "--out", "release"},
@@ -116,7 +116,7 @@ func (d *demo) sign(ctx context.Context) error {
 		[]string{"sign", "--key", "release.key", demoArchive})
 }
 
-// operate shows commands of the operator, one after the other.
+// operate runs "upgrade" subcommands in order, and prints each with its output.
 func (d *demo) operate(ctx context.Context, commands ...[]string) error {
 	for _, args := range commands {
 		if err := d.Command(ctx, append([]string{"upgrade"}, args...)...); err != nil {
@@ -143,7 +143,7 @@ func (d *demo) start(ctx context.Context) error {
 	}
 	d.Env = []string{"SHOP_DIR=" + d.servers[0].upgrades()} // any server would do
 	clients := 4
-	if d.broken == breakErrors { // the canary needs its share in a fleet of any size
+	if d.broken == breakErrors { // the canary needs enough traffic in a fleet of any size
 		clients = d.size
 	}
 	d.load = startLoad(clients, 100*time.Millisecond, func() error { return d.balancer.order(ctx) })
@@ -153,7 +153,7 @@ func (d *demo) start(ctx context.Context) error {
 	return err
 }
 
-// add starts one more server with the old version, as a machine would from an image, and gives it to the balancer.
+// add starts another server with the old version, like a machine booted from an image, and adds it to the balancer.
 func (d *demo) add(ctx context.Context) (s *server, err error) {
 	id := fmt.Sprintf("m%d", len(d.servers)+1)
 	s = &server{dir: filepath.Join(d.Dir, id), database: d.database.url, rehearsal: rehearsal{
@@ -180,7 +180,7 @@ func (d *demo) add(ctx context.Context) (s *server, err error) {
 	return s, nil
 }
 
-// begin starts the upgrade. It pauses after the first server, so that what follows meets no server in its turn.
+// begin starts an upgrade that pauses after the first server, so that the next step does not interrupt a turn.
 func (d *demo) begin(ctx context.Context) error {
 	return d.operate(ctx, []string{"stage", demoArchive}, []string{"start", "--pause-after", "1"})
 }
@@ -193,7 +193,7 @@ func (d *demo) disturb(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, s := range d.servers[1:] { // the operator works at the first
+	for _, s := range d.servers[1:] { // the operator's commands use the first server
 		if slices.ContainsFunc(status.Members, func(m upgrade.StatusMember) bool { return m.ID == s.ID && m.State == "pending" }) {
 			d.killed = s
 		}
@@ -214,7 +214,7 @@ func (d *demo) disturb(ctx context.Context) error {
 	return nil
 }
 
-// finish lets the upgrade go on to its end.
+// finish resumes the upgrade and waits for its end.
 func (d *demo) finish(ctx context.Context) error {
 	if err := d.operate(ctx, []string{"resume"}, []string{"status", "--watch"}); err != nil {
 		return err
@@ -223,7 +223,7 @@ func (d *demo) finish(ctx context.Context) error {
 	return err
 }
 
-// awaitEnd returns the status once the upgrade has ended, and notes how.
+// awaitEnd waits for the upgrade to end, records its result in the summary, and returns the status.
 func (d *demo) awaitEnd(ctx context.Context) (upgrade.Status, error) {
 	status, err := d.awaitStatus(ctx, "the upgrade has not ended", func(s upgrade.Status) bool { return s.FinalState != nil })
 	if err == nil {
@@ -251,7 +251,7 @@ func (d *demo) comeBack(ctx context.Context) error {
 	return nil
 }
 
-// awaitStatus asks the first server until is says yes. problem says what is wrong if it never does.
+// awaitStatus polls the first server until its status satisfies the condition. problem is the error text for a timeout.
 func (d *demo) awaitStatus(ctx context.Context, problem string, is func(upgrade.Status) bool) (s upgrade.Status, err error) {
 	err = await(ctx, demoPatience, func() (err error) {
 		if s, err = d.servers[0].status(ctx); err == nil && !is(s) {
@@ -262,7 +262,7 @@ func (d *demo) awaitStatus(ctx context.Context, problem string, is func(upgrade.
 	return s, err
 }
 
-// clean ends the servers and the database, and removes the files unless there is something to look at.
+// clean stops the servers and the database. It removes the demo's files, unless they are needed to debug a failure.
 func (d *demo) clean(interrupted bool) {
 	if d.load != nil {
 		d.load.stop()
@@ -284,8 +284,8 @@ func (d *demo) clean(interrupted bool) {
 	}
 }
 
-// freeAddress returns one on loopback where nobody listens. Its port lies below those that the system gives to outgoing
-// connections: one of these could take it while the server is down.
+// freeAddress returns an unused loopback address. Its port is below the ephemeral range, so that no outgoing connection
+// takes it while the server is down.
 func freeAddress() (addr string, err error) {
 	for range 100 {
 		var l net.Listener

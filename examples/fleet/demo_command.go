@@ -15,7 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// commands runs what the command line asks for, and returns the exit code.
+// commands runs the subcommand on the command line, and returns the exit code.
 func commands(self *httpserver.Server) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -24,7 +24,7 @@ func commands(self *httpserver.Server) int {
 		Long:         "A server over PostgreSQL that upgrades itself. Without a command it serves at SHOP_ADDR, from DATABASE_URL.",
 		SilenceUsage: true,
 	}
-	root.SetErrPrefix("error:") // as the upgrade commands have it
+	root.SetErrPrefix("error:") // consistent with the upgrade commands
 	root.SetFlagErrorFunc(upgradecmd.FlagError)
 	root.AddCommand(demoCommand(), self.Command())
 	return upgradecmd.Execute(ctx, root)
@@ -57,7 +57,7 @@ func demoCommand() *cobra.Command {
 			d.run(cmd.Context())
 			if cmd.Context().Err() != nil {
 				fmt.Fprintln(cmd.ErrOrStderr(), "demo: interrupted; everything it started has ended and its files are gone")
-				cmd.SilenceErrors = true // that was the word
+				cmd.SilenceErrors = true // the message above is enough
 				return cmd.Context().Err()
 			}
 			return d.report(cmd.OutOrStdout())

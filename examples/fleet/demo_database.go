@@ -14,13 +14,13 @@ import (
 	"github.com/leaderlast/leaderlast/internal/localpg"
 )
 
-// A database is a schema of the demo's own, in a PostgreSQL that may be its own too.
+// A database is a temporary schema, in an existing PostgreSQL server or in one that the demo starts.
 type database struct {
-	url    string // for the servers: their tables go into the schema
-	where  string // for people
+	url    string // connection URL that selects the schema
+	where  string // host and port, for display
 	schema string
 	db     *sql.DB         // nil until the schema is made
-	own    *localpg.Server // nil if one was given
+	own    *localpg.Server // nil if --database names a server
 }
 
 // open starts a PostgreSQL unless one is given, and makes the schema. Call close even after an error.
@@ -56,13 +56,13 @@ func (b *database) open(ctx context.Context, given string) (err error) {
 	return nil
 }
 
-// orders counts those that are stored.
+// orders returns the number of stored orders.
 func (b *database) orders(ctx context.Context) (n int, err error) {
 	err = b.db.QueryRowContext(ctx, "SELECT count(*) FROM orders").Scan(&n)
 	return n, err
 }
 
-// close removes all that open has made.
+// close drops the schema, and stops PostgreSQL if open has started it.
 func (b *database) close() (err error) {
 	if b.db != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// A load is clients that place one order after the other, and never try one again.
+// A load is a group of clients that place orders continuously and never retry.
 type load struct {
 	end     chan struct{}
 	clients sync.WaitGroup
@@ -19,7 +19,7 @@ type load struct {
 	failed []error
 }
 
-// startLoad has so many clients call order, each with a pause between two calls.
+// startLoad starts the given number of clients. Each calls order in a loop, with a pause between calls.
 func startLoad(clients int, pause time.Duration, order func() error) *load {
 	l := &load{end: make(chan struct{})}
 	for range clients {
@@ -42,14 +42,14 @@ func startLoad(clients int, pause time.Duration, order func() error) *load {
 	return l
 }
 
-// stop lets the orders in flight end. Call it once.
+// stop waits for the orders in flight and returns the results. Call it only once.
 func (l *load) stop() (sent int, failed []error) {
 	close(l.end)
 	l.clients.Wait()
 	return l.sent, l.failed
 }
 
-// order places one at a server, or at a load balancer.
+// order places an order with the server or load balancer at addr.
 func order(ctx context.Context, addr string) error {
 	_, err := call(ctx, http.MethodPost, "http://"+addr+"/orders?item=tea")
 	return err
@@ -58,16 +58,17 @@ func order(ctx context.Context, addr string) error {
 // checkEvery is how often a balancer asks each server for its health.
 const checkEvery = 200 * time.Millisecond
 
-// errKilled marks an order that failed at a server that was killed: no upgrade can help that.
+// errKilled marks an order that failed because the demo killed its server, which is not the upgrade's fault.
 var errKilled = errors.New("its server was killed")
 
-// A failure is that of an order at a server.
+// A failure is the error of an order, with the server that it was sent to.
 type failure struct {
 	error
 	at string // ID of the server
 }
 
-// A balancer stands for a load balancer. It sends orders in turn to the servers whose last answer at /healthz was 200.
+// A balancer simulates a load balancer. It sends orders round-robin to the servers whose last /healthz response was
+// 200.
 type balancer struct {
 	checks sync.WaitGroup
 
@@ -77,7 +78,7 @@ type balancer struct {
 	turn   int
 }
 
-// add checks the health of s until ctx is done, for the first time before it returns.
+// add checks the health of s once, and then periodically in the background until ctx is done.
 func (b *balancer) add(ctx context.Context, s *server) {
 	b.check(ctx, s)
 	b.checks.Go(func() {
@@ -92,6 +93,7 @@ func (b *balancer) add(ctx context.Context, s *server) {
 	})
 }
 
+// check adds s to the rotation if it is healthy, and otherwise removes it.
 func (b *balancer) check(ctx context.Context, s *server) {
 	well := s.health(ctx) == nil
 	b.mu.Lock()
@@ -101,7 +103,7 @@ func (b *balancer) check(ctx context.Context, s *server) {
 	}
 }
 
-// excuse has failures at s wrap errKilled, or at no server if it is nil. It does not change where orders go.
+// excuse makes the errors of orders sent to s wrap errKilled. A nil s turns that off. Routing is not affected.
 func (b *balancer) excuse(s *server) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -12,20 +12,20 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// summary is what the demo found; --json prints it.
+// summary holds the results of the demo. --json prints it.
 type summary struct {
 	OK             bool            `json:"ok"`
 	Problems       []string        `json:"problems"`
 	Members        []memberSummary `json:"members"`
 	Killed         string          `json:"killed"`
 	Added          string          `json:"added"`
-	Waves          []int           `json:"waves,omitempty"`   // their sizes
-	Canary         string          `json:"canary,omitempty"`  // on which a bad release has failed
+	Waves          []int           `json:"waves,omitempty"`   // size of each wave
+	Canary         string          `json:"canary,omitempty"`  // the server on which a bad release failed
 	Touched        []string        `json:"touched,omitempty"` // servers that have started a bad release
 	Requests       int             `json:"requests"`
-	Failed         int             `json:"requests_failed"`                     // but for the next two
-	FailedAtKilled int             `json:"requests_failed_at_killed"`           // until the balancer had noticed its death
-	FailedAtCanary int             `json:"requests_failed_at_canary,omitempty"` // in the moments in which a bad release served
+	Failed         int             `json:"requests_failed"`                     // excluding the next two
+	FailedAtKilled int             `json:"requests_failed_at_killed"`           // before the balancer noticed the kill
+	FailedAtCanary int             `json:"requests_failed_at_canary,omitempty"` // while a bad release served
 	FirstFailure   string          `json:"first_failure,omitempty"`
 	Orders         int             `json:"orders_stored"`
 	Status         string          `json:"status"`
@@ -45,7 +45,7 @@ func (s *summary) problem(format string, args ...any) {
 	s.Problems = append(s.Problems, fmt.Sprintf(format, args...))
 }
 
-// judge ends the load, looks at what is there now, and holds it against the promises.
+// judge stops the load and checks the requests, stored orders and versions. It records any problem in the summary.
 func (d *demo) judge(ctx context.Context) (err error) {
 	s := &d.sum
 	sent, failed := d.load.stop()
@@ -89,7 +89,7 @@ func (d *demo) judge(ctx context.Context) (err error) {
 	return nil
 }
 
-// report prints the summary; the error, if any, says what was not as promised.
+// report prints the summary, and returns an error that lists the problems, if any.
 func (d *demo) report(stdout io.Writer) error {
 	if d.json {
 		enc := json.NewEncoder(stdout)
@@ -103,7 +103,7 @@ func (d *demo) report(stdout io.Writer) error {
 	switch problems := strings.Join(d.sum.Problems, "; "); {
 	case d.sum.OK:
 		return nil
-	case d.servers == nil: // it has not begun
+	case d.servers == nil: // the setup failed
 		return errors.New(problems)
 	default:
 		return errors.New("not as promised: " + problems)

@@ -20,26 +20,27 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// A server is a shop as a process of its own, in a directory that stands for its machine.
+// A server is a shop process, with a directory that represents its machine.
 type server struct {
 	rehearsal
 	dir, addr, database, zone string
-	env                       []string // more variables
+	env                       []string // additional environment variables
 
-	process *show.Process // the last one that was started
+	process *show.Process // the most recently started process
 }
 
-// fresh asks on a new connection each time. So it never sends a request twice, as net/http may on one that it has kept.
+// fresh uses a new connection for each request. net/http may resend a request on a reused connection, which would hide
+// a failure.
 var fresh = show.Client(true, nil)
 
 func (s *server) program() string  { return filepath.Join(s.dir, "shop") }
 func (s *server) upgrades() string { return filepath.Join(s.dir, "shop-upgrades") }
 func (s *server) log() string      { return filepath.Join(s.dir, "shop.log") }
 
-// mark is in the environment of the server, and of nobody else's processes.
+// mark returns an environment entry that only the processes of this server have.
 func (s *server) mark() string { return "SHOP_ADDR=" + s.addr }
 
-// install gives the server the key, and a copy of the program that is its own to replace.
+// install copies the binary and the release key into the server's directory.
 func (s *server) install(program, key string) error {
 	if err := os.MkdirAll(s.dir, 0o700); err != nil {
 		return err
@@ -47,7 +48,7 @@ func (s *server) install(program, key string) error {
 	return errors.Join(copyFile(program, s.program(), 0o755), copyFile(key, filepath.Join(s.dir, "release.pub"), 0o644))
 }
 
-// start runs the installed program, and does not wait for it.
+// start starts the installed binary, without waiting until it serves.
 func (s *server) start() error {
 	settings, err := json.Marshal(s.rehearsal)
 	if err != nil {
@@ -65,18 +66,18 @@ func (s *server) start() error {
 	return err
 }
 
-// health returns nil if the server wants clients from its load balancer.
+// health returns nil if the server passes the load balancer's health check.
 func (s *server) health(ctx context.Context) error {
 	_, err := call(ctx, http.MethodGet, "http://"+s.addr+"/healthz")
 	return err
 }
 
-// version returns that of the program that answers.
+// version returns the version that the running server reports.
 func (s *server) version(ctx context.Context) (string, error) {
 	return call(ctx, http.MethodGet, "http://"+s.addr+"/version")
 }
 
-// status asks what "shop upgrade status" asks, through the socket of this server.
+// status fetches the upgrade status through the server's Unix socket, as "shop upgrade status" does.
 func (s *server) status(ctx context.Context) (upgrade.Status, error) {
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", filepath.Join(s.upgrades(), "socket"))
@@ -108,7 +109,7 @@ func call(ctx context.Context, method, url string) (string, error) {
 	return text, err
 }
 
-// await calls done until it returns nil. After the limit it returns what done said last.
+// await polls done until it returns nil. After limit it returns the last error.
 func await(ctx context.Context, limit time.Duration, done func() error) error {
 	for end := time.Now().Add(limit); ; {
 		err := done()
@@ -126,7 +127,8 @@ func await(ctx context.Context, limit time.Duration, done func() error) error {
 	}
 }
 
-// copyFile starts no child meanwhile: that would hold the copy open for writing, and nobody could run it (golang/go#22315).
+// copyFile copies a file. It blocks forks meanwhile, because a child would inherit the open file, and a binary that is
+// open for writing cannot be executed (golang/go#22315).
 func copyFile(from, to string, mode os.FileMode) error {
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()

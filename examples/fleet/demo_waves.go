@@ -19,10 +19,10 @@ const (
 	breakErrors = "ERRORS" // it is ready, but answers every request with 500
 )
 
-// inOneGo reports whether the demo shows waves or a bad release, in place of servers that come and go.
+// inOneGo reports whether the upgrade runs without servers being killed or added, as it does with --waves or --break.
 func (d *demo) inOneGo() bool { return d.waves != "" || d.broken != "" }
 
-// supervise starts each server again that ends, as systemd would, until ctx is done.
+// supervise restarts any server that exits, as systemd would, until ctx is done.
 func (d *demo) supervise(ctx context.Context) error {
 	for _, s := range d.servers {
 		d.supervisors.Go(func() {
@@ -33,7 +33,7 @@ func (d *demo) supervise(ctx context.Context) error {
 				case <-s.process.Ended:
 				}
 				if time.Sleep(100 * time.Millisecond); s.start() != nil {
-					return // the demo finds that it does not serve
+					return // a later step reports that the server is down
 				}
 			}
 		})
@@ -41,7 +41,7 @@ func (d *demo) supervise(ctx context.Context) error {
 	return nil
 }
 
-// roll shows the plan, and the upgrade from its start to its end.
+// roll prints the plan, runs the whole upgrade, and waits until all servers are healthy.
 func (d *demo) roll(ctx context.Context) error {
 	var waves []string
 	if d.waves != "" {
@@ -57,7 +57,7 @@ func (d *demo) roll(ctx context.Context) error {
 	}
 	err := d.operate(ctx, append([]string{"start", "--watch"}, waves...))
 	if exit := new(exec.ExitError); d.broken != "" && errors.As(err, &exit) && exit.Exited() {
-		fmt.Fprintln(d.Out) // the run is to fail, and the command with it
+		fmt.Fprintln(d.Out) // the run is expected to fail, and so is the command
 	} else if err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ func (d *demo) roll(ctx context.Context) error {
 	return err
 }
 
-// judgeBroken holds a bad release against its promise: the run fails, and only the canary has ever started it.
+// judgeBroken checks the outcome of a bad release: the run must fail, and only the canary may have started it.
 func (d *demo) judgeBroken() error {
 	s := &d.sum
 	for _, server := range d.servers {

@@ -1,5 +1,6 @@
-// Command fleet is shop, one of several equal servers behind a load balancer that share a PostgreSQL and upgrade themselves
-// one after the other, or in waves. This file is all of the server. The other files are its demo:
+// Command fleet is shop, a server that runs as identical replicas behind a load balancer. The replicas share a
+// PostgreSQL database, and upgrade themselves one at a time or in waves. This file is the whole server. The other files
+// are its demo:
 //
 //	go -C examples/fleet run . demo
 package main
@@ -24,7 +25,7 @@ var version = "1.0.0" // go build -ldflags '-X main.version=1.1.0'
 
 func main() {
 	self := httpserver.New(httpserver.Config{Product: "shop", Version: version, Keys: []string{"release.pub"}})
-	db, err := sql.Open("pgx", os.Getenv("DATABASE_URL")) // connects later: the server starts while the database is away
+	db, err := sql.Open("pgx", os.Getenv("DATABASE_URL")) // connects lazily, so an outage does not prevent a start
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -40,7 +41,7 @@ func main() {
 	self.Fleet = sqlcluster.New(fleetDB, sqlcluster.Config{})
 	self.Health = "/healthz"              // for the load balancer: 503 from a few seconds before a restart
 	self.Upgrade.Zone = os.Getenv("ZONE") // for --by-zone
-	self.Upgrade.Ready = s.migrate        // a release that cannot make its tables gets no clients, and is put back
+	self.Upgrade.Ready = s.migrate        // a release that cannot migrate gets no clients, and is rolled back
 
 	rehearse(self, fleetDB) // for the demo and the tests: leave this line out of your copy
 	if err := self.ListenAndServe(&http.Server{Addr: cmp.Or(os.Getenv("SHOP_ADDR"), "127.0.0.1:8080")}); err != nil {
@@ -54,7 +55,8 @@ type shop struct {
 	migrated atomic.Bool
 }
 
-// migrate makes the tables, once for each process. Old and new versions serve side by side, so a release only adds to them.
+// migrate creates the tables, once per process. Old and new versions serve side by side, so a release may only add to
+// the schema.
 func (s *shop) migrate(ctx context.Context) error {
 	if s.migrated.Load() {
 		return nil

@@ -27,21 +27,21 @@ type rehearsal struct {
 	Fleet, Schema string
 	ID            string
 	MinAvailable  string
-	Token         string              // turns the status page on, for whoever has it
-	Feed          string              // is polled at every heartbeat
-	Keys          map[string][]string // the key files of the versions that do not trust release.pub alone
+	Token         string              // enables the status page, with this bearer token
+	Feed          string              // feed to poll at every heartbeat
+	Keys          map[string][]string // key files by version, replacing release.pub
 
 	Heartbeat, Evict, HealthDelay, MinHealthy, ConfirmTimeout time.Duration
 
-	Unwatched bool // nothing starts it again if it dies on trial
-	NewID     bool // its host makes up another ID at every start
-	Traced    bool // it notes its swaps in traceFile
-	Daemon    bool // it serves by package daemon
-	CatchUp   bool // it catches up before it serves
+	Unwatched bool // disables the watchdog
+	NewID     bool // uses a new member ID at every start
+	Traced    bool // logs its writes of the run to traceFile
+	Daemon    bool // serves with package daemon
+	CatchUp   bool // calls CatchUp before it serves
 }
 
-// rehearse runs the demo and ends the process, if the command line asks for that. In a server that the demo or a test has
-// started it shortens the waits, and lets things go wrong. In any other it does nothing.
+// rehearse connects the server to the demo and the tests. If there is a subcommand, it runs that and exits. If the demo
+// or a test has started the server, it shortens the waits and enables fault injection. Otherwise it does nothing.
 func rehearse(self *httpserver.Server, db *sql.DB) {
 	if len(os.Args) > 1 {
 		os.Exit(commands(self))
@@ -91,7 +91,7 @@ func rehearse(self *httpserver.Server, db *sql.DB) {
 	invite(self)
 }
 
-// serveAsDaemon serves the same routes as a server would that is not built around net/http.
+// serveAsDaemon serves the same routes with package daemon, as an application without package httpserver would.
 func serveAsDaemon(c httpserver.Config) error {
 	self := daemon.New(daemon.Config{Product: c.Product, Version: c.Version, Keys: c.Keys, Upgrade: c.Upgrade})
 	self.Fleet, self.HealthDelay = c.Fleet, c.HealthDelay

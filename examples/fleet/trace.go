@@ -11,13 +11,14 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// traceFile has a swap as JSON in each line. It lies in the working directory of a server whose rehearsal is Traced.
+// traceFile contains one swap per line, as JSON. A server writes it to its working directory if rehearsal.Traced is
+// set.
 const traceFile = "swaps.jsonl"
 
-// A swap is one try of a server to write the key "run".
+// A swap is one attempt by a server to write the key "run".
 type swap struct {
 	At    time.Time
-	Lost  bool // another was first
+	Lost  bool // the compare-and-swap lost to another writer
 	Rev   uint64
 	Wave  int
 	Turns []tracking.Turn
@@ -38,6 +39,7 @@ func (r tracedRecord) Swap(ctx context.Context, key string, old tracking.Revisio
 	return rev, err
 }
 
+// trace appends the write of the encoded run value to traceFile.
 func trace(value []byte, lost bool) error {
 	run, err := tracking.DecodeRun(value)
 	if err != nil {

@@ -18,23 +18,25 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpserver"
 )
 
-// spoilt is the spoil.Way in which this version is no good on any server. It is set by the linker.
+// spoilt is the spoil.Way that this binary has on every server. It is set by the linker.
 var spoilt string
 
-// A trouble befalls one version of a server while the file TROUBLE-VERSION lies in its working directory.
+// A trouble is a fault of one version on one server. It is active while the file NAME-VERSION exists in the server's
+// working directory.
 type trouble string
 
 const (
-	slowStart  trouble = "slow-start"  // it does not begin to serve until the file is gone
-	slowFetch  trouble = "slow-fetch"  // it gets no archive until the file is gone, and its heartbeats go on
-	notReady   trouble = "not-ready"   // it serves, and says that it is not ready
-	dies       trouble = "dies"        // it is killed when it begins to serve
-	noWayBack  trouble = "no-way-back" // it closes the way back before it serves
-	noDatabase trouble = "no-database" // the fleet gets a database that it cannot use
+	slowStart  trouble = "slow-start"  // delays serving until the file is removed
+	slowFetch  trouble = "slow-fetch"  // blocks archive downloads, but not heartbeats
+	notReady   trouble = "not-ready"   // serves, but fails the Ready hook
+	dies       trouble = "dies"        // kills the process when it begins to serve
+	noWayBack  trouble = "no-way-back" // calls NoWayBack before serving
+	noDatabase trouble = "no-database" // gives the fleet a closed database
 )
 
 func (t trouble) file(version string) string { return string(t) + "-" + version }
 
+// befalls reports whether the fault's control file exists for the running version, and logs that if so.
 func (t trouble) befalls() bool {
 	if _, err := os.Stat(t.file(version)); err != nil {
 		return false
@@ -43,14 +45,14 @@ func (t trouble) befalls() bool {
 	return true
 }
 
-// pass waits until the trouble is over, or ctx is done.
+// pass blocks while the fault is active, or until ctx is done.
 func (t trouble) pass(ctx context.Context) {
 	for t.befalls() && ctx.Err() == nil {
 		time.Sleep(100 * time.Millisecond)
 	}
 }
 
-// invite lets the troubles befall the server.
+// invite installs the hooks that inject faults into the server, and boots it.
 func invite(self *httpserver.Server) {
 	ready := self.Upgrade.Ready
 	self.Upgrade.Ready = func(ctx context.Context) error {
@@ -89,7 +91,7 @@ func invite(self *httpserver.Server) {
 	}
 }
 
-// A slowFleet is one whose archives suffer from slowFetch.
+// A slowFleet blocks archive downloads while slowFetch is active.
 type slowFleet struct{ upgrade.Fleet }
 
 func (f slowFleet) Archives() archive.Store { return slowArchives{f.Fleet.Archives()} }
@@ -102,7 +104,7 @@ func (f slowFleet) Name() string {
 	return ""
 }
 
-// ExpectRecord forwards the other optional method.
+// ExpectRecord forwards the optional method, which a wrapper would otherwise hide.
 func (f slowFleet) ExpectRecord() {
 	if expecting, ok := f.Fleet.(interface{ ExpectRecord() }); ok {
 		expecting.ExpectRecord()

@@ -1,5 +1,5 @@
-// Command raftkv is a small key-value store over raft that upgrades itself, one member at
-// a time. The program in plain is the same server without that.
+// Command raftkv is a small key-value store over raft that upgrades itself, one member at a time. The directory plain
+// has the same server without upgrades.
 package main
 
 import (

@@ -12,12 +12,12 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/web"
 )
 
-// patience is how long a request waits for a leader. A hand-over takes
-// milliseconds, an election a second or two.
+// patience is how long a request waits for a leader. A leadership transfer takes milliseconds, and an election a second
+// or two.
 const patience = 25 * time.Second
 
-// api serves the key-value store, the server's own facts, and tokens. Every
-// member answers everything: reads are as fresh as if the leader had been asked.
+// api serves the key-value store, server information and tokens. Any member accepts any request, and reads are as up to
+// date as on the leader.
 type api struct {
 	*server
 	boot  string
@@ -80,14 +80,13 @@ func (a *api) delete(w http.ResponseWriter, r *http.Request, _ string) {
 	}
 }
 
-// fresh waits until this member has everything that was committed when the
-// request came. If it returns false it has answered.
+// fresh waits until this member has applied every entry that was committed before the request. On failure it sends an
+// error response and returns false.
 func (a *api) fresh(w http.ResponseWriter, r *http.Request) bool {
 	return a.until(w, r, a.node.Barrier)
 }
 
-// change commits c through the leader, whoever leads. If it returns false it has
-// answered.
+// change commits c through the current leader. On failure it sends an error response and returns false.
 func (a *api) change(w http.ResponseWriter, r *http.Request, c change) bool {
 	ctx, cancel := context.WithTimeout(r.Context(), patience)
 	defer cancel()
@@ -103,7 +102,7 @@ func (a *api) change(w http.ResponseWriter, r *http.Request, c change) bool {
 	return true
 }
 
-// until does f, again and again while the cluster has no leader.
+// until retries f, which fails while the cluster has no leader. After a timeout it responds with 503 and returns false.
 func (a *api) until(w http.ResponseWriter, r *http.Request, f func(context.Context) error) bool {
 	ctx, cancel := context.WithTimeout(r.Context(), patience)
 	defer cancel()

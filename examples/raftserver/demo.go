@@ -33,18 +33,18 @@ type demo struct {
 	size          int
 	json          bool
 	keep          bool
-	broken        string // what is to go wrong; "" for nothing
+	broken        string // the fault from --break, if any
 	minHealthy    time.Duration
 	memberTimeout time.Duration
-	memberArgs    []string // more flags of each member, from tests
-	memberEnv     []string // likewise
+	memberArgs    []string // additional flags of each member, set by tests
+	memberEnv     []string // additional environment of each member, set by tests
 
 	nodes   []*node
 	archive string // file name
-	target  string // digest of the new program
+	target  string // digest of the new binary
 	watch   *watcher
 	mu      sync.Mutex
-	screen  *screen // while a run is shown
+	screen  *screen // nil unless a run is being displayed
 	load    *load
 	sum     summary
 }
@@ -84,7 +84,7 @@ func demoCommand() *cobra.Command {
 			}
 			if cmd.Context().Err() != nil {
 				fmt.Fprintln(cmd.ErrOrStderr(), "demo: interrupted; everything it started has ended and its files are gone")
-				cmd.SilenceErrors = true // that was the word
+				cmd.SilenceErrors = true // the message above is enough
 				return cmd.Context().Err()
 			}
 			return d.report(cmd.OutOrStdout())
@@ -118,8 +118,8 @@ func (d *demo) valid() error {
 	return nil
 }
 
-// run does everything but the report. What it started has ended when it returns,
-// unless all went well and the cluster is to be kept.
+// run runs the demo, except for the final report. It stops all processes before it returns, unless --keep is set and
+// the demo was not interrupted.
 func (d *demo) run(ctx context.Context) (err error) {
 	if d.Dir, err = os.MkdirTemp("", product+"-demo-"); err != nil {
 		return err
@@ -151,7 +151,7 @@ func (d *demo) run(ctx context.Context) (err error) {
 	return nil
 }
 
-// build makes both versions.
+// build builds the old and the new version.
 func (d *demo) build(ctx context.Context) error {
 	begin := time.Now()
 	next := filepath.Join(d.Dir, "release", "bin", runtime.GOOS, runtime.GOARCH, product)
@@ -169,7 +169,7 @@ func (d *demo) build(ctx context.Context) error {
 	return nil
 }
 
-// sign makes a key, and a signed archive of the new version.
+// sign creates a release key and a signed archive of the new version.
 func (d *demo) sign(ctx context.Context) error {
 	for _, args := range [][]string{
 		{"upgrade", "keygen", "--no-password", "--out", "release"},
@@ -183,11 +183,11 @@ func (d *demo) sign(ctx context.Context) error {
 	return nil
 }
 
-// bareRestarts restarts each member the plain way, the leader last, to know what
-// that costs. Clients write meanwhile, so that the gap of each way can be compared.
+// bareRestarts measures a baseline: it stops and starts each member, the leader last, and records the longest gap
+// between the clients' writes.
 func (d *demo) bareRestarts(ctx context.Context) error {
 	if d.broken != "" {
-		return nil // it is no yardstick then
+		return nil // a run with a fault is not compared with the baseline
 	}
 	l := startLoad(ctx, "bare", pace, d.nodes, d.client)
 	defer l.abort()
@@ -214,7 +214,7 @@ func (d *demo) bareRestarts(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// leaderLast returns the nodes with the one that leads now at the end.
+// leaderLast returns the nodes, with the current leader at the end.
 func (d *demo) leaderLast(ctx context.Context) ([]*node, error) {
 	info, err := d.nodes[0].info(ctx, d.nodes[0].fresh)
 	if err != nil {
@@ -244,7 +244,7 @@ func (d *demo) startLoad(ctx context.Context) error {
 	return nil
 }
 
-// endLoad lets every client finish, and asks every member for all they wrote.
+// endLoad stops the clients, records their results, and checks that the members have every acknowledged write.
 func (d *demo) endLoad(ctx context.Context) error {
 	d.load.end()
 	d.sum.Writes, d.sum.Reads = d.load.writes, d.load.reads
@@ -254,8 +254,7 @@ func (d *demo) endLoad(ctx context.Context) error {
 	return err
 }
 
-// reachable are the nodes that answer: all but those that something was to
-// happen to.
+// reachable returns all nodes. With a faulty release, it omits those that do not respond.
 func (d *demo) reachable(ctx context.Context) []*node {
 	if breaks[d.broken].spoil == spoil.Good {
 		return d.nodes
@@ -266,13 +265,12 @@ func (d *demo) reachable(ctx context.Context) []*node {
 	})
 }
 
-// client returns one that believes the demo's authority.
+// client returns an HTTP client that trusts the demo's CA.
 func (d *demo) client(fresh bool) *http.Client {
 	return show.Client(fresh, web.Trust(filepath.Join(d.Dir, "m1", "data")))
 }
 
-// clean ends all servers, and removes everything unless there is something to
-// look at.
+// clean stops all servers. It removes the demo's files, unless they are needed to debug a failure.
 func (d *demo) clean(interrupted bool) {
 	var stopping sync.WaitGroup
 	for _, n := range d.nodes {

@@ -20,13 +20,13 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// A breakage is something that can go wrong, and what is promised for it.
+// A breakage is a failure scenario of --break, with its expected outcome.
 type breakage struct {
-	does    string // what the demo does
-	fails   string // what is wrong with the new version, in short
+	does    string // description of the scenario
+	fails   string // short description of the new version's fault
 	promise string
-	spoil   spoil.Way     // how the new version is built
-	least   int           // members that it takes
+	spoil   spoil.Way     // the fault built into the new version
+	least   int           // minimum number of members
 	timeout time.Duration // the default of --member-timeout, if it is not the usual one
 	judge   func(d *demo)
 }
@@ -99,7 +99,7 @@ func breakHelp() string {
 	return b.String()
 }
 
-// refusals stages what must be refused.
+// refusals stages a damaged and an unsigned archive, and checks that both are refused.
 func (d *demo) refusals(ctx context.Context) error {
 	good, err := os.ReadFile(filepath.Join(d.Dir, d.archive))
 	if err != nil {
@@ -140,6 +140,7 @@ func (d *demo) refusals(ctx context.Context) error {
 	return nil
 }
 
+// judgeArchive checks that the refused archives have left no files, changed no member and disturbed no client.
 func (d *demo) judgeArchive() {
 	kept := []string{}
 	for _, n := range d.nodes {
@@ -155,12 +156,13 @@ func (d *demo) judgeArchive() {
 	d.unnoticed()
 }
 
-// judgeFailed is for a new version that is no good.
+// judgeFailed checks the outcome of a faulty release: the run fails, one member rolls back, and the others keep
+// serving.
 func (d *demo) judgeFailed() {
 	s := &d.sum
 	s.find(s.Status == string(tracking.Failed) && s.Total > 0 && s.Total < ms(d.memberTimeout+5*time.Second),
 		"the run ends failed", "%s after %s (a member may take %s)", s.Status, s.Total, ms(d.memberTimeout))
-	why, _, _ := strings.Cut(s.FinalState, ". Now: ") // what runs now, and what comes next, is told below
+	why, _, _ := strings.Cut(s.FinalState, ". Now: ") // omit the current state and the advice, which are printed later
 	s.find(s.FailedMember != "" && s.FailedReason != "" && strings.Contains(s.FinalState, s.FailedMember),
 		"the member and the reason are named", "%s, %s: %s", s.FailedMember, s.FailedReason, why)
 	for _, m := range s.Members {
@@ -174,6 +176,7 @@ func (d *demo) judgeFailed() {
 	d.nothingLost()
 }
 
+// judgeErrors checks that a faulty release was rolled back, and that canary analysis was the cause.
 func (d *demo) judgeErrors() {
 	d.judgeFailed()
 	if a := d.sum.Analysis; a == nil || a.Evidence.Verdict != tracking.VerdictFailed {
@@ -181,12 +184,14 @@ func (d *demo) judgeErrors() {
 	}
 }
 
+// judgeApply checks that a release that stores wrong values was rolled back, and has left no damaged replica.
 func (d *demo) judgeApply() {
 	d.judgeErrors()
 	damaged := d.sum.Damaged
 	d.sum.find(len(damaged) == 0, "no replica is reported damaged", "%s", cmp.Or(strings.Join(damaged, " "), "none is"))
 }
 
+// judgeKilled checks that the upgrade finished without losing a write, although the leader was killed.
 func (d *demo) judgeKilled() {
 	s := &d.sum
 	s.find(s.Killed != "", "the leader was killed half-way", "%s, while %s", s.Killed, s.KilledWhile)
@@ -205,7 +210,7 @@ func (d *demo) judgeKilled() {
 	d.nothingLost()
 }
 
-// judgeUpgrade is for a run in which nothing goes wrong.
+// judgeUpgrade checks a run without a fault: all members upgrade in place, the leader last, and clients see no errors.
 func (d *demo) judgeUpgrade() {
 	s := &d.sum
 	d.everybodyNew()
@@ -229,7 +234,7 @@ func (d *demo) judgeUpgrade() {
 	d.unnoticed()
 }
 
-// everybodyNew is for a run that finished.
+// everybodyNew checks that the run has finished and that every member runs the new binary.
 func (d *demo) everybodyNew() {
 	s := &d.sum
 	s.find(s.Status == string(tracking.Finished), "the run finishes", "%s", cmp.Or(s.FinalState, s.Status))
@@ -242,7 +247,7 @@ func (d *demo) everybodyNew() {
 	s.find(len(old) == 0, "every member runs the new binary", "%d of %d do%s", d.size-len(old), d.size, strings.Join(append([]string{""}, old...), "; "))
 }
 
-// untouched is for members that nothing may happen to.
+// untouched checks that all members, except the named one, still run their original binary and process.
 func (d *demo) untouched(but string) {
 	touched := []string{}
 	for _, m := range d.sum.Members {
@@ -257,7 +262,7 @@ func (d *demo) untouched(but string) {
 	d.sum.find(len(touched) == 0, text, "%d of %d members touched%s", len(touched), d.size, strings.Join(append([]string{""}, touched...), " "))
 }
 
-// unnoticed is for clients of which every single request has to succeed.
+// unnoticed checks that every client request succeeded on its first attempt, and that no write was lost.
 func (d *demo) unnoticed() {
 	s := &d.sum
 	first := s.Writes.First

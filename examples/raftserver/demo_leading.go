@@ -13,7 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// writesAgain is the time within which clients write again after a new leader has begun to fail.
+// writesAgain is the time within which writes must succeed again after a new leader has begun to fail.
 const writesAgain = 25 * time.Second
 
 // followRollback shows the rollback that follows the failure of a new leader. ended is the result of following the
@@ -40,10 +40,11 @@ func (d *demo) followRollback(ctx context.Context, client *httpapi.Client, ended
 	return d.follow(ctx, client, func(*upgrade.Status) {})
 }
 
-// judgeLeading is for a new version that fails only as the leader.
+// judgeLeading checks the outcome of a release that fails only as the leader: the old leader takes over again, and all
+// members end on the old version.
 func (d *demo) judgeLeading() {
 	s, e := &d.sum, d.watch.failed
-	s.Rollback = s.Status // of the last run
+	s.Rollback = s.Status // the last run is the rollback
 	s.Status, s.FinalState, s.FailedMember, s.FailedReason = e.Result, e.Text, e.FailedMember, e.Reason
 	if e.Analysis != nil {
 		s.Analysis = &upgradeapi.StatusAnalysis{Evidence: *e.Analysis}

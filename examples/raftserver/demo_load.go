@@ -20,8 +20,8 @@ const pace = 20 * time.Millisecond
 // A load keeps reading and writing at every member, and remembers every write
 // that was acknowledged.
 type load struct {
-	name  string        // its keys begin so
-	limit time.Duration // of one request, all its attempts together
+	name  string        // prefix of the keys
+	limit time.Duration // time limit of a request, including its retries
 	nodes []*node
 	abort context.CancelFunc
 	stop  chan struct{}
@@ -29,27 +29,27 @@ type load struct {
 
 	mu      sync.Mutex
 	writer  func() string     // names the only member that gets writes; nil if all do
-	acked   map[string]string // what has to be there in the end
+	acked   map[string]string // acknowledged writes, which must all survive
 	order   []string          // keys of acked
 	writes  tally
 	reads   tally
 	lastAck time.Time
-	gap     time.Duration // the longest without any write acknowledged
-	gapAt   time.Time     // when it began
-	missing int64         // reads of what was acknowledged that did not find it
+	gap     time.Duration // longest time without an acknowledged write
+	gapAt   time.Time     // start of that gap
+	missing int64         // reads that did not find an acknowledged write
 }
 
 // A tally counts requests of one kind.
 type tally struct {
 	Sent    int64  `json:"sent"`
-	Failed  int64  `json:"failed"` // never answered with success, by no member
-	Errors  int64  `json:"errors"` // attempts that were not; the client then asked another member
+	Failed  int64  `json:"failed"` // requests that succeeded on no member
+	Errors  int64  `json:"errors"` // failed attempts, including those retried on another member
 	First   string `json:"first_error,omitempty"`
-	Longest ms     `json:"longest_wait_ms"` // of one request, all its attempts together
+	Longest ms     `json:"longest_wait_ms"` // slowest request, including its retries
 }
 
-// startLoad begins: for each member a writer on fresh connections, one that keeps
-// its connection, and a reader. Each waits for pause between two requests.
+// startLoad starts three clients per member: a writer that uses new connections, a writer that keeps its connection,
+// and a reader. Each sleeps for pause between requests.
 func startLoad(ctx context.Context, name string, pause time.Duration, nodes []*node, client func(fresh bool) *http.Client) *load {
 	ctx, abort := context.WithCancel(ctx)
 	l := &load{name: name, limit: patience, nodes: nodes, abort: abort, stop: make(chan struct{}), acked: map[string]string{}, lastAck: time.Now()}
@@ -118,7 +118,7 @@ func (l *load) write(ctx context.Context, h *hand) {
 	l.lastAck = now
 }
 
-// read asks for something that was acknowledged, by whichever member.
+// read reads one of the last hundred acknowledged keys, and counts it as missing after a 404.
 func (l *load) read(ctx context.Context, h *hand) {
 	l.mu.Lock()
 	if len(l.order) == 0 {
@@ -136,8 +136,8 @@ func (l *load) read(ctx context.Context, h *hand) {
 	}
 }
 
-// ask sends a request to the member at home and, if that gives an error, to the
-// others in turn, as any client does that knows more than one.
+// ask sends a request to the client's home member, and counts the result in t. After a network or server error it
+// retries on the other members in turn, until the time limit.
 func (h *hand) ask(ctx context.Context, t *tally, method, path, body string) error {
 	l, began := h.load, time.Now()
 	for try := 0; ; try++ {
@@ -171,8 +171,8 @@ func (h *hand) ask(ctx context.Context, t *tally, method, path, body string) err
 	}
 }
 
-// end lets every client finish what it has begun. From then on only a write that is under
-// way lengthens the gap: a reader may take longer, while nobody wants to write.
+// end stops the clients after their current requests. Only writes still in flight can extend the write gap from then
+// on, so a slow reader does not count as an outage.
 func (l *load) end() {
 	l.mu.Lock()
 	l.gapUntil(time.Now())
@@ -182,22 +182,21 @@ func (l *load) end() {
 	l.abort()
 }
 
-// gapUntil notes that no write was acknowledged from the last one until now.
+// gapUntil records the time from the last acknowledged write until now, if it is the longest gap so far.
 func (l *load) gapUntil(now time.Time) {
 	if d := now.Sub(l.lastAck); d > l.gap {
 		l.gap, l.gapAt = d, l.lastAck
 	}
 }
 
-// now says how it is going.
+// now returns the numbers of sent and failed writes, and the time since the last acknowledged write.
 func (l *load) now() (sent, failed int64, since time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.writes.Sent, l.writes.Failed, time.Since(l.lastAck)
 }
 
-// lost counts the acknowledged writes that one of nodes does not have, and names
-// one.
+// lost counts the acknowledged writes that are missing on any of nodes, and describes the first.
 func (l *load) lost(ctx context.Context, nodes []*node) (count int, first string, err error) {
 	gone := map[string]string{}
 	for _, n := range nodes {

@@ -16,34 +16,33 @@ import (
 	"github.com/leaderlast/leaderlast/internal/freeport"
 )
 
-// How long the demo's supervisor waits before it starts a server again: one that
-// ended by itself, and one that was killed. The others are to notice the latter.
+// The demo's supervisor waits this long before it restarts a server that has exited or was killed. The second delay
+// gives the other members time to notice.
 const (
 	supervisorPause = 300 * time.Millisecond
 	killedPause     = 3 * time.Second
 )
 
-// A node is a member as the demo sees it: a process with a program and a data
-// directory of its own, and a supervisor that starts it again.
+// A node is a member in the demo: a supervised process with its own binary and data directory.
 type node struct {
 	member
 	dir     string
 	program string
 	args    []string
-	env     []string // besides the present one
+	env     []string // added to the environment
 	caller  *show.Caller
-	fresh   *http.Client       // a connection for each question
-	kept    *http.Client       // for those that are asked again and again
-	ended   func(restarts int) // is told when the supervisor starts it again; nil if nobody is
+	fresh   *http.Client       // uses a new connection for each request
+	kept    *http.Client       // reuses connections, for polling
+	ended   func(restarts int) // called when the supervisor restarts the process; may be nil
 
 	mu       sync.Mutex
 	process  *show.Process
 	stopping bool
 	killed   bool
-	restarts int // by the supervisor
+	restarts int // number of restarts by the supervisor
 }
 
-// nodeInfo is what a member says of itself.
+// nodeInfo is a member's response to GET /api/v3/info.
 type nodeInfo struct {
 	ID      string `json:"id"`
 	Version string `json:"version"`
@@ -84,7 +83,7 @@ func (n *node) startLocked() error {
 	return nil
 }
 
-// supervise starts the server again if it ends and nobody wanted it to.
+// supervise waits for p to exit, and restarts the server unless it was stopped on purpose.
 func (n *node) supervise(p *show.Process) {
 	<-p.Ended
 	n.mu.Lock()
@@ -103,10 +102,10 @@ func (n *node) supervise(p *show.Process) {
 	if n.ended != nil {
 		n.ended(n.restarts)
 	}
-	n.startLocked() // if it cannot be started, the demo sees that it does not answer
+	n.startLocked() // after an error, the demo notices that the server does not respond
 }
 
-// stop ends the server for good.
+// stop stops the server, and keeps the supervisor from restarting it.
 func (n *node) stop() {
 	n.mu.Lock()
 	n.stopping = true
@@ -117,7 +116,7 @@ func (n *node) stop() {
 	}
 }
 
-// kill ends the server as a power cut would. The supervisor starts it again.
+// kill kills the server with SIGKILL. The supervisor restarts it.
 func (n *node) kill() {
 	n.mu.Lock()
 	p := n.process
@@ -145,10 +144,9 @@ func (n *node) serves(ctx context.Context) error {
 	return nil
 }
 
-// freeAddresses returns addresses on loopback that nobody else uses. Where the system
-// has more than 127.0.0.1, as Linux does, they are on one of this cluster alone. The
-// ports lie below those that the system gives to outgoing connections: one of these
-// could take the port before the server listens there.
+// freeAddresses returns count unused loopback addresses. They share a random loopback IP, if the system has more than
+// 127.0.0.1, as Linux does. The ports are below the ephemeral range, so that no outgoing connection takes one before
+// the server listens.
 func freeAddresses(count int) ([]string, error) {
 	host := fmt.Sprintf("127.%d.%d.%d", 1+rand.IntN(254), rand.IntN(256), 1+rand.IntN(254))
 	var addrs []string
@@ -156,7 +154,7 @@ func freeAddresses(count int) ([]string, error) {
 		l, err := net.Listen("tcp", fmt.Sprintf("%s:%d", host, 12000+rand.IntN(20000)))
 		switch {
 		case err == nil:
-			defer freeport.Release(l) // all at once, so that none is given out twice
+			defer freeport.Release(l) // held until the end, so that no port is chosen twice
 			addrs = append(addrs, l.Addr().String())
 		case try > 100*count:
 			return nil, fmt.Errorf("find a free port: %w", err)

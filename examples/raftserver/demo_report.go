@@ -13,7 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/show"
 )
 
-// judge looks at what is there now, and holds it against the promises.
+// judge compares the final state of the cluster with the expected outcome, and records the findings in the summary.
 func (d *demo) judge(ctx context.Context) (err error) {
 	d.target, err = show.FileDigest(filepath.Join(d.Dir, "release", "bin", runtime.GOOS, runtime.GOARCH, product))
 	if err != nil {
@@ -32,6 +32,7 @@ func (d *demo) judge(ctx context.Context) (err error) {
 	return nil
 }
 
+// judgeMember records the final restart count, binary digest, version and PID of n in m.
 func (d *demo) judgeMember(ctx context.Context, n *node, m *memberSummary) (err error) {
 	n.mu.Lock()
 	m.Restarts = n.restarts
@@ -39,14 +40,14 @@ func (d *demo) judgeMember(ctx context.Context, n *node, m *memberSummary) (err 
 	if m.DigestAfter, err = show.FileDigest(n.program); err != nil {
 		return err
 	}
-	// One that does not start has no answer to give.
+	// A member that cannot start does not respond.
 	if i, err := n.info(ctx, n.fresh); err == nil {
 		m.VersionAfter, m.PIDAfter, m.NewBoot = i.Version, i.PID, i.Boot != m.bootBefore
 	}
 	return ctx.Err()
 }
 
-// report prints the summary; the error, if any, says what was not as promised.
+// report prints the summary, and returns an error that lists the problems, if any.
 func (d *demo) report(stdout io.Writer) error {
 	if d.json {
 		enc := json.NewEncoder(stdout)
@@ -116,7 +117,7 @@ func (d *demo) measurements() {
 	}
 }
 
-// only chooses between words for a server that is alone and for a cluster.
+// only returns the first text for a standalone server, and the second for a cluster.
 func (d *demo) only(alone, cluster string) string {
 	if d.size == 1 {
 		return alone
@@ -124,8 +125,7 @@ func (d *demo) only(alone, cluster string) string {
 	return cluster
 }
 
-// bare is the part of a line that is about a run in which nothing goes wrong, and
-// the bare restarts before it.
+// bare formats a comparison with the baseline of plain restarts. It returns "" with --break, which has no baseline.
 func (d *demo) bare(format string, args ...any) string {
 	if d.broken != "" {
 		return ""
@@ -140,7 +140,7 @@ func orNone(version string) string {
 	return version
 }
 
-// next says how to go on by hand.
+// next prints commands for using and removing the cluster that --keep leaves running.
 func (d *demo) next() {
 	data := filepath.Join(d.nodes[0].dir, "data")
 	var pids, logs []string

@@ -11,12 +11,12 @@ import (
 	"golang.org/x/term"
 )
 
-// A screen shows pictures. On a terminal it draws each over the one before; else
-// it prints the line of a member when its turn starts or ends, or when it becomes the leader.
+// A screen displays the progress of a run. On a terminal it redraws a table in place. Otherwise it prints a member's
+// line when its turn starts or ends, or when it becomes the leader.
 type screen struct {
 	out   io.Writer
-	width int // of the terminal; 0 if it is none
-	drawn int // lines on the terminal
+	width int // terminal width; 0 if out is not a terminal
+	drawn int // number of lines to erase before the next redraw
 	said  map[string]row
 }
 
@@ -60,7 +60,7 @@ func (s *screen) show(p picture, now time.Time) {
 	io.WriteString(s.out, b.String())
 }
 
-// say prints a line that stays; the next picture is drawn below it.
+// say prints a permanent line above the progress table.
 func (s *screen) say(line string) {
 	if s.drawn > 0 {
 		fmt.Fprintf(s.out, "\x1b[%dA\r\x1b[J", s.drawn)
@@ -69,7 +69,7 @@ func (s *screen) say(line string) {
 	fmt.Fprintln(s.out, line)
 }
 
-// close leaves what was shown last.
+// close ends the display, and leaves the last table visible.
 func (s *screen) close() { fmt.Fprintln(s.out) }
 
 func (p picture) lines() (lines []string) {

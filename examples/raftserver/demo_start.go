@@ -40,7 +40,7 @@ func (d *demo) start(ctx context.Context) error {
 	if _, err := web.Open(accounts); err != nil {
 		return err
 	}
-	var all []string // --member of each
+	var all []string // the --member flags
 	for i := range d.size {
 		m := member{id: fmt.Sprintf("m%d", i+1), peer: addrs[2*i], url: "https://" + addrs[2*i+1]}
 		all = append(all, "--member", fmt.Sprintf("%s=%s,%s", m.id, m.peer, m.url))
@@ -72,7 +72,7 @@ func (d *demo) start(ctx context.Context) error {
 	return nil
 }
 
-// before notes what every member is before the upgrade.
+// before starts observing the cluster, and records each member's version, process and digest before the upgrade.
 func (d *demo) before(ctx context.Context) error {
 	polled := d.nodes
 	if d.broken == breakErrors {
@@ -95,8 +95,7 @@ func (d *demo) before(ctx context.Context) error {
 	return d.healthy(ctx)
 }
 
-// healthy waits until the member that is asked for the upgrade hears from all
-// others: they have only just been started.
+// healthy waits up to a minute until the status shows all members as healthy, which takes a moment after their start.
 func (d *demo) healthy(ctx context.Context) error {
 	client, err := d.newClient()
 	if err != nil {
@@ -121,8 +120,8 @@ func (d *demo) healthy(ctx context.Context) error {
 	}
 }
 
-// install gives a member a directory of its own, with its own copy of the
-// program: it is to replace that.
+// install creates a member's directory, with its certificate, accounts and its own copy of the binary. It returns the
+// node without starting it.
 func (d *demo) install(m member, listen, accounts string, authority *democerts.Authority) (*node, error) {
 	dir := filepath.Join(d.Dir, m.id)
 	data := filepath.Join(dir, "data")
@@ -152,16 +151,15 @@ func (d *demo) install(m member, listen, accounts string, authority *democerts.A
 		"serve", "--id", m.id, "--data", data, "--listen", listen, "--listen-peers", m.peer,
 		"--tls-ca", filepath.Join(dir, democerts.CAFile), "--tls-cert", filepath.Join(dir, democerts.CertFile), "--tls-key", filepath.Join(dir, democerts.KeyFile),
 		"--upgrade-key", filepath.Join(d.Dir, "release.pub"), "--min-healthy", d.minHealthy.String(), "--member-timeout", d.memberTimeout.String(), "--restart-lease", "5s",
-		"--supervised", // by this program
+		"--supervised", // by the demo
 	}
 	n.fresh, n.kept = show.Client(true, web.Trust(data)), show.Client(false, web.Trust(data))
 	n.caller, err = show.CallerAt(m.url, data)
 	return n, err
 }
 
-// copyFile copies a program or another file. No child is started meanwhile: one
-// that was would have the copy open for writing, and a program that is open for
-// writing cannot be started (golang/go#22315).
+// copyFile copies a file with its mode. It blocks forks meanwhile, because a child would inherit the open file, and a
+// binary that is open for writing cannot be executed (golang/go#22315).
 func copyFile(from, to string) error {
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()

@@ -9,7 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// tell prints a line between two pictures of the screen.
+// tell prints a line without disturbing the progress table.
 func (d *demo) tell(mark, format string, args ...any) {
 	line := mark + " " + fmt.Sprintf(format, args...)
 	d.mu.Lock()
@@ -21,19 +21,20 @@ func (d *demo) tell(mark, format string, args ...any) {
 	fmt.Fprintln(d.Out, line)
 }
 
-// ended is called when a server has ended, and is started again.
+// ended prints that the supervisor restarts n, if the demo shows a faulty release.
 func (d *demo) ended(n *node, restarts int) {
 	if breaks[d.broken].spoil != spoil.Good && d.watch != nil {
 		d.tell("↻", "ended     %s by itself; its supervisor starts it again (%d)", n.id, restarts)
 	}
 }
 
-// story tells a revert from its beginning, by what was seen of it.
+// story returns a step-by-step account of the observed rollback. It returns nil if there was none, or if a check
+// failed.
 func (d *demo) story() (steps []string) {
 	s, b := &d.sum, breaks[d.broken]
 	m := s.member(s.FailedMember)
 	if m == nil || b.fails == "" || slices.ContainsFunc(s.Findings, func(f finding) bool { return !f.Seen }) {
-		return nil // what was not as promised is told as that
+		return nil
 	}
 	step := func(format string, args ...any) { steps = append(steps, fmt.Sprintf(format, args...)) }
 	others := []string{}
@@ -76,7 +77,7 @@ func times(n int) string {
 	return fmt.Sprintf("%d times", n)
 }
 
-// tellStory prints the steps, in lines of a width that is read with ease.
+// tellStory prints the account of the rollback, and the operator's next steps.
 func (d *demo) tellStory() {
 	fmt.Fprintln(d.Out, "\nWhat happened, step by step")
 	for i, text := range d.sum.Story {
@@ -92,7 +93,7 @@ func (d *demo) tellStory() {
 	}
 }
 
-// line is the first of that type, nil if there is none.
+// line returns the first transcript line of type typ, or nil if there is none.
 func (w *watcher) line(typ string) *tracking.Line {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -8,35 +8,35 @@ import (
 	upgradeapi "github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// summary is what the demo found; --json prints it.
+// summary holds the results of the demo. --json prints it.
 type summary struct {
 	OK       bool     `json:"ok"`
 	Problems []string `json:"problems"`
 
 	Break    string    `json:"break,omitempty"`
-	Promised string    `json:"promised,omitempty"` // for Break, by the documentation
+	Promised string    `json:"promised,omitempty"` // the documented outcome of Break
 	Findings []finding `json:"findings"`
 
 	Members      []memberSummary `json:"members"`
-	Order        []string        `json:"order"` // in which they were done
+	Order        []string        `json:"order"` // member IDs in the order in which they finished
 	LeaderBefore string          `json:"leader_before"`
 	LeaderAfter  string          `json:"leader_after"`
-	Handoffs     []leadership    `json:"handoffs"` // changes of leadership during the run, as far as they were seen
+	Handoffs     []leadership    `json:"handoffs"` // leadership changes observed during the run
 	Killed       string          `json:"killed,omitempty"`
 	KilledWhile  string          `json:"killed_while,omitempty"`
 
 	Writes       tally     `json:"writes"`
-	Lost         int       `json:"writes_lost"` // acknowledged, and not there in the end
+	Lost         int       `json:"writes_lost"` // acknowledged writes that are missing at the end
 	FirstLost    string    `json:"first_lost,omitempty"`
-	Gap          ms        `json:"longest_write_gap_ms"` // between two acknowledged writes, of all clients together
+	Gap          ms        `json:"longest_write_gap_ms"` // longest time between acknowledged writes of any client
 	GapAt        time.Time `json:"longest_write_gap_at"`
 	Reads        tally     `json:"reads"`
-	ReadsMissing int64     `json:"reads_missing"` // of acknowledged writes, that did not find them
+	ReadsMissing int64     `json:"reads_missing"` // reads that did not find an acknowledged write
 
 	Total     ms `json:"total_ms"`
-	BareSum   ms `json:"bare_restarts_ms"` // restarting each member the plain way, together
+	BareSum   ms `json:"bare_restarts_ms"` // total time of a plain restart of each member
 	BareGap   ms `json:"bare_longest_write_gap_ms"`
-	SteadySum ms `json:"min_healthy_ms"` // of all members together
+	SteadySum ms `json:"min_healthy_ms"` // MinHealthy times the number of members
 	StartUp   ms `json:"cluster_start_up_ms"`
 
 	Status       string   `json:"status"`
@@ -44,9 +44,9 @@ type summary struct {
 	FailedMember string   `json:"failed_member,omitempty"`
 	FailedReason string   `json:"failed_reason,omitempty"`
 	Rollback     string   `json:"rollback,omitempty"` // status of the run that has undone a failed one
-	Damaged      []string `json:"damaged,omitempty"`  // members that the status calls so in the end
+	Damaged      []string `json:"damaged,omitempty"`  // members that the final status reports as damaged
 	Transcript   []string `json:"transcript"`
-	Story        []string `json:"story,omitempty"` // of a version that was put back
+	Story        []string `json:"story,omitempty"` // the steps of a rollback
 
 	Analysis *upgradeapi.StatusAnalysis `json:"analysis,omitempty"`
 
@@ -55,26 +55,26 @@ type summary struct {
 	Kept  bool      `json:"kept"`
 }
 
-// memberSummary is what became of one member.
+// memberSummary holds the results for one member.
 type memberSummary struct {
 	ID            string `json:"id"`
 	URL           string `json:"url"`
 	VersionBefore string `json:"version_before"`
 	VersionAfter  string `json:"version_after"` // "" if it does not answer
 	DigestBefore  string `json:"digest_before"`
-	DigestAfter   string `json:"digest_after"` // of the program that is installed
+	DigestAfter   string `json:"digest_after"` // digest of the installed binary
 	PIDBefore     int    `json:"pid_before"`
 	PIDAfter      int    `json:"pid_after"`
-	NewBoot       bool   `json:"new_boot"` // another process, or the same with another program
+	NewBoot       bool   `json:"new_boot"` // the member has restarted, by exec or as a new process
 	Took          ms     `json:"turn_ms"`
-	Away          ms     `json:"away_ms"` // in which it took no connection from its queue
+	Away          ms     `json:"away_ms"` // time in which it accepted no connections
 	BareRestart   ms     `json:"bare_restart_ms"`
 	Restarts      int    `json:"supervisor_restarts"`
 
 	bootBefore string
 }
 
-// A finding is one thing that was promised, and whether it was seen.
+// A finding is an expected outcome, and whether the demo observed it.
 type finding struct {
 	Promise string `json:"promise"`
 	Seen    bool   `json:"seen"`
@@ -85,8 +85,7 @@ func (s *summary) problem(format string, args ...any) {
 	s.Problems = append(s.Problems, fmt.Sprintf(format, args...))
 }
 
-// find notes whether something that was promised is so. The detail is what was
-// seen.
+// find records whether a promise was kept, and adds a problem if not. detail and args describe the observation.
 func (s *summary) find(ok bool, promise, detail string, args ...any) {
 	f := finding{Promise: promise, Seen: ok, Detail: fmt.Sprintf(detail, args...)}
 	s.Findings = append(s.Findings, f)

@@ -11,7 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// upgrade does the main job, by commands alone, and watches.
+// upgrade checks, stages and starts the upgrade with the operator's commands, and displays it until it ends.
 func (d *demo) upgrade(ctx context.Context) error {
 	if d.broken == "ARCHIVE" {
 		return d.refusals(ctx)
@@ -59,8 +59,8 @@ func damagedIn(s upgrade.Status) (ids []string) {
 	return ids
 }
 
-// killLeader kills the leader half-way, if that is what is to be shown: some
-// members are done, and one is in the middle of its turn.
+// killLeader kills the leader once, with --break LEADER, when about half of the members are done and one is in its
+// turn.
 func (d *demo) killLeader(s *upgrade.Status) {
 	if d.broken != "LEADER" || d.sum.Killed != "" || s.Progress.Done < d.size/2 {
 		return
@@ -79,7 +79,7 @@ func (d *demo) killLeader(s *upgrade.Status) {
 	}
 }
 
-// judgeMembers notes what every member is now.
+// judgeMembers records the final state of the members and of the run in the summary.
 func (d *demo) judgeMembers(ctx context.Context) error {
 	order, _ := d.watch.turns()
 	d.sum.Order = append([]string{}, order...)

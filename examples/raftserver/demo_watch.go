@@ -13,11 +13,11 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// lookEvery is how often each member is asked who leads.
+// lookEvery is the interval at which the demo polls the members.
 const lookEvery = 50 * time.Millisecond
 
-// A watcher looks at the cluster from outside: the API of the upgrade tells how
-// far it is, and the members themselves, who leads.
+// A watcher observes the cluster from outside. It follows the run through the upgrade API, and polls the members to
+// find the leader.
 type watcher struct {
 	nodes  []*node
 	cancel context.CancelFunc
@@ -27,10 +27,10 @@ type watcher struct {
 	leaders []leadership // in the order of their terms
 	latest  *upgrade.Status
 	lines   []tracking.Line
-	failed  tracking.Ending // of the upgrade, if a rollback has replaced it
+	failed  tracking.Ending // result of the upgrade, if a rollback has replaced that run
 }
 
-// A leadership is that a member said it leads in a term.
+// A leadership records that a member reported being the leader in a raft term.
 type leadership struct {
 	Term   uint64    `json:"term"`
 	Member string    `json:"member"`
@@ -43,7 +43,7 @@ func startWatch(ctx context.Context, nodes []*node) *watcher {
 	for _, n := range nodes {
 		w.done.Go(func() {
 			for ctx.Err() == nil {
-				// A member that restarts answers when it is back: that is fine.
+				// A restarting member answers late, which is harmless.
 				if i, err := n.info(ctx, n.kept); err == nil && i.Role == "Leader" {
 					w.leads(leadership{i.Term, n.id, time.Now()})
 				}
@@ -57,6 +57,7 @@ func startWatch(ctx context.Context, nodes []*node) *watcher {
 	return w
 }
 
+// leads records l, unless the leader of its term is already known.
 func (w *watcher) leads(l leadership) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -66,7 +67,7 @@ func (w *watcher) leads(l leadership) {
 	}
 }
 
-// leader is who leads as far as is known, "" before anybody does.
+// leader returns the most recently observed leader, or "" if there is none yet.
 func (w *watcher) leader() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -76,8 +77,8 @@ func (w *watcher) leader() string {
 	return w.leaders[len(w.leaders)-1].Member
 }
 
-// handoffs are the changes of leadership since a moment, as far as they were seen:
-// who leads for less than lookEvery may be missed. Who was elected again is none.
+// handoffs returns the changes of leader observed after since, not counting re-elections. It may miss a leader that
+// lasts for less than the polling interval.
 func (w *watcher) handoffs(since time.Time) []leadership {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -90,7 +91,7 @@ func (w *watcher) handoffs(since time.Time) []leadership {
 	return found
 }
 
-// end stops looking. A nil watcher never began.
+// end stops polling. It does nothing if w is nil.
 func (w *watcher) end() {
 	if w == nil {
 		return
@@ -169,8 +170,7 @@ func (w *watcher) note(e httpapi.Event) {
 	}
 }
 
-// turns are the members in the order in which they were done, and when each was
-// granted its turn.
+// turns returns the members in the order in which they finished, and the time at which each was granted its turn.
 func (w *watcher) turns() (order []string, granted map[string]time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -186,7 +186,7 @@ func (w *watcher) turns() (order []string, granted map[string]time.Time) {
 	return order, granted
 }
 
-// ledAt is who led at a moment.
+// ledAt returns the member that was the leader at the given time.
 func (w *watcher) ledAt(at time.Time) string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -201,7 +201,7 @@ func (w *watcher) ledAt(at time.Time) string {
 
 var errNoStatus = errors.New("nobody told how far it is")
 
-// status returns what is known of the run.
+// status returns the latest status, or errNoStatus if no run has been observed.
 func (w *watcher) status() (*upgrade.Status, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -211,8 +211,7 @@ func (w *watcher) status() (*upgrade.Status, error) {
 	return w.latest, nil
 }
 
-// A picture is what there is to see at a moment: a headline, and a line for each
-// member.
+// A picture is one state of the progress table: a headline, a row for each member, and a footer.
 type picture struct {
 	head    string
 	members []row
@@ -245,6 +244,7 @@ func (d *demo) picture(now time.Time) picture {
 	return p
 }
 
+// rowOf returns the row of member m in the progress table.
 func rowOf(s *upgrade.Status, m upgrade.StatusMember, now time.Time) row {
 	r := row{sign: " ", id: m.ID, role: m.Role, version: m.Version, state: m.State}
 	switch tracking.State(m.State) {
@@ -281,11 +281,11 @@ func rowOf(s *upgrade.Status, m upgrade.StatusMember, now time.Time) row {
 	return r
 }
 
-// newClient returns one that asks all members.
+// newClient returns an upgrade API client that can use any member.
 func (d *demo) newClient() (*httpapi.Client, error) {
 	n := d.nodes[0]
 	c := httpapi.ClientConfig{HTTP: d.client(true), Auth: n.caller.Authorize}
-	c.HTTP.Timeout = 0 // its own limits are better
+	c.HTTP.Timeout = 0 // the API client sets its own time limits
 	for _, n := range d.nodes {
 		c.Servers = append(c.Servers, n.url)
 	}

@@ -18,8 +18,8 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/web"
 )
 
-// enter has this member added to the cluster if it is one that joins later, and
-// does not belong to it yet. Any other member can do that.
+// enter asks the other members to add this one to the cluster, and retries until one does or ctx is done. It does
+// nothing unless this member is marked "later" and has not joined yet.
 func (s *server) enter(ctx context.Context) {
 	self, _ := s.members.get(s.id)
 	if conf := s.node.Raft().GetConfiguration(); conf.Error() != nil || !self.later || slices.ContainsFunc(conf.Configuration().Servers, func(m raft.Server) bool {
@@ -67,7 +67,7 @@ func (s *server) askToEnter(ctx context.Context, client *http.Client, m member) 
 	return nil
 }
 
-// forAdmin refuses whoever may only look.
+// forAdmin wraps f to reject read-only users with 403.
 func (a *api) forAdmin(f func(w http.ResponseWriter, r *http.Request, user string)) func(w http.ResponseWriter, r *http.Request, user string) {
 	return func(w http.ResponseWriter, r *http.Request, user string) {
 		if user != web.DefaultUser {
@@ -78,7 +78,7 @@ func (a *api) forAdmin(f func(w http.ResponseWriter, r *http.Request, user strin
 	}
 }
 
-// A clusterMember is one in the answer to GET members.
+// A clusterMember is an entry in the response to GET /api/v3/members.
 type clusterMember struct {
 	ID      string `json:"id"`
 	Role    string `json:"role"` // leader, voter or non-voter
@@ -92,20 +92,18 @@ type clusterView struct {
 	Members []clusterMember `json:"members"`
 	By      string          `json:"by"`
 
-	// InTouch says that By has heard from the leader. If not, the others are healthy or
-	// not as far as it knows: one that has just started knows nothing. Nil if a server of an
-	// earlier version does not say.
+	// InTouch reports whether By has heard from the leader. If not, the health of the other members may be stale, or
+	// unknown right after a start. It is nil in the responses of older versions.
 	InTouch *bool `json:"in_touch"`
 
-	// Apart are members that have answered a client, and were not in touch.
+	// Apart lists the members that responded to the client but had no contact with the leader.
 	Apart []string `json:"-"`
 }
 
-// cluster lists the members that belong to the cluster now, as far as this one knows if
-// it is not in touch.
+// cluster serves the list of members. Without contact to the leader, it serves this member's local view.
 func (a *api) cluster(w http.ResponseWriter, r *http.Request, _ string) {
 	ctx, cancel := context.WithTimeout(r.Context(), time.Second)
-	inTouch := a.node.Barrier(ctx) == nil // a change that was just made may not have come here yet
+	inTouch := a.node.Barrier(ctx) == nil // also waits for a recent membership change to arrive
 	cancel()
 	conf := a.node.Raft().GetConfiguration()
 	known, err := a.node.Membership().Members(r.Context())
@@ -133,7 +131,7 @@ func (a *api) cluster(w http.ResponseWriter, r *http.Request, _ string) {
 	web.Reply(w, http.StatusOK, clusterView{Members: list, By: a.id, InTouch: &inTouch})
 }
 
-// admit adds a member that this one was told of, as a voter.
+// admit adds a voter to the cluster. It must be listed in this server's --member flags.
 func (a *api) admit(w http.ResponseWriter, r *http.Request, _ string) {
 	m, ok := a.members.get(r.PathValue("id"))
 	if !ok {
@@ -149,8 +147,8 @@ func (a *api) admit(w http.ResponseWriter, r *http.Request, _ string) {
 	web.Reply(w, http.StatusNoContent, nil)
 }
 
-// dismiss removes another member from the cluster: one whose data are damaged
-// joins anew after that, and one that is gone for good is no longer waited for.
+// dismiss removes another member from the cluster, so that a damaged one can rejoin with empty data, or a permanently
+// lost one no longer counts.
 func (a *api) dismiss(w http.ResponseWriter, r *http.Request, _ string) {
 	id := r.PathValue("id")
 	if id == a.id {
@@ -166,15 +164,15 @@ func (a *api) dismiss(w http.ResponseWriter, r *http.Request, _ string) {
 	web.Reply(w, http.StatusNoContent, nil)
 }
 
-// mendable says, for a member whose data are damaged, what to type to get them from the
-// others.
+// mendable adds the commands for restoring a replica from the other members to an error about damaged raft data. It
+// returns other errors unchanged.
 func (s *server) mendable(err error) error {
 	if !errors.Is(err, raftnode.ErrDamaged) || len(s.members) < 2 {
 		return err
 	}
 	self, _ := s.members.get(s.id)
 	dir := filepath.Join(s.dir, "raft")
-	what, _, _ := strings.Cut(err.Error(), "; the other members have them") // the rest is for programs
+	what, _, _ := strings.Cut(err.Error(), "; the other members have them") // drop the library's generic advice
 	return fmt.Errorf(`%s
 The other members have them. To get them from there:
   %s members remove %s   # where another member runs

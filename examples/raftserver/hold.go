@@ -16,12 +16,12 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// holdVariable names the socket of a test that wants to stop this program in the
-// middle of an upgrade. It is not set otherwise, and nothing here happens then.
+// holdVariable is the environment variable with the Unix socket of a test that pauses this server during an upgrade. If
+// it is unset, no hook is wrapped.
 const holdVariable = "RAFTKVD_HOLD"
 
-// held returns c with everything that the host gives to an upgrade asking a test
-// first, if there is one: hooks, leadership, and each write of the record.
+// held wraps the hooks, leadership transfers and record writes of c so that each first waits for a test's permission.
+// Outside tests it returns c unchanged.
 func held(c upgrade.Config) upgrade.Config {
 	h := holder{socket: os.Getenv(holdVariable), member: string(c.Cluster.Self())}
 	if h.socket == "" {
@@ -52,7 +52,7 @@ func held(c upgrade.Config) upgrade.Config {
 	return c
 }
 
-// snapshotVariable is the interval at which a test wants snapshots. It is not set otherwise.
+// snapshotVariable is the environment variable in which a test sets an interval for snapshots.
 const snapshotVariable = "RAFTKVD_SNAPSHOTS"
 
 // snapshotForTest asks r for snapshots until it shuts down, if a test wants that.
@@ -63,11 +63,11 @@ func snapshotForTest(r *raft.Raft) {
 	}
 }
 
-// A holder asks a test whether this member may go on.
+// A holder lets a test pause a member before each step of an upgrade.
 type holder struct{ socket, member string }
 
-// returns reports whether this member comes back from its restart: before that it is
-// only looked at.
+// returns reports whether the record shows this member as restarting or rejoining. Earlier calls of Ready are routine
+// health checks.
 func (h holder) returns(ctx context.Context, record tracking.Store) bool {
 	data, _, err := record.Load(ctx, tracking.KeyRun)
 	if err != nil {
@@ -78,8 +78,8 @@ func (h holder) returns(ctx context.Context, record tracking.Store) bool {
 	return err == nil && t != nil && (t.State == tracking.Restarting || t.State == tracking.Rejoining)
 }
 
-// ask tells what this member is about to do, and about whom, and returns when it
-// may: at once if nobody listens.
+// ask sends the test the next step and the member that it concerns, and waits for permission to continue. It returns at
+// once if no test is listening.
 func (h holder) ask(ctx context.Context, what, whom string) {
 	c, err := net.Dial("unix", h.socket)
 	if err != nil {
@@ -88,11 +88,10 @@ func (h holder) ask(ctx context.Context, what, whom string) {
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { c.Close() })()
 	fmt.Fprintf(c, "%s %s %s\n", h.member, what, whom)
-	c.Read(make([]byte, 1)) // or the end of the test
+	c.Read(make([]byte, 1)) // also returns when the test ends
 }
 
-// A heldStore asks before each write of the record that moves a turn, by the
-// state that the turn gets.
+// A heldStore pauses before each write to the record that changes a turn. The step is named after the turn's new state.
 type heldStore struct {
 	tracking.Store
 	holder
@@ -106,6 +105,8 @@ func (s *heldStore) Swap(ctx context.Context, key string, old tracking.Revision,
 	return s.Store.Swap(ctx, key, old, value)
 }
 
+// moved compares the old and new values of a key. It waits for the test's permission for each turn that changes its
+// state, ends or reports its result.
 func (s *heldStore) moved(ctx context.Context, key string, before, after []byte) {
 	if key != tracking.KeyRun {
 		was, _ := tracking.DecodeReport(before)
@@ -129,7 +130,7 @@ func (s *heldStore) moved(ctx context.Context, key string, before, after []byte)
 	}
 }
 
-// A heldCluster asks before leadership goes to another member.
+// A heldCluster pauses before each leadership transfer.
 type heldCluster struct {
 	*raftcluster.Member // not the interface, which would hide the replica from the upgrade
 	holder

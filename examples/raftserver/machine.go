@@ -23,7 +23,7 @@ import (
 type machine struct {
 	mu   sync.RWMutex
 	data map[string]string
-	sum  checksum // of data; it is not stored, since Restore computes it
+	sum  checksum // checksum of data; not persisted, since Restore recomputes it
 
 	spoil func(value string) (string, error) // returns the value unchanged, except in tests and the demo
 }
@@ -36,7 +36,7 @@ func newMachine(spoil func(value string) (string, error)) *machine {
 func (m *machine) Apply(l *raft.Log) any {
 	c, err := parseChange(l.Data)
 	if err != nil {
-		return err // on every member alike
+		return err // the same on every member
 	}
 	if c.value, err = m.spoil(c.value); err != nil {
 		return err
@@ -109,8 +109,8 @@ func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
 	return &snapshot{maps.Clone(m.data)}, nil
 }
 
-// A snapshot is a machine at one moment: the number of keys, and keys and values
-// by turns, each with its length.
+// A snapshot is a copy of the state. It is stored as the number of keys, followed by each key and its value, both with
+// a length prefix.
 type snapshot struct {
 	data map[string]string
 }

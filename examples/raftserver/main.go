@@ -1,7 +1,6 @@
-// Command raftserver is raftkvd, a small key-value store over HTTP that a few
-// servers keep together by hashicorp/raft, and that replaces its own program one
-// member at a time, the leader last. Its wiring of the library is in upgrade.go;
-// its subcommand demo shows an upgrade of a whole cluster from beginning to end.
+// Command raftserver is raftkvd, a small HTTP key-value store replicated with hashicorp/raft. It upgrades itself one
+// member at a time, the leader last. upgrade.go connects it to the library, and the subcommand "demo" upgrades a whole
+// cluster.
 package main
 
 import (
@@ -18,10 +17,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// Set when the program is linked.
+// Set by the linker.
 var (
 	version = "1.0.0-dev"
-	spoilt  = "" // in which way this version is no good: a spoil.Way, for tests and the demo
+	spoilt  = "" // the spoil.Way of a faulty release, for tests and the demo
 )
 
 const product = "raftkvd"
@@ -29,7 +28,7 @@ const product = "raftkvd"
 func identity() upgrade.Identity { return upgrade.Identity{Product: product, Version: version} }
 
 func main() {
-	upgrade.Probe(identity()) // first of all: a predecessor may be asking who we are
+	upgrade.Probe(identity()) // must come first: the previous binary may be probing this one's version
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	root := &cobra.Command{
@@ -37,7 +36,7 @@ func main() {
 		Short:        "A small replicated key-value store that upgrades itself",
 		SilenceUsage: true,
 	}
-	root.SetErrPrefix("error:") // as the upgrade commands have it
+	root.SetErrPrefix("error:") // consistent with the upgrade commands
 	root.SetFlagErrorFunc(upgradecmd.FlagError)
 	root.AddCommand(serveCommand(), demoCommand(), upgradeCommand(), membersCommand(), web.TokenCommand(dataDir(), "RAFTKVD_DATA"), &cobra.Command{
 		Use:   "version",
@@ -52,9 +51,8 @@ func main() {
 
 func upgradeCommand() *cobra.Command { return upgradecmd.New(commands()) }
 
-// commands is how "raftkvd upgrade" and "raftkvd members" find a server and log in: they look
-// into the data directory of a member (RAFTKVD_DATA, or raftkvd-data here) for where the
-// members are and who may use them.
+// commands returns the configuration of "raftkvd upgrade" and "raftkvd members". They read the members' URLs and the
+// credentials from a member's data directory: $RAFTKVD_DATA, or ./raftkvd-data.
 func commands() upgradecmd.Config {
 	endpoints := web.Endpoints(dataDir())
 	if endpoints == nil {

@@ -12,17 +12,16 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/web"
 )
 
-// Members are the members of the cluster as they were told at the start. Which of
-// them belong to it is decided in the cluster itself.
+// members lists the servers from the --member flags. The raft configuration decides which of them belong to the
+// cluster.
 type members []member
 
 type member struct {
 	id   string
 	peer string // host:port for the other members
-	url  string // of the API
+	url  string // URL of the API
 
-	// later is a member that is not there when the cluster begins: it joins when
-	// it is started first.
+	// later marks a member that is not part of the initial cluster, and joins on its first start.
 	later bool
 }
 
@@ -68,7 +67,7 @@ func parseMember(text string) (m member, err error) {
 	return m, web.CheckURL(m.url, "https")
 }
 
-// oneByOne writes a list of members as it has to be given.
+// oneByOne rewrites a list of several members as separate --member flags, to suggest in an error message.
 func oneByOne(list string) string {
 	var flags []string
 	for _, part := range strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ';' || unicode.IsSpace(r) }) {
@@ -90,7 +89,7 @@ func (ms members) get(id string) (member, bool) {
 	return member{}, false
 }
 
-// servers is the first configuration of the cluster.
+// servers returns the initial raft configuration.
 func (ms members) servers() (list []raft.Server) {
 	for _, m := range ms {
 		if !m.later {
@@ -100,8 +99,8 @@ func (ms members) servers() (list []raft.Server) {
 	return list
 }
 
-// first is what the member id begins with: the first configuration of the cluster,
-// or, if it joins later, whom it lets in until it knows better.
+// first returns the initial raft configuration for member id. For a member that joins later, it instead returns the
+// peers to trust until it has received the configuration.
 func (ms members) first(id string) (first []raft.Server, trust []raft.ServerID) {
 	first = ms.servers()
 	if self, _ := ms.get(id); !self.later {
@@ -113,13 +112,13 @@ func (ms members) first(id string) (first []raft.Server, trust []raft.ServerID) 
 	return nil, trust
 }
 
-// apiURL is where the API of a member of the cluster is, "" if nobody said so.
+// apiURL returns the API URL of a raft server, or "" if no --member flag names it.
 func (ms members) apiURL(s raft.Server) string {
 	m, _ := ms.get(string(s.ID))
 	return m.url
 }
 
-// urls of all APIs, that of self first.
+// urls returns the API URLs of all members, starting with that of self.
 func (ms members) urls(self string) []string {
 	urls := []string{}
 	for _, m := range ms {
@@ -132,14 +131,13 @@ func (ms members) urls(self string) []string {
 	return urls
 }
 
-// peer is where a member listens for the others.
+// peer returns the address at which the other members reach member id.
 func (ms members) peer(id string) string {
 	m, _ := ms.get(id)
 	return m.peer
 }
 
-// raft returns raft's configuration. A member alone has nobody to wait for before
-// it leads.
+// raft returns the raft settings. A single member gets short timeouts, so that it elects itself at once.
 func (ms members) raft() *raft.Config {
 	c := raft.DefaultConfig()
 	if len(ms) == 1 {

@@ -17,7 +17,7 @@ import (
 
 const membersPath = "/api/v3/members"
 
-// membersCommand is "raftkvd members", with the login of the upgrade commands.
+// membersCommand returns the command "raftkvd members", which logs in like the upgrade commands.
 func membersCommand() *cobra.Command {
 	force := false
 	group := &cobra.Command{
@@ -79,7 +79,7 @@ longer counts for the quorum. One that still answers is removed only with --forc
 	return group
 }
 
-// removable says why a member should not be removed.
+// removable returns an error if member id is unknown or still healthy, and so should not be removed.
 func removable(members []clusterMember, id string) error {
 	i := slices.IndexFunc(members, func(m clusterMember) bool { return m.ID == id })
 	if i < 0 {
@@ -95,6 +95,7 @@ func removable(members []clusterMember, id string) error {
 	return nil
 }
 
+// list prints the table of members, with advice about those that have no contact with the leader.
 func list(cmd *cobra.Command, now clusterView) error {
 	w := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "MEMBER\tROLE\tSTATE\tPEERS\tAPI")

@@ -12,15 +12,15 @@ import (
 )
 
 const (
-	// lookTime is how long the members have to say who is there.
+	// lookTime limits the whole query for the list of members.
 	lookTime = 10 * time.Second
-	// lookNext is how long a member has before the next one is asked too.
+	// lookNext is how long to wait for one server before also asking the next.
 	lookNext = time.Second
-	// lookMore is how long the others have once one has answered that is not in touch.
+	// lookMore is how long to wait for a better answer after one from a server without contact to the leader.
 	lookMore = 3 * time.Second
 )
 
-// isInTouch reports whether the member that says this knows how the others are.
+// isInTouch reports whether the view comes from a member that has contact with the leader, and so is up to date.
 func (v clusterView) isInTouch() bool {
 	if v.InTouch != nil {
 		return *v.InTouch
@@ -29,17 +29,17 @@ func (v clusterView) isInTouch() bool {
 	return leads && slices.ContainsFunc(v.Members, func(m clusterMember) bool { return m.Healthy })
 }
 
-// A sight is what a server has answered.
+// A sight is one server's response to a request for the members.
 type sight struct {
-	from int // which of them
+	from int // index of the server
 	view clusterView
 	err  error
 }
 
-// look asks the servers of c who the members are, and returns what the first says that is in
-// touch with the leader. None that hangs is waited for: the next one is asked besides. If none
-// is in touch, it returns what the first of c knows, and whoever has answered is healthy. The
-// configuration that it returns begins with the server that said so.
+// look asks the servers of c for the members, and returns the first view from a server that has contact with the
+// leader. If a server is slow, the next one is asked concurrently. If none has contact, it returns the view of the
+// first server in c that responded, with all responders marked healthy. The returned configuration lists the chosen
+// server first.
 func look(ctx context.Context, c httpapi.ClientConfig) (clusterView, httpapi.ClientConfig, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookTime)
 	defer cancel()
@@ -99,13 +99,14 @@ func look(ctx context.Context, c httpapi.ClientConfig) (clusterView, httpapi.Cli
 	return best.view, startingWith(c, best.from), nil
 }
 
-// startingWith is c with one of its servers before the others.
+// startingWith returns c with its i-th server moved to the front.
 func startingWith(c httpapi.ClientConfig, i int) httpapi.ClientConfig {
 	c.Servers = append([]string{c.Servers[i]}, slices.Delete(slices.Clone(c.Servers), i, i+1)...)
 	return c
 }
 
-// refusal is why nobody says who the members are: the "no" of a server, if there is one.
+// refusal picks the error to report when all servers failed: the first error response other than 503, or else all
+// errors joined.
 func refusal(failed []sight) error {
 	var errs []error
 	for _, a := range failed {

@@ -9,8 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// restarts are the ways in which a member starts over with a new program. It is
-// never handed over: two processes cannot have the log of one member.
+// restarts are the valid values of --restart. Hand-over is not offered, because two processes cannot share a raft log.
 var restarts = []string{"exec", "exit"}
 
 func (s *server) checkRestart() error {
@@ -20,7 +19,7 @@ func (s *server) checkRestart() error {
 	return nil
 }
 
-// method is how the member starts over.
+// method returns the restart method that --restart selects.
 func (s *server) method(sockets *restart.Sockets) restart.Method {
 	if s.restart == "exit" {
 		return restart.Exit(restart.ExitConfig{Trust: s.supervised, Sockets: sockets})
@@ -28,10 +27,10 @@ func (s *server) method(sockets *restart.Sockets) restart.Method {
 	return sockets.Exec()
 }
 
-// watch is whether a new program needs somebody to watch it.
+// watch returns the watchdog mode, which is off with --supervised.
 func (s *server) watch() upgrade.Watch {
 	if s.supervised {
-		return upgrade.WatchNever // a supervisor may not be seen from here
+		return upgrade.WatchNever // the library cannot detect every supervisor
 	}
 	return upgrade.WatchAuto
 }

@@ -23,10 +23,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// A server is raftkvd while it serves.
+// A server holds the settings and the state of "raftkvd serve".
 type server struct {
 	id            string
-	dir           string // where all of its data lies
+	dir           string // data directory
 	listen        string // for clients
 	listenPeers   string // for the other members
 	memberTexts   []string
@@ -49,15 +49,15 @@ type server struct {
 	spoilt  *spoil.Program
 	keys    []archive.PublicKey
 	auth    *web.Accounts
-	tls     *tls.Config // own certificate, and who signs those of the members
+	tls     *tls.Config // this member's certificate and the members' CA
 	members members
-	url     string // of its API, as the others know it
+	url     string // advertised URL of the API
 	machine *machine
 	node    *raftnode.Node
 	http    *http.Server
 }
 
-// serveHelp is what it takes to start a cluster by hand.
+// serveHelp explains how to start a cluster manually.
 const serveHelp = `Be a member: serve keys and values, and upgrades of this program.
 
 Every member has a directory of its own, with its certificate, its data and a copy
@@ -137,7 +137,8 @@ func serveCommand() *cobra.Command {
 
 // serve runs the member until ctx is done or it replaces itself.
 func (s *server) serve(ctx context.Context) (err error) {
-	if s.spoilt, err = spoil.New(strings.TrimSpace(spoilt), s.log.Error); err != nil { // good, but in tests and the demo
+	// Only tests and the demo set a fault.
+	if s.spoilt, err = spoil.New(strings.TrimSpace(spoilt), s.log.Error); err != nil {
 		return err
 	}
 	if err := s.spoilt.Begin(); err != nil {
@@ -147,7 +148,7 @@ func (s *server) serve(ctx context.Context) (err error) {
 	if err != nil {
 		s.log.Warn("the server is serving, but cannot upgrade itself", "error", err)
 	}
-	defer started.AskedToEndBy(ctx)() // by a signal: no start that failed
+	defer started.AskedToEndBy(ctx)() // a stop by signal does not count as a failed start
 	if err := s.spoilt.Booted(ctx); err != nil {
 		return err
 	}
@@ -203,7 +204,7 @@ func (s *server) serve(ctx context.Context) (err error) {
 	})
 }
 
-// open reads the settings, and what lies in the data directory.
+// open validates the settings, creates the data directory and loads the accounts.
 func (s *server) open() (err error) {
 	if err := s.settings(); err != nil {
 		return web.Misused(err)
@@ -218,14 +219,14 @@ func (s *server) open() (err error) {
 	return err
 }
 
-// stop is for the end of the process; Stop of an upgrade is the node's own Close.
+// stop closes the raft node when the process exits. An upgrade calls the node's Close directly, as its Stop hook.
 func (s *server) stop() error {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	return s.node.Close(ctx)
 }
 
-// ready says whether this program serves: it answers its own API.
+// ready is the Ready hook. It returns nil if the server answers a request to its own API.
 func (s *server) ready(ctx context.Context) error {
 	if err := s.spoilt.Ready(); err != nil {
 		return err
@@ -233,7 +234,7 @@ func (s *server) ready(ctx context.Context) error {
 	return s.auth.Answers(ctx, s.url)
 }
 
-// allow lets users do everything but what only members ask of each other.
+// allow authorizes upgrade requests on the client port, where the routes between members are forbidden.
 func (s *server) allow(r *http.Request, right httpapi.Right) error {
 	if right == httpapi.RightPeer {
 		return errors.New("this route is only for members, on their own port")
@@ -241,8 +242,8 @@ func (s *server) allow(r *http.Request, right httpapi.Right) error {
 	return s.auth.May(r, right)
 }
 
-// membersOnly is for the port for members: whoever gets there has shown the
-// certificate of one.
+// membersOnly authorizes upgrade requests on the members' port, and allows only the routes between members. Mutual TLS
+// has already authenticated the caller.
 func membersOnly(_ *http.Request, right httpapi.Right) error {
 	if right != httpapi.RightPeer {
 		return errors.New("this route is not available between members")

@@ -13,8 +13,8 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/web"
 )
 
-// settings reads keys, certificates and who the members are. It refuses what would keep
-// the member from its cluster, or make it one of its own.
+// settings validates the flags, and loads the keys, certificates and list of members. It rejects settings with which
+// the member could not join its cluster, or would form a separate one.
 func (s *server) settings() (err error) {
 	if err := s.checkRestart(); err != nil {
 		return err
@@ -96,8 +96,7 @@ func host(address string) string {
 	return u.Host
 }
 
-// signed reports whether an authority of the members has signed the certificate of this
-// one. Whether it is valid today is no matter of settings.
+// signed reports whether the certificate in c was issued by one of c.RootCAs. It ignores expiry.
 func signed(c *tls.Config) bool {
 	own := c.Certificates[0]
 	between := x509.NewCertPool()

@@ -12,8 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// join makes the server a member of its cluster. The socket for the other members
-// lives on when the program is replaced.
+// join opens the raft node. Its listening socket stays open when the binary is replaced.
 func (s *server) join(ctx context.Context, sockets *restart.Sockets, peers http.Handler) error {
 	l, err := raftnode.Listen(ctx, sockets.File, "peers", s.listenPeers)
 	if err != nil {
@@ -30,8 +29,8 @@ func (s *server) join(ctx context.Context, sockets *restart.Sockets, peers http.
 	return s.mendable(err)
 }
 
-// upgrades makes the server upgradable: Run of the Orchestrator it returns takes
-// the part of this member, and the API for it is mounted on mux.
+// upgrades creates the Orchestrator, and mounts the upgrade API on mux for clients and on peers for members. The caller
+// must call the Orchestrator's Run.
 func (s *server) upgrades(mux, peers *http.ServeMux, started *upgrade.Started, sockets *restart.Sockets) (*upgrade.Orchestrator, error) {
 	archives, err := archive.OpenDir(filepath.Join(s.dir, "archives"))
 	if err != nil {
@@ -43,7 +42,7 @@ func (s *server) upgrades(mux, peers *http.ServeMux, started *upgrade.Started, s
 		Cluster:    s.node.Membership(),
 		Tracking:   s.node.Tracking(),
 		PeerClient: s.node.PeerClient(),
-		Restart:    s.method(sockets), // sockets.Exec(), unless a flag says otherwise
+		Restart:    s.method(sockets), // sockets.Exec() by default
 		Drain:      sockets.Drain,
 		Stop:       s.node.Close,
 		Ready:      s.ready, Startable: s.startable(), Ended: s.ended, Notify: s.monitoring.Notify(),
@@ -63,7 +62,7 @@ func (s *server) upgrades(mux, peers *http.ServeMux, started *upgrade.Started, s
 		Draining:  sockets.Draining,
 		Logger:    s.log.Named("api"),
 		Page:      true,
-		Origins:   s.members.urls(s.id), // the page goes on through the others
+		Origins:   s.members.urls(s.id), // lets the status page fail over to other members
 	}
 	api, err := httpapi.New(c)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/web"
 )
 
-// api serves the key-value store, the server's own facts, and tokens.
+// api serves the key-value store, server information and tokens.
 type api struct {
 	store *store
 	auth  *web.Accounts
@@ -64,7 +64,7 @@ func (a *api) delete(w http.ResponseWriter, r *http.Request, _ string) {
 	web.Reply(w, http.StatusNoContent, nil)
 }
 
-// statusOf is the HTTP status for an error of the store.
+// statusOf returns the HTTP status for an error of the store.
 func statusOf(err error) int {
 	if errors.Is(err, errNotText) {
 		return http.StatusBadRequest

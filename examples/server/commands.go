@@ -12,9 +12,9 @@ import (
 
 func dataDir() string { return cmp.Or(os.Getenv("KVD_DATA"), "kvd-data") }
 
-// upgradeCommand is "kvd upgrade": the library's commands, with our own login.
-// They look into the data directory of the server (KVD_DATA, or kvd-data here)
-// for where it is and who may use it; --endpoint and --token-file go before that.
+// upgradeCommand returns "kvd upgrade": the library's commands with kvd's own login. They read the URL and the
+// credentials from the server's data directory ($KVD_DATA, or ./kvd-data), unless --endpoint and --token-file override
+// them.
 func upgradeCommand() *cobra.Command {
 	data := dataDir()
 	endpoints := web.Endpoints(data)

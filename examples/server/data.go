@@ -17,15 +17,14 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/datacopy"
 )
 
-// The data change with the versions. Format 1 is lines alone; from 2 on the first
-// line says which format follows. A version reads its own format, and brings older
-// data to it at its start. Before it opens them, at its first start on trial, package
-// datacopy keeps a copy of them for the version that ran before.
+// The data format can change between versions. Format 1 has no header; from format 2 on, the first line names the
+// format. A version migrates older data to its own format when it starts. Before that, on the first start of its trial,
+// package datacopy saves a copy of the data for a rollback.
 
 // errUnreadable is wrapped by the error for data that this version cannot read.
 var errUnreadable = fmt.Errorf("%w: they are not whole, or of another version", datacopy.ErrUnreadable)
 
-// header is the first line of the data in a format.
+// header returns the first line of a data file in the given format.
 func header(format int) string {
 	if format == 1 {
 		return ""
@@ -33,7 +32,7 @@ func header(format int) string {
 	return fmt.Sprintf("{\"format\":%d}\n", format)
 }
 
-// formatOf is the format of the data at path; 0 if there are none.
+// formatOf returns the format of the data file at path, or 0 if the file is missing.
 func formatOf(path string) (int, error) {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -45,7 +44,7 @@ func formatOf(path string) (int, error) {
 	defer f.Close()
 	line, err := bufio.NewReader(f).ReadBytes('\n')
 	if errors.Is(err, io.EOF) {
-		return 1, nil // nothing whole in it
+		return 1, nil // no complete line yet
 	}
 	if err != nil {
 		return 0, err
@@ -61,9 +60,8 @@ func formatOf(path string) (int, error) {
 
 func (s *server) dataPath() string { return filepath.Join(s.dir, "kv.log") }
 
-// openData opens the data. On trial it keeps a copy of them first; put back, it
-// sees to it that they are such that it can read them; newer than they are, it
-// brings them to its own format.
+// openData opens the store, and migrates it if it has an older format. Before that, it saves a copy of the data if this
+// binary is on trial, or ensures that the data is readable if it was rolled back to.
 func (s *server) openData(ctx context.Context, started *upgrade.Started) (err error) {
 	if s.format, err = strconv.Atoi(format); err != nil {
 		return fmt.Errorf("this version was linked with the format %q: %w", format, err)
@@ -78,7 +76,7 @@ func (s *server) openData(ctx context.Context, started *upgrade.Started) (err er
 	there, err := formatOf(s.dataPath())
 	older := 0 < there && there < s.format
 	if err == nil && older && s.noWayBack {
-		// Before the data change: from here on the version before is not put back.
+		// Forbid a rollback before the migration changes the data.
 		if err = started.NoWayBack(ctx); err == nil {
 			err = s.copies.ForgetCopies()
 		}
@@ -92,20 +90,20 @@ func (s *server) openData(ctx context.Context, started *upgrade.Started) (err er
 	if err != nil {
 		return s.unreadable(err, started.UpgradedFrom != "")
 	}
-	if started.UpgradedFrom == "" { // else clients wait, and the program before has seen to it
+	if started.UpgradedFrom == "" { // in an upgrade, clients are waiting and the previous binary has compacted
 		s.compact()
 	}
 	return nil
 }
 
-// compact shortens the next start. If it fails, that takes longer, and nothing is lost.
+// compact compacts the data file to speed up the next start. A failure loses no data, so it is only logged.
 func (s *server) compact() {
 	if err := s.store.compact(); err != nil {
 		s.log.Warn("compact the data", "error", err)
 	}
 }
 
-// newCopies are the copies of the data, which this version judges.
+// newCopies returns the manager of the data copies for rollbacks, with this version's checks of the format.
 func (s *server) newCopies() *datacopy.Data {
 	return datacopy.New(datacopy.Config{
 		Path: s.dataPath(), Version: version, Logger: s.log, NoCopy: s.noWayBack,
@@ -117,8 +115,8 @@ func (s *server) newCopies() *datacopy.Data {
 	})
 }
 
-// check says why data cannot be read that are to be of that format, or of an older one.
-// It changes nothing.
+// check returns an error if the data file at path is damaged, or has a newer format than the given one. It changes
+// nothing.
 func check(path string, format int) error {
 	there, err := formatOf(path)
 	if err != nil {
@@ -139,8 +137,7 @@ func check(path string, format int) error {
 	return err
 }
 
-// migrate brings the data to the format of this version, so that a crash leaves
-// the old ones or the new ones whole.
+// migrate atomically rewrites the data file in this version's format.
 func (s *server) migrate(from int) error {
 	old, err := openStore(s.dataPath(), from)
 	if err != nil {
@@ -151,10 +148,10 @@ func (s *server) migrate(from int) error {
 	return web.WriteWhole(s.dataPath(), (&store{format: s.format, data: old.data}).snapshot())
 }
 
-// unreadable is err, which kept the data from being opened, with what to do.
+// unreadable adds the directory to an error from opening the data, and recovery advice if the operator has to act.
 func (s *server) unreadable(err error, onTrial bool) error {
 	err = fmt.Errorf("in %s: %w", s.dir, err)
-	if !errors.Is(err, errUnreadable) || onTrial { // that one is put back
+	if !errors.Is(err, errUnreadable) || onTrial { // a binary on trial is rolled back automatically
 		return err
 	}
 	if c, found := s.copies.CopyFor(version); found {
@@ -163,8 +160,7 @@ func (s *server) unreadable(err error, onTrial bool) error {
 	return fmt.Errorf("%w; put a backup in their place, or start the version that wrote them", err)
 }
 
-// release lets go of what two servers cannot have at once: for the next program,
-// which is started beside this one.
+// release closes the data and the record before a hand-over, because two processes cannot have them open at once.
 func (s *server) release(ctx context.Context) error {
 	if err := errors.Join(s.copies.Leave(), s.stop(ctx), s.record.Close()); err != nil {
 		return errors.Join(err, s.reacquire(ctx))
@@ -172,9 +168,9 @@ func (s *server) release(ctx context.Context) error {
 	return nil
 }
 
-// reacquire takes back what release let go of: the next program came to nothing.
+// reacquire reopens the record and the data after a hand-over has failed.
 func (s *server) reacquire(context.Context) error {
-	if err := s.record.Reopen(); err != nil { // nobody else has the data then
+	if err := s.record.Reopen(); err != nil { // the record's lock also protects the data
 		return err
 	}
 	if err := s.copies.TakeBack(); err != nil {

@@ -32,7 +32,7 @@ type demo struct {
 	sum    summary
 }
 
-// summary is what the demo found; --json prints it.
+// summary holds the results of the demo. --json prints it.
 type summary struct {
 	OK            bool     `json:"ok"`
 	Problems      []string `json:"problems"`
@@ -76,7 +76,7 @@ func demoCommand() *cobra.Command {
 			}
 			if cmd.Context().Err() != nil {
 				fmt.Fprintln(cmd.ErrOrStderr(), "demo: interrupted; everything it started has ended and its files are gone")
-				cmd.SilenceErrors = true // that was the word
+				cmd.SilenceErrors = true // the message above is enough
 				return cmd.Context().Err()
 			}
 			return d.report(cmd.OutOrStdout())
@@ -89,8 +89,8 @@ func demoCommand() *cobra.Command {
 	return cmd
 }
 
-// run does everything but the report. What it started has ended when it returns,
-// unless all went well and the server is to be kept.
+// run runs the demo, except for the final report. It stops the server before it returns, unless --keep is set and the
+// demo was not interrupted.
 func (d *demo) run(ctx context.Context) (err error) {
 	if d.Dir, err = os.MkdirTemp("", "kvd-demo-"); err != nil {
 		return err
@@ -131,7 +131,7 @@ func (d *demo) run(ctx context.Context) (err error) {
 	return d.judge(ctx)
 }
 
-// build makes both versions of the server and its companion.
+// build builds both versions of kvd and of its companion kvctl.
 func (d *demo) build(ctx context.Context) error {
 	begin := time.Now()
 	platform := filepath.Join("bin", runtime.GOOS, runtime.GOARCH)
@@ -146,7 +146,7 @@ func (d *demo) build(ctx context.Context) error {
 	return nil
 }
 
-// sign makes a key, and a signed archive of the new version.
+// sign creates a release key and a signed archive of the new version.
 func (d *demo) sign(ctx context.Context) error {
 	for _, args := range [][]string{
 		{"upgrade", "keygen", "--no-password", "--out", "release"},
@@ -188,7 +188,7 @@ func (d *demo) start(ctx context.Context, flags ...string) error {
 	return err
 }
 
-// upgrade does the main job, by commands alone.
+// upgrade checks, stages, starts and watches the upgrade with the operator's commands.
 func (d *demo) upgrade(ctx context.Context) error {
 	file := "./kvd-" + demoNew + ".zip"
 	fmt.Fprintln(d.Out)
@@ -208,8 +208,7 @@ func (d *demo) upgrade(ctx context.Context) error {
 	return nil
 }
 
-// clean ends the server, and removes everything unless there is something to
-// look at.
+// clean stops the server. It removes the demo's files, unless they are needed to debug a failure.
 func (d *demo) clean(interrupted bool) {
 	if d.server != nil {
 		d.server.Stop()

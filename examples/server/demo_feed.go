@@ -23,7 +23,7 @@ const (
 	demoPoll = 300 * time.Millisecond
 )
 
-// followFeed shows releases that come by themselves: a good one, and one that crashes after it was accepted.
+// followFeed demonstrates automatic updates, with a good release and one that crashes after it was accepted.
 func (d *demo) followFeed(ctx context.Context) error {
 	begin := time.Now()
 	for _, b := range []struct {
@@ -99,7 +99,7 @@ func (d *demo) installGood(ctx context.Context) error {
 	return d.Command(ctx, "upgrade", "commit", "--yes")
 }
 
-// surviveBad publishes the bad release, and waits until that has come and gone.
+// surviveBad publishes the bad release, and waits until it has been installed, rolled back and skipped.
 func (d *demo) surviveBad(ctx context.Context) error {
 	if err := d.publish(ctx, demoBad, "Has a fault that shows only after a while."); err != nil {
 		return err
@@ -126,13 +126,13 @@ func (d *demo) surviveBad(ctx context.Context) error {
 	return d.Command(ctx, "upgrade", "available")
 }
 
-// await reads the status until it is as ok wants it, and then says what that means.
+// await polls the status until ok returns true, and then prints means. It fails after two minutes.
 func (d *demo) await(ctx context.Context, means string, ok func(upgrade.Status) bool) error {
 	limit, cancel := context.WithTimeoutCause(ctx, 2*time.Minute, errors.New("not within two minutes"))
 	defer cancel()
 	for last := []byte(nil); ; {
 		var s upgrade.Status
-		c, err := show.NewCaller(filepath.Join(d.Dir, "data")) // each time: after crashes, port 0 may give it another port
+		c, err := show.NewCaller(filepath.Join(d.Dir, "data")) // reread, since the port may change after a crash
 		if err == nil && c.Call(limit, show.Client(true, nil), http.MethodGet, "/api/v3/system/upgrade/status?view=2", "", &s) == nil {
 			if last, _ = json.Marshal(s.Feed); ok(s) {
 				fmt.Fprintln(d.Out)
@@ -148,7 +148,7 @@ func (d *demo) await(ctx context.Context, means string, ok func(upgrade.Status) 
 	}
 }
 
-// stopSuccessor ends the process that serves now. After a crash that is not the one that the demo has started.
+// stopSuccessor stops the process that is serving now, which after a crash is not the one that the demo started.
 func (d *demo) stopSuccessor() {
 	c, err := show.NewCaller(filepath.Join(d.Dir, "data"))
 	if err != nil {

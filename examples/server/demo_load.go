@@ -34,19 +34,19 @@ func askProfile(ctx context.Context, c *show.Caller) (trackingParams, error) {
 	return p.Params, err
 }
 
-// A load keeps calling a server and notes what it got.
+// A load sends requests to a server continuously, and counts the results.
 type load struct {
 	cancel context.CancelFunc
 	done   sync.WaitGroup
 
 	mu           sync.Mutex
 	sent, failed int64
-	first        string    // failure
-	last         time.Time // answer
+	first        string    // the first error
+	last         time.Time // time of the last success
 	gap          time.Duration
 }
 
-// startLoad begins to call: reads and writes, on fresh and on kept connections.
+// startLoad starts four clients that read and write, on new and on reused connections.
 func (d *demo) startLoad(ctx context.Context) (*load, error) {
 	c, err := show.NewCaller(filepath.Join(d.Dir, "data"))
 	if err != nil {
@@ -72,7 +72,7 @@ func (d *demo) startLoad(ctx context.Context) (*load, error) {
 			for ctx.Err() == nil {
 				err := c.Call(ctx, client, method, path, body, nil)
 				if ctx.Err() != nil {
-					return // the end of the demo cut it, not the server
+					return // cancelled by the demo, so not the server's fault
 				}
 				l.note(err)
 				time.Sleep(2 * time.Millisecond) // a steady load, not a flood

@@ -14,7 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/show"
 )
 
-// judge looks at what is there now, and holds it against the promises.
+// judge checks the versions, digest, PID and requests after the upgrade, and records any problem in the summary.
 func (d *demo) judge(ctx context.Context) error {
 	c, err := show.NewCaller(filepath.Join(d.Dir, "data"))
 	if err != nil {
@@ -59,7 +59,7 @@ func (d *demo) judge(ctx context.Context) error {
 	return nil
 }
 
-// report prints the summary; the error, if any, says what was not as promised.
+// report prints the summary, and returns an error that lists the problems, if any.
 func (d *demo) report(stdout io.Writer) error {
 	if d.json {
 		enc := json.NewEncoder(stdout)
@@ -97,7 +97,7 @@ func (d *demo) table() {
 	row("everything lay in", "%s, removed (keep it with --keep)", s.Dir)
 }
 
-// next says how to go on by hand.
+// next prints commands for using and removing the server that --keep leaves running.
 func (d *demo) next() {
 	data := filepath.Join(d.Dir, "data")
 	kvd := d.Program

@@ -1,6 +1,5 @@
-// Command server is kvd, a small key-value store over HTTP that can replace its
-// own program while it serves. Its wiring of the library is in upgrade.go; its
-// subcommand demo shows an upgrade from beginning to end.
+// Command server is kvd, a small HTTP key-value store that can replace its own binary while it serves. upgrade.go
+// connects it to the library, and the subcommand "demo" shows a complete upgrade.
 package main
 
 import (
@@ -17,17 +16,17 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// Set when the program is linked.
+// Set by the linker.
 var (
 	version = "1.0.0-dev"
-	format  = "1" // of the data that this version writes
-	spoilt  = ""  // in which way this version is no good: a spoil.Way, for tests
+	format  = "1" // the data format that this version writes
+	spoilt  = ""  // the spoil.Way of a faulty release, for tests and the demo
 )
 
 func identity() upgrade.Identity { return upgrade.Identity{Product: "kvd", Version: version} }
 
 func main() {
-	upgrade.Probe(identity()) // first of all: a predecessor may be asking who we are
+	upgrade.Probe(identity()) // must come first: the previous binary may be probing this one's version
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	root := &cobra.Command{
@@ -35,7 +34,7 @@ func main() {
 		Short:        "A small key-value store that upgrades itself",
 		SilenceUsage: true,
 	}
-	root.SetErrPrefix("error:") // as the upgrade commands have it
+	root.SetErrPrefix("error:") // consistent with the upgrade commands
 	root.SetFlagErrorFunc(upgradecmd.FlagError)
 	root.AddCommand(serveCommand(), demoCommand(), upgradeCommand(), web.TokenCommand(dataDir(), "KVD_DATA"), &cobra.Command{
 		Use:   "version",

@@ -10,7 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// restarts are the ways in which the server starts over with a new program.
+// restarts are the valid values of --restart.
 var restarts = []string{"exec", "hand-over", "exit"}
 
 func (s *server) checkRestart() error {
@@ -20,14 +20,14 @@ func (s *server) checkRestart() error {
 	return nil
 }
 
-// method is how the server starts over.
+// method returns the restart method that --restart selects.
 func (s *server) method(sockets *restart.Sockets) restart.Method {
 	switch s.restart {
 	case "hand-over":
 		m := sockets.HandOver(restart.HandOverConfig{Release: s.release, Reacquire: s.reacquire, Trust: s.supervised})
 		handOver := m.Restart
 		m.Restart = func(ctx context.Context, path string) error {
-			s.compact() // a hand-over drains by itself
+			s.compact() // a hand-over does its own draining, without the Drain hook
 			return handOver(ctx, path)
 		}
 		return m
@@ -37,8 +37,8 @@ func (s *server) method(sockets *restart.Sockets) restart.Method {
 	return sockets.Exec()
 }
 
-// drain compacts the data, and then lets the clients leave. That is a short pause of its
-// own; otherwise they would wait for the next program to read all the history.
+// drain returns the Drain hook, which compacts the data before it drains the sockets. Compaction pauses clients
+// briefly, but spares them the wait while the next binary replays the whole history.
 func (s *server) drain(sockets *restart.Sockets) func(context.Context) (func(), error) {
 	return func(ctx context.Context) (func(), error) {
 		s.compact()
@@ -46,10 +46,10 @@ func (s *server) drain(sockets *restart.Sockets) func(context.Context) (func(), 
 	}
 }
 
-// watch is whether a new program needs somebody to watch it.
+// watch returns the watchdog mode, which is off with --supervised.
 func (s *server) watch() upgrade.Watch {
 	if s.supervised {
-		return upgrade.WatchNever // a supervisor may not be seen from here
+		return upgrade.WatchNever // the library cannot detect every supervisor
 	}
 	return upgrade.WatchAuto
 }

@@ -23,15 +23,15 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpserver"
 )
 
-// A server is kvd while it serves.
+// A server holds the settings and the state of "kvd serve".
 type server struct {
-	dir           string // where all of its data lies
+	dir           string // data directory
 	listen        string
-	url           string // of its API
-	cert, key     string // PEM files; plain HTTP without
+	url           string // URL of the API
+	cert, key     string // PEM files; empty for plain HTTP
 	keyFiles      []string
 	keys          []archive.PublicKey
-	tls           *tls.Config // with the certificate, if there is one
+	tls           *tls.Config // nil for plain HTTP
 	allowUnsigned bool
 	restart       string // one of restarts
 	supervised    bool
@@ -42,8 +42,8 @@ type server struct {
 	startTime, confirmTimeout time.Duration
 	skipChecks                []string
 
-	format int            // of the data that this version writes
-	copies *datacopy.Data // for versions that may come back
+	format int            // the data format that this version writes
+	copies *datacopy.Data // copies of the data, for rollbacks
 
 	logging    web.Logging
 	monitoring web.Monitoring
@@ -53,7 +53,7 @@ type server struct {
 	log    hclog.Logger
 	spoilt *spoil.Program
 	auth   *web.Accounts
-	record *tracking.File // of upgrades; locked, and the data with it
+	record *tracking.File // upgrade record; its lock also protects the data
 	store  *store
 }
 
@@ -94,7 +94,7 @@ func serveCommand() *cobra.Command {
 
 // serve runs the server until ctx is done or it replaces itself.
 func (s *server) serve(ctx context.Context) (err error) {
-	if s.spoilt, err = spoil.New(spoilt, s.log.Error); err != nil { // good, but in tests
+	if s.spoilt, err = spoil.New(spoilt, s.log.Error); err != nil { // only tests and the demo set a fault
 		return err
 	}
 	if err := s.spoilt.Begin(); err != nil {
@@ -106,7 +106,7 @@ func (s *server) serve(ctx context.Context) (err error) {
 	if err := self.Boot(); err != nil {
 		return err
 	}
-	defer self.Started.AskedToEndBy(ctx)() // by a signal: no start that failed
+	defer self.Started.AskedToEndBy(ctx)() // a stop by signal does not count as a failed start
 	if err := s.spoilt.Booted(ctx); err != nil {
 		return err
 	}
@@ -138,7 +138,7 @@ func (s *server) serve(ctx context.Context) (err error) {
 	return self.Serve(ctx, srv, l)
 }
 
-// settings reads keys and certificate.
+// settings validates the flags, and loads the release keys and the certificate.
 func (s *server) settings() (err error) {
 	if err := s.checkRestart(); err != nil {
 		return err
@@ -201,13 +201,13 @@ func (s *server) scheme() string {
 	return "http"
 }
 
-// stop is called just before the program is replaced: clients have left by then.
+// stop is the Stop hook. It closes the store after the drain, just before the binary is replaced.
 func (s *server) stop(context.Context) error {
 	s.spoilt.Stop()
 	return s.store.close()
 }
 
-// ready says whether this program serves: it answers its own API.
+// ready is the Ready hook. It returns nil if the server answers a request to its own API.
 func (s *server) ready(ctx context.Context) error {
 	if err := s.spoilt.Ready(); err != nil {
 		return err

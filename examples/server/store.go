@@ -20,12 +20,12 @@ import (
 // is appended before it is answered.
 type store struct {
 	path   string
-	format int // of the file
+	format int // format of the file
 
 	mu    sync.RWMutex
 	data  map[string]string
 	file  *os.File
-	lines int // in the file
+	lines int // number of lines in the file
 }
 
 // change is one line of the file; a nil Value deletes.
@@ -34,8 +34,8 @@ type change struct {
 	Value *string `json:"value"`
 }
 
-// openStore reads the file at path, which is of that format, or creates it. A
-// last line that a crash cut short was never answered, and is dropped.
+// openStore loads or creates the data file at path, which must have the given format. A last line truncated by a crash
+// was never acknowledged, and is dropped.
 func openStore(path string, format int) (*store, error) {
 	there, err := formatOf(path)
 	if err == nil && there != format && there != 0 {
@@ -68,7 +68,7 @@ func openStore(path string, format int) (*store, error) {
 	return s, nil
 }
 
-// replay applies every whole line, and returns where the last one ends.
+// replay applies every complete line of the file. It returns the offset after the last one, and their number.
 func (s *store) replay() (good int64, lines int, err error) {
 	r := bufio.NewReader(s.file)
 	for {
@@ -91,10 +91,10 @@ func (s *store) replay() (good int64, lines int, err error) {
 	}
 }
 
-// withoutTorn returns line without the unfinished change at its beginning, if it has one.
-// Earlier versions left that behind when the disk was full; its client got an error.
+// withoutTorn strips a partially written change from the start of line. Earlier versions left such fragments when the
+// disk was full, and returned an error to the client.
 func withoutTorn(line []byte) []byte {
-	at := bytes.LastIndex(line, []byte(`{"key":`)) // within a text the quotes would be escaped
+	at := bytes.LastIndex(line, []byte(`{"key":`)) // inside a JSON string, the quotes would be escaped
 	if at <= 0 {
 		return line
 	}
@@ -106,18 +106,18 @@ func withoutTorn(line []byte) []byte {
 	return line
 }
 
-// snapshot is the text of a file with one line for each key.
+// snapshot returns the content of a data file with one line for each key.
 func (s *store) snapshot() string {
 	var b strings.Builder
 	b.WriteString(header(s.format))
 	lines := json.NewEncoder(&b)
 	for key, value := range s.data {
-		_ = lines.Encode(change{key, &value}) // strings, into memory
+		_ = lines.Encode(change{key, &value}) // cannot fail: it writes strings to memory
 	}
 	return b.String()
 }
 
-// compactAbove is how many lines a start reads in no time.
+// compactAbove is the number of lines up to which compaction is not worthwhile.
 const compactAbove = 100
 
 // compact replaces the file by a snapshot if most of it is history, so that the next start
@@ -144,9 +144,9 @@ func (s *store) compact() error {
 	if err != nil {
 		return errors.Join(err, f.Close(), os.Remove(f.Name()))
 	}
-	s.file.Close() // f has all that counts
+	s.file.Close() // f has all current data
 	s.file, s.lines = f, len(s.data)
-	return dir.Sync() // or a power cut could bring back a file without the changes to come
+	return dir.Sync() // otherwise a power loss could restore the old file, without later changes
 }
 
 func (s *store) apply(c change) {
@@ -170,7 +170,7 @@ func (s *store) len() int {
 	return len(s.data)
 }
 
-// errNotText is for bytes that JSON would replace by others.
+// errNotText rejects invalid UTF-8, which JSON encoding would alter.
 var errNotText = errors.New("keys and values are text in UTF-8: encode other bytes, in base64 for example")
 
 func (s *store) put(c change) error {
@@ -184,7 +184,7 @@ func (s *store) put(c change) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if n, err := s.file.Write(append(line, '\n')); err != nil {
-		// A full disk may have taken a part, which must not begin the next line.
+		// Remove any partial write, as on a full disk, so that it does not corrupt the next line.
 		if end, err := s.file.Seek(-int64(n), io.SeekCurrent); err == nil {
 			_ = s.file.Truncate(end) // if this fails, the next line overwrites that part
 		}
@@ -195,7 +195,7 @@ func (s *store) put(c change) error {
 	return nil
 }
 
-// reopen opens what close let go of, as it is by now.
+// reopen reloads the data file after close, including any changes by another process.
 func (s *store) reopen() error {
 	now, err := openStore(s.path, s.format)
 	if err != nil {
@@ -207,10 +207,10 @@ func (s *store) reopen() error {
 	return nil
 }
 
-// close makes everything durable and lets go of the file.
+// close syncs and closes the data file.
 func (s *store) close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.lines = 0 // the file is not ours to compact any more
+	s.lines = 0 // prevents compaction, since another process may now own the file
 	return errors.Join(s.file.Sync(), s.file.Close())
 }

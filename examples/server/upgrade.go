@@ -8,9 +8,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpserver"
 )
 
-// wire tells the library what this server has of its own: an exclusive store, whose data
-// change with the versions, a login, and flags for the limits. The API for upgrades is
-// mounted on mux, beside ours.
+// wire configures the library for this server, which has an exclusive store with a versioned format, its own login, and
+// flags for the limits. It mounts the upgrade API on mux, next to the server's own routes.
 func (s *server) wire(self *httpserver.Server, mux *http.ServeMux) {
 	self.Dir, self.NoSocket = s.dir, true // who is at this machine logs in as well
 	self.Mux = mux

@@ -13,8 +13,8 @@ import (
 // patience is how long a client of the demo waits for a datagram.
 const patience = time.Minute
 
-// fetch gets a file, with a pause before each acknowledgement. Unlike real clients it never repeats
-// its request, so one that is lost shows.
+// fetch downloads a file, with a pause before each acknowledgement. Unlike real clients it never repeats its request,
+// so a lost request causes an error.
 func fetch(ctx context.Context, server *net.UDPAddr, name, mode string, pause time.Duration) ([]byte, error) {
 	conn, err := net.ListenUDP("udp", &net.UDPAddr{IP: server.IP})
 	if err != nil {
@@ -50,15 +50,15 @@ func fetch(ctx context.Context, server *net.UDPAddr, name, mode string, pause ti
 	}
 }
 
-// A load is clients that fetch the same file again and again.
+// A load is a group of clients that fetch the same file repeatedly.
 type load struct {
-	whole   atomic.Int64 // files that have arrived as they should
+	whole   atomic.Int64 // number of files received intact
 	ending  atomic.Bool
 	clients sync.WaitGroup
 	failed  chan error
 }
 
-// startLoad calls each function over and over, until it fails or returns something else than want.
+// startLoad calls each fetcher in its own loop, until it fails or returns anything other than want.
 func startLoad(want []byte, fetchers ...func() ([]byte, error)) *load {
 	l := &load{failed: make(chan error, len(fetchers))}
 	for _, fetch := range fetchers {

@@ -1,5 +1,5 @@
-// Command tftp is tftpd, a read-only TFTP server that replaces its own program without losing a
-// request or breaking off a transfer. This file has all of that wiring.
+// Command tftp is tftpd, a read-only TFTP server that replaces its own binary without losing a request or aborting a
+// transfer. This file has all the code that connects it to the library.
 //
 //	tftpd [-listen :69] [-root files] [-key release.pub]   serve
 //	tftpd upgrade ...                                      the operator's commands
@@ -7,8 +7,8 @@
 //
 // An ordinary user can serve port 69 after: setcap cap_net_bind_service=ep tftpd
 //
-// A restart waits for the transfers under way, 20 s at most, and new requests wait in the
-// kernel for as long. If your transfers take longer, raise Upgrade.StopTimeout.
+// A restart waits up to 20 s for active transfers, while new requests queue in the kernel. If your transfers take
+// longer, raise Upgrade.StopTimeout.
 package main
 
 import (
@@ -20,7 +20,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/daemon"
 )
 
-// Set when the program is linked: go build -ldflags '-X main.version=1.1.0'
+// Set by the linker: go build -ldflags '-X main.version=1.1.0'
 var (
 	version = "1.0.0"
 	crashes string // if set, this release crashes at its start, for the demo and the tests

@@ -25,8 +25,8 @@ const (
 const (
 	blockSize    = 512 // a shorter block is the last one
 	ackTimeout   = time.Second
-	maxSends     = 5   // of one block
-	maxTransfers = 256 // at the same time; further requests wait in the kernel
+	maxSends     = 5   // attempts per block
+	maxTransfers = 256 // concurrent transfers; further requests queue in the kernel
 )
 
 var errUnreadable = errors.New("the file cannot be read")
@@ -35,7 +35,7 @@ var errUnreadable = errors.New("the file cannot be read")
 type server struct {
 	requests net.PacketConn
 	root     *os.Root
-	report   func(name string) (done func(error)) // to canary analysis
+	report   func(name string) (done func(error)) // reports a request to canary analysis
 }
 
 // serve answers requests until stop is called, and returns when their transfers have ended.
@@ -65,10 +65,10 @@ func (s *server) serve() error {
 	}
 }
 
-// stop ends reading. Requests that were not read stay in the socket.
+// stop makes serve stop reading. Unread requests stay queued in the socket.
 func (s *server) stop(context.Context) error { return s.requests.SetReadDeadline(time.Now()) }
 
-// answer sends the file, or an error, from a port of its own.
+// answer responds to a request with the file or an error, from a new port.
 func (s *server) answer(client *net.UDPAddr, request string) error {
 	if len(request) < 2 || request[0] != 0 || request[1] != opRead && request[1] != opWrite {
 		return nil // an answer to a stray error could go back and forth for ever
@@ -141,8 +141,8 @@ func send(conn net.Conn, r io.Reader) error {
 	}
 }
 
-// sendBlock returns when the client has acknowledged the block. Only a timeout repeats it: if an old
-// acknowledgement did too, every later block would be sent twice (RFC 1123, 4.2.3.1).
+// sendBlock sends a block and waits for its acknowledgement. It resends only after a timeout: resending after a
+// duplicate acknowledgement would double every later block (RFC 1123, 4.2.3.1).
 func sendBlock(conn net.Conn, number uint16, block []byte) (err error) {
 	ack, reply := packet(opAck, number, nil), make([]byte, blockSize)
 	for range maxSends {

@@ -21,7 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The habits that come before main. They leave the operator's commands alone.
+// init applies the habits that take effect before main, unless the process runs an upgrade command.
 func init() {
 	if len(os.Args) > 1 && os.Args[1] == "upgrade" {
 		return
@@ -38,7 +38,7 @@ func init() {
 	}
 }
 
-// habits are called between httpserver.New and serving.
+// habits holds the startup behaviours by name. The selected one is called between httpserver.New and serving.
 var habits = map[string]func(h *host){
 	"unsets a secret":        func(*host) { secret(); os.Unsetenv("SECRET") },
 	"empties a secret":       func(*host) { secret(); os.Setenv("SECRET", "") },

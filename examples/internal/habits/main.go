@@ -1,7 +1,7 @@
 //go:build linux
 
-// Command habits is a small server that takes on one habit of real servers, which the variable
-// HABIT names. Its test upgrades it, crashes it and puts it back with each of them.
+// Command habits is a test server that imitates one habit of real servers, such as changing its directory or dropping
+// root. The environment variable HABIT selects it. The tests upgrade, crash and roll back the server with each habit.
 package main
 
 import (
@@ -26,25 +26,24 @@ import (
 
 var version, flaw string // the flaw of a release is "", "crashes" or "never ready"
 
-// A start is what a program finds before it has done anything. The texts are quoted, so that
-// JSON carries every byte.
+// A start is the initial state of the process. Its strings are quoted, so that JSON preserves every byte.
 type start struct {
 	Args, Env []string
 	Dir       string
 	Umask     int
-	Timers    int // that run
+	Timers    int // number of armed interval timers
 }
 
-// An answer is that to every request.
+// An answer is the response to every request.
 type answer struct {
 	Version string
 	PID     int
-	Path    string // of the request
-	Value   string // that the habit has to show
+	Path    string // path of the request
+	Value   string // set by the habit, for the test to check
 	Start   start
 }
 
-// A host is what a habit may change before it serves.
+// A host holds the parts of the server that a habit may change before it serves.
 type host struct {
 	*httpserver.Server
 	srv   *http.Server
@@ -52,7 +51,7 @@ type host struct {
 	value string
 }
 
-// atStart is taken before the init function of a habit runs.
+// atStart is captured before the init function of a habit runs.
 var atStart = func() (s start) {
 	for _, arg := range os.Args {
 		s.Args = append(s.Args, strconv.Quote(arg))

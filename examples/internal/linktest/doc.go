@@ -1,4 +1,4 @@
-// Package linktest makes versions of a program for tests: they differ in the values
-// that are set when a program is linked (-ldflags "-X main.version=1.1.0"), and are
-// linked once all the same. To link one takes longer than most upgrades.
+// Package linktest creates versions of a binary for tests. The versions differ only in strings set by the linker
+// (-ldflags "-X main.version=1.1.0"). Linking takes longer than most upgrades, so the package links once and patches
+// the strings in each copy.
 package linktest

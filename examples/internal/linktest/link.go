@@ -12,25 +12,24 @@ import (
 	"syscall"
 )
 
-// room is how long a value may be.
+// room is the maximum length of a value, in bytes.
 const room = 32
 
-// A Program was linked, and has room for other values.
+// A Program is a linked binary with placeholders for its string variables.
 type Program struct {
 	pkg   string
 	env   []string
-	text  []byte // of the file; nil if this is no ELF system
+	text  []byte // content of the binary; nil if it is not in ELF format
 	order binary.ByteOrder
-	word  int64             // bytes of one
+	word  int64             // pointer size in bytes
 	at    map[string]places // by variable
 }
 
-// places are offsets in the file: of the bytes of a string, and of the pointer and the
-// length that are the string.
+// places holds the file offsets of a string's bytes and of its header (pointer and length).
 type places struct{ bytes, header int64 }
 
-// Link links the main package pkg. The variables, such as main.version, are strings
-// of that program. env is added to the environment of the go command.
+// Link links the main package pkg, with a placeholder for each of the string variables, such as main.version. env is
+// added to the environment of the go command.
 func Link(pkg string, env []string, variables ...string) (*Program, error) {
 	p := &Program{pkg: pkg, env: env}
 	dir, err := os.MkdirTemp("", "linktest-")
@@ -40,7 +39,7 @@ func Link(pkg string, env []string, variables ...string) (*Program, error) {
 	defer os.RemoveAll(dir)
 	values := map[string]string{}
 	for _, v := range variables {
-		values[v] = strings.Repeat("-", room-len(v)) + v // no two share their text
+		values[v] = strings.Repeat("-", room-len(v)) + v // unique, so that the linker cannot merge two placeholders
 	}
 	path := filepath.Join(dir, "program")
 	if err := p.link(path, values); err != nil {
@@ -61,7 +60,7 @@ func (p *Program) link(path string, values map[string]string) error {
 	for name, value := range values {
 		flags += " -X " + name + "=" + value
 	}
-	// Without -trimpath the build cache has the packages, from the build of the tests.
+	// Omit -trimpath, so that the packages compiled for the tests are reused from the build cache.
 	cmd := exec.Command("go", "build", "-buildvcs=false", "-ldflags", flags, "-o", path, p.pkg)
 	cmd.Env = append(os.Environ(), p.env...)
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -70,7 +69,8 @@ func (p *Program) link(path string, values map[string]string) error {
 	return nil
 }
 
-// find locates the values without a symbol table, which would make every archive larger.
+// find records where each placeholder is in the binary. It needs no symbol table, which would make every archive
+// larger.
 func (p *Program) find(values map[string]string) error {
 	f, err := elf.NewFile(bytes.NewReader(p.text))
 	if err != nil {
@@ -115,8 +115,8 @@ func (p *Program) putWord(b []byte, n uint64) {
 	}
 }
 
-// Write makes the program with these values, at most 32 bytes each. A variable that
-// is left out is "". The file can be executed at once.
+// Write writes a copy of the binary with the given values, of at most 32 bytes each. Omitted variables are "". The file
+// can be executed at once.
 func (p *Program) Write(path string, values map[string]string) error {
 	if p.text == nil {
 		return p.link(path, values)
@@ -133,8 +133,7 @@ func (p *Program) Write(path string, values map[string]string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	// A child that is forked meanwhile would hold the file open for writing, and
-	// nobody could start it ("text file busy").
+	// A child forked meanwhile would hold the file open for writing, and exec would fail with "text file busy".
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	return os.WriteFile(path, text, 0o755)

@@ -8,9 +8,9 @@ import (
 	"strconv"
 )
 
-// Releases makes a key in dir, release.pub and release.key, and a signed archive VERSION.zip for each set
-// of values, with rising counters. VERSION is the value of main.version. The program is called name, and
-// has the operator's commands; Releases returns the path of the first one.
+// Releases creates the key pair release.pub and release.key in dir, and a signed archive VERSION.zip for each set of
+// values, with increasing counters. VERSION is the value of main.version. The binary is called name, and must have the
+// upgrade commands. Releases returns the path of the first binary.
 func (p *Program) Releases(dir, name string, releases ...map[string]string) (tool string, err error) {
 	commands := [][]string{{"keygen", "--no-password", "--out", "release"}}
 	for i, values := range releases {

@@ -1,8 +1,7 @@
 //go:build linux
 
-// Command notes is a small server with an SQLite database in WAL mode, which it reaches through the
-// program sqlite3. Its tests lead it through upgrades, migrations and failures. It uses only what
-// released commits have, so that it can be built with those too.
+// Command notes is a small server with an SQLite database in WAL mode, which it accesses through the sqlite3 command.
+// Its tests take it through upgrades, migrations and failures. It also compiles with older library versions.
 package main
 
 import (
@@ -22,12 +21,12 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpserver"
 )
 
-// stamp is written over in each copy of the program.
+// stamp holds the version. The tests patch it in each copy of the binary.
 var stamp = "<version 1.0.0  >"
 
 var version = strings.TrimSpace(stamp[9:16])
 
-// release is what the test says of this version: the schema that it reads, and its flaw.
+// release returns the schema version and the flaw that the test has configured for this version.
 func release() (schema int, flaw string) {
 	text, err := os.ReadFile(filepath.Join(os.Getenv("RELEASES"), version))
 	must(err)
@@ -35,7 +34,7 @@ func release() (schema int, flaw string) {
 	return schema, flaw
 }
 
-// query runs statements, and leaves what they write in the log, as a server does that is killed.
+// query runs SQL statements and returns their output. It leaves their writes in the WAL, as a killed server would.
 func query(path, statements string) (string, error) {
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		path = filepath.Join(path, "notes.db")
@@ -44,7 +43,7 @@ func query(path, statements string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("%s: %w: %s", statements, err, out)
 	}
-	_, answer, _ := strings.Cut(string(out), "\n") // the first line is that of .dbconfig
+	_, answer, _ := strings.Cut(string(out), "\n") // the first line is the output of .dbconfig
 	return strings.TrimSpace(answer), nil
 }
 
@@ -56,7 +55,7 @@ func schemaOf(path string) (int, error) {
 	return strconv.Atoi(text)
 }
 
-// migrate renames the one column, so that no version before can read or write it.
+// migrate upgrades the schema by renaming the only column, so that older versions can neither read nor write it.
 func migrate(path string, to int) {
 	from, err := schemaOf(path)
 	must(err)

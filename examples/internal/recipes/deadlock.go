@@ -18,8 +18,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// deadlocking is no recipe, but a server that obstructs its rollback. Its handler never returns, and fault names
-// what else is wrong.
+// deadlocking runs a server that obstructs its own rollback; it is not a recipe from the manual. Its handler never
+// returns, and fault selects an additional problem.
 func deadlocking(addr, fault string) error {
 	self := httpserver.New(httpserver.Config{Product: "app", Version: version, Keys: []string{"release.pub"}})
 	configure(&self.Upgrade)

@@ -1,7 +1,7 @@
 //go:build linux
 
-// Command recipes is the recipes of docs/server.md as a server; the variable RECIPE names one. Its
-// test holds that page to this source, and upgrades each recipe under load.
+// Command recipes runs the recipes of docs/server.md; the environment variable RECIPE selects one. Its tests compare
+// that page with this source, and upgrade each recipe under load.
 package main
 
 import (
@@ -15,8 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/daemon"
 )
 
-// version and flaw are set when the program is linked. The flaw of a release is "", "crashes",
-// "fails" or "never ready".
+// version and flaw are set by the linker. The flaw of a release is "", "crashes", "fails" or "never ready".
 var version, flaw string
 
 func main() {
@@ -68,7 +67,7 @@ func configure(c *upgrade.Config) {
 	}
 }
 
-// pause logs the version and how far the server is, and waits as long as a file has that line as its name.
+// pause logs the line "VERSION where", and blocks while a file with that name exists.
 func pause(where string) {
 	line := version + " " + where
 	log.Print(line)

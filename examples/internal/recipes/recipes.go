@@ -26,7 +26,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// answer takes a while, so that a restart finds queries that are read and not answered.
+// answer returns the reply to a query. It is slow on purpose, so that queries are in flight during a restart.
 func answer(query []byte) []byte {
 	time.Sleep(20 * time.Millisecond)
 	return fmt.Appendf(nil, "%s %s\n", query, version)
@@ -134,9 +134,8 @@ func besideHTTPServer(addr string) error {
 
 func serveHTTP(w http.ResponseWriter, r *http.Request) { w.Write(answer([]byte(r.URL.Path[1:]))) }
 
-// underFramework has a framework with the habits of real ones. It owns the cobra root and drops
-// the errors of commands, it returns at SIGTERM without waiting for anybody, and so it does when its
-// server is shut down.
+// underFramework runs the server inside an imitation of a typical framework. The framework owns the cobra root and
+// discards the errors of commands. It returns immediately on SIGTERM, or when its server is shut down.
 func underFramework(self *daemon.Server, addr string) error {
 	root := &cobra.Command{Use: "app"}
 	root.PersistentFlags().String("dir", "", "the framework's own")

@@ -1,11 +1,11 @@
 //go:build linux
 
-// Command replicas is a server for tests: a raft cluster in which some members have no vote. It builds with the
-// library of today and with that of a released commit. Files in its directory steer it:
+// Command replicas is a test server for a raft cluster with non-voters. It also compiles with older library versions.
+// It communicates with the test through files in its directory:
 //
-//	hold       while it is there, Drain does not return
-//	ill        the version that it names is not ready
-//	../swaps   gets a line with each run that this member writes
+//	hold       blocks Drain while it exists
+//	ill        names a version that fails the Ready hook
+//	../swaps   gets a line for each run that this member writes
 package main
 
 import (
@@ -119,7 +119,7 @@ func control(r *raft.Raft) http.HandlerFunc {
 	}
 }
 
-// logged is a store that logs each run which it has written.
+// logged is a store that appends each successful write of the run to ../swaps.
 type logged struct{ tracking.Store }
 
 func (s logged) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {

@@ -16,13 +16,13 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/web"
 )
 
-// A Caller talks to a server whose data directory it can read.
+// A Caller sends requests to an example server, with the credentials from its data directory.
 type Caller struct {
 	URL    string
 	header string // Authorization
 }
 
-// NewCaller reads where the server is, and who may use it.
+// NewCaller returns a Caller with the URL and the credentials in a server's data directory.
 func NewCaller(data string) (*Caller, error) {
 	urls := web.Endpoints(data)
 	if urls == nil {
@@ -31,7 +31,7 @@ func NewCaller(data string) (*Caller, error) {
 	return CallerAt(urls[0], data)
 }
 
-// CallerAt reads who may use the server at url.
+// CallerAt returns a Caller for url, with the credentials in a server's data directory.
 func CallerAt(url, data string) (*Caller, error) {
 	name, password, err := web.Login(data)
 	if err != nil {
@@ -73,7 +73,7 @@ func (c *Caller) Authorize(r *http.Request) error {
 	return nil
 }
 
-// A StatusError is an answer that says no.
+// A StatusError is a response with a status other than 200.
 type StatusError struct {
 	Method, Path string
 	Status       string
@@ -85,13 +85,13 @@ func (e *StatusError) Error() string {
 	return fmt.Sprintf("%s %s: %s: %s", e.Method, e.Path, e.Status, e.Body)
 }
 
-// Client returns a client for Calls. If fresh is set it keeps no connection; a
-// silent one would be waited for at a restart. trust may be nil.
+// Client returns an HTTP client for [Caller.Call]. If fresh is set, it keeps no idle connections, which would delay the
+// server's restart. trust may be nil.
 func Client(fresh bool, trust *tls.Config) *http.Client {
 	return &http.Client{Timeout: 30 * time.Second, Transport: &http.Transport{DisableKeepAlives: fresh, TLSClientConfig: trust}}
 }
 
-// FileDigest returns the digest of a file, as the API writes it.
+// FileDigest returns the digest of a file in the API's format, "sha256:HEX".
 func FileDigest(path string) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {

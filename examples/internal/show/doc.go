@@ -1,4 +1,3 @@
-// Package show is what the demos of the examples share: they build programs, run
-// commands and servers as processes of their own, call them, and end all of it
-// whenever Ctrl-C comes.
+// Package show has the helpers that the demos share. They build binaries, run commands and servers as separate
+// processes, send requests, and stop everything on Ctrl-C.
 package show

@@ -8,17 +8,17 @@ import (
 	"time"
 )
 
-// A Process is a server that runs on its own: Ctrl-C does not reach it.
+// A Process is a running server. It has its own process group, so Ctrl-C does not reach it.
 type Process struct {
 	PID   int
-	Ended <-chan struct{} // closed when it has ended
+	Ended <-chan struct{} // closed when the process has exited
 	Began time.Time
 
 	cmd *exec.Cmd
 	log string
 }
 
-// Start runs cmd as a Process. What it prints is added to the file log.
+// Start starts cmd, and appends its output to the file log.
 func Start(cmd *exec.Cmd, log string) (*Process, error) {
 	f, err := os.OpenFile(log, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
@@ -37,7 +37,7 @@ func Start(cmd *exec.Cmd, log string) (*Process, error) {
 	return p, nil
 }
 
-// Await calls serves until it returns nil: the server answers.
+// Await polls serves until it returns nil. It fails if the process exits, or once limit has passed since its start.
 func (p *Process) Await(ctx context.Context, limit time.Duration, serves func(context.Context) error) error {
 	for {
 		err := serves(ctx)
@@ -57,7 +57,7 @@ func (p *Process) Await(ctx context.Context, limit time.Duration, serves func(co
 	}
 }
 
-// Stop ends the server as an operator would, and by force if it does not end.
+// Stop interrupts the server and waits for it to exit. After 15 seconds it kills the server.
 func (p *Process) Stop() {
 	p.cmd.Process.Signal(os.Interrupt)
 	select {
@@ -67,13 +67,13 @@ func (p *Process) Stop() {
 	}
 }
 
-// Kill ends the server with SIGKILL.
+// Kill sends SIGKILL to the server and waits for it to exit.
 func (p *Process) Kill() {
 	p.cmd.Process.Kill()
 	<-p.Ended
 }
 
-// LastLog is the end of what it printed.
+// LastLog returns the last 4 KiB of the server's output.
 func (p *Process) LastLog() string {
 	b, _ := os.ReadFile(p.log)
 	if len(b) > 4096 {

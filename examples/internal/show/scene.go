@@ -12,22 +12,22 @@ import (
 	"time"
 )
 
-// A Scene is where a demo plays: a directory that everything lies in, and a
-// program whose commands are shown.
+// A Scene is the environment of a demo: its output, the directory for its files, and the binary whose commands it
+// shows.
 type Scene struct {
-	Out     io.Writer // what people read
+	Out     io.Writer // human-readable output
 	Dir     string
-	Program string   // path
-	Env     []string // besides the present one, for its commands
+	Program string   // path of the binary
+	Env     []string // added to the environment of its commands
 	Module  string   // the directory below Source in which Build runs; "" for the library's own module
 }
 
-// Say prints a line.
+// Say prints a formatted line, prefixed with a mark such as "✓".
 func (s *Scene) Say(mark, format string, args ...any) {
 	fmt.Fprintf(s.Out, "%s %s\n", mark, fmt.Sprintf(format, args...))
 }
 
-// Took says how long something took that began then.
+// Took formats the time since begin, rounded to seconds.
 func Took(begin time.Time) string {
 	if d := time.Since(begin); d >= time.Second {
 		return d.Round(time.Second).String()
@@ -35,8 +35,8 @@ func Took(begin time.Time) string {
 	return "under 1s"
 }
 
-// Build makes the program out from the source of pkg, which Source finds. The
-// values are set when it is linked: "main.version=1.0.0".
+// Build compiles the package pkg in the directory from [Source] to the file out. values are assignments for the
+// linker's -X flag, such as "main.version=1.0.0".
 func (s *Scene) Build(ctx context.Context, out, pkg string, values ...string) error {
 	source, err := Source()
 	if err != nil {
@@ -46,11 +46,11 @@ func (s *Scene) Build(ctx context.Context, out, pkg string, values ...string) er
 	for _, v := range values {
 		flags += " -X " + v
 	}
-	// Without -trimpath the build cache has all of it, from the build of this very program.
+	// Omit -trimpath, so that the packages compiled for the demo itself are reused from the build cache.
 	cmd := exec.CommandContext(ctx, "go", "build", "-mod=readonly", "-buildvcs=false",
 		"-ldflags", flags, "-o", out, pkg)
 	cmd.Dir = filepath.Join(source, s.Module)
-	// What it leaves when it is interrupted goes with the rest.
+	// With GOTMPDIR, the files of an interrupted build are removed with the demo's directory.
 	cmd.Env = append(os.Environ(), "GOWORK=off", "GOTMPDIR="+s.Dir)
 	Interruptible(cmd)
 	if text, err := cmd.CombinedOutput(); errors.Is(err, exec.ErrNotFound) {
@@ -62,7 +62,7 @@ func (s *Scene) Build(ctx context.Context, out, pkg string, values ...string) er
 	return nil
 }
 
-// Command runs a command of the program, and shows it.
+// Command runs the demo's binary with args, and prints the command line and its output.
 func (s *Scene) Command(ctx context.Context, args ...string) error {
 	name := filepath.Base(s.Program) + " " + strings.Join(args, " ")
 	fmt.Fprintf(s.Out, "\n$ %s\n", name)
@@ -74,7 +74,7 @@ func (s *Scene) Command(ctx context.Context, args ...string) error {
 	return nil
 }
 
-// Prepare returns a command of the program that Ctrl-C reaches through the demo.
+// Prepare returns an unstarted command that runs the demo's binary with args, and is interrupted when ctx is done.
 func (s *Scene) Prepare(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, s.Program, args...)
 	cmd.Dir = s.Dir
@@ -83,17 +83,16 @@ func (s *Scene) Prepare(ctx context.Context, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// Interruptible has Ctrl-C reach cmd through the demo alone: cmd must not fail
-// before the demo knows why.
+// Interruptible shields cmd from Ctrl-C, and interrupts it when its context is done instead. Otherwise cmd could fail
+// before the demo knows the reason.
 func Interruptible(cmd *exec.Cmd) {
 	detach(cmd)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = 5 * time.Second
 }
 
-// AwaitInterrupt is for a command that a signal ended: it may have been Ctrl-C,
-// in the instant before the command had a process group of its own. We hear of it
-// too, perhaps a moment later.
+// AwaitInterrupt waits up to a second for ctx to be cancelled, if err means that a signal killed a command. Ctrl-C can
+// reach a command just before it gets its own process group, and the demo may notice the signal slightly later.
 func AwaitInterrupt(ctx context.Context, err error) {
 	var exit *exec.ExitError
 	if errors.As(err, &exit) && !exit.Exited() {

@@ -10,11 +10,10 @@ import (
 
 const module = "github.com/leaderlast/leaderlast"
 
-// Source returns the directory with the source of this module: what this program
-// was built from, a checkout or the module cache, or else what the present
-// directory lies in. Nothing may be written there.
+// Source returns the root of this module's source: the checkout or module cache from which this binary was built, or
+// else the checkout that contains the working directory. Treat it as read-only.
 func Source() (string, error) {
-	_, file, _, _ := runtime.Caller(0) // no path of this machine in a build with -trimpath
+	_, file, _, _ := runtime.Caller(0) // not a real path in a build with -trimpath
 	present, err := os.Getwd()
 	if err != nil {
 		return "", err
@@ -22,7 +21,7 @@ func Source() (string, error) {
 	return sourceOf(file, present)
 }
 
-// sourceOf is Source for a program in which this file has that name.
+// sourceOf finds the module's root, given the compile-time path of this source file and the working directory.
 func sourceOf(file, present string) (string, error) {
 	if dir := filepath.Join(filepath.FromSlash(file), "../../../.."); filepath.IsAbs(dir) && holdsModule(dir) {
 		return dir, nil

@@ -14,20 +14,19 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 )
 
-// A Demo runs as a process group of its own, as a terminal runs it.
+// A Demo is a running demo command. It has its own process group, as it would in a terminal.
 type Demo struct {
-	Tmp  string // all its temporary files lie here
+	Tmp  string // the demo's TMPDIR
 	Out  *Output
 	Errs *Output
 
 	t    testing.TB
-	mark string // in the environment of everything it starts
+	mark string // environment entry of every process that the demo starts
 	cmd  *exec.Cmd
 	end  chan error
 }
 
-// Start runs a program that shows a demo. Everything it started ends with the
-// test. env is added to the environment.
+// Start starts a demo, with env added to its environment. All its processes are killed at the end of the test.
 func Start(t testing.TB, program string, env []string, args ...string) *Demo {
 	t.Helper()
 	d := &Demo{
@@ -38,7 +37,7 @@ func Start(t testing.TB, program string, env []string, args ...string) *Demo {
 	d.cmd.Env = append(append(os.Environ(), "TMPDIR="+d.Tmp, d.mark), env...)
 	d.cmd.Stdout, d.cmd.Stderr = d.Out, d.Errs
 	d.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	d.cmd.WaitDelay = 5 * time.Second // a server that is kept has no pipe of ours
+	d.cmd.WaitDelay = 5 * time.Second // a server left by --keep does not hold our pipes
 	if err := d.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -54,7 +53,7 @@ func Start(t testing.TB, program string, env []string, args ...string) *Demo {
 	return d
 }
 
-// Wait returns how the demo ended.
+// Wait waits for the demo to exit, and returns the result of exec.Cmd.Wait.
 func (d *Demo) Wait() error {
 	d.t.Helper()
 	select {
@@ -66,7 +65,7 @@ func (d *Demo) Wait() error {
 	}
 }
 
-// Interrupt presses Ctrl-C: a terminal sends that to the whole foreground group.
+// Interrupt simulates Ctrl-C, by sending SIGINT to the demo's whole process group.
 func (d *Demo) Interrupt() {
 	d.t.Helper()
 	if err := syscall.Kill(-d.cmd.Process.Pid, syscall.SIGINT); err != nil {
@@ -74,8 +73,7 @@ func (d *Demo) Interrupt() {
 	}
 }
 
-// Summary decodes the one JSON object that the demo printed, with no more keys
-// than v knows.
+// Summary decodes the demo's output into v. The output must be one JSON object without unknown keys.
 func (d *Demo) Summary(v any) {
 	d.t.Helper()
 	dec := json.NewDecoder(strings.NewReader(d.Out.Text()))
@@ -88,7 +86,7 @@ func (d *Demo) Summary(v any) {
 	}
 }
 
-// Alive returns the processes that the demo started, itself included.
+// Alive returns the PIDs of the demo and of its descendants that are still running.
 func (d *Demo) Alive() (pids []int) {
 	for _, p := range proctest.Marked(d.mark) {
 		pids = append(pids, p.Pid)
@@ -97,7 +95,7 @@ func (d *Demo) Alive() (pids []int) {
 	return pids
 }
 
-// Gone fails the test if a process or a file is left.
+// Gone fails the test if the demo has left a process or a temporary file.
 func (d *Demo) Gone() {
 	d.t.Helper()
 	for _, pid := range d.Alive() {
@@ -113,7 +111,7 @@ func (d *Demo) Gone() {
 	}
 }
 
-// ByHand splits what a demo that is kept says to do: to go on, and to end it.
+// ByHand returns the two scripts that a demo prints with --keep: one to continue manually, and one to clean up.
 func (d *Demo) ByHand() (goOn, end string) {
 	d.t.Helper()
 	_, hints, _ := strings.Cut(d.Out.Text(), "Go on by hand:\n")
@@ -124,8 +122,7 @@ func (d *Demo) ByHand() (goOn, end string) {
 	return strings.ReplaceAll(goOn, "tail -f ", "tail -n1 "), end
 }
 
-// Shell runs commands as a person would who copies them, and returns what they
-// print.
+// Shell runs a shell script and returns its output. It fails the test if a command fails.
 func (d *Demo) Shell(script string) string {
 	d.t.Helper()
 	cmd := exec.Command("sh", "-c", "set -e\n"+script)
@@ -136,7 +133,7 @@ func (d *Demo) Shell(script string) string {
 	return string(out)
 }
 
-// Ended waits until no process is left.
+// Ended waits until all processes of the demo have exited.
 func (d *Demo) Ended() {
 	d.t.Helper()
 	for limit := time.Now().Add(Patience); len(d.Alive()) > 0; {

@@ -8,11 +8,10 @@ import (
 	"time"
 )
 
-// Patience is how long anything may take before a test gives up. Nothing comes
-// near it unless it hangs, on a machine that has much else to do either.
+// Patience is the time limit of each wait in a test. Even on a busy machine, only a hang reaches it.
 const Patience = 4 * time.Minute
 
-// An Output is what a command prints, while it runs.
+// An Output collects the output of a command, and can be read while the command runs.
 type Output struct {
 	t    testing.TB
 	mu   sync.Mutex
@@ -20,7 +19,7 @@ type Output struct {
 	more chan struct{}
 }
 
-// NewOutput returns an empty one.
+// NewOutput returns an empty Output.
 func NewOutput(t testing.TB) *Output { return &Output{t: t, more: make(chan struct{}, 1)} }
 
 // Write implements io.Writer.
@@ -36,14 +35,14 @@ func (o *Output) Write(p []byte) (int, error) {
 	return o.buf.Write(p)
 }
 
-// Text is all that was printed so far.
+// Text returns the output so far.
 func (o *Output) Text() string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.buf.String()
 }
 
-// Await returns once text was printed; one caller at a time.
+// Await waits until the output contains text. Only one goroutine may wait at a time.
 func (o *Output) Await(text string) {
 	o.t.Helper()
 	limit := time.After(Patience)

@@ -12,9 +12,9 @@ import (
 	"testing"
 )
 
-// Wiring checks that the functions of these names in the Go file path have at
-// most so many lines of code together, and that the page, where it shows the
-// first of them, shows them as they are compiled. It returns whether it does.
+// Wiring checks that the named functions in the Go file path together stay within the limit of most code lines. If the
+// Markdown file page quotes the first function, that block must quote all of them exactly. Wiring reports whether the
+// page has such a block.
 func Wiring(t testing.TB, path string, most int, page string, names ...string) (shown bool) {
 	t.Helper()
 	text, err := os.ReadFile(path)
@@ -50,12 +50,12 @@ func Wiring(t testing.TB, path string, most int, page string, names ...string) (
 
 	b, err := os.ReadFile(page)
 	if errors.Is(err, fs.ErrNotExist) {
-		return true // it is not there to be held against it
+		return true // this copy of the module lacks the docs
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Two examples may have functions of the same name: the heads tell them apart.
+	// Two examples may have functions of the same name, so match the whole signature.
 	head, _, _ := strings.Cut(found[0], "\n")
 	for _, block := range strings.Split(string(b), "```go\n")[1:] {
 		block, _, _ = strings.Cut(block, "\n```")

@@ -9,8 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// dropCapabilities gives up all of them, in every thread. It works in programs
-// that were built without cgo.
+// dropCapabilities drops all capabilities in every thread. It only works in binaries built without cgo.
 func dropCapabilities() error {
 	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
 	var none [2]unix.CapUserData

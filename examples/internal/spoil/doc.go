@@ -1,9 +1,7 @@
-// Package spoil makes a version of an example server no good, in one of the ways
-// in which a release can be: so that tests and demos show how the program from
-// before comes back.
+// Package spoil injects faults into the example servers, so that tests and demos can show how a faulty release is
+// rolled back.
 //
-// How a version is spoilt is set when it is linked (-ldflags "-X main.spoilt=..."),
-// and is a [Way]. The server asks at a few places of its start what goes wrong
-// there; in a version that is not spoilt nothing does. A program that cannot be
-// executed at all needs no word here: its file is no program.
+// The fault of a binary is a [Way], which the linker sets with -X. The server calls the hooks of a [Program] at several
+// points of its life. In a good release they do nothing. A binary that cannot be executed at all needs no support from
+// this package.
 package spoil

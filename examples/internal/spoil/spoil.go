@@ -14,37 +14,38 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// A Way is how a version is spoilt. All of them answer a probe as a good version
-// does: nothing here happens before the server is to serve.
+// A Way names a fault of a release. All faults pass the version probe, because they only take effect when the binary is
+// started as a server.
 type Way string
 
-// Good is not spoilt.
+// Good is a release without a fault.
 const Good Way = ""
 
-// What goes wrong before anything is opened.
+// Faults that occur before the server listens.
 const (
-	EndsBeforeBoot Way = "ends-before-boot" // with status 3, before upgrade.Boot is called
-	EndsAtOnce     Way = "ends-at-once"     // with status 3, after it
-	Panics         Way = "panics"           // after it
-	EndsClean      Way = "ends-clean"       // with status 0, after it
-	Hangs          Way = "hangs"            // before it listens
-	OtherVersion   Way = "other-version"    // it calls itself otherwise than it told the probe
-	NoCapabilities Way = "no-capabilities"  // it has lost those that its file gave it
-	Corrupts       Way = "corrupts"         // overwrites its data, and ends with status 3
+	EndsBeforeBoot Way = "ends-before-boot" // exits with status 3 before upgrade.Boot
+	EndsAtOnce     Way = "ends-at-once"     // exits with status 3 after upgrade.Boot
+	Panics         Way = "panics"           // panics after upgrade.Boot
+	EndsClean      Way = "ends-clean"       // exits with status 0 after upgrade.Boot
+	Hangs          Way = "hangs"            // hangs before it listens
+	OtherVersion   Way = "other-version"    // reports a different version than in the probe
+	NoCapabilities Way = "no-capabilities"  // drops its file capabilities
+	Corrupts       Way = "corrupts"         // overwrites its data, and exits with status 3
 	CorruptsHangs  Way = "corrupts-hangs"   // overwrites its data, and hangs
 )
 
-// What goes wrong once it serves.
+// Faults that occur while the server serves.
 const (
-	Start      Way = "start"       // ends with an error as soon as it serves
-	EndsLate   Way = "ends-late"   // ends with status 3 after 2 s
-	NeverReady Way = "never-ready" // serves, but says that it is not ready
-	Flaps      Way = "flaps"       // is ready one time, and not the next
-	NoCatchUp  Way = "no-catch-up" // a member that does not apply what the others have agreed upon
+	Start      Way = "start"       // exits with an error as soon as it serves
+	EndsLate   Way = "ends-late"   // exits with status 3 after 2 s
+	NeverReady Way = "never-ready" // serves, but fails the Ready hook
+	Flaps      Way = "flaps"       // fails every second call of the Ready hook
+	NoCatchUp  Way = "no-catch-up" // never applies the cluster's log
 	Errors     Way = "errors"      // is ready, but answers its clients with 500
-	StopPanics Way = "stop-panics" // panics when it is to close its data for the next version
+	StopPanics Way = "stop-panics" // panics in the Stop hook
 
-	EndsAccepted Way = "ends-accepted" // ends with status 3 a moment after its trial, and before Boot at each later start
+	// EndsAccepted exits with status 3 shortly after passing its trial, and before Boot on every later start.
+	EndsAccepted Way = "ends-accepted"
 )
 
 // Faults that only a member of a cluster has. It starts, becomes ready and serves like a good version.
@@ -55,7 +56,7 @@ const (
 	WrongValues  Way = "wrong-values"  // its Apply stores wrong values, and returns no error
 )
 
-// ways are all that there are.
+// ways describes each known fault.
 var ways = map[Way]string{
 	Good: "", EndsBeforeBoot: "it ends at once", EndsAtOnce: "it ends at once", EndsClean: "it ends at once, with status 0", Hangs: "it hangs before it listens",
 	Panics: "it panics at once", OtherVersion: "it is another version than it said", NoCapabilities: "it has no capabilities",
@@ -69,27 +70,26 @@ var ways = map[Way]string{
 	Rejects: "it rejects every entry", WrongValues: "it stores wrong values",
 }
 
-// late is after how long a version that is EndsLate ends.
+// late is how long a release with EndsLate serves.
 const late = 2 * time.Second
 
-// acceptedMark is the file in the working directory by which a version that is EndsAccepted knows to end before Boot.
+// acceptedMark is the file in the working directory that makes a release with EndsAccepted exit before Boot.
 const acceptedMark = "spoilt-accepted"
 
-// status is that with which a spoilt version ends.
+// status is the exit status of a faulty release.
 const status = 3
 
-// A Program is one that may be spoilt. Its methods are called where the server
-// gets to what they are named after.
+// A Program injects one fault into a server. The server calls each method at the stage that it is named after.
 type Program struct {
 	way   Way
-	calls atomic.Int64 // of Ready
+	calls atomic.Int64 // number of calls of Ready
 	say   func(msg string, args ...any)
 	exit  func(code int)
 	leads func() bool // nil before Joined
 }
 
-// New returns the program that is spoilt in this way, which is the value linked
-// in. say, a method of a logger, is told what goes wrong.
+// New returns a Program for the named fault, or an error if the name is unknown. The logging function is called before
+// the fault makes the process exit or hang.
 func New(way string, say func(msg string, args ...any)) (*Program, error) {
 	if _, ok := ways[Way(way)]; !ok {
 		return nil, fmt.Errorf("this version was linked as spoilt in a way that there is not: %q", way)
@@ -97,10 +97,10 @@ func New(way string, say func(msg string, args ...any)) (*Program, error) {
 	return &Program{way: Way(way), say: say, exit: os.Exit}, nil
 }
 
-// Is reports whether it is spoilt in this way.
+// Is reports whether p injects the given fault.
 func (p *Program) Is(way Way) bool { return p.way == way }
 
-// Begin is called first of all on the path that serves.
+// Begin injects the faults that precede upgrade.Boot. Call it first when starting to serve.
 func (p *Program) Begin() error {
 	switch p.way {
 	case EndsBeforeBoot:
@@ -117,7 +117,7 @@ func (p *Program) Begin() error {
 	return nil
 }
 
-// Identity is what the program says of itself once it serves.
+// Identity returns id, with a changed version if the fault is OtherVersion.
 func (p *Program) Identity(id upgrade.Identity) upgrade.Identity {
 	if p.way == OtherVersion {
 		id.Version += "-other"
@@ -125,8 +125,8 @@ func (p *Program) Identity(id upgrade.Identity) upgrade.Identity {
 	return id
 }
 
-// Booted is called after upgrade.Boot, before anything is opened. It hangs until
-// ctx is done.
+// Booted injects the faults that follow upgrade.Boot. Call it before opening any data. With the fault Hangs, it blocks
+// until ctx is done.
 func (p *Program) Booted(ctx context.Context) error {
 	switch p.way {
 	case EndsAtOnce, EndsClean:
@@ -139,7 +139,7 @@ func (p *Program) Booted(ctx context.Context) error {
 	return nil
 }
 
-// Opened is called when the data were opened, with the file that has them.
+// Opened injects the faults that corrupt the file data, and then exit or hang. Call it after opening the data.
 func (p *Program) Opened(ctx context.Context, data string) error {
 	if p.way != Corrupts && p.way != CorruptsHangs {
 		return nil
@@ -154,7 +154,7 @@ func (p *Program) Opened(ctx context.Context, data string) error {
 	return nil
 }
 
-// overwrite spoils all of the file.
+// overwrite replaces the whole content of a file with garbage.
 func overwrite(path string) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
@@ -168,7 +168,7 @@ func overwrite(path string) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// Serving is called as soon as the server serves.
+// Serving injects the faults that stop a running server. Call it as soon as the server serves.
 func (p *Program) Serving() error {
 	switch p.way {
 	case Start:
@@ -179,7 +179,7 @@ func (p *Program) Serving() error {
 	return nil
 }
 
-// Attach is called with the settings of the engine, once they are complete.
+// Attach adds the fault EndsAccepted, if selected, to the engine's configuration. Call it once c is complete.
 func (p *Program) Attach(c *upgrade.Config) {
 	if confirm := c.Restart.Confirm; p.way == EndsAccepted {
 		c.Restart.Confirm = func() {
@@ -192,8 +192,7 @@ func (p *Program) Attach(c *upgrade.Config) {
 	}
 }
 
-// Ready returns an error in place of what the server says of its readiness, if it
-// is not to be ready.
+// Ready returns an error if the fault makes this readiness check fail.
 func (p *Program) Ready() error {
 	n := p.calls.Add(1)
 	if p.way == NeverReady || p.way == Flaps && n%2 == 0 {
@@ -202,7 +201,8 @@ func (p *Program) Ready() error {
 	return nil
 }
 
-// Joined is called before a member of a cluster serves. leads reports whether it is the leader.
+// Joined enables the faults that depend on leadership. Call it before a member of a cluster serves. leads reports
+// whether the member is the leader.
 func (p *Program) Joined(leads func() bool) {
 	if p.leads = leads; p.way == EndsLeading {
 		go func() {
@@ -214,7 +214,7 @@ func (p *Program) Joined(leads func() bool) {
 	}
 }
 
-// Handler returns h, or a handler that fails requests if the version is spoilt with Errors or FailsLeading.
+// Handler returns h, or a handler that fails requests if the fault is Errors or FailsLeading.
 func (p *Program) Handler(h http.Handler) http.Handler {
 	if p.way != Errors && p.way != FailsLeading {
 		return h
@@ -228,8 +228,8 @@ func (p *Program) Handler(h http.Handler) http.Handler {
 	})
 }
 
-// Apply is called with the value of each entry that a member of a cluster applies, and returns the value to store. It
-// does not return if the member is not to catch up.
+// Apply injects the faults of a state machine. It takes the value of a log entry, and returns the value to store. With
+// the fault NoCatchUp it never returns.
 func (p *Program) Apply(value string) (string, error) {
 	switch p.way {
 	case NoCatchUp:
@@ -242,7 +242,7 @@ func (p *Program) Apply(value string) (string, error) {
 	return value, nil
 }
 
-// Stop is called before the data are closed for the next version.
+// Stop panics if the fault is StopPanics. Call it before closing the data for a restart.
 func (p *Program) Stop() {
 	if p.way == StopPanics {
 		panic(p.err(nil))

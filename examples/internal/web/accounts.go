@@ -20,18 +20,18 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// Accounts knows the users, and signs the tokens that stand for them. Tokens stay
-// valid over a restart: the secret lies in the data directory.
+// Accounts authenticates users and issues their tokens. Tokens survive a restart, because the signing secret is stored
+// in the data directory.
 type Accounts struct {
 	users  map[string]string // password by name
 	secret []byte
 }
 
-// DefaultUser may do everything.
+// DefaultUser is the administrator, who has all permissions.
 const DefaultUser = "admin"
 
-// Open reads users and secret from dir. At the first start it makes both: a
-// user admin with a password that nobody else knows.
+// Open reads the users and the token secret from dir. On the first start it creates both, with one user "admin" who has
+// a random password.
 func Open(dir string) (*Accounts, error) {
 	secret, err := readOrMake(filepath.Join(dir, "token.key"), func() string { return randomHex(32) })
 	if err != nil {
@@ -53,12 +53,12 @@ func Open(dir string) (*Accounts, error) {
 	return a, nil
 }
 
-// CheckUsers reports whether Open would take the file users in dir. It changes nothing.
+// CheckUsers returns an error if [Open] would reject the file "users" in dir. It changes nothing.
 func CheckUsers(dir string) error {
 	file := filepath.Join(dir, "users")
 	text, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // Open makes it
+		return nil // Open creates it
 	}
 	if err == nil {
 		_, err = parseUsers(file, string(text))
@@ -68,8 +68,7 @@ func CheckUsers(dir string) error {
 
 type user struct{ name, password string }
 
-// parseUsers reads the lines of the file users, name:password, for the server and for
-// its commands.
+// parseUsers parses text, which has one name:password per line. file is used in error messages.
 func parseUsers(file, text string) ([]user, error) {
 	var list []user
 	for n, line := range plaintext.Lines([]byte(text)) {
@@ -103,8 +102,8 @@ func (a *Accounts) Token(user string, ttl time.Duration) string {
 	return s + "." + a.sign(s)
 }
 
-// May lets every user look, and DefaultUser alone do more: who may start an upgrade
-// decides which program runs.
+// May authorizes a request to the upgrade API. Every user may read the status. All else is reserved for DefaultUser,
+// because an upgrade decides which binary runs.
 func (a *Accounts) May(r *http.Request, right httpapi.Right) error {
 	user, err := a.User(r)
 	if err == nil && right != httpapi.RightStatus && user != DefaultUser {
@@ -113,13 +112,13 @@ func (a *Accounts) May(r *http.Request, right httpapi.Right) error {
 	return err
 }
 
-// spaced is a password with plain spaces: nobody sees which ones an editor has written.
+// spaced replaces the non-breaking spaces in a password, which an editor may have inserted unnoticed, with plain ones.
 func spaced(password string) []byte {
 	return []byte(strings.ReplaceAll(password, "\u00a0", " "))
 }
 
-// User returns who sent the request, by Basic or Bearer authentication. The
-// error wraps httpapi.ErrUnauthenticated.
+// User authenticates a request by its Basic or Bearer credentials, and returns the user's name. Errors wrap
+// httpapi.ErrUnauthenticated.
 func (a *Accounts) User(r *http.Request) (string, error) {
 	if name, password, ok := r.BasicAuth(); ok {
 		want, known := a.users[name]

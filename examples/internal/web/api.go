@@ -10,29 +10,28 @@ import (
 	"time"
 )
 
-// MaxValue is the size in bytes of a value.
+// MaxValue is the maximum size of a value, in bytes.
 const MaxValue = 1 << 20
 
-// An API is what the HTTP APIs of the examples have in common: users, tokens
-// and the server's own facts.
+// An API serves the routes that the example servers share: tokens and server information.
 type API struct {
 	Accounts *Accounts
-	Realm    string                               // name of the program
-	Facts    func(r *http.Request) map[string]any // what the server says of itself
+	Realm    string                               // realm for Basic authentication
+	Facts    func(r *http.Request) map[string]any // returns the server information
 }
 
-// Mount serves the common part on mux.
+// Mount registers the shared routes on mux.
 func (a *API) Mount(mux *http.ServeMux) {
 	mux.HandleFunc("GET /api/v3/info", a.Known(a.info))
 	mux.HandleFunc("GET /api/v3/users/{user}/token", a.Known(a.token))
 }
 
-// Known lets users through only.
+// Known returns a handler that calls f for authenticated users, and otherwise responds with 401.
 func (a *API) Known(f func(w http.ResponseWriter, r *http.Request, user string)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		user, err := a.Accounts.User(r)
 		if err != nil {
-			w.Header().Set("Connection", "close") // nobody reads the rest of a stranger's body
+			w.Header().Set("Connection", "close") // avoids reading the rest of the body
 			w.Header().Set("WWW-Authenticate", fmt.Sprintf("Basic realm=%q", a.Realm))
 			Fail(w, r, http.StatusUnauthorized, err.Error())
 			return
@@ -41,7 +40,7 @@ func (a *API) Known(f func(w http.ResponseWriter, r *http.Request, user string))
 	}
 }
 
-// info is what drpcli and the demos ask first.
+// info serves the server information, which drpcli and the demos request first.
 func (a *API) info(w http.ResponseWriter, r *http.Request, _ string) {
 	Reply(w, http.StatusOK, a.Facts(r))
 }
@@ -63,7 +62,7 @@ func (a *API) token(w http.ResponseWriter, r *http.Request, user string) {
 	Reply(w, http.StatusOK, map[string]any{"Token": a.Accounts.Token(user, ttl), "Info": a.Facts(r)})
 }
 
-// Value reads the value that r brings. If it returns false it has answered.
+// Value reads the request body, up to MaxValue bytes. On failure it sends an error response and returns false.
 func Value(w http.ResponseWriter, r *http.Request) (string, bool) {
 	b, err := io.ReadAll(http.MaxBytesReader(w, r.Body, MaxValue))
 	var large *http.MaxBytesError
@@ -88,7 +87,7 @@ func Reply(w http.ResponseWriter, code int, v any) {
 	}
 }
 
-// Fail writes the error object that all of the API shares.
+// Fail sends an error response in the API's JSON format.
 func Fail(w http.ResponseWriter, r *http.Request, code int, message string) {
 	Reply(w, code, map[string]any{
 		"Model": "kv", "Key": r.PathValue("key"), "Type": http.StatusText(code), "Messages": []string{message}, "Code": code,

@@ -13,7 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// A StatusError is a "no" of a server.
+// A StatusError is an error response from a server.
 type StatusError struct {
 	Code int
 	Text string
@@ -21,8 +21,8 @@ type StatusError struct {
 
 func (e *StatusError) Error() string { return e.Text }
 
-// Call sends one request to the first of the servers of c that answers, and decodes the
-// reply into v, if that is not nil. One that says that another has to be asked is passed over.
+// Call sends a request to each server of c until one answers, and decodes the reply into v unless v is nil. It also
+// moves on to the next server after a 409 or 503.
 func Call(ctx context.Context, c httpapi.ClientConfig, method, path string, v any) error {
 	var errs []error
 	for _, server := range c.Servers {

@@ -19,11 +19,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// A server leaves in its data directory where it is (url, one address a line, its
-// own first), who may use it (users), and by which certificate it is known
-// (server.crt, if it has one).
+// Clients find a server through three files in its data directory. "url" lists one address per line, its own first.
+// "users" has the credentials, and "server.crt", if present, has the certificate to trust.
 
-// Certificate returns how to serve with a certificate, nil if none is named.
+// Certificate returns a server's TLS configuration for the given certificate and key files, or nil if cert is "".
 func Certificate(cert, key string) (*tls.Config, error) {
 	if cert == "" {
 		return nil, nil
@@ -35,8 +34,8 @@ func Certificate(cert, key string) (*tls.Config, error) {
 	return &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}, nil
 }
 
-// Announce writes down where the server is. The file trust, if one is named,
-// holds the certificate by which clients know it.
+// Announce writes the server's URLs to its data directory dir, for clients to find. If trust is not "", it also copies
+// that certificate file there.
 func Announce(dir, trust string, urls ...string) error {
 	if trust != "" {
 		pem, err := os.ReadFile(trust)
@@ -50,8 +49,8 @@ func Announce(dir, trust string, urls ...string) error {
 	return WriteWhole(filepath.Join(dir, "url"), strings.Join(urls, "\n")+"\n")
 }
 
-// Endpoints reads where the server is, and the other members of its cluster. It
-// returns nil if nobody has served from dir.
+// Endpoints returns the URLs of the server with the data directory dir, and of the other members of its cluster. It
+// returns nil if no server has used dir yet.
 func Endpoints(dir string) []string {
 	b, err := os.ReadFile(filepath.Join(dir, "url"))
 	if err != nil {
@@ -66,7 +65,7 @@ func Endpoints(dir string) []string {
 	return urls
 }
 
-// Login reads the first user and the password.
+// Login returns the credentials of the first user in the data directory dir.
 func Login(dir string) (name, password string, err error) {
 	file := filepath.Join(dir, "users")
 	b, err := os.ReadFile(file)
@@ -80,8 +79,8 @@ func Login(dir string) (name, password string, err error) {
 	return list[0].name, list[0].password, nil
 }
 
-// Trust believes the certificate that the server has left in its data directory;
-// without one, those that this machine believes.
+// Trust returns a client's TLS configuration that trusts the certificate in the data directory dir, or the system's CAs
+// if there is none.
 func Trust(dir string) *tls.Config {
 	c := &tls.Config{MinVersion: tls.VersionTLS12}
 	own, err := certfile.Pool(filepath.Join(dir, "server.crt"))
@@ -89,32 +88,31 @@ func Trust(dir string) *tls.Config {
 	case err == nil:
 		c.RootCAs = own
 	case !errors.Is(err, fs.ErrNotExist):
-		c.RootCAs = x509.NewCertPool() // it has one, and nobody else is believed
+		c.RootCAs = x509.NewCertPool() // the file exists but is unusable, so trust nothing
 	}
 	return c
 }
 
-// trusting believes what Trust does, also when it is renewed meanwhile, and whom somebody
-// names in the environment; or the authority in the file ca alone.
+// trusting returns a transport that trusts only the CA file ca, if given. Otherwise it trusts the same certificates as
+// [Trust], plus those in SSL_CERT_FILE and SSL_CERT_DIR. It picks up a renewed certificate.
 func trusting(dir, ca string, base *http.Transport) http.RoundTripper {
 	if ca != "" {
 		return &certfile.Transport{Base: base, File: ca}
 	}
 	t := &certfile.Transport{Base: base, File: filepath.Join(dir, "server.crt"), Optional: true}
 	if os.Getenv("SSL_CERT_FILE") != "" || os.Getenv("SSL_CERT_DIR") != "" {
-		t.Besides, _ = x509.SystemCertPool() // nil where there is none
+		t.Besides, _ = x509.SystemCertPool() // nil if the system has no pool
 	}
 	return t
 }
 
-// Connect logs the upgrade commands in as the first user of the server with the
-// data directory dir, which operators name in the environment by variable, unless
-// there is a token.
+// Connect returns the Connect hook of the upgrade commands. Unless a token is given, it logs in as the first user in
+// the data directory dir. variable is the environment variable that sets dir, for error messages.
 func Connect(dir, variable string) func(context.Context, upgradecmd.Target) (httpapi.ClientConfig, error) {
 	return func(_ context.Context, t upgradecmd.Target) (httpapi.ClientConfig, error) {
 		c := httpapi.ClientConfig{Servers: t.Endpoints, HTTP: &http.Client{Transport: trusting(dir, t.CAFile, &http.Transport{
 			Proxy:                 http.ProxyFromEnvironment,
-			ExpectContinueTimeout: 5 * time.Second, // a refusal of an upload comes before the body
+			ExpectContinueTimeout: 5 * time.Second, // lets the server refuse an upload before it is sent
 		})}}
 		if t.Token != "" {
 			c.Auth = httpapi.BearerAuth(t.Token)
@@ -130,7 +128,7 @@ func Connect(dir, variable string) func(context.Context, upgradecmd.Target) (htt
 	}
 }
 
-// Answers returns nil if the server at url answers its own API.
+// Answers returns nil if the server at url responds to an authenticated API request.
 func (a *Accounts) Answers(ctx context.Context, url string) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/api/v3/info", nil)
 	if err != nil {

@@ -1,3 +1,3 @@
-// Package web is what the HTTP APIs of the examples share: users and the tokens
-// that stand for them, and replies in one form.
+// Package web has the code that the HTTP servers of the examples share: authentication, the response format, and common
+// flags.
 package web

@@ -9,8 +9,8 @@ import (
 	"os"
 )
 
-// readOrMake returns what is in a file, and makes it if it is not there. It is
-// complete or not there at all, even after a power cut: half a secret is none.
+// readOrMake returns the content of a file. If the file is missing, it creates it from text, atomically, so that a
+// power loss cannot leave a truncated secret.
 func readOrMake(path string, text func() string) (string, error) {
 	b, err := os.ReadFile(path)
 	if err == nil && len(b) == 0 {
@@ -23,9 +23,8 @@ func readOrMake(path string, text func() string) (string, error) {
 	return made, WriteWhole(path, made)
 }
 
-// WriteWhole replaces the file at path, so that a crash leaves the old or the new
-// one. A file that holds the text already is left alone: a server whose disk is
-// full starts all the same.
+// WriteWhole atomically replaces the file at path. It writes nothing if the file already contains text, so that a
+// server can start on a full disk.
 func WriteWhole(path, text string) error {
 	if now, err := os.ReadFile(path); err == nil && string(now) == text {
 		return nil

@@ -17,18 +17,19 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/notify"
 )
 
-// Secrets are in the environment, since others on the machine see the flags of a server. The address of a chat's webhook is one.
+// Secrets come from the environment, because other users of the machine can see a server's flags. The URL of a chat
+// webhook is a secret too.
 const (
 	webhookSecret = "WEBHOOK_SECRET"
 	webhookURL    = "WEBHOOK_URL"
 )
 
-// Monitoring is how the examples tell others of their upgrades.
+// Monitoring holds the notification settings of an example server.
 type Monitoring struct {
 	webhook string
 }
 
-// Flags adds those that m needs.
+// Flags registers the --webhook flag.
 func (m *Monitoring) Flags(f *pflag.FlagSet) {
 	f.StringVar(&m.webhook, "webhook", "", "URL that is told when an upgrade starts, waits for you or ends, and of new releases; "+
 		"also "+webhookURL+" in the environment. Its secret is there as "+webhookSecret+": none for Slack")
@@ -36,8 +37,8 @@ func (m *Monitoring) Flags(f *pflag.FlagSet) {
 
 func (m *Monitoring) address() string { return Typed(cmp.Or(m.webhook, os.Getenv(webhookURL))) }
 
-// Ended is for upgrade.Config: it tells the webhook how each upgrade has ended. It is nil if
-// there is none.
+// Ended returns the upgrade.Config.Ended hook, which posts the result of each upgrade to the webhook. It returns nil if
+// no webhook is set.
 func (m *Monitoring) Ended() (func(context.Context, upgrade.Ending) error, error) {
 	if m.address() == "" {
 		return nil, nil
@@ -49,19 +50,19 @@ func (m *Monitoring) Ended() (func(context.Context, upgrade.Ending) error, error
 	return hook, nil
 }
 
-// Notify is for upgrade.Config: it tells the same webhook of starts, waits, releases and alarms.
-// It is nil if there is none, or Ended returns an error.
+// Notify returns the upgrade.Config.Notify hook, which posts starts, waits, releases and alarms to the webhook. It
+// returns nil if the webhook is unset or invalid; [Monitoring.Ended] reports the error.
 func (m *Monitoring) Notify() func(context.Context, upgrade.Notice) error {
 	hook, _ := notify.Notices(m.address(), os.Getenv(webhookSecret))
 	return hook
 }
 
-// Metrics serves those of source at /metrics, to users alone. The files cert and key are
-// those of the server, "" if it has none.
+// Metrics serves the metrics of source at /metrics, to authenticated users. cert and key are the server's TLS files, or
+// "" without TLS.
 func (a *API) Metrics(mux *http.ServeMux, source metrics.Source, cert, key string) {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(metrics.New(metrics.Config{Source: source, Certificates: func() []*x509.Certificate {
-		now, err := Certificate(cert, key) // the next start reads them as they are by then
+		now, err := Certificate(cert, key) // reread, since the next start will use the current files
 		if err != nil || now == nil {
 			return nil
 		}

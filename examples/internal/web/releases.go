@@ -8,20 +8,20 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// Releases is where the examples look for new versions, and how long they watch one.
+// Releases holds the feed and bake time settings of an example server.
 type Releases struct {
 	feed               string
 	interval, bakeTime time.Duration
 }
 
-// Flags adds those that r needs.
+// Flags registers the flags for the feed and the bake time.
 func (r *Releases) Flags(f *pflag.FlagSet) {
 	f.StringVar(&r.feed, "feed", "", "URL or directory of the feed of releases")
 	f.DurationVar(&r.interval, "feed-interval", 0, "time between two polls of the feed (default 1h)")
 	f.DurationVar(&r.bakeTime, "bake-time", 0, "time for which a new version is watched after its upgrade (default none)")
 }
 
-// With returns c with these settings.
+// With returns c with the feed and the bake time set from the flags.
 func (r *Releases) With(c upgrade.Config) upgrade.Config {
 	c.Feed, c.FeedOptions.Interval, c.BakeTime = r.feed, r.interval, r.bakeTime
 	return c

@@ -7,9 +7,8 @@ import (
 	"time"
 )
 
-// Serve runs srv by accept, and beside it upgrades, until ctx is done or one of
-// them ends. Once both have begun it calls begun. Requests in flight are finished
-// when ctx is done.
+// Serve runs accept, which serves srv, and upgrades concurrently, until ctx is done or either returns. It calls begun
+// after starting both. When ctx is done, requests in flight get ten seconds to finish.
 func Serve(ctx context.Context, srv *http.Server, accept func() error, upgrades func(context.Context) error, begun func() error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

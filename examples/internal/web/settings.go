@@ -11,8 +11,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// Misused returns the error for settings that are wrong, nil for nil: the program ends
-// with the exit status for that, and a supervisor need not try again.
+// Misused wraps err so that the process exits with the status for a usage error, after which a supervisor need not
+// retry. It returns nil if err is nil.
 func Misused(err error) error {
 	if err == nil {
 		return nil
@@ -20,11 +20,10 @@ func Misused(err error) error {
 	return &upgradecmd.ExitError{Code: upgradecmd.CodeUsage, Err: err}
 }
 
-// Typed is a setting without what came along where it was copied from: spaces, quotes,
-// and what does not show.
+// Typed removes the spaces, quotes and invisible characters that may surround a pasted setting.
 func Typed(text string) string { return plaintext.Value(text) }
 
-// CheckAddress says how an address to listen on or to dial is written, if this is none.
+// CheckAddress returns an error with a suggested correction if address is not a valid host:port.
 func CheckAddress(address string) error {
 	if what := plaintext.Strange(address); what != "" {
 		return fmt.Errorf("%q has %s in it: type it again", address, what)
@@ -45,7 +44,7 @@ func CheckAddress(address string) error {
 	return fmt.Errorf("%q is not host:port: write it as 127.0.0.1:9111", address)
 }
 
-// CheckURL says how the URL of a server with that scheme is written, if this is none.
+// CheckURL returns an error with a suggested correction if text is not a server URL with the given scheme.
 func CheckURL(text, scheme string) error {
 	if what := plaintext.Strange(text); what != "" {
 		return fmt.Errorf("%q has %s in it: type it again", text, what)
@@ -61,13 +60,12 @@ func CheckURL(text, scheme string) error {
 	return nil
 }
 
-// CheckPort refuses an address that names another port than the one that is listened on
-// at that very address.
+// CheckPort returns an error if the advertised address has the same host as the listen address, but a different port.
 func CheckPort(address, listen string) error {
 	host, port, err := net.SplitHostPort(address)
 	at, listens, err2 := net.SplitHostPort(listen)
 	if err != nil || err2 != nil || host != at || port == listens || listens == "0" {
-		return nil // through a gateway, perhaps, whose ports are its own
+		return nil // a different host may be a gateway that maps ports
 	}
 	return fmt.Errorf("%s is another port than the one that is listened on, %s", address, listen)
 }

@@ -9,11 +9,11 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// maxTTL is for how long a token may hold.
+// maxTTL is the longest lifetime of a token.
 const maxTTL = 30 * 24 * time.Hour
 
-// TokenCommand prints a token for the commands on another machine. It reads the data
-// directory dir of a server, which operators name in the environment by variable.
+// TokenCommand returns the "token" command, which prints a token for use on another machine. It reads the server's data
+// directory dir. variable is the environment variable that sets dir, for help and error messages.
 func TokenCommand(dir, variable string) *cobra.Command {
 	ttl, name := 24*time.Hour, DefaultUser
 	cmd := &cobra.Command{

@@ -1,5 +1,4 @@
-// Command plain is a small key-value store over raft. The program one directory up is
-// the same server, and upgrades itself.
+// Command plain is a small key-value store over raft. The parent directory has the same server with upgrades added.
 package main
 
 import (

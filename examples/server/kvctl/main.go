@@ -19,7 +19,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/plaintext"
 )
 
-// version is set when the program is linked.
+// version is set by the linker.
 var version = "1.0.0-dev"
 
 const usage = `usage: kvctl [-data DIR] get KEY | put KEY VALUE | delete KEY | version

@@ -130,7 +130,7 @@ func serveTCP(self *daemon.Server) {
 	must(self.Run(context.Background()))
 }
 
-// start is where a release migrates, hangs or crashes.
+// start migrates, hangs or crashes at startup, if a control file for this version asks for that.
 func start(started *upgrade.Started) {
 	if exists("migrate-" + version) {
 		must(started.NoWayBack(context.Background()))

@@ -28,10 +28,11 @@ import (
 
 var version string
 
-// has reports whether the variable name applies to this version.
+// has reports whether the environment variable name lists this version.
 func has(name string) bool { return strings.Contains(os.Getenv(name), version) }
 
-// stage logs how far the server is. It waits while a file is named like that line, and exits if that file has content.
+// stage lets a test pause the server at the named point. While the file "VERSION name" exists, it logs that line once
+// and blocks. It exits the process if the file is not empty.
 func stage(name string) {
 	line := version + " " + name
 	for logged := false; len(os.Args) == 1; logged = true {
@@ -135,7 +136,8 @@ func routes(hub *sync.Mutex) http.Handler {
 	return mux
 }
 
-// handleHangUp makes SIGHUP a reload, or a stop with an exit status that the library is not told of.
+// handleHangUp makes SIGHUP log a reload. If action is a number, the process instead exits with that status, without
+// notifying the library.
 func handleHangUp(action string) {
 	if action == "" {
 		return
