@@ -15,18 +15,18 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 )
 
-// Every measurement happens in a process of its own, so that the peak of its
-// memory is that of the measured work, and nothing before it.
+// childEnv selects the job of a child process. Each measurement runs in a new process, so that its peak memory includes
+// no earlier work.
 const childEnv = "LEADERLAST_BENCH_CHILD"
 
-// A job is what a child process does: it prepares, measures and returns.
+// A job runs in a child process, and returns the duration of the measured part.
 type job func(dir string) (time.Duration, error)
 
-// measured is what a child reports.
+// measured is the result that a child reports.
 type measured struct {
 	Elapsed time.Duration
-	Peak    int64 // bytes of resident memory at most
-	Above   int64 // bytes above what it had before the work
+	Peak    int64 // peak resident memory in bytes
+	Above   int64 // growth in bytes during the job
 }
 
 func TestMain(m *testing.M) {

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// BenchmarkCluster puts the rolls of a cluster of three into the table. They are measured
-// in examples/raftserver, whose demo has the cluster and its clients.
+// BenchmarkCluster adds the rolling upgrades of a three-member cluster to the table. They are measured in
+// examples/raftserver, whose demo provides the cluster and its clients.
 func BenchmarkCluster(b *testing.B) {
 	for b.Loop() {
 		cmd := exec.CommandContext(b.Context(), "go", "test", "./examples/raftserver",

@@ -7,9 +7,8 @@ import (
 	"testing"
 )
 
-// BenchmarkHandshake is a request on a connection of its own, client and server in one
-// process: what each client that has waited for a restart takes of the cores, with and
-// without TLS.
+// BenchmarkHandshake measures a request on a new connection, with and without TLS, with client and server in one
+// process. That is the CPU cost of each client that reconnects after a restart.
 func BenchmarkHandshake(b *testing.B) {
 	k := &kit{dir: b.TempDir(), addr: "127.0.0.1:1"}
 	err := k.certify()

@@ -27,21 +27,21 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// A yardstick of an upgrade is a server with the same keys and values that replaces itself
-// at a signal. As job "outage-exec" it executes its program anew, and passes nothing on:
-// whoever is connected is cut, and until the new program listens everybody is refused. As
-// "outage-tableflip" it starts the next program beside itself, and hands its listener over.
-// "outage-beside" is the same by package restart, and no yardstick.
+// A yardstick is a key-value server to compare upgrades with. It restarts on a signal, in a way that depends on its
+// job:
+//   - "outage-exec" calls exec without keeping its listener, so connections are dropped or refused.
+//   - "outage-tableflip" hands its listener over to a new process with tableflip.
+//   - "outage-beside" does the same with package restart, and is the subject of that comparison.
 type yardstick struct {
 	caller
 	kit   *kit
 	job   string
 	dir   string
-	ended chan struct{} // closed when the first process has
-	boot  string        // of the program that answered last
+	ended chan struct{} // closed when the first process has exited
+	boot  string        // boot ID in the latest response
 }
 
-// What the yardstick's process is told by a file.
+// plainConfig is the configuration file of a baseline server.
 type plainConfig struct{ Addr, Cert, Key string }
 
 // start starts the process, and returns how long it took until it answered.
@@ -76,10 +76,10 @@ func (y *yardstick) start(ctx context.Context, h2 bool) (time.Duration, error) {
 	return time.Since(begun), err
 }
 
-// mark is in the environment of all its processes.
+// mark returns an environment entry that all processes of this server have.
 func (y *yardstick) mark() string { return childEnv + "=" + y.job + ":" + y.dir }
 
-// await waits for an answer of another program than the last.
+// await waits for a response with a new boot ID.
 func (y *yardstick) await(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -101,7 +101,7 @@ func (y *yardstick) await(ctx context.Context) error {
 	}
 }
 
-// restart returns when the next program answers, and no other one is left.
+// restart restarts the server, and waits until it responds and no old process is left.
 func (y *yardstick) restart(ctx context.Context) error {
 	for _, p := range proctest.Marked(y.mark()) {
 		if err := p.Signal(syscall.SIGHUP); err != nil {
@@ -133,7 +133,7 @@ func (y *yardstick) stop() {
 	}
 }
 
-// A plainServer is a process of a yardstick.
+// A plainServer is the code that runs in the process of a baseline server.
 type plainServer struct {
 	*http.Server
 	is plainConfig
@@ -168,7 +168,7 @@ func (s *plainServer) serve(l net.Listener) error {
 	return s.Serve(l)
 }
 
-// untilAsked serves l until hup, and returns where the program lies then.
+// untilAsked serves l until hup receives a signal, and then returns the path of the binary.
 func (s *plainServer) untilAsked(hup <-chan os.Signal, l net.Listener) (self string, err error) {
 	failed := make(chan error, 1)
 	go func() { failed <- s.serve(l) }()
@@ -199,8 +199,7 @@ func servePlain(dir string) (time.Duration, error) {
 	return 0, syscall.Exec(self, os.Args, os.Environ())
 }
 
-// serveFlipped returns when the next program has taken over, and all that was in flight
-// has had its answer.
+// serveFlipped serves until tableflip has handed over to a new process and all requests have finished.
 func serveFlipped(dir string) (time.Duration, error) {
 	hup := make(chan os.Signal, 1)
 	signal.Notify(hup, syscall.SIGHUP)
@@ -224,7 +223,8 @@ func serveFlipped(dir string) (time.Duration, error) {
 	for {
 		select {
 		case <-hup:
-			err := flip.WaitForParent(context.Background()) // which has ended, and it may not know that yet
+			// The parent has exited, but tableflip may not have noticed yet.
+			err := flip.WaitForParent(context.Background())
 			if err == nil {
 				err = flip.Upgrade()
 			}
@@ -265,7 +265,7 @@ func serveBeside(dir string) (time.Duration, error) {
 		return 0, err
 	}
 	method := sockets.HandOver(restart.HandOverConfig{Until: restart.UntilReady, Trust: true})
-	for err = restart.ErrDraining; errors.Is(err, restart.ErrDraining); { // the program before has just ended
+	for err = restart.ErrDraining; errors.Is(err, restart.ErrDraining); { // the old process has only just exited
 		if err = wait.For(ctx, time.Millisecond); err == nil {
 			err = method.Restart(ctx, self)
 		}

@@ -31,14 +31,13 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// versions are those between which the server goes back and forth. The counters
-// of their archives grow all the same.
+// versions are installed alternately. The counters of their archives keep increasing.
 var versions = [2]string{"1.0.0", "1.1.0"}
 
-// A kit is what all runs share: both versions, a key, a certificate.
+// A kit holds the fixtures that all runs share: both versions, a key and a certificate.
 type kit struct {
 	dir   string
-	addr  string // of the one server that runs at a time; nobody else gets it while that is away
+	addr  string // used by one server at a time; stays free while the server is down
 	key   archive.PrivateKey
 	roots *x509.CertPool
 }
@@ -134,8 +133,8 @@ type kvd struct {
 	kit     *kit
 	dir     string
 	h2      bool
-	restart string        // as its flag has it
-	ended   chan struct{} // closed when the process that was started has
+	restart string        // value of --restart
+	ended   chan struct{} // closed when the started process has exited
 	api     *httpapi.Client
 }
 
@@ -157,7 +156,7 @@ func (k *kit) install(dir string, h2 bool, restart string) (*kvd, error) {
 
 func (v *kvd) data() string { return filepath.Join(v.dir, "data") }
 
-// mark is in the environment of all its processes.
+// mark returns an environment entry that all processes of this server have.
 func (v *kvd) mark() string { return "LEADERLAST_BENCH_SERVER=" + v.dir }
 
 // start starts the server, and returns how long it took until it answered.
@@ -199,7 +198,7 @@ func (v *kvd) start(ctx context.Context) (time.Duration, error) {
 	}
 }
 
-// look finds the server by what it leaves in its directory, and asks it once.
+// look finds the server through the files in its data directory, and sends it one request.
 func (v *kvd) look() error {
 	url, err := os.ReadFile(filepath.Join(v.data(), "url"))
 	if err != nil {
@@ -228,8 +227,7 @@ func (v *kvd) look() error {
 	return err
 }
 
-// operator returns a client that keeps no connection: a silent one makes the
-// server wait for it, up to LameDuck.
+// operator returns a client without keep-alives. An idle connection would delay a restart by up to LameDuck.
 func (v *kvd) operator() *http.Client {
 	return &http.Client{Timeout: patience, Transport: &http.Transport{
 		DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: v.kit.roots},
@@ -243,8 +241,7 @@ func (v *kvd) connect() (err error) {
 	return err
 }
 
-// upgrade has the server replace itself by what is in the archive, and returns
-// once it says that this is done, with what it counted.
+// upgrade installs the archive at path, and returns the final status.
 func (v *kvd) upgrade(ctx context.Context, path string) (*upgrade.Status, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -282,7 +279,7 @@ func (v *kvd) upgrade(ctx context.Context, path string) (*upgrade.Status, error)
 	}
 }
 
-// stop ends the server as its operator would.
+// stop stops the server gracefully.
 func (v *kvd) stop() {
 	if v.ended == nil {
 		return

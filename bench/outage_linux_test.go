@@ -13,21 +13,19 @@ import (
 
 var upgrades = flag.Int("upgrades", 20, "upgrades for each kind of traffic of BenchmarkOutage, and rolls of BenchmarkCluster")
 
-// The speed of a shared machine drifts within seconds, so a figure and its yardstick are
-// measured in turns.
+// The speed of a shared machine drifts within seconds, so a figure and its baseline are measured alternately.
 const (
 	turn     = 5 // restarts in a row
 	startUps = 3 // after each turn of upgrades
 
-	// handOversFor is the least time that is spent on hand-overs. They are quick, and their
-	// gaps differ little from those that the clients make by themselves.
+	// handOversFor is the minimum time spent on measuring hand-overs. They are quick, and their gaps differ little from
+	// the clients' own pauses.
 	handOversFor = 5 * time.Second
 )
 
-// BenchmarkOutage upgrades the demo's server again and again under load, through
-// its API, from one version to the other and back, and counts what its clients
-// notice. The yardstick of a restart in place executes itself and passes nothing on; that
-// of a hand-over is tableflip.
+// BenchmarkOutage repeatedly upgrades the example server under load, alternating between two versions, and measures the
+// gaps and failures that clients see. The baseline for a restart by exec is a plain exec that drops the listener. The
+// baseline for a hand-over is tableflip.
 func BenchmarkOutage(b *testing.B) {
 	k := newKit(b)
 	for _, h2 := range []bool{false, true} {
@@ -63,8 +61,8 @@ func BenchmarkOutage(b *testing.B) {
 	}
 }
 
-// startUps returns how long the server takes from its start until it answers, nothing else
-// going on, for some starts. It runs again after them.
+// startUps restarts the idle server several times, and returns the time from each start to the first response. It
+// leaves the server running.
 func (v *kvd) startUps(ctx context.Context) (took []time.Duration, err error) {
 	for range startUps {
 		v.stop()
@@ -77,8 +75,8 @@ func (v *kvd) startUps(ctx context.Context) (took []time.Duration, err error) {
 	return took, nil
 }
 
-// outage returns the longest gap of each upgrade: their median, and the worst; and how long
-// the server takes to start between the upgrades, at the median.
+// outage measures the longest gap between responses in each upgrade, and returns the median and the worst. bareStart is
+// the median duration of a plain start between the upgrades.
 func outage(b *testing.B, k *kit, s shape, restart string, times int) (gap, worst figure, bareStart time.Duration) {
 	ctx := b.Context()
 	v, err := k.install(b.TempDir(), s.h2, restart)
@@ -146,8 +144,8 @@ func outage(b *testing.B, k *kit, s shape, restart string, times int) (gap, wors
 	return gap, worst, bareStart
 }
 
-// plainOutages lets the plain server restart in each of these ways in turns, as often as
-// -upgrades says and for at least that long. It returns the median gap of each.
+// plainOutages restarts the baseline server with each of the jobs alternately, -upgrades times and for at least the
+// duration least. It returns the median gap of each job.
 func plainOutages(b *testing.B, k *kit, s shape, least time.Duration, jobs ...string) []figure {
 	figures, gaps := make([]figure, len(jobs)), make([][]time.Duration, len(jobs))
 	for begun := time.Now(); len(gaps[0]) < *upgrades || time.Since(begun) < least; {
@@ -200,7 +198,7 @@ func (l *load) failures() int {
 	return l.failed
 }
 
-// figure is one of the server called who.
+// figure combines took with the load's request counts, for the server named who.
 func (l *load) figure(b *testing.B, who string, took time.Duration) figure {
 	if l.first != nil {
 		b.Logf("%s: %d of %d requests failed, first: %v", who, l.failed, l.sent, l.first)

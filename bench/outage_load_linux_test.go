@@ -14,8 +14,8 @@ import (
 
 const (
 	clients = 16
-	// pauseBetween is what a client waits between two requests: the load is steady,
-	// and leaves the server some of the two cores to start on.
+	// pauseBetween is a client's pause between requests. It keeps the load steady, and leaves CPU time for the server's
+	// start.
 	pauseBetween = 5 * time.Millisecond
 	// patience is how long a client waits for an answer.
 	patience = 30 * time.Second
@@ -36,16 +36,16 @@ func (s shape) String() string {
 	return word(s.h2, "HTTP2-TLS", "HTTP1") + "/" + word(s.fresh, "fresh", "keep-alive") + "/" + word(s.post, "POST", "GET")
 }
 
-// client returns a client of its own connections.
+// client returns an HTTP client with its own connection pool.
 func (s shape) client(roots *x509.CertPool) *http.Client {
 	t := &http.Transport{DisableKeepAlives: s.fresh, TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: s.h2}
 	return &http.Client{Timeout: patience, Transport: t}
 }
 
-// A caller is what a request to a server needs.
+// A caller holds the URL and the credentials of a server.
 type caller struct{ url, user, password string }
 
-// call sends one request, and requires that all of the right answer comes back.
+// call sends one request, and checks that the response is complete and correct.
 func (c caller) call(client *http.Client, s shape) error {
 	method, body := http.MethodGet, ""
 	if s.post {
@@ -73,7 +73,7 @@ func (c caller) call(client *http.Client, s shape) error {
 	return nil
 }
 
-// A load is clients that call a server without end, and what they saw.
+// A load is a group of clients that send requests continuously, with their results.
 type load struct {
 	cancel context.CancelFunc
 	done   sync.WaitGroup
@@ -84,19 +84,19 @@ type load struct {
 	sent, failed int
 	first        error
 	firstAt      time.Time
-	last         time.Time     // answer of any client
-	gap          time.Duration // longest without one
-	slowest      time.Duration // request that was answered
+	last         time.Time     // time of the latest response to any client
+	gap          time.Duration // longest time without a response
+	slowest      time.Duration // duration of the slowest successful request
 }
 
-// startLoad begins to call; the load is stopped by stop.
+// startLoad starts the clients, which run until stop is called.
 func startLoad(c caller, s shape, roots *x509.CertPool) *load {
 	l := &load{noted: make(chan struct{}), last: time.Now()}
 	l.start(c, s, roots)
 	return l
 }
 
-// start is also for a load that was stopped: it counts on.
+// start starts the clients. After a stop, it keeps the earlier counts.
 func (l *load) start(c caller, s shape, roots *x509.CertPool) {
 	var ctx context.Context
 	ctx, l.cancel = context.WithCancel(context.Background())
@@ -106,7 +106,7 @@ func (l *load) start(c caller, s shape, roots *x509.CertPool) {
 			defer client.CloseIdleConnections()
 			for ctx.Err() == nil {
 				begun := time.Now()
-				l.note(i, begun, c.call(client, s)) // never cut: what fails is the server's doing
+				l.note(i, begun, c.call(client, s)) // never cancelled, so every failure is the server's
 				select {
 				case <-ctx.Done():
 				case <-time.After(pauseBetween):
@@ -134,8 +134,7 @@ func (l *load) note(i int, begun time.Time, err error) {
 	l.noted = make(chan struct{})
 }
 
-// round waits until every client has had two more answers: the second was asked
-// for after the call.
+// round waits until every client has had two more responses. The second request certainly began after the call.
 func (l *load) round(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -178,7 +177,7 @@ func (l *load) during(ctx context.Context, f func() error) (time.Duration, error
 	return l.gap, err
 }
 
-// stop ends the clients; nothing is noted after it.
+// stop stops the clients and waits for them.
 func (l *load) stop() {
 	l.cancel()
 	l.done.Wait()

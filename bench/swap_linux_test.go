@@ -22,7 +22,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// jobs names everything that a child can do.
+// jobs returns the jobs of child processes by name.
 func jobs() map[string]job {
 	return map[string]job{
 		"swap": swapOurs, "swap-selfupdate": swapSelfupdate,
@@ -36,8 +36,7 @@ const (
 	stageSize = 200 << 20
 )
 
-// noise is size bytes that do not compress, after a head that passes for a
-// program.
+// noise returns size incompressible bytes, behind a header that looks like a binary's.
 func noise(size int64) io.Reader {
 	head := []byte("#!/bin/sh\nexit 0\n")
 	return io.MultiReader(bytes.NewReader(head), io.LimitReader(rand.NewChaCha8([32]byte{1}), size-int64(len(head))))
@@ -60,7 +59,7 @@ func writeFile(path string, r io.Reader) error {
 	return f.Close()
 }
 
-// policy takes what pack makes.
+// policy returns a policy that accepts the archives from pack.
 func policy() archive.Policy {
 	return archive.Policy{
 		Product: "app", Program: "app", AllowUnsigned: true,
@@ -68,7 +67,7 @@ func policy() archive.Policy {
 	}
 }
 
-// pack writes an archive with one program of size bytes, stored.
+// pack writes an uncompressed archive with one binary of size bytes.
 func pack(path string, size int64) error {
 	dir := filepath.Dir(path)
 	program := filepath.Join(dir, "program")
@@ -90,8 +89,8 @@ func pack(path string, size int64) error {
 	return out.Close()
 }
 
-// BenchmarkSwap replaces a program of 100 MB, fully durable; the yardstick is
-// the Apply of minio/selfupdate with its SHA-256 check, which syncs nothing.
+// BenchmarkSwap durably replaces a 100 MB binary. The baseline is Apply of minio/selfupdate with its SHA-256 check,
+// which syncs nothing.
 func BenchmarkSwap(b *testing.B) {
 	release := b.TempDir()
 	if err := pack(filepath.Join(release, "app.zip"), swapSize); err != nil {
@@ -183,8 +182,8 @@ func swapSelfupdate(dir string) (time.Duration, error) {
 	return time.Since(begin), nil
 }
 
-// BenchmarkStage takes an archive of 200 MB, verifies and unpacks it, durably;
-// the yardstick writes the same bytes once with an fsync, hashing them.
+// BenchmarkStage durably stores, verifies and unpacks a 200 MB archive. The baseline hashes the same bytes and writes
+// them once, with an fsync.
 func BenchmarkStage(b *testing.B) {
 	release := b.TempDir()
 	if err := pack(filepath.Join(release, "app.zip"), stageSize); err != nil {
@@ -210,8 +209,8 @@ func BenchmarkStage(b *testing.B) {
 		figure{took: median(ours)}, yardstick, figure{took: median(its)}})
 }
 
-// slowestWriteBeside keeps a log in dir while a job runs there, as a host would, and returns
-// the longest time that an entry took to be on the disk.
+// slowestWriteBeside appends to a log in dir, as an application would, while a job runs there. It returns the duration
+// of the slowest synced append.
 func slowestWriteBeside(b *testing.B, job, dir string) time.Duration {
 	log, err := os.Create(filepath.Join(dir, "log"))
 	if err != nil {

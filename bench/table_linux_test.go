@@ -12,8 +12,7 @@ import (
 	"time"
 )
 
-// A line is one of the table that a run ends with: a figure beside its yardstick of the
-// same run.
+// A line is a row of the final table: a figure with its baseline from the same run.
 type line struct {
 	what      string
 	ours      figure
@@ -49,7 +48,7 @@ func printTable(w io.Writer) {
 	}
 }
 
-// machine says where the figures are from.
+// machine describes the machine on which the benchmarks run.
 func machine() string {
 	read := func(path string) string {
 		b, _ := os.ReadFile(path)
@@ -61,8 +60,7 @@ func machine() string {
 		runtime.Version(), runtime.NumCPU(), strings.Join(cpu[min(1, len(cpu)):], ""), read("/proc/sys/kernel/osrelease"), read("/proc/loadavg"))
 }
 
-// durableWrite is how long 4 KiB more of a file in dir take to be on the disk: the median
-// of many.
+// durableWrite returns the median time to append and sync 4 KiB to a file in dir.
 func durableWrite(dir string) (time.Duration, error) {
 	f, err := os.Create(filepath.Join(dir, "durable"))
 	if err != nil {
@@ -80,7 +78,7 @@ func durableWrite(dir string) (time.Duration, error) {
 	return median(took), nil
 }
 
-// appendDurably returns how long 4 KiB more of f took to be on the disk.
+// appendDurably appends and syncs 4 KiB to f, and returns how long that took.
 func appendDurably(f *os.File) (time.Duration, error) {
 	begun := time.Now()
 	_, err := f.Write(make([]byte, 4<<10))

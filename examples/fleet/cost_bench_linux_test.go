@@ -42,10 +42,10 @@ type cost struct {
 	*fleet
 	b     *testing.B
 	meter *meter
-	idle  usage // in one second
+	idle  usage // per second
 }
 
-// A usage is that of one member, on average.
+// A usage is the average database load of one member.
 type usage struct{ statements, pings, bytes, seconds float64 }
 
 func (c *cost) measure(do func()) usage {
@@ -66,7 +66,8 @@ func (c *cost) rest() {
 	c.b.ReportMetric(c.idle.bytes, "idle-B/member/s")
 }
 
-// beyondIdle reports what do adds. That includes the seconds after it, in which the other members learn of its end.
+// beyondIdle reports the load that do adds to the idle load. That includes the following seconds, in which the other
+// members learn of its end.
 func (c *cost) beyondIdle(name string, do func()) {
 	u := c.measure(func() { do(); time.Sleep(5 * time.Second) })
 	c.b.ReportMetric(u.statements-c.idle.statements*u.seconds, name+"-stmts/member")
@@ -74,7 +75,7 @@ func (c *cost) beyondIdle(name string, do func()) {
 	c.b.ReportMetric(u.seconds, name+"-s")
 }
 
-// upgrade stages a version and rolls it out. It asks the database nothing to learn how far that is.
+// upgrade stages a version and rolls it out. It follows the progress without querying the database.
 func (c *cost) upgrade(version string) {
 	ctx, operator := c.b.Context(), c.members[0]
 	c.beyondIdle("stage", func() {
@@ -92,7 +93,7 @@ func (c *cost) upgrade(version string) {
 	operator.awaitStatus("all have settled", func(s upgrade.Status) bool { return s.Versions[version] == len(c.members) })
 }
 
-// watch keeps a "status --watch" running, which by itself ends with each run.
+// watch keeps a "status --watch" running, and restarts it after each run.
 func (c *cost) watch() (stop func()) {
 	ctx, cancel := context.WithCancel(c.b.Context())
 	ended := make(chan struct{})

@@ -12,8 +12,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// The database is away for 20 s, which is longer than a trial may take and than a member may be silent. A new program is on trial
-// then, and stays. Or it starts then: that one is rolled back without blame, so a plain retry installs it.
+// The database is unreachable for 20 s, which exceeds the limits for a trial and for missed heartbeats. A binary that
+// is already on trial stays. One that starts during the outage is rolled back without blame, so a plain retry installs
+// it.
 func TestDatabaseAway(t *testing.T) {
 	t.Parallel()
 	for name, held := range map[string]trouble{"on trial": notReady, "at the start": slowStart} {
@@ -34,7 +35,8 @@ func TestDatabaseAway(t *testing.T) {
 			check(t, pg.Stop())
 			back := time.After(20 * time.Second)
 			cure()
-			born := newFleet(t, pg.URL(), settings).machine(v0) // a server starts all the same, and says that it has no tables yet
+			// A server still starts, and reports that it has no tables yet.
+			born := newFleet(t, pg.URL(), settings).machine(v0)
 			born.boot().shuns(v0)
 			if <-back; held == slowStart {
 				first.awaitLog("the database is unreachable for this binary too")
@@ -59,7 +61,7 @@ func TestDatabaseAway(t *testing.T) {
 	}
 }
 
-// A failover loses the last commits, by which a release was staged. The members notice that. Nobody catches up until an
+// A failover loses the commits that staged a release, and the members detect that. No member catches up until an
 // operator resumes, and then the fleet works as before.
 func TestFailoverLosesCommits(t *testing.T) {
 	t.Parallel()
@@ -81,7 +83,7 @@ func TestFailoverLosesCommits(t *testing.T) {
 	late := f.machine(v0).boot()
 	late.awaitStatus("the newcomer knows of the halt", isHalted)
 	says(t, late.do("status"), "upgrade resume")
-	time.Sleep(5 * quick.Heartbeat) // for the newcomer to do wrong
+	time.Sleep(5 * quick.Heartbeat) // time for the new member to misbehave
 	if late.serves(v0); late.starts(v1) > 0 {
 		t.Errorf("%s has caught up in a halted fleet", late.ID)
 	}
@@ -92,7 +94,7 @@ func TestFailoverLosesCommits(t *testing.T) {
 	f.settled(v2, f.members...)
 }
 
-// The rows of a member go with it, whether it leaves or is evicted. An archive stays while a latecomer may need it, and no longer.
+// A member's rows are deleted when it leaves or is evicted. An archive is kept only while a late member may need it.
 func TestNothingIsLeftInTheDatabase(t *testing.T) {
 	settings := quick
 	settings.Evict = 4 * time.Second

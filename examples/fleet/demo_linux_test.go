@@ -15,7 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-// startDemo starts the demo, with a go command that only hands out the programs that were linked before.
+// startDemo starts the demo with a fake go command that supplies prebuilt binaries.
 func startDemo(t *testing.T, args ...string) *showtest.Demo {
 	t.Helper()
 	shop, bin := program(t, v0), t.TempDir()
@@ -43,7 +43,7 @@ test -f trouble.go && mkdir -p "${out%/*}" && cp '` + shared.dir + `'/"$from" "$
 
 func TestDemo(t *testing.T) {
 	t.Parallel()
-	sharedPostgres(t) // it starts its own, from the same programs
+	sharedPostgres(t) // the demo starts its own server, but needs the same binaries
 	d := startDemo(t, "--json")
 	if err := d.Wait(); err != nil {
 		t.Fatalf("the demo ends with %v", err)

@@ -19,13 +19,14 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// patience is how long anything may take before a test gives up. Nothing comes near it unless it hangs.
+// patience is the time limit of each wait. Only a hang reaches it.
 const patience = 4 * time.Minute
 
 // Exit codes of the operator's commands.
 const exitOK, exitRefused, exitFailed, exitDrift = 0, 3, 4, 25
 
-// quick are the settings of most tests. Nobody is evicted or put back within patience: a run that waited for that would fail its test.
+// quick holds the settings of most tests. Eviction and rollback timeouts exceed patience, so a run that waited for one
+// would fail its test.
 var quick = rehearsal{
 	Heartbeat: 750 * time.Millisecond, Evict: time.Hour,
 	HealthDelay: time.Millisecond, MinHealthy: 200 * time.Millisecond, ConfirmTimeout: 20 * time.Minute,
@@ -34,16 +35,16 @@ var quick = rehearsal{
 // leaderHeartbeat is for a member that must stay the leader. It is replaced only after a stall of at least 6 s.
 const leaderHeartbeat = 2 * time.Second
 
-// A fleet is servers as real processes, with a name of their own in a real PostgreSQL.
+// A fleet is a group of server processes that share a unique fleet name in a real PostgreSQL.
 type fleet struct {
 	t        testing.TB
-	settings rehearsal // of the members that are made from now on
+	settings rehearsal // for members created from now on
 	database string    // URL
 	dir      string
-	members  []*member // all that there ever were
+	members  []*member // including those that have left
 }
 
-// newFleet returns one without members. They end with the test.
+// newFleet returns an empty fleet. Its members are stopped at the end of the test.
 func newFleet(t testing.TB, database string, settings rehearsal) *fleet {
 	t.Helper()
 	program(t, v0)
@@ -108,7 +109,7 @@ func (f *fleet) await(done func(context.Context) error) {
 	check(f.t, await(f.t.Context(), patience, func() error { return done(f.t.Context()) }))
 }
 
-// awaitStatus asks the member until is says yes.
+// awaitStatus polls the member until its status satisfies the condition.
 func (m *member) awaitStatus(what string, is func(upgrade.Status) bool) (s upgrade.Status) {
 	m.f.t.Helper()
 	m.f.await(func(ctx context.Context) (err error) {
@@ -132,7 +133,7 @@ func (m *member) awaitAlone() {
 	})
 }
 
-// settled waits until these members serve a version, and the status shows that with nobody on trial or in a turn.
+// settled waits until the members serve version, and the status shows that, with no trial or turn in progress.
 func (f *fleet) settled(version string, members ...*member) upgrade.Status {
 	f.t.Helper()
 	for _, m := range members {
@@ -149,7 +150,7 @@ func (f *fleet) settled(version string, members ...*member) upgrade.Status {
 	})
 }
 
-// row returns what a status says of the member with an ID.
+// row returns the entry for member id in a status.
 func row(s upgrade.Status, id string) (m upgrade.StatusMember, listed bool) {
 	i := slices.IndexFunc(s.Members, func(m upgrade.StatusMember) bool { return m.ID == id })
 	if i < 0 {
@@ -158,14 +159,14 @@ func row(s upgrade.Status, id string) (m upgrade.StatusMember, listed bool) {
 	return s.Members[i], true
 }
 
-// command returns one of the operator, on the machine of the member.
+// command returns an upgrade command that runs on the member's machine.
 func (m *member) command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, program(m.f.t, v0), append([]string{"upgrade"}, args...)...)
 	cmd.Env = append(os.Environ(), "SHOP_DIR="+m.upgrades(), "SHOP_YES=1")
 	return cmd
 }
 
-// try gives a command, and returns what it prints and its exit code.
+// try runs an upgrade command, and returns its output and exit code.
 func (m *member) try(args ...string) (string, int) {
 	m.f.t.Helper()
 	ctx, cancel := context.WithTimeout(m.f.t.Context(), patience)
@@ -178,8 +179,8 @@ func (m *member) try(args ...string) (string, int) {
 	return string(out), cmd.ProcessState.ExitCode()
 }
 
-// do gives a command that has to succeed. On a stalled machine most members may look silent for a moment, which rightly refuses
-// an upgrade. So a refusal, which changes nothing, counts only if it lasts.
+// do runs an upgrade command that must succeed. On a stalled machine most members may briefly miss their heartbeats,
+// which rightly causes a refusal. A refusal changes nothing, so it is retried.
 func (m *member) do(args ...string) (out string) {
 	m.f.t.Helper()
 	m.f.await(func(context.Context) error {
@@ -226,7 +227,7 @@ func (f *fleet) pause(version string, flags ...string) (done *member, pending []
 	return done, pending
 }
 
-// ends waits until the run has ended, which has to be with this status.
+// ends waits until the run has ended, and checks its final status.
 func (m *member) ends(status string) upgrade.Status {
 	m.f.t.Helper()
 	s := m.awaitStatus("the run ends", func(s upgrade.Status) bool { return s.Status == "finished" || s.Status == "failed" })
@@ -247,8 +248,8 @@ func (f *fleet) names(s upgrade.Status, members ...*member) {
 	}
 }
 
-// firstToSuffer lets a trouble befall a version of all members, starts an upgrade to it, and returns the member that meets the
-// trouble first. The others are spared.
+// firstToSuffer injects a fault into version on all members, starts an upgrade to it, and returns the first member that
+// hits the fault. It removes the fault from the others.
 func (f *fleet) firstToSuffer(t trouble, version string) (first *member, cure func(), others []*member) {
 	f.t.Helper()
 	cures := map[*member]func(){}

@@ -45,7 +45,7 @@ func haproxyTool(t testing.TB) string {
 	return usual
 }
 
-// haproxy starts one in front of the fleet, with these options for each server, and returns its address.
+// haproxy starts HAProxy in front of the fleet, with the given options for each server, and returns its address.
 func (f *fleet) haproxy(tool, options string) (addr string) {
 	config := haproxyConfig + "\tdefault-server check fall 1 rise 1 " + options + "\n"
 	for _, m := range f.members {
@@ -68,7 +68,7 @@ func (f *fleet) haproxy(tool, options string) (addr string) {
 	return addr
 }
 
-// Behind a real HAProxy, with nobody who tries a request again, three servers are rolled repeatedly and no request fails.
+// Three servers behind a real HAProxy are upgraded repeatedly. No request fails, although none is retried.
 func TestRollsBehindHAProxy(t *testing.T) {
 	long(t)
 	tool := haproxyTool(t)

@@ -29,8 +29,9 @@ func (m *member) stays(version string) {
 	}
 }
 
-// A rollback sets what the fleet should run too. Who was away meanwhile goes to its kept program, and who is older comes up to
-// it. A member that was born with the bad release keeps nothing, and installs the archive in its turn.
+// A rollback also sets the fleet's target. A member that was down meanwhile rolls back to its previous binary, and an
+// older one upgrades. A member that was created with the bad release has no previous binary, and installs the archive
+// in its turn.
 func TestCatchUpAfterRollback(t *testing.T) {
 	f := startFleet(t, 3, quick)
 	m1, m2, away := f.members[0], f.members[1], f.members[2]
@@ -49,8 +50,8 @@ func TestCatchUpAfterRollback(t *testing.T) {
 	f.settled(v1, m1, m2, away, older)
 }
 
-// A latecomer on which the release is no good puts it back and does not try it again, not even after a restart. A program that
-// was installed by hand stays too. Both serve, and show as drift.
+// A late member on which the release fails rolls back and does not retry, even after a restart. A manually installed
+// binary also stays. Both members serve, and show as drift.
 func TestWhoDoesNotCatchUp(t *testing.T) {
 	f := startFleet(t, 2, quick)
 	f.members[0].roll(v1)
@@ -77,8 +78,8 @@ func TestWhoDoesNotCatchUp(t *testing.T) {
 	byHand.serves(v0)
 }
 
-// The data are shared. Once one member has closed the way back, older ones send their clients away and tell their hosts, until
-// they have had their turn. A rollback is refused.
+// The data is shared. Once one member has called NoWayBack, older members go out of service and notify the application,
+// until they have had their turn. A rollback is refused.
 func TestNoWayBackHoldsForAll(t *testing.T) {
 	f := startFleet(t, 2, quick)
 	for _, m := range f.members {
@@ -98,8 +99,8 @@ func TestNoWayBackHoldsForAll(t *testing.T) {
 	}
 }
 
-// Before a commit an older member serves while it has not caught up. After one it sends its clients
-// away and tells its host, until it has caught up.
+// Before a commit, an older member serves while it catches up. After a commit, it goes out of service and notifies the
+// application until it has caught up.
 func TestCommitOutdatesOlderMembers(t *testing.T) {
 	f := startFleet(t, 2, quick)
 	f.members[0].roll(v1)

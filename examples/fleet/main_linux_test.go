@@ -33,9 +33,9 @@ func rolls() int {
 
 func nth(release int) string { return fmt.Sprintf("1.%d.0", release) }
 
-// What all tests share. Each part is made when the first test needs it.
+// shared holds the fixtures of all tests. Each is created on first use.
 var shared struct {
-	dir string // has the key, and VERSION.zip and a directory VERSION for each release, and v1 that is spoilt
+	dir string // has the key, VERSION.zip and a directory VERSION for each release, and the faulty builds of v1
 
 	link    sync.Once
 	linked  *linktest.Program

@@ -14,13 +14,13 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 )
 
-// A member is a server of a fleet, with what a test can do to it.
+// A member is a server of a fleet, with methods for tests.
 type member struct {
 	*server
 	f *fleet
 }
 
-// boot starts the member, and waits until its program answers.
+// boot starts the member, and waits until it responds.
 func (m *member) boot() *member {
 	m.f.t.Helper()
 	check(m.f.t, m.start())
@@ -28,7 +28,7 @@ func (m *member) boot() *member {
 	return m
 }
 
-// signal reaches the server and its watcher, if it has one.
+// signal sends sig to the server and to its watchdog, if any.
 func (m *member) signal(sig syscall.Signal) {
 	for _, p := range proctest.Marked(m.mark()) {
 		p.Signal(sig)
@@ -36,14 +36,14 @@ func (m *member) signal(sig syscall.Signal) {
 	}
 }
 
-// terminate is what scaling in does.
+// terminate stops the member gracefully, as scaling in does.
 func (m *member) terminate() {
 	m.f.t.Helper()
 	m.signal(syscall.SIGTERM)
 	m.f.await(m.ended)
 }
 
-// crash is the end of its machine: no watcher is left to start it again.
+// crash simulates the loss of the machine, so no watchdog survives to restart the server.
 func (m *member) crash() {
 	m.f.t.Helper()
 	check(m.f.t, await(context.Background(), patience, func() error {
@@ -64,7 +64,7 @@ func (m *member) ended(context.Context) error {
 	return fmt.Errorf("%s has not ended", m.ID)
 }
 
-// suffer lets a trouble befall a version of the member, until cure is called.
+// suffer injects a fault into a version of the member, until cure is called.
 func (m *member) suffer(t trouble, version string) (cure func()) {
 	m.f.t.Helper()
 	path := filepath.Join(m.dir, t.file(version))

@@ -10,14 +10,14 @@ import (
 	"testing"
 )
 
-// A meter stands between servers and their PostgreSQL, and counts what passes.
+// A meter is a proxy that counts the traffic between the servers and PostgreSQL.
 type meter struct {
 	statements atomic.Int64 // BEGIN and COMMIT included
-	pings      atomic.Int64 // empty ones, by which pgx tries a connection that has been idle for a second
-	bytes      atomic.Int64 // of the answers
+	pings      atomic.Int64 // empty statements, with which pgx checks a connection after a second of idleness
+	bytes      atomic.Int64 // size of the responses
 }
 
-// startMeter returns one in front of the database at addr, and its own address. It knows no TLS.
+// startMeter starts a meter for the database at addr, and returns it with its own address. It does not support TLS.
 func startMeter(t testing.TB, addr string) (*meter, string) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	check(t, err)

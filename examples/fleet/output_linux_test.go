@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// Members of a fleet cannot ask each other. Another one has the last lines of a failed program all the same, in the first
-// status that says that the run has failed.
+// Fleet members cannot query each other. Still, the first status that shows the run as failed includes the last output
+// of the failed binary, also at another member.
 func TestOutputOfAFailedProgram(t *testing.T) {
 	first, _, others := startFleet(t, 2, quick).firstToSuffer(dies, v1)
 	failed, _ := row(others[0].ends("failed"), first.ID)

@@ -6,8 +6,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/browsertest"
 )
 
-// With only the page, an operator uploads a release and sees its canary fail, with nobody else touched. The next
-// release goes through in waves. The fleet has 21 members, the fewest for which the page shows a summary.
+// Using only the web page, an operator uploads a release and sees its canary fail, with no other member changed. The
+// next release succeeds in waves. The fleet has 21 members, the fewest for which the page shows a summary.
 func TestPageOfAFailedCanary(t *testing.T) {
 	long(t)
 	settings := quick

@@ -7,12 +7,12 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// A start that takes so long that the member falls silent is waited for, and nobody else restarts meanwhile.
+// The run waits for a member that misses heartbeats during a slow start, and restarts no other member meanwhile.
 func TestSlowStart(t *testing.T) {
 	f := startFleet(t, 3, quick)
 	first, cure, others := f.firstToSuffer(slowStart, v1)
 	others[0].awaitStatus(first.ID+" falls silent", func(s upgrade.Status) bool { r, _ := row(s, first.ID); return !r.Healthy })
-	time.Sleep(3 * quick.Heartbeat) // for the leader to do wrong
+	time.Sleep(3 * quick.Heartbeat) // time for the leader to misbehave
 	for _, m := range others {
 		m.serves(v0)
 	}
@@ -23,7 +23,7 @@ func TestSlowStart(t *testing.T) {
 	f.settled(v1, f.members...)
 }
 
-// A new program that hangs at its start is put back, and the run fails.
+// A new binary that hangs at startup is rolled back, and the run fails.
 func TestStartHangs(t *testing.T) {
 	settings := quick
 	settings.ConfirmTimeout = 15 * time.Second
@@ -33,7 +33,7 @@ func TestStartHangs(t *testing.T) {
 	f.settled(v0, f.members...)
 }
 
-// A member whose heartbeats go on, but which hangs while it fetches the archive, is passed over and named. Then it catches up.
+// A member that sends heartbeats but hangs while fetching the archive is skipped and reported. It catches up later.
 func TestSlowToCheck(t *testing.T) {
 	f := startFleet(t, 3, quick)
 	slow := f.members[2]

@@ -11,7 +11,7 @@ import (
 	"slices"
 )
 
-// swaps returns what the members have traced: those that succeeded, in their order, and how many were lost.
+// swaps returns the members' successful writes of the run, in order, and the number that lost a conflict.
 func (f *fleet) swaps() (won []swap, lost int) {
 	f.t.Helper()
 	for _, m := range f.members {

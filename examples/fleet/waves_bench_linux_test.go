@@ -13,7 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// defaultMinHealthy is that of upgrade.Config.
+// defaultMinHealthy is the default of upgrade.Config.MinHealthy.
 const defaultMinHealthy = 10 * time.Second
 
 // BenchmarkWaves rolls real servers with default settings in waves of 1,5%,25%, behind a HAProxy that asks for their health
@@ -82,7 +82,7 @@ func measureWaves(b *testing.B, n int, haproxyOptions string) {
 	b.ReportMetric(float64(lost), "swaps-lost")
 }
 
-// startUp restarts the member five times, and returns the median of the times until it wants clients.
+// startUp restarts the member five times, and returns the median time until it passes its health check.
 func (m *member) startUp() time.Duration {
 	var took []time.Duration
 	for range 5 {
@@ -95,7 +95,7 @@ func (m *member) startUp() time.Duration {
 	return took[len(took)/2]
 }
 
-// A wave has for each state when each of its members has reached it.
+// A wave maps each state and member to the time at which the member reached that state.
 type wave map[tracking.State]map[string]time.Time
 
 // wavesOf sorts the turns of a trace by the wave in which they were granted.
@@ -121,7 +121,7 @@ func wavesOf(swaps []swap) (waves []wave) {
 	return waves
 }
 
-// timeline says where the time goes: in which seconds after begin the first and the last member of each wave reach each state.
+// timeline formats how many seconds after begin the first and the last member of each wave reached each state.
 func timeline(waves []wave, begin time.Time) string {
 	var b strings.Builder
 	for i, w := range waves {

@@ -9,8 +9,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// Waves keep to one zone and to --max-down, although the leader is killed in the middle of one and the new program dies on
-// one member. That member puts its program back and is named, and the run finishes.
+// Waves stay within one zone and --max-down, although the leader is killed during a wave and the new binary crashes on
+// one member. That member rolls back and is reported, and the run finishes.
 func TestWavesThroughTrouble(t *testing.T) {
 	const maxDown = 3
 	t.Parallel()

@@ -18,7 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// A year is a fleet that nobody attends to, its maintainer, and the platform that replaces its machines.
+// A year simulates an unattended fleet, its maintainer, and the platform that replaces its machines.
 type year struct {
 	*fleet
 	image    string    // the disk of a member that has run v0
@@ -100,7 +100,7 @@ func (y *year) copyDisk(from, to string) {
 	}
 }
 
-// tool gives a command of the maintainer.
+// tool runs a command as the maintainer.
 func (y *year) tool(args ...string) {
 	y.t.Helper()
 	cmd := exec.Command(program(y.t, v0), append([]string{"upgrade"}, args...)...)
@@ -110,7 +110,7 @@ func (y *year) tool(args ...string) {
 	}
 }
 
-// sign gives a command that changes the feed.
+// sign runs a command that changes the feed.
 func (y *year) sign(keys []string, args ...string) {
 	y.t.Helper()
 	for _, key := range keys {
@@ -144,8 +144,8 @@ func (y *year) installs(version, status string) {
 	}
 }
 
-// passes lets two months pass, in which two machines are replaced and another one fails. All that are up have to serve
-// a version at their end.
+// passes simulates two months, in which two machines are replaced and another fails. Afterwards all running members
+// must serve version.
 func (y *year) passes(version string) {
 	y.t.Helper()
 	y.up = append(y.up, y.down.boot())

@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// A box is a directory with hello in it, as its user has it.
+// A box is a directory in which hello is installed.
 type box struct {
 	dir, addr string
 	program   *linktest.Program
@@ -76,8 +76,7 @@ func (b *box) get(ctx context.Context) (string, error) {
 	return strings.TrimSpace(string(text)), err
 }
 
-// The smallest server upgrades itself, loses no request meanwhile, and is served by
-// the version from before again where a new one does not even start.
+// The smallest server upgrades itself without losing a request, and rolls back a release that cannot start.
 func TestHello(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
@@ -146,7 +145,7 @@ func TestHello(t *testing.T) {
 	}
 	for _, p := range proctest.Marked(proctest.Variable + "=" + os.Getenv(proctest.Variable)) {
 		if exe, _ := os.Readlink(fmt.Sprintf("/proc/%d/exe", p.Pid)); strings.HasPrefix(exe, b.dir) {
-			p.Signal(syscall.SIGTERM) // the watcher may have become the server
+			p.Signal(syscall.SIGTERM) // the watchdog may have become the server
 		}
 	}
 	<-ended

@@ -6,11 +6,11 @@ import (
 	"testing"
 )
 
-// The README shows this program as it is compiled.
+// The README quotes main.go exactly.
 func TestReadme(t *testing.T) {
 	readme, err := os.ReadFile("../../README.md")
 	if err != nil {
-		t.Skip(err) // the module was taken without it
+		t.Skip(err) // this copy of the module lacks the README
 	}
 	code, err := os.ReadFile("main.go")
 	if err != nil {

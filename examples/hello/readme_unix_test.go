@@ -21,7 +21,7 @@ func readmeCommands(t *testing.T, heading string) (blocks []string) {
 	t.Helper()
 	readme, err := os.ReadFile("../../README.md")
 	if err != nil {
-		t.Skip(err) // the module was taken without it
+		t.Skip(err) // this copy of the module lacks the README
 	}
 	_, section, _ := strings.Cut(string(readme), "\n## "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")
@@ -64,7 +64,7 @@ func TestReadmeYourServer(t *testing.T) {
 	shell := func(script string) *exec.Cmd {
 		cmd := exec.Command("sh", "-exc", script)
 		cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = "../..", env, t.Output(), t.Output()
-		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // no terminal to ask at, and a group to end
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // no terminal for prompts, and a group to kill
 		return cmd
 	}
 	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}} // a restart waits for idle connections
@@ -86,7 +86,7 @@ func TestReadmeYourServer(t *testing.T) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		server.Wait() // also for all who have its output open
+		server.Wait() // also waits for every process that holds its output open
 	}()
 	defer func() {
 		syscall.Kill(-server.Process.Pid, syscall.SIGTERM)

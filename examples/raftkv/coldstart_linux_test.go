@@ -18,7 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpserver"
 )
 
-// A life of a member goes from a start to its end, in the process of the test.
+// A life is a member that runs in the test's process, from one start until it stops.
 type life struct {
 	addr string
 	stop func() error
@@ -29,7 +29,7 @@ type life struct {
 func live(t *testing.T, id, dir, addr, members, join string) (*life, error) {
 	t.Helper()
 	self := &httpserver.Server{Config: httpserver.Config{Product: "raftkv", Version: "1.0.0", Dir: filepath.Join(dir, "upgrades")}}
-	self.SyncTimeout = time.Hour // it serves nothing old, however slow the machine is
+	self.SyncTimeout = time.Hour // never serve stale data, however slow the machine is
 	self.Upgrade.AllowUnsigned = true
 	if err := self.Boot(); err != nil {
 		return nil, err
@@ -58,9 +58,8 @@ func live(t *testing.T, id, dir, addr, members, join string) (*life, error) {
 	}}, nil
 }
 
-// All members were stopped, and start one after the other. Those that join by a request to
-// the first one find its port open, although nobody can lead yet; and nobody reads what was
-// before the last write.
+// All members were stopped, and start one after another. Members that join through the first find its port open,
+// although there is no leader yet. No client reads stale data.
 func TestColdStart(t *testing.T) {
 	ca, err := democerts.New()
 	if err != nil {
@@ -109,7 +108,7 @@ func TestColdStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	lives = append(lives, first)
-	conn, err := net.Dial("tcp", first.addr) // of a client that is there before the others
+	conn, err := net.Dial("tcp", first.addr) // a client that connects before the other members start
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// lines returns the lines of a text that are code, without what is said about them.
+// lines returns the code lines of text, without comments.
 func lines(text string) (all []string) {
 	for line := range strings.Lines(text) {
 		line, _, _ = strings.Cut(line, " // ")
@@ -19,10 +19,9 @@ func lines(text string) (all []string) {
 	return all
 }
 
-// added returns the lines of after that are not in before, by the longest sequence that
-// both have.
+// added returns the lines of after that are not in its longest common subsequence with before.
 func added(before, after []string) (lines []string) {
-	common := make([][]int, len(before)+1) // from there to the ends
+	common := make([][]int, len(before)+1) // LCS lengths of the suffixes
 	for i := range common {
 		common[i] = make([]int, len(after)+1)
 	}
@@ -65,12 +64,11 @@ func TestRehearsalDocs(t *testing.T) {
 	}
 }
 
-// The page on clusters shows all that this server has and plain has not, as it is
-// compiled, and that it is little.
+// docs/cluster.md quotes exactly the lines that this server adds to plain, and they are few.
 func TestDocs(t *testing.T) {
 	page, err := os.ReadFile("../../docs/cluster.md")
 	if err != nil {
-		t.Skip(err) // the module was taken without it
+		t.Skip(err) // this copy of the module lacks the docs
 	}
 	_, section, _ := strings.Cut(string(page), "\n## With a raft of your own\n")
 	section, _, _ = strings.Cut(section, "\n## ")

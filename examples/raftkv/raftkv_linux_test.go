@@ -65,7 +65,7 @@ func (m *member) ask(ctx context.Context, method, key, value string) (string, er
 	return send(ctx, method, m.addr, key, value)
 }
 
-// write sets a key, by whoever leads.
+// write sets a key on the current leader.
 func write(ctx context.Context, members []*member, key, value string) error {
 	var err error
 	for ctx.Err() == nil {
@@ -74,7 +74,7 @@ func write(ctx context.Context, members []*member, key, value string) error {
 				return nil
 			}
 		}
-		time.Sleep(5 * time.Millisecond) // nobody leads, which nothing reports
+		time.Sleep(5 * time.Millisecond) // poll until there is a leader
 	}
 	return fmt.Errorf("%w, after: %w", context.Cause(ctx), err)
 }
@@ -133,7 +133,7 @@ func TestRoll(t *testing.T) {
 	defer func() {
 		for _, p := range proctest.Marked(proctest.Variable + "=" + os.Getenv(proctest.Variable)) {
 			if exe, _ := os.Readlink(fmt.Sprintf("/proc/%d/exe", p.Pid)); strings.HasPrefix(exe, versions) {
-				p.Signal(syscall.SIGTERM) // the watcher may have become the server
+				p.Signal(syscall.SIGTERM) // the watchdog may have become the server
 			}
 		}
 		for i, m := range members {

@@ -12,9 +12,10 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
 )
 
-// BenchmarkBytes counts what a member reads and writes for one upgrade, from the upload until it has tidied up, in sizes of
-// its program. The cluster has three members and no clients, and the archive is compressed. Sockets and raft's log count too.
-// The member that takes the upload, and sends the archive to the other two, has figures of its own.
+// BenchmarkBytes counts the bytes that a member reads and writes for one upgrade, from the upload until it has cleaned
+// up, as multiples of the binary's size. The cluster has three members and no clients, and the archive is compressed.
+// Sockets and raft's log count too. The member that receives the upload, and sends the archive to the other two, is
+// reported separately.
 //
 //	go test -run '^$' -bench Bytes -benchtime 3x ./examples/raftserver
 func BenchmarkBytes(b *testing.B) {
@@ -56,7 +57,7 @@ func BenchmarkBytes(b *testing.B) {
 		packed += info.Size()
 		count(-1)
 		must(d.Command(ctx, "upgrade", "--yes", d.archive))
-		time.Sleep(2 * time.Second) // nothing tells when a member has tidied up
+		time.Sleep(2 * time.Second) // members do not report when they have cleaned up
 		count(+1)
 		must(os.Remove(filepath.Join(d.Dir, d.archive)))
 	}

@@ -16,14 +16,14 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/web"
 )
 
-// A shelf is a cluster of the simplest kind: all its servers have the same map.
+// A shelf is a fake cluster whose servers share one map.
 type shelf struct {
 	t    *testing.T
 	mu   sync.Mutex
 	data map[string]string
 }
 
-// serve is a member of it. If broken returns a status the answer is that.
+// serve starts a member. If broken returns a status for a request, the member responds with that status.
 func (s *shelf) serve(id string, broken func(r *http.Request) int) *node {
 	s.t.Helper()
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -94,7 +94,7 @@ func TestLoad(t *testing.T) {
 	}
 }
 
-// An error of one member is noted, and another one is asked.
+// After an error from one member, the load counts it and tries another.
 func TestLoadAsksAnother(t *testing.T) {
 	s := &shelf{t: t, data: map[string]string{}}
 	nodes := []*node{s.serve("m1", func(*http.Request) int { return http.StatusServiceUnavailable }), s.serve("m2", never)}
@@ -104,7 +104,7 @@ func TestLoadAsksAnother(t *testing.T) {
 	}
 }
 
-// A refusal is final, and what was acknowledged and is not found is missing.
+// A refusal is not retried, and an acknowledged key that is not found counts as missing.
 func TestLoadMisses(t *testing.T) {
 	s := &shelf{t: t, data: map[string]string{}}
 	turn := 0

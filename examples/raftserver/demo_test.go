@@ -12,7 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// good is a demo that saw all that is promised.
+// good returns a demo whose observations meet all expectations.
 func good() *demo {
 	d := &demo{size: 3, memberTimeout: 10 * time.Second, target: "sha256:new", watch: &watcher{}}
 	at := time.Now()
@@ -30,8 +30,7 @@ func good() *demo {
 	return d
 }
 
-// Each promise is held against what was seen: where one thing is not so, there
-// is a problem, and it says what.
+// Each unmet expectation results in a problem that describes it.
 func TestJudgeUpgrade(t *testing.T) {
 	for name, c := range map[string]struct {
 		spoil func(d *demo)
@@ -66,7 +65,7 @@ func TestJudgeUpgrade(t *testing.T) {
 	}
 }
 
-// A server that is alone has no order, and nobody before whom it is last.
+// A standalone server is not checked for the order of turns.
 func TestJudgeAlone(t *testing.T) {
 	d := good()
 	d.size, d.sum.Members, d.sum.Handoffs = 1, d.sum.Members[2:], nil
@@ -80,7 +79,7 @@ func TestJudgeAlone(t *testing.T) {
 	}
 }
 
-// The same for a run that was to fail.
+// Each unmet expectation of a failed run results in a problem.
 func TestJudgeFailed(t *testing.T) {
 	for name, c := range map[string]struct {
 		spoil func(d *demo)
@@ -199,7 +198,7 @@ func TestMilliseconds(t *testing.T) {
 	}
 }
 
-// What is told is what was seen.
+// The account of a rollback matches the observations.
 func TestStory(t *testing.T) {
 	d := good()
 	d.broken, d.sum.FailedMember = "START", "m2"
@@ -232,7 +231,7 @@ func TestStory(t *testing.T) {
 	}
 }
 
-// A line that is told while a run is shown stays above the next picture.
+// A line printed during a run stays above the redrawn table.
 func TestScreenSays(t *testing.T) {
 	var out bytes.Buffer
 	s := &screen{out: &out, width: 80, drawn: 3}

@@ -17,9 +17,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// TestFullDisk: an archive that one member has no room for is on none of them, and the
-// members' database, which shares that disk, goes on writing. Once there is room the same
-// commands upgrade the cluster.
+// If one member lacks free space for an archive, no member keeps it, and the database on the same disk still accepts
+// writes. Once there is space, the same commands upgrade the cluster.
 func TestFullDisk(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	hosttest.Needs(t, os.Geteuid() == 0, "root, to mount a small disk")

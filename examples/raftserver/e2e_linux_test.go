@@ -21,8 +21,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-// build builds the program, once. It can be made into any version, and be spoilt:
-// release does that.
+// build builds the binary once. release patches a copy to get any version or fault.
 var build = sync.OnceValues(func() ([]byte, error) {
 	dir, err := os.MkdirTemp("", "raftkvd-test-")
 	if err != nil {
@@ -32,7 +31,7 @@ var build = sync.OnceValues(func() ([]byte, error) {
 	program := filepath.Join(dir, product)
 	cmd := exec.Command("go", "build", "-buildvcs=false", "-ldflags", "-s -w -X main.version="+firstVersion+" -X main.spoilt="+spoilPlace, "-o", program, ".")
 	if tiertest.Selected() != tiertest.Quick {
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0") // a program with cgo cannot give its capabilities up
+		cmd.Env = append(os.Environ(), "CGO_ENABLED=0") // a binary with cgo cannot drop its capabilities
 	}
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("build: %w\n%s", err, out)
@@ -88,7 +87,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// startDemo shows a demo.
+// startDemo starts the demo command.
 func startDemo(t *testing.T, args ...string) *showtest.Demo {
 	t.Helper()
 	if testing.Short() {
@@ -102,9 +101,8 @@ func startDemo(t *testing.T, args ...string) *showtest.Demo {
 	return showtest.Start(t, program, []string{path}, append([]string{"demo"}, args...)...)
 }
 
-// shown shows a demo to its end, which is to be good. It is shown again if the machine
-// stood still for so long that a cluster may have lost its leader by that: what the demo
-// promises is nobody's to keep then.
+// shown runs a demo that must succeed. It repeats the demo if the machine stalled for long enough to cause an election,
+// which voids the demo's expectations.
 func shown(t *testing.T, args ...string) *showtest.Demo {
 	t.Helper()
 	for try := 1; ; try++ {
@@ -122,8 +120,8 @@ func shown(t *testing.T, args ...string) *showtest.Demo {
 	}
 }
 
-// lateness returns a function that says by how much this process was late at most,
-// from now on, when it wanted to go on. It is to be called.
+// lateness starts measuring this process's scheduling delays. The returned function, which must be called, returns the
+// longest.
 func lateness() func() time.Duration {
 	stop, most := make(chan struct{}), make(chan time.Duration)
 	go func() {
@@ -146,7 +144,7 @@ func lateness() func() time.Duration {
 	}
 }
 
-// summed runs a demo to its end, and returns what it found.
+// summed runs a demo, and returns its summary.
 func summed(t *testing.T, args ...string) summary {
 	t.Helper()
 	d := shown(t, append([]string{"--json"}, args...)...)
@@ -253,7 +251,7 @@ func TestDemoBroken(t *testing.T) {
 	}
 }
 
-// Ctrl-C ends it at any moment, and nothing stays.
+// Ctrl-C stops the demo at any point, and leaves nothing behind.
 func TestDemoInterrupted(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for name, when := range map[string]string{

@@ -19,16 +19,14 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// told is what a status says of a run, and the versions that each member runs and
-// keeps.
+// told summarizes a status: the run, and the current and previous version of each member.
 type told struct {
 	Status, Kind, From, To string
 	Members                string
 }
 
-// TestEarlier: a cluster of servers of an earlier commit upgrades itself to the
-// present program, goes back and forward again, by the commands of either. Clients
-// read and write all the time, and no write is lost.
+// A cluster with an older library version upgrades to the current one, rolls back and upgrades again, using the
+// commands of both. Clients read and write throughout, and no write is lost.
 func TestEarlier(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	committest.Each(t, testEarlier)
@@ -66,7 +64,7 @@ func testEarlier(t *testing.T, commit string) {
 		}
 		return out
 	}
-	// goes has the cluster go to another version, and looks at every member there.
+	// goes switches the cluster to another version, and checks every member.
 	goes := func(by, kind, from, to string, args ...string) {
 		t.Helper()
 		order(by, d.nodes[0], args...)
@@ -92,8 +90,8 @@ func testEarlier(t *testing.T, commit string) {
 		}
 	}
 
-	// Half-way an upgraded member is asked to go back, while one of the earlier version
-	// coordinates. The oldest does not know that request.
+	// Halfway through, an upgraded member receives a rollback request while an older one coordinates. The oldest
+	// library version does not support that request.
 	order(now, d.nodes[0], "stage", d.archive)
 	order(now, d.nodes[0], "start")
 	order(now, d.upgraded(ctx, t), "rollback", "--now", "--yes", "--watch")
@@ -107,7 +105,7 @@ func testEarlier(t *testing.T, commit string) {
 	order(now, d.nodes[0], "stage", d.archive)
 	goes(now, "upgrade", demoOld, demoNew, "start", "--watch")
 	goes(old, "rollback", demoNew, demoOld, "rollback", "--yes", "--watch")
-	order(old, d.nodes[1], "unstage", "--yes") // until then another rollback is the same one
+	order(old, d.nodes[1], "unstage", "--yes") // otherwise the next rollback would refer to the same run
 	forward := []string{"rollback", "--yes", "--watch"}
 	if !committest.Before(commit, committest.Fourth) {
 		forward = append(forward, "--to", demoNew) // a version that was rolled back must be named
@@ -150,8 +148,8 @@ func toldBy(t *testing.T, status []byte) told {
 	return got
 }
 
-// One member has this library and starts the upgrade, which a released commit coordinates. Another crashes in the bake
-// time and goes back to that commit, which may be too old to report why. The others follow.
+// One member has this library and starts the upgrade, which an older library version coordinates. Another crashes in
+// the bake time and rolls back to that version, which may be too old to report why. The others follow.
 func TestEarlierBake(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()

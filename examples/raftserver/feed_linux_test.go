@@ -38,7 +38,8 @@ http {
 	t.Cleanup(func() { cmd.Wait() })
 }
 
-// A line carries the answers of a server, and counts their bytes. It breaks once at cutAt, and stands still at holdAt.
+// A line is a proxy that counts the bytes of a server's responses. It drops the connection once at cutAt, and stalls at
+// holdAt.
 type line struct {
 	cutAt, holdAt atomic.Int64
 	carried       atomic.Int64
@@ -83,8 +84,8 @@ func (n *line) carry(ctx context.Context, to io.Writer, from io.Reader) {
 	}
 }
 
-// A cluster follows a feed behind nginx. The download is cut, and the lead changes while it goes on. Afterwards one
-// member crashes in the bake time, and all go back.
+// A cluster follows a feed behind nginx. The download is interrupted, and the leader changes during it. Afterwards one
+// member crashes in the bake time, and all roll back.
 func TestFeedBehindNginx(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	hosttest.Tool(t, "nginx")
@@ -163,7 +164,8 @@ func (f *fleet) publish() int64 {
 	return int64(len(next))
 }
 
-// statusWhen asks for the status until it is so. The feed changes without a change of the record.
+// statusWhen polls the status until it meets a condition. It cannot wait for the record, which does not change with the
+// feed.
 func (f *fleet) statusWhen(what string, so func(upgrade.Status) bool) (s upgrade.Status) {
 	f.t.Helper()
 	for limit := time.Now().Add(waitLimit); time.Now().Before(limit); time.Sleep(50 * time.Millisecond) {

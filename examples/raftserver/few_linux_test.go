@@ -10,7 +10,7 @@ import (
 
 var seed = flag.Uint64("raftserver.seed", 0, "choose the sample of TestProof and TestNoGood for the ci tier")
 
-// few are the scenarios that every go test goes through: one or two of each kind.
+// few are the scenarios of the quick tier: one or two of each kind.
 var few = []string{
 	"TestProof/Killed3/handing/turn3",
 	"TestProof/Back3/next",
@@ -29,7 +29,7 @@ var pinned = []string{
 	"TestNoGood/Exec/never-ready",
 }
 
-// Their names are those of scenarios that there are.
+// The listed names refer to existing scenarios.
 func TestFew(t *testing.T) {
 	there := map[string]bool{}
 	for test, groups := range matrices() {
@@ -46,8 +46,7 @@ func TestFew(t *testing.T) {
 	}
 }
 
-// Every seed has the pinned scenarios and its share of the others, and seeds in a row
-// leave none out.
+// Each seed selects the pinned scenarios and a share of the others, and consecutive seeds cover all.
 func TestSample(t *testing.T) {
 	for test, groups := range matrices() {
 		usual, rare := scenariosOf(test, groups)
@@ -120,11 +119,11 @@ func scenariosOf(test string, groups []*group) (usual, rare []string) {
 	return usual, rare
 }
 
-// So many seeds in a row cover all usual scenarios, and all rare ones.
+// The numbers of consecutive seeds that cover all usual and all rare scenarios.
 const usualStride, rareStride = 8, 256
 
-// sample takes the pinned scenarios and every n-th of the others, from where the seed says.
-// So all samples are of nearly one size.
+// sample returns the pinned scenarios and every nth of the others, at an offset given by seed. All samples therefore
+// have nearly the same size.
 func sample(usual, rare []string, seed uint64) []string {
 	everyNth := func(n uint64, all []string) (taken []string) {
 		for i, name := range all {

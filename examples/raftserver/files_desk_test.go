@@ -27,18 +27,18 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// A desk has one good file of each kind that people make for a server, and uses others in
-// their place. Its methods return what a file does, "" if it is refused, and what was said.
+// A desk holds a valid file of each kind that operators create for a server. Its methods try a variant in place of one,
+// and return its effect ("" if it is refused) and the printed message.
 type desk struct {
 	dir string
 
-	public, publicLine, strangers string // release.pub, the key in it, that of somebody else
+	public, publicLine, strangers string // release.pub, the key in it, and an untrusted key
 	secret                        string // release.key
 	token, sums                   string
 
 	archive string              // a signed release
-	folder  string              // what was in it
-	files   []archivertest.File // the same
+	folder  string              // the directory that was packed
+	files   []archivertest.File // the files in folder
 
 	certificate, certificateKey, authority, der string
 	otherMember, otherKey, otherAuthority       string
@@ -127,7 +127,7 @@ func keyText(t testing.TB, key archive.PrivateKey) string {
 	return text
 }
 
-// selfSigned returns what a web server may have, with its key.
+// selfSigned returns a self-signed server certificate with its key.
 func selfSigned(t testing.TB) string {
 	t.Helper()
 	srv := httptest.NewTLSServer(nil)
@@ -143,7 +143,7 @@ func selfSigned(t testing.TB) string {
 
 func unusedKey(t testing.TB) string { return keyText(t, newKey(t)) }
 
-// write makes a file on the desk that nobody else may read.
+// write creates a file that only its owner can read.
 func (d *desk) write(t testing.TB, name, text string) string {
 	t.Helper()
 	file := filepath.Join(d.dir, name)
@@ -156,7 +156,7 @@ func (d *desk) write(t testing.TB, name, text string) string {
 	return file
 }
 
-// upgrade types a command, and returns what it prints, all spaces alike.
+// upgrade runs an upgrade command, and returns its output with normalized whitespace.
 func (d *desk) upgrade(t testing.TB, args ...string) (out string, ok bool) {
 	t.Helper()
 	var text bytes.Buffer
@@ -204,8 +204,7 @@ func (d *desk) signs(t *testing.T, made string) (does, says string) {
 	return out, ""
 }
 
-// lockedKey has the password "a b#c", and is quick to open: one that is made by keygen takes
-// a gigabyte and seconds.
+// lockedKey has the password "a b#c", and is cheap to decrypt. A key from keygen takes a gigabyte and several seconds.
 const lockedKey = `untrusted comment: minisign encrypted secret key
 RWRTY0IyUYhQ+x7TydXYl0fVVnz0TVmtgLm5RpFdZ5zkQpB9fwsAgAAAAAAAAAAAEAAAAAAA7aIysu7Pgz5TyucAmx0P1YjCHOLCnh5kKhOHxQkIgtAAl8Fz` +
 	`rGB2tYPqBvW8EsPvJ6zwBp51k2D7PhMZ9iwh/rRdSGA6xc4QJluxqVyvhcPwdUkaQwRCJj7Y+nI6RQ3ty9kfVhAbmss=
@@ -307,7 +306,7 @@ func (d *desk) describes(t *testing.T, made string) (does, says string) {
 	})
 }
 
-// installs checks a release as a server does, and sees that it can be signed again.
+// installs verifies a release as a server does, and checks that it can be signed again.
 func (d *desk) installs(t *testing.T, made string) (does, says string) {
 	file := d.write(t, "release.zip", made)
 	if does, says = d.inspect(t, file, func(*archive.Release) {}, "--pub", d.publicLine); does == "" {

@@ -14,12 +14,11 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/texttest"
 )
 
-// A form is one in which people make a file: it changes the good one, a text, or a
-// folder whose path it is given.
+// A form derives a realistic variant from a valid input, which is a text or the path of a folder.
 type form func(t testing.TB, good string) string
 
-// Files as people, editors, Windows, spreadsheets and archivers make them do what the
-// good ones do, or are refused by what is wrong with them.
+// Files produced by people, editors, Windows, spreadsheets and archivers either work like the originals, or are refused
+// with the actual cause.
 func TestFilesAsPeopleMakeThem(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs many archivers")
@@ -30,7 +29,7 @@ func TestFilesAsPeopleMakeThem(t *testing.T) {
 		use   func(t *testing.T, made string) (does, says string)
 		good  string
 		forms map[string]form
-		says  map[string]string // by form: a word of the refusal; the others do the same
+		says  map[string]string // part of the expected refusal, by form; all other forms must work
 	}{
 		{"release.pub", d.trusts, d.public, texts(t, map[string]form{
 			"no comment":            func(_ testing.TB, good string) string { return strings.SplitAfter(good, "\n")[1] },
@@ -189,7 +188,7 @@ func TestFilesAsPeopleMakeThem(t *testing.T) {
 	}
 }
 
-// documents are no text of any kind, but what is looked for may stand in them whole.
+// documents are the forms that are not plain text, but may contain the original text intact.
 var documents = map[string]string{
 	"a word processor":      "is a word processor document: save it as plain text",
 	"a page from a browser": "is a web page: save what it shows, not the page",
@@ -207,7 +206,7 @@ func replaced(old, by string) form {
 	return func(_ testing.TB, good string) string { return strings.Replace(good, old, by, 1) }
 }
 
-// texts are the forms in which any text is saved, and more.
+// texts returns the forms that apply to any text, plus more.
 func texts(t testing.TB, more map[string]form) map[string]form {
 	forms := map[string]form{}
 	for name := range texttest.Saved(t, "") {
@@ -230,7 +229,7 @@ const manifestText = `{
 }
 `
 
-// left puts a file beside those of a release.
+// left returns a form that adds stray files to a release.
 func left(names ...string) form {
 	return func(t testing.TB, folder string) string {
 		dir := t.TempDir()
@@ -252,7 +251,7 @@ func left(names ...string) form {
 	}
 }
 
-// sumsForms write sha256sums in the folder of a release: by the tool itself, or as it does.
+// sumsForms returns forms that write sha256sums into a release folder, by running or imitating various tools.
 func sumsForms(folder string) map[string]form {
 	shell := func(program, command string) form {
 		return func(t testing.TB, _ string) string {
@@ -285,7 +284,7 @@ func sumsForms(folder string) map[string]form {
 	}
 }
 
-// archiveForms pack the folder again: by the tool itself where Debian has it.
+// archiveForms returns forms that repack the folder, with the real archiver if Debian packages it.
 func archiveForms(folder string, files []archivertest.File) map[string]form {
 	const commit = `cp -r "$2" "$1.d" && cd "$1.d" && git init -q . && git add -A -f . &&
 		git -c user.name=kim -c user.email=kim@example.com commit -qm release`

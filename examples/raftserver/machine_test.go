@@ -44,7 +44,7 @@ func TestMachine(t *testing.T) {
 	}
 }
 
-// What is no change is an error on every member, and changes nothing.
+// A malformed entry is an error on every member, and changes nothing.
 func TestMachineStrangeEntries(t *testing.T) {
 	m := newMachine(unspoilt)
 	whole := change{op: opPut, key: "color", value: "blue"}.encode()
@@ -85,7 +85,7 @@ func TestMachineSnapshot(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	applied(m, change{op: opPut, key: "later"}.encode()) // not part of it
+	applied(m, change{op: opPut, key: "later"}.encode()) // after the snapshot
 	var out sink
 	if err := s.Persist(&out); err != nil || !out.closed || out.cancelled {
 		t.Fatalf("persist: %v, %+v", err, out)
@@ -97,7 +97,7 @@ func TestMachineSnapshot(t *testing.T) {
 	}
 
 	n := newMachine(unspoilt)
-	applied(n, change{op: opPut, key: "before"}.encode()) // goes
+	applied(n, change{op: opPut, key: "before"}.encode()) // removed by Restore
 	if err := n.Restore(io.NopCloser(bytes.NewReader(out.Bytes()))); err != nil {
 		t.Fatal(err)
 	}
@@ -105,7 +105,7 @@ func TestMachineSnapshot(t *testing.T) {
 		t.Errorf("%d keys came back, want %d", n.len(), len(want))
 	}
 
-	// A bad one changes nothing.
+	// An invalid snapshot changes nothing.
 	for name, b := range map[string][]byte{"none": nil, "cut": out.Bytes()[:out.Len()-1], "newer": append([]byte{snapshotFormat + 1}, out.Bytes()[1:]...)} {
 		if err := n.Restore(io.NopCloser(bytes.NewReader(b))); err == nil || !maps.Equal(n.list(""), want) {
 			t.Errorf("%s: %v, %d keys", name, err, n.len())

@@ -12,8 +12,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
-// Members are listed, removed and let in again from the command line, also by somebody on
-// another machine, who has a token and the certificate of the authority.
+// Members can be listed, removed and added again from the command line, also from another machine with a token and the
+// CA certificate.
 func TestMembersCommand(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a cluster")

@@ -34,7 +34,7 @@ func sayMembers(t *testing.T, servers ...http.HandlerFunc) string {
 	return out.String()
 }
 
-// saying answers with the members m1, m2 and m3, of which m2 leads if anybody does.
+// saying returns a handler that lists the members m1, m2 and m3. If leads is set, m2 is the leader.
 func saying(by string, leads, inTouch bool, healthy ...string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		list := []map[string]any{}
@@ -49,8 +49,8 @@ func saying(by string, leads, inTouch bool, healthy ...string) http.HandlerFunc 
 	}
 }
 
-// A member that has just come back knows nothing of the others, itself included. Nobody is
-// called down for that.
+// A member that has just restarted does not know any member's health. The command must not report members as down for
+// that.
 func TestMembersFromOneThatIsBack(t *testing.T) {
 	back := saying("m1", true, false)
 	if out := sayMembers(t, back, saying("m2", true, true, "m1", "m2", "m3")); strings.Count(out, " up ") != 3 {

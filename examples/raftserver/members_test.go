@@ -30,7 +30,7 @@ func TestMembers(t *testing.T) {
 	}
 	for name, saved := range texttest.Saved(t, "m1=h1:1,https://h1:2") {
 		if strings.ContainsAny(saved, "\x00") || !utf8.ValidString(saved) {
-			continue // no argument can be that
+			continue // not possible in a command-line argument
 		}
 		if got, err := parseMembers([]string{saved}); err != nil || got[0] != ms[0] {
 			t.Errorf("%s: %+v, %v", name, got, err)

@@ -15,12 +15,11 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// memberTime is what a member has, where its time is to run out: more than a good turn
-// takes on a machine that is busy.
+// memberTime is the member timeout of the scenarios that let it expire. It exceeds a normal turn on a busy machine.
 const memberTime = "40s"
 
-// absentFrom is about members that come back, or wake up, when the run has failed
-// without them: they change nothing any more, and clean up what is theirs.
+// absentFrom adds scenarios in which a member returns or wakes up after the run has failed without it. The member must
+// only clean up its files.
 func absentFrom(g *group) {
 	g.run("killed/prepared", func(f *fleet) { f.comesLate("prepared", (*box).kill, (*box).back) })
 	g.run("frozen/restarting", func(f *fleet) {
@@ -29,7 +28,7 @@ func absentFrom(g *group) {
 	g.run("killed/swapped", (*fleet).comesLateAsNew)
 }
 
-// comesLate has a member that is in a state of its turn miss the end of the run.
+// comesLate takes a member down in the given state of its turn, until the run has ended.
 func (f *fleet) comesLate(state string, leave, back func(*box)) {
 	l, was := f.steady(), f.look()
 	f.way = spoil.Good
@@ -49,8 +48,8 @@ func (f *fleet) comesLate(state string, leave, back func(*box)) {
 	f.inPlace(l, was, s, b)
 }
 
-// comesLateAsNew has a member die when the new program is in place and does not run
-// yet. It comes back with that when the run has failed; a retry leaves it as it is.
+// comesLateAsNew kills a member after its new binary is installed but before that runs. The member returns with the new
+// binary after the run has failed, and a retry leaves it unchanged.
 func (f *fleet) comesLateAsNew() {
 	l := f.steady()
 	f.way = spoil.Good
@@ -78,9 +77,8 @@ func (f *fleet) comesLateAsNew() {
 	}
 }
 
-// corrupted upgrades to a version that overwrites the data of its member, for good:
-// the old program is back at its path, and says by name what it lacks and what to
-// do. Done so, the member has everything again from the others.
+// corrupted upgrades to a version that destroys its member's data. The previous binary is restored, and reports the
+// damage and how to repair it. After the repair, the member has all data again.
 func corrupted(g *group) {
 	g.run("data", (*fleet).corrupts)
 }
@@ -106,7 +104,7 @@ func (f *fleet) corrupts() {
 		}
 	}
 
-	// What it says is done.
+	// Follow the printed advice.
 	b.kill()
 	helper := f.boxes[0]
 	if helper == b {

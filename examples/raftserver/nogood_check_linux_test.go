@@ -18,7 +18,7 @@ var startPlainly = upgrade.StartOptions{}
 
 func retrying(skip ...string) upgrade.RetryOptions { return upgrade.RetryOptions{Skip: skip} }
 
-// look is what every member says of itself.
+// look returns the info that each member reports.
 func (f *fleet) look() map[string]nodeInfo {
 	f.t.Helper()
 	all := map[string]nodeInfo{}
@@ -32,8 +32,7 @@ func (f *fleet) look() map[string]nodeInfo {
 	return all
 }
 
-// untouched: all but one are the processes that they were, with the program that
-// they had.
+// untouched checks that all members except one still have their original process and binary.
 func (f *fleet) untouched(was map[string]nodeInfo, but *box) {
 	f.t.Helper()
 	for id, now := range f.look() {
@@ -43,7 +42,7 @@ func (f *fleet) untouched(was map[string]nodeInfo, but *box) {
 	}
 }
 
-// begins is the run that was asked for.
+// begins checks the result of a request to start a run, and returns the run's ID.
 func (f *fleet) begins(id string, err error) string {
 	f.t.Helper()
 	if err != nil {
@@ -67,8 +66,8 @@ func (r *recorder) latestNow() upgrade.Status {
 	return r.latest
 }
 
-// failedWith: the run failed for that reason; the final line says why, what every
-// member runs, and what to do next. It returns the member that is named.
+// failedWith checks that the run failed for reason, and that its final line gives the cause, each member's version and
+// the next step. It returns the failed member.
 func (f *fleet) failedWith(s upgrade.Status, reason, why string) *box {
 	f.t.Helper()
 	if s.Status != string(tracking.Failed) || s.FinalState == nil || s.Run.FailedMember == nil || s.Run.Reason == nil {
@@ -96,7 +95,7 @@ func (f *fleet) failedWith(s upgrade.Status, reason, why string) *box {
 	return b
 }
 
-// isBack ends a scenario in which a member put its program back.
+// isBack makes the final checks of a scenario in which a member rolled back.
 func (f *fleet) isBack(l *load, was map[string]nodeInfo, s upgrade.Status, why string) {
 	f.t.Helper()
 	b := f.failedWith(s, "PutBack", why)
@@ -110,8 +109,8 @@ func (f *fleet) isBack(l *load, was map[string]nodeInfo, s upgrade.Status, why s
 	f.inPlace(l, was, s, b)
 }
 
-// inPlace: everybody serves the program that it has to, only b was touched, and
-// nothing is left of the run.
+// inPlace checks that every member serves the expected binary, that only b was changed, and that the run has left no
+// files.
 func (f *fleet) inPlace(l *load, was map[string]nodeInfo, s upgrade.Status, b *box) {
 	f.t.Helper()
 	for _, b := range f.boxes {
@@ -132,7 +131,7 @@ func (f *fleet) inPlace(l *load, was map[string]nodeInfo, s upgrade.Status, b *b
 	f.judge()
 }
 
-// noStrangers: the members are all the processes there are of their programs.
+// noStrangers checks that no process other than the members runs their binaries.
 func (f *fleet) noStrangers() {
 	f.t.Helper()
 	for limit := time.Now().Add(20 * time.Second); ; time.Sleep(20 * time.Millisecond) {

@@ -12,8 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// guardKilled kills the new program while it puts the old one back: whoever starts
-// next goes on with that.
+// guardKilled kills the new binary during its rollback. The next process must complete the rollback.
 func (f *fleet) guardKilled() {
 	l, was := f.steady(), f.look()
 	f.way = spoil.NeverReady
@@ -43,7 +42,7 @@ func rejoins(s upgrade.Status) string {
 	return ""
 }
 
-// journalPhase is how far the journal says that the local part of a turn is.
+// journalPhase returns the phase of the turn in the member's journal.
 func (b *box) journalPhase() string {
 	var j struct{ Phase string }
 	data, err := os.ReadFile(filepath.Join(b.dir, "."+product+".upgrade.json"))
@@ -53,8 +52,8 @@ func (b *box) journalPhase() string {
 	return j.Phase
 }
 
-// died kills a good version in a state of its first turn, where nobody but a
-// watcher is there to start it again: that puts the old program back.
+// died returns a scenario that kills a good release in the given state of the first turn. There is no supervisor, so
+// the watchdog rolls it back.
 func died(state string) func(*fleet) {
 	return func(f *fleet) {
 		l, was := f.steady(), f.look()
@@ -69,8 +68,8 @@ func died(state string) func(*fleet) {
 	}
 }
 
-// killedAround kills around the restart of a good version: it is accepted all the
-// same, or put back and tried again.
+// killedAround adds scenarios that kill a good release around its restart. It is either accepted, or rolled back and
+// retried.
 func killedAround(g *group) {
 	for _, state := range []string{"swapped", "rejoining", "accepted", "done"} {
 		g.run(state, func(f *fleet) {
@@ -89,8 +88,8 @@ func killedAround(g *group) {
 	g.run("Rollback", (*fleet).rollsBack)
 }
 
-// putBackAndRetry kills the second member as often as it may be, when the first is
-// done. The retry goes on with those that still need it.
+// putBackAndRetry kills the second member until it rolls back, after the first is done. A retry upgrades only the
+// remaining members.
 func (f *fleet) putBackAndRetry() {
 	l, was := f.steady(), f.look()
 	f.way = spoil.Good
@@ -143,7 +142,7 @@ func (f *fleet) putBackAndRetry() {
 	}
 }
 
-// rollsBack takes a run that has finished back on all members.
+// rollsBack rolls back a finished run on all members.
 func (f *fleet) rollsBack() {
 	l := f.steady()
 	f.way = spoil.Good

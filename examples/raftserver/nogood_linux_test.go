@@ -9,13 +9,13 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
 )
 
-// A fault is a new version that is no good, and what the record says of it then.
+// A fault is a faulty release, with the failure that the record must report.
 type fault struct {
 	way spoil.Way
-	why string // pattern of the words after the version
+	why string // pattern of the message after the version
 }
 
-// Those that do not last or never get as far as to be ready are found out soon.
+// soon lists the faults that are detected quickly, because the release exits or never becomes ready.
 var soon = []fault{
 	{spoil.EndsBeforeBoot, `exited 3 times within .* of its start`},
 	{spoil.EndsAtOnce, `exited 3 times within .* of its start`},
@@ -27,18 +27,16 @@ var soon = []fault{
 	{spoil.NoCapabilities, `runs without ` + granted + `, which the previous binary had`},
 }
 
-// granted are the capabilities of programs that are to lose them.
+// granted are the file capabilities for the release that drops them.
 const granted = "cap_net_bind_service,cap_net_raw"
 
-// Those that are well for a while take longer: that while has to be shorter than
-// what they have to be well for.
+// late lists the faults that appear after a healthy period, which must be shorter than MinHealthy.
 var late = []fault{
 	{spoil.EndsLate, `exited 3 times within .* of its start`},
 	{spoil.Flaps, `(is not ready: .*|did not stay healthy for 3s within 20s of its start)`},
 }
 
-// atOnce are ways in which a version dies at its first start. A watcher sees that,
-// and asks for no second one.
+// atOnce lists the faults that crash on the first start. A watchdog rolls them back without a second start.
 var atOnce = append([]fault{
 	{spoil.EndsBeforeBoot, `died before it (became ready|was confirmed)`},
 	{spoil.EndsAtOnce, `died before it (became ready|was confirmed)`},
@@ -47,15 +45,14 @@ var atOnce = append([]fault{
 
 var lateOnce = []fault{{spoil.EndsLate, `died before it (became ready|was confirmed)`}, late[1]}
 
-// TestNoGood upgrades real clusters of three to versions that are no good, each in
-// its own way, and kills whoever is about to put that right. Every time the old
-// program serves in the end and lies at its path; the record names the member, the
-// reason and what to do next; the other members are the processes that they were;
-// and, as in TestProof, no acknowledged write is lost and nothing is left behind.
+// TestNoGood upgrades real three-member clusters to various faulty releases, and also kills the processes that roll
+// them back. In the end the previous binary must be installed and serving, and the record must name the member, the
+// reason and the next step. The other members keep their processes. As in TestProof, no acknowledged write is lost and
+// nothing is left behind.
 func TestNoGood(t *testing.T) { runGroups(t, clusters+2, noGoods()) } // these wait for even more of it
 
 func noGoods() []*group {
-	// Who is to end by itself three times does so before that, on a busy machine too.
+	// Long enough for a release to crash three times, even on a busy machine.
 	soonest := []string{"--confirm-timeout", "20s", "--start-time", "30s"}
 	patient := []string{"--confirm-timeout", "20s", "--start-time", "30s", "--min-healthy", "3s"}
 	calm := []string{"--confirm-timeout", "30s", "--start-time", "30s"}
@@ -83,13 +80,13 @@ func noGoods() []*group {
 	} {
 		all = append(all, &group{
 			name: row.name, play: row.run, size: 3, args: row.args, supervised: true, watched: strings.HasPrefix(row.name, "Watched"),
-			usual: func(string) bool { return row.name != "KilledExit" }, // what is killed is the same as by exec
+			usual: func(string) bool { return row.name != "KilledExit" }, // kills at the same points as with exec
 		})
 	}
 	return all
 }
 
-// A scenario is one more thing for a group to go through.
+// A scenario is an additional test case of a group.
 type scenario struct {
 	name string
 	run  func(*fleet)
@@ -106,8 +103,7 @@ func eachWay(ways []fault, more ...scenario) func(g *group) {
 	}
 }
 
-// noGood upgrades to a version that is no good. The cluster is as before in the
-// end, but that it remembers.
+// noGood upgrades to a faulty release. The cluster must end as it began, except that it remembers the failure.
 func (f *fleet) noGood(s fault) {
 	l, was := f.steady(), f.look()
 	if f.way = s.way; s.way == spoil.NoCapabilities {
@@ -118,7 +114,7 @@ func (f *fleet) noGood(s fault) {
 	f.isBack(l, was, f.ended(id), s.why)
 }
 
-// grant gives every program capabilities that the next one has to have.
+// grant gives each installed binary file capabilities, which the next binary must keep.
 func (f *fleet) grant() {
 	f.t.Helper()
 	for _, b := range f.boxes {
@@ -131,8 +127,8 @@ func (f *fleet) grant() {
 	}
 }
 
-// remembered: what was put back on a member is refused there until somebody means
-// it, and put back once more then.
+// remembered checks that a member refuses a release that it has rolled back. If the operator insists, it rolls back
+// again.
 func (f *fleet) remembered() {
 	l, was := f.steady(), f.look()
 	s := soon[0]
@@ -144,7 +140,7 @@ func (f *fleet) remembered() {
 		f.warden.begin()
 		id, err := f.client().Retry(f.t.Context(), retrying(skip...))
 		switch {
-		case i == 0 && err != nil: // it was the one that was asked
+		case i == 0 && err != nil: // the member that received the request has refused it
 			f.refused("retry", err, bad)
 		case i == 0:
 			end = f.ended(id)
@@ -156,7 +152,7 @@ func (f *fleet) remembered() {
 	f.isBack(l, was, end, s.why)
 }
 
-// noProgram: what cannot be executed is refused before anybody is touched.
+// noProgram checks that a file that cannot be executed is refused before any member is changed.
 func (f *fleet) noProgram() {
 	l, was := f.steady(), f.look()
 	f.way = ""

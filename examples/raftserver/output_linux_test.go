@@ -17,8 +17,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// TestEarlierOutput: every member tells the panic of a release that has failed on one of them. It is in no file of the
-// others, so not on record, and a released member shows it only if it can ask the failed member.
+// Every member shows the panic of a release that has failed on one of them. The panic is in no file of the others, and
+// so not in the record. An older library version shows it only if it can ask the failed member.
 func TestEarlierOutput(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	const words = "it panics at once"

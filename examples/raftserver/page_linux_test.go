@@ -16,8 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-// pins are the keys of the members' certificates, for a browser that does not know their
-// authority.
+// pins returns the key digests of the members' certificates, for a browser that does not trust their CA.
 func (f *fleet) pins() (pins []string) {
 	for _, b := range f.boxes {
 		text, err := os.ReadFile(filepath.Join(b.dir, democerts.CertFile))
@@ -31,8 +30,8 @@ func (f *fleet) pins() (pins []string) {
 	return pins
 }
 
-// The page of one member shows the upgrade of all, also while that member is away: it
-// asks another one then, and its buttons go on working.
+// A member's page shows the whole upgrade. While that member is down, the page uses another one, and its buttons keep
+// working.
 func TestPage(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	g := &group{t: t, size: 3, program: built(t), args: []string{"--member-timeout", "10m"}} // a member is held for long
@@ -50,7 +49,7 @@ func TestPage(t *testing.T) {
 	b.Type("#secret", password)
 	b.Click("Log in")
 	b.Await("performance.getEntriesByName(new URL('login', location).href).length > 0")
-	b.Open(first.url + "/api/v3/system/upgrade/") // the login outlasts that, and holds at the other members
+	b.Open(first.url + "/api/v3/system/upgrade/") // the login survives this, and is valid at the other members
 	b.Size(1200, 640, false)
 	b.Says("Connected to " + first.id)
 

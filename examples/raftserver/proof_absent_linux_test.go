@@ -10,8 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// away is about members that are down when something begins, and about one that
-// comes in the middle.
+// away adds scenarios in which a member is down at the staging or the start, or joins during the run.
 func away(g *group, _ []string) {
 	g.later = 1
 	g.run("AtStage", (*fleet).absentAtStage)
@@ -19,7 +18,7 @@ func away(g *group, _ []string) {
 	g.run("Joins", (*fleet).joins)
 }
 
-// follower is one that does not lead.
+// follower returns a member that is not the leader.
 func (f *fleet) follower() *box {
 	leader := f.leader().id
 	for _, b := range f.boxes {
@@ -30,7 +29,7 @@ func (f *fleet) follower() *box {
 	return nil
 }
 
-// answers waits until the member that is asked first knows whether b answers.
+// answers waits until the status reports the health of b as want.
 func (f *fleet) answers(b *box, want bool) {
 	f.t.Helper()
 	ctx, cancel := f.ctx()
@@ -92,7 +91,7 @@ func (f *fleet) absentAtStart() {
 	f.finished(l)
 }
 
-// joins adds a member that runs the old program while another is in its turn.
+// joins adds a member with the old binary while another is in its turn.
 func (f *fleet) joins() {
 	l := f.steady()
 	f.stage()

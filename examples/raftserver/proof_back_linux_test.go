@@ -8,9 +8,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// goneBack asks for a rollback while the upgrade works.
+// goneBack adds scenarios that request a rollback during an upgrade.
 func goneBack(g *group, _ []string) {
-	// The member that was upgraded first is restarted first, and forgets who has asked it.
+	// The member that was upgraded first also restarts first, and loses its memory of the request.
 	g.run("next", func(f *fleet) {
 		f.goBack("rejoining", 1, func(held *prisoner) string { return f.warden.order[0] })
 	})
@@ -22,7 +22,7 @@ func goneBack(g *group, _ []string) {
 	})
 }
 
-// goBack has a member asked to go back while another one is held in a state of its turn.
+// goBack requests a rollback at one member, while another is paused in the given state of its turn.
 func (f *fleet) goBack(state string, turn int, asked func(*prisoner) string) {
 	l := f.steady()
 	f.stage()

@@ -12,21 +12,20 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/show"
 )
 
-// A box is a member with a supervisor that does what the test says: one that the
-// test has ended waits for back; one that ends by itself is a problem, or, in a
-// fleet that is supervised, is started again after a pause.
+// A box is a member with a supervisor that the test controls. If the test stops the process, it stays down until the
+// test starts it. An unexpected exit is a problem, unless the fleet is supervised: then it restarts after a pause.
 type box struct {
 	*node
 	f       *fleet
-	version int             // that it has to run
-	allowed map[string]bool // digests that may lie at its path
-	pid     int             // 0 while the test has ended it
+	version int             // the version that it must run
+	allowed map[string]bool // digests that the installed binary may have
+	pid     int             // 0 while the test keeps it stopped
 	frozen  bool
-	fault   time.Time // when the test did something to it; zero once it serves again
-	starts  int       // by the supervisor, after an end
+	fault   time.Time // when the test last disturbed it; zero once it serves again
+	starts  int       // number of restarts by the supervisor
 }
 
-// restartPause is that of the supervisor.
+// restartPause is the supervisor's delay before a restart.
 const restartPause = 100 * time.Millisecond
 
 func (b *box) start() {
@@ -67,7 +66,7 @@ func (b *box) supervise(p *show.Process) {
 		b.f.mu.Lock()
 		if b.process != p || b.pid == 0 {
 			b.f.mu.Unlock()
-			return // the test has it now
+			return // the test has taken control
 		}
 		next, err := b.launch()
 		if err == nil {
@@ -82,21 +81,21 @@ func (b *box) supervise(p *show.Process) {
 	}
 }
 
-// wanted reports whether nobody has asked the process to end.
+// wanted reports whether p is still meant to run.
 func (b *box) wanted(p *show.Process) bool {
 	b.f.mu.Lock()
 	defer b.f.mu.Unlock()
 	return b.process == p && b.pid == p.PID
 }
 
-// runs is the process of the member; 0 while the test has ended it.
+// runs returns the member's PID, or 0 while the test keeps it stopped.
 func (b *box) runs() (pid int) {
 	b.f.mu.Lock()
 	defer b.f.mu.Unlock()
 	return b.pid
 }
 
-// crash ends it from outside as lose does, but the supervisor is to see to it.
+// crash kills the process, and leaves the restart to the supervisor.
 func (b *box) crash() {
 	b.f.logf("crash %s", b.id)
 	if err := syscall.Kill(b.runs(), syscall.SIGKILL); err != nil {
@@ -104,7 +103,7 @@ func (b *box) crash() {
 	}
 }
 
-// back starts it, if it was ended, and waits until it serves.
+// back starts the member if the test has stopped it, and waits until it serves.
 func (b *box) back() {
 	b.f.t.Helper()
 	if b.runs() == 0 {
@@ -117,7 +116,7 @@ func (b *box) back() {
 	b.f.logf("%s serves again", b.id)
 }
 
-// answers waits until it serves.
+// answers waits until the member serves.
 func (b *box) answers() {
 	b.f.t.Helper()
 	ctx, cancel := context.WithTimeout(b.f.t.Context(), waitLimit)
@@ -136,11 +135,11 @@ func (b *box) answers() {
 		if !b.f.supervised || ctx.Err() != nil {
 			b.f.t.Fatalf("%s: %v\n%s", b.id, err, b.f.story())
 		}
-		time.Sleep(restartPause / 10) // it ended; its supervisor is at it
+		time.Sleep(restartPause / 10) // it has exited, and the supervisor is restarting it
 	}
 }
 
-// lose ends it from outside.
+// lose stops the process by calling how, and keeps it down.
 func (b *box) lose(how func(*show.Process)) {
 	b.f.mu.Lock()
 	b.pid, b.fault = 0, time.Now()

@@ -10,21 +10,22 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// willGo are the states in which a turn is completed.
+// willGo lists the states in which a turn completes despite a cancellation.
 var willGo = []string{"restarting", "swapped", "rejoining", "accepting", "accepted", "done"}
 
-// cancelled cancels in each state of each turn.
+// cancelled adds scenarios that cancel the run in each state of each turn.
 func cancelled(g *group, states []string) { cancelEach(g, states, false) }
 
-// cancelledAbsent does so while a member is down that has no turn.
+// cancelledAbsent adds scenarios that cancel the run while a member without a turn is down.
 func cancelledAbsent(g *group, states []string) { cancelEach(g, states, true) }
 
 func cancelEach(g *group, states []string, absent bool) {
 	eachState(g.size, states, func(name, state string, turn int) {
 		switch {
-		case turn > 0 && state == "staged": // nobody has a turn then
-		case g.size == 1 && slices.Contains([]string{"asked", "restarting", "swapped"}, state): // nobody answers
-		case g.size == 3 && absent && state == "swapped": // two are down, and nobody can write
+		case turn > 0 && state == "staged": // there is no turn yet
+		case g.size == 1 && slices.Contains([]string{"asked", "restarting", "swapped"}, state):
+			// The server does not respond.
+		case g.size == 3 && absent && state == "swapped": // two members are down, so there is no quorum
 		default:
 			g.run(name, func(f *fleet) { f.cancel(state, turn, absent) })
 		}
@@ -50,7 +51,7 @@ func (f *fleet) cancel(state string, turn int, absent bool) {
 		ctx, cancel := f.ctx()
 		defer cancel()
 		err := client.Unstage(ctx)
-		// It may be asked again, when all is over: a member that leads may restart.
+		// If the leader restarts, the request may be retried after the run is over.
 		if no := (*upgrade.Refusal)(nil); errors.As(err, &no) && no.Kind == upgrade.NotFound {
 			err = nil
 		}
@@ -83,7 +84,7 @@ func (f *fleet) cancel(state string, turn int, absent bool) {
 	f.judge()
 }
 
-// absent kills a member that is needed for nothing.
+// absent kills a member that the current turn does not need.
 func (f *fleet) absent(held *prisoner, wanted bool) *box {
 	if !wanted {
 		return nil
@@ -98,8 +99,8 @@ func (f *fleet) absent(held *prisoner, wanted bool) *box {
 	return nil
 }
 
-// went notes which members have to run the new version: those that had their turn
-// before, and the one whose turn it was if that could not be stopped.
+// went records which members must run the new version: those with an earlier turn, and the current one if its turn
+// could no longer be stopped.
 func (f *fleet) went(turn int, state string) {
 	if state == "staged" || state == "pending" && turn == 0 {
 		return
@@ -113,7 +114,7 @@ func (f *fleet) went(turn int, state string) {
 	}
 }
 
-// exact holds the final line against what runs.
+// exact compares the run's final line with the versions that are running.
 func (f *fleet) exact(s upgrade.Status, state string) {
 	f.t.Helper()
 	f.runs()
@@ -129,7 +130,7 @@ func (f *fleet) exact(s upgrade.Status, state string) {
 	if s.FinalState != nil {
 		got = *s.FinalState
 	}
-	// Of one that is down it says so as well, and of one that was still catching up.
+	// The line also mentions members that are down or were still catching up.
 	down := func(text string) string {
 		text = regexp.MustCompile(`\. At the end of the run m\d is still on trial[^.]*`).ReplaceAllString(text, "")
 		return strings.ReplaceAll(text, " (last known; it does not answer)", "")

@@ -20,7 +20,7 @@ func (b *box) isAllowed(digest string) bool {
 	return b.allowed[digest]
 }
 
-// versionOf names a program, for people.
+// versionOf returns a readable name for the binary with the given digest.
 func (f *fleet) versionOf(digest string) string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -32,8 +32,8 @@ func (f *fleet) versionOf(digest string) string {
 	return digest
 }
 
-// everybodyRuns looks at the processes when the record says that a run has
-// finished. One that the test has just ended has the program at its path.
+// everybodyRuns checks that all processes run version when the record shows a finished run. For a member that the test
+// has just stopped, it checks the installed binary.
 func (f *fleet) everybodyRuns(version string) {
 	f.mu.Lock()
 	paths := map[string]string{}
@@ -51,7 +51,7 @@ func (f *fleet) everybodyRuns(version string) {
 	}
 }
 
-// steady begins a light load on all members; the demo's checker judges it.
+// steady starts the demo's load on all members, at a low rate.
 func (f *fleet) steady() *load {
 	nodes := []*node{}
 	for _, b := range f.boxes {
@@ -80,8 +80,8 @@ func (f *fleet) steady() *load {
 	return l
 }
 
-// settle ends a scenario: everybody serves, nothing that was acknowledged is
-// lost, all members tell the same, and the eye has seen nothing wrong.
+// settle makes the final checks of a scenario: all members serve and agree on the status, no acknowledged write is
+// lost, and the monitor has found no problem.
 func (f *fleet) settle(l *load, s upgrade.Status) {
 	f.t.Helper()
 	l.end()
@@ -118,8 +118,7 @@ func (f *fleet) settle(l *load, s upgrade.Status) {
 	f.judge()
 }
 
-// finished ends a scenario in which everybody got the next version, and removes
-// what was staged.
+// finished makes the final checks of a scenario that upgraded all members, and unstages the release.
 func (f *fleet) finished(l *load) {
 	f.t.Helper()
 	s := f.over()
@@ -153,8 +152,7 @@ func (f *fleet) unstage() {
 	}
 }
 
-// runs compares what members have to run with what they do, have at their path,
-// and say of themselves.
+// runs compares each member's expected version with its running binary, its installed binary and its own report.
 func (f *fleet) runs() {
 	f.t.Helper()
 	for _, b := range f.boxes {

@@ -11,12 +11,11 @@ import (
 	"time"
 )
 
-// glance is the pause between two looks of an eye.
+// glance is the monitor's polling interval.
 const glance = 8 * time.Millisecond
 
-// An eye looks at the processes and files of a fleet from outside. A member is
-// up while it holds the lock on its raft log: it lets go of that in Stop, and the
-// program after it takes it. What runs is the file that /proc names.
+// A monitor observes the processes and files of a fleet from outside. A member counts as up while it holds the lock on
+// its raft log, which Stop releases and the next binary takes. /proc shows which binary is running.
 type eye struct {
 	f      *fleet
 	ctx    context.Context
@@ -24,7 +23,7 @@ type eye struct {
 	done   sync.WaitGroup
 
 	seen  map[string]*seen
-	known map[string]string // digests, by file and change
+	known map[string]string // digests by fileID
 
 	mu        sync.Mutex
 	exits     []exit
@@ -32,15 +31,15 @@ type eye struct {
 	sightings []sighting
 }
 
-// seen is what is remembered of a member from one look to the next.
+// seen is the state of a member's lock at the previous poll.
 type seen struct {
 	lock    uint64 // inode
 	up      bool
-	missing int // looks in a row without its lock
+	missing int // consecutive polls without the lock
 	last    time.Time
 }
 
-// ran is the same of its programs.
+// ran is the state of a member's binaries at the previous poll.
 type ran struct {
 	pid     int
 	program string    // identity of the running file
@@ -49,22 +48,22 @@ type ran struct {
 	mode    fs.FileMode
 }
 
-// An exit is that a member let go of its log although the test did nothing to it.
+// An exit records that a member released its log, although the test had not disturbed it.
 type exit struct {
 	member    string
-	last, at  time.Time // it was up, it was not
-	others    int       // that were up
-	lastFault time.Time // when the test did something to anybody
+	last, at  time.Time // when it was last seen up, and first seen down
+	others    int       // number of other members that were up
+	lastFault time.Time // when the test last disturbed any member
 }
 
-// An execed is that a process runs another program than before.
+// An execed records that a process has switched to another binary.
 type execed struct {
 	member   string
 	last, at time.Time
 	program  string // digest
 }
 
-// A sighting is what a member said of itself.
+// A sighting is one info response of a member.
 type sighting struct {
 	member    string
 	sent, got time.Time
@@ -93,7 +92,7 @@ func newEye(f *fleet) *eye {
 
 func (e *eye) end() { e.cancel(); e.done.Wait() }
 
-// listen asks a member again and again who it is.
+// listen polls a member's info continuously.
 func (e *eye) listen(b *box) {
 	e.done.Go(func() {
 		for e.ctx.Err() == nil {
@@ -114,7 +113,7 @@ func (e *eye) listen(b *box) {
 	})
 }
 
-// lookAtPrograms does not hold up look: programs are large.
+// lookAtPrograms checks the binaries separately from the locks, because reading them is slow.
 func (e *eye) lookAtPrograms() func() {
 	all := map[string]*ran{}
 	return func() {
@@ -134,7 +133,7 @@ func (e *eye) lookAtPrograms() func() {
 }
 
 func (e *eye) look() {
-	faults, frozen, pids := map[string]bool{}, map[string]bool{}, map[string]int{} // at the beginning of this look
+	faults, frozen, pids := map[string]bool{}, map[string]bool{}, map[string]int{} // as of the start of this poll
 	e.f.mu.Lock()
 	boxes := e.f.boxes
 	var lastFault time.Time
@@ -164,14 +163,14 @@ func (e *eye) look() {
 				s.lock = info.Sys().(*syscall.Stat_t).Ino
 			}
 		}
-		// The list of locks is read in pieces, and what is between them may be missed.
+		// /proc/locks is read in pieces, so an entry can be missed.
 		if s.lock != 0 && (locks[s.lock] || opens(pids[b.id], "/"+filepath.Join(b.id, "data", "raft", "raft.db"))) {
 			s.missing, s.last = 0, at
 		} else {
 			s.missing++
 		}
 		if s.missing < 2 && !frozen[b.id] {
-			up++ // also one that the test had ended, and that is back
+			up++ // includes a member that the test stopped and restarted
 		}
 		switch {
 		case faults[b.id]:
@@ -196,7 +195,7 @@ func (e *eye) look() {
 	}
 }
 
-// lookAt compares what lies at the path, and what runs, with what was seen last.
+// lookAt compares a member's installed and running binaries with those at the previous poll.
 func (e *eye) lookAt(b *box, pid int, s *ran) {
 	info, err := os.Stat(b.program)
 	switch {
@@ -226,7 +225,7 @@ func (e *eye) lookAt(b *box, pid int, s *ran) {
 	info, err = os.Stat(exe)
 	switch {
 	case err != nil:
-		return // it ends
+		return // the process is exiting
 	case fileID(info) == s.program && pid == s.pid:
 		s.last = at
 		return

@@ -11,13 +11,13 @@ import (
 	"syscall"
 )
 
-// fileID changes with the file, and with its content.
+// fileID returns a key that changes when a file is replaced or modified.
 func fileID(info fs.FileInfo) string {
 	s := info.Sys().(*syscall.Stat_t)
 	return fmt.Sprint(s.Dev, s.Ino, s.Size, s.Mtim)
 }
 
-// digest reads a file once for each content that it has.
+// digest returns the digest of a file, cached by its fileID.
 func (e *eye) digest(path string) (string, fs.FileInfo, error) {
 	r, err := os.Open(path)
 	if err != nil {
@@ -45,7 +45,7 @@ func (e *eye) digest(path string) (string, fs.FileInfo, error) {
 	return d, info, nil
 }
 
-// flocks are the inodes that somebody holds a lock on, by flock(2).
+// flocks returns the inodes that are locked with flock(2).
 func flocks() (map[uint64]bool, error) {
 	f, err := os.Open("/proc/locks")
 	if err != nil {
@@ -73,7 +73,7 @@ func flocks() (map[uint64]bool, error) {
 	return all, nil
 }
 
-// opens reports whether a process has a file open whose path ends so.
+// opens reports whether a process has a file open whose path has the given suffix.
 func opens(pid int, path string) bool {
 	dir := fmt.Sprintf("/proc/%d/fd", pid)
 	fds, _ := os.ReadDir(dir)

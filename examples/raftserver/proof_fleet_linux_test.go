@@ -21,31 +21,30 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// waitLimit is how long anything may take before a test gives up: more than it does on
-// a machine that has much else to do.
+// waitLimit is the time limit of each wait, with a margin for a busy machine.
 const waitLimit = 4 * time.Minute
 
 // A fleet is a cluster of real processes that is upgraded again and again. The
 // test acts on it from outside, and an observer looks on.
 type fleet struct {
-	t       *testing.T // of the scenario
-	began   time.Time  // likewise
+	t       *testing.T // the current scenario
+	began   time.Time  // start of the current scenario
 	d       *demo
-	boxes   []*box // in their order; all that belong to the cluster
+	boxes   []*box // the members of the cluster, in order
 	warden  *warden
 	record  *recorder
 	key     archive.PrivateKey
-	program []byte // as it was built
+	program []byte // the unpatched build
 	env     []string
 	next    int    // version that is staged, or was last
-	later   []*box // known, and not started
+	later   []*box // configured members that have not been started
 
-	supervised bool      // who ends by itself is started again
-	watched    bool      // but not by the test: members have watchers
-	way        spoil.Way // in which the next version is spoilt
+	supervised bool      // members that exit unexpectedly are restarted
+	watched    bool      // by their watchdogs rather than by the test
+	way        spoil.Way // the fault of the next version
 
 	mu       sync.Mutex
-	digests  map[int]string // of programs, by version
+	digests  map[int]string // digests of the binaries, by version
 	problems []string
 	notes    []string
 	eye      *eye
@@ -56,7 +55,7 @@ func (g *group) start() *fleet {
 	t, size := g.t, g.size
 	t.Helper()
 	f := &fleet{program: g.program, supervised: g.supervised, watched: g.watched}
-	dir, err := os.MkdirTemp("", "proof-") // short: the path of a socket is
+	dir, err := os.MkdirTemp("", "proof-") // short, because socket paths are limited
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -149,14 +148,14 @@ func (f *fleet) problem(format string, args ...any) {
 	f.logf("PROBLEM "+format, args...)
 }
 
-// logf notes what happens, for the story of a scenario that went wrong.
+// logf records an event for the report of a failed scenario.
 func (f *fleet) logf(format string, args ...any) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.notes = append(f.notes, time.Now().Format("15:04:05.000 ")+fmt.Sprintf(format, args...))
 }
 
-// story is everything that is known of the scenario.
+// story returns the report of the scenario's events.
 func (f *fleet) story() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -174,8 +173,7 @@ func (f *fleet) story() string {
 	return b.String()
 }
 
-// client asks all members but those that may have drained: they do not answer
-// before they are back.
+// client returns a client for all members except those in not, which may have drained and would not respond.
 func (f *fleet) client(not ...string) *httpapi.Client {
 	f.t.Helper()
 	c := httpapi.ClientConfig{Auth: f.boxes[0].caller.Authorize, HTTP: &http.Client{Transport: &http.Transport{
@@ -195,8 +193,8 @@ func (f *fleet) ctx() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(f.t.Context(), waitLimit)
 }
 
-// again asks until there is no error: a member that is busy may let a connection go, or
-// not judge something in time. The error is the last one.
+// again retries ask until it succeeds, because a busy member may drop a connection or time out. If it gives up, it
+// returns the last error.
 func (f *fleet) again(ask func(context.Context) error) error {
 	ctx, cancel := f.ctx()
 	defer cancel()
@@ -221,7 +219,7 @@ func (f *fleet) box(id string) *box {
 	return nil
 }
 
-// allow lets members have their present program at its path, and the next one.
+// allow sets which binaries the members may have installed: the current one, and optionally the next.
 func (f *fleet) allow(next bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -233,7 +231,7 @@ func (f *fleet) allow(next bool) {
 	}
 }
 
-// leader is who leads, by the word of one that leads and is no longer deposed.
+// leader returns the member that reports being the leader and has not been deposed.
 func (f *fleet) leader(not ...string) *box {
 	f.t.Helper()
 	for limit := time.Now().Add(waitLimit); time.Now().Before(limit); {

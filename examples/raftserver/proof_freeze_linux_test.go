@@ -7,10 +7,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// lease is how long a permission to restart holds, where members are frozen.
+// lease is how long a permission to restart is valid in the scenarios that freeze members.
 const lease = 5 * time.Second
 
-// frozen lets members stand still, by SIGSTOP.
+// frozen adds scenarios that freeze members with SIGSTOP.
 func frozen(g *group, states []string) {
 	g.args = []string{"--restart-lease", lease.String()}
 	g.run("target", (*fleet).freezeTarget)
@@ -21,7 +21,7 @@ func frozen(g *group, states []string) {
 	})
 }
 
-// freezeTarget lets the member stand still that leadership is handed to.
+// freezeTarget freezes the target of a leadership transfer.
 func (f *fleet) freezeTarget() {
 	l := f.steady()
 	f.stage()
@@ -39,8 +39,7 @@ func (f *fleet) freezeTarget() {
 	f.finished(l)
 }
 
-// freezeLeader lets whoever leads stand still for longer than the lease, so that
-// it wakes up as a leader that is none any more.
+// freezeLeader freezes the leader for longer than the lease, so that it has been deposed when it wakes up.
 func (f *fleet) freezeLeader(state string, turn int) {
 	l := f.steady()
 	f.stage()
@@ -50,17 +49,17 @@ func (f *fleet) freezeLeader(state string, turn int) {
 	leader := f.leader()
 	began := time.Now()
 	leader.freeze()
-	held.release() // if it is the one that was held, it goes on as soon as it wakes up
+	held.release() // if the frozen member was also paused, it continues when it wakes up
 	f.leader(leader.id)
 	f.record.await(f.t, "somebody else coordinates", func(s upgrade.Status) bool { return s.Leader.Member != leader.id || s.Status == "finished" })
-	time.Sleep(time.Until(began.Add(lease + 500*time.Millisecond))) // the time itself is what this is about
+	time.Sleep(time.Until(began.Add(lease + 500*time.Millisecond))) // let the lease expire
 	leader.thaw()
 	leader.back()
 	f.finished(l)
 }
 
-// freezePermitted lets a member stand still for longer than the lease when it was
-// permitted to restart, and does not know yet.
+// freezePermitted freezes a member for longer than the lease, after its restart was permitted but before it learns
+// that.
 func (f *fleet) freezePermitted() {
 	l := f.steady()
 	f.stage()
@@ -78,7 +77,7 @@ func (f *fleet) freezePermitted() {
 		}
 		return false
 	})
-	time.Sleep(lease + 500*time.Millisecond) // the time itself is what this is about
+	time.Sleep(lease + 500*time.Millisecond) // let the lease expire
 	member.thaw()
 	member.back()
 	f.finished(l)

@@ -12,9 +12,8 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/show"
 )
 
-// follow keeps to the process that serves in the place of one that has ended, where
-// the members have a watcher and nobody else starts them again: what the watcher
-// becomes is no child of the test.
+// follow tracks the process that replaces p when a watchdog, rather than a supervisor, restarts the member. That
+// process is not a child of the test.
 func (b *box) follow(p *show.Process) {
 	last := p.PID
 	for b.has(p, last) {
@@ -43,7 +42,7 @@ func (b *box) has(p *show.Process, pid int) bool {
 	return b.process == p && b.pid == pid
 }
 
-// heir is the process that serves as this member, 0 if there is none.
+// heir returns the PID that serves as this member, or 0 if there is none.
 func (b *box) heir() int {
 	for _, pid := range b.kin() {
 		if isServer(pid) {
@@ -58,7 +57,7 @@ func isServer(pid int) bool {
 	return err == nil && bytes.Contains(line, []byte("\x00serve\x00"))
 }
 
-// kin are all processes that were started in the directory of this member.
+// kin returns all processes that were started in this member's directory.
 func (b *box) kin() (pids []int) {
 	all, _ := filepath.Glob("/proc/[0-9]*/cwd")
 	for _, link := range all {
@@ -71,7 +70,7 @@ func (b *box) kin() (pids []int) {
 	return pids
 }
 
-// endKin ends what the watcher of this member has become.
+// endKin kills this member's watchdog, or the server that it has become.
 func (b *box) endKin() {
 	for limit := time.Now().Add(waitLimit); time.Now().Before(limit); time.Sleep(5 * time.Millisecond) {
 		kin := b.kin()
@@ -79,7 +78,7 @@ func (b *box) endKin() {
 			return
 		}
 		for _, pid := range kin {
-			syscall.Kill(pid, syscall.SIGKILL) // it may have ended by itself
+			syscall.Kill(pid, syscall.SIGKILL) // it may already have exited
 		}
 	}
 }

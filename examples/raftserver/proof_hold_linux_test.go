@@ -12,14 +12,13 @@ import (
 	"time"
 )
 
-// A point is where a server asks whether it may go on: who asks, before what, and
-// whose turn that is about.
+// A point is a place where a server asks to continue. It names that server, its next step, and the member whose turn is
+// concerned.
 type point struct{ actor, what, whom string }
 
 func (p point) String() string { return fmt.Sprintf("%s, before %q of %s", p.actor, p.what, p.whom) }
 
-// A warden answers the servers of one cluster. All may go on, but those that fall
-// into a trap.
+// A warden answers the servers' requests to continue. It lets all proceed, except those caught by a trap.
 type warden struct {
 	socket string
 	began  time.Time
@@ -28,23 +27,23 @@ type warden struct {
 	traps []*trap
 	order []string // members of this run, as they get their turns
 	log   []string
-	wrong []string // what must never be asked
+	wrong []string // steps that must never have been attempted
 	size  int
 }
 
-// A trap stops the first server that gets to a point.
+// A trap pauses the first server that reaches a point.
 type trap struct {
 	at   func(p point, turn int) bool
 	held chan *prisoner
 }
 
-// A prisoner is a server that was stopped.
+// A prisoner is a server that a trap has paused.
 type prisoner struct {
 	point
 	conn net.Conn
 }
 
-// release lets it go on; it may have been killed meanwhile.
+// release lets the server continue. It may have been killed meanwhile.
 func (p *prisoner) release() {
 	p.conn.Write([]byte{'.'})
 	p.conn.Close()
@@ -70,7 +69,7 @@ func newWarden(t *testing.T, dir string, size int) *warden {
 	return w
 }
 
-// begin forgets the run before, and lets everybody go.
+// begin forgets the previous run, and releases all paused servers.
 func (w *warden) begin() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -84,7 +83,7 @@ func (w *warden) begin() {
 	w.traps, w.order, w.log, w.wrong, w.began = nil, nil, nil, nil, time.Now()
 }
 
-// had notes that members have had their turns already, in the run before.
+// had records that the members already had their turns in the previous run.
 func (w *warden) had(ids ...string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -126,7 +125,7 @@ func (w *warden) caught(p *prisoner) bool {
 	return false
 }
 
-// trap stops whoever gets first to where at says so; turns are counted from 0.
+// trap pauses the first server that reaches a point for which at returns true. Turns are counted from 0.
 func (w *warden) trap(at func(p point, turn int) bool) *trap {
 	t := &trap{at: at, held: make(chan *prisoner, 1)}
 	w.mu.Lock()
@@ -135,7 +134,7 @@ func (w *warden) trap(at func(p point, turn int) bool) *trap {
 	return t
 }
 
-// await returns the server in the trap.
+// await waits until t has paused a server, and returns that server.
 func (f *fleet) await(t *trap) *prisoner {
 	f.t.Helper()
 	select {
@@ -148,24 +147,23 @@ func (f *fleet) await(t *trap) *prisoner {
 	return nil
 }
 
-// before are the points at which a turn is in a state, for as long as it is held
-// there.
+// before maps each state of a turn to the step that ends it. Pausing at that step holds the turn in the state.
 var before = map[string]string{
 	"pending":    "granted",
 	"granted":    "claimed",
 	"claimed":    "prepared",
 	"prepared":   "drain",
-	"asked":      "restarting", // the question is in the record, and not answered
+	"asked":      "restarting", // the restart is requested, but not yet permitted
 	"handing":    "transfer",   // the last turn only
 	"restarting": "stop",
-	"swapped":    "exec", // the new program is in place, and does not run
+	"swapped":    "exec", // the new binary is installed, but not yet running
 	"rejoining":  "ready",
-	"accepting":  "accepted", // the coordinator has seen enough
+	"accepting":  "accepted", // the health gate has passed
 	"accepted":   "last-word",
-	"done":       "end", // the last word is in the record
+	"done":       "end", // the turn's result is in the record
 }
 
-// inState stops whoever is about to end a state of a turn.
+// inState pauses the server that is about to move a turn out of the given state.
 func (w *warden) inState(state string, turn int) *trap {
 	what := before[state]
 	return w.trap(func(p point, n int) bool {

@@ -18,8 +18,7 @@ func (f *fleet) judge() {
 	}
 }
 
-// judgeExits: when a member left, it was permitted to, enough others were there,
-// and it did not lead.
+// judgeExits checks that each member that went down had permission, left enough others up, and was not the leader.
 func (f *fleet) judgeExits() {
 	e := f.eye
 	e.mu.Lock()
@@ -29,8 +28,7 @@ func (f *fleet) judgeExits() {
 		if permit.IsZero() {
 			f.problem("%s left at %s, and no line of the record permits that", x.member, x.at.Format("05.000"))
 		}
-		// What the test did to others a moment before could not be known when the
-		// restart was permitted.
+		// The coordinator cannot have known of a fault injected just before it permitted the restart.
 		if f.d.size == 1 || x.lastFault.After(permit.Add(-unseen)) {
 			continue
 		}
@@ -43,12 +41,11 @@ func (f *fleet) judgeExits() {
 	}
 }
 
-// unseen is how long the members may take to notice that one does not answer: a
-// second until it has to, and one for which an answer is remembered.
+// unseen is how long members may take to notice that one is down: a second of timeout, a second of caching, and a
+// margin.
 const unseen = 3 * time.Second
 
-// permitted is when the record said, in this scenario, that the member might
-// leave.
+// permitted returns when, in this scenario, the record permitted the member's restart.
 func (f *fleet) permitted(x exit) time.Time {
 	f.record.mu.Lock()
 	defer f.record.mu.Unlock()
@@ -66,8 +63,8 @@ func (f *fleet) permitted(x exit) time.Time {
 	return at
 }
 
-// ledUntil proves that the member led when it left: it said so last, and whoever
-// led next said after the exit that it did not yet.
+// ledUntil returns evidence that the member was the leader when it went down: its last report claimed so, and the next
+// leader still denied leading after the exit.
 func (e *eye) ledUntil(x exit) string {
 	var last sighting
 	for _, s := range e.sightings {
@@ -78,7 +75,7 @@ func (e *eye) ledUntil(x exit) string {
 	if last.Role != "Leader" {
 		return ""
 	}
-	waited := map[string]sighting{} // who did not lead after the exit
+	waited := map[string]sighting{} // members that were not the leader after the exit
 	for _, s := range e.sightings {
 		switch {
 		case s.member == x.member || s.Term < last.Term:
@@ -97,7 +94,7 @@ func (e *eye) ledUntil(x exit) string {
 	return ""
 }
 
-// judgeExecs: nobody starts another program once the run is over.
+// judgeExecs checks that no member switched its binary after the run was over.
 func (f *fleet) judgeExecs() {
 	e := f.eye
 	e.mu.Lock()
@@ -113,8 +110,8 @@ func (f *fleet) judgeExecs() {
 	}
 }
 
-// begunAfter reports whether another run began after the end of run, and before to. Their
-// lines tell that: an end may be seen when the next one has begun. The record's lock is held.
+// begunAfter reports whether another run began between the end of run and to. It uses the transcripts, because an end
+// may only be observed after the next start. The caller holds the record's lock.
 func (f *fleet) begunAfter(run string, to time.Time) bool {
 	var over time.Time
 	for _, l := range f.record.lines[run] {

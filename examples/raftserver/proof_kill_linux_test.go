@@ -7,14 +7,14 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// turnStates are the states of a turn, those between the words of the record too.
+// turnStates are the states of a turn, including intermediate ones that the record does not name.
 var turnStates = []string{"granted", "claimed", "prepared", "asked", "handing", "restarting", "swapped", "rejoining", "accepting", "accepted", "done"}
 
 // eachState calls f for each state of each turn.
 func eachState(size int, states []string, f func(name, state string, turn int)) {
 	for _, state := range states {
 		for turn := range size {
-			if state != "handing" || size > 1 && turn == size-1 { // only the last one has to hand over
+			if state != "handing" || size > 1 && turn == size-1 { // only the last turn transfers leadership
 				f(turnName(state, turn), state, turn)
 			}
 		}
@@ -23,7 +23,7 @@ func eachState(size int, states []string, f func(name, state string, turn int)) 
 
 func turnName(state string, turn int) string { return fmt.Sprintf("%s/turn%d", state, turn+1) }
 
-// killed ends whoever leads in each state of each turn, by SIGKILL.
+// killed adds scenarios that kill the leader in each state of each turn.
 func killed(g *group, states []string) {
 	if states[0] == turnStates[0] {
 		g.run("nobody", (*fleet).slow)
@@ -33,14 +33,14 @@ func killed(g *group, states []string) {
 	})
 }
 
-// slow kills nobody. The first that leaves is away for a while: nobody else may.
+// slow delays the restart of the first member. No other member may go down meanwhile.
 func (f *fleet) slow() {
 	l := f.steady()
 	f.stage()
 	trap := f.warden.trap(func(p point, _ int) bool { return p.what == before["swapped"] })
 	f.start()
 	held := f.await(trap)
-	time.Sleep(2 * time.Second) // the others look at it twice in that time
+	time.Sleep(2 * time.Second) // long enough for two health checks
 	held.release()
 	f.finished(l)
 }
@@ -52,7 +52,7 @@ func (f *fleet) killLeader(state string, turn int) {
 	f.start()
 	held := f.await(trap)
 	leader := f.boxes[0]
-	if f.d.size > 1 { // one alone may have drained, and does not answer
+	if f.d.size > 1 { // a standalone server may have drained, and would not respond
 		leader = f.leader()
 	}
 	leader.kill()
@@ -64,7 +64,7 @@ func (f *fleet) killLeader(state string, turn int) {
 	f.finished(l)
 }
 
-// killedMembers ends the member itself in its turn, whoever leads.
+// killedMembers adds scenarios that kill the member whose turn it is.
 func killedMembers(g *group, states []string) {
 	eachState(g.size, states, func(name, state string, turn int) {
 		g.run(name, func(f *fleet) {
@@ -88,7 +88,7 @@ func killedMembers(g *group, states []string) {
 	}
 }
 
-// killBystander ends a member that the one in its turn cannot be spared without.
+// killBystander kills a member that the quorum needs while another has its turn.
 func (f *fleet) killBystander() {
 	l := f.steady()
 	f.stage()

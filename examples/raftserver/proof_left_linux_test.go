@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// clean waits until every member has removed what is not needed any more: record,
-// archives, and what lay beside the program.
+// clean waits until every member has cleaned up its record, its archives and the files next to its binary.
 func (f *fleet) clean() {
 	f.t.Helper()
 	ctx, cancel := f.ctx()
@@ -31,14 +30,15 @@ func (f *fleet) clean() {
 	}
 }
 
-// leftovers are the files of a member that nobody needs when nothing is staged.
+// leftovers returns the member's files that should not exist when nothing is staged.
 func (b *box) leftovers() (left []string) {
 	files, _ := os.ReadDir(b.dir)
 	for _, file := range files {
 		switch name := file.Name(); {
 		case name == product, name == product+".log", name == "data", filepath.Ext(name) == ".pem", filepath.Ext(name) == ".crt", filepath.Ext(name) == ".key":
-		case name == "."+product+".previous", name == "."+product+".upgrade.json": // the way back, and what is trusted
-		case strings.HasPrefix(name, "."+product+".kept."): // a way back while members run different versions
+		case name == "."+product+".previous", name == "."+product+".upgrade.json":
+			// The previous binary and the journal.
+		case strings.HasPrefix(name, "."+product+".kept."): // a rollback target while members run different versions
 		default:
 			left = append(left, b.id+": "+name)
 		}

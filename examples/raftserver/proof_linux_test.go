@@ -12,16 +12,16 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-// clusters is how many run at the same time: they wait for most of it.
+// clusters is how many clusters run concurrently. They mostly wait.
 const clusters = 4
 
-// TestProof upgrades real clusters, does to them what an upgrade must survive,
-// and looks on from outside. What is asserted of every single scenario stands in
-// proof_check and proof_eye: at most one member is down by our own hand, the
-// others are a quorum, nobody leaves while it leads, the program at each path is
-// one of the two complete ones, a run is finished only when all processes run the
-// target, nothing starts anew once it is over, the record is the same everywhere
-// and names what runs, nothing is left behind, and no acknowledged write is lost.
+// TestProof upgrades real clusters while it injects the failures that an upgrade must survive. In every scenario,
+// proof_check and proof_monitor verify from outside that:
+//   - the upgrade takes at most one member down, never the leader, and leaves a quorum;
+//   - each installed binary is the complete old or new one;
+//   - a run finishes only when all processes run the target, and nothing restarts afterwards;
+//   - the record is the same everywhere, and names the running versions;
+//   - nothing is left behind, and no acknowledged write is lost.
 func TestProof(t *testing.T) { runGroups(t, clusters, proofs()) }
 
 func proofs() []*group {
@@ -32,7 +32,7 @@ func proofs() []*group {
 		name   string
 		play   func(g *group, states []string)
 		states []string
-		usual  map[int][]string // by size: those that are tried in one turn each
+		usual  map[int][]string // by cluster size, the states that are tried in one turn each
 	}{
 		{"Killed", killed, early, map[int][]string{1: {"claimed", "restarting"}, 3: early, 5: {"prepared", "restarting"}}},
 		{"KilledLate", killed, late, map[int][]string{1: {"swapped", "accepted"}, 3: late, 5: {"done"}}},
@@ -47,7 +47,7 @@ func proofs() []*group {
 	} {
 		for _, size := range []int{3, 5, 1} {
 			if size == 1 && slices.Contains([]string{"Frozen", "Away", "CancelledAbsent", "Back"}, row.name) {
-				continue // they are about the others
+				continue // these need other members
 			}
 			states, any := row.usual[size]
 			usual := map[string]bool{}
@@ -74,18 +74,18 @@ type group struct {
 	play  func(g *group)
 	usual func(scenario string) bool
 
-	program             []byte // as it was built
-	size, later         int    // members: those that are started, and others that they know
+	program             []byte // the unpatched build
+	size, later         int    // numbers of initial members, and of members that may join later
 	args                []string
 	supervised, watched bool // as in fleet
 
 	t      *testing.T
 	f      *fleet
 	chosen []string  // full names of the scenarios to run
-	listed *[]string // gets the names of all scenarios in the place of running them
+	listed *[]string // if set, collects the scenario names instead of running them
 }
 
-// runGroups runs so many groups at the same time, with the scenarios that are chosen.
+// runGroups runs the selected scenarios of the groups. most limits how many groups run concurrently.
 func runGroups(t *testing.T, most int, groups []*group) {
 	if testing.Short() {
 		t.Skip("real processes take minutes")
@@ -148,7 +148,7 @@ func (g *group) run(name string, scenario func(f *fleet)) {
 	}
 }
 
-// begin is for each scenario.
+// begin resets the fleet for a new scenario.
 func (f *fleet) begin(t *testing.T) {
 	f.t, f.began = t, time.Now()
 	f.mu.Lock()

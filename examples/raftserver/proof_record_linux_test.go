@@ -27,7 +27,7 @@ type recorder struct {
 	latest upgrade.Status
 	change chan struct{}
 	lines  map[string]map[int]tracking.Line // by run and number
-	overAt map[string]time.Time             // when it was seen that a run ends
+	overAt map[string]time.Time             // when the end of each run was observed
 }
 
 func newRecorder(f *fleet) *recorder {
@@ -66,7 +66,7 @@ func (r *recorder) follow(ctx context.Context, b *box) {
 	}
 }
 
-// record asks for a change; nil if there was none.
+// record long-polls for a changed status, and returns nil if there was no change.
 func (b *box) record(ctx context.Context, etag string) (*upgrade.Status, string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 4*time.Second)
 	defer cancel()
@@ -140,7 +140,7 @@ func (r *recorder) note(s upgrade.Status) {
 	r.change = make(chan struct{})
 }
 
-// ended holds a run that is over against what is seen outside.
+// ended compares a run that is over with the observed processes.
 func (r *recorder) ended(was, s upgrade.Status) {
 	if _, known := r.overAt[s.Run.ID]; known {
 		if was.Run != nil && was.Run.ID == s.Run.ID && s.Status == string(tracking.Working) {
@@ -160,7 +160,7 @@ func (r *recorder) ended(was, s upgrade.Status) {
 	r.overAt[s.Run.ID] = time.Now()
 }
 
-// await waits until the newest record is as ok says.
+// await waits until the newest status satisfies ok.
 func (r *recorder) await(t *testing.T, what string, ok func(upgrade.Status) bool) upgrade.Status {
 	t.Helper()
 	limit := time.After(waitLimit)
@@ -179,7 +179,7 @@ func (r *recorder) await(t *testing.T, what string, ok func(upgrade.Status) bool
 	}
 }
 
-// transcript is all that was seen of a run, in order.
+// transcript returns all observed lines of a run, in order.
 func (r *recorder) transcript(run string) []tracking.Line {
 	r.mu.Lock()
 	defer r.mu.Unlock()

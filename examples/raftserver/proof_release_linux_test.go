@@ -14,18 +14,17 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// firstVersion is what the program is built with. The versions that follow are
-// the same program with other digits there: as good as any other, and made at
-// once.
+// firstVersion is linked into the binary. Later versions are made by patching its digits, which is much faster than
+// building.
 const firstVersion = "7.0.000"
 
 func versionName(n int) string { return fmt.Sprintf("7.0.%03d", n) }
 
-// spoilPlace is linked into a program in the place of a spoil.Way, and is as long
-// as any; blanks after one do not count.
+// spoilPlace is the placeholder for a fault name in the binary. It is long enough for any name, and trailing spaces are
+// ignored.
 const spoilPlace = "spoilt-in-this-way"
 
-// release returns version n of a program as it was built, spoilt in this way.
+// release returns a copy of the built binary, patched to version n and the given fault.
 func release(program []byte, n int, way spoil.Way) []byte {
 	made := bytes.ReplaceAll(program, []byte(spoilPlace), fmt.Appendf(nil, "%-*s", len(spoilPlace), way))
 	return bytes.ReplaceAll(made, []byte(firstVersion), []byte(versionName(n)))

@@ -11,8 +11,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// The eye itself: it sees two members down at once, one that leaves too few
-// others, and programs that are neither the old nor the new one.
+// The monitor detects two members down at once, an exit that breaks the quorum, and binaries that are neither the old
+// nor the new one.
 func TestProofEye(t *testing.T) {
 	f := &fleet{t: t, d: &demo{size: 3}, warden: &warden{}, record: &recorder{}, digests: map[int]string{}}
 	var logs []*os.File
@@ -83,7 +83,7 @@ func TestProofEye(t *testing.T) {
 	expect("m1: no program at its path")
 }
 
-// Who led last, and who next, tells whether a member led when it left.
+// The reports of the last and the next leader show whether a member was the leader when it went down.
 func TestProofLedUntil(t *testing.T) {
 	at := time.Now()
 	say := func(member, role string, term uint64, sent, got int) sighting {

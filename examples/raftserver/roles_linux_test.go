@@ -14,8 +14,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// A release whose Apply rejects every entry is rolled back at its canary. A snapshot of that state would lose
-// acknowledged writes for good, and the members ask for one twice a second.
+// A release whose Apply rejects every entry is rolled back at its canary. A snapshot of that state would permanently
+// lose acknowledged writes, and the members request one twice a second.
 func TestRejectedEntries(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()

@@ -38,8 +38,7 @@ func runbook() termtest.Runbook {
 	return termtest.Runbook{Path: "../../docs/operating.md", Update: *update}
 }
 
-// recipes are the commands that "serve --help" prints: those that make certificates, and
-// the one that starts m1.
+// recipes returns the commands that "serve --help" prints: those that create certificates, and the one that starts m1.
 func recipes(t *testing.T) []string {
 	t.Helper()
 	var found []string
@@ -54,8 +53,8 @@ func recipes(t *testing.T) []string {
 	return found
 }
 
-// What "serve --help" prints makes, typed as it stands in an empty directory, certificates
-// that members and clients take, for each of the three.
+// Run in an empty directory, the commands from "serve --help" create three certificates that members and clients
+// accept.
 func TestRecipe(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
@@ -87,15 +86,14 @@ func TestRecipe(t *testing.T) {
 	}
 }
 
-// A night is a cluster that was set up as docs/operating.md says, on an address of its own.
+// A night is a cluster that was set up by following docs/operating.md, on its own address.
 type night struct {
 	*testing.T
 	dir, page, host string
 	servers         []*show.Process
 }
 
-// blocks are the commands below a heading of the page, with the versions and the address
-// of this cluster.
+// blocks returns the command blocks under a heading of the page, with the versions and the address of this cluster.
 func (n *night) blocks(heading string) []string {
 	n.Helper()
 	_, text, found := strings.Cut(n.page, "\n## "+heading+"\n")
@@ -127,7 +125,7 @@ func (n *night) types(dir, commands string, code int) string {
 	return string(out)
 }
 
-// atTerminal is types with a terminal, and returns what that shows in the end.
+// atTerminal runs commands on a terminal, and returns its final screen.
 func (n *night) atTerminal(dir, commands string, code int) string {
 	n.Helper()
 	cmd := exec.CommandContext(n.Context(), "sh", "-ec", commands)
@@ -149,7 +147,7 @@ func (n *night) shows(screen, out string, version int, first, last string) {
 	runbook().Check(n.T, screen, out, first, last)
 }
 
-// asM2 gives the member id the name that the page has for the one in trouble.
+// asM2 swaps id with m2 in out, because the page calls the failing member m2.
 func asM2(id, out string) string { return strings.NewReplacer(id, "m2", "m2", id).Replace(out) }
 
 // start starts a member by the command that the page shows for m1. The log of m2 is JSON.
@@ -176,7 +174,7 @@ func (n *night) start(id, more string) {
 
 func (n *night) log(id string) string { return filepath.Join(n.dir, id, "raftkvd.log") }
 
-// until waits until ok.
+// until waits for ok to return true.
 func (n *night) until(what string, ok func() bool) {
 	n.Helper()
 	for limit := time.Now().Add(waitLimit); !ok(); time.Sleep(20 * time.Millisecond) {
@@ -186,7 +184,7 @@ func (n *night) until(what string, ok func() bool) {
 	}
 }
 
-// up waits until so many members are.
+// up waits until count members are healthy.
 func (n *night) up(count int) {
 	n.Helper()
 	n.until(fmt.Sprint(count, " members are up"), func() bool {
@@ -195,7 +193,7 @@ func (n *night) up(count int) {
 	})
 }
 
-// signal is sent to the server of a member, whichever process that is by now.
+// signal sends sig to the process that currently serves as member id.
 func (n *night) signal(id string, sig syscall.Signal) (pid int) {
 	n.Helper()
 	n.until(id+" has logged its process", func() bool { // the others see a member before it does
@@ -214,7 +212,7 @@ func (n *night) signal(id string, sig syscall.Signal) (pid int) {
 	return pid
 }
 
-// stop ends the server of a member.
+// stop stops the server of a member.
 func (n *night) stop(id string) {
 	n.Helper()
 	pid := n.signal(id, syscall.SIGTERM)
@@ -239,7 +237,7 @@ func (n *night) archive(version int, way spoil.Way) {
 ./raftkvd upgrade sign --key release.key %[1]s`, name, versionName(version), version+1), 0)
 }
 
-// ways are those in which a cluster breaks, by the headings of the page.
+// ways lists the failure scenarios, by the headings of the page.
 var ways = []struct {
 	name string
 	try  func(*night)
@@ -250,7 +248,7 @@ var ways = []struct {
 	{"A member is dead", (*night).dead},
 }
 
-// TestOperating types what docs/operating.md shows, on a cluster that is broken in that way.
+// TestOperating breaks a cluster in each way that docs/operating.md describes, and runs the commands shown there.
 func TestOperating(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
@@ -261,7 +259,7 @@ func TestOperating(t *testing.T) {
 	}
 	page, err := os.ReadFile(runbook().Path)
 	if err != nil {
-		t.Skip(err) // the module was taken without it
+		t.Skip(err) // this copy of the module lacks the docs
 	}
 	for _, text := range recipes(t) {
 		if !strings.Contains(string(page), "```sh\n"+text+"\n```") {
@@ -288,7 +286,7 @@ func TestOperating(t *testing.T) {
 			n.T = t
 			way.try(n)
 		}) {
-			break // the next one begins with a cluster that is well
+			break // the next scenario needs a healthy cluster
 		}
 	}
 	n.T = t
@@ -297,7 +295,7 @@ func TestOperating(t *testing.T) {
 		t.Fatal(err)
 	}
 	for line := range strings.Lines(string(log)) {
-		if !json.Valid([]byte(line)) && !strings.HasPrefix(line, "upgrade: the process ") { // a watcher has no logger
+		if !json.Valid([]byte(line)) && !strings.HasPrefix(line, "upgrade: the process ") { // a watchdog has no logger
 			t.Errorf("the log of m2 is JSON, but for %s", line)
 		}
 	}
@@ -309,7 +307,7 @@ func (n *night) end() {
 			n.Logf("log of %s:\n%s", id, log[max(0, len(log)-4000):])
 		}
 	}
-	// Some are no longer the processes that were started: watchers have become servers.
+	// Some servers are not the processes that were started, but former watchdogs.
 	links, _ := filepath.Glob("/proc/[0-9]*/exe")
 	for _, link := range links {
 		if exe, _ := os.Readlink(link); strings.HasPrefix(exe, n.dir+"/") {
@@ -359,7 +357,7 @@ func (n *night) hangs() {
 	})
 	other, screen := map[bool]string{false: "m1", true: "m2"}[hung == "m1"], ""
 	n.until("the status says how to go back", func() bool {
-		time.Sleep(time.Second) // that takes 15 s, and each look costs a process
+		time.Sleep(time.Second) // detection takes 15 s, and each poll starts a process
 		screen = n.atTerminal(other, "./raftkvd upgrade status", 0)
 		return strings.Contains(screen, "put-back") && strings.Contains(screen, "WAITING")
 	})
@@ -393,7 +391,8 @@ func (n *night) diesLater() {
 	if !strings.Contains(out, "does not check quorum") {
 		n.Errorf("there is no warning:\n%s", out)
 	}
-	n.shows("put-back-accepted", out, 3, "warning: this server", "Roll back?") // who starts the old version depends on the machine
+	// Which process starts the old version depends on the machine.
+	n.shows("put-back-accepted", out, 3, "warning: this server", "Roll back?")
 	n.up(3)
 	n.types("m1", strings.Split(n.blocks("Roll back")[0], "\n")[0], 0)
 	if out := n.types("m3", "./raftkvd upgrade status -o json", 0); strings.Contains(out, `"version": "`+versionName(3)) {
@@ -415,7 +414,7 @@ func (n *night) expires() {
 	n.up(3)
 }
 
-// expire gives a member the certificate that it has, but for its end, which is past.
+// expire replaces a member's certificate with an expired one.
 func (n *night) expire(id string) {
 	n.Helper()
 	ca, err := tls.LoadX509KeyPair(filepath.Join(n.dir, "ca.pem"), filepath.Join(n.dir, "ca.key"))
@@ -437,7 +436,7 @@ func (n *night) expire(id string) {
 	}
 }
 
-// damaged does what the log of the member says, as the page has it.
+// damaged repairs a member by following the advice in its log, as the page shows.
 func (n *night) damaged() {
 	n.stop("m3")
 	db := filepath.Join(n.dir, "m3", "raftkvd-data", "raft", "raft.db")
@@ -466,7 +465,7 @@ func (n *night) damaged() {
 }
 
 func (n *night) noWayBack() {
-	n.archive(2, spoil.Good) // to go back to
+	n.archive(2, spoil.Good) // a rollback target
 	n.archive(4, spoil.Good)
 	n.types("m1", "./raftkvd upgrade ../raftkvd-"+versionName(4)+".zip; ./raftkvd upgrade commit", 0)
 	n.up(3)

@@ -29,7 +29,7 @@ type testCluster struct {
 	*demo
 	t       *testing.T
 	api     *httpapi.Client
-	digests map[int]string // of the binaries, by version
+	digests map[int]string // digests of the binaries, by version
 }
 
 func newTestCluster(t *testing.T) *testCluster {

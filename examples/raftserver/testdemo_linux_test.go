@@ -9,7 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/show"
 )
 
-// newTestDemo returns a cluster of three that has yet to get its programs.
+// newTestDemo returns a three-member demo that has no binaries yet.
 func newTestDemo(t testing.TB) *demo {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "raftserver-")
@@ -29,13 +29,13 @@ func newTestDemo(t testing.TB) *demo {
 	return d
 }
 
-// order gives a command to a member, by a program of any version.
+// order runs an upgrade command against a member, with a binary of any version.
 func (d *demo) order(t *testing.T, program string, n *node, args ...string) ([]byte, error) {
 	s := show.Scene{Dir: d.Dir, Program: program, Env: []string{"RAFTKVD_DATA=" + filepath.Join(n.dir, "data")}}
 	return s.Prepare(t.Context(), append([]string{"upgrade"}, args...)...).Output()
 }
 
-// lostNothing ends the load of the clients, and fails unless each of them had its way.
+// lostNothing stops the load, and fails the test if a request failed or a write was lost.
 func (d *demo) lostNothing(t testing.TB) {
 	t.Helper()
 	if err := d.endLoad(t.Context()); err != nil {

@@ -6,8 +6,7 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/showtest"
 )
 
-// A member of a cluster is wired in under 60 lines. Where docs/cluster.md shows
-// them, it shows those that are compiled here.
+// A cluster member needs under 60 lines of wiring. If docs/cluster.md quotes them, it must do so exactly.
 func TestWiring(t *testing.T) {
 	showtest.Wiring(t, "upgrade.go", 59, "../../docs/cluster.md", "join", "upgrades")
 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Bytes that the file would store as other ones are refused, not lost at the next start.
+// Invalid UTF-8, which the data file would alter, is rejected rather than corrupted at the next start.
 func TestOnlyTextIsStored(t *testing.T) {
 	s, err := openStore(filepath.Join(t.TempDir(), "kv.log"), 1)
 	if err != nil {

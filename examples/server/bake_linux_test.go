@@ -16,7 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// baking is a server that start has started, in the bake time of b.
+// baking starts a server with start, upgrades it to b, and returns it during the bake time.
 func baking(t *testing.T, b build, start func(*hosted)) *hosted {
 	if testing.Short() {
 		t.Skip("builds two versions")
@@ -29,7 +29,7 @@ func baking(t *testing.T, b build, start func(*hosted)) *hosted {
 	return h
 }
 
-// alarm waits until version serves what a client has written, with an alarm that says want.
+// alarm waits until version serves the client's data, and the status has an alarm that contains want.
 func (h *hosted) alarm(version, want string) {
 	h.t.Helper()
 	var s upgrade.Status
@@ -42,7 +42,7 @@ func (h *hosted) alarm(version, want string) {
 	says(h.t, h.get("key"), "written by a client")
 }
 
-// watcher waits until the server has another watcher than not, and returns both.
+// watcher waits until the server has a watchdog whose PID differs from not, and returns both PIDs.
 func (h *hosted) watcher(not int) (server, watcher int) {
 	h.t.Helper()
 	watches := regexp.MustCompile(`through its bake time`)
@@ -113,7 +113,7 @@ func TestBakeEndsOnRequest(t *testing.T) {
 	h.until("the watcher has ended", func() bool { return len(h.alive()) == 1 })
 }
 
-// A supervisor starts a version again and again that no longer comes to Boot.
+// A supervisor keeps restarting a version that no longer reaches Boot.
 func TestBakeUnderASupervisor(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
@@ -129,8 +129,8 @@ func TestBakeUnderASupervisor(t *testing.T) {
 	}
 }
 
-// What clients have written is never replaced by its copy, even if it shows too late that the previous version
-// cannot read it.
+// The data copy never overwrites the clients' writes, even if the previous version turns out too late to be unable to
+// read them.
 func TestBakeKeepsTheData(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()

@@ -16,8 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// aside returns the data that were set aside, by the word of the log, if there are
-// to be some.
+// aside returns the data files that the log reports as set aside, if some are expected.
 func (h *hosted) aside(log int, some bool) []string {
 	h.t.Helper()
 	if !some {
@@ -26,7 +25,7 @@ func (h *hosted) aside(log int, some bool) []string {
 	line := h.await(log, "later writes are only in that file")
 	_, rest, _ := strings.Cut(line, " file=")
 	path, _, _ := strings.Cut(rest, " ")
-	path = strings.Trim(path, `"`) // as it is where a name needs them
+	path = strings.Trim(path, `"`) // the log quotes some paths
 	name, err := filepath.Rel(h.data, path)
 	if err != nil || !strings.Contains(line, "since=") {
 		h.t.Fatalf("%q: %v", line, err)
@@ -37,8 +36,8 @@ func (h *hosted) aside(log int, some bool) []string {
 	return []string{name}
 }
 
-// TestAcknowledged: what a version on trial has answered is there once it was put
-// back: in the data if they kept their format, in the file that the log names if not.
+// Writes acknowledged during a trial survive the rollback: in the data if the format is unchanged, and otherwise in the
+// file that the log names.
 func TestAcknowledged(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
@@ -105,7 +104,7 @@ func TestAcknowledged(t *testing.T) {
 	}
 }
 
-// What this version cannot read is told apart from a disk that does not answer.
+// Unreadable content is distinguished from I/O errors.
 func TestCheck(t *testing.T) {
 	const line = `{"key":"color","value":"blue"}` + "\n"
 	for text, unreadable := range map[string]bool{
@@ -122,7 +121,7 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// A version that cannot read its data says where they are and what to do.
+// A version that cannot read its data reports the path and a remedy.
 func TestUnreadableSays(t *testing.T) {
 	for _, kept := range []string{"-", "{}\n"} {
 		s := &server{dir: t.TempDir(), format: 1, log: hclog.NewNullLogger()}

@@ -16,8 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// operate runs an upgrade command as an operator would, and returns what it says.
-// It must end with this code.
+// operate runs an upgrade command, which must exit with code, and returns its output.
 func (h *hosted) operate(code int, args ...string) string {
 	h.t.Helper()
 	cmd := exec.Command(filepath.Join(built(h.t, "1.0.0"), "kvd"), append([]string{"upgrade"}, args...)...)
@@ -32,7 +31,7 @@ func (h *hosted) operate(code int, args ...string) string {
 	return string(out)
 }
 
-// install installs a build by an upgrade that finishes.
+// upgradeTo upgrades the server to b, which must succeed.
 func (h *hosted) upgradeTo(b build, counter uint64) {
 	h.t.Helper()
 	h.upload("system/upgrade/stage", packedAs(h.t, b, counter, h.key, nil)).ok(h.t, http.StatusCreated)
@@ -45,7 +44,7 @@ func (h *hosted) upgradeTo(b build, counter uint64) {
 	}
 }
 
-// kept are the names of copies of the data.
+// kept returns the names of the data copies.
 func (h *hosted) kept() (names []string) {
 	h.t.Helper()
 	for _, name := range filesIn(h.t, h.data) {
@@ -56,8 +55,8 @@ func (h *hosted) kept() (names []string) {
 	return names
 }
 
-// TestFormat: a version that keeps the format goes back with the data as they are. After one
-// that has changed it a rollback is refused, unless the operator chooses the copy.
+// A version with an unchanged format rolls back with the current data. After a format change, a rollback is refused
+// unless the operator chooses the copy.
 func TestFormat(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
@@ -107,9 +106,8 @@ func TestFormat(t *testing.T) {
 	}
 }
 
-// TestNoWayBack: once the way back is closed, before the data change, a version
-// that is no good stays, its member fails by name, and a supervisor that gives up
-// leaves it so.
+// Once an upgrade is declared irreversible, a faulty release stays installed and the run names the failed member, even
+// after the supervisor gives up.
 func TestNoWayBack(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {

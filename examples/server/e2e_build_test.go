@@ -20,7 +20,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 )
 
-// builds are the programs that the tests run, each made once.
+// builds caches the binaries that the tests run.
 var builds struct {
 	mu   sync.Mutex
 	dir  string
@@ -57,8 +57,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// freeAddress returns one on which nobody else listens: a server can have it again
-// and again, and its clients connect from others.
+// freeAddress returns an unused address that a server can bind repeatedly. Its clients connect from other addresses.
 func freeAddress(t testing.TB) string {
 	t.Helper()
 	l := proctest.Listen(t)
@@ -66,19 +65,19 @@ func freeAddress(t testing.TB) string {
 	return l.Addr().String()
 }
 
-// A build is what is linked into a kvd.
+// A build holds the values that are linked into a kvd.
 type build struct {
 	version string
 	spoilt  spoil.Way
-	format  string // of its data; 1 if ""
+	format  string // data format; 1 if ""
 }
 
-// name is that of a directory: the version, if it is nothing but that.
+// name returns the build's directory name, which for a plain build is the version.
 func (b build) name() string {
 	return strings.TrimRight(fmt.Sprintf("%s,%s,%s", b.version, b.spoilt, b.format), ",")
 }
 
-// built returns a directory with kvd and kvctl of a version that is good.
+// built returns a directory with fault-free builds of kvd and kvctl.
 func built(t testing.TB, version string) string {
 	t.Helper()
 	return builtAs(t, build{version: version})
@@ -132,22 +131,21 @@ func newKey(t testing.TB) archive.PrivateKey {
 	return key
 }
 
-// packed is an archive of a version, made by package archive. Both programs are
-// in it unless edit says otherwise. A zero key leaves it unsigned. Tests share the
-// bytes, and must not change them.
+// packed returns an archive of a version. It contains both binaries, unless edit changes that. A zero key leaves it
+// unsigned. Tests share the bytes, and must not change them.
 func packed(t testing.TB, version string, counter uint64, key archive.PrivateKey, edit func(*archive.PackConfig)) []byte {
 	t.Helper()
 	return packedAs(t, build{version: version}, counter, key, edit)
 }
 
-// An archiveID is all that an archive without edits depends on.
+// An archiveID is the cache key of an archive without edits.
 type archiveID struct {
 	build
 	counter uint64
 	key     string // public; "" if it is unsigned
 }
 
-// packedAs is packed of a build. An archive without edits is made once.
+// packedAs is like packed, but for any build. Archives without edits are cached.
 func packedAs(t testing.TB, b build, counter uint64, key archive.PrivateKey, edit func(*archive.PackConfig)) []byte {
 	t.Helper()
 	dir := builtAs(t, b)
@@ -191,8 +189,7 @@ func pack(c archive.PackConfig, key archive.PrivateKey, size int) ([]byte, error
 	return signed.Bytes(), err
 }
 
-// mock is a small archive: its programs pass for ones of this machine as far as
-// an upload looks, but cannot be started.
+// mock returns a small archive whose binaries pass the platform check of an upload, but cannot be started.
 func mock(t testing.TB, version string, counter uint64, key archive.PrivateKey, edit func(*archive.PackConfig)) []byte {
 	t.Helper()
 	p := archive.Platform{OS: runtime.GOOS, Arch: runtime.GOARCH}
@@ -215,7 +212,7 @@ func inMemory(name string, b []byte) archive.PackFile {
 	return archive.PackFile{Name: name, Open: func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(b)), nil }}
 }
 
-// inArchive is where a program for this machine lies in an archive.
+// inArchive returns the path in an archive of a binary for this platform.
 func inArchive(name string) string {
 	return "bin/" + runtime.GOOS + "/" + runtime.GOARCH + "/" + name
 }

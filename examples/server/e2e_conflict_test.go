@@ -49,7 +49,7 @@ func TestSecondStage(t *testing.T) {
 	// The record and the store survive: a new process knows what it has staged.
 	from := k.logged()
 	k.do(http.MethodPost, "system/upgrade/run", nil).ok(t, http.StatusAccepted)
-	k.await(from, "serving:") // and must be well for a while
+	k.await(from, "serving:") // it must now stay healthy for a while
 	k.upload("system/upgrade/stage", other).refused(t, http.StatusConflict, "RunInProgress")
 	k.upload("system/upgrade", other).refused(t, http.StatusConflict, "RunInProgress")
 	if s := k.status(); s.Status != "working" {
@@ -72,7 +72,7 @@ func TestSecondStage(t *testing.T) {
 	}
 }
 
-// A run that the new program's probe fails is refused before anything changes.
+// If the new binary fails its probe, the run is refused before anything changes.
 func TestProgramThatDoesNotStart(t *testing.T) {
 	t.Parallel()
 	k := startKVD(t, kvdConfig{})
@@ -84,7 +84,7 @@ func TestProgramThatDoesNotStart(t *testing.T) {
 	k.unchanged(t, staged)
 	k.do(http.MethodDelete, "system/upgrade/stage", nil).ok(t, http.StatusNoContent)
 	k.unchanged(t, was)
-	// In one request it leaves nothing at all.
+	// A combined upload and start leaves nothing behind.
 	k.upload("system/upgrade", bad).refused(t, http.StatusConflict, "")
 	k.unchanged(t, was)
 }
@@ -111,8 +111,9 @@ func inProcess(t testing.TB, key archive.PrivateKey, members cluster.Membership,
 	o, err := upgrade.New(upgrade.Config{
 		Started:  &upgrade.Started{Identity: upgrade.Identity{Product: "kvd", Version: "1.0.0"}, Program: program, BootID: "one"},
 		Archives: archives, Cluster: members, Tracking: record, Restart: restart.Method{
-			Name:    "none",
-			Check:   func(context.Context, string) error { return nil }, // exec in place minds children, which tests have
+			Name: "none",
+			// The real check objects to the test's child processes.
+			Check:   func(context.Context, string) error { return nil },
 			Restart: func(context.Context, string) error { return errors.ErrUnsupported },
 			Last:    func() restart.Report { return restart.Report{} },
 		},

@@ -28,7 +28,7 @@ import (
 
 const profilePath = "profiles/" + tracking.ProfileName
 
-// certificate makes a certificate for an address that signs itself.
+// certificate creates a self-signed certificate for addr.
 func certificate(t testing.TB, addr string) (cert, key string, pool *x509.CertPool) {
 	t.Helper()
 	host, err := netip.ParseAddrPort(addr)
@@ -66,8 +66,7 @@ func certificate(t testing.TB, addr string) (cert, key string, pool *x509.CertPo
 	return cert, key, pool
 }
 
-// What an existing client does, request by request, with the headers that it
-// sends, over each protocol that it may speak.
+// TestContract replays the requests and headers of an existing client, over each protocol that it may use.
 func TestContract(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	type protocol struct {
@@ -102,21 +101,21 @@ func TestContract(t *testing.T) {
 	}
 }
 
-// A contract is an existing client.
+// A contract imitates an existing client.
 type contract struct {
 	*kvd
 	token string
 	size  int
 }
 
-// as sends what drpcli sends.
+// as sends a request with the headers of drpcli.
 func (c *contract) as(method, path string, header ...string) gotten {
 	c.t.Helper()
 	return c.do(method, path, nil, append([]string{"Accept", "application/json", "Cache-Control", "no-store",
 		"Authorization", "Bearer " + c.token}, header...)...)
 }
 
-// action is a request without a body but with a type.
+// action sends a request that has a content type but no body.
 func (c *contract) action(path string) gotten {
 	c.t.Helper()
 	return c.as(http.MethodPost, path, "Content-Type", "application/json", "Content-Length", "0")
@@ -171,7 +170,7 @@ func (c *contract) session() {
 	}
 }
 
-// nothing is how it looks while nothing is staged.
+// nothing checks the responses while no release is staged.
 func (c *contract) nothing() {
 	t := c.t
 	t.Helper()
@@ -268,7 +267,7 @@ func (c *contract) running() {
 	}
 	polled := make(chan woken, 1)
 	go func() {
-		// Were it not woken it would be answered after the restart, or by 304.
+		// Without a wake-up, the response would come after the restart, or be a 304.
 		g, err := c.try(t.Context(), http.MethodGet, profilePath, nil, "Authorization", "Bearer "+c.token, "If-None-Match", etag, "Prefer", "wait=60")
 		polled <- woken{g, err, c.logged()}
 	}()
@@ -304,7 +303,7 @@ func (c *contract) finished() {
 		b, _ := json.Marshal(p.Params)
 		t.Errorf("params: %s", b)
 	}
-	c.action("system/upgrade/exec").empty(t).ok(t, http.StatusNoContent) // runs it already
+	c.action("system/upgrade/exec").empty(t).ok(t, http.StatusNoContent) // that version is already running
 	for range 2 {
 		c.as(http.MethodDelete, "system/upgrade/stage").empty(t).ok(t, http.StatusNoContent)
 	}
@@ -316,8 +315,8 @@ func (c *contract) finished() {
 	c.action("system/upgrade/exec").empty(t).ok(t, http.StatusNoContent)
 }
 
-// legacy uploads and starts at once. The whole reply has to come before the
-// restart, over a connection that is told to close by then at the latest.
+// legacy uploads and starts in one request. The complete response must arrive before the restart, by which time the
+// connection must have been asked to close.
 func (c *contract) legacy() {
 	t := c.t
 	t.Helper()
@@ -340,8 +339,7 @@ func (c *contract) legacy() {
 	whole(t, c.finish("1.3.0"))
 }
 
-// A server that answers is never a mix: while the program changes, requests are
-// answered whole, by the old one or by the new one.
+// During an upgrade, each response is complete, and comes entirely from the old or the new binary.
 func TestEveryAnswerIsWhole(t *testing.T) {
 	t.Parallel()
 	k := startKVD(t, kvdConfig{})

@@ -15,8 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-// startDemo starts the demo. If prebuilt is set the go command is one that only
-// hands out the programs that were built before.
+// startDemo starts the demo. If prebuilt is set, a fake go command supplies prebuilt binaries.
 func startDemo(t testing.TB, prebuilt bool, args ...string) *showtest.Demo {
 	t.Helper()
 	path := os.Getenv("PATH")
@@ -67,12 +66,12 @@ func TestDemo(t *testing.T) {
 	d.Gone()
 }
 
-// Ctrl-C ends it at any moment, and nothing stays.
+// Ctrl-C stops the demo at any point, and leaves nothing behind.
 func TestDemoInterrupted(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	type moment struct {
 		name     string
-		when     string // the demo has said this; at once if ""
+		when     string // interrupt after this output; at once if ""
 		prebuilt bool
 	}
 	for _, c := range some(t, 1, []moment{

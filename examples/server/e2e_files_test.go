@@ -12,14 +12,14 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/show"
 )
 
-// A trace is what an upload could leave behind.
+// A trace is a snapshot of everything that an upload could change.
 type trace struct {
 	Stored    []string // files in the archive store
-	Installed []string // names beside the program
-	Program   string   // digest of it
+	Installed []string // files next to the binary
+	Program   string   // digest of the binary
 	Companion string
-	Record    string // what it says is there
-	Version   string // that answers
+	Record    string // status in the record
+	Version   string // running version
 	PID       int
 }
 
@@ -51,7 +51,7 @@ func filesIn(t testing.TB, dir string) []string {
 	return files
 }
 
-// namesIn returns what lies in dir, but for the journal, which is there always.
+// namesIn returns the names in dir, except for the journal, which always exists.
 func namesIn(t testing.TB, dir string) []string {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
@@ -79,17 +79,16 @@ func digestOf(t testing.TB, path string) string {
 	return sum
 }
 
-// settled leaves out what goes by itself once a run has ended: programs that a rollback
-// might have gone to, and the journal that notes the end.
+// settled omits the files that are removed automatically after a run: obsolete rollback targets, and the journal's
+// temporary file.
 func settled(names []string) []string {
 	return slices.DeleteFunc(names, func(name string) bool { return strings.Contains(name, ".kept.") || isNextJournal(name) })
 }
 
-// isNextJournal reports whether a file is the journal while it is written.
+// isNextJournal reports whether name is a temporary file of the journal.
 func isNextJournal(name string) bool { return strings.HasPrefix(name, "..kvd.upgrade.json.tmp-") }
 
-// The command line of a server may have a password in it. The next program has to know
-// it again, and still none of its words stands on the disk.
+// A server's arguments may contain a password. The next binary needs them, but they must never be written to disk.
 func TestArgumentsAreNotWritten(t *testing.T) {
 	t.Parallel()
 	k := startKVD(t, kvdConfig{})
@@ -103,7 +102,7 @@ func TestArgumentsAreNotWritten(t *testing.T) {
 	}
 }
 
-// isNote reports whether a file is one in which the library notes what has happened.
+// isNote reports whether name is one of the library's state files.
 func isNote(name string) bool {
 	return name == ".kvd.upgrade.json" || name == ".kvd.data.json" || name == ".kv.log.copies.json"
 }

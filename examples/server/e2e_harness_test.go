@@ -28,38 +28,38 @@ const patience = showtest.Patience
 // A kvd is a server as a process of its own.
 type kvd struct {
 	t       testing.TB
-	dir     string // its files lie here
-	program string // that is installed, no link
+	dir     string // directory of its files
+	program string // path of the installed binary, not a link
 	data    string
-	key     archive.PrivateKey // whose signature it trusts
+	key     archive.PrivateKey // the release key that it trusts
 	url     string
 	pid     int
-	json    bool // that is what its log is
+	json    bool // the log is in JSON
 
 	cmd   *exec.Cmd
 	mark  string        // in the environment of all its processes, if there may be others; see alive
-	ended chan struct{} // they are gone
+	ended chan struct{} // closed when all its processes have exited
 	http  *http.Client
 
 	mu    sync.Mutex
-	lines []string      // of its log
+	lines []string      // the log so far
 	more  chan struct{} // closed and replaced when a line comes
 }
 
-// A kvdConfig says how to start a server. The zero value is version 1.0.0 with
-// its companion in a directory of its own.
+// A kvdConfig holds the options of startKVD. The zero value installs version 1.0.0 with its companion in a new
+// directory.
 type kvdConfig struct {
 	version string             // installed first; 1.0.0 if ""
 	key     archive.PrivateKey // builds.key if zero
 	args    []string           // for serve, besides the usual ones
-	env     []string           // besides that of the test
+	env     []string           // added to the test's environment
 	http    *http.Client       // a plain one if nil
 
-	// prepare changes what was installed before it is started, and how.
+	// prepare may change the installation and the command before the start.
 	prepare func(k *kvd, cmd *exec.Cmd)
 }
 
-// startKVD installs a server, starts it, and ends it with the test.
+// startKVD installs and starts a server, which is stopped at the end of the test.
 func startKVD(t testing.TB, c kvdConfig) *kvd {
 	t.Helper()
 	if c.version == "" {
@@ -104,8 +104,7 @@ func copyFile(t testing.TB, from, to string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// A child that is forked meanwhile would hold the file open for writing, and
-	// nobody could start it ("text file busy").
+	// A child forked meanwhile would hold the file open for writing, and exec would fail with "text file busy".
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	if err := os.WriteFile(to, b, 0o755); err != nil {
@@ -113,8 +112,8 @@ func copyFile(t testing.TB, from, to string) {
 	}
 }
 
-// start runs k.cmd and returns once it serves. The log comes through a pipe that
-// every program in the same process inherits, and ends when the last is gone.
+// start runs k.cmd and waits until it serves. The log is a pipe that each new binary inherits, and that closes when the
+// last one exits.
 func (k *kvd) start() {
 	t := k.t
 	t.Helper()
@@ -142,7 +141,7 @@ func (k *kvd) start() {
 	k.serves()
 }
 
-// read takes the log from out, until nobody writes there any more.
+// read collects the log from out until all writers have closed it.
 func (k *kvd) read(out *os.File) {
 	defer out.Close()
 	for s := bufio.NewScanner(out); s.Scan(); {
@@ -154,7 +153,7 @@ func (k *kvd) read(out *os.File) {
 	}
 }
 
-// serves returns once the server says where it serves.
+// serves waits until the server logs its URL.
 func (k *kvd) serves() {
 	k.t.Helper()
 	said, before, after := "serving:", "url=", " "
@@ -174,7 +173,7 @@ func (k *kvd) tellLog() {
 	}
 }
 
-// end asks the process to end, and kills it if it does not.
+// end stops the process gracefully, and kills it if it does not exit.
 func (k *kvd) end(ended chan struct{}) {
 	select {
 	case <-ended:
@@ -191,7 +190,7 @@ func (k *kvd) end(ended chan struct{}) {
 	}
 }
 
-// signal is sent to all processes of the server.
+// signal sends sig to all processes of the server.
 func (k *kvd) signal(sig syscall.Signal) {
 	k.cmd.Process.Signal(sig)
 	for pid := range k.alive() {
@@ -201,7 +200,7 @@ func (k *kvd) signal(sig syscall.Signal) {
 	}
 }
 
-// marked has every process of this server be found by alive.
+// marked returns an environment with the marker by which alive finds the server's processes.
 func (k *kvd) marked() (env []string) {
 	k.mark = fmt.Sprintf("KVD_TEST_MARK=%s-%d", k.t.Name(), time.Now().UnixNano())
 	return append(os.Environ(), k.mark)
@@ -214,7 +213,7 @@ func (k *kvd) alive() map[int]string {
 	for _, file := range files {
 		b, err := os.ReadFile(file)
 		if err != nil || k.mark == "" || !strings.Contains(string(b), k.mark) {
-			continue // gone, or of somebody else
+			continue // exited, or not ours
 		}
 		line, _ := os.ReadFile(filepath.Join(filepath.Dir(file), "cmdline"))
 		if pid, err := strconv.Atoi(strings.Split(file, "/")[2]); err == nil {
@@ -224,14 +223,14 @@ func (k *kvd) alive() map[int]string {
 	return found
 }
 
-// logged is how many lines the log has.
+// logged returns the number of lines in the log.
 func (k *kvd) logged() int {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return len(k.lines)
 }
 
-// await returns the first line of the log from number from on that has text.
+// await waits for a log line at or after index from that contains text, and returns it.
 func (k *kvd) await(from int, text string) string {
 	k.t.Helper()
 	limit := time.After(patience)
@@ -260,7 +259,7 @@ func (k *kvd) await(from int, text string) string {
 	}
 }
 
-// until waits for something to be so that nobody tells of.
+// until polls for a condition that produces no event.
 func (k *kvd) until(what string, so func() bool) {
 	k.t.Helper()
 	for limit := time.Now().Add(patience); !so(); time.Sleep(5 * time.Millisecond) {
@@ -270,7 +269,7 @@ func (k *kvd) until(what string, so func() bool) {
 	}
 }
 
-// login is the user that the server made at its first start.
+// login returns the credentials that the server created at its first start.
 func (k *kvd) login() (user, password string) {
 	k.t.Helper()
 	b, err := os.ReadFile(filepath.Join(k.data, "users"))
@@ -300,7 +299,7 @@ func (k *kvd) upgrade(version string, counter uint64) []httpapi.Event {
 	return k.finish(version)
 }
 
-// finish follows the run to its end and fails the test unless that is version.
+// finish waits for the end of the run, and fails the test unless it installed version.
 func (k *kvd) finish(version string) []httpapi.Event {
 	k.t.Helper()
 	events := k.watch()

@@ -227,7 +227,7 @@ func TestBadRequestsAreRefused(t *testing.T) {
 	}
 }
 
-// dial sends the head of an upload, as somebody who then does as they like.
+// dial sends the headers of an upload, and returns the raw connection.
 func (k *kvd) dial(t testing.TB, path, header string) *net.TCPConn {
 	t.Helper()
 	conn, err := net.Dial("tcp", strings.TrimPrefix(k.url, "http://"))
@@ -254,7 +254,7 @@ func TestBrokenUploadsAreRefused(t *testing.T) {
 		conn.Write(b)
 		fmt.Fprint(conn, "\r\n")
 	}
-	// The server has dealt with a lost client once it says so.
+	// The log shows when the server has handled a lost client.
 	noticed := func(from int) { k.await(from, "upgrade API: refused") }
 
 	t.Run("client gone between chunks", func(t *testing.T) {
@@ -301,7 +301,7 @@ func TestBrokenUploadsAreRefused(t *testing.T) {
 		})
 	}
 	t.Run("more announced than allowed", func(t *testing.T) {
-		// The refusal comes although nothing of the body does.
+		// The refusal arrives although no body is sent.
 		conn := k.dial(t, "system/upgrade/stage", "Content-Length: 9000000000")
 		res, err := http.ReadResponse(bufio.NewReader(conn), nil)
 		if err != nil {
@@ -315,7 +315,7 @@ func TestBrokenUploadsAreRefused(t *testing.T) {
 		from := k.logged()
 		conn := k.dial(t, "system/upgrade/stage", "Transfer-Encoding: chunked")
 		chunk(conn, half)
-		// Once a part lies in the store, the first upload is under way.
+		// A partial file in the store shows that the first upload has begun.
 		for limit := time.Now().Add(patience); len(filesIn(t, k.data+"/archives")) == 0; {
 			if time.Now().After(limit) {
 				t.Fatal("no part of the upload in the store")

@@ -12,7 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// A gotten is a reply, read to its end.
+// A gotten is a response with its complete body.
 type gotten struct {
 	status int
 	proto  int
@@ -63,7 +63,7 @@ func (k *kvd) upload(path string, b []byte) gotten {
 	return k.do(http.MethodPost, path, struct{ io.Reader }{bytes.NewReader(b)}, "Content-Type", "application/octet-stream")
 }
 
-// ok fails the test unless the reply has this status and says that it is JSON.
+// ok fails the test unless the reply has this status and the JSON content type.
 func (g gotten) ok(t testing.TB, status int) gotten {
 	t.Helper()
 	if g.status != status {
@@ -88,7 +88,7 @@ type contractError struct {
 	Model, Key, Type string
 	Messages         []string
 	Code             int
-	Reason           string // ours
+	Reason           string // added by this library
 }
 
 // refused fails the test unless the reply is an error object with this status,
@@ -110,7 +110,7 @@ func (g gotten) refused(t testing.TB, status int, reason string) contractError {
 	return e
 }
 
-// info is what the server says of itself.
+// info returns the server's info response.
 func (k *kvd) info() serverInfo {
 	k.t.Helper()
 	var i serverInfo
@@ -118,7 +118,7 @@ func (k *kvd) info() serverInfo {
 	return i
 }
 
-// status is the record, "none" if there is nothing.
+// status returns the upgrade status, which is "none" if the record is empty.
 func (k *kvd) status() upgrade.Status {
 	k.t.Helper()
 	var s upgrade.Status

@@ -21,7 +21,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// ofVersion fails the test unless both installed programs are those of version.
+// ofVersion fails the test unless both installed binaries have the given version.
 func (k *kvd) ofVersion(version string) {
 	k.t.Helper()
 	for _, name := range []string{"kvd", "kvctl"} {
@@ -126,8 +126,7 @@ func TestUpgrade(t *testing.T) {
 	}
 }
 
-// Three upgrades in one life of the machine: with an unstage between two of them,
-// and over one that has finished.
+// Three consecutive upgrades work, both after an unstage and directly after a finished run.
 func TestThreeUpgrades(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
@@ -142,7 +141,7 @@ func TestThreeUpgrades(t *testing.T) {
 			}
 		}
 	}
-	// Of the two archives that were staged over each other one is left.
+	// Only one of the two consecutively staged archives remains.
 	s := k.status()
 	if s.Run.From != "1.2.0" || s.Run.To != "1.3.0" {
 		t.Errorf("the record tells of %s to %s", s.Run.From, s.Run.To)
@@ -156,8 +155,8 @@ func TestThreeUpgrades(t *testing.T) {
 	})
 }
 
-// Started through a link, it is the file behind the link that is replaced. The
-// example has no companion then unless one lies beside that file.
+// If the server was started through a symbolic link, the link's target is replaced. A companion is only found next to
+// that target.
 func TestUpgradeBehindALink(t *testing.T) {
 	t.Parallel()
 	var link, target string

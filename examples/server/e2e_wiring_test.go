@@ -6,8 +6,7 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/showtest"
 )
 
-// The manual shows wiring that is compiled: this server's, and that of one which does without
-// package httpserver.
+// The manual quotes compiled code: the wiring of this server, and of one without package httpserver.
 func TestWiring(t *testing.T) {
 	const page, byHand = "../../docs/server.md", "../../docs/by-hand.md"
 	if !showtest.Wiring(t, "upgrade.go", 25, page, "wire") {

@@ -19,14 +19,11 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// told is what a status says of a run, and of the server: the versions that it runs
-// and keeps.
+// told summarizes a status: the run, and the server's current and previous version.
 type told struct{ Status, Kind, From, To, Runs, Keeps string }
 
-// TestEarlier: a server of an earlier commit upgrades itself to the present program,
-// goes back and forward again, and takes over again from one that is no good. Each
-// reads the data, the record and the journal of the other, and the commands of both
-// say the same of both.
+// A server with an older library version upgrades to the current one, rolls back, upgrades again, and recovers from a
+// faulty release. Each version reads the other's data, record and journal, and their commands report the same status.
 func TestEarlier(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
@@ -66,7 +63,7 @@ func testEarlier(t *testing.T, commit string) {
 			e.featuresAreOwn(true)
 			e.goes(e.old, told{"finished", "rollback", "1.1.0", "1.0.0", "1.0.0", "1.1.0"}, "rollback", "--yes")
 			e.featuresAreOwn(!committest.Before(commit, committest.Third))
-			e.order(e.old, "unstage", "--yes") // until then another rollback is the same one
+			e.order(e.old, "unstage", "--yes") // otherwise the next rollback would refer to the same run
 			forward := []string{"rollback", "--yes"}
 			if !committest.Before(commit, committest.Fourth) {
 				forward = append(forward, "--to", "1.1.0") // a version that was rolled back must be named
@@ -78,8 +75,8 @@ func testEarlier(t *testing.T, commit string) {
 	}
 }
 
-// featuresAreOwn fails unless the report on record has features, which are those of the process that
-// runs or are not, as want says. An earlier program keeps them when it writes its report.
+// featuresAreOwn checks that the member's report lists features, and whether the running process wrote them. An older
+// library version preserves the list when it writes its report.
 func (e *earlier) featuresAreOwn(want bool) {
 	e.t.Helper()
 	path := filepath.Join(e.t.TempDir(), "record")
@@ -96,8 +93,8 @@ func (e *earlier) featuresAreOwn(want bool) {
 	}
 }
 
-// A program of an earlier commit that an operator puts back by hand, because the release
-// hangs, stays: it does not install that once more.
+// After an operator manually restores a binary with an older library version, because the release hangs, that binary
+// does not install the release again.
 func TestEarlierPutBackByHand(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
@@ -137,10 +134,10 @@ func testEarlierPutBackByHand(t *testing.T, commit string) {
 	}
 }
 
-// An earlier is a server that was installed as the program old.
+// An earlier is a server that was first installed with an older library version.
 type earlier struct {
 	*hosted
-	old, now string            // programs; the commands of both are used
+	old, now string            // paths of the two binaries; the commands of both are used
 	written  map[string]string // by key
 }
 
@@ -151,8 +148,7 @@ func (e *earlier) write(key string) {
 	e.written[key] = "value " + key
 }
 
-// goes has the server go to another version, by a command of the program by, and
-// looks at everything there.
+// goes switches the server to another version with a command of the binary by, and checks the result.
 func (e *earlier) goes(by string, want told, args ...string) {
 	e.t.Helper()
 	log := e.logged()
@@ -179,7 +175,7 @@ func (e *earlier) goes(by string, want told, args ...string) {
 	}
 }
 
-// told is what the status command of a program says.
+// told returns a summary of the status that the given binary prints.
 func (e *earlier) told(program string) told {
 	e.t.Helper()
 	var s upgrade.Status
@@ -190,7 +186,7 @@ func (e *earlier) told(program string) told {
 	return told{s.Status, s.Run.Kind, s.Run.From, s.Run.To, s.Members[0].Version, *s.Members[0].Previous}
 }
 
-// order runs an upgrade command of a program. It must succeed.
+// order runs an upgrade command with the given binary. It must succeed.
 func (e *earlier) order(program string, args ...string) []byte {
 	e.t.Helper()
 	cmd := exec.Command(program, append([]string{"upgrade"}, args...)...)

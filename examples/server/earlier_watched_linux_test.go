@@ -11,9 +11,9 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-// A rollback has a program of an earlier commit on trial, which may know nothing of the
-// sockets that its watcher holds. Who comes right after its death is answered all the
-// same, by the program that is put back; and who stops and starts it finds its port free.
+// A rollback puts an older library version on trial, which may not know that its watchdog holds the sockets. A client
+// that connects right after it crashes is still served, by the restored binary. After a stop, the port is free for the
+// next start.
 func TestEarlierWatched(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {

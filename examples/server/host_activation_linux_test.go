@@ -9,9 +9,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 )
 
-// TestActivatedSocket starts the server as a service manager does that listens
-// in its place. The server takes that socket, and so does the next version: it
-// is the same one all along, and nobody who calls is refused.
+// TestActivatedSocket starts the server with socket activation. The server and the next version use that same socket,
+// and no connection is refused.
 func TestActivatedSocket(t *testing.T) {
 	t.Parallel()
 	needsRoot(t)
@@ -49,7 +48,7 @@ func TestActivatedSocket(t *testing.T) {
 	h.tidy()
 }
 
-// descriptor is what a process has open under a number.
+// descriptor returns the target of a process's file descriptor.
 func descriptor(t testing.TB, pid, fd int) string {
 	t.Helper()
 	what, err := os.Readlink("/proc/" + strconv.Itoa(pid) + "/fd/" + strconv.Itoa(fd))

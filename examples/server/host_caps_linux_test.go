@@ -16,7 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-// systemUser makes an ordinary user of the system, which is removed again.
+// systemUser creates an unprivileged user for the duration of the test.
 func systemUser(t testing.TB) (name string, uid, gid int) {
 	t.Helper()
 	name = fmt.Sprintf("kvdtest%d", os.Getpid())
@@ -34,29 +34,26 @@ func systemUser(t testing.TB) (name string, uid, gid int) {
 	return name, uid, gid
 }
 
-// asUser has the server run as its user, and see rules in the place of
-// /etc/sudoers.d: nobody else on this machine sees them.
+// asUser makes the server run as its user, with rules mounted privately in place of /etc/sudoers.d.
 func (h *hosted) asUser(rules string) {
 	h.with = []string{"unshare", "--mount", "--propagation", "private", "sh", "-c",
 		`mount --bind "$1" /etc/sudoers.d && shift && exec "$@"`, "-", rules}
 	h.with = append(h.with, h.become()...)
 }
 
-// become is what makes root the user of the server.
+// become returns the command prefix that switches from root to the server's user.
 func (h *hosted) become() []string {
 	return []string{"setpriv", "--reuid", strconv.Itoa(h.uid), "--regid", strconv.Itoa(h.gid), "--clear-groups"}
 }
 
-// inside runs a command where the server sees it.
+// inside returns a command that runs in the server's mount namespace.
 func (h *hosted) inside(words ...string) *exec.Cmd {
 	return exec.Command("nsenter", append([]string{"--target", strconv.Itoa(h.pid), "--mount"}, words...)...)
 }
 
-// TestCapabilitiesBySudo upgrades a server of an ordinary user that listens on a
-// port below 1024 by the capabilities of its file: without a rule of sudo it is
-// refused by name before anything is touched, and with the rule that the refusal
-// proposes it succeeds. It does so too if the program belongs to root, whose
-// files the kernel lets that user neither link to nor give back.
+// TestCapabilitiesBySudo upgrades an unprivileged server that binds a port below 1024 through file capabilities.
+// Without a sudo rule, the upgrade is refused before anything changes. With the suggested rule it succeeds, even if
+// root owns the binary, which keeps that user from linking to it or restoring its owner.
 func TestCapabilitiesBySudo(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
@@ -96,7 +93,7 @@ func TestCapabilitiesBySudo(t *testing.T) {
 			}
 			h.unchanged(files)
 
-			// The remedy, as it stands, makes it well.
+			// The suggested command fixes the problem.
 			if out, err := h.inside("sh", "-c", c.Fix.Command).CombinedOutput(); err != nil {
 				t.Fatalf("%s: %v\n%s", c.Fix.Command, err, out)
 			}
@@ -116,7 +113,7 @@ func TestCapabilitiesBySudo(t *testing.T) {
 			}
 			h.upload("system/upgrade/stage", archive).ok(t, http.StatusCreated)
 
-			// A rule that was taken away since is missed before the run begins.
+			// A rule that was removed since is detected before the run begins.
 			text, err := os.ReadFile(rule)
 			if err != nil {
 				t.Fatal(err)
@@ -171,7 +168,7 @@ func TestCapabilitiesBySudo(t *testing.T) {
 	}
 }
 
-// unchanged fails the test unless everything beside the program is as it was.
+// unchanged fails the test if any file next to the binary has changed.
 func (h *hosted) unchanged(want map[string]fileState) {
 	h.t.Helper()
 	got := h.states()
@@ -185,7 +182,7 @@ func (h *hosted) unchanged(want map[string]fileState) {
 	}
 }
 
-// TestCapabilitiesByRoot: root gives capabilities itself, and needs no tool.
+// A server that runs as root sets capabilities itself, and needs no tool.
 func TestCapabilitiesByRoot(t *testing.T) {
 	t.Parallel()
 	needsRoot(t, "setcap")

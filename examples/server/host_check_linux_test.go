@@ -15,8 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-// TestRefusedByTheMachine: what a machine does not permit is found out by check
-// and refused by name at stage, with nothing touched.
+// Restrictions of the machine are found by check, and make stage refuse with their name, before anything changes.
 func TestRefusedByTheMachine(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
@@ -30,7 +29,7 @@ func TestRefusedByTheMachine(t *testing.T) {
 	}
 	for _, c := range []struct {
 		name, id, word string
-		before         func(t *testing.T, h *hosted) // the start
+		before         func(t *testing.T, h *hosted) // runs before the server starts
 		after          func(t *testing.T, h *hosted)
 	}{
 		{"no programs from there", "file-system", "noexec",
@@ -78,7 +77,7 @@ func TestRefusedByTheMachine(t *testing.T) {
 			}
 			got := h.upload("system/upgrade/stage", packed(t, "1.1.0", 2, h.key, nil))
 			staged := got.status == http.StatusCreated
-			if staged { // a check that may be skipped is for whoever starts it
+			if staged { // a skippable check is enforced only when the run starts
 				got = h.do(http.MethodPost, "system/upgrade/run", nil)
 			}
 			e := got.refused(t, http.StatusConflict, "PrerequisiteFailed")

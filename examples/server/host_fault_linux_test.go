@@ -12,10 +12,9 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-// TestFaults has calls of the real server fail. While staging, the upload is
-// refused; in the run, it fails by name and the old version serves on, or it is
-// finished all the same. Nothing is left over either way, and once the disk is
-// well again an upgrade succeeds.
+// TestFaults makes system calls of the real server fail. During staging, the upload is refused. A run either fails with
+// a reason while the old version keeps serving, or finishes anyway. Nothing is left behind, and an upgrade succeeds
+// once the fault is gone.
 func TestFaults(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
@@ -25,10 +24,10 @@ func TestFaults(t *testing.T) {
 	const renames = "?rename,renameat,?renameat2"
 	type fault struct {
 		name   string
-		stage  bool   // the fault is while staging
-		inject string // as strace has it
-		path   string // a call must name, below the directory of the test
-		end    string // of the run: finished, or a word of the final state
+		stage  bool   // inject the fault during staging
+		inject string // value of strace's inject option
+		path   string // affected path, relative to the test's directory
+		end    string // "finished", or part of the expected final state
 	}
 	for _, c := range some(t, 2, []fault{
 		{"flush of the archive", true, "fsync:error=EIO:when=1", "", ""},

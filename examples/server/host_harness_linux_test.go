@@ -21,22 +21,20 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// A hosted is a kvd that is installed and started as the administrator of a
-// machine would, and may be killed and started over.
+// A hosted is a kvd that is installed as an administrator would, and that tests can kill and restart.
 type hosted struct {
 	*kvd
-	uid  int // of the server
+	uid  int // user ID of the server
 	gid  int
 	addr string   // it listens there, unless args say otherwise
-	with []string // words before the command line of the server
+	with []string // prefix of the server's command line
 	args []string // for serve, besides the usual ones
 	env  []string // the whole environment; that of the test if nil
 
 	files []*os.File // passed on, from descriptor 3
 }
 
-// install puts version 1.0.0 below dir: programs in installed, owned by uid and gid, and
-// a directory for the data of that user.
+// install installs version 1.0.0 in dir/installed and creates a data directory, both owned by uid and gid.
 func install(t testing.TB, dir string, uid, gid int) *hosted {
 	t.Helper()
 	h := &hosted{uid: uid, gid: gid, addr: freeAddress(t), kvd: &kvd{
@@ -65,8 +63,7 @@ func (h *hosted) pub() string { return filepath.Join(h.dir, "release.pub") }
 
 func (h *hosted) beside(name string) string { return filepath.Join(filepath.Dir(h.program), name) }
 
-// serve starts what lies at the path of the program, as a supervisor would, and
-// returns once it serves.
+// serve starts the installed binary, as a supervisor would, and waits until it serves.
 func (h *hosted) serve() {
 	h.t.Helper()
 	h.cmd = h.command()
@@ -77,7 +74,7 @@ func (h *hosted) serve() {
 	h.start()
 }
 
-// command starts what lies at the path of the program.
+// command returns a command that starts the installed binary.
 func (h *hosted) command() *exec.Cmd {
 	line := slices.Concat(h.with, []string{h.program, "serve", "--data", h.data, "--upgrade-key", h.pub(),
 		"--min-healthy", "100ms", "--log-level", "debug", "--listen", h.addr}, h.args)
@@ -89,14 +86,14 @@ func (h *hosted) command() *exec.Cmd {
 	return cmd
 }
 
-// kill ends the process as a power switch would.
+// kill kills the server with SIGKILL.
 func (h *hosted) kill() {
 	h.t.Helper()
 	h.cmd.Process.Kill()
 	h.gone()
 }
 
-// gone returns once the process has ended.
+// gone waits until the process has exited.
 func (h *hosted) gone() {
 	h.t.Helper()
 	select {
@@ -117,8 +114,7 @@ func (h *hosted) run() {
 	h.do(http.MethodPost, "system/upgrade/run", nil).ok(h.t, http.StatusAccepted)
 }
 
-// outcome follows the run until it is over. Its requests are held for a moment
-// only: one that is held keeps a drain from ending early.
+// outcome returns the status once the run is over. It uses short polls, because a long poll would delay the drain.
 func (h *hosted) outcome() upgrade.Status {
 	h.t.Helper()
 	ctx, cancel := context.WithTimeout(h.t.Context(), patience)
@@ -139,8 +135,7 @@ func (h *hosted) reach(kind string) {
 	h.await(0, kind+": ")
 }
 
-// finished follows the run to its end, and fails the test unless 1.1.0 serves
-// then and lies, complete, at its path.
+// finished waits for the end of the run, and checks that 1.1.0 is serving and completely installed.
 func (h *hosted) finished() upgrade.Status {
 	h.t.Helper()
 	s := h.outcome()
@@ -154,7 +149,7 @@ func (h *hosted) finished() upgrade.Status {
 	return s
 }
 
-// said is the end and the transcript of a run.
+// said formats the final state and the transcript of a run.
 func said(s upgrade.Status) string {
 	var b strings.Builder
 	if s.FinalState != nil {
@@ -166,8 +161,7 @@ func said(s upgrade.Status) string {
 	return b.String()
 }
 
-// holds fails the test unless both programs of a version lie, complete, at their
-// paths.
+// holds checks that both binaries of version are completely installed.
 func (h *hosted) holds(version string) {
 	h.t.Helper()
 	for _, name := range []string{"kvd", "kvctl"} {
@@ -177,8 +171,7 @@ func (h *hosted) holds(version string) {
 	}
 }
 
-// installedVersion runs what lies at the path, and returns what it says that it
-// is. It must be complete.
+// installedVersion runs the installed binary, which must be complete, and returns the version that it prints.
 func (h *hosted) installedVersion() string {
 	h.t.Helper()
 	out, err := exec.Command(h.program, "version").Output()
@@ -192,8 +185,7 @@ func (h *hosted) installedVersion() string {
 	return version
 }
 
-// tidy removes what is staged, and fails the test if anything of an upgrade is
-// left but the way back.
+// tidy unstages the release, and fails the test if the upgrade has left anything but the rollback target.
 func (h *hosted) tidy() {
 	h.t.Helper()
 	h.do(http.MethodDelete, "system/upgrade/stage", nil)
@@ -215,7 +207,7 @@ func (h *hosted) tidy() {
 	}
 }
 
-// A fileState is what must not change of a file.
+// A fileState holds the properties of a file that must not change.
 type fileState struct {
 	Inode        uint64
 	Size         int64
@@ -240,7 +232,7 @@ func stateOf(t testing.TB, path string) fileState {
 	return fileState{st.Ino, info.Size(), info.Mode(), st.Uid, st.Gid, info.ModTime(), st.Ctim, caps}
 }
 
-// states describes every file beside the program.
+// states returns the state of every file next to the binary.
 func (h *hosted) states() map[string]fileState {
 	h.t.Helper()
 	m := map[string]fileState{}
@@ -250,7 +242,7 @@ func (h *hosted) states() map[string]fileState {
 	return m
 }
 
-// openDir is a directory that every user can reach.
+// openDir returns a directory that every user can access.
 func openDir(t testing.TB) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "kvd-host-")
@@ -264,7 +256,7 @@ func openDir(t testing.TB) string {
 	return dir
 }
 
-// needsRoot skips the test unless it may do everything, with these tools.
+// needsRoot skips the test unless it runs as root and the tools are installed.
 func needsRoot(t testing.TB, tools ...string) {
 	t.Helper()
 	hosttest.Needs(t, os.Geteuid() == 0, "root")
@@ -273,7 +265,7 @@ func needsRoot(t testing.TB, tools ...string) {
 	}
 }
 
-// sh runs a command to its end and returns what it said.
+// sh runs a command and returns its output.
 func sh(t testing.TB, words ...string) string {
 	t.Helper()
 	out, err := exec.Command(words[0], words[1:]...).CombinedOutput()
@@ -283,7 +275,7 @@ func sh(t testing.TB, words ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// lowPort is h.addr with a port that only the privileged may listen on.
+// lowPort returns h.addr with a privileged port.
 func (h *hosted) lowPort() string {
 	h.t.Helper()
 	host, _, err := net.SplitHostPort(h.addr)

@@ -23,7 +23,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
-// A tracer is strace at work on a server.
+// A tracer is an strace process attached to a server.
 type tracer struct {
 	t     testing.TB
 	cmd   *exec.Cmd
@@ -31,9 +31,8 @@ type tracer struct {
 	ended chan struct{}
 }
 
-// tamper has the kernel misbehave towards the server, as strace's option inject
-// says. Only calls that name one of the paths are meant; all, if there is none.
-// With a signal the call itself is not made.
+// tamper injects a fault into the server's system calls with strace's inject option. If paths are given, it affects
+// only calls on those. With a signal, the call itself is not made.
 func (h *hosted) tamper(inject string, paths ...string) *tracer {
 	h.t.Helper()
 	calls, _, _ := strings.Cut(inject, ":")
@@ -78,7 +77,7 @@ func (h *hosted) tamper(inject string, paths ...string) *tracer {
 	return x
 }
 
-// stop lets the server go on alone.
+// stop detaches strace from the server.
 func (x *tracer) stop() {
 	x.cmd.Process.Signal(syscall.SIGTERM)
 	select {
@@ -90,15 +89,14 @@ func (x *tracer) stop() {
 	}
 }
 
-// calls is what the tracer saw.
+// calls returns the traced system calls.
 func (x *tracer) calls() string {
 	b, _ := os.ReadFile(x.log)
 	return string(b)
 }
 
-// hold keeps a request in flight that the server has to wait for, and returns what ends
-// it. The rest of its body is still to come. The server's ReadTimeout may be over before
-// the run reaches its drain, so further requests begin at intervals.
+// hold keeps a request with an unfinished body in flight until release is called, so that a drain has to wait. The
+// server's ReadTimeout may expire before the drain begins, so further requests start at intervals.
 func (h *hosted) hold() (release func()) {
 	const readTimeout = 8 * time.Second // as in serve
 	h.t.Helper()
@@ -133,9 +131,8 @@ func (h *hosted) hold() (release func()) {
 	return func() { end(); requests.Wait() }
 }
 
-// TestKilled kills the server at each moment of an upgrade, and starts what lies
-// at its path again: that is always a complete program, and the upgrade goes on
-// where it was.
+// TestKilled kills the server at each step of an upgrade and restarts it. The installed binary is always complete, and
+// the upgrade resumes.
 func TestKilled(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
@@ -144,8 +141,8 @@ func TestKilled(t *testing.T) {
 	sum := archive.DigestOf(release).Hex()
 	type moment struct {
 		name   string
-		staged bool   // by then
-		there  string // version at the path, after
+		staged bool   // the release is staged at the time of the kill
+		there  string // installed version after the kill
 		kill   func(h *hosted)
 	}
 	for _, c := range some(t, 2, []moment{
@@ -232,7 +229,7 @@ func TestKilled(t *testing.T) {
 		}},
 		{"right after the exec", true, "1.1.0", func(h *hosted) {
 			h.upload("system/upgrade/stage", release).ok(h.t, http.StatusCreated)
-			h.tamper("openat:signal=KILL", h.beside(".kvd.upgrade.json")) // read by a program that starts, only
+			h.tamper("openat:signal=KILL", h.beside(".kvd.upgrade.json")) // only read at startup
 			go h.try(h.t.Context(), http.MethodPost, "system/upgrade/run", nil)
 			h.gone()
 		}},
@@ -287,14 +284,13 @@ func TestKilled(t *testing.T) {
 	}
 }
 
-// TestExecFails: the new program answers as a probe and then cannot be started.
-// The old one is put back, starts over and serves; nobody is refused meanwhile.
+// The new binary passes its probe, but then cannot be executed. The old one is restored and restarts, and no connection
+// is refused meanwhile.
 func TestExecFails(t *testing.T) {
 	t.Parallel()
 	needsRoot(t)
 	h := install(t, t.TempDir(), 0, 0)
-	// A script is as good a program as another. Its interpreter goes when it is
-	// needed.
+	// Use a script as the binary, and remove its interpreter just before the exec.
 	interpreter := filepath.Join(h.dir, "interpreter")
 	copyFile(t, filepath.Join(built(t, "1.1.0"), "kvd"), interpreter)
 	script := filepath.Join(h.dir, "script")
@@ -334,8 +330,8 @@ func TestExecFails(t *testing.T) {
 	h.tidy()
 }
 
-// call sends one request after another, each on a connection of its own. The
-// result stops it and returns how many were answered; all must have been.
+// call sends requests continuously, each on a new connection. The returned function stops them, checks that all
+// succeeded, and returns their number.
 func (h *hosted) call() func() int {
 	stop, stopped := make(chan struct{}), make(chan int)
 	go func() {

@@ -47,8 +47,7 @@ func powerUp(t testing.TB) *powered {
 	return p
 }
 
-// cut switches the power off: what the disk does not have by now is lost. Then
-// the machine starts again.
+// cut simulates a power loss, which discards all unsynced data, and a reboot.
 func (p *powered) cut() {
 	p.t.Helper()
 	disk, err := os.Open(p.dir)
@@ -65,7 +64,7 @@ func (p *powered) cut() {
 	if err := unix.Unmount(p.dir, unix.MNT_DETACH); err != nil {
 		p.t.Fatal(err)
 	}
-	// A copy, since somebody's mount namespace may keep the dead one mounted.
+	// Use a copy, because another mount namespace may keep the old image mounted.
 	image := p.image + "-after"
 	sh(p.t, "cp", "--sparse=always", p.image, image)
 	p.remove()
@@ -79,7 +78,7 @@ func (p *powered) cut() {
 	}
 }
 
-// remove gives the room of the disk back.
+// remove deletes the disk image to free its space.
 func (p *powered) remove() {
 	p.t.Helper()
 	if err := os.Remove(p.image); err != nil {
@@ -87,7 +86,7 @@ func (p *powered) remove() {
 	}
 }
 
-// TestPowerCutAfterTheEnd: what was reported as finished is so for good.
+// An upgrade that was reported as finished survives a power loss.
 func TestPowerCutAfterTheEnd(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
@@ -107,8 +106,8 @@ func TestPowerCutAfterTheEnd(t *testing.T) {
 	p.tidy()
 }
 
-// TestPowerCuts cuts the power at random moments of upgrades. The path always
-// has a complete program with its capabilities, and the upgrade goes on.
+// TestPowerCuts cuts the power at random moments of upgrades. The installed binary is always complete and has its
+// capabilities, and the upgrade resumes.
 func TestPowerCuts(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
@@ -135,13 +134,13 @@ func TestPowerCuts(t *testing.T) {
 		line := moments[random.IntN(len(moments))]
 		go p.http.Do(run) // the cut may come first
 		p.await(0, line)
-		// Not to synchronise with anything: the moment is the test.
+		// This sleep picks the random moment; it does not wait for anything.
 		time.Sleep(time.Duration(random.Int64N(int64(30 * time.Millisecond))))
 		p.cut()
 		version := p.installedVersion()
 		ends[version]++
 		p.serve()
-		// It may have gone on with the upgrade by now; its log, which is new, tells how it began.
+		// The upgrade may have resumed already, so read the initial version from the new log.
 		p.await(0, "started: product=kvd version="+version+" ")
 		if s := p.status(); s.Status == "staged" {
 			p.run()

@@ -15,8 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// holdings are the descriptors and children of a process, and what its
-// environment has of ours, in an order in which two of them can be compared.
+// holdings returns the descriptors, children and library environment variables of a process, sorted for comparison.
 func (h *hosted) holdings(pid int) []string {
 	h.t.Helper()
 	proc := filepath.Join("/proc", strconv.Itoa(pid))
@@ -55,7 +54,7 @@ func (h *hosted) holdings(pid int) []string {
 	return all
 }
 
-// more is what is in now and not in before.
+// more returns the entries of now that are not in before.
 func more(now, before []string) (more []string) {
 	before = slices.Clone(before)
 	for _, what := range now {
@@ -68,9 +67,7 @@ func more(now, before []string) (more []string) {
 	return more
 }
 
-// TestLineage: what a process holds does not grow, however often its program is
-// replaced, put back by itself, rolled back, or another that it has started comes
-// to nothing.
+// A process leaks no resources across upgrades, automatic and manual rollbacks, and failed hand-overs.
 func TestLineage(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
@@ -91,13 +88,13 @@ func TestLineage(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
-			h.env = append(unsupervised(h.marked()), "GOGC=off") // what only a collection would close is held
+			h.env = append(unsupervised(h.marked()), "GOGC=off") // keeps the garbage collector from hiding a leak
 			h.args = c.args
 			h.serve()
 			pid := h.pid
 			var before []string
 			for round := range c.rounds {
-				if c.spoilt == spoil.Hangs { // there and back: the process stays the same
+				if c.spoilt == spoil.Hangs { // the process survives the upgrade and the rollback
 					h.upgradeTo(build{version: "1.1.0"}, 2)
 					h.operate(upgradecmd.CodeOK, "rollback", "--yes")
 					if s := h.outcome(); s.Status != "finished" {
@@ -132,9 +129,8 @@ func TestLineage(t *testing.T) {
 	}
 }
 
-// TestLongLineage: after many programs in one line a server holds what it held after two,
-// and nothing lies beside it or in its store that did not then. Hand-overs take longer,
-// since each program before waits for its clients.
+// After many upgrades, a server has the same resources and files as after two versions. Hand-overs take longer, because
+// each old process waits for its clients.
 func TestLongLineage(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()

@@ -18,13 +18,13 @@ import (
 // A manager is a service manager other than systemd, with its configuration on the page.
 type manager struct {
 	name        string
-	tool, pkg   string // of Debian
-	file        string // the configuration, as the page calls it
-	config      string // shell commands for what else the manager needs, when file is there
-	prepare     string // and those that start it
+	tool, pkg   string // executable and its Debian package
+	file        string // name of the configuration in the docs
+	config      string // further setup commands, run after file is written
+	prepare     string // commands that start the manager
 	boots       bool   // a systemd runs in the machine
 	start, stop string // stop returns when the server has ended
-	line        string // of the configuration, without which check has something to say
+	line        string // line of the configuration that check asks for if it is missing
 	without     string // line that is left out
 }
 
@@ -32,7 +32,7 @@ func managers() []manager {
 	const wait = "while pgrep -x kvd >/dev/null; do sleep 0.05; done"
 	all := []manager{
 		{name: "OpenRC", tool: "supervise-daemon", pkg: "openrc", file: "/etc/init.d/kvd",
-			// What its own boot would make, and what Debian's package expects.
+			// Create the files that a real boot would, and that Debian's package expects.
 			prepare: "cd /run && mkdir -p openrc/started openrc/starting openrc/stopping openrc/inactive openrc/wasinactive openrc/failed" +
 				" openrc/hotplugged openrc/exclusive openrc/daemons openrc/options openrc/tmp openrc/scheduled && touch openrc/softlevel /etc/insserv.conf",
 			start: "rc-service kvd start", stop: "rc-service kvd stop; " + wait, line: "respawn_max=0"},
@@ -54,7 +54,7 @@ func managers() []manager {
 		{name: "catatonit", tool: "catatonit", pkg: "catatonit", start: "catatonit --"},
 		{name: "process 1", tool: "unshare", pkg: "util-linux"},
 	} {
-		// A container that is started again whenever it ends, until it is stopped.
+		// A container that is restarted whenever it exits, until it is stopped.
 		first.file = "docker run"
 		first.start = "rm -f /run/stopped; (while ! test -e /run/stopped; do unshare --pid --mount-proc --fork --kill-child " + first.start +
 			" $(cat /run/command); done) >>/var/log/kvd.log 2>&1 &"
@@ -64,8 +64,7 @@ func managers() []manager {
 	return all
 }
 
-// configuration is what docs/supervisors.md shows for the manager, with further arguments
-// for the server.
+// configuration returns the manager's configuration from docs/supervisors.md, with further arguments for the server.
 func (m manager) configuration(t *testing.T, args string) string {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/supervisors.md")
@@ -86,7 +85,7 @@ func (m manager) configuration(t *testing.T, args string) string {
 	return strings.Replace(text, end, end+" "+args, 1)
 }
 
-// runs starts version 1.0.0 under the manager, as the page says, with further arguments.
+// runs starts version 1.0.0 under the manager as documented, with further arguments.
 func (m manager) runs(t *testing.T, args string) *supervised {
 	t.Helper()
 	machinetest.Needs(t, m.tool, m.pkg)
@@ -109,7 +108,7 @@ func (m manager) runs(t *testing.T, args string) *supervised {
 		copyFile(t, filepath.Join(built(t, "1.0.0"), name), filepath.Join(opt, name))
 	}
 	text, path := m.configuration(t, args), m.file
-	if !filepath.IsAbs(path) { // a command line, of which the server has the end
+	if !filepath.IsAbs(path) { // a command line that ends with the server's arguments
 		path = "/run/command"
 		text = text[strings.Index(text, "/opt/kvd/kvd serve"):]
 	}
@@ -131,8 +130,7 @@ func (m manager) runs(t *testing.T, args string) *supervised {
 	return s
 }
 
-// TestManagers: check says what each manager does, before anybody is touched, and what it
-// says to do is enough.
+// check describes the behaviour of each service manager before anything changes, and its advice is sufficient.
 func TestManagers(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
@@ -176,8 +174,7 @@ func TestManagers(t *testing.T) {
 	}
 }
 
-// TestContainer: a program that belongs to the image of its container is not upgraded, and
-// check says what to do instead. One on a volume is.
+// A binary in a container image is not upgraded, and check suggests an alternative. A binary on a volume is upgraded.
 func TestContainer(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
@@ -201,8 +198,7 @@ func TestContainer(t *testing.T) {
 	}
 }
 
-// TestPutBackManaged: an operator who ends a version that hangs leaves it to the manager to
-// start the one before, and there is one server then.
+// When put-back kills a hung version, it lets the service manager start the previous one, so only one server runs.
 func TestPutBackManaged(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
@@ -221,8 +217,8 @@ func TestPutBackManaged(t *testing.T) {
 	}
 }
 
-// TestManaged: under each manager, as the page says, upgrades and releases that are no good
-// end as they should, and a stop waits for clients.
+// With the documented configuration of each service manager, upgrades succeed, faulty releases roll back, and a stop
+// waits for clients.
 func TestManaged(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
@@ -243,7 +239,7 @@ func TestManaged(t *testing.T) {
 			t.Parallel()
 			args := "--min-healthy 200ms --confirm-timeout 15s --restart " + c.method
 			if c.method == "exit" && c.file == "docker run" {
-				args += " --supervised" // nothing shows that it is started again
+				args += " --supervised" // this supervisor cannot be detected
 			}
 			s := c.runs(t, args)
 			s.installs("1.1.0", 2)

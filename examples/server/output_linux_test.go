@@ -31,10 +31,12 @@ func (h *hosted) logTo(path string) {
 	}
 	h.t.Cleanup(func() { _ = tail.Wait() })
 	go h.read(out)
-	h.with = []string{"sh", "-c", `exec "$@" 0>&1 >>"$0" 2>&1`, path} // the harness takes the end of its pipe for that of the server
+	// Keep the pipe open, or the harness would assume that the server has exited.
+	h.with = []string{"sh", "-c", `exec "$@" 0>&1 >>"$0" 2>&1`, path}
 }
 
-// wantOutput fails unless the output in s has words, nothing that the old program wrote, and nothing else in s has them.
+// wantOutput checks that the captured output in s contains words and nothing from the old binary, and that words appear
+// nowhere else in s.
 func wantOutput(t testing.TB, s upgrade.Status, words string) {
 	t.Helper()
 	got := strings.Join(s.Members[0].Output, "\n")
@@ -49,7 +51,7 @@ func wantOutput(t testing.TB, s upgrade.Status, words string) {
 	}
 }
 
-// TestOutput: the status in which a run is first seen failed has what the failed program wrote, whoever has put it back.
+// The first status that shows a failed run includes the output of the failed binary, whichever process rolled it back.
 func TestOutput(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
@@ -60,7 +62,7 @@ func TestOutput(t *testing.T) {
 	for name, c := range map[string]struct {
 		way        spoil.Way
 		args       []string
-		pipe       bool // the log is no file
+		pipe       bool // the log is a pipe rather than a file
 		supervised bool
 		command    bool // an operator types put-back
 		want       string
@@ -111,7 +113,7 @@ func TestOutput(t *testing.T) {
 	}
 }
 
-// tellsOutput: a server whose user may read the journal finds there what a failed program wrote.
+// tellsOutput checks that a server with access to the systemd journal finds the output of a failed binary there.
 func (u *installedUnit) tellsOutput(counter uint64) {
 	u.t.Helper()
 	u.set("SupplementaryGroups=systemd-journal")

@@ -9,8 +9,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-// A release hangs. The page says so although nobody answers it, its command works as pasted, and the page then tells of the
-// failure.
+// A release hangs. The page reports that although the server does not respond. Its suggested command works, and the
+// page then shows the failure.
 func TestPageOfAHang(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {

@@ -28,8 +28,8 @@ func openPage(t *testing.T, k *kvd) (b *browsertest.Browser, archive func(b buil
 	}
 }
 
-// An operator uploads a release in a browser with the mouse, sees the server restart, and goes
-// back with the keyboard alone.
+// An operator uploads a release in a browser with the mouse, sees the server restart, and rolls back using only the
+// keyboard.
 func TestPage(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {

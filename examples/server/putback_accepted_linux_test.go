@@ -17,8 +17,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// accepted is a server that start has started and that was upgraded to 1.1.0. The program before is of
-// a released commit unless that is "".
+// accepted starts a server with start and upgrades it to 1.1.0. If commit is not "", the previous binary is built from
+// that commit.
 func accepted(t *testing.T, commit string, start func(*hosted)) *hosted {
 	if testing.Short() {
 		t.Skip("builds two versions")
@@ -34,7 +34,7 @@ func accepted(t *testing.T, commit string, start func(*hosted)) *hosted {
 	return h
 }
 
-// says fails unless a command has written all of want, wherever it broke its lines.
+// says checks that out contains all of want, ignoring line breaks.
 func says(t testing.TB, out string, want ...string) {
 	t.Helper()
 	for _, text := range want {
@@ -44,7 +44,7 @@ func says(t testing.TB, out string, want ...string) {
 	}
 }
 
-// isBack fails unless 1.0.0 serves the data, was told of 1.1.0, and takes a later release.
+// isBack checks that 1.0.0 serves the data, was notified of the rollback from 1.1.0, and accepts a later release.
 func (h *hosted) isBack(log int) {
 	h.t.Helper()
 	h.await(log, "failed after it was accepted")
@@ -58,7 +58,7 @@ func (h *hosted) isBack(log int) {
 	h.upgradeTo(build{version: "1.2.0"}, 3)
 }
 
-// A server that answers is left alone, and so is one that could not be asked. Once it hangs it is put back.
+// put-back does not touch a server that responds, or that it could not query. It rolls back a server that hangs.
 func TestPutBackAcceptedHangs(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
@@ -105,13 +105,13 @@ func putBackDead(t *testing.T, commit string) {
 	h.isBack(0)
 }
 
-// The kept program gives the command while a supervisor starts the accepted one again and again.
+// The previous binary runs put-back while a supervisor keeps restarting the accepted one.
 func TestPutBackAcceptedCrashLoop(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	var s *supervisor
 	h := accepted(t, "", func(h *hosted) {
-		// 1.1.0 ends in its flags as soon as the file is there.
+		// Once the file exists, 1.1.0 exits on an unknown flag.
 		h.with = []string{"sh", "-c", `[ -e crash ] && [ "$("$0" version)" = 1.1.0 ] && exec "$0" "$@" --no-such-flag; exec "$0" "$@"`}
 		h.env = append(h.env, "SUPERVISOR_ENABLED=1")
 		s = h.supervise(0)

@@ -15,9 +15,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-// TestPutBackCommand: an operator goes back from a version that hangs, with the program
-// that hangs, with the one that is kept, or with another copy. Who starts the old one
-// is who was there for it.
+// An operator rolls back a hung version by running put-back with the hung binary, the previous binary or another copy.
+// Whichever process was responsible for restarts then starts the old version.
 func TestPutBackCommand(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
@@ -34,8 +33,7 @@ func TestPutBackCommand(t *testing.T) {
 	}
 }
 
-// The program before and the one that hangs may each be of a released commit. The oldest
-// knows nothing of the command put-back.
+// The previous binary or the hung one has an older library version. The oldest has no put-back command.
 func TestEarlierPutBackCommand(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
@@ -48,12 +46,12 @@ func TestEarlierPutBackCommand(t *testing.T) {
 const startedByWatcher = "the watchdog has started it"
 
 type putBackCase struct {
-	before, next string // commits of the two programs; today's source if ""
+	before, next string // commits of the two binaries; the current source if ""
 	args         []string
 	unwatched    bool
 	supervised   bool
-	by           string // which program gives the command
-	starts       string // what the command says of who started the old program
+	by           string // which binary runs the command
+	starts       string // expected output about which process started the old binary
 }
 
 func (c putBackCase) run(t *testing.T) {

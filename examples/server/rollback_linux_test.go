@@ -10,8 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// TestRollbackAgain: a program that was gone back to and died on trial is still there to
-// go back to, whoever has put the one from before back.
+// A rollback target that crashes on trial remains available for another rollback, whichever process restored the newer
+// binary.
 func TestRollbackAgain(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {

@@ -40,8 +40,8 @@ func some[T any](t *testing.T, n int, cells []T) []T {
 	return few
 }
 
-// seeded returns a generator that depends only on -server.seed and the name of the test.
-// The log of a failure says how to repeat it.
+// seeded returns a generator that depends only on -server.seed and the name of the test. A failed test logs how to
+// repeat it.
 func seeded(t *testing.T) *rand.Rand {
 	t.Helper()
 	t.Logf("to repeat, in the same tier: go test ./examples/server -server.seed=%d -run '^%s$'", *seed, t.Name())

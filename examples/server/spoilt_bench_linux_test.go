@@ -9,10 +9,9 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/spoil"
 )
 
-// BenchmarkPutBack takes the time from the death of a version that is no good until
-// the old one answers, by each method, and beside it, in the same run, from the
-// start of the old one alone until it answers. The pause of the supervisor is in
-// the first (ms/backoff), and taken off in the ratio.
+// BenchmarkPutBack measures the time from the crash of a faulty release until the old version responds, for each
+// restart method. The baseline is a plain start of the old version. The time includes the supervisor's delay
+// (ms/backoff), but the ratio does not.
 func BenchmarkPutBack(b *testing.B) {
 	for _, method := range []string{"exec", "hand-over", "exit"} {
 		b.Run(method, func(b *testing.B) {
@@ -23,7 +22,7 @@ func BenchmarkPutBack(b *testing.B) {
 			}
 			pause := backOff
 			if method == "hand-over" {
-				pause = 0 // nobody starts anything
+				pause = 0 // there is no supervisor
 			}
 			ms := func(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 / float64(b.N) }
 			b.ReportMetric(ms(back), "ms/put-back")
@@ -35,7 +34,7 @@ func BenchmarkPutBack(b *testing.B) {
 	}
 }
 
-// answers returns when the server has answered a request that was sent from now on.
+// answers waits until the server has answered a new request, and returns the time.
 func (h *hosted) answers() time.Time {
 	h.t.Helper()
 	for limit := time.Now().Add(patience); time.Now().Before(limit); time.Sleep(200 * time.Microsecond) {
@@ -47,7 +46,7 @@ func (h *hosted) answers() time.Time {
 	return time.Time{}
 }
 
-// bareStart is how long the old version takes from its start to its first answer.
+// bareStart returns how long the old version takes from its start to its first response.
 func bareStart(b *testing.B) time.Duration {
 	h := install(b, b.TempDir(), 0, 0)
 	h.serve() // once, so that its directory is made
@@ -66,8 +65,7 @@ func bareStart(b *testing.B) time.Duration {
 	return took
 }
 
-// putBack is how long nobody answers after the death of a version that ends at
-// once.
+// putBack returns the length of the outage after a release exits at startup.
 func putBack(b *testing.B, method string) time.Duration {
 	h := install(b, b.TempDir(), 0, 0)
 	h.args = []string{"--restart", method, "--start-limit", "1"}
@@ -86,10 +84,8 @@ func putBack(b *testing.B, method string) time.Duration {
 	return took
 }
 
-// BenchmarkBadSuccessor counts the requests that fail, each on a connection of its
-// own, while a successor that is no good comes and goes by hand-over. Of one that
-// never comes to accept connections there are none; one that does may take with it
-// what it has accepted.
+// BenchmarkBadSuccessor counts failed requests, each on a new connection, during a hand-over to a faulty release and
+// its rollback. None fail if the release never accepts connections. Otherwise it may lose those that it has accepted.
 func BenchmarkBadSuccessor(b *testing.B) {
 	for _, w := range []spoil.Way{spoil.EndsAtOnce, spoil.Hangs, spoil.Start, spoil.EndsLate, spoil.NeverReady} {
 		b.Run(string(w), func(b *testing.B) {

@@ -23,7 +23,7 @@ func (h *hosted) awaitClosed(c <-chan struct{}) {
 	}
 }
 
-// pidIn is the process that a line of the log tells of: "... pid=1".
+// pidIn returns the PID in a log line such as "... pid=1".
 func (h *hosted) pidIn(line string) int {
 	h.t.Helper()
 	_, rest, _ := strings.Cut(line, "pid=")
@@ -34,8 +34,7 @@ func (h *hosted) pidIn(line string) int {
 	return pid
 }
 
-// begin stages a version of 1.1.0 and starts it. It returns from where the log is
-// new.
+// begin stages a build of 1.1.0 and starts the run. It returns the index of the next log line.
 func (h *hosted) begin(w spoil.Way) (log int) {
 	h.t.Helper()
 	h.upload("system/upgrade/stage", packedAs(h.t, build{version: "1.1.0", spoilt: w}, 2, h.key, nil)).ok(h.t, http.StatusCreated)
@@ -44,8 +43,7 @@ func (h *hosted) begin(w spoil.Way) (log int) {
 	return log
 }
 
-// TestSpoiltKilled kills those who put a program back, or would: what comes of it
-// is the same.
+// Killing the process that is responsible for a rollback does not change the outcome.
 func TestSpoiltKilled(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
@@ -60,7 +58,7 @@ func TestSpoiltKilled(t *testing.T) {
 		spoilt  spoil.Way
 		confirm string
 		why     string
-		ends    string // of the processes that its supervisor started
+		ends    string // how the supervised processes exited
 		kill    func(h *hosted, s *supervisor, log int)
 	}
 	for _, c := range some(t, 1, []victim{
@@ -145,8 +143,8 @@ func (h *hosted) next(from int, text string) int {
 	return from
 }
 
-// TestRetry: a good version whose starts were ended from outside is put back; the
-// operator tries it again, and once it is confirmed it stays, whatever kills it.
+// A good release that is killed on every start is rolled back. The operator retries it, and once it is accepted, kills
+// no longer roll it back.
 func TestRetry(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
@@ -174,8 +172,8 @@ func TestRetry(t *testing.T) {
 	h.tidy()
 }
 
-// TestSupervisorGivesUp: a supervisor that gives up before the guard would act
-// leaves the count where it was; the next start by hand puts the old one back.
+// If the supervisor gives up before the guard acts, the count of starts is preserved, and the next manual start rolls
+// back.
 func TestSupervisorGivesUp(t *testing.T) {
 	t.Parallel()
 	h := install(t, t.TempDir(), os.Getuid(), os.Getgid())

@@ -15,14 +15,14 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// A way is how a new version is no good, and what is to be seen of that.
+// A way describes a faulty release and its expected symptoms.
 type way struct {
 	spoilt spoil.Way
-	format string // of the data of the new version; 1 if ""
+	format string // data format of the new version; 1 if ""
 	flags  []string
-	ends   []int  // exit status of each start of it that is counted; none if the guard ends it
-	why    string // it was put back, a regular expression
-	unused bool   // never comes to accept connections
+	ends   []int  // exit status of each counted start; none if the guard stops it
+	why    string // regular expression for the reason of the rollback
+	unused bool   // never accepts connections
 }
 
 const (
@@ -32,8 +32,7 @@ const (
 	poor  = `runs without cap_net_bind_service,cap_net_raw,cap_setfcap, which the previous binary had`
 )
 
-// ways are those of the matrix. Times are short where they are to be over, and
-// long where they must not be.
+// ways are the rows of the matrix. Timeouts are short where they should expire, and long elsewhere.
 var ways = []way{
 	{spoilt: spoil.EndsBeforeBoot, ends: []int{3, 3}, unused: true},
 	{spoilt: spoil.EndsAtOnce, ends: []int{3, 3}, unused: true},
@@ -50,7 +49,7 @@ var ways = []way{
 	{spoilt: spoil.Flaps, why: never + `|did not stay healthy for 1s`, flags: []string{"--confirm-timeout", "10s", "--min-healthy", "1s"}},
 }
 
-// name is that of its cells.
+// name returns the name of the case's subtests.
 func (w way) name() string {
 	if w.format != "" {
 		return string(w.spoilt) + " format " + w.format
@@ -58,10 +57,10 @@ func (w way) name() string {
 	return string(w.spoilt)
 }
 
-// spoils reports whether it leaves data that nobody can read.
+// spoils reports whether the fault corrupts the data.
 func (w way) spoils() bool { return w.spoilt == spoil.Corrupts || w.spoilt == spoil.CorruptsHangs }
 
-// reason is why it was put back, by this method.
+// reason returns the expected reason for the rollback under a restart method.
 func (w way) reason(method string) string {
 	switch {
 	case w.ends == nil:
@@ -72,7 +71,7 @@ func (w way) reason(method string) string {
 	return `exited 2 times within 1m0s of its start`
 }
 
-// arguments are those of a server that meets this way.
+// arguments returns the server's flags for this case.
 func (w way) arguments() []string {
 	args := []string{"--start-limit", "2", "--start-time", "1m", "--confirm-timeout", "10s"}
 	if w.why != late {
@@ -81,8 +80,7 @@ func (w way) arguments() []string {
 	return append(args, w.flags...)
 }
 
-// TestSpoilt: a new version that is no good, in each way and started by each
-// method, ends with the old one serving and on disk, and the run failed.
+// With each fault and each restart method, the run fails, and the old version ends up installed and serving.
 func TestSpoilt(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
@@ -108,7 +106,7 @@ func TestSpoilt(t *testing.T) {
 	}
 }
 
-// by is a cell of the matrix.
+// by runs the case with one restart method.
 func (w way) by(t *testing.T, method string) {
 	h := dressed(t, w.spoilt)
 	h.env = h.marked()
@@ -139,7 +137,8 @@ func (w way) by(t *testing.T, method string) {
 		t.Errorf("color is %q", got)
 	}
 	t.Logf("clients: %v", counted)
-	if (w.unused && method == "hand-over" || method != "exit" && w.ends == nil) && counted.failed > 0 { // it left, or never served
+	// It stopped gracefully, or never served.
+	if (w.unused && method == "hand-over" || method != "exit" && w.ends == nil) && counted.failed > 0 {
 		t.Errorf("clients: %v", counted)
 	}
 	if s != nil {
@@ -161,8 +160,8 @@ func (w way) by(t *testing.T, method string) {
 	}
 }
 
-// dressed installs a server whose program has what must not be lost: one of root,
-// or of a user where it is about what its file gives it.
+// dressed installs a server whose binary has attributes that must be preserved. It runs as root, or as an ordinary user
+// if the fault concerns file capabilities.
 func dressed(t testing.TB, w spoil.Way) *hosted {
 	t.Helper()
 	if w != spoil.NoCapabilities {
@@ -176,7 +175,7 @@ func dressed(t testing.TB, w spoil.Way) *hosted {
 	return h
 }
 
-// dress gives a program what must not be lost.
+// dress gives a binary attributes that an upgrade must preserve.
 func dress(t testing.TB, path string) {
 	t.Helper()
 	if err := os.Chown(path, 12345, 23456); err != nil {
@@ -188,8 +187,7 @@ func dress(t testing.TB, path string) {
 	sh(t, "setcap", "cap_net_bind_service,cap_net_raw+ep", path)
 }
 
-// failed returns the run once it has, and fails the test unless that was for this
-// reason.
+// failed waits until the run has failed, checks that the reason matches why, and returns the status.
 func (h *hosted) failed(log int, why string) upgrade.Status {
 	h.t.Helper()
 	h.await(log, "member.put-back: ")
@@ -203,8 +201,7 @@ func (h *hosted) failed(log int, why string) upgrade.Status {
 	return s
 }
 
-// back fails the test unless the programs are what they were, and nothing of the
-// upgrade is left but data that were set aside.
+// back checks that the binaries are unchanged, and that the upgrade has left nothing but the data that was set aside.
 func (h *hosted) back(before map[string]fileState, aside ...string) {
 	h.t.Helper()
 	h.holds("1.0.0")
@@ -217,7 +214,7 @@ func (h *hosted) back(before map[string]fileState, aside ...string) {
 			h.t.Errorf("%s is %+v, was %+v", name, is, was)
 		}
 	}
-	for name, is := range now { // a second name of what runs is no leftover
+	for name, is := range now { // a hard link to the running binary is not a leftover
 		if _, there := before[name]; !there && is.Inode != now["kvd"].Inode && is.Inode != now["kvctl"].Inode {
 			h.t.Errorf("%s is left: %+v", name, is)
 		}

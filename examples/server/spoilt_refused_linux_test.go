@@ -14,9 +14,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-// TestSpoiltRefused: what can be seen of a new program without letting it serve is
-// seen before anything is touched, and refused with the reason, however the server
-// would be started over.
+// Defects that show without serving are detected before anything changes, and refused with a reason, under every
+// restart method.
 func TestSpoiltRefused(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
@@ -59,7 +58,7 @@ func refusals(t *testing.T, args []string) {
 				g = h.do(http.MethodPost, "system/upgrade/run", nil)
 			}
 			e := g.refused(t, map[string]int{"run": http.StatusConflict, "stage": http.StatusUnprocessableEntity}[c.refused], "")
-			var seen struct{ Checks []struct{ Seen string } } // only there is what the program wrote
+			var seen struct{ Checks []struct{ Seen string } } // only the checks contain the binary's output
 			g.into(t, &seen)
 			for _, check := range seen.Checks {
 				e.Messages = append(e.Messages, check.Seen)
@@ -82,7 +81,7 @@ func refusals(t *testing.T, args []string) {
 	}
 }
 
-// half is the first half of a file.
+// half returns the first half of a file.
 func half(t testing.TB, path string) []byte {
 	t.Helper()
 	b, err := os.ReadFile(path)
@@ -92,7 +91,7 @@ func half(t testing.TB, path string) []byte {
 	return b[:len(b)/2]
 }
 
-// crashing is a program that does not come to main.
+// crashing builds a binary that crashes before main.
 func crashing(t testing.TB) (path string) {
 	t.Helper()
 	dir := t.TempDir()

@@ -10,8 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-// TestSpoiltSlowly: a version each of whose starts lasts, and none is well for long
-// enough before it ends, or is asked to by a supervisor that sees it, is put back.
+// A release is rolled back if each start outlasts StartTime, but exits or is stopped by its supervisor before it has
+// been healthy for long enough.
 func TestSpoiltSlowly(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
@@ -37,7 +37,7 @@ func TestSpoiltSlowly(t *testing.T) {
 				}
 				log = h.next(log, "serving:")
 				select {
-				case <-time.After(1500 * time.Millisecond): // not ready for so long
+				case <-time.After(1500 * time.Millisecond): // the supervisor's limit for becoming ready
 				case <-h.ended:
 				}
 				s.signal(os.Interrupt)

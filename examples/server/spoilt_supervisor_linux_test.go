@@ -13,25 +13,23 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-// A supervisor starts a server again whenever it ends, after a pause, until the
-// test ends or it gives up.
+// A supervisor restarts a server after a pause whenever it exits, until the test ends or it reaches its limit.
 type supervisor struct {
 	h       *hosted
 	backOff time.Duration
-	limit   int           // starts after the first, until it gives up; no limit if 0
-	gaveUp  chan struct{} // closed then
+	limit   int           // maximum number of restarts; 0 means no limit
+	gaveUp  chan struct{} // closed when the limit is reached
 
 	stopping chan struct{}
 	mu       sync.Mutex
-	cmd      *exec.Cmd // that runs, or ran last
-	ends     []string  // of the processes so far, in order
+	cmd      *exec.Cmd // the current or latest process
+	ends     []string  // how each process has exited, in order
 }
 
 // backOff is how long the supervisors of the tests wait before a start.
 const backOff = 50 * time.Millisecond
 
-// supervise starts what lies at the path of the program, as serve does, and again
-// whenever it ends.
+// supervise starts the installed binary, and restarts it whenever it exits.
 func (h *hosted) supervise(limit int) *supervisor {
 	t := h.t
 	t.Helper()
@@ -65,7 +63,7 @@ func (s *supervisor) launch(log *os.File) error {
 	return cmd.Start()
 }
 
-// watch is the life of the supervisor.
+// watch is the supervisor's main loop.
 func (s *supervisor) watch(log *os.File) {
 	defer close(s.h.ended)
 	defer log.Close()
@@ -90,21 +88,21 @@ func (s *supervisor) watch(log *os.File) {
 	}
 }
 
-// signal is sent to the process that runs.
+// signal sends sig to the current process.
 func (s *supervisor) signal(sig os.Signal) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.cmd.Process.Signal(sig)
 }
 
-// ended returns how the processes have ended so far.
+// ended returns how each process so far has exited.
 func (s *supervisor) ended() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.ends)
 }
 
-// stop ends the server for good.
+// stop stops the server without restarting it.
 func (s *supervisor) stop() {
 	close(s.stopping)
 	s.signal(os.Interrupt)
@@ -117,19 +115,19 @@ func (s *supervisor) stop() {
 	}
 }
 
-// A toll is what callers saw, each on a connection of its own.
+// A toll holds the results of requests that each used a new connection.
 type toll struct {
 	sent, failed int
-	first        string        // failure
-	gap          time.Duration // the longest without an answer
+	first        string        // the first error
+	gap          time.Duration // longest time without a response
 }
 
 func (c toll) String() string {
 	return fmt.Sprintf("%d sent, %d failed, %v without an answer (%s)", c.sent, c.failed, c.gap.Round(time.Millisecond), c.first)
 }
 
-// knock sends one request after another, as call does, and counts those that fail.
-// It leaves time for the other tests, unless it is to see the shortest gap.
+// knock sends requests continuously, and counts the failures. It pauses between them to spare other tests, unless it
+// has to measure the gap precisely.
 func (h *hosted) knock() (stop func() toll) {
 	pause := 10 * time.Millisecond
 	if tiertest.Runs(h.t, tiertest.Proof) {

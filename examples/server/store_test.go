@@ -62,7 +62,7 @@ func TestCompact(t *testing.T) {
 	}
 }
 
-// A store that was closed leaves the file alone: the next program may have it by now.
+// A closed store does not touch its file, which the next binary may already own.
 func TestCompactAfterClose(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "kv.log")
 	history := strings.Repeat(`{"key":"a","value":"b"}`+"\n", compactAbove+1)
@@ -78,7 +78,7 @@ func TestCompactAfterClose(t *testing.T) {
 	}
 }
 
-// What is left of a compaction and cannot be removed keeps no version from starting.
+// A leftover compaction file that cannot be removed does not prevent a start.
 func TestOpenBesideLeftover(t *testing.T) {
 	s := &server{dir: t.TempDir(), log: hclog.NewNullLogger()}
 	if err := os.MkdirAll(filepath.Join(s.dataPath()+".new", "x"), 0o700); err != nil {
@@ -90,7 +90,7 @@ func TestOpenBesideLeftover(t *testing.T) {
 	s.store.close()
 }
 
-// What a full disk left of a change under an earlier version is skipped; other damage is not.
+// A partial write that an earlier version left on a full disk is skipped. Other damage is an error.
 func TestTornChange(t *testing.T) {
 	const refused, taken = `{"key":"a","value":"é{\"key\":"}`, `{"key":"b","value":"2"}` + "\n"
 	path := filepath.Join(t.TempDir(), "kv.log")

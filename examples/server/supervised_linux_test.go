@@ -13,20 +13,18 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// A supervised is a server in a machine of its own, that somebody starts again when it
-// ends.
+// A supervised is a server in a container, with a supervisor that restarts it.
 type supervised struct {
 	*kvd
 	m           *systemdtest.Machine
 	start, stop string // commands; stop returns when the server has ended
-	forgive     string // command that has the supervisor forget the starts so far; "" if it counts none
+	forgive     string // command that resets the supervisor's count of starts, if it has one
 }
 
-// badWays are those in which the releases of an ordeal are no good.
+// badWays returns the faults to test under each supervisor.
 func badWays() []spoil.Way { return []spoil.Way{spoil.EndsAtOnce, spoil.Hangs, spoil.EndsClean} }
 
-// ordeal is what a server and its supervisor have to stand together after an upgrade to
-// 1.1.0: releases that are no good, and a stop while somebody is served.
+// ordeal tests a supervised server after its upgrade to 1.1.0, with faulty releases and with a stop during a request.
 func (s *supervised) ordeal(ways ...spoil.Way) {
 	s.t.Helper()
 	for n, way := range ways {
@@ -37,7 +35,7 @@ func (s *supervised) ordeal(ways ...spoil.Way) {
 	s.serving("1.1.0")
 }
 
-// judged is what check says of one prerequisite.
+// judged returns the result of the check id.
 func (s *supervised) judged(id string) upgrade.Check {
 	s.t.Helper()
 	r, err := s.client().Check(s.t.Context(), upgrade.CheckOptions{})
@@ -86,7 +84,7 @@ func (s *supervised) installs(version string, counter uint64) {
 	s.serving(version)
 }
 
-// putsBack tries a release that is no good.
+// putsBack installs a faulty release, and checks that it is rolled back.
 func (s *supervised) putsBack(bad build, counter uint64, want string) {
 	s.t.Helper()
 	s.putsBackArchive(string(bad.spoilt), packedAs(s.t, bad, counter, s.key, nil), want)
@@ -121,8 +119,7 @@ func (s *supervised) serving(version string) {
 	}
 }
 
-// stopsGracefully stops the server while half a request is there: the other half is
-// still taken, and answered.
+// stopsGracefully stops the server in the middle of a request body, and checks that the request still completes.
 func (s *supervised) stopsGracefully() {
 	s.t.Helper()
 	body, rest := io.Pipe()
@@ -147,7 +144,7 @@ func (s *supervised) stopsGracefully() {
 		}
 		stopped <- err
 	}()
-	for s.listens() { // until it was asked to end
+	for s.listens() { // wait until the shutdown has begun
 		time.Sleep(10 * time.Millisecond)
 	}
 	if _, err := rest.Write([]byte("whole")); err != nil {

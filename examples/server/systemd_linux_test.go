@@ -17,8 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// unitOfThePage is one of the units that docs/systemd.md shows, with further arguments
-// for the server.
+// unitOfThePage returns a unit from docs/systemd.md, with further arguments for the server.
 func unitOfThePage(t *testing.T, name, args string) string {
 	t.Helper()
 	unit := systemdtest.Unit(t, "../../docs/systemd.md", name)
@@ -41,7 +40,7 @@ func startUnit(t *testing.T, unit, args string) *installedUnit {
 	return startUnitOf(t, filepath.Join(built(t, "1.0.0"), "kvd"), unit, args)
 }
 
-// startUnitOf is startUnit of another program.
+// startUnitOf is like startUnit, but installs the given binary.
 func startUnitOf(t *testing.T, program, unit, args string) *installedUnit {
 	t.Helper()
 	if testing.Short() {
@@ -73,7 +72,7 @@ func startUnitOf(t *testing.T, program, unit, args string) *installedUnit {
 		forgive: "systemctl reset-failed " + unit}, unit}
 }
 
-// property is what systemd says of the unit.
+// property returns a systemd property of the unit.
 func (u *installedUnit) property(name string) string {
 	u.t.Helper()
 	return u.m.Must("systemctl show --property=" + name + " --value " + u.unit)
@@ -86,8 +85,7 @@ func (u *installedUnit) set(setting string) {
 	u.m.Must("mkdir -p " + dir + " && printf '[Service]\\n" + setting + "\\n' >" + dir + "/test.conf && systemctl daemon-reload")
 }
 
-// TestSystemdPolicy: check says of a unit that systemd would not start again what to
-// add to it, and that is enough.
+// For a unit that systemd would not restart, check suggests a setting, which is sufficient.
 func TestSystemdPolicy(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
@@ -119,7 +117,7 @@ func TestSystemdPolicy(t *testing.T) {
 	}
 }
 
-// TestSystemd: under a real systemd, with the units of the docs as they stand.
+// TestSystemd runs the documented units under a real systemd.
 func TestSystemd(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
@@ -170,9 +168,8 @@ func TestSystemdRollingRestart(t *testing.T) {
 	}
 }
 
-// TestSystemdEarlier: a server of an earlier commit hands over to the present program,
-// and that to the earlier one. Programs that come to nothing, before they serve or after
-// it, leave the one before serving; and whatever is left is systemd's own child.
+// An older library version hands over to the current one, and back. If a release fails, before or after it serves, the
+// previous binary keeps serving. The remaining process is always a child of systemd.
 func TestSystemdEarlier(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
@@ -216,10 +213,10 @@ func testSystemdEarlier(t *testing.T, commit string) {
 	}
 }
 
-// rollsBack goes back to the version that ran before.
+// rollsBack rolls back to the previous version.
 func (u *installedUnit) rollsBack(version, query string) {
 	u.t.Helper()
-	u.do(http.MethodDelete, "system/upgrade/stage", nil) // else another rollback is the same one
+	u.do(http.MethodDelete, "system/upgrade/stage", nil) // otherwise the next rollback would refer to the same run
 	u.do(http.MethodPost, "system/upgrade/rollback"+query, nil).ok(u.t, http.StatusAccepted)
 	if end := u.ends(); end.status != string(tracking.Finished) {
 		u.t.Fatalf("the rollback to %s: %+v", version, end)
@@ -227,8 +224,8 @@ func (u *installedUnit) rollsBack(version, query string) {
 	u.serving(version)
 }
 
-// ownsMain waits until systemd knows its main process for a child of its own. It says so
-// of each that is not.
+// ownsMain waits until systemd regards the unit's main process as its own child. systemd reports a main process that is
+// not.
 func (u *installedUnit) ownsMain() {
 	u.t.Helper()
 	for limit := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {

@@ -13,7 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-// unsupervised is the environment of a server that was started from a shell.
+// unsupervised returns env as it would be for a server started from a shell.
 func unsupervised(env []string) []string {
 	return slices.DeleteFunc(env, func(kv string) bool {
 		name, _, _ := strings.Cut(kv, "=")
@@ -21,8 +21,8 @@ func unsupervised(env []string) []string {
 	})
 }
 
-// alone installs a server that nobody starts again, and starts it: one that meets
-// this way. started is what that took.
+// alone installs and starts a server without a supervisor, set up for the fault next. It also returns how long the
+// start took.
 func alone(t *testing.T, next spoil.Way, args ...string) (h *hosted, started time.Duration) {
 	h = dressed(t, next)
 	h.env = unsupervised(h.marked())
@@ -32,8 +32,7 @@ func alone(t *testing.T, next spoil.Way, args ...string) (h *hosted, started tim
 	return h, time.Since(began)
 }
 
-// TestWatched: a new version that is no good, with nobody to start anything again,
-// ends with the old one serving and on disk.
+// Without a supervisor, a faulty release still ends with the old version installed and serving.
 func TestWatched(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
@@ -45,7 +44,7 @@ func TestWatched(t *testing.T) {
 		spoilt spoil.Way
 		flags  []string
 		why    string
-		inside bool // it is put back from within: the process goes on
+		inside bool // the release rolls itself back, so the process survives
 		unused bool // it has never accepted a client
 	}
 	for _, c := range some(t, 1, []meeting{
@@ -90,8 +89,8 @@ func TestWatched(t *testing.T) {
 	}
 }
 
-// TestWatchedEnds: once a version is confirmed nobody watches it, and its death is
-// its own; nor does anybody act when it is asked to end before.
+// The watchdog exits once a version is accepted, so a later crash causes no rollback. Nor does a requested stop during
+// the trial.
 func TestWatchedEnds(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
@@ -156,8 +155,8 @@ func TestWatchedEnds(t *testing.T) {
 	})
 }
 
-// TestWatchedPanic: a server that panics as it leaves is started again, though nobody else
-// starts anything. Tried often enough, the run fails, and it serves on.
+// A server that panics while stopping for an upgrade is restarted, even without a supervisor. After enough attempts the
+// run fails, and the server keeps serving.
 func TestWatchedPanic(t *testing.T) {
 	t.Parallel()
 	needsRoot(t, "setcap")

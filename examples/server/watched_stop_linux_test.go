@@ -8,8 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-// TestWatchedStopped: who stops a server and starts it at once, in whatever state an
-// upgrade is, has it serve again, and nobody else.
+// Stopping and immediately starting a server, in any state of an upgrade, results in exactly one serving process.
 func TestWatchedStopped(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
@@ -18,7 +17,7 @@ func TestWatchedStopped(t *testing.T) {
 	t.Parallel()
 	needsRoot(t, "setcap")
 	for _, state := range []struct {
-		name, line string // of the log, at which it is stopped
+		name, line string // the server is stopped when it logs line
 		spoilt     spoil.Way
 		minHealthy string
 	}{
@@ -37,7 +36,8 @@ func TestWatchedStopped(t *testing.T) {
 			if err := h.cmd.Process.Signal(syscall.SIGTERM); err != nil {
 				t.Fatal(err)
 			}
-			_, _ = h.cmd.Process.Wait()     // not for who else may write to its log; an error is that it has ended
+			// Does not wait for other writers of the log; an error means that it has exited.
+			_, _ = h.cmd.Process.Wait()
 			if state.spoilt != spoil.Good { // it would hang again
 				copyFile(t, built(t, "1.0.0")+"/kvd", h.program+".good")
 				if err := syscall.Rename(h.program+".good", h.program); err != nil {

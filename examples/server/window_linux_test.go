@@ -14,9 +14,9 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-// TestWaitsForTheDisk: between the last answer of the old program and the first of the new
-// one an upgrade waits for the disk three times at most: package upgrade/internal/run/turn
-// names them. The new program is in place for good, and its start counted, before it opens its data.
+// Between the last response of the old binary and the first of the new one, an upgrade waits for the disk at most three
+// times, as listed in package upgrade/internal/run/turn. The new binary is durably installed, and its start counted,
+// before it opens its data.
 func TestWaitsForTheDisk(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()

@@ -95,7 +95,7 @@ func (p peer) expect(op, number uint16) (from net.Addr) {
 	return from
 }
 
-// What is no request gets no answer, and a write request a refusal.
+// A datagram that is not a request is ignored, and a write request is refused.
 func TestReadOnly(t *testing.T) {
 	_, addr, _ := serving(t, map[string]string{"file": ""})
 	p := newPeer(t, addr)

@@ -32,7 +32,7 @@ const nobody = 65534
 // A tftpd is the server in a directory of the user nobody.
 type tftpd struct {
 	*servertest.Server
-	starts int // of the server, that serves has seen
+	starts int // number of starts that serves has seen
 }
 
 // install makes version 1.0.0 with its capability, a good release 1.1.0, and 1.2.0, which crashes.
@@ -66,7 +66,7 @@ func (s *tftpd) start(addr string) {
 	s.Start(cmd)
 }
 
-// serves wants the next program that begins to serve to be this version, as nobody and with one capability.
+// serves checks that the next binary to serve has this version, and runs as the user "nobody" with one capability.
 func (s *tftpd) serves(version string) {
 	s.Helper()
 	var starts [][]string

@@ -75,7 +75,7 @@ func TestAsSaved(t *testing.T) {
 	}
 }
 
-// What cannot be read says what it is instead, and the file.
+// The error for an unusable file names the file, and describes its actual content.
 func TestRefused(t *testing.T) {
 	cert, key := made(t)
 	good, goodKey := write(t, inPEM("CERTIFICATE", cert)), write(t, inPEM("PRIVATE KEY", key))

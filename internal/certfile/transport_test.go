@@ -12,8 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/certfile"
 )
 
-// A certificate that is renewed is believed from then on, and what is half written changes
-// nothing.
+// A renewed certificate is trusted at once, and a partially written file is ignored.
 func TestTransportReadsAgain(t *testing.T) {
 	srv := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	srv.Config.ErrorLog = log.New(io.Discard, "", 0)

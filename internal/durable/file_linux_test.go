@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// A file that was replaced lives until it is freed, and no longer.
+// A replaced file stays open until free is called.
 func TestFreeLater(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // which would close it too
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a garbage collection would also close the file
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
@@ -43,7 +43,7 @@ func TestFreeLater(t *testing.T) {
 	}
 }
 
-// Once a file is renamed, making that durable needs no descriptor: clients may have all.
+// Syncing after a rename needs no new descriptor, since clients may have used up all of them.
 func TestRenameSyncedWithoutDescriptors(t *testing.T) {
 	dir := t.TempDir()
 	var limit syscall.Rlimit

@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// names returns what lies in dir, in order.
+// names returns the sorted names in dir.
 func names(t *testing.T, dir string) []string {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
@@ -65,7 +65,7 @@ func TestWriteFileRelative(t *testing.T) {
 	}
 }
 
-// A link at the path is replaced: what it points to belongs to somebody else.
+// A symbolic link at the path is replaced, and its target is not modified.
 func TestWriteFileReplacesLink(t *testing.T) {
 	dir := t.TempDir()
 	other, path := filepath.Join(dir, "other"), filepath.Join(dir, "run.json")
@@ -92,7 +92,7 @@ func TestWriteFileError(t *testing.T) {
 		t.Errorf("directory missing: %v, want fs.ErrNotExist", err)
 	}
 
-	// The rename fails when everything before it went well.
+	// Only the last step, the rename, fails.
 	path := filepath.Join(dir, "run.json")
 	if err := os.MkdirAll(filepath.Join(path, "full"), 0o700); err != nil {
 		t.Fatal(err)

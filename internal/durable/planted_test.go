@@ -10,8 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/durable"
 )
 
-// What lies at the name of a new file, a link that somebody planted say, is neither
-// followed nor written over.
+// Create neither follows nor overwrites an existing name, such as a planted link.
 func TestCreateFollowsNothing(t *testing.T) {
 	dir := t.TempDir()
 	victim, name := filepath.Join(dir, "victim"), filepath.Join(dir, "name")

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// What is spare takes the place of the file, again and again.
+// The spare file can replace the file repeatedly.
 func TestWriteSpare(t *testing.T) {
 	dir := t.TempDir()
 	path, spare := filepath.Join(dir, "run.json"), filepath.Join(dir, "run.json.spare")
@@ -27,7 +27,7 @@ func TestWriteSpare(t *testing.T) {
 			t.Fatalf("read back %q, %v; want %q", got, err, want)
 		}
 		if runtime.GOOS != "linux" {
-			break // there is no other
+			break // the spare is used up
 		}
 		if info, err := os.Stat(spare); err != nil || info.Size() != 8 {
 			t.Fatalf("what is spare: %v, %v", info, err)
@@ -35,7 +35,7 @@ func TestWriteSpare(t *testing.T) {
 	}
 }
 
-// Where it cannot be used, nothing has changed.
+// An unusable spare file leaves everything unchanged.
 func TestWriteSpareRefuses(t *testing.T) {
 	for name, c := range map[string]struct {
 		make func(path, spare string) error

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// A file system whose directories cannot be synced needs no asking: /proc is one.
+// SyncDir succeeds on a file system that cannot sync directories, such as /proc.
 func TestSyncDirThatCannot(t *testing.T) {
 	d, err := os.Open("/proc")
 	if err != nil {

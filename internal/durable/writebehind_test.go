@@ -12,12 +12,12 @@ import (
 // A modelDisk is a file whose syncs take time by the clock of synctest.
 type modelDisk struct {
 	latency, perMiB time.Duration
-	stall           time.Duration // more for the first sync
+	stall           time.Duration // extra duration of the first sync
 	failAt          int           // number of the one sync that fails
 
 	dirty   atomic.Int64
 	syncs   int
-	largest int64 // bytes of one sync
+	largest int64 // most bytes written by one sync
 }
 
 func (d *modelDisk) Write(p []byte) (int, error) {
@@ -36,7 +36,7 @@ func (d *modelDisk) Sync() error {
 	return nil
 }
 
-// fillWith writes on after an error, and returns that of the last Sync alone.
+// fillWith writes mib MiB, ignoring write errors, and returns the error of the final Sync.
 func fillWith(b *WriteBehind, mib int) error {
 	chunk := make([]byte, 128<<10)
 	for range 8 * mib {
@@ -45,7 +45,7 @@ func fillWith(b *WriteBehind, mib int) error {
 	return b.Sync()
 }
 
-// Nobody else finds much in the queue of the disk, and the file takes little longer for it.
+// The disk's queue stays short for other writers, and writing the file takes only slightly longer.
 func TestWriteBehindFitsTheDisk(t *testing.T) {
 	const mib, ms = 200, time.Millisecond
 	for name, c := range map[string]struct {
@@ -73,7 +73,7 @@ func TestWriteBehindFitsTheDisk(t *testing.T) {
 	}
 }
 
-// The kernel tells of lost pages once. Whichever sync hears of it, the file is no good.
+// The kernel reports a write-back error only once. The file must fail whichever sync receives it.
 func TestWriteBehindKeepsAnError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		good := &modelDisk{}

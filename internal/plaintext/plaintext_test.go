@@ -53,7 +53,7 @@ func TestTrace(t *testing.T) {
 	}
 }
 
-// What does not show is named, and what shows is not.
+// Fault reports invisible problems, and ignores visible ones.
 func TestFault(t *testing.T) {
 	const text = "a text\nof two \"lines\"\n"
 	for name, saved := range texttest.Saved(t, text) {

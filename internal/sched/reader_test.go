@@ -17,7 +17,7 @@ func TestYieldingKeepsTheBytes(t *testing.T) {
 	}
 }
 
-// How long the loop works after each turn of the others, both in milliseconds.
+// The length of each time slice depends on the duration of the preceding yield. Times are in milliseconds.
 func TestYieldingSharesTheTime(t *testing.T) {
 	for name, c := range map[string]struct{ turns, slices []int }{
 		"idle host":       {[]int{0, 0, 0}, []int{1, 1, 1}},

@@ -32,7 +32,7 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// play starts the test binary in a role, after a line of the shell.
+// play runs a shell line, and then the test binary in the named role.
 func play(t *testing.T, name, line string) string {
 	t.Helper()
 	self, err := os.Executable()
@@ -101,8 +101,8 @@ func variables() {
 	fmt.Println(Without(Environ(), role, "PWD", "SHLVL", "_"))
 }
 
-// The library finds its variables whatever the application does. They reach the next program
-// only as the library has set them anew.
+// The library can read its variables even if the application removes them. The next binary inherits only those that the
+// library has set again.
 func TestOwnVariables(t *testing.T) {
 	want := "once old\n[RENEWED=new OWN=yes]\n[RENEWED=new]"
 	if got := play(t, "variables", "export TAKEN=once RENEWED=old"); got != want {

@@ -39,7 +39,7 @@ func TestSince(t *testing.T) {
 	}
 }
 
-// Outside a bubble, times have a monotonic reading and a zone.
+// Outside a synctest bubble, times have a monotonic reading and a zone.
 func TestNoStepChangesNothing(t *testing.T) {
 	clock := New(nil)
 	for _, stamp := range []time.Time{{}, time.Now(), time.Now().Add(-time.Hour).In(time.FixedZone("", 3600))} {

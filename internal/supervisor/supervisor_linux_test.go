@@ -13,7 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/subprocess"
 )
 
-// variable makes the test binary say who waits for it.
+// variable makes the test binary print its supervisor.
 const variable = "SUPERVISOR_TEST_OF"
 
 func TestMain(m *testing.M) {
@@ -25,8 +25,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// A supervisor is seen behind a script that waits for the server, and behind an init
-// process of its own; a script that somebody else has started is no supervisor.
+// A supervisor is detected behind a script that waits for the server, and behind an init process. A script that no
+// supervisor has started does not count.
 func TestOf(t *testing.T) {
 	self, err := os.Executable()
 	if err != nil {
@@ -42,7 +42,7 @@ func TestOf(t *testing.T) {
 		t.Run(tt.parents, func(t *testing.T) {
 			dir, line := t.TempDir(), self
 			parents := strings.Fields(tt.parents)
-			for _, name := range slices.Backward(parents) { // each a script that waits, by its name
+			for _, name := range slices.Backward(parents) { // each is a waiting script with that name
 				path := filepath.Join(dir, name)
 				if err := os.WriteFile(path, []byte("#!/bin/sh\n"+line+"\nexit 0\n"), 0o755); err != nil {
 					t.Fatal(err)

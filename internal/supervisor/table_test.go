@@ -2,7 +2,8 @@ package supervisor
 
 import "testing"
 
-// Who waits for process 50, on systems where the tests do not run as well.
+// TestTable finds the supervisor of process 50 in fake process tables, which also covers systems where the tests do not
+// run.
 func TestTable(t *testing.T) {
 	type all = map[int]process
 	// Each is name, parent, group, session, terminal.

@@ -30,7 +30,7 @@ import (
 const v0, v1, v2, v3, v4 = "1.0.0", "1.1.0", "1.2.0", "1.3.0", "1.4.0"
 
 var (
-	made     string // the directory of the program, its archives and the key
+	made     string // the directory of the binary, its archives and the key
 	postgres *localpg.Server
 )
 

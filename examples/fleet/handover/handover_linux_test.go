@@ -99,7 +99,7 @@ func TestIdleConnectionHoldsNoOldProcess(t *testing.T) {
 	s.noEvent("member.cut")
 }
 
-// Whatever ends an old process early, the transcript and the webhook say what it has cut.
+// Whatever stops an old process early, the transcript and the webhook report the aborted work.
 func TestCutWorkIsReported(t *testing.T) {
 	t.Parallel()
 	send := func(signal syscall.Signal, jobs int) func(app, *session) {
@@ -307,7 +307,7 @@ func TestCrashInBakeTime(t *testing.T) {
 	s.alive(first)
 }
 
-// put-back takes an old process of the previous binary neither for the server nor for one that stands by.
+// put-back does not mistake an old process of the previous binary for the server or for a standby.
 func TestPutBack(t *testing.T) {
 	s := begin(t)
 	first := s.open(v0)
@@ -316,11 +316,11 @@ func TestPutBack(t *testing.T) {
 	s.Must(syscall.Kill(s.open(v1).pid, syscall.SIGSTOP))
 	s.run(0, "put-back", "--yes", "--program", s.Path("app"))
 	s.awaitServing(v0)
-	s.install(0, v2) // the old process, of the same file, is no second server
+	s.install(0, v2) // an old process of the same binary does not count as a second server
 	s.alive(first)
 }
 
-// Without a hand-over, a long job holds up the restart. The member says so meanwhile.
+// Without a hand-over, a long job delays the restart, and the member reports that meanwhile.
 func TestStatusAnswersDuringStop(t *testing.T) {
 	s := begin(t, "exec", "a.job")
 	s.awaitEvent("began a")

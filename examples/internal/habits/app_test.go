@@ -21,7 +21,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-// made is the directory of the programs, their archives and the key.
+// made is the directory of the binaries, their archives and the key.
 var made string
 
 func TestMain(m *testing.M) {
@@ -36,8 +36,8 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// build makes the program 1.0.0, a good release 1.1.0 and a bad release 1.2.0. That crashes, and
-// the watchdog rolls it back. In the proof tier it is never ready instead, and rolls itself back.
+// build creates version 1.0.0, a good release 1.1.0 and a bad release 1.2.0. The bad one crashes, and the watchdog
+// rolls it back. In the proof tier it is never ready instead, and rolls itself back.
 var build = sync.OnceValues(func() (*linktest.Program, error) {
 	program, err := linktest.Link(".", nil, "main.version", "main.flaw")
 	if err != nil {
@@ -55,10 +55,10 @@ var build = sync.OnceValues(func() (*linktest.Program, error) {
 // An app is one installed server. A habit may change its fields before it is started.
 type app struct {
 	*servertest.Server
-	name   string   // of the binary
+	name   string   // file name of the binary
 	home   string   // where it is started; Dir if ""
-	script string   // that starts it, as "$@"
-	env    []string // of the server only, besides HABIT, ADDR and SECRET
+	script string   // shell script that starts the server as "$@"
+	env    []string // environment of the server only, besides HABIT, ADDR and SECRET
 
 	handOver bool // it restarts by hand-over
 
@@ -83,7 +83,7 @@ func (s *app) install() {
 	s.Must(program.Write(s.Path(s.name), map[string]string{"main.version": "1.0.0"}))
 }
 
-// start starts the server from a shell, so that nobody starts it again.
+// start starts the server from a shell, without a supervisor.
 func (s *app) start(habit string) {
 	cmd := s.Command("sh", "-c", "umask 027; "+s.script, "sh", s.Path(s.name), "--password=b\xfcro")
 	if s.home != "" {

@@ -29,21 +29,22 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// A life is that of a server with one habit: it is started, checked and upgraded. Then it gets
-// a release that is no good, and is put back.
+// A life is the test case for one habit. The server is started, checked and upgraded. It then gets a faulty release,
+// and rolls back.
 type life struct {
 	name    string
-	habit   string                     // of the program; the name if ""
-	setup   func(s *app)               // before the program is installed
-	root    bool                       // it is started as root, and its files belong to nobody
+	habit   string                     // value of HABIT; defaults to the name
+	setup   func(s *app)               // runs before the binary is installed
+	root    bool                       // start as root, with files owned by the user "nobody"
 	warns   string                     // the one check that warns
 	may     bool                       // that check may also pass
 	before  func(s *app)               // runs before the upgrade
 	between func(s *app, first answer) // runs between the upgrade and the bad release
-	then    func(s *app, all []answer) // of the first program, the upgraded one, and the one put back
-	own     func(s *start)             // takes out what differs from start to start
+	then    func(s *app, all []answer) // checks the answers at first, after the upgrade and after the rollback
+	own     func(s *start)             // removes the values that differ between starts
 
-	alone string // two such servers cannot run at once: a hand-over fails harmlessly, and its output has this text
+	// alone is set if two such servers cannot run at once. A hand-over must then fail harmlessly, with this text.
+	alone string
 }
 
 var lives = []life{
@@ -145,8 +146,8 @@ var lives = []life{
 	{name: "has a log pipe", setup: func(s *app) { s.script = `mkfifo pipe; cat pipe & exec "$@" >pipe 2>&1` }},
 }
 
-// Whatever habit a server has, it serves after an upgrade and after a release that is no good,
-// and each of its programs starts as the first one did. That holds for restarts by exec and by hand-over.
+// With any habit, a server serves after an upgrade and after a rollback, and each binary starts in the same state as
+// the first. That holds for restarts by exec and by hand-over.
 func TestHabits(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
@@ -216,8 +217,8 @@ func (l life) live(s *app) {
 	}
 }
 
-// During a trial the checks do not name the watcher. Without one, the operator's put-back starts
-// the old program as it was started at first.
+// During a trial, the checks do not report the watchdog. Without a watchdog, put-back starts the previous binary as it
+// was originally started.
 func TestPutBackByOperator(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
@@ -260,7 +261,7 @@ func serves(s *app, version string) answer {
 	return a
 }
 
-// refused wants an upgrade to be refused for a reason, with the server serving on.
+// refused checks that an upgrade is refused for reason, and that the server keeps serving.
 func refused(s *app, reason string) {
 	s.Helper()
 	if out := s.upgrade(upgradecmd.CodeRefused, "check"); !strings.Contains(out, reason) {
@@ -296,7 +297,7 @@ func without(prefix string) func(*start) {
 	}
 }
 
-// notified plays the part of systemd, and wants to hear that each program is ready.
+// notified imitates systemd, and checks that each binary reports its readiness.
 func notified(s *app) {
 	path := filepath.Join(filepath.Dir(s.Dir), "notify")
 	c, err := net.ListenPacket("unixgram", path)

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Each program says what it was given, and what another was given does not show.
+// Each binary prints its own values, with no remains of another's.
 func TestWrite(t *testing.T) {
 	dir := t.TempDir()
 	source := filepath.Join(dir, "main.go")
@@ -29,7 +29,7 @@ func main() { os.Stdout.WriteString(a + "|" + b) }
 		t.Error("a variable that does not exist was found")
 	}
 	again := *p
-	again.text = nil // as where files have another format
+	again.text = nil // as on a system without ELF
 	long := "a text that has exactly 32 bytes"
 	for _, c := range []struct {
 		p          *Program

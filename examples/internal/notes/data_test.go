@@ -13,7 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// After a put-back the copy is the operator's choice, also by the command that goes back.
+// After a local rollback, the operator can still choose to restore the data copy, also with the rollback command.
 func TestCopyAfterPutBack(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
@@ -31,7 +31,7 @@ func TestCopyAfterPutBack(t *testing.T) {
 	s.ends(upgradecmd.CodeRefused, []string{"put-back", "--restore-data", "--yes", "--program", s.program()}, "already")
 }
 
-// Lack of room is found before anything stops. A copy that fails all the same is no fault of the release.
+// A lack of free space is detected before anything stops. If the copy still fails, the release is not blamed.
 func TestCopyCannotBeMade(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
@@ -53,7 +53,7 @@ func TestCopyCannotBeMade(t *testing.T) {
 	s.serves("1.1.0 1")
 }
 
-// put-back says so if the old version refuses the data, and names the cure.
+// If the old version rejects the data, put-back reports that and suggests a fix.
 func TestPutBackIsRefusedByTheData(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()

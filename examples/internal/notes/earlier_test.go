@@ -13,12 +13,12 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// earlier is the program with the library of the first release that has package datacopy.
+// earlier returns a binary built with the first library version that has package datacopy.
 func earlier(t *testing.T) string {
 	return committest.BuildWith(t, made, committest.Second, "main.go")
 }
 
-// A released program that is put back removes the copy that it knows of. There is another.
+// After a rollback, an older library version removes the data copy that it knows of. Another copy remains.
 func TestReleasedProgramIsPutBack(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for name, c := range map[string]struct{ data, hooks, serves string }{
@@ -44,8 +44,8 @@ func TestReleasedProgramIsPutBack(t *testing.T) {
 	}
 }
 
-// The program that leaves restores the data, so that a released one gets them too. If that fails,
-// the newer one has its own data again, and the copy is still there.
+// The outgoing binary restores the data, so that this also works for older library versions. If the rollback fails, the
+// newer binary gets its own data back, and the copy still exists.
 func TestRestoreForReleasedProgram(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
@@ -70,7 +70,8 @@ func TestRestoreForReleasedProgram(t *testing.T) {
 	}
 }
 
-// A released program on trial removes the copies of all others, and does not start if it cannot make its own.
+// On trial, an older library version removes the copies of all other versions, and does not start if it cannot make its
+// own.
 func TestUpgradeToReleasedProgram(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()

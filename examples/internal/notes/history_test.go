@@ -21,27 +21,28 @@ var (
 	seeds = flag.Uint64("notes.histories", 4, "how many histories are drawn")
 )
 
-// A history is what has happened to one server so far.
+// A history is a model of the events on one server so far.
 type history struct {
 	*operator
 	*rand.Rand
 	minor, schema int             // of the latest release
 	runs          string          // the version that has answered last
 	schemas       map[string]int  // by version
-	kept          string          // the version that has to be reachable; "" if none has to
+	kept          string          // the version to which a rollback must be possible, if any
 	acknowledged  map[string]bool // notes that have to be on the disk; true if the server has to show them
-	mayRestore    bool            // in this step the operator was asked, or was told, that a copy replaces the data
+	mayRestore    bool            // in this step, the operator confirmed or was notified that a copy replaces the data
 }
 
-// Whatever happens, the screens lead to a server that can read its data, and no note that it has
-// acknowledged leaves the disk unless the operator was asked about the file that had it.
+// After any sequence of events, following the printed advice leads to a server that can read its data. No acknowledged
+// note is deleted unless the operator confirmed the removal of its file.
 func TestHistories(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for seed := *first; seed < *first+*seeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			hooks := []string{"", "check", "format", "check format"}[seed%4]
-			data := []string{"notes.db", ".", "link.db"}[seed%3] // "." has the program and the directory for upgrades
+			// "." also contains the binary and the upgrade directory.
+			data := []string{"notes.db", ".", "link.db"}[seed%3]
 			h := &history{operator: newOperator(t, data, hooks), Rand: rand.New(rand.NewPCG(seed, 0)),
 				schema: 1, schemas: map[string]int{"1.0.0": 1}, acknowledged: map[string]bool{}}
 			h.Must(os.Symlink("../disk.db", h.Path("link.db")))
@@ -61,7 +62,7 @@ func TestHistories(t *testing.T) {
 	}
 }
 
-// hold brings the server to serve, by nothing but what is named to the operator, and finds all notes.
+// hold gets the server to serve, using only the printed advice, and checks that all notes exist.
 func (h *history) hold() {
 	h.Helper()
 	var shown []string
@@ -119,11 +120,11 @@ func (h *history) upgrade() {
 	h.kept = h.runs
 }
 
-// fail tries a release that is no good. One that serves stores a note meanwhile.
+// fail installs a faulty release. If that release serves, it stores a note meanwhile.
 func (h *history) fail() {
 	flaw := []string{"crashes", "hangs", "unready"}[h.IntN(3)]
 	archive := h.release(flaw)
-	h.mayRestore = true // by itself, if the hooks say so
+	h.mayRestore = true // automatically, if the hooks require it
 	if flaw == "crashes" {
 		h.ends(upgradecmd.CodeFailed, []string{"--yes", archive}, " data the data ")
 		return
@@ -140,10 +141,10 @@ func (h *history) fail() {
 	h.Await("the run has ended", func() bool { return h.answers() && h.status().Status == "failed" })
 }
 
-// rollback goes back, with the copy of the data if the screen names that.
+// rollback rolls back, and restores the data copy if the output suggests that.
 func (h *history) rollback() {
 	if status := h.status(); status.Run != nil && status.Run.Kind == "rollback" && status.Status == "finished" {
-		h.unstage() // else that is the rollback which is meant
+		h.unstage() // otherwise the command would refer to the earlier rollback
 	}
 	screen, code := h.run("rollback", "--yes", "--watch")
 	if code != 0 && h.named(screen, "rollback", "--restore-data") != nil {
@@ -158,7 +159,7 @@ func (h *history) rollback() {
 	}
 }
 
-// die lets the program that was accepted crash at each start, until the operator has gone back.
+// die makes the accepted binary crash at every start, until the operator has rolled back.
 func (h *history) die() {
 	if h.kept == "" {
 		return
@@ -187,7 +188,7 @@ func (h *history) killedRestart() {
 
 func (h *history) unstage() { h.run("unstage", "--yes") }
 
-// commit is the operator's yes to the removal of what it has named before.
+// commit runs the commit command, and confirms the removal of the files that it lists.
 func (h *history) commit() {
 	question, _ := h.run("commit")
 	aside := h.status().Members[0].Data.Aside

@@ -28,7 +28,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// made is the directory of the programs, their archives and the key.
+// made is the directory of the binaries, their archives and the key.
 var made string
 
 func TestMain(m *testing.M) {
@@ -43,7 +43,7 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// today is the program as it is built now. It is also the operator's tool.
+// today returns a binary built from the current source. It also runs the operator's commands.
 var today = sync.OnceValues(func() (string, error) {
 	path := filepath.Join(made, "tool")
 	build := exec.Command("go", "build", "-buildvcs=false", "-ldflags", "-s -w", "-o", path, ".")
@@ -57,7 +57,7 @@ var today = sync.OnceValues(func() (string, error) {
 type operator struct {
 	*servertest.Server
 	hooks string
-	notes int // that were offered to the server
+	notes int // number of notes sent to the server
 }
 
 // newOperator returns the operator of a server whose data are called data in its working directory.
@@ -76,19 +76,19 @@ func (s *operator) program() string { return s.Path("notes") }
 
 func versionOf(minor int) string { return fmt.Sprintf("1.%d.0", minor) }
 
-// write writes program to path as a version.
+// write copies a binary to path, and stamps it with a version.
 func (s *operator) write(path, program string, minor int) {
 	text, err := os.ReadFile(program)
 	s.Must(err)
 	s.WriteFile(path, bytes.Replace(text, []byte(stamp), fmt.Appendf(nil, "<version %-7s>", versionOf(minor)), 1), 0o755)
 }
 
-// describe says which schema a version reads, and what is wrong with it.
+// describe configures the schema and the flaw of a version.
 func (s *operator) describe(version string, schema int, flaw string) {
 	hosttest.WriteFile(s, s.Path("../releases"), version, fmt.Sprint(schema, " ", flaw))
 }
 
-// install starts program as version 1.0.0.
+// install installs a binary as version 1.0.0, and starts it.
 func (s *operator) install(program string) {
 	s.write(s.program(), program, 0)
 	s.describe("1.0.0", 1, "")
@@ -97,7 +97,7 @@ func (s *operator) install(program string) {
 
 var packing sync.Mutex
 
-// archive returns the signed release of program as a version.
+// archive returns a signed release of a binary with the given minor version.
 func (s *operator) archive(program string, minor int) string {
 	packing.Lock()
 	defer packing.Unlock()
@@ -169,7 +169,7 @@ func (s *operator) add() string {
 	return strconv.Itoa(s.notes)
 }
 
-// serves makes sure which version answers, and with which notes.
+// serves checks the version and the notes that the server returns.
 func (s *operator) serves(want string) {
 	s.Helper()
 	s.answers()
@@ -182,7 +182,7 @@ func (s *operator) serves(want string) {
 	}
 }
 
-// run gives a command of the operator, and returns what it has written and its exit code.
+// run runs an upgrade command, and returns its output and exit code.
 func (s *operator) run(args ...string) (string, int) {
 	s.Helper()
 	out, code := s.Begin(s.Upgrade(args...))()
@@ -192,7 +192,7 @@ func (s *operator) run(args ...string) (string, int) {
 	return out, code
 }
 
-// ends is run for a command that has to end with code, and to say each of texts.
+// ends runs an upgrade command, which must exit with code and print each of texts.
 func (s *operator) ends(code int, args []string, texts ...string) string {
 	s.Helper()
 	out, got := s.run(args...)
@@ -218,7 +218,7 @@ func (s *operator) status() (status api.Status) {
 	return status
 }
 
-// named returns the words of the command on a screen that has all of these words; nil if there is none.
+// named returns the command suggested in screen that contains all of words, or nil if there is none.
 func (s *operator) named(screen string, words ...string) []string {
 	commands := regexp.MustCompile(`(?m)upgrade ((?:put-back|rollback)[^#\n]*)`)
 	for _, m := range commands.FindAllStringSubmatch(screen, -1) {
@@ -230,7 +230,7 @@ func (s *operator) named(screen string, words ...string) []string {
 	return nil
 }
 
-// follow gives the command that a screen names, and says yes.
+// follow runs and confirms a command that screen suggests.
 func (s *operator) follow(screen string, words ...string) (string, int) {
 	s.Helper()
 	command := s.named(screen, words...)
@@ -239,7 +239,7 @@ func (s *operator) follow(screen string, words ...string) (string, int) {
 		s.Fatalf("no command with %q is named in:\n%s", words, screen)
 	case command[0] == "rollback":
 		command = append(command, "--watch")
-	case !slices.Contains(command, "--program"): // the log of the server means its own program
+	case !slices.Contains(command, "--program"): // advice in the server's log refers to the server's own binary
 		command = append(command, "--program", s.program())
 	}
 	return s.run(append(command, "--yes")...)

@@ -16,8 +16,8 @@ import (
 )
 
 var (
-	made string // the directory of the programs, their archives and the key
-	tool string // the program that runs the operator's commands; build sets it
+	made string // the directory of the binaries, their archives and the key
+	tool string // the binary that runs the operator's commands; set by build
 )
 
 func TestMain(m *testing.M) {
@@ -56,7 +56,7 @@ var build = sync.OnceValues(func() (*linktest.Program, error) {
 // An app is version 1.0.0 of one recipe, without a supervisor.
 type app struct {
 	*servertest.Server
-	cmd *exec.Cmd // that has started it
+	cmd *exec.Cmd // the command that started the server
 }
 
 func start(t *testing.T, recipe string, env ...string) *app {

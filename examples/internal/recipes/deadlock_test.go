@@ -69,7 +69,7 @@ func TestPutBackWithoutEngine(t *testing.T) {
 	}
 	s.prints("rollback --yes --watch --endpoint "+endpoint, upgradecmd.CodeUnknown, "is not running", "put-back")
 	out := s.prints("put-back --yes --program app --endpoint "+endpoint, 0, "1.1.0 is kept as")
-	var pid int // of the new server, which is in a session of its own
+	var pid int // PID of the new server, which has its own session
 	_, rest, _ := strings.Cut(out, "put back 1.0.0, process ")
 	_, err = fmt.Sscanf(rest, "%d", &pid)
 	s.Must(err)

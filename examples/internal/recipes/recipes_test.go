@@ -63,7 +63,7 @@ func versionIn(r io.Reader) (string, error) {
 
 var protocols = map[string][]protocol{"udp": {overUDP}, "tcp": {overTCP}, "framework": {overHTTP}, "httpserver": {overUDP, overHTTP}}
 
-// ask sends a query in each protocol of a recipe. The function that it returns wants version to answer.
+// ask sends a query in each protocol of a recipe. The returned function checks which version answers.
 func (s *app) ask(recipe string) (answeredBy func(version string)) {
 	var receivers []func() (string, error)
 	for _, p := range protocols[recipe] {
@@ -79,7 +79,7 @@ func (s *app) ask(recipe string) (answeredBy func(version string)) {
 	}
 }
 
-// load has clients ask all the time, until the function that it returns is called. None may fail.
+// load sends queries continuously until stop is called. None may fail.
 func (s *app) load(recipe string) (stop func()) {
 	var clients []func() servertest.Traffic
 	for _, p := range protocols[recipe] {
@@ -96,8 +96,8 @@ func (s *app) load(recipe string) (stop func()) {
 	}
 }
 
-// No query is lost in an upgrade, in the automatic rollback of a release that never gets ready, and in
-// an operator's rollback. What arrives when the stops have closed the sockets is for the next program.
+// No query is lost in an upgrade, in the automatic rollback of a release that is never ready, or in a manual rollback.
+// Queries that arrive after the stop functions have closed the sockets reach the next binary.
 func TestNothingIsLost(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for recipe := range protocols {
@@ -126,18 +126,18 @@ func TestNothingIsLost(t *testing.T) {
 	}
 }
 
-// What a release has not read when it crashes or fails is answered by the program that comes back.
+// Queries that a release has not read when it crashes or fails are answered after the rollback.
 func TestReleaseEnds(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for _, c := range []struct{ recipe, release, at string }{
 		{"udp", crashes, "crashes"},
 		{"tcp", fails, "closes its database"},
-		{"framework", fails, "closes its database"}, // it ends without an error, but unasked
+		{"framework", fails, "closes its database"}, // exits unexpectedly, but without an error
 	} {
 		t.Run(c.recipe, func(t *testing.T) {
 			s := start(t, c.recipe)
 			finish := s.upgradeUntil(c.release, c.release+" "+c.at)
-			time.Sleep(500 * time.Millisecond) // in which the watcher would let go of a closed socket
+			time.Sleep(500 * time.Millisecond) // long enough for the watchdog to release a closed socket
 			late := s.ask(c.recipe)
 			finish(upgradecmd.CodeFailed)
 			late("1.0.0")
@@ -145,7 +145,7 @@ func TestReleaseEnds(t *testing.T) {
 	}
 }
 
-// If the new program cannot be installed after the stops, the old one starts again, with its sockets.
+// If the new binary cannot be installed after the stop functions have run, the old one restarts with its sockets.
 func TestRestartFailsAfterTheStops(t *testing.T) {
 	s := start(t, "tcp")
 	finish := s.upgradeUntil(good, "1.0.0 closes its database")
@@ -155,7 +155,7 @@ func TestRestartFailsAfterTheStops(t *testing.T) {
 	late("1.0.0")
 }
 
-// A client that never stops talking fails no upgrade, and is served again by the next program.
+// A client that never stops sending does not fail the upgrade, and is served again by the next binary.
 func TestBusyClient(t *testing.T) {
 	s := start(t, "tcp")
 	c, err := net.Dial("tcp", s.Addr)
@@ -179,7 +179,8 @@ func TestWorker(t *testing.T) {
 	finish(0)
 }
 
-// At SIGTERM the stops run, and the process ends well. On trial that is no failure: the watcher ends too.
+// On SIGTERM the stop functions run, and the process exits cleanly. That does not fail a trial, and the watchdog exits
+// too.
 func TestSIGTERM(t *testing.T) {
 	for _, recipe := range []string{"udp", "framework"} {
 		t.Run(recipe, func(t *testing.T) {
@@ -196,7 +197,7 @@ func TestSIGTERM(t *testing.T) {
 	}
 }
 
-// Below a root that drops errors, the commands keep their exit codes.
+// The commands keep their exit codes under a root command that discards errors.
 func TestExitCodesUnderAFramework(t *testing.T) {
 	s := start(t, "framework")
 	for line, code := range map[string]int{

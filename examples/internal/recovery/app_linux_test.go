@@ -113,7 +113,7 @@ func (s app) servesInPlaceOf(version string, gone int) (pid int) {
 	return pid
 }
 
-// fault has the server commit the named fault.
+// fault triggers the named fault in the server.
 func (s app) fault(name string) {
 	s.Helper()
 	client := http.Client{Timeout: s.Timeout, Transport: &http.Transport{DisableKeepAlives: true}}

@@ -45,7 +45,7 @@ func TestDescriptorLeak(t *testing.T) {
 	})
 }
 
-// A limit is one of a control group. v1 and v2 name its file in each version.
+// A limit is a resource limit of a cgroup. v1 and v2 name its file in each cgroup version.
 type limit struct{ controller, v1, v2, value string }
 
 var limits = map[string]limit{

@@ -21,14 +21,14 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// released stands for the program with the library of a released commit, whose version is 1.0.0.
+// released names the binary built with an older library version. Its own version is 1.0.0.
 const released = "released"
 
-// programs are what members run.
+// programs holds what the members can run.
 type programs struct {
 	today    *linktest.Program
 	released []byte
-	flags    []string // of every member
+	flags    []string // passed to every member
 }
 
 // A cluster consists of real processes. The ID of a member begins with v if it has a vote; v1 begins the cluster.
@@ -85,7 +85,7 @@ func (s *cluster) join(id, version string) {
 	s.await(id+" has caught up", func() bool { return s.ask(id, "/member?id="+id) != "" })
 }
 
-// make has whoever leads make the member id a voter, a non-voter or the leader.
+// make asks the leader to make member id a voter, a non-voter or the leader.
 func (s *cluster) make(id, role string) {
 	s.await(id+" is "+role, func() bool {
 		return slices.ContainsFunc(s.ids, func(at string) bool {
@@ -118,13 +118,13 @@ func (s *cluster) await(what string, ok func() bool) {
 	}
 }
 
-// order runs an upgrade command of today's binary on the machine of v1.
+// order runs an upgrade command with the current binary on the machine of v1.
 func (s *cluster) order(line string) string {
 	s.Helper()
 	return s.Expect(s.Upgrade(strings.Fields(line)...))(0)
 }
 
-// stage packs and stages a program, which has that version.
+// stage packs and stages a binary that has the given version.
 func (s *cluster) stage(program, version string) {
 	binary := filepath.Join(s.Root, version)
 	s.install(binary, program)

@@ -48,7 +48,7 @@ func (s *cluster) expect(what, got, pattern string) {
 	}
 }
 
-// oneAtATime matches grants of which none is beside another turn.
+// oneAtATime matches a list of grants in which no turns overlap.
 const oneAtATime = `(, \w+)+$`
 
 func releasedTakesPart(t *testing.T, p programs) {
@@ -89,7 +89,7 @@ func releasedJoins(t *testing.T, p programs) {
 	s.allRun("1.1.0")
 }
 
-// leads has a released program join, and take the run over.
+// leads adds a member with an older library version, and makes it take over the run as the leader.
 func (s *cluster) leads(id string) {
 	s.join(id, released)
 	s.make(id, "leader")
@@ -111,7 +111,8 @@ func releasedInherits(t *testing.T, p programs) {
 	}
 }
 
-// It ends the run at the first failure, whatever the budget. Those that are on trial then go back by themselves.
+// An older leader ends the run at the first failure, regardless of the failure budget. Members on trial then roll back
+// automatically.
 func releasedInheritsBadRelease(t *testing.T, p programs) {
 	p.flags = []string{"-confirm=15s"} // the test waits until that has expired
 	s := inWave(t, p, "--max-failures 3")

@@ -13,8 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// start goes through all that a server asks, and returns what went wrong, in
-// order.
+// start calls all hooks as a server would, and returns the failures in order.
 func start(t *testing.T, way Way) (wrong []string) {
 	t.Helper()
 	p, err := New(string(way), func(string, ...any) {})
@@ -29,7 +28,7 @@ func start(t *testing.T, way Way) (wrong []string) {
 	ended := false
 	p.exit = func(code int) { ended = code == status }
 	ctx, cancel := context.WithCancel(t.Context())
-	cancel() // nothing hangs
+	cancel() // so that no hook hangs
 	data := filepath.Join(t.TempDir(), "data")
 	good := bytes.Repeat([]byte("good data\n"), 5000)
 	if err := os.WriteFile(data, good, 0o600); err != nil {
@@ -69,7 +68,7 @@ func start(t *testing.T, way Way) (wrong []string) {
 	return wrong
 }
 
-// Every way goes wrong where it is said to, and nowhere else.
+// Each fault takes effect at its documented stage, and at no other.
 func TestWays(t *testing.T) {
 	want := map[Way][]string{
 		Good:           nil,
@@ -81,7 +80,7 @@ func TestWays(t *testing.T) {
 		Corrupts:       {"opened ends", "data spoilt"},
 		CorruptsHangs:  {"opened fails", "data spoilt"},
 		Start:          {"serving fails"},
-		EndsLate:       nil, // it is late
+		EndsLate:       nil, // exits only after a delay
 		NeverReady:     {"ready fails", "ready again fails"},
 		Flaps:          {"ready again fails"},
 		NoCatchUp:      nil, // Apply does not return
@@ -90,7 +89,7 @@ func TestWays(t *testing.T) {
 	}
 	for way := range ways {
 		if way == NoCapabilities {
-			continue // in processes of their own only
+			continue // needs a separate process
 		}
 		if got := start(t, way); !slices.Equal(got, want[way]) {
 			t.Errorf("%q: %q, want %q", way, got, want[way])

@@ -13,7 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// Every user may look, administrators alone do more, and strangers nothing.
+// Every user may read the status, only the administrator may do more, and unauthenticated callers may do nothing.
 func TestMay(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "users"), []byte("admin:a\nguest:g\n"), 0o600); err != nil {

@@ -11,8 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// Who is in the wrong directory is told which one was looked at, and how to name
-// another.
+// Without a data directory, the error names the directory that was tried, and how to choose another.
 func TestConnectWithoutData(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "kvd-data")
 	_, err := Connect(dir, "KVD_DATA")(t.Context(), upgradecmd.Target{})
@@ -40,7 +39,7 @@ func TestAnnounceOnAFullDisk(t *testing.T) {
 		if err := Announce(dir, trust, "https://127.0.0.1:1"); err != nil {
 			t.Fatal(err)
 		}
-		for _, name := range []string{"server.crt.new", "url.new"} { // what a full disk refuses
+		for _, name := range []string{"server.crt.new", "url.new"} { // block the writes, as a full disk would
 			if err := os.MkdirAll(filepath.Join(dir, name), 0o700); err != nil {
 				t.Fatal(err)
 			}

@@ -19,7 +19,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// alone is what a server alone needs, with all of it in dir.
+// alone returns the configuration of a standalone server that stores everything in dir.
 func alone(t *testing.T, dir string) upgrade.Config {
 	t.Helper()
 	program := filepath.Join(dir, "kvd")
@@ -44,8 +44,7 @@ func alone(t *testing.T, dir string) upgrade.Config {
 	}
 }
 
-// Users may read the metrics, and nobody else; a webhook that could never work is refused
-// at the start.
+// Only authenticated users may read the metrics. An invalid webhook is rejected at startup.
 func TestMonitoring(t *testing.T) {
 	dir := t.TempDir()
 	accounts, err := Open(dir)

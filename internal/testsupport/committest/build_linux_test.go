@@ -10,7 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-// Whoever asks for a program gets the same one, which is that of the commit.
+// All callers get the same binary, built from the requested commit.
 func TestBuild(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {

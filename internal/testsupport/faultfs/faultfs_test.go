@@ -11,7 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/durable"
 )
 
-// replace is the classic: new file, synced, renamed over the old one.
+// replace writes a new file and renames it over the old one, with optional syncs.
 func replace(fs durable.FS, dir string, syncFile, syncDir bool) error {
 	f, err := fs.Create(filepath.Join(dir, "temp"))
 	if err != nil {
@@ -71,8 +71,7 @@ func TestShortWrite(t *testing.T) {
 	}
 }
 
-// TestCrashes says which mistakes the model sees: it is the proof of the proofs
-// that rest on it.
+// TestCrashes checks that the power-loss model detects missing syncs, which other tests rely on.
 func TestCrashes(t *testing.T) {
 	for _, c := range []struct {
 		name              string

@@ -11,11 +11,9 @@ import (
 
 const module = "github.com/leaderlast/leaderlast"
 
-// A home is a machine of a user: directories outside the checkout, and an
-// environment in which the go command finds the commit that is checked out here
-// where the project is published. What others have published comes from the module
-// cache of this machine, as far as it is there. Nothing outside dir is changed but
-// the build cache.
+// A home simulates a user's machine. It has directories outside the checkout, and an environment in which the go
+// command resolves the project's public path to the checked-out commit. Dependencies come from this machine's module
+// cache where possible. Outside dir, only the build cache is changed.
 type home struct {
 	t   testing.TB
 	dir string
@@ -31,7 +29,7 @@ func newHome(t testing.TB) *home {
 	}
 	h.run(".", "git", "clone", "--quiet", "--bare", strings.TrimSpace(string(checkout)), "origin")
 	h.run("origin", "git", "update-ref", "refs/heads/published", "HEAD")
-	h.run("origin", "git", "symbolic-ref", "HEAD", "refs/heads/published") // it may have been no branch
+	h.run("origin", "git", "symbolic-ref", "HEAD", "refs/heads/published") // the checkout may have a detached HEAD
 
 	n, _ := strconv.Atoi(os.Getenv("GIT_CONFIG_COUNT")) // there may be settings already
 	i := strconv.Itoa(n)
@@ -46,7 +44,7 @@ func newHome(t testing.TB) *home {
 	return h
 }
 
-// in is the same machine for a subtest.
+// in returns a copy of h for a subtest.
 func (h *home) in(t testing.TB) *home { return &home{t, h.dir, h.env} }
 
 // run runs a command in a directory below dir, and returns what it prints. It must
@@ -92,7 +90,7 @@ func (h *home) read(name string) string {
 	return string(b)
 }
 
-// skip ends the test, unless nothing may be skipped here.
+// skip skips the test, or fails it if skipping is forbidden.
 func skip(t testing.TB, why string) {
 	t.Helper()
 	if os.Getenv("LEADERLAST_NOSKIP") != "" {

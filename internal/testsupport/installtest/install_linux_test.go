@@ -20,7 +20,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// The program of a user who has one server, and of one who has a cluster.
+// The source of a user's standalone server, and of a cluster member.
 const (
 	alone = `package main
 
@@ -70,8 +70,7 @@ func TestInstall(t *testing.T) {
 		h.run("clustered", "go", "mod", "init", "example.com/clustered")
 		h.build("clustered", "mine leaderlast:member:m1")
 	})
-	// While it was five modules, users needed the lines that the example had.
-	// CHANGELOG.md says which of them to delete.
+	// When the project had five modules, users copied the example's go.mod lines. CHANGELOG.md lists those to delete.
 	t.Run("cluster of five modules", func(t *testing.T) {
 		h := h.in(t)
 		mod := h.run("origin", "git", "show", committest.First+":examples/raftserver/go.mod")
@@ -95,18 +94,18 @@ func TestInstall(t *testing.T) {
 	})
 }
 
-// build gets the project for the program in dir by go get, and runs it.
+// build adds the project to the module in dir with go get, and builds and runs the module.
 func (h *home) build(dir, want string) {
 	h.t.Helper()
 	h.run(dir, "go", "get", module)
 	h.run(dir, "go", "mod", "tidy")
-	h.run(dir, "go", "build", "-trimpath", "-o", "mine", ".") // with what the build cache has
+	h.run(dir, "go", "build", "-trimpath", "-o", "mine", ".") // reuses the build cache
 	if got := h.run(dir, "./mine"); got != want {
 		h.t.Errorf("it prints %q, want %q", got, want)
 	}
 }
 
-// demos shows those of the installed examples where there is no source of theirs.
+// demos runs the demos of the installed examples, outside their source.
 func (h *home) demos() {
 	h.t.Helper()
 	for _, name := range []string{"server", "raftserver"} {
@@ -127,8 +126,7 @@ func (h *home) demos() {
 	h.run("alone", "go", "mod", "verify") // the source is still what was downloaded
 }
 
-// upgrades has the installed server replace itself, under the name that it has, by
-// its own commands.
+// upgrades upgrades the installed server with its own commands, under its installed name.
 func (h *home) upgrades() {
 	t := h.t
 	t.Helper()

@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// A machine has a first process of its own, and of this machine its programs and what was
-// bound; it ends with that process.
+// A machine has its own init process, this machine's binaries and the bound directories. It stops when init exits.
 func TestStart(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "word"), []byte("hello\n"), 0o644); err != nil {
@@ -20,7 +19,7 @@ func TestStart(t *testing.T) {
 	if out, err := m.Run("exit 3"); err == nil {
 		t.Errorf("a command that fails: %q, no error", out)
 	}
-	m.Run("kill -KILL -1") // all but the first
+	m.Run("kill -KILL -1") // all processes except init
 	select {
 	case <-m.Ended():
 		t.Error("it ended with a process that is not its first")

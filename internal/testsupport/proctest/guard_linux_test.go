@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// roleVariable makes a process of this test binary one of those that tests start.
+// roleVariable makes the test binary act as a child process of a test.
 const roleVariable = "PROCTEST_ROLE"
 
 func TestMain(m *testing.M) {
@@ -24,12 +24,12 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// play is a process that says its role, and stays until its standard input ends.
+// play prints the role of this process, and waits until its standard input is closed.
 func play(role string) {
 	switch role {
 	case "server":
 		start("watcher", os.Environ())
-		start("probe", nil) // as that of an upgrade, without the variable
+		start("probe", nil) // like an upgrade's probe, without the variable
 		os.Setenv(roleVariable, "replaced")
 		panic(syscall.Exec("/proc/self/exe", os.Args, os.Environ()))
 	case "predecessor":
@@ -51,7 +51,7 @@ func start(role string, env []string) {
 	}
 }
 
-// TestServers is one that hangs when it has started servers.
+// TestServers is a helper process that starts servers and then hangs.
 func TestServers(t *testing.T) {
 	if os.Getenv("PROCTEST_HANGS") == "" {
 		t.Skip("for TestGuard")
@@ -61,7 +61,7 @@ func TestServers(t *testing.T) {
 	io.Copy(io.Discard, os.Stdin)
 }
 
-// However a test binary ends, nothing that it has started stays.
+// No descendant survives the test binary, however that exits.
 func TestGuard(t *testing.T) {
 	for name, end := range map[string]func(p *os.Process){
 		"killed":      func(p *os.Process) { p.Kill() },
@@ -75,21 +75,20 @@ func TestGuard(t *testing.T) {
 				limit = time.Second
 			}
 			for !ends(t, limit, 4, end) {
-				limit *= 2 // it was over before all had been started
+				limit *= 2 // it timed out before all processes had started
 			}
 		})
 	}
 }
 
-// Nor does what is just being started.
+// Processes that are still starting are killed too.
 func TestGuardWhileTheyStart(t *testing.T) {
 	for n := range 4 {
 		ends(t, time.Minute, n, func(p *os.Process) { p.Kill() })
 	}
 }
 
-// ends runs TestServers until n of its processes have spoken, and reports whether all
-// four were there.
+// ends runs TestServers until n of its processes have printed their role, and reports whether all four had started.
 func ends(t *testing.T, limit time.Duration, n int, end func(*os.Process)) bool {
 	roles, said, err := os.Pipe()
 	if err != nil {
@@ -100,7 +99,7 @@ func ends(t *testing.T, limit time.Duration, n int, end func(*os.Process)) bool 
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer life.Close() // ends those that are left
+	defer life.Close() // stops any remaining processes
 	cmd := exec.Command("/proc/self/exe", "-test.run=^TestServers$", "-test.timeout="+limit.String())
 	cmd.Env = append(os.Environ(), Variable+"=", "PROCTEST_HANGS=1")
 	cmd.Stdin, cmd.ExtraFiles = in, []*os.File{said}
@@ -125,7 +124,7 @@ func ends(t *testing.T, limit time.Duration, n int, end func(*os.Process)) bool 
 	end(cmd.Process)
 	cmd.Wait()
 	roles.SetReadDeadline(time.Now().Add(20 * time.Second))
-	if rest, err := io.ReadAll(roles); err != nil { // it ends with the last process that has it
+	if rest, err := io.ReadAll(roles); err != nil { // EOF comes when the last process has exited
 		t.Fatalf("of %q some are left: %q, %v", there, rest, err)
 	}
 	slices.Sort(there)

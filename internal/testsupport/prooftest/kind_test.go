@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// A reason is of one kind, whoever gives it: exit status and HTTP status follow from that.
-// Each refusal says what to do.
+// Each reason always has the same kind, which determines the exit status and the HTTP status. Each refusal has a
+// remedy.
 func TestEachReasonHasOneKind(t *testing.T) {
 	kinds := map[string]string{}
 	set := token.NewFileSet()
@@ -28,7 +28,7 @@ func TestEachReasonHasOneKind(t *testing.T) {
 		}
 		return ""
 	}
-	// Where the remedy is found after the cause. The reference product says "Not Found", and no more.
+	// These files add the remedy later, or must respond with only "Not Found", as the reference product does.
 	later := []string{"noreply.go", "cmd_check.go", "told.go", "views.go"}
 	look := func(n ast.Node) bool {
 		c, ok := n.(*ast.CompositeLit)
@@ -54,7 +54,7 @@ func TestEachReasonHasOneKind(t *testing.T) {
 			t.Errorf("%s: it does not say what to do", set.Position(c.Pos()))
 		}
 		if kind == "" || reason == "" || !ast.IsExported(reason) || !ast.IsExported(kind) && !strings.HasPrefix(kind, "kind") {
-			return true // told by whoever was asked
+			return true // forwarded from the party that was asked
 		}
 		if other := kinds[reason]; other != "" && other != kind {
 			t.Errorf("%s: %s is %s here, and %s elsewhere", set.Position(c.Pos()), reason, kind, other)

@@ -1,5 +1,5 @@
-// Package prooftest holds docs/proofs.md to the tests that it names, and the README
-// and SECURITY.md to that page.
+// Package prooftest checks docs/proofs.md against the tests that it names, and the README and SECURITY.md against that
+// page.
 package prooftest
 
 import (
@@ -89,7 +89,7 @@ func testsIn(t *testing.T, dir string) map[string]bool {
 	return all
 }
 
-// What the README promises, and whom SECURITY.md names, has a row each.
+// Each promise in the README and each adversary in SECURITY.md has a row.
 func TestEveryPromiseHasARow(t *testing.T) {
 	page := read(t, "docs/proofs.md")
 	_, promises, _ := strings.Cut(read(t, "README.md"), "\n## What it promises\n")

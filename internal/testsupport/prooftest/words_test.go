@@ -10,9 +10,8 @@ import (
 	"testing"
 )
 
-// Every refusal of the engine, and every wait that it puts on record, is made with a
-// reason by name, a sentence, and what to do next. One of them may be set later in the
-// same function.
+// Every refusal and recorded wait of the engine has a named reason, a message and a next step. One of them may be set
+// later in the same function.
 func TestRefusalsAndWaitsSayWhatToDo(t *testing.T) {
 	need := map[string][]string{"Refusal": {"Kind", "Reason", "Message", "Remedy"}, "Waiting": {"Reason", "Message", "Do"}}
 	made := map[string]int{}
@@ -62,7 +61,8 @@ func TestRefusalsAndWaitsSayWhatToDo(t *testing.T) {
 		switch {
 		case err != nil:
 			return err
-		case d.IsDir() && (d.Name() == "httpapi" || d.Name() == "upgradecmd"): // what they refuse are malformed requests, and words of a command line
+		case d.IsDir() && (d.Name() == "httpapi" || d.Name() == "upgradecmd"):
+			// These only refuse malformed requests and command lines.
 			return filepath.SkipDir
 		case !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go"):
 			return nil

@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// A lister writes down what a program can use, a line for each fact.
+// A lister describes the public API, with one line per fact.
 type lister struct {
-	names map[*types.TypeName]string // of our public types: the one name that each is written by
+	names map[*types.TypeName]string // the canonical name of each of our public types
 	lines map[string]bool
 }
 
-// list returns the surface of packages. A type that has several names, because it
-// moved and left an alias behind, is written by the one that kept knows it by.
+// list returns the public API of packages. A type with several names, because it moved and left an alias, gets the name
+// that kept uses.
 func list(packages []*types.Package, kept []string) map[string]bool {
 	l := lister{names: map[*types.TypeName]string{}, lines: map[string]bool{}}
 	known := map[string]bool{}
@@ -103,8 +103,7 @@ func (l lister) field(s *types.Struct, i int) string {
 	return text
 }
 
-// text writes t so that types which are the same read the same: without names of
-// parameters, and with one name for each type.
+// text formats t canonically: without parameter names, and with one name for each type.
 func (l lister) text(t types.Type) string {
 	switch t := types.Unalias(t).(type) {
 	case *types.Basic:
@@ -169,7 +168,7 @@ func join(n int, between string, text func(int) string) string {
 	return strings.Join(all, between)
 }
 
-// qualified is the name of o with the path of its package, ours without the module.
+// qualified returns the name of o with its package path, omitting this module's prefix.
 func qualified(o types.Object) string {
 	if o.Pkg() == nil {
 		return o.Name()

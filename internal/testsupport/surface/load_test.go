@@ -16,9 +16,8 @@ import (
 
 const module = "github.com/leaderlast/leaderlast"
 
-// load returns the public packages of the module in dir, as they are on Linux:
-// there they have all that they have anywhere. It takes the types from what the
-// go command compiles for the other tests anyway.
+// load returns the public packages of the module in dir, as built for Linux, where their API is complete. It reads the
+// export data that the go command has already compiled for the other tests.
 func load(dir string) ([]*types.Package, error) {
 	cmd := exec.Command("go", "list", "-buildvcs=false", "-export", "-deps", "-json=ImportPath,Name,Dir,Export", "./...")
 	cmd.Dir = dir
@@ -42,8 +41,7 @@ func load(dir string) ([]*types.Package, error) {
 		if !isOurs(p.ImportPath) {
 			continue
 		}
-		// The go command repeats a result that it remembers unless a file has changed
-		// that the test itself has looked at.
+		// Reading the directory makes go test discard its cached result when the package changes.
 		if _, err := os.ReadDir(p.Dir); err != nil {
 			return nil, err
 		}

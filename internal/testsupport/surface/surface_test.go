@@ -13,12 +13,11 @@ var update = flag.Bool("update", false, "add what is new to the list of the publ
 
 const golden = "testdata/surface.txt"
 
-// TestSurface holds the tree to every line of the list. New lines are free until
-// they are added to it, and nothing takes one away again.
+// TestSurface checks that the API still has every line of the recorded list. New API may change until it is added to
+// the list, and lines are never removed.
 //
-// An interface is one line with all its methods: hosts implement ours, and one
-// method more breaks them as one less does. As in Go's own promise, struct
-// literals without field names and comparing structs are not covered.
+// An interface is one line with all its methods, because applications implement ours, and adding a method breaks them
+// too. As in Go's compatibility promise, unkeyed struct literals and struct comparisons are not covered.
 func TestSurface(t *testing.T) {
 	data, err := os.ReadFile(golden)
 	if err != nil {

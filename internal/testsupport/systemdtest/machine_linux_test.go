@@ -9,7 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-// A unit runs, reads what was bound, and can be spoken to.
+// A unit runs, can read the bound directories, and is reachable.
 func TestBoot(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	dir := t.TempDir()
@@ -39,8 +39,7 @@ ExecStart=/bin/cat /srv/test/word
 	}
 }
 
-// Machines that run side by side have nothing to do with each other's units, though these
-// have one name.
+// Concurrent machines do not affect each other's units, even with the same unit name.
 func TestBootApart(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	const unit = `printf '[Service]
@@ -56,5 +55,5 @@ ExecStart=/bin/sleep 1000
 			t.Errorf("systemd cannot kill what is in its own group: %s", log)
 		}
 	}
-	b.Must("kill -0 " + pid) // the other one's goes on
+	b.Must("kill -0 " + pid) // the other machine's unit keeps running
 }
