@@ -82,12 +82,12 @@ func child(b *testing.B, name, dir string) measured {
 
 // compare runs both jobs in turn, seven times each, and reports the medians and
 // their ratio.
-func compare(b *testing.B, what, ours, than, yardstick string, prepare func(b *testing.B) (dir string)) {
+func compare(b *testing.B, what, ours, than, baseline string, prepare func(b *testing.B) (dir string)) {
 	for b.Loop() {
 		var a, y []measured
 		for range 7 {
 			a = append(a, child(b, ours, prepare(b)))
-			y = append(y, child(b, yardstick, prepare(b)))
+			y = append(y, child(b, baseline, prepare(b)))
 		}
 		byTime := func(x, y measured) int { return int(x.Elapsed - y.Elapsed) }
 		slices.SortFunc(a, byTime)

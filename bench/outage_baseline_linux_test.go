@@ -49,7 +49,7 @@ func TestStopFreesAddress(t *testing.T) {
 	freeport.Release(l)
 	k := &kit{addr: l.Addr().String()}
 	for range 5 {
-		y := &yardstick{kit: k, job: "outage-tableflip", dir: t.TempDir()}
+		y := &baselineServer{kit: k, job: "outage-tableflip", dir: t.TempDir()}
 		_, err := y.start(t.Context(), false)
 		if err == nil {
 			err = y.restart(t.Context())

@@ -27,12 +27,12 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// A yardstick is a key-value server to compare upgrades with. It restarts on a signal, in a way that depends on its
+// A baselineServer is a key-value server to compare upgrades with. It restarts on a signal, in a way that depends on its
 // job:
 //   - "outage-exec" calls exec without keeping its listener, so connections are dropped or refused.
 //   - "outage-tableflip" hands its listener over to a new process with tableflip.
 //   - "outage-beside" does the same with package restart, and is the subject of that comparison.
-type yardstick struct {
+type baselineServer struct {
 	caller
 	kit   *kit
 	job   string
@@ -45,7 +45,7 @@ type yardstick struct {
 type plainConfig struct{ Addr, Cert, Key string }
 
 // start starts the process, and returns how long it took until it answered.
-func (y *yardstick) start(ctx context.Context, h2 bool) (time.Duration, error) {
+func (y *baselineServer) start(ctx context.Context, h2 bool) (time.Duration, error) {
 	c := plainConfig{Addr: y.kit.addr}
 	y.url = "http://"
 	if h2 {
@@ -77,10 +77,10 @@ func (y *yardstick) start(ctx context.Context, h2 bool) (time.Duration, error) {
 }
 
 // mark returns an environment entry that all processes of this server have.
-func (y *yardstick) mark() string { return childEnv + "=" + y.job + ":" + y.dir }
+func (y *baselineServer) mark() string { return childEnv + "=" + y.job + ":" + y.dir }
 
 // await waits for a response with a new boot ID.
-func (y *yardstick) await(ctx context.Context) error {
+func (y *baselineServer) await(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	client := (shape{fresh: true}).client(y.kit.roots)
@@ -102,7 +102,7 @@ func (y *yardstick) await(ctx context.Context) error {
 }
 
 // restart restarts the server, and waits until it responds and no old process is left.
-func (y *yardstick) restart(ctx context.Context) error {
+func (y *baselineServer) restart(ctx context.Context) error {
 	for _, p := range proctest.Marked(y.mark()) {
 		if err := p.Signal(syscall.SIGHUP); err != nil {
 			return err
@@ -115,7 +115,7 @@ func (y *yardstick) restart(ctx context.Context) error {
 	return err
 }
 
-func (y *yardstick) stop() {
+func (y *baselineServer) stop() {
 	if y.ended == nil {
 		return
 	}
@@ -168,8 +168,8 @@ func (s *plainServer) serve(l net.Listener) error {
 	return s.Serve(l)
 }
 
-// untilAsked serves l until hup receives a signal, and then returns the path of the binary.
-func (s *plainServer) untilAsked(hup <-chan os.Signal, l net.Listener) (self string, err error) {
+// serveUntilHangUp serves l until hup receives a signal, and then returns the path of the binary.
+func (s *plainServer) serveUntilHangUp(hup <-chan os.Signal, l net.Listener) (self string, err error) {
 	failed := make(chan error, 1)
 	go func() { failed <- s.serve(l) }()
 	select {
@@ -192,7 +192,7 @@ func servePlain(dir string) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	self, err := s.untilAsked(hup, l)
+	self, err := s.serveUntilHangUp(hup, l)
 	if err != nil {
 		return 0, err
 	}
@@ -260,7 +260,7 @@ func serveBeside(dir string) (time.Duration, error) {
 	if err := sockets.Ready(); err != nil {
 		return 0, err
 	}
-	self, err := s.untilAsked(hup, l)
+	self, err := s.serveUntilHangUp(hup, l)
 	if err != nil {
 		return 0, err
 	}

@@ -42,10 +42,10 @@ type kit struct {
 	roots *x509.CertPool
 }
 
-func (k *kit) program(version string) string { return filepath.Join(k.dir, version) }
-func (k *kit) cert() string                  { return filepath.Join(k.dir, "server.crt") }
-func (k *kit) certKey() string               { return filepath.Join(k.dir, "server.key") }
-func (k *kit) public() string                { return filepath.Join(k.dir, "release.pub") }
+func (k *kit) binary(version string) string { return filepath.Join(k.dir, version) }
+func (k *kit) cert() string                 { return filepath.Join(k.dir, "server.crt") }
+func (k *kit) certKey() string              { return filepath.Join(k.dir, "server.key") }
+func (k *kit) public() string               { return filepath.Join(k.dir, "release.pub") }
 
 func newKit(b *testing.B) *kit {
 	b.Helper()
@@ -55,7 +55,7 @@ func newKit(b *testing.B) *kit {
 	for _, version := range versions {
 		for name, pkg := range map[string]string{"kvd": "./examples/server", "kvctl": "./examples/server/kvctl"} {
 			cmd := exec.CommandContext(b.Context(), "go", "build", "-buildvcs=false", "-ldflags", "-s -w -X main.version="+version,
-				"-o", filepath.Join(k.program(version), name), pkg)
+				"-o", filepath.Join(k.binary(version), name), pkg)
 			cmd.Dir = ".."
 			if out, err := cmd.CombinedOutput(); err != nil {
 				b.Fatalf("build %s: %v\n%s", name, err, out)
@@ -112,7 +112,7 @@ func (k *kit) pack(path, version string, counter uint64) error {
 	c := archive.PackConfig{Manifest: archive.Manifest{Product: "kvd", Version: version, Counter: counter}, Stored: true}
 	for _, name := range []string{"kvd", "kvctl"} {
 		c.Files = append(c.Files, archive.PackFile{
-			Name: "bin/" + runtime.GOOS + "/" + runtime.GOARCH + "/" + name, Path: filepath.Join(k.program(version), name),
+			Name: "bin/" + runtime.GOOS + "/" + runtime.GOARCH + "/" + name, Path: filepath.Join(k.binary(version), name),
 		})
 	}
 	var unsigned bytes.Buffer
@@ -141,7 +141,7 @@ type kvd struct {
 // install puts the first version into dir.
 func (k *kit) install(dir string, h2 bool, restart string) (*kvd, error) {
 	for _, name := range []string{"kvd", "kvctl"} {
-		f, err := os.Open(filepath.Join(k.program(versions[0]), name))
+		f, err := os.Open(filepath.Join(k.binary(versions[0]), name))
 		if err != nil {
 			return nil, err
 		}
@@ -182,7 +182,7 @@ func (v *kvd) start(ctx context.Context) (time.Duration, error) {
 	v.ended = ended
 	go func() { defer close(ended); cmd.Wait() }()
 	for {
-		if v.look() == nil {
+		if v.discover() == nil {
 			return time.Since(begun), v.connect()
 		}
 		select {
@@ -198,8 +198,8 @@ func (v *kvd) start(ctx context.Context) (time.Duration, error) {
 	}
 }
 
-// look finds the server through the files in its data directory, and sends it one request.
-func (v *kvd) look() error {
+// discover finds the server through the files in its data directory, and sends it one request.
+func (v *kvd) discover() error {
 	url, err := os.ReadFile(filepath.Join(v.data(), "url"))
 	if err != nil {
 		return err

@@ -164,7 +164,7 @@ func plainOutages(b *testing.B, k *kit, s shape, least time.Duration, jobs ...st
 // plainTurn returns the longest gap of each restart of one turn, and its clients, stopped.
 func plainTurn(b *testing.B, k *kit, s shape, job string) ([]time.Duration, *load) {
 	ctx := b.Context()
-	y := &yardstick{kit: k, job: job, dir: b.TempDir()}
+	y := &baselineServer{kit: k, job: job, dir: b.TempDir()}
 	defer y.stop()
 	if _, err := y.start(ctx, s.h2); err != nil {
 		b.Fatal(err)

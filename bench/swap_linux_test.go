@@ -70,8 +70,8 @@ func policy() archive.Policy {
 // pack writes an uncompressed archive with one binary of size bytes.
 func pack(path string, size int64) error {
 	dir := filepath.Dir(path)
-	program := filepath.Join(dir, "program")
-	if err := writeFile(program, noise(size)); err != nil {
+	binary := filepath.Join(dir, "program")
+	if err := writeFile(binary, noise(size)); err != nil {
 		return err
 	}
 	out, err := os.Create(path)
@@ -81,7 +81,7 @@ func pack(path string, size int64) error {
 	_, err = archive.Pack(out, archive.PackConfig{
 		Manifest: archive.Manifest{Product: "app", Version: "2", Counter: 2},
 		Stored:   true,
-		Files:    []archive.PackFile{{Name: "bin/" + runtime.GOOS + "/" + runtime.GOARCH + "/app", Path: program}},
+		Files:    []archive.PackFile{{Name: "bin/" + runtime.GOOS + "/" + runtime.GOARCH + "/app", Path: binary}},
 	})
 	if err != nil {
 		return err
@@ -142,11 +142,11 @@ func swapOurs(dir string) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	program, err := upgrade.ProgramAt(filepath.Join(dir, "installed", "app"))
+	binary, err := upgrade.ProgramAt(filepath.Join(dir, "installed", "app"))
 	if err != nil {
 		return 0, err
 	}
-	e := upgrade.Executable{Program: program}
+	e := upgrade.Executable{Program: binary}
 	begin := time.Now()
 	if _, err := e.Prepare(ctx, rel); err != nil {
 		return 0, err
@@ -158,9 +158,9 @@ func swapOurs(dir string) (time.Duration, error) {
 }
 
 func swapSelfupdate(dir string) (time.Duration, error) {
-	program := filepath.Join(dir, "program")
+	binary := filepath.Join(dir, "program")
 	h := sha256.New()
-	f, err := os.Open(program)
+	f, err := os.Open(binary)
 	if err != nil {
 		return 0, err
 	}

@@ -14,10 +14,10 @@ import (
 
 // A line is a row of the final table: a figure with its baseline from the same run.
 type line struct {
-	what      string
-	ours      figure
-	yardstick string
-	its       figure
+	what     string
+	ours     figure
+	baseline string
+	its      figure
 }
 
 // A figure is a time and, where there were clients, how many of their requests failed.
@@ -44,7 +44,7 @@ func printTable(w io.Writer) {
 	fmt.Fprintln(w, "| Figure | ms | failed | yardstick | its ms | its failed | ratio |\n|---|---|---|---|---|---|---|")
 	for _, l := range table {
 		fmt.Fprintf(w, "| %s | %.1f | %s | %s | %.1f | %s | %.2f |\n",
-			l.what, ms(l.ours.took), l.ours.requests(), l.yardstick, ms(l.its.took), l.its.requests(), l.ours.took.Seconds()/l.its.took.Seconds())
+			l.what, ms(l.ours.took), l.ours.requests(), l.baseline, ms(l.its.took), l.its.requests(), l.ours.took.Seconds()/l.its.took.Seconds())
 	}
 }
 

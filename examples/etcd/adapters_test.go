@@ -51,7 +51,7 @@ func TestRestart(t *testing.T) {
 		e := planEmbedded(t)[0]
 		restart := func() tracking.Store {
 			e.close()
-			return store{startAlone(t, e).etcd, "upgrade/"}
+			return store{startSingle(t, e).etcd, "upgrade/"}
 		}
 		return restart(), restart
 	})
@@ -108,7 +108,7 @@ func TestMembership(t *testing.T) {
 func TestLearner(t *testing.T) {
 	t.Parallel()
 	all, ctx := planEmbedded(t), t.Context()
-	voter, learner := startAlone(t, all[0]), all[1]
+	voter, learner := startSingle(t, all[0]), all[1]
 	urls := types.MustNewURLs([]string{"https://" + learner.etcdAddr})
 	_, err := voter.etcd.AddMember(ctx, *etcdmembers.NewMemberAsLearner("", urls, "", nil))
 	check(t, err)
@@ -139,7 +139,7 @@ func compact(t *testing.T, e *embedded) {
 
 func TestWaitAfterCompaction(t *testing.T) {
 	t.Parallel()
-	e := startAlone(t, planEmbedded(t)[0])
+	e := startSingle(t, planEmbedded(t)[0])
 	s := store{e.etcd, "upgrade/"}
 	ctx, cancel := context.WithTimeout(t.Context(), demoPatience)
 	defer cancel()
@@ -155,7 +155,7 @@ func TestWaitAfterCompaction(t *testing.T) {
 
 func TestChecksum(t *testing.T) {
 	t.Parallel()
-	e := startAlone(t, planEmbedded(t)[0])
+	e := startSingle(t, planEmbedded(t)[0])
 	r := replica{e.etcd, e.dir}
 	sum := func(at int64) string {
 		_, sum, err := r.checksum(t.Context(), revision(at))
@@ -182,7 +182,7 @@ func TestChecksum(t *testing.T) {
 
 func TestReadable(t *testing.T) {
 	t.Parallel()
-	e := startAlone(t, planEmbedded(t)[0])
+	e := startSingle(t, planEmbedded(t)[0])
 	r := replica{e.etcd, e.dir}
 	check(t, errors.Join(r.register("same"), os.WriteFile(r.versionFile("older"), []byte("3.6.18"), 0o600)))
 	eventually(t, func() error { // etcd sets its cluster version after the start

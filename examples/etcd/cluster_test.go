@@ -92,8 +92,8 @@ func startAll(t *testing.T, all []*embedded) []*embedded {
 	return all
 }
 
-// startAlone makes e a cluster of one.
-func startAlone(t *testing.T, e *embedded) *embedded {
+// startSingle makes e a cluster of one.
+func startSingle(t *testing.T, e *embedded) *embedded {
 	e.members, e.election = e.id+"="+e.etcdAddr, 500*time.Millisecond
 	return startAll(t, []*embedded{e})[0]
 }

@@ -81,8 +81,8 @@ func (d *demo) run(ctx context.Context) error {
 
 func (d *demo) build(ctx context.Context) error {
 	begin := time.Now()
-	d.Program = filepath.Join(d.Dir, "etcdkv")
-	if err := d.link(ctx, d.Program, demoOld, ""); err != nil {
+	d.Binary = filepath.Join(d.Dir, "etcdkv")
+	if err := d.link(ctx, d.Binary, demoOld, ""); err != nil {
 		return err
 	}
 	next := filepath.Join(d.Dir, "release", "bin", runtime.GOOS, runtime.GOARCH, "etcdkv")
@@ -104,7 +104,7 @@ func (d *demo) build(ctx context.Context) error {
 }
 
 func (d *demo) start(ctx context.Context) error {
-	binary, err := os.ReadFile(d.Program)
+	binary, err := os.ReadFile(d.Binary)
 	if err != nil {
 		return err
 	}

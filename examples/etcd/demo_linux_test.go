@@ -20,7 +20,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-var linked = sync.OnceValues(func() (*linktest.Program, error) {
+var linked = sync.OnceValues(func() (*linktest.Binary, error) {
 	return linktest.Link(".", nil, "main.version", "main.fault")
 })
 
@@ -98,7 +98,7 @@ func TestBadReplica(t *testing.T) {
 	damaged.args = append(damaged.args, "-join")
 	check(t, damaged.start())
 	check(t, d.awaitAll(ctx, demoOld))
-	there := show.Scene{Out: d.Out, Dir: damaged.dir, Program: damaged.binary()}
+	there := show.Scene{Out: d.Out, Dir: damaged.dir, Binary: damaged.binary()}
 	check(t, there.Command(ctx, "upgrade", "repaired"))
 	d.fault = ""
 	eventually(t, func() error {

@@ -17,14 +17,14 @@ import (
 // it.
 func TestDatabaseAway(t *testing.T) {
 	t.Parallel()
-	for name, held := range map[string]trouble{"on trial": notReady, "at the start": slowStart} {
+	for name, held := range map[string]fileFault{"on trial": notReady, "at the start": slowStart} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			pg := ownPostgres(t)
 			settings := quick
 			settings.Evict, settings.ConfirmTimeout = 15*time.Second, 19*time.Second
 			f := newFleet(t, pg.URL(), settings).grow(2)
-			first, cure, _ := f.firstToSuffer(held, v1)
+			first, cure, _ := f.firstToHit(held, v1)
 			if held == notReady {
 				first.awaitStatus("it has rejoined", func(s upgrade.Status) bool {
 					m, _ := row(s, first.ID)
@@ -37,7 +37,7 @@ func TestDatabaseAway(t *testing.T) {
 			cure()
 			// A server still starts, and reports that it has no tables yet.
 			born := newFleet(t, pg.URL(), settings).machine(v0)
-			born.boot().shuns(v0)
+			born.boot().awaitOutOfService(v0)
 			if <-back; held == slowStart {
 				first.awaitLog("the database is unreachable for this binary too")
 			}
@@ -82,7 +82,7 @@ func TestFailoverLosesCommits(t *testing.T) {
 	}
 	late := f.machine(v0).boot()
 	late.awaitStatus("the newcomer knows of the halt", isHalted)
-	says(t, late.do("status"), "upgrade resume")
+	wantContains(t, late.do("status"), "upgrade resume")
 	time.Sleep(5 * quick.Heartbeat) // time for the new member to misbehave
 	if late.serves(v0); late.starts(v1) > 0 {
 		t.Errorf("%s has caught up in a halted fleet", late.ID)

@@ -14,8 +14,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/examples/internal/show"
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
 	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
@@ -34,11 +34,11 @@ var demoZones = []string{"a", "b", "c"}
 // A demo upgrades a fleet of real processes, either in waves or while servers leave and join.
 type demo struct {
 	show.Scene
-	size   int
-	json   bool
-	given  string // the URL from --database
-	waves  string // as for upgrade start; "" for one at a time
-	broken string // the fault from --break, if any
+	size        int
+	json        bool
+	databaseURL string // the URL from --database
+	waves       string // as for upgrade start; "" for one at a time
+	broken      string // the fault from --break, if any
 
 	database    database
 	servers     []*server
@@ -50,14 +50,14 @@ type demo struct {
 }
 
 // run runs the demo, except for the final report. It stops all processes before it returns.
-func (d *demo) run(asked context.Context) {
-	ctx, cancel := context.WithCancel(asked)
+func (d *demo) run(parent context.Context) {
+	ctx, cancel := context.WithCancel(parent)
 	var err error
 	steps := []func(context.Context) error{d.prepare, d.build, d.sign, d.start}
-	if d.inOneGo() {
-		steps = append(steps, d.supervise, d.roll, d.judge)
+	if d.fixedMembership() {
+		steps = append(steps, d.supervise, d.roll, d.verify)
 	} else {
-		steps = append(steps, d.begin, d.disturb, d.finish, d.comeBack, d.judge)
+		steps = append(steps, d.begin, d.disturb, d.finish, d.restartKilled, d.verify)
 	}
 	for _, step := range steps {
 		if err = step(ctx); err != nil {
@@ -65,9 +65,9 @@ func (d *demo) run(asked context.Context) {
 			break
 		}
 	}
-	show.AwaitInterrupt(asked, err)
+	show.AwaitInterrupt(parent, err)
 	cancel()
-	d.clean(asked.Err() != nil)
+	d.clean(parent.Err() != nil)
 }
 
 // prepare creates the demo's directory and database.
@@ -75,8 +75,8 @@ func (d *demo) prepare(ctx context.Context) (err error) {
 	if d.Dir, err = os.MkdirTemp("", "shop-demo-"); err != nil {
 		return err
 	}
-	d.sum.Dir, d.Program, d.Module = d.Dir, filepath.Join(d.Dir, "shop"), "examples/fleet"
-	if err := d.database.open(ctx, d.given); err != nil {
+	d.sum.Dir, d.Binary, d.Module = d.Dir, filepath.Join(d.Dir, "shop"), "examples/fleet"
+	if err := d.database.open(ctx, d.databaseURL); err != nil {
 		return err
 	}
 	d.Say("✓", "database  PostgreSQL at %s, schema %s", d.database.where, d.database.schema)
@@ -86,17 +86,17 @@ func (d *demo) prepare(ctx context.Context) (err error) {
 // build builds the old and the new version.
 func (d *demo) build(ctx context.Context) error {
 	begin := time.Now()
-	if err := d.Build(ctx, d.Program, ".", "main.version="+demoOld); err != nil {
+	if err := d.Build(ctx, d.Binary, ".", "main.version="+demoOld); err != nil {
 		return err
 	}
 	next := filepath.Join(d.Dir, "release", "bin", runtime.GOOS, runtime.GOARCH, "shop")
 	values := []string{"main.version=" + demoNew}
-	way, fault := spoil.Start, "ends as soon as it serves"
+	kind, fault := faults.Start, "ends as soon as it serves"
 	if d.broken == breakErrors {
-		way, fault = spoil.Errors, "answers every order with 500"
+		kind, fault = faults.Errors, "answers every order with 500"
 	}
 	if d.broken != "" {
-		values = append(values, "main.spoilt="+string(way))
+		values = append(values, "main.spoilt="+string(kind))
 	}
 	if err := d.Build(ctx, next, ".", values...); err != nil {
 		return err
@@ -134,11 +134,11 @@ func (d *demo) start(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if !d.inOneGo() {
+		if !d.fixedMembership() {
 			d.Say("✓", "serving   %s  shop %s, http://%s", s.ID, demoOld, s.addr)
 		}
 	}
-	if d.inOneGo() {
+	if d.fixedMembership() {
 		d.Say("✓", "serving   m1 to m%d  shop %s, in the zones %s", d.size, demoOld, strings.Join(demoZones, ", "))
 	}
 	d.Env = []string{"SHOP_DIR=" + d.servers[0].upgrades()} // any server would do
@@ -163,13 +163,13 @@ func (d *demo) add(ctx context.Context) (s *server, err error) {
 	if d.broken == breakErrors {
 		s.MinHealthy = 0 // the default trial lasts until there is evidence
 	}
-	if d.inOneGo() {
+	if d.fixedMembership() {
 		s.zone = demoZones[len(d.servers)%len(demoZones)]
 	}
 	if s.addr, err = freeAddress(); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(s.install(d.Program, filepath.Join(d.Dir, "release.pub")), s.start()); err != nil {
+	if err := errors.Join(s.install(d.Binary, filepath.Join(d.Dir, "release.pub")), s.start()); err != nil {
 		return nil, err
 	}
 	d.servers = append(d.servers, s)
@@ -202,7 +202,7 @@ func (d *demo) disturb(ctx context.Context) error {
 		return fmt.Errorf("the upgrade did not pause after one server: it is %s", status.Status)
 	}
 	d.Say("✓", "paused    one server runs %s", demoNew)
-	d.balancer.excuse(d.killed)
+	d.balancer.markKilled(d.killed)
 	d.killed.process.Kill()
 	d.Say("!", "killed    %s  with SIGKILL, before its turn", d.killed.ID)
 	added, err := d.add(ctx)
@@ -232,9 +232,9 @@ func (d *demo) awaitEnd(ctx context.Context) (upgrade.Status, error) {
 	return status, err
 }
 
-// comeBack starts the server that was killed, and waits until it has caught up.
-func (d *demo) comeBack(ctx context.Context) error {
-	d.balancer.excuse(nil)
+// restartKilled starts the server that was killed, and waits until it has caught up.
+func (d *demo) restartKilled(ctx context.Context) error {
+	d.balancer.markKilled(nil)
 	if err := d.killed.start(); err != nil {
 		return err
 	}

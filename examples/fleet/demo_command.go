@@ -68,6 +68,6 @@ func demoCommand() *cobra.Command {
 	f.StringVar(&d.waves, "waves", "", "upgrade in waves of these `SIZES`, such as 1,10%,50%")
 	f.StringVar(&d.broken, "break", "", "what is to go wrong: "+breakErrors+", "+breakStart)
 	f.BoolVar(&d.json, "json", false, "print the summary as one JSON object, and nothing else")
-	f.StringVar(&d.given, "database", "", "`URL` of a PostgreSQL to use, in which the demo makes a schema and drops it again")
+	f.StringVar(&d.databaseURL, "database", "", "`URL` of a PostgreSQL to use, in which the demo makes a schema and drops it again")
 	return cmd
 }

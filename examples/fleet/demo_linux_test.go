@@ -18,7 +18,7 @@ import (
 // startDemo starts the demo with a fake go command that supplies prebuilt binaries.
 func startDemo(t *testing.T, args ...string) *showtest.Demo {
 	t.Helper()
-	shop, bin := program(t, v0), t.TempDir()
+	shop, bin := binaryPath(t, v0), t.TempDir()
 	script := `#!/bin/sh
 for arg; do
 	case $last in
@@ -32,7 +32,7 @@ case $version in
 *" -X main.spoilt=errors") from=errors ;;
 *) from=$version/bin/linux/` + runtime.GOARCH + `/shop ;;
 esac
-test -f trouble.go && mkdir -p "${out%/*}" && cp '` + shared.dir + `'/"$from" "$out"
+test -f faults.go && mkdir -p "${out%/*}" && cp '` + shared.dir + `'/"$from" "$out"
 `
 	syscall.ForkLock.RLock()
 	err := os.WriteFile(filepath.Join(bin, "go"), []byte(script), 0o755)
@@ -67,7 +67,7 @@ func TestDemoInWaves(t *testing.T) {
 	if err := d.Wait(); err != nil {
 		t.Fatalf("the demo ends with %v", err)
 	}
-	says(t, d.Out.Text(), "in the zones a, b, c", "5 run 1.1.0, 0 run 1.0.0", "3, of 1, 3, 1 servers", "failed by the upgrade 0")
+	wantContains(t, d.Out.Text(), "in the zones a, b, c", "5 run 1.1.0, 0 run 1.0.0", "3, of 1, 3, 1 servers", "failed by the upgrade 0")
 	d.Gone()
 }
 
@@ -92,7 +92,7 @@ func TestDemoStopsErrorsAtTheCanary(t *testing.T) {
 	if err := d.Wait(); err != nil {
 		t.Fatalf("the demo ends with %v", err)
 	}
-	says(t, d.Out.Text(), "0 run 1.1.0, 3 run 1.0.0", "failed by the upgrade 0", "canary=failed", "100.0% errors")
+	wantContains(t, d.Out.Text(), "0 run 1.1.0, 3 run 1.0.0", "failed by the upgrade 0", "canary=failed", "100.0% errors")
 	d.Gone()
 }
 

@@ -95,16 +95,16 @@ func (b *balancer) add(ctx context.Context, s *server) {
 
 // check adds s to the rotation if it is healthy, and otherwise removes it.
 func (b *balancer) check(ctx context.Context, s *server) {
-	well := s.health(ctx) == nil
+	healthy := s.health(ctx) == nil
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.up = slices.DeleteFunc(b.up, func(other *server) bool { return other == s && !well }); well && !slices.Contains(b.up, s) {
+	if b.up = slices.DeleteFunc(b.up, func(other *server) bool { return other == s && !healthy }); healthy && !slices.Contains(b.up, s) {
 		b.up = append(b.up, s)
 	}
 }
 
-// excuse makes the errors of orders sent to s wrap errKilled. A nil s turns that off. Routing is not affected.
-func (b *balancer) excuse(s *server) {
+// markKilled makes the errors of orders sent to s wrap errKilled. A nil s turns that off. Routing is not affected.
+func (b *balancer) markKilled(s *server) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.killed = s

@@ -45,8 +45,8 @@ func (s *summary) problem(format string, args ...any) {
 	s.Problems = append(s.Problems, fmt.Sprintf(format, args...))
 }
 
-// judge stops the load and checks the requests, stored orders and versions. It records any problem in the summary.
-func (d *demo) judge(ctx context.Context) (err error) {
+// verify stops the load and checks the requests, stored orders and versions. It records any problem in the summary.
+func (d *demo) verify(ctx context.Context) (err error) {
 	s := &d.sum
 	sent, failed := d.load.stop()
 	d.load = nil
@@ -68,7 +68,7 @@ func (d *demo) judge(ctx context.Context) (err error) {
 	want := demoNew
 	switch {
 	case d.broken != "":
-		if want, err = demoOld, d.judgeBroken(); err != nil {
+		if want, err = demoOld, d.verifyBadRelease(); err != nil {
 			return err
 		}
 	case s.Status != "finished":
@@ -98,7 +98,7 @@ func (d *demo) report(stdout io.Writer) error {
 			return err
 		}
 	} else if d.sum.Members != nil {
-		d.table()
+		d.printSummary()
 	}
 	switch problems := strings.Join(d.sum.Problems, "; "); {
 	case d.sum.OK:
@@ -110,13 +110,13 @@ func (d *demo) report(stdout io.Writer) error {
 	}
 }
 
-func (d *demo) table() {
+func (d *demo) printSummary() {
 	s := d.sum
 	row := func(name, format string, args ...any) {
 		fmt.Fprintf(d.Out, "  %-22s%s\n", name, fmt.Sprintf(format, args...))
 	}
 	fmt.Fprintln(d.Out, "What happened")
-	if d.inOneGo() {
+	if d.fixedMembership() {
 		servers := map[string]int{}
 		for _, m := range s.Members {
 			servers[m.VersionAfter]++

@@ -33,7 +33,7 @@ type server struct {
 // a failure.
 var fresh = show.Client(true, nil)
 
-func (s *server) program() string  { return filepath.Join(s.dir, "shop") }
+func (s *server) binary() string   { return filepath.Join(s.dir, "shop") }
 func (s *server) upgrades() string { return filepath.Join(s.dir, "shop-upgrades") }
 func (s *server) log() string      { return filepath.Join(s.dir, "shop.log") }
 
@@ -41,11 +41,11 @@ func (s *server) log() string      { return filepath.Join(s.dir, "shop.log") }
 func (s *server) mark() string { return "SHOP_ADDR=" + s.addr }
 
 // install copies the binary and the release key into the server's directory.
-func (s *server) install(program, key string) error {
+func (s *server) install(binary, key string) error {
 	if err := os.MkdirAll(s.dir, 0o700); err != nil {
 		return err
 	}
-	return errors.Join(copyFile(program, s.program(), 0o755), copyFile(key, filepath.Join(s.dir, "release.pub"), 0o644))
+	return errors.Join(copyFile(binary, s.binary(), 0o755), copyFile(key, filepath.Join(s.dir, "release.pub"), 0o644))
 }
 
 // start starts the installed binary, without waiting until it serves.
@@ -54,7 +54,7 @@ func (s *server) start() error {
 	if err != nil {
 		return err
 	}
-	cmd := exec.Command(s.program())
+	cmd := exec.Command(s.binary())
 	cmd.Dir = s.dir
 	cmd.Env = append(os.Environ(), s.mark(), "SHOP_DIR="+s.upgrades(), "DATABASE_URL="+s.database, "ZONE="+s.zone,
 		rehearsalVariable+"="+string(settings))

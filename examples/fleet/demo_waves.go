@@ -19,8 +19,8 @@ const (
 	breakErrors = "ERRORS" // it is ready, but answers every request with 500
 )
 
-// inOneGo reports whether the upgrade runs without servers being killed or added, as it does with --waves or --break.
-func (d *demo) inOneGo() bool { return d.waves != "" || d.broken != "" }
+// fixedMembership reports whether the upgrade runs without servers being killed or added, as it does with --waves or --break.
+func (d *demo) fixedMembership() bool { return d.waves != "" || d.broken != "" }
 
 // supervise restarts any server that exits, as systemd would, until ctx is done.
 func (d *demo) supervise(ctx context.Context) error {
@@ -77,8 +77,8 @@ func (d *demo) roll(ctx context.Context) error {
 	return err
 }
 
-// judgeBroken checks the outcome of a bad release: the run must fail, and only the canary may have started it.
-func (d *demo) judgeBroken() error {
+// verifyBadRelease checks the outcome of a bad release: the run must fail, and only the canary may have started it.
+func (d *demo) verifyBadRelease() error {
 	s := &d.sum
 	for _, server := range d.servers {
 		log, err := os.ReadFile(server.log())

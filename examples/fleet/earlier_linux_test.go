@@ -17,8 +17,8 @@ func TestEarlier(t *testing.T) {
 		released := committest.Build(t, shared.dir, commit, "examples/fleet", "main.version="+v0)
 		join := func() *member {
 			m := f.machine(v0)
-			check(t, os.Remove(m.program()))
-			check(t, copyFile(released, m.program(), 0o755))
+			check(t, os.Remove(m.binary()))
+			check(t, copyFile(released, m.binary(), 0o755))
 			check(t, m.start())
 			return m
 		}
@@ -48,12 +48,12 @@ func TestEarlierLeadsARollback(t *testing.T) {
 		first.roll(v1)
 		first.roll(v2)
 		released := committest.Build(t, shared.dir, commit, "examples/fleet", "main.version="+v2)
-		check(t, os.Remove(leader.program()))
-		check(t, copyFile(released, leader.program(), 0o755))
+		check(t, os.Remove(leader.binary()))
+		check(t, copyFile(released, leader.binary(), 0o755))
 		leader.Heartbeat = leaderHeartbeat
 		f.settled(v2, first, leader.boot())
 		first.terminate()
-		leader.awaitAlone()
+		leader.awaitSoleMember()
 		late := f.machine(v0).boot()
 		f.settled(v2, late, leader)
 
@@ -71,12 +71,12 @@ func TestEarlierLeadsARollback(t *testing.T) {
 			f.settled(v1, f.machine(v2).boot())
 			return
 		}
-		says(t, plan, "earlier version of the library: "+leader.ID, "only to a binary that it keeps")
+		wantContains(t, plan, "earlier version of the library: "+leader.ID, "only to a binary that it keeps")
 		late.do("rollback")
 		s := leader.ends("finished")
 		f.settled(v1, late)
 		out, code := late.try("status", "--watch")
-		if says(t, out, leader.ID); code != exitFailed || s.Leader.Member != leader.ID {
+		if wantContains(t, out, leader.ID); code != exitFailed || s.Leader.Member != leader.ID {
 			t.Errorf("exit code %d; %s has led:\n%s", code, s.Leader.Member, out)
 		}
 		f.settled(v1, f.machine(v2).boot())

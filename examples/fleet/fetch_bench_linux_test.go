@@ -27,7 +27,7 @@ func BenchmarkFetchByWave(b *testing.B) {
 		b.Run(fmt.Sprintf("members=%d", n), func(b *testing.B) {
 			var small, large, released uploadTimes
 			current := func(b *testing.B, n int) uploadTimes {
-				return timeUpload(b, n, program(b, v0), release(v1),
+				return timeUpload(b, n, binaryPath(b, v0), release(v1),
 					"--fetch-by-wave", "--skip-check", "canary-analysis")
 			}
 			b.Run("against=10", func(b *testing.B) { small = current(b, 10) })
@@ -48,7 +48,7 @@ func BenchmarkFetchByWave(b *testing.B) {
 
 // releasedPair returns the binary of v0 and the signed archive of v1, both built with commit 7fdcf13.
 func releasedPair(b *testing.B) (binary, archive string) {
-	tool, dir := program(b, v0), b.TempDir()
+	tool, dir := binaryPath(b, v0), b.TempDir()
 	build := func(version string) string {
 		return committest.Build(b, shared.dir, committest.Third, "examples/fleet", "main.version="+version)
 	}

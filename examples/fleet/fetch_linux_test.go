@@ -14,8 +14,8 @@ import (
 func (f *fleet) machineWith(binary string) *member {
 	f.t.Helper()
 	m := f.machine(v0)
-	check(f.t, os.Remove(m.program()))
-	check(f.t, copyFile(binary, m.program(), 0o755))
+	check(f.t, os.Remove(m.binary()))
+	check(f.t, copyFile(binary, m.binary(), 0o755))
 	return m
 }
 
@@ -24,11 +24,11 @@ func oneLine(text string) string { return strings.Join(strings.Fields(text), " "
 func TestFetchByWave(t *testing.T) {
 	f := startFleet(t, 3, quick)
 	first := f.members[0]
-	says(t, oneLine(first.do(release(v1), "--waves", "1,2", "--fetch-by-wave")), "members fetch it by wave")
+	wantContains(t, oneLine(first.do(release(v1), "--waves", "1,2", "--fetch-by-wave")), "members fetch it by wave")
 	f.settled(v1, f.members...)
 
 	first.do("stage", release(v2), "--fetch-by-wave")
-	says(t, oneLine(f.members[1].do("plan")), "in the order of their waves", "NoWayBack")
+	wantContains(t, oneLine(f.members[1].do("plan")), "in the order of their waves", "NoWayBack")
 	f.members[2].do("start", "--watch")
 	f.settled(v2, f.members...)
 }
@@ -39,7 +39,7 @@ func TestEarlierLeadsAFetchByWave(t *testing.T) {
 	t.Parallel()
 	committest.Since(t, committest.Third, func(t *testing.T, commit string) {
 		f := newFleet(t, sharedPostgres(t).URL(), quick).grow(3)
-		current := f.but()
+		current := f.except()
 		current[0].do("stage", release(v1), "--fetch-by-wave")
 		released := f.machineWith(committest.Build(t, shared.dir, commit, "examples/fleet", "main.version="+v0))
 		released.Heartbeat = leaderHeartbeat
@@ -50,11 +50,11 @@ func TestEarlierLeadsAFetchByWave(t *testing.T) {
 		if byWave {
 			plan = "in the order of their waves"
 		}
-		says(t, oneLine(current[0].do("plan", release(v1), "--fetch-by-wave")), plan)
+		wantContains(t, oneLine(current[0].do("plan", release(v1), "--fetch-by-wave")), plan)
 		for _, m := range current {
 			m.terminate()
 		}
-		released.awaitAlone()
+		released.awaitSoleMember()
 		for _, m := range current {
 			m.boot()
 		}

@@ -47,7 +47,7 @@ type fleet struct {
 // newFleet returns an empty fleet. Its members are stopped at the end of the test.
 func newFleet(t testing.TB, database string, settings rehearsal) *fleet {
 	t.Helper()
-	program(t, v0)
+	binaryPath(t, v0)
 	dir, err := os.MkdirTemp(shared.dir, "f") // short, for the sockets
 	check(t, err)
 	settings.Fleet = filepath.Base(dir)
@@ -91,7 +91,7 @@ func (f *fleet) machine(version string) *member {
 	m := &member{f: f, server: &server{rehearsal: f.settings, database: f.database, addr: free.Addr().String()}}
 	m.ID = fmt.Sprintf("m%d", len(f.members)+1)
 	m.dir = filepath.Join(f.dir, m.ID)
-	check(f.t, m.install(program(f.t, version), filepath.Join(shared.dir, "release.pub")))
+	check(f.t, m.install(binaryPath(f.t, version), filepath.Join(shared.dir, "release.pub")))
 	f.members = append(f.members, m)
 	return m
 }
@@ -122,9 +122,9 @@ func (m *member) awaitStatus(what string, is func(upgrade.Status) bool) (s upgra
 	return s
 }
 
-// awaitAlone waits until no other member is healthy, which makes this one the leader. A member that could not leave in
+// awaitSoleMember waits until no other member is healthy, which makes this one the leader. A member that could not leave in
 // time stays listed.
-func (m *member) awaitAlone() {
+func (m *member) awaitSoleMember() {
 	m.f.t.Helper()
 	m.awaitStatus("it is alone", func(s upgrade.Status) bool {
 		own, _ := row(s, m.ID)
@@ -161,7 +161,7 @@ func row(s upgrade.Status, id string) (m upgrade.StatusMember, listed bool) {
 
 // command returns an upgrade command that runs on the member's machine.
 func (m *member) command(ctx context.Context, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, program(m.f.t, v0), append([]string{"upgrade"}, args...)...)
+	cmd := exec.CommandContext(ctx, binaryPath(m.f.t, v0), append([]string{"upgrade"}, args...)...)
 	cmd.Env = append(os.Environ(), "SHOP_DIR="+m.upgrades(), "SHOP_YES=1")
 	return cmd
 }
@@ -248,13 +248,13 @@ func (f *fleet) names(s upgrade.Status, members ...*member) {
 	}
 }
 
-// firstToSuffer injects a fault into version on all members, starts an upgrade to it, and returns the first member that
+// firstToHit injects a fault into version on all members, starts an upgrade to it, and returns the first member that
 // hits the fault. It removes the fault from the others.
-func (f *fleet) firstToSuffer(t trouble, version string) (first *member, cure func(), others []*member) {
+func (f *fleet) firstToHit(t fileFault, version string) (first *member, cure func(), others []*member) {
 	f.t.Helper()
 	cures := map[*member]func(){}
 	for _, m := range f.members {
-		cures[m] = m.suffer(t, version)
+		cures[m] = m.inject(t, version)
 	}
 	f.members[0].begin(version)
 	f.await(func(context.Context) error {
@@ -264,20 +264,20 @@ func (f *fleet) firstToSuffer(t trouble, version string) (first *member, cure fu
 		}
 		return want(i >= 0, "nobody has met %s", t.file(version))
 	})
-	others = f.but(first)
+	others = f.except(first)
 	for _, m := range others {
 		cures[m]()
 	}
 	return first, cures[first], others
 }
 
-// but returns all other members.
-func (f *fleet) but(members ...*member) []*member {
+// except returns all other members.
+func (f *fleet) except(members ...*member) []*member {
 	return slices.DeleteFunc(slices.Clone(f.members), func(m *member) bool { return slices.Contains(members, m) })
 }
 
-// says checks that a text has all the parts.
-func says(t testing.TB, text string, parts ...string) {
+// wantContains checks that a text has all the parts.
+func wantContains(t testing.TB, text string, parts ...string) {
 	t.Helper()
 	for _, part := range parts {
 		if !strings.Contains(text, part) {

@@ -59,7 +59,7 @@ func TestWhoDoesNotCatchUp(t *testing.T) {
 
 	f.settings.ConfirmTimeout = 15 * time.Second
 	unlucky := f.machine(v0)
-	unlucky.suffer(notReady, v1)
+	unlucky.inject(notReady, v1)
 	unlucky.boot().awaitLog(notReady.file(v1))
 	unlucky.serves(v0)
 	unlucky.terminate()
@@ -69,13 +69,13 @@ func TestWhoDoesNotCatchUp(t *testing.T) {
 	}
 	unlucky.terminate()
 
-	byHand := f.members[1]
-	byHand.terminate()
-	check(t, os.Remove(byHand.program()))
-	check(t, copyFile(program(t, v0), byHand.program(), 0o755))
-	byHand.boot().drifts(v1)
-	byHand.stays(v0)
-	byHand.serves(v0)
+	manual := f.members[1]
+	manual.terminate()
+	check(t, os.Remove(manual.binary()))
+	check(t, copyFile(binaryPath(t, v0), manual.binary(), 0o755))
+	manual.boot().drifts(v1)
+	manual.stays(v0)
+	manual.serves(v0)
 }
 
 // The data is shared. Once one member has called NoWayBack, older members go out of service and notify the application,
@@ -83,12 +83,12 @@ func TestWhoDoesNotCatchUp(t *testing.T) {
 func TestNoWayBackHoldsForAll(t *testing.T) {
 	f := startFleet(t, 2, quick)
 	for _, m := range f.members {
-		m.suffer(noWayBack, v1)
+		m.inject(irreversible, v1)
 	}
 	done, pending := f.pause(v1)
 	done.serves(v1)
 	for _, m := range pending {
-		m.shuns(v0)
+		m.awaitOutOfService(v0)
 		m.awaitLog("notice: fleet.outdated")
 	}
 	done.do("resume")
@@ -106,13 +106,13 @@ func TestCommitOutdatesOlderMembers(t *testing.T) {
 	f.members[0].roll(v1)
 	f.settled(v1, f.members...)
 	late := f.machine(v0)
-	cure := late.suffer(slowFetch, v0)
+	cure := late.inject(slowFetch, v0)
 	late.boot().awaitLog(slowFetch.file(v0))
 	late.serves(v0)
 	late.terminate()
 
 	f.members[0].do("commit")
-	late.boot().shuns(v0)
+	late.boot().awaitOutOfService(v0)
 	late.awaitLog("notice: fleet.outdated")
 	cure()
 	f.settled(v1, f.members...)
@@ -125,7 +125,7 @@ func TestCommandsWorkBeforeTheApplicationStarts(t *testing.T) {
 	careful.CatchUp = true
 	f := startFleet(t, 2, careful)
 	for _, m := range f.members {
-		m.suffer(noWayBack, v1)
+		m.inject(irreversible, v1)
 	}
 	canary, pending := f.pause(v1)
 	canary.terminate()

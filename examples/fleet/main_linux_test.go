@@ -12,8 +12,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/examples/internal/linktest"
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
 	"github.com/leaderlast/leaderlast/internal/localpg"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
@@ -38,7 +38,7 @@ var shared struct {
 	dir string // has the key, VERSION.zip and a directory VERSION for each release, and the faulty builds of v1
 
 	link    sync.Once
-	linked  *linktest.Program
+	linked  *linktest.Binary
 	linkErr error
 
 	start    sync.Once
@@ -61,8 +61,8 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// program returns the path of a version. The first call makes all releases, from one link.
-func program(t testing.TB, version string) string {
+// binaryPath returns the path of a version. The first call makes all releases, from one link.
+func binaryPath(t testing.TB, version string) string {
 	t.Helper()
 	shared.link.Do(func() {
 		var releases []map[string]string
@@ -72,7 +72,7 @@ func program(t testing.TB, version string) string {
 		if shared.linked, shared.linkErr = linktest.Link(".", nil, "main.version", "main.spoilt"); shared.linkErr == nil {
 			_, shared.linkErr = shared.linked.Releases(shared.dir, "shop", releases...)
 		}
-		for name, way := range map[string]spoil.Way{"spoilt": spoil.Start, "errors": spoil.Errors} {
+		for name, way := range map[string]faults.Kind{"spoilt": faults.Start, "errors": faults.Errors} {
 			if shared.linkErr == nil {
 				shared.linkErr = shared.linked.Write(filepath.Join(shared.dir, name), map[string]string{
 					"main.version": v1, "main.spoilt": string(way),

@@ -64,8 +64,8 @@ func (m *member) ended(context.Context) error {
 	return fmt.Errorf("%s has not ended", m.ID)
 }
 
-// suffer injects a fault into a version of the member, until cure is called.
-func (m *member) suffer(t trouble, version string) (cure func()) {
+// inject injects a fault into a version of the member, until cure is called.
+func (m *member) inject(t fileFault, version string) (cure func()) {
 	m.f.t.Helper()
 	path := filepath.Join(m.dir, t.file(version))
 	check(m.f.t, os.WriteFile(path, nil, 0o644))
@@ -98,8 +98,8 @@ func (m *member) serves(version string) {
 	})
 }
 
-// shuns waits until the member runs a version and answers 503 to its load balancer.
-func (m *member) shuns(version string) {
+// awaitOutOfService waits until the member runs a version and answers 503 to its load balancer.
+func (m *member) awaitOutOfService(version string) {
 	m.f.t.Helper()
 	m.f.await(func(ctx context.Context) error {
 		var no *show.StatusError

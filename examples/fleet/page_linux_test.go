@@ -16,7 +16,7 @@ func TestPageOfAFailedCanary(t *testing.T) {
 	for i := range 21 {
 		m := f.machine(v0)
 		m.zone = []string{"east", "north", "west"}[i%3]
-		m.suffer(dies, v1)
+		m.inject(dies, v1)
 		check(t, m.start())
 	}
 	f.settled(v0, f.members...)

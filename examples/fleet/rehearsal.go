@@ -88,7 +88,7 @@ func rehearse(self *httpserver.Server, db *sql.DB) {
 	if r.CatchUp {
 		must(self.CatchUp(context.Background()))
 	}
-	invite(self)
+	injectFaults(self)
 }
 
 // serveAsDaemon serves the same routes with package daemon, as an application without package httpserver would.

@@ -45,12 +45,12 @@ func rehearseFleet(t *testing.T, migrates bool) (checked map[string]int, leaders
 	check(t, err)
 	files := map[string]string{"release.pub": "{key}"}
 	if migrates {
-		files[noWayBack.file(v1)] = ""
+		files[irreversible.file(v1)] = ""
 	}
 	checked, leaders = map[string]int{}, map[string]string{}
 	seen := map[string]bool{}
 	upgradetest.Rehearse(t, upgradetest.Rehearsal{
-		Old: program(t, v0), New: program(t, v1), Members: 3, Files: files, SkipRollback: migrates,
+		Old: binaryPath(t, v0), New: binaryPath(t, v1), Members: 3, Files: files, SkipRollback: migrates,
 		Env: []string{
 			"SHOP_ADDR={addr}", "DATABASE_URL=" + sharedPostgres(t).URL(), rehearsalVariable + "=" + string(text),
 		},

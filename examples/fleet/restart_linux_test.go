@@ -14,7 +14,7 @@ func TestRollingRestart(t *testing.T) {
 	settings.ConfirmTimeout = 15 * time.Second
 	f := startFleet(t, 3, settings)
 	operator, bad := f.members[0], f.members[1]
-	cure := bad.suffer(dies, v0)
+	cure := bad.inject(dies, v0)
 	out, code := operator.try("restart", bad.ID, "--yes", "--watch")
 	if t.Log(out); code == 0 || bad.starts(v0) != 2 {
 		t.Fatalf("exit code %d after %d starts", code, bad.starts(v0))
@@ -24,7 +24,7 @@ func TestRollingRestart(t *testing.T) {
 	bad.boot()
 	f.settled(v0, f.members...)
 	operator.do("restart", "--yes", "--watch")
-	for _, m := range f.but(bad) {
+	for _, m := range f.except(bad) {
 		if starts := m.starts(v0); starts != 2 {
 			t.Errorf("%s has started %d times", m.ID, starts)
 		}

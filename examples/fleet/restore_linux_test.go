@@ -38,7 +38,7 @@ func TestReplicaIsPromotedDuringARun(t *testing.T) {
 		"-c", "SELECT pg_reload_conf()")
 	url := strings.Replace(pg.URL(), pg.Addr(), pg.Addr()+","+replica.Addr(), 1)
 	f := newFleet(t, url+"&target_session_attrs=read-write&connect_timeout=2", quick).grow(2)
-	canary, cure, _ := f.firstToSuffer(notReady, v1)
+	canary, cure, _ := f.firstToHit(notReady, v1)
 
 	check(t, pg.Stop())
 	silent, err := net.Listen("tcp", pg.Addr())
@@ -68,7 +68,7 @@ func TestRestoreAndStartAnew(t *testing.T) {
 	lose := func() {
 		client(t, pg, "psql", "-X", pg.URL(), "-c", "DROP DATABASE shop WITH (FORCE)", "-c", "CREATE DATABASE shop")
 		m2.crash()
-		m2.suffer(notReady, v0) // or the shop would create its own table
+		m2.inject(notReady, v0) // or the shop would create its own table
 		m2.boot()
 		for _, m := range f.members {
 			f.await(func(context.Context) error {
@@ -89,28 +89,28 @@ func TestRestoreAndStartAnew(t *testing.T) {
 
 	lose()
 	client(t, pg, "pg_restore", "--exit-on-error", "--jobs=2", "--dbname="+url, dump)
-	m2.suffer(notReady, v0)()
+	m2.inject(notReady, v0)()
 	m1.awaitStatus("the fleet is halted", isHalted)
 	m1.do("resume")
 	late := f.machine(v0).boot()
 	f.settled(v0, f.members...)
-	says(t, m1.do("status"), "upgrade rollback")
+	wantContains(t, m1.do("status"), "upgrade rollback")
 	m1.do("rollback", "--watch")
 	if s := f.settled(v0, f.members...); s.Fleet.Target != v0 || late.starts(v1) > 0 || m1.starts(v1) != 1 {
 		t.Fatalf("the target is %q, or the release that was rolled back was started again", s.Fleet.Target)
 	}
 	late.terminate()
-	f.members = f.but(late)
+	f.members = f.except(late)
 
 	lose()
 	m2.crash()
-	m2.suffer(notReady, v0)()
+	m2.inject(notReady, v0)()
 	m2.env = []string{"SHOP_NEW_DATABASE=1"}
 	m2.boot()
 	m1.awaitStatus("the fleet is halted", isHalted)
 	f.settled(v0, f.members...)
 	m1.do("resume")
-	says(t, m1.do("status"), "lost the rollback of "+v1)
+	wantContains(t, m1.do("status"), "lost the rollback of "+v1)
 	m1.do("rollback", "--watch")
 	m1.do(release(v0))
 	m1.do("commit")

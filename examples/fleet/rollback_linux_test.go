@@ -12,8 +12,8 @@ func TestReleaseWithoutDatabase(t *testing.T) {
 	settings := quick
 	settings.ConfirmTimeout = 15 * time.Second
 	f := startFleet(t, 2, settings)
-	canary, _, others := f.firstToSuffer(noDatabase, v1)
-	says(t, *others[0].ends("failed").FinalState, canary.ID+" rolled back to "+v0)
+	canary, _, others := f.firstToHit(noDatabase, v1)
+	wantContains(t, *others[0].ends("failed").FinalState, canary.ID+" rolled back to "+v0)
 	f.settled(v0, f.members...)
 }
 
@@ -23,11 +23,11 @@ func TestFailedMigration(t *testing.T) {
 	settings.Unwatched = true
 	f := startFleet(t, 2, settings)
 	for _, m := range f.members {
-		m.suffer(noWayBack, v1)
+		m.inject(irreversible, v1)
 	}
-	canary, _, others := f.firstToSuffer(dies, v1)
+	canary, _, others := f.firstToHit(dies, v1)
 	f.await(canary.ended)
-	others[0].shuns(v0)
+	others[0].awaitOutOfService(v0)
 	others[0].awaitStatus("nobody serves", func(s upgrade.Status) bool { return s.Fleet.Migration == v1 })
 	others[0].do("cancel", "--schema-unchanged", v1)
 	others[0].serves(v0)

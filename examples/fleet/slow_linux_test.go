@@ -10,7 +10,7 @@ import (
 // The run waits for a member that misses heartbeats during a slow start, and restarts no other member meanwhile.
 func TestSlowStart(t *testing.T) {
 	f := startFleet(t, 3, quick)
-	first, cure, others := f.firstToSuffer(slowStart, v1)
+	first, cure, others := f.firstToHit(slowStart, v1)
 	others[0].awaitStatus(first.ID+" falls silent", func(s upgrade.Status) bool { r, _ := row(s, first.ID); return !r.Healthy })
 	time.Sleep(3 * quick.Heartbeat) // time for the leader to misbehave
 	for _, m := range others {
@@ -28,7 +28,7 @@ func TestStartHangs(t *testing.T) {
 	settings := quick
 	settings.ConfirmTimeout = 15 * time.Second
 	f := startFleet(t, 2, settings)
-	first, _, others := f.firstToSuffer(slowStart, v1)
+	first, _, others := f.firstToHit(slowStart, v1)
 	f.names(others[0].ends("failed"), first)
 	f.settled(v0, f.members...)
 }
@@ -37,7 +37,7 @@ func TestStartHangs(t *testing.T) {
 func TestSlowToCheck(t *testing.T) {
 	f := startFleet(t, 3, quick)
 	slow := f.members[2]
-	cure := slow.suffer(slowFetch, v0)
+	cure := slow.inject(slowFetch, v0)
 	f.names(f.members[0].roll(v1), slow)
 	slow.serves(v0)
 	cure()

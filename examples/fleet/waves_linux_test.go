@@ -28,7 +28,7 @@ func TestWavesThroughTrouble(t *testing.T) {
 
 	cures := map[*member]func(){}
 	for _, m := range pending {
-		cures[m] = m.suffer(notReady, v1) // holds the second wave in flight
+		cures[m] = m.inject(notReady, v1) // holds the second wave in flight
 	}
 	canary.do("resume")
 	s := canary.awaitStatus("two members are on trial", func(s upgrade.Status) bool {
@@ -41,9 +41,9 @@ func TestWavesThroughTrouble(t *testing.T) {
 		leader = byID[waiting[1]]
 	}
 	unlucky := byID[waiting[0]]
-	unlucky.suffer(dies, v1)
+	unlucky.inject(dies, v1)
 	leader.crash()
-	operator := f.but(leader, unlucky)[0]
+	operator := f.except(leader, unlucky)[0]
 	missed := operator.awaitStatus("another member leads", func(s upgrade.Status) bool {
 		r, _ := row(s, leader.ID)
 		return !r.Healthy && s.Leader != nil && s.Leader.Member != leader.ID
@@ -56,7 +56,7 @@ func TestWavesThroughTrouble(t *testing.T) {
 	if f.names(s, leader, unlucky); s.Waves == nil || !slices.Equal(s.Waves.Failed, []string{unlucky.ID}) {
 		t.Errorf("waves: %+v, want that only %s has failed", s.Waves, unlucky.ID)
 	}
-	f.settled(v1, f.but(leader, unlucky)...)
+	f.settled(v1, f.except(leader, unlucky)...)
 	f.await(func(context.Context) error {
 		return want(unlucky.starts(v0) > 1, "%s has not put its program back", unlucky.ID)
 	})

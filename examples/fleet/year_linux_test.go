@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster/sqlcluster"
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -39,7 +39,7 @@ func TestYear(t *testing.T) {
 	y.installs("1.1.0", "finished")
 	y.passes("1.1.0")
 
-	y.publish("1.2.0", spoil.Start, "release")
+	y.publish("1.2.0", faults.Start, "release")
 	y.installs("1.2.0", "failed")
 	y.passes("1.1.0")
 
@@ -83,7 +83,7 @@ func newYear(t *testing.T) *year {
 	y.settings.Keys = map[string][]string{"1.3.0": {old, next}, "1.4.0": {next}, "1.5.0": {next}, "1.6.0": {next}}
 	y.grow(5)
 	for _, m := range y.members {
-		m.suffer(noWayBack, "1.4.0")
+		m.inject(irreversible, "1.4.0")
 	}
 	y.up, y.down = slices.Clone(y.members[1:]), y.members[0]
 	y.down.crash()
@@ -103,7 +103,7 @@ func (y *year) copyDisk(from, to string) {
 // tool runs a command as the maintainer.
 func (y *year) tool(args ...string) {
 	y.t.Helper()
-	cmd := exec.Command(program(y.t, v0), append([]string{"upgrade"}, args...)...)
+	cmd := exec.Command(binaryPath(y.t, v0), append([]string{"upgrade"}, args...)...)
 	cmd.Dir = y.dir
 	if out, err := cmd.CombinedOutput(); err != nil {
 		y.t.Fatalf("upgrade %v: %v\n%s", args, err, out)
@@ -120,7 +120,7 @@ func (y *year) sign(keys []string, args ...string) {
 }
 
 // publish releases a version. The feed keeps the signature that the image trusts.
-func (y *year) publish(version string, flaw spoil.Way, key string) {
+func (y *year) publish(version string, flaw faults.Kind, key string) {
 	y.t.Helper()
 	path := filepath.Join(y.dir, version, "bin", runtime.GOOS, runtime.GOARCH, "shop")
 	check(y.t, shared.linked.Write(path, map[string]string{"main.version": version, "main.spoilt": string(flaw)}))

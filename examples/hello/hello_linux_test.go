@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 // A box is a directory in which hello is installed.
 type box struct {
 	dir, addr string
-	program   *linktest.Program
+	binary    *linktest.Binary
 }
 
 func (b *box) run(t *testing.T, want int, args ...string) string {
@@ -57,7 +57,7 @@ func (b *box) release(t *testing.T, version string, counter int, addr string) st
 
 func (b *box) write(t *testing.T, path, version, addr string) {
 	t.Helper()
-	if err := b.program.Write(filepath.Join(b.dir, path), map[string]string{"main.version": version, "main.addr": addr}); err != nil {
+	if err := b.binary.Write(filepath.Join(b.dir, path), map[string]string{"main.version": version, "main.addr": addr}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -82,12 +82,12 @@ func TestHello(t *testing.T) {
 	if testing.Short() {
 		t.Skip("links a program, and upgrades it")
 	}
-	program, err := linktest.Link(".", nil, "main.version", "main.addr")
+	binary, err := linktest.Link(".", nil, "main.version", "main.addr")
 	if err != nil {
 		t.Fatal(err)
 	}
 	free := proctest.Listen(t)
-	b := &box{dir: t.TempDir(), addr: free.Addr().String(), program: program}
+	b := &box{dir: t.TempDir(), addr: free.Addr().String(), binary: binary}
 	b.write(t, "hello", "1.0.0", b.addr)
 	b.run(t, 0, "keygen", "--no-password", "--out", "release")
 	good, bad := b.release(t, "1.1.0", 2, b.addr), b.release(t, "1.2.0", 3, "nowhere")

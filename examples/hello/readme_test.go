@@ -16,8 +16,8 @@ func TestReadme(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, program, _ := strings.Cut(string(code), "\npackage main\n")
-	if !strings.Contains(string(readme), "```go\npackage main\n"+program+"```\n") {
+	_, binary, _ := strings.Cut(string(code), "\npackage main\n")
+	if !strings.Contains(string(readme), "```go\npackage main\n"+binary+"```\n") {
 		t.Error("the README shows another program than main.go")
 	}
 }

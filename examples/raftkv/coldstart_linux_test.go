@@ -18,15 +18,15 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpserver"
 )
 
-// A life is a member that runs in the test's process, from one start until it stops.
-type life struct {
+// A runningMember is a member that runs in the test's process, from one start until it stops.
+type runningMember struct {
 	addr string
 	stop func() error
 }
 
-// live starts the member id, with the data and certificates in dir. Before it serves, it joins by a request to
+// startMember starts the member id, with the data and certificates in dir. Before it serves, it joins by a request to
 // another member, if join names one.
-func live(t *testing.T, id, dir, addr, members, join string) (*life, error) {
+func startMember(t *testing.T, id, dir, addr, members, join string) (*runningMember, error) {
 	t.Helper()
 	self := &httpserver.Server{Config: httpserver.Config{Product: "raftkv", Version: "1.0.0", Dir: filepath.Join(dir, "upgrades")}}
 	self.SyncTimeout = time.Hour // never serve stale data, however slow the machine is
@@ -52,7 +52,7 @@ func live(t *testing.T, id, dir, addr, members, join string) (*life, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- self.Serve(ctx, &http.Server{Handler: s}, l) }()
-	return &life{addr, func() error {
+	return &runningMember{addr, func() error {
 		cancel()
 		return errors.Join(<-ended, self.Upgrade.Stop(context.Background()))
 	}}, nil
@@ -74,10 +74,10 @@ func TestColdStart(t *testing.T) {
 		freeport.Release(free)
 		freeport.Release(peers)
 	}
-	begin := func(i int, join string) (*life, error) {
-		return live(t, fmt.Sprint("m", i+1), dirs[i], addrs[i], strings.Join(all, ","), join)
+	begin := func(i int, join string) (*runningMember, error) {
+		return startMember(t, fmt.Sprint("m", i+1), dirs[i], addrs[i], strings.Join(all, ","), join)
 	}
-	var lives []*life
+	var lives []*runningMember
 	end := func() {
 		for _, l := range lives {
 			if err := l.stop(); err != nil {

@@ -82,13 +82,13 @@ func TestDocs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	shown, program := lines(code), lines(string(now))
-	news := added(lines(string(before)), program)
+	shown, binary := lines(code), lines(string(now))
+	news := added(lines(string(before)), binary)
 	t.Logf("%d lines are added", len(news))
 	if len(news) > 60 {
 		t.Errorf("%d lines are added, more than 60", len(news))
 	}
-	if foreign := added(program, shown); len(shown) == 0 || len(foreign) > 0 {
+	if foreign := added(binary, shown); len(shown) == 0 || len(foreign) > 0 {
 		t.Errorf("the page has %d lines, and these are not in main.go, or not in that place: %q", len(shown), foreign)
 	}
 	news = slices.DeleteFunc(news, func(line string) bool { return strings.HasPrefix(line, `"`) }) // imports

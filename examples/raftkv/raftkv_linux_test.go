@@ -83,14 +83,14 @@ func write(ctx context.Context, members []*member, key, value string) error {
 // that was acknowledged is lost.
 func TestRoll(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	program, err := linktest.Link(".", nil, "main.version")
+	binary, err := linktest.Link(".", nil, "main.version")
 	if err != nil {
 		t.Fatal(err)
 	}
 	versions := t.TempDir()
 	build := func(version, path string) {
 		t.Helper()
-		if err := program.Write(path, map[string]string{"main.version": version}); err != nil {
+		if err := binary.Write(path, map[string]string{"main.version": version}); err != nil {
 			t.Fatal(err)
 		}
 	}

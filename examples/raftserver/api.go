@@ -12,9 +12,9 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/web"
 )
 
-// patience is how long a request waits for a leader. A leadership transfer takes milliseconds, and an election a second
+// leaderTimeout is how long a request waits for a leader. A leadership transfer takes milliseconds, and an election a second
 // or two.
-const patience = 25 * time.Second
+const leaderTimeout = 25 * time.Second
 
 // api serves the key-value store, server information and tokens. Any member accepts any request, and reads are as up to
 // date as on the leader.
@@ -27,14 +27,14 @@ type api struct {
 func (a *api) mount(mux *http.ServeMux) {
 	common := &web.API{Accounts: a.auth, Realm: product, Facts: a.facts}
 	common.Mount(mux)
-	mux.Handle("GET /api/v3/kv", a.spoilt.Handler(common.Known(a.list)))
-	mux.Handle("GET /api/v3/kv/{key}", a.spoilt.Handler(common.Known(a.get)))
-	mux.Handle("PUT /api/v3/kv/{key}", a.spoilt.Handler(common.Known(a.put)))
-	mux.Handle("POST /api/v3/kv/{key}", a.spoilt.Handler(common.Known(a.put)))
-	mux.Handle("DELETE /api/v3/kv/{key}", a.spoilt.Handler(common.Known(a.delete)))
-	mux.HandleFunc("GET /api/v3/members", common.Known(a.cluster))
-	mux.HandleFunc("POST /api/v3/members/{id}", common.Known(a.forAdmin(a.admit)))
-	mux.HandleFunc("DELETE /api/v3/members/{id}", common.Known(a.forAdmin(a.dismiss)))
+	mux.Handle("GET /api/v3/kv", a.faults.Handler(common.RequireUser(a.list)))
+	mux.Handle("GET /api/v3/kv/{key}", a.faults.Handler(common.RequireUser(a.get)))
+	mux.Handle("PUT /api/v3/kv/{key}", a.faults.Handler(common.RequireUser(a.put)))
+	mux.Handle("POST /api/v3/kv/{key}", a.faults.Handler(common.RequireUser(a.put)))
+	mux.Handle("DELETE /api/v3/kv/{key}", a.faults.Handler(common.RequireUser(a.delete)))
+	mux.HandleFunc("GET /api/v3/members", common.RequireUser(a.listMembers))
+	mux.HandleFunc("POST /api/v3/members/{id}", common.RequireUser(a.forAdmin(a.addMember)))
+	mux.HandleFunc("DELETE /api/v3/members/{id}", common.RequireUser(a.forAdmin(a.removeMember)))
 }
 
 func (a *api) facts(*http.Request) map[string]any {
@@ -49,7 +49,7 @@ func (a *api) facts(*http.Request) map[string]any {
 }
 
 func (a *api) get(w http.ResponseWriter, r *http.Request, _ string) {
-	if !a.fresh(w, r) {
+	if !a.awaitCommitted(w, r) {
 		return
 	}
 	value, ok := a.machine.get(r.PathValue("key"))
@@ -61,7 +61,7 @@ func (a *api) get(w http.ResponseWriter, r *http.Request, _ string) {
 }
 
 func (a *api) list(w http.ResponseWriter, r *http.Request, _ string) {
-	if a.fresh(w, r) {
+	if a.awaitCommitted(w, r) {
 		web.Reply(w, http.StatusOK, map[string]any{"values": a.machine.list(r.FormValue("prefix"))})
 	}
 }
@@ -80,15 +80,15 @@ func (a *api) delete(w http.ResponseWriter, r *http.Request, _ string) {
 	}
 }
 
-// fresh waits until this member has applied every entry that was committed before the request. On failure it sends an
+// awaitCommitted waits until this member has applied every entry that was committed before the request. On failure it sends an
 // error response and returns false.
-func (a *api) fresh(w http.ResponseWriter, r *http.Request) bool {
-	return a.until(w, r, a.node.Barrier)
+func (a *api) awaitCommitted(w http.ResponseWriter, r *http.Request) bool {
+	return a.retry(w, r, a.node.Barrier)
 }
 
 // change commits c through the current leader. On failure it sends an error response and returns false.
 func (a *api) change(w http.ResponseWriter, r *http.Request, c change) bool {
-	ctx, cancel := context.WithTimeout(r.Context(), patience)
+	ctx, cancel := context.WithTimeout(r.Context(), leaderTimeout)
 	defer cancel()
 	entry := c.encode()
 	if len(entry) > raftnode.MaxCommand {
@@ -102,9 +102,9 @@ func (a *api) change(w http.ResponseWriter, r *http.Request, c change) bool {
 	return true
 }
 
-// until retries f, which fails while the cluster has no leader. After a timeout it responds with 503 and returns false.
-func (a *api) until(w http.ResponseWriter, r *http.Request, f func(context.Context) error) bool {
-	ctx, cancel := context.WithTimeout(r.Context(), patience)
+// retry retries f, which fails while the cluster has no leader. After a timeout it responds with 503 and returns false.
+func (a *api) retry(w http.ResponseWriter, r *http.Request, f func(context.Context) error) bool {
+	ctx, cancel := context.WithTimeout(r.Context(), leaderTimeout)
 	defer cancel()
 	for {
 		err := f(ctx)

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 )
 
 // BenchmarkBytes counts the bytes that a member reads and writes for one upgrade, from the upload until it has cleaned
@@ -29,16 +29,16 @@ func BenchmarkBytes(b *testing.B) {
 	d := newTestDemo(b)
 	d.Out, d.Env = io.Discard, []string{"RAFTKVD_DATA=" + filepath.Join(d.Dir, "m1", "data")}
 	next := filepath.Join(d.Dir, "release", "bin", runtime.GOOS, runtime.GOARCH, product)
-	first := release(built(b), 0, spoil.Good)
+	first := release(built(b), 0, faults.None)
 	must(os.MkdirAll(filepath.Dir(next), 0o755))
-	must(os.WriteFile(d.Program, first, 0o755))
+	must(os.WriteFile(d.Binary, first, 0o755))
 	must(d.Command(ctx, "upgrade", "keygen", "--no-password", "--out", "release"))
 	must(d.start(ctx))
 
 	var packed int64
 	read, written := make([]int64, d.size), make([]int64, d.size)
 	count := func(sign int64) {
-		must(d.healthy(ctx))
+		must(d.awaitHealthy(ctx))
 		for i, n := range d.nodes {
 			r, w, err := processIO(n.running().PID) // an exec keeps both the PID and the counts
 			must(err)
@@ -48,7 +48,7 @@ func BenchmarkBytes(b *testing.B) {
 	upgrades := 0
 	for b.Loop() {
 		upgrades++
-		must(os.WriteFile(next, release(built(b), upgrades, spoil.Good), 0o755))
+		must(os.WriteFile(next, release(built(b), upgrades, faults.None), 0o755))
 		must(d.Command(ctx, "upgrade", "pack", "--product", product, "--version", versionName(upgrades),
 			"--counter", fmt.Sprint(upgrades+1), "--out", d.archive, "release"))
 		must(d.Command(ctx, "upgrade", "sign", "--key", "release.key", d.archive))
@@ -61,13 +61,13 @@ func BenchmarkBytes(b *testing.B) {
 		count(+1)
 		must(os.Remove(filepath.Join(d.Dir, d.archive)))
 	}
-	programs := float64(len(first) * upgrades)
+	binaries := float64(len(first) * upgrades)
 	b.ReportMetric(0, "ns/op")
-	b.ReportMetric(float64(read[1]+read[2])/2/programs, "read/program")
-	b.ReportMetric(float64(written[1]+written[2])/2/programs, "written/program")
-	b.ReportMetric(float64(read[0])/programs, "uploader-read/program")
-	b.ReportMetric(float64(written[0])/programs, "uploader-written/program")
-	b.ReportMetric(float64(packed)/programs, "archive/program")
+	b.ReportMetric(float64(read[1]+read[2])/2/binaries, "read/program")
+	b.ReportMetric(float64(written[1]+written[2])/2/binaries, "written/program")
+	b.ReportMetric(float64(read[0])/binaries, "uploader-read/program")
+	b.ReportMetric(float64(written[0])/binaries, "uploader-written/program")
+	b.ReportMetric(float64(packed)/binaries, "archive/program")
 }
 
 // processIO returns the bytes that a process and the children it has waited for have passed to read and write.

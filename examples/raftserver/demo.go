@@ -16,8 +16,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/examples/internal/show"
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
 	"github.com/leaderlast/leaderlast/examples/internal/web"
 )
 
@@ -42,7 +42,7 @@ type demo struct {
 	nodes   []*node
 	archive string // file name
 	target  string // digest of the new binary
-	watch   *watcher
+	watch   *observer
 	mu      sync.Mutex
 	screen  *screen // nil unless a run is being displayed
 	load    *load
@@ -63,7 +63,7 @@ func demoCommand() *cobra.Command {
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			d.broken = strings.ToUpper(d.broken)
-			if err := d.valid(); err != nil {
+			if err := d.validate(); err != nil {
 				return err
 			}
 			if d.broken == breakErrors && !cmd.Flags().Changed("min-healthy") {
@@ -101,7 +101,7 @@ func demoCommand() *cobra.Command {
 	return cmd
 }
 
-func (d *demo) valid() error {
+func (d *demo) validate() error {
 	if !slices.Contains([]int{1, 3, 5}, d.size) {
 		return fmt.Errorf("--members %d: a demo has 1, 3 or 5", d.size)
 	}
@@ -112,8 +112,8 @@ func (d *demo) valid() error {
 	if !ok {
 		return fmt.Errorf("--break %s: it is one of %s", d.broken, strings.Join(breakNames(), ", "))
 	}
-	if d.size < b.least {
-		return fmt.Errorf("--break %s needs --members %d or more: one member alone has nobody to go on without it", d.broken, b.least)
+	if d.size < b.minMembers {
+		return fmt.Errorf("--break %s needs --members %d or more: one member alone has nobody to go on without it", d.broken, b.minMembers)
 	}
 	return nil
 }
@@ -125,7 +125,7 @@ func (d *demo) run(ctx context.Context) (err error) {
 		return err
 	}
 	d.sum.Dir = d.Dir
-	d.Program = filepath.Join(d.Dir, product)
+	d.Binary = filepath.Join(d.Dir, product)
 	d.archive = "./" + product + "-" + demoNew + ".zip"
 	d.Env = []string{"RAFTKVD_DATA=" + filepath.Join(d.Dir, "m1", "data")}
 	defer func() {
@@ -139,7 +139,7 @@ func (d *demo) run(ctx context.Context) (err error) {
 		d.clean(ctx.Err() != nil)
 	}()
 	for _, step := range []func(context.Context) error{
-		d.build, d.sign, d.start, d.bareRestarts, d.before, d.startLoad, d.upgrade, d.endLoad, d.judge,
+		d.build, d.sign, d.start, d.measureBaseline, d.recordInitialState, d.startLoad, d.upgrade, d.endLoad, d.judge,
 	} {
 		if err := step(ctx); err != nil {
 			if d.load != nil {
@@ -155,12 +155,12 @@ func (d *demo) run(ctx context.Context) (err error) {
 func (d *demo) build(ctx context.Context) error {
 	begin := time.Now()
 	next := filepath.Join(d.Dir, "release", "bin", runtime.GOOS, runtime.GOARCH, product)
-	if err := d.Build(ctx, d.Program, module, "main.version="+demoOld); err != nil {
+	if err := d.Build(ctx, d.Binary, module, "main.version="+demoOld); err != nil {
 		return err
 	}
 	values := []string{"main.version=" + demoNew}
-	if b := breaks[d.broken]; b.spoil != spoil.Good {
-		values = append(values, "main.spoilt="+string(b.spoil))
+	if b := breaks[d.broken]; b.fault != faults.None {
+		values = append(values, "main.spoilt="+string(b.fault))
 	}
 	if err := d.Build(ctx, next, module, values...); err != nil {
 		return err
@@ -183,9 +183,9 @@ func (d *demo) sign(ctx context.Context) error {
 	return nil
 }
 
-// bareRestarts measures a baseline: it stops and starts each member, the leader last, and records the longest gap
+// measureBaseline measures a baseline: it stops and starts each member, the leader last, and records the longest gap
 // between the clients' writes.
-func (d *demo) bareRestarts(ctx context.Context) error {
+func (d *demo) measureBaseline(ctx context.Context) error {
 	if d.broken != "" {
 		return nil // a run with a fault is not compared with the baseline
 	}
@@ -201,7 +201,7 @@ func (d *demo) bareRestarts(ctx context.Context) error {
 		if err := n.start(); err != nil {
 			return err
 		}
-		if err := n.serves(ctx); err != nil {
+		if err := n.awaitServing(ctx); err != nil {
 			return err
 		}
 		d.sum.member(n.id).BareRestart = ms(time.Since(begin))
@@ -210,7 +210,7 @@ func (d *demo) bareRestarts(ctx context.Context) error {
 	l.end()
 	d.sum.BareGap = ms(l.gap)
 	d.Say("✓", "baseline  a plain restart of %s blocks writes for up to %s",
-		d.only("the server", "each member"), d.sum.BareGap)
+		d.bySize("the server", "each member"), d.sum.BareGap)
 	return ctx.Err()
 }
 
@@ -256,7 +256,7 @@ func (d *demo) endLoad(ctx context.Context) error {
 
 // reachable returns all nodes. With a faulty release, it omits those that do not respond.
 func (d *demo) reachable(ctx context.Context) []*node {
-	if breaks[d.broken].spoil == spoil.Good {
+	if breaks[d.broken].fault == faults.None {
 		return d.nodes
 	}
 	return slices.DeleteFunc(slices.Clone(d.nodes), func(n *node) bool {

@@ -15,20 +15,20 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
 // A breakage is a failure scenario of --break, with its expected outcome.
 type breakage struct {
-	does    string // description of the scenario
-	fails   string // short description of the new version's fault
-	promise string
-	spoil   spoil.Way     // the fault built into the new version
-	least   int           // minimum number of members
-	timeout time.Duration // the default of --member-timeout, if it is not the usual one
-	judge   func(d *demo)
+	does       string // description of the scenario
+	fails      string // short description of the new version's fault
+	promise    string
+	fault      faults.Kind   // the fault built into the new version
+	minMembers int           // minimum number of members
+	timeout    time.Duration // the default of --member-timeout, if it is not the usual one
+	judge      func(d *demo)
 }
 
 // The values of --break that only canary analysis can detect.
@@ -44,48 +44,48 @@ var breaks = map[string]breakage{
 		does: "the archive is damaged on its way, and then one comes that nobody signed",
 		promise: "Both are refused, with the reason, before anything is kept. No member is changed: binaries, processes\n" +
 			"and record are as they were, and clients notice nothing.",
-		least: 1, judge: (*demo).judgeArchive,
+		minMembers: 1, judge: (*demo).judgeArchive,
 	},
 	"START": {
 		does: "the new version ends as soon as it serves", fails: "it ends as soon as it serves",
 		promise: "After three starts that did not last the member rolls back automatically, and serves again. The\n" +
 			"run ends failed, and names the member and the reason. Nobody else is touched, the others go on serving,\n" +
 			"and no acknowledged write is lost.",
-		spoil: spoil.Start, least: 3, timeout: 10 * time.Second, judge: (*demo).judgeFailed,
+		fault: faults.Start, minMembers: 3, timeout: 10 * time.Second, judge: (*demo).judgeFailed,
 	},
 	"REJOIN": {
 		does: "the new version serves, but is never ready", fails: "it serves, but says of itself that it is not ready",
 		promise: "When its time to become ready is up the member rolls back automatically, and serves again. The\n" +
 			"run ends failed, and names the member and the reason. Nobody else is touched, the others go on serving,\n" +
 			"and no acknowledged write is lost.",
-		spoil: spoil.NeverReady, least: 3, timeout: 10 * time.Second, judge: (*demo).judgeFailed,
+		fault: faults.NeverReady, minMembers: 3, timeout: 10 * time.Second, judge: (*demo).judgeFailed,
 	},
 	breakErrors: {
 		does:  "the new version is ready, but answers every read and write with 500",
 		fails: "it answers every read and write with 500",
 		promise: "Canary analysis rolls the first member back, and the run fails with the evidence. No other\n" +
 			"member is changed, clients that retry elsewhere succeed, and no acknowledged write is lost.",
-		spoil: spoil.Errors, least: 3, timeout: 2 * time.Minute, judge: (*demo).judgeErrors,
+		fault: faults.Errors, minMembers: 3, timeout: 2 * time.Minute, judge: (*demo).judgeErrors,
 	},
 	breakLeading: {
 		does: "the new version works as a follower, but fails every write once it leads",
 		promise: "The new leader gives up leadership, and the run fails with LeaderFailed. The old leader is never\n" +
 			"replaced, and the others roll back without an operator. Clients that write only at the leader succeed\n" +
 			"again within 25 s, and no acknowledged write is lost.",
-		spoil: spoil.FailsLeading, least: 3, timeout: 2 * time.Minute, judge: (*demo).judgeLeading,
+		fault: faults.FailsLeading, minMembers: 3, timeout: 2 * time.Minute, judge: (*demo).judgeLeading,
 	},
 	breakApply: {
 		does:  "the new version stores wrong values, and its Apply returns no error",
 		fails: "its Apply stores wrong values",
 		promise: "The checksum of the first member differs from those of the others, so it rolls back. No other member\n" +
 			"is changed. Afterwards every replica has every acknowledged write, and none is reported damaged.",
-		spoil: spoil.WrongValues, least: 3, timeout: 2 * time.Minute, judge: (*demo).judgeApply,
+		fault: faults.WrongValues, minMembers: 3, timeout: 2 * time.Minute, judge: (*demo).judgeApply,
 	},
 	"LEADER": {
 		does: "half-way, the leader is killed by SIGKILL; its supervisor starts it again",
 		promise: "Another member leads, and takes the upgrade over from the record. The one that was killed gets its turn\n" +
 			"like all others, the run finishes, every write is acknowledged in the end, and none is lost.",
-		least: 3, judge: (*demo).judgeKilled,
+		minMembers: 3, judge: (*demo).judgeKilled,
 	},
 }
 
@@ -99,8 +99,8 @@ func breakHelp() string {
 	return b.String()
 }
 
-// refusals stages a damaged and an unsigned archive, and checks that both are refused.
-func (d *demo) refusals(ctx context.Context) error {
+// stageBadArchives stages a damaged and an unsigned archive, and checks that both are refused.
+func (d *demo) stageBadArchives(ctx context.Context) error {
 	good, err := os.ReadFile(filepath.Join(d.Dir, d.archive))
 	if err != nil {
 		return err
@@ -124,7 +124,7 @@ func (d *demo) refusals(ctx context.Context) error {
 		}
 		code := cmd.ProcessState.ExitCode()
 		want := map[string]int{"./damaged.zip": upgradecmd.CodeRefused, "./unsigned.zip": upgradecmd.CodeDenied}[file]
-		d.sum.find(code == want, strings.TrimSuffix(file[2:], ".zip")+" archive is refused", "exit code %d (%s)", code, upgradecmd.ExitName(code))
+		d.sum.addFinding(code == want, strings.TrimSuffix(file[2:], ".zip")+" archive is refused", "exit code %d (%s)", code, upgradecmd.ExitName(code))
 	}
 	fmt.Fprintln(d.Out)
 	client, err := d.newClient()
@@ -136,7 +136,7 @@ func (d *demo) refusals(ctx context.Context) error {
 		return err
 	}
 	d.sum.Status = s.Status
-	d.sum.find(s.Status == "none", "the record is empty", "status %s", s.Status)
+	d.sum.addFinding(s.Status == "none", "the record is empty", "status %s", s.Status)
 	return nil
 }
 
@@ -151,36 +151,36 @@ func (d *demo) judgeArchive() {
 			return nil
 		})
 	}
-	d.sum.find(len(kept) == 0, "nothing of the archives is kept", "%d files%s", len(kept), strings.Join(append([]string{""}, kept...), " "))
-	d.untouched("")
-	d.unnoticed()
+	d.sum.addFinding(len(kept) == 0, "nothing of the archives is kept", "%d files%s", len(kept), strings.Join(append([]string{""}, kept...), " "))
+	d.checkUntouched("")
+	d.checkNoClientErrors()
 }
 
 // judgeFailed checks the outcome of a faulty release: the run fails, one member rolls back, and the others keep
 // serving.
 func (d *demo) judgeFailed() {
 	s := &d.sum
-	s.find(s.Status == string(tracking.Failed) && s.Total > 0 && s.Total < ms(d.memberTimeout+5*time.Second),
+	s.addFinding(s.Status == string(tracking.Failed) && s.Total > 0 && s.Total < ms(d.memberTimeout+5*time.Second),
 		"the run ends failed", "%s after %s (a member may take %s)", s.Status, s.Total, ms(d.memberTimeout))
 	why, _, _ := strings.Cut(s.FinalState, ". Now: ") // omit the current state and the advice, which are printed later
-	s.find(s.FailedMember != "" && s.FailedReason != "" && strings.Contains(s.FinalState, s.FailedMember),
+	s.addFinding(s.FailedMember != "" && s.FailedReason != "" && strings.Contains(s.FinalState, s.FailedMember),
 		"the member and the reason are named", "%s, %s: %s", s.FailedMember, s.FailedReason, why)
 	for _, m := range s.Members {
 		if m.ID == s.FailedMember {
-			s.find(m.VersionAfter == demoOld && m.DigestAfter == m.DigestBefore && m.NewBoot,
+			s.addFinding(m.VersionAfter == demoOld && m.DigestAfter == m.DigestBefore && m.NewBoot,
 				"it serves its previous binary again", "%s runs %s", m.ID, cmp.Or(m.VersionAfter, "nothing"))
 		}
 	}
-	d.untouched(s.FailedMember)
-	s.find(s.Writes.Sent > 0 && s.Writes.Failed == 0, "the others go on serving", "%d writes sent, %d failed, longest gap %s", s.Writes.Sent, s.Writes.Failed, s.Gap)
-	d.nothingLost()
+	d.checkUntouched(s.FailedMember)
+	s.addFinding(s.Writes.Sent > 0 && s.Writes.Failed == 0, "the others go on serving", "%d writes sent, %d failed, longest gap %s", s.Writes.Sent, s.Writes.Failed, s.Gap)
+	d.checkNoLostWrites()
 }
 
 // judgeErrors checks that a faulty release was rolled back, and that canary analysis was the cause.
 func (d *demo) judgeErrors() {
 	d.judgeFailed()
 	if a := d.sum.Analysis; a == nil || a.Evidence.Verdict != tracking.VerdictFailed {
-		d.sum.find(false, "canary analysis stops the release", "no member has the verdict failed")
+		d.sum.addFinding(false, "canary analysis stops the release", "no member has the verdict failed")
 	}
 }
 
@@ -188,82 +188,82 @@ func (d *demo) judgeErrors() {
 func (d *demo) judgeApply() {
 	d.judgeErrors()
 	damaged := d.sum.Damaged
-	d.sum.find(len(damaged) == 0, "no replica is reported damaged", "%s", cmp.Or(strings.Join(damaged, " "), "none is"))
+	d.sum.addFinding(len(damaged) == 0, "no replica is reported damaged", "%s", cmp.Or(strings.Join(damaged, " "), "none is"))
 }
 
 // judgeKilled checks that the upgrade finished without losing a write, although the leader was killed.
 func (d *demo) judgeKilled() {
 	s := &d.sum
-	s.find(s.Killed != "", "the leader was killed half-way", "%s, while %s", s.Killed, s.KilledWhile)
+	s.addFinding(s.Killed != "", "the leader was killed half-way", "%s, while %s", s.Killed, s.KilledWhile)
 	restarts := 0
 	for _, m := range s.Members {
 		restarts += m.Restarts
 	}
-	s.find(restarts > 0, "its supervisor started it again", "%d restarts in all", restarts)
+	s.addFinding(restarts > 0, "its supervisor started it again", "%d restarts in all", restarts)
 	next := ""
 	if len(s.Handoffs) > 0 {
 		next = s.Handoffs[0].Member
 	}
-	s.find(next != "" && next != s.Killed, "another member leads", "after %s, %s was seen first to lead", s.Killed, cmp.Or(next, "nobody"))
-	d.everybodyNew()
-	s.find(s.Writes.Sent > 0 && s.Writes.Failed == 0, "every write is acknowledged in the end", "%d writes sent, %d failed, longest gap %s", s.Writes.Sent, s.Writes.Failed, s.Gap)
-	d.nothingLost()
+	s.addFinding(next != "" && next != s.Killed, "another member leads", "after %s, %s was seen first to lead", s.Killed, cmp.Or(next, "nobody"))
+	d.checkAllUpgraded()
+	s.addFinding(s.Writes.Sent > 0 && s.Writes.Failed == 0, "every write is acknowledged in the end", "%d writes sent, %d failed, longest gap %s", s.Writes.Sent, s.Writes.Failed, s.Gap)
+	d.checkNoLostWrites()
 }
 
 // judgeUpgrade checks a run without a fault: all members upgrade in place, the leader last, and clients see no errors.
 func (d *demo) judgeUpgrade() {
 	s := &d.sum
-	d.everybodyNew()
+	d.checkAllUpgraded()
 	order, granted := d.watch.turns()
 	last := "nobody"
 	if len(order) > 0 {
 		last = order[len(order)-1]
 	}
 	if d.size == 1 {
-		s.find(len(order) == 1, "it gets its turn", "%s had one", last)
+		s.addFinding(len(order) == 1, "it gets its turn", "%s had one", last)
 	} else {
 		led := d.watch.ledAt(granted[last])
-		s.find(len(order) == d.size && led == last, "the leader goes last", "order %s; %s led when %s got its turn", strings.Join(order, " "), led, last)
-		s.find(slices.ContainsFunc(s.Handoffs, func(l leadership) bool { return l.Member != last }), "leadership is handed over", "%s -> %s", s.LeaderBefore, s.LeaderAfter)
+		s.addFinding(len(order) == d.size && led == last, "the leader goes last", "order %s; %s led when %s got its turn", strings.Join(order, " "), led, last)
+		s.addFinding(slices.ContainsFunc(s.Handoffs, func(l leadership) bool { return l.Member != last }), "leadership is handed over", "%s -> %s", s.LeaderBefore, s.LeaderAfter)
 	}
 	for _, m := range s.Members {
 		if m.PIDAfter != m.PIDBefore || m.Restarts > 0 {
 			s.problem("%s: pid %d -> %d, %d restarts by the supervisor; it was to replace itself", m.ID, m.PIDBefore, m.PIDAfter, m.Restarts)
 		}
 	}
-	d.unnoticed()
+	d.checkNoClientErrors()
 }
 
-// everybodyNew checks that the run has finished and that every member runs the new binary.
-func (d *demo) everybodyNew() {
+// checkAllUpgraded checks that the run has finished and that every member runs the new binary.
+func (d *demo) checkAllUpgraded() {
 	s := &d.sum
-	s.find(s.Status == string(tracking.Finished), "the run finishes", "%s", cmp.Or(s.FinalState, s.Status))
+	s.addFinding(s.Status == string(tracking.Finished), "the run finishes", "%s", cmp.Or(s.FinalState, s.Status))
 	old := []string{}
 	for _, m := range s.Members {
 		if m.VersionBefore != demoOld || m.VersionAfter != demoNew || m.DigestAfter != d.target || !m.NewBoot {
 			old = append(old, fmt.Sprintf("%s runs %s, installed %s", m.ID, m.VersionAfter, short(m.DigestAfter)))
 		}
 	}
-	s.find(len(old) == 0, "every member runs the new binary", "%d of %d do%s", d.size-len(old), d.size, strings.Join(append([]string{""}, old...), "; "))
+	s.addFinding(len(old) == 0, "every member runs the new binary", "%d of %d do%s", d.size-len(old), d.size, strings.Join(append([]string{""}, old...), "; "))
 }
 
-// untouched checks that all members, except the named one, still run their original binary and process.
-func (d *demo) untouched(but string) {
+// checkUntouched checks that all members, except the named one, still run their original binary and process.
+func (d *demo) checkUntouched(except string) {
 	touched := []string{}
 	for _, m := range d.sum.Members {
-		if m.ID != but && (m.VersionAfter != demoOld || m.DigestAfter != m.DigestBefore || m.PIDAfter != m.PIDBefore || m.NewBoot || m.Restarts > 0) {
+		if m.ID != except && (m.VersionAfter != demoOld || m.DigestAfter != m.DigestBefore || m.PIDAfter != m.PIDBefore || m.NewBoot || m.Restarts > 0) {
 			touched = append(touched, m.ID)
 		}
 	}
 	text := "nobody is touched"
-	if but != "" {
+	if except != "" {
 		text = "nobody else is touched"
 	}
-	d.sum.find(len(touched) == 0, text, "%d of %d members touched%s", len(touched), d.size, strings.Join(append([]string{""}, touched...), " "))
+	d.sum.addFinding(len(touched) == 0, text, "%d of %d members touched%s", len(touched), d.size, strings.Join(append([]string{""}, touched...), " "))
 }
 
-// unnoticed checks that every client request succeeded on its first attempt, and that no write was lost.
-func (d *demo) unnoticed() {
+// checkNoClientErrors checks that every client request succeeded on its first attempt, and that no write was lost.
+func (d *demo) checkNoClientErrors() {
 	s := &d.sum
 	first := s.Writes.First
 	if first == "" {
@@ -272,16 +272,16 @@ func (d *demo) unnoticed() {
 	if first != "" {
 		first = "; first: " + first
 	}
-	s.find(s.Writes.Sent > 0 && s.Reads.Sent > 0 && s.Writes.Failed+s.Writes.Errors+s.Reads.Failed+s.Reads.Errors == 0,
+	s.addFinding(s.Writes.Sent > 0 && s.Reads.Sent > 0 && s.Writes.Failed+s.Writes.Errors+s.Reads.Failed+s.Reads.Errors == 0,
 		"clients see no error", "%d writes and %d reads, %d errors%s", s.Writes.Sent, s.Reads.Sent, s.Writes.Errors+s.Reads.Errors, first)
-	d.nothingLost()
+	d.checkNoLostWrites()
 }
 
-func (d *demo) nothingLost() {
+func (d *demo) checkNoLostWrites() {
 	s := &d.sum
 	first := ""
 	if s.FirstLost != "" {
 		first = "; first: " + s.FirstLost
 	}
-	s.find(s.Lost == 0 && s.ReadsMissing == 0, "no acknowledged write is lost", "%d lost, %d reads did not find theirs%s", s.Lost, s.ReadsMissing, first)
+	s.addFinding(s.Lost == 0 && s.ReadsMissing == 0, "no acknowledged write is lost", "%d lost, %d reads did not find theirs%s", s.Lost, s.ReadsMissing, first)
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// writesAgain is the time within which writes must succeed again after a new leader has begun to fail.
-const writesAgain = 25 * time.Second
+// maxWriteOutage is the time within which writes must succeed again after a new leader has begun to fail.
+const maxWriteOutage = 25 * time.Second
 
 // followRollback shows the rollback that follows the failure of a new leader. ended is the result of following the
 // upgrade: the rollback replaces that run at once, so often only the history has its failure.
@@ -50,25 +50,25 @@ func (d *demo) judgeLeading() {
 		s.Analysis = &upgradeapi.StatusAnalysis{Evidence: *e.Analysis}
 	}
 	blamed := e.Analysis != nil && e.Analysis.Leader && e.Analysis.Verdict == tracking.VerdictFailed
-	s.find(blamed, "the run fails because of the leader", "%s", e.Text)
+	s.addFinding(blamed, "the run fails because of the leader", "%s", e.Text)
 	leaders := []string{s.LeaderBefore}
 	for _, l := range s.Handoffs {
 		leaders = append(leaders, l.Member)
 	}
-	s.find(slices.Equal(leaders, []string{s.LeaderBefore, e.FailedMember, s.LeaderBefore}),
+	s.addFinding(slices.Equal(leaders, []string{s.LeaderBefore, e.FailedMember, s.LeaderBefore}),
 		"the new leader gives up leadership", "%s", strings.Join(leaders, " -> "))
 	old := 0
 	for _, m := range s.Members {
 		if m.ID == s.LeaderBefore {
-			s.find(!m.NewBoot, "the old leader is never replaced", "%s, pid %d", m.ID, m.PIDAfter)
+			s.addFinding(!m.NewBoot, "the old leader is never replaced", "%s, pid %d", m.ID, m.PIDAfter)
 		}
 		if m.VersionAfter == demoOld && m.DigestAfter == m.DigestBefore {
 			old++
 		}
 	}
-	s.find(old == d.size && s.Rollback == string(tracking.Finished), "the rollback needs no operator",
+	s.addFinding(old == d.size && s.Rollback == string(tracking.Finished), "the rollback needs no operator",
 		"%s, %d of %d members run %s", s.Rollback, old, d.size, demoOld)
-	s.find(s.Writes.Errors > 0 && s.Writes.Failed == 0 && s.Gap <= ms(writesAgain), "clients write again within 25 s",
+	s.addFinding(s.Writes.Errors > 0 && s.Writes.Failed == 0 && s.Gap <= ms(maxWriteOutage), "clients write again within 25 s",
 		"after %s; %d writes sent, %d failed", s.Gap, s.Writes.Sent, s.Writes.Failed)
-	d.nothingLost()
+	d.checkNoLostWrites()
 }

@@ -52,10 +52,10 @@ type tally struct {
 // and a reader. Each sleeps for pause between requests.
 func startLoad(ctx context.Context, name string, pause time.Duration, nodes []*node, client func(fresh bool) *http.Client) *load {
 	ctx, abort := context.WithCancel(ctx)
-	l := &load{name: name, limit: patience, nodes: nodes, abort: abort, stop: make(chan struct{}), acked: map[string]string{}, lastAck: time.Now()}
+	l := &load{name: name, limit: leaderTimeout, nodes: nodes, abort: abort, stop: make(chan struct{}), acked: map[string]string{}, lastAck: time.Now()}
 	for i := range nodes {
-		for kind, each := range []func(context.Context, *hand){l.write, l.write, l.read} {
-			h := &hand{load: l, home: i, kind: kind, http: client(kind == 0)}
+		for kind, each := range []func(context.Context, *loadClient){l.write, l.write, l.read} {
+			h := &loadClient{load: l, home: i, kind: kind, http: client(kind == 0)}
 			l.done.Add(1)
 			go func() {
 				defer l.done.Done()
@@ -93,8 +93,8 @@ func (l *load) target(method string, i int) *node {
 	return l.nodes[i%len(l.nodes)]
 }
 
-// A hand is one client of the load.
-type hand struct {
+// A loadClient is one client of the load.
+type loadClient struct {
 	load  *load
 	home  int // the member it asks first
 	kind  int
@@ -102,10 +102,10 @@ type hand struct {
 	http  *http.Client
 }
 
-func (l *load) write(ctx context.Context, h *hand) {
+func (l *load) write(ctx context.Context, h *loadClient) {
 	key := fmt.Sprintf("%s-%s-%d-%d", l.name, l.nodes[h.home].id, h.kind, h.count)
 	value := fmt.Sprintf("%d", time.Now().UnixNano())
-	err := h.ask(ctx, &l.writes, http.MethodPut, "/api/v3/kv/"+key, value)
+	err := h.send(ctx, &l.writes, http.MethodPut, "/api/v3/kv/"+key, value)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := time.Now()
@@ -119,7 +119,7 @@ func (l *load) write(ctx context.Context, h *hand) {
 }
 
 // read reads one of the last hundred acknowledged keys, and counts it as missing after a 404.
-func (l *load) read(ctx context.Context, h *hand) {
+func (l *load) read(ctx context.Context, h *loadClient) {
 	l.mu.Lock()
 	if len(l.order) == 0 {
 		l.mu.Unlock()
@@ -127,7 +127,7 @@ func (l *load) read(ctx context.Context, h *hand) {
 	}
 	key := l.order[len(l.order)-1-h.count%min(len(l.order), 100)]
 	l.mu.Unlock()
-	err := h.ask(ctx, &l.reads, http.MethodGet, "/api/v3/kv/"+key, "")
+	err := h.send(ctx, &l.reads, http.MethodGet, "/api/v3/kv/"+key, "")
 	var status *show.StatusError
 	if errors.As(err, &status) && status.Code == http.StatusNotFound {
 		l.mu.Lock()
@@ -136,9 +136,9 @@ func (l *load) read(ctx context.Context, h *hand) {
 	}
 }
 
-// ask sends a request to the client's home member, and counts the result in t. After a network or server error it
+// send sends a request to the client's home member, and counts the result in t. After a network or server error it
 // retries on the other members in turn, until the time limit.
-func (h *hand) ask(ctx context.Context, t *tally, method, path, body string) error {
+func (h *loadClient) send(ctx context.Context, t *tally, method, path, body string) error {
 	l, began := h.load, time.Now()
 	for try := 0; ; try++ {
 		n := l.target(method, h.home+try)
@@ -183,14 +183,14 @@ func (l *load) end() {
 }
 
 // gapUntil records the time from the last acknowledged write until now, if it is the longest gap so far.
-func (l *load) gapUntil(now time.Time) {
-	if d := now.Sub(l.lastAck); d > l.gap {
+func (l *load) gapUntil(progress time.Time) {
+	if d := progress.Sub(l.lastAck); d > l.gap {
 		l.gap, l.gapAt = d, l.lastAck
 	}
 }
 
-// now returns the numbers of sent and failed writes, and the time since the last acknowledged write.
-func (l *load) now() (sent, failed int64, since time.Duration) {
+// progress returns the numbers of sent and failed writes, and the time since the last acknowledged write.
+func (l *load) progress() (sent, failed int64, since time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.writes.Sent, l.writes.Failed, time.Since(l.lastAck)

@@ -16,15 +16,15 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/web"
 )
 
-// A shelf is a fake cluster whose servers share one map.
-type shelf struct {
+// A fakeCluster is a fake cluster whose servers share one map.
+type fakeCluster struct {
 	t    *testing.T
 	mu   sync.Mutex
 	data map[string]string
 }
 
 // serve starts a member. If broken returns a status for a request, the member responds with that status.
-func (s *shelf) serve(id string, broken func(r *http.Request) int) *node {
+func (s *fakeCluster) serve(id string, broken func(r *http.Request) int) *node {
 	s.t.Helper()
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		key := strings.TrimPrefix(r.URL.Path, "/api/v3/kv")
@@ -75,7 +75,7 @@ func runLoad(t *testing.T, nodes []*node) *load {
 }
 
 func TestLoad(t *testing.T) {
-	s := &shelf{t: t, data: map[string]string{}}
+	s := &fakeCluster{t: t, data: map[string]string{}}
 	nodes := []*node{s.serve("m1", never), s.serve("m2", never)}
 	l := runLoad(t, nodes)
 	if l.writes.Failed+l.writes.Errors+l.reads.Failed+l.reads.Errors+l.missing != 0 || int(l.writes.Sent) != len(l.acked) {
@@ -96,7 +96,7 @@ func TestLoad(t *testing.T) {
 
 // After an error from one member, the load counts it and tries another.
 func TestLoadAsksAnother(t *testing.T) {
-	s := &shelf{t: t, data: map[string]string{}}
+	s := &fakeCluster{t: t, data: map[string]string{}}
 	nodes := []*node{s.serve("m1", func(*http.Request) int { return http.StatusServiceUnavailable }), s.serve("m2", never)}
 	l := runLoad(t, nodes)
 	if l.writes.Failed != 0 || l.writes.Errors == 0 || !strings.HasPrefix(l.writes.First, "m1: ") || int(l.writes.Sent) != len(l.acked) {
@@ -106,7 +106,7 @@ func TestLoadAsksAnother(t *testing.T) {
 
 // A refusal is not retried, and an acknowledged key that is not found counts as missing.
 func TestLoadMisses(t *testing.T) {
-	s := &shelf{t: t, data: map[string]string{}}
+	s := &fakeCluster{t: t, data: map[string]string{}}
 	turn := 0
 	nodes := []*node{s.serve("m1", func(r *http.Request) int {
 		turn++

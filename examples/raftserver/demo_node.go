@@ -26,14 +26,14 @@ const (
 // A node is a member in the demo: a supervised process with its own binary and data directory.
 type node struct {
 	member
-	dir     string
-	program string
-	args    []string
-	env     []string // added to the environment
-	caller  *show.Caller
-	fresh   *http.Client       // uses a new connection for each request
-	kept    *http.Client       // reuses connections, for polling
-	ended   func(restarts int) // called when the supervisor restarts the process; may be nil
+	dir       string
+	binary    string
+	args      []string
+	env       []string // added to the environment
+	caller    *show.Caller
+	fresh     *http.Client       // uses a new connection for each request
+	kept      *http.Client       // reuses connections, for polling
+	onRestart func(restarts int) // called when the supervisor restarts the process; may be nil
 
 	mu       sync.Mutex
 	process  *show.Process
@@ -72,7 +72,7 @@ func (n *node) start() error {
 }
 
 func (n *node) startLocked() error {
-	cmd := exec.Command(n.program, n.args...)
+	cmd := exec.Command(n.binary, n.args...)
 	cmd.Dir, cmd.Env = n.dir, append(os.Environ(), n.env...)
 	p, err := show.Start(cmd, filepath.Join(n.dir, product+".log"))
 	if err != nil {
@@ -99,8 +99,8 @@ func (n *node) supervise(p *show.Process) {
 		return
 	}
 	n.restarts++
-	if n.ended != nil {
-		n.ended(n.restarts)
+	if n.onRestart != nil {
+		n.onRestart(n.restarts)
 	}
 	n.startLocked() // after an error, the demo notices that the server does not respond
 }
@@ -131,9 +131,9 @@ func (n *node) running() *show.Process {
 	return n.process
 }
 
-// serves waits until the member answers a read, for which it has to have caught
+// awaitServing waits until the member answers a read, for which it has to have caught
 // up with its cluster.
-func (n *node) serves(ctx context.Context) error {
+func (n *node) awaitServing(ctx context.Context) error {
 	err := n.running().Await(ctx, time.Minute, func(ctx context.Context) error {
 		_, err := n.values(ctx, "none")
 		return err

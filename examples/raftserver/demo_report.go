@@ -20,7 +20,7 @@ func (d *demo) judge(ctx context.Context) (err error) {
 		return err
 	}
 	d.sum.SteadySum = ms(int64(d.minHealthy) * int64(d.size))
-	if err := d.judgeMembers(ctx); err != nil {
+	if err := d.recordFinalState(ctx); err != nil {
 		return err
 	}
 	if b, ok := breaks[d.broken]; ok {
@@ -32,12 +32,12 @@ func (d *demo) judge(ctx context.Context) (err error) {
 	return nil
 }
 
-// judgeMember records the final restart count, binary digest, version and PID of n in m.
-func (d *demo) judgeMember(ctx context.Context, n *node, m *memberSummary) (err error) {
+// recordMember records the final restart count, binary digest, version and PID of n in m.
+func (d *demo) recordMember(ctx context.Context, n *node, m *memberSummary) (err error) {
 	n.mu.Lock()
 	m.Restarts = n.restarts
 	n.mu.Unlock()
-	if m.DigestAfter, err = show.FileDigest(n.program); err != nil {
+	if m.DigestAfter, err = show.FileDigest(n.binary); err != nil {
 		return err
 	}
 	// A member that cannot start does not respond.
@@ -56,7 +56,7 @@ func (d *demo) report(stdout io.Writer) error {
 			return err
 		}
 	} else if d.sum.Findings != nil {
-		d.table()
+		d.printSummary()
 	}
 	if !d.sum.OK {
 		return errors.New("not as promised: " + strings.Join(d.sum.Problems, "; "))
@@ -64,7 +64,7 @@ func (d *demo) report(stdout io.Writer) error {
 	return nil
 }
 
-func (d *demo) table() {
+func (d *demo) printSummary() {
 	s := d.sum
 	for _, f := range s.Findings {
 		mark := "✓"
@@ -77,12 +77,12 @@ func (d *demo) table() {
 		d.Evidence(s.Analysis)
 	}
 	if len(s.Story) > 0 {
-		d.tellStory()
+		d.printStory()
 	} else if d.broken != breakLeading || !s.OK {
 		d.measurements()
 	}
 	if s.Kept {
-		d.next()
+		d.printManualSteps()
 	}
 }
 
@@ -103,30 +103,30 @@ func (d *demo) measurements() {
 	if n := s.Writes.Errors + s.Reads.Errors; n > 0 {
 		row("answered by another", "%d requests, after an error of the member that was asked first", n)
 	}
-	row("longest write gap", "%s%s", s.Gap, d.bare(" (%s with plain restarts)", s.BareGap))
+	row("longest write gap", "%s%s", s.Gap, d.baselineNote(" (%s with plain restarts)", s.BareGap))
 	row("longest wait of a client", "%s for a write, %s for a read", s.Writes.Longest, s.Reads.Longest)
 	for _, m := range s.Members {
 		turn := "no turn completed"
 		if m.Took > 0 {
 			turn = "turn " + m.Took.String()
 		}
-		row("member "+m.ID, "%s -> %s, %s%s", m.VersionBefore, orNone(m.VersionAfter), turn, d.bare(", plain restart %s", m.BareRestart))
+		row("member "+m.ID, "%s -> %s, %s%s", m.VersionBefore, orNone(m.VersionAfter), turn, d.baselineNote(", plain restart %s", m.BareRestart))
 	}
 	if s.Total > 0 {
-		row("total time", "%s%s", s.Total, d.bare("; plain restarts %s, min-healthy %d x %s", s.BareSum, d.size, ms(d.minHealthy)))
+		row("total time", "%s%s", s.Total, d.baselineNote("; plain restarts %s, min-healthy %d x %s", s.BareSum, d.size, ms(d.minHealthy)))
 	}
 }
 
-// only returns the first text for a standalone server, and the second for a cluster.
-func (d *demo) only(alone, cluster string) string {
+// bySize returns the first text for a standalone server, and the second for a cluster.
+func (d *demo) bySize(standalone, cluster string) string {
 	if d.size == 1 {
-		return alone
+		return standalone
 	}
 	return cluster
 }
 
-// bare formats a comparison with the baseline of plain restarts. It returns "" with --break, which has no baseline.
-func (d *demo) bare(format string, args ...any) string {
+// baselineNote formats a comparison with the baseline of plain restarts. It returns "" with --break, which has no baseline.
+func (d *demo) baselineNote(format string, args ...any) string {
 	if d.broken != "" {
 		return ""
 	}
@@ -140,8 +140,8 @@ func orNone(version string) string {
 	return version
 }
 
-// next prints commands for using and removing the cluster that --keep leaves running.
-func (d *demo) next() {
+// printManualSteps prints commands for using and removing the cluster that --keep leaves running.
+func (d *demo) printManualSteps() {
 	data := filepath.Join(d.nodes[0].dir, "data")
 	var pids, logs []string
 	for _, n := range d.nodes {
@@ -158,7 +158,7 @@ The cluster is still running. Go on by hand:
   tail -f %[5]s
 End it and remove everything:
   kill %[6]s && rm -r %[7]s
-`, data, d.Program, d.nodes[0].url, d.nodes[len(d.nodes)-1].url, strings.Join(logs, " "), strings.Join(pids, " "), d.Dir)
+`, data, d.Binary, d.nodes[0].url, d.nodes[len(d.nodes)-1].url, strings.Join(logs, " "), strings.Join(pids, " "), d.Dir)
 }
 
 func short(digest string) string {

@@ -14,14 +14,14 @@ import (
 // A screen displays the progress of a run. On a terminal it redraws a table in place. Otherwise it prints a member's
 // line when its turn starts or ends, or when it becomes the leader.
 type screen struct {
-	out   io.Writer
-	width int // terminal width; 0 if out is not a terminal
-	drawn int // number of lines to erase before the next redraw
-	said  map[string]row
+	out     io.Writer
+	width   int // terminal width; 0 if out is not a terminal
+	drawn   int // number of lines to erase before the next redraw
+	printed map[string]row
 }
 
 func newScreen(out io.Writer) *screen {
-	s := &screen{out: out, said: map[string]row{}}
+	s := &screen{out: out, printed: map[string]row{}}
 	if f, ok := out.(*os.File); ok && term.IsTerminal(int(f.Fd())) && os.Getenv("TERM") != "dumb" {
 		s.width = 80
 		if w, _, err := term.GetSize(int(f.Fd())); err == nil && w > 20 {
@@ -32,11 +32,11 @@ func newScreen(out io.Writer) *screen {
 	return s
 }
 
-func (s *screen) show(p picture, now time.Time) {
+func (s *screen) show(p frame, now time.Time) {
 	if s.width == 0 {
 		for _, m := range p.members {
-			old := s.said[m.id]
-			s.said[m.id] = m
+			old := s.printed[m.id]
+			s.printed[m.id] = m
 			if m.role == "leader" && old.role != "leader" && old.id != "" {
 				fmt.Fprintf(s.out, "%s  %s is the new leader\n", now.Format("15:04:05.000"), m.id)
 			}
@@ -60,8 +60,8 @@ func (s *screen) show(p picture, now time.Time) {
 	io.WriteString(s.out, b.String())
 }
 
-// say prints a permanent line above the progress table.
-func (s *screen) say(line string) {
+// printLine prints a permanent line above the progress table.
+func (s *screen) printLine(line string) {
 	if s.drawn > 0 {
 		fmt.Fprintf(s.out, "\x1b[%dA\r\x1b[J", s.drawn)
 		s.drawn = 0
@@ -72,7 +72,7 @@ func (s *screen) say(line string) {
 // close ends the display, and leaves the last table visible.
 func (s *screen) close() { fmt.Fprintln(s.out) }
 
-func (p picture) lines() (lines []string) {
+func (p frame) lines() (lines []string) {
 	for _, m := range p.members {
 		lines = append(lines, m.line())
 	}

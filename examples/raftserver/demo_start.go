@@ -52,13 +52,13 @@ func (d *demo) start(ctx context.Context) error {
 	}
 	for _, n := range d.nodes {
 		n.args, n.env = slices.Concat(n.args, all, d.memberArgs), d.memberEnv
-		n.ended = func(restarts int) { d.ended(n, restarts) }
+		n.onRestart = func(restarts int) { d.printRestart(n, restarts) }
 		if err := n.start(); err != nil {
 			return err
 		}
 	}
 	for _, n := range d.nodes {
-		if err := n.serves(ctx); err != nil {
+		if err := n.awaitServing(ctx); err != nil {
 			return err
 		}
 	}
@@ -72,8 +72,8 @@ func (d *demo) start(ctx context.Context) error {
 	return nil
 }
 
-// before starts observing the cluster, and records each member's version, process and digest before the upgrade.
-func (d *demo) before(ctx context.Context) error {
+// recordInitialState starts observing the cluster, and records each member's version, process and digest before the upgrade.
+func (d *demo) recordInitialState(ctx context.Context) error {
 	polled := d.nodes
 	if d.broken == breakErrors {
 		polled = nil // polls for the leader would count as successful requests
@@ -84,7 +84,7 @@ func (d *demo) before(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		digest, err := show.FileDigest(n.program)
+		digest, err := show.FileDigest(n.binary)
 		if err != nil {
 			return err
 		}
@@ -92,25 +92,25 @@ func (d *demo) before(ctx context.Context) error {
 		m.VersionBefore, m.PIDBefore, m.bootBefore, m.DigestBefore = i.Version, i.PID, i.Boot, digest
 		d.sum.LeaderBefore = i.Leader
 	}
-	return d.healthy(ctx)
+	return d.awaitHealthy(ctx)
 }
 
-// healthy waits up to a minute until the status shows all members as healthy, which takes a moment after their start.
-func (d *demo) healthy(ctx context.Context) error {
+// awaitHealthy waits up to a minute until the status shows all members as healthy, which takes a moment after their start.
+func (d *demo) awaitHealthy(ctx context.Context) error {
 	client, err := d.newClient()
 	if err != nil {
 		return err
 	}
 	for limit := time.Now().Add(time.Minute); ; {
 		s, err := client.Status(ctx)
-		ill := slices.DeleteFunc(s.Members, func(m upgrade.StatusMember) bool { return m.Healthy })
+		unhealthy := slices.DeleteFunc(s.Members, func(m upgrade.StatusMember) bool { return m.Healthy })
 		switch {
 		case err != nil:
 			return err
-		case len(ill) == 0:
+		case len(unhealthy) == 0:
 			return nil
 		case time.Now().After(limit):
-			return fmt.Errorf("%s of the new cluster does not get well", ill[0].ID)
+			return fmt.Errorf("%s of the new cluster does not get well", unhealthy[0].ID)
 		}
 		select {
 		case <-time.After(20 * time.Millisecond):
@@ -137,7 +137,7 @@ func (d *demo) install(m member, listen, accounts string, authority *democerts.A
 		return nil, err
 	}
 	for from, to := range map[string]string{
-		d.Program:                            filepath.Join(dir, product),
+		d.Binary:                             filepath.Join(dir, product),
 		filepath.Join(accounts, "users"):     filepath.Join(data, "users"),
 		filepath.Join(accounts, "token.key"): filepath.Join(data, "token.key"),
 		filepath.Join(dir, democerts.CAFile): filepath.Join(data, "server.crt"),
@@ -146,7 +146,7 @@ func (d *demo) install(m member, listen, accounts string, authority *democerts.A
 			return nil, err
 		}
 	}
-	n := &node{member: m, dir: dir, program: filepath.Join(dir, product)}
+	n := &node{member: m, dir: dir, binary: filepath.Join(dir, product)}
 	n.args = []string{
 		"serve", "--id", m.id, "--data", data, "--listen", listen, "--listen-peers", m.peer,
 		"--tls-ca", filepath.Join(dir, democerts.CAFile), "--tls-cert", filepath.Join(dir, democerts.CertFile), "--tls-key", filepath.Join(dir, democerts.KeyFile),

@@ -5,26 +5,26 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// tell prints a line without disturbing the progress table.
-func (d *demo) tell(mark, format string, args ...any) {
+// printEvent prints a line without disturbing the progress table.
+func (d *demo) printEvent(mark, format string, args ...any) {
 	line := mark + " " + fmt.Sprintf(format, args...)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.screen != nil {
-		d.screen.say(line)
+		d.screen.printLine(line)
 		return
 	}
 	fmt.Fprintln(d.Out, line)
 }
 
-// ended prints that the supervisor restarts n, if the demo shows a faulty release.
-func (d *demo) ended(n *node, restarts int) {
-	if breaks[d.broken].spoil != spoil.Good && d.watch != nil {
-		d.tell("↻", "ended     %s by itself; its supervisor starts it again (%d)", n.id, restarts)
+// printRestart prints that the supervisor restarts n, if the demo shows a faulty release.
+func (d *demo) printRestart(n *node, restarts int) {
+	if breaks[d.broken].fault != faults.None && d.watch != nil {
+		d.printEvent("↻", "ended     %s by itself; its supervisor starts it again (%d)", n.id, restarts)
 	}
 }
 
@@ -46,10 +46,10 @@ func (d *demo) story() (steps []string) {
 
 	step("%s passed every check, but %s.", demoNew, b.fails)
 	step("%s went first; %s stayed on %s.", m.ID, strings.Join(others, ", "), demoOld)
-	if b.spoil == spoil.Errors {
+	if b.fault == faults.Errors {
 		step("%s joined the cluster and reported ready, but its clients got errors.", demoNew)
 		step("Canary analysis compared it with %s, and rolled it back.", demoOld)
-	} else if b.spoil == spoil.WrongValues {
+	} else if b.fault == faults.WrongValues {
 		step("%s joined the cluster and served, but its checksum differed from the others.", demoNew)
 		step("It rolled back, and %s rebuilt the state from the log.", demoOld)
 	} else if m.Restarts > 0 {
@@ -77,8 +77,8 @@ func times(n int) string {
 	return fmt.Sprintf("%d times", n)
 }
 
-// tellStory prints the account of the rollback, and the operator's next steps.
-func (d *demo) tellStory() {
+// printStory prints the account of the rollback, and the operator's next steps.
+func (d *demo) printStory() {
 	fmt.Fprintln(d.Out, "\nWhat happened, step by step")
 	for i, text := range d.sum.Story {
 		d.Wrap(fmt.Sprintf("  %d  ", i+1), text)
@@ -94,7 +94,7 @@ func (d *demo) tellStory() {
 }
 
 // line returns the first transcript line of type typ, or nil if there is none.
-func (w *watcher) line(typ string) *tracking.Line {
+func (w *observer) line(typ string) *tracking.Line {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if i := slices.IndexFunc(w.lines, func(l tracking.Line) bool { return l.Type == typ }); i >= 0 {

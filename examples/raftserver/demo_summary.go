@@ -85,8 +85,8 @@ func (s *summary) problem(format string, args ...any) {
 	s.Problems = append(s.Problems, fmt.Sprintf(format, args...))
 }
 
-// find records whether a promise was kept, and adds a problem if not. detail and args describe the observation.
-func (s *summary) find(ok bool, promise, detail string, args ...any) {
+// addFinding records whether a promise was kept, and adds a problem if not. detail and args describe the observation.
+func (s *summary) addFinding(ok bool, promise, detail string, args ...any) {
 	f := finding{Promise: promise, Seen: ok, Detail: fmt.Sprintf(detail, args...)}
 	s.Findings = append(s.Findings, f)
 	if !ok {

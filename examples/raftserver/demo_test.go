@@ -14,7 +14,7 @@ import (
 
 // good returns a demo whose observations meet all expectations.
 func good() *demo {
-	d := &demo{size: 3, memberTimeout: 10 * time.Second, target: "sha256:new", watch: &watcher{}}
+	d := &demo{size: 3, memberTimeout: 10 * time.Second, target: "sha256:new", watch: &observer{}}
 	at := time.Now()
 	d.watch.leaders = []leadership{{2, "m1", at.Add(-time.Minute)}, {3, "m2", at.Add(3 * time.Second)}}
 	for i, id := range []string{"m2", "m3", "m1"} {
@@ -25,7 +25,7 @@ func good() *demo {
 			DigestBefore: "sha256:old", DigestAfter: d.target, PIDBefore: 1, PIDAfter: 1, NewBoot: true})
 	}
 	d.sum.Status, d.sum.FinalState = "finished", "finished: all"
-	d.sum.LeaderBefore, d.sum.LeaderAfter, d.sum.Handoffs = "m1", "m2", d.watch.handoffs(at)
+	d.sum.LeaderBefore, d.sum.LeaderAfter, d.sum.Handoffs = "m1", "m2", d.watch.leaderChanges(at)
 	d.sum.Writes, d.sum.Reads = tally{Sent: 10}, tally{Sent: 10}
 	return d
 }
@@ -73,7 +73,7 @@ func TestJudgeAlone(t *testing.T) {
 	var out bytes.Buffer
 	d.Out, d.sum.Order = &out, []string{"m1"}
 	d.judgeUpgrade()
-	d.table()
+	d.printSummary()
 	if text := out.String(); len(d.sum.Problems) > 0 || !strings.Contains(text, "✓ it gets its turn: ") || strings.Contains(text, "leader ") || strings.Contains(text, "each member") {
 		t.Errorf("problems %q\n%s", d.sum.Problems, text)
 	}
@@ -152,7 +152,7 @@ func TestRowOf(t *testing.T) {
 func TestScreen(t *testing.T) {
 	var out bytes.Buffer
 	s := newScreen(&out)
-	p := picture{members: []row{{">", "m1", "voter", "1.0.0", "claimed", "1 s", ""}, {" ", "m2", "leader", "1.0.0", "pending", "", "its turn"}}}
+	p := frame{members: []row{{">", "m1", "voter", "1.0.0", "claimed", "1 s", ""}, {" ", "m2", "leader", "1.0.0", "pending", "", "its turn"}}}
 	at := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	s.show(p, at)
 	p.members[0].since = "2 s"
@@ -177,8 +177,8 @@ func TestScreen(t *testing.T) {
 	// On a terminal each picture is drawn over the one before.
 	out.Reset()
 	tty := &screen{out: &out, width: 20}
-	tty.show(picture{head: "head", foot: "a foot that is longer than the terminal"}, at)
-	tty.show(picture{head: "next", foot: "foot"}, at)
+	tty.show(frame{head: "head", foot: "a foot that is longer than the terminal"}, at)
+	tty.show(frame{head: "next", foot: "foot"}, at)
 	want = "head\n  MEMBER  VERSION  …\na foot that is long…\n\x1b[3A\r\x1b[Jnext\n  MEMBER  VERSION  …\nfoot\n"
 	if out.String() != want {
 		t.Errorf("drawn\n%q\nwant\n%q", out.String(), want)
@@ -207,7 +207,7 @@ func TestStory(t *testing.T) {
 	d.sum.Story = d.story()
 	var out bytes.Buffer
 	d.Out = &out
-	d.tellStory()
+	d.printStory()
 	for _, want := range []string{
 		"  1  1.1.0 passed every check, but it ends as soon", "m3, m1 stayed on 1.0.0",
 		"exited 3 times", `reported: "put back 1.0.0".`, "upgrade unstage",
@@ -221,7 +221,7 @@ func TestStory(t *testing.T) {
 			t.Errorf("a line of %d columns: %s", len(line), line)
 		}
 	}
-	d.sum.find(false, "nobody else is touched", "m3 was")
+	d.sum.addFinding(false, "nobody else is touched", "m3 was")
 	if story := d.story(); story != nil {
 		t.Errorf("told although it was not so: %q", story)
 	}
@@ -235,7 +235,7 @@ func TestStory(t *testing.T) {
 func TestScreenSays(t *testing.T) {
 	var out bytes.Buffer
 	s := &screen{out: &out, width: 80, drawn: 3}
-	s.say("↻ m1")
+	s.printLine("↻ m1")
 	if out.String() != "\x1b[3A\r\x1b[J↻ m1\n" || s.drawn != 0 {
 		t.Errorf("%q, and %d lines to draw over", out.String(), s.drawn)
 	}

@@ -14,7 +14,7 @@ import (
 // upgrade checks, stages and starts the upgrade with the operator's commands, and displays it until it ends.
 func (d *demo) upgrade(ctx context.Context) error {
 	if d.broken == "ARCHIVE" {
-		return d.refusals(ctx)
+		return d.stageBadArchives(ctx)
 	}
 	if err := d.Check(ctx, d.archive); err != nil {
 		return err
@@ -43,7 +43,7 @@ func (d *demo) upgrade(ctx context.Context) error {
 
 // awaitStatus polls the status until done accepts it, or for ten seconds.
 func awaitStatus(ctx context.Context, client *httpapi.Client, done func(upgrade.Status) bool) error {
-	for limit := time.Now().Add(10 * time.Second); ; time.Sleep(lookEvery) {
+	for limit := time.Now().Add(10 * time.Second); ; time.Sleep(pollInterval) {
 		if s, err := client.Status(ctx); err != nil || done(s) || time.Now().After(limit) {
 			return err
 		}
@@ -74,23 +74,23 @@ func (d *demo) killLeader(s *upgrade.Status) {
 	for _, n := range d.nodes {
 		if n.id == d.sum.Killed {
 			n.kill()
-			d.tell("⚡", "killed    the leader %s with SIGKILL while %s", n.id, d.sum.KilledWhile)
+			d.printEvent("⚡", "killed    the leader %s with SIGKILL while %s", n.id, d.sum.KilledWhile)
 		}
 	}
 }
 
-// judgeMembers records the final state of the members and of the run in the summary.
-func (d *demo) judgeMembers(ctx context.Context) error {
+// recordFinalState records the final state of the members and of the run in the summary.
+func (d *demo) recordFinalState(ctx context.Context) error {
 	order, _ := d.watch.turns()
 	d.sum.Order = append([]string{}, order...)
 	d.sum.LeaderAfter = d.watch.leader()
-	d.sum.Handoffs = d.watch.handoffs(d.sum.Began)
+	d.sum.Handoffs = d.watch.leaderChanges(d.sum.Began)
 	if d.sum.Began.IsZero() {
 		d.sum.Handoffs = []leadership{}
 	}
 	for _, n := range d.nodes {
 		m := d.sum.member(n.id)
-		if err := d.judgeMember(ctx, n, m); err != nil {
+		if err := d.recordMember(ctx, n, m); err != nil {
 			return err
 		}
 	}

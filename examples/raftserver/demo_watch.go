@@ -13,12 +13,12 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// lookEvery is the interval at which the demo polls the members.
-const lookEvery = 50 * time.Millisecond
+// pollInterval is the interval at which the demo polls the members.
+const pollInterval = 50 * time.Millisecond
 
-// A watcher observes the cluster from outside. It follows the run through the upgrade API, and polls the members to
+// An observer observes the cluster from outside. It follows the run through the upgrade API, and polls the members to
 // find the leader.
-type watcher struct {
+type observer struct {
 	nodes  []*node
 	cancel context.CancelFunc
 	done   sync.WaitGroup
@@ -37,18 +37,18 @@ type leadership struct {
 	At     time.Time `json:"at"` // when it was seen first
 }
 
-func startWatch(ctx context.Context, nodes []*node) *watcher {
+func startWatch(ctx context.Context, nodes []*node) *observer {
 	ctx, cancel := context.WithCancel(ctx)
-	w := &watcher{nodes: nodes, cancel: cancel}
+	w := &observer{nodes: nodes, cancel: cancel}
 	for _, n := range nodes {
 		w.done.Go(func() {
 			for ctx.Err() == nil {
 				// A restarting member answers late, which is harmless.
 				if i, err := n.info(ctx, n.kept); err == nil && i.Role == "Leader" {
-					w.leads(leadership{i.Term, n.id, time.Now()})
+					w.recordLeader(leadership{i.Term, n.id, time.Now()})
 				}
 				select {
-				case <-time.After(lookEvery):
+				case <-time.After(pollInterval):
 				case <-ctx.Done():
 				}
 			}
@@ -57,8 +57,8 @@ func startWatch(ctx context.Context, nodes []*node) *watcher {
 	return w
 }
 
-// leads records l, unless the leader of its term is already known.
-func (w *watcher) leads(l leadership) {
+// recordLeader records l, unless the leader of its term is already known.
+func (w *observer) recordLeader(l leadership) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	i, known := slices.BinarySearchFunc(w.leaders, l.Term, func(l leadership, term uint64) int { return int(l.Term) - int(term) })
@@ -68,7 +68,7 @@ func (w *watcher) leads(l leadership) {
 }
 
 // leader returns the most recently observed leader, or "" if there is none yet.
-func (w *watcher) leader() string {
+func (w *observer) leader() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(w.leaders) == 0 {
@@ -77,9 +77,9 @@ func (w *watcher) leader() string {
 	return w.leaders[len(w.leaders)-1].Member
 }
 
-// handoffs returns the changes of leader observed after since, not counting re-elections. It may miss a leader that
+// leaderChanges returns the changes of leader observed after since, not counting re-elections. It may miss a leader that
 // lasts for less than the polling interval.
-func (w *watcher) handoffs(since time.Time) []leadership {
+func (w *observer) leaderChanges(since time.Time) []leadership {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	found := []leadership{}
@@ -92,7 +92,7 @@ func (w *watcher) handoffs(since time.Time) []leadership {
 }
 
 // end stops polling. It does nothing if w is nil.
-func (w *watcher) end() {
+func (w *observer) end() {
 	if w == nil {
 		return
 	}
@@ -105,8 +105,8 @@ func (d *demo) follow(ctx context.Context, client *httpapi.Client, seen func(*up
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	s := newScreen(d.Out)
-	d.shows(s)
-	defer d.shows(nil)
+	d.setScreen(s)
+	defer d.setScreen(nil)
 	ticks := time.NewTicker(250 * time.Millisecond)
 	defer ticks.Stop()
 	events := make(chan httpapi.Event)
@@ -130,7 +130,7 @@ func (d *demo) follow(ctx context.Context, client *httpapi.Client, seen func(*up
 		case e, more := <-events:
 			if !more {
 				s.close()
-				if d.watch.latest != nil && over(d.watch.latest) {
+				if d.watch.latest != nil && runEnded(d.watch.latest) {
 					return nil
 				}
 				return context.Cause(ctx)
@@ -141,7 +141,7 @@ func (d *demo) follow(ctx context.Context, client *httpapi.Client, seen func(*up
 			}
 		}
 		if d.watch.latest != nil {
-			p := d.picture(time.Now())
+			p := d.frame(time.Now())
 			d.mu.Lock()
 			s.show(p, time.Now())
 			d.mu.Unlock()
@@ -149,17 +149,17 @@ func (d *demo) follow(ctx context.Context, client *httpapi.Client, seen func(*up
 	}
 }
 
-func (d *demo) shows(s *screen) {
+func (d *demo) setScreen(s *screen) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.screen = s
 }
 
-func over(s *upgrade.Status) bool {
+func runEnded(s *upgrade.Status) bool {
 	return s.Status == string(tracking.Finished) || s.Status == string(tracking.Failed)
 }
 
-func (w *watcher) note(e httpapi.Event) {
+func (w *observer) note(e httpapi.Event) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if e.Status != nil {
@@ -171,7 +171,7 @@ func (w *watcher) note(e httpapi.Event) {
 }
 
 // turns returns the members in the order in which they finished, and the time at which each was granted its turn.
-func (w *watcher) turns() (order []string, granted map[string]time.Time) {
+func (w *observer) turns() (order []string, granted map[string]time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	granted = map[string]time.Time{}
@@ -187,7 +187,7 @@ func (w *watcher) turns() (order []string, granted map[string]time.Time) {
 }
 
 // ledAt returns the member that was the leader at the given time.
-func (w *watcher) ledAt(at time.Time) string {
+func (w *observer) ledAt(at time.Time) string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	who := ""
@@ -202,7 +202,7 @@ func (w *watcher) ledAt(at time.Time) string {
 var errNoStatus = errors.New("nobody told how far it is")
 
 // status returns the latest status, or errNoStatus if no run has been observed.
-func (w *watcher) status() (*upgrade.Status, error) {
+func (w *observer) status() (*upgrade.Status, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.latest == nil || w.latest.Run == nil {
@@ -211,8 +211,8 @@ func (w *watcher) status() (*upgrade.Status, error) {
 	return w.latest, nil
 }
 
-// A picture is one state of the progress table: a headline, a row for each member, and a footer.
-type picture struct {
+// A frame is one state of the progress table: a headline, a row for each member, and a footer.
+type frame struct {
 	head    string
 	members []row
 	foot    string
@@ -222,9 +222,9 @@ type row struct {
 	sign, id, role, version, state, since, waits string
 }
 
-func (d *demo) picture(now time.Time) picture {
+func (d *demo) frame(now time.Time) frame {
 	s := d.watch.latest
-	p := picture{}
+	p := frame{}
 	if s.Run != nil {
 		p.head = fmt.Sprintf("%s %s -> %s   %s", s.Product, s.Run.From, s.Run.To, s.Status)
 		if s.Run.StartedAt != nil {
@@ -239,7 +239,7 @@ func (d *demo) picture(now time.Time) picture {
 	for _, m := range s.Members {
 		p.members = append(p.members, rowOf(s, m, now))
 	}
-	sent, failed, since := d.load.now()
+	sent, failed, since := d.load.progress()
 	p.foot = fmt.Sprintf("writes: %d sent, %d failed, the last one %s ago", sent, failed, ms(since))
 	return p
 }

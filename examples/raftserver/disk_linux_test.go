@@ -31,7 +31,7 @@ func TestFullDisk(t *testing.T) {
 	}
 	d := newTestDemo(t)
 	now := filepath.Join(d.Dir, "release", "bin", runtime.GOOS, runtime.GOARCH, product)
-	must(d.Build(ctx, d.Program, module, "main.version="+demoOld))
+	must(d.Build(ctx, d.Binary, module, "main.version="+demoOld))
 	must(d.Build(ctx, now, module, "main.version="+demoNew))
 	must(d.sign(ctx))
 	disk := filepath.Join(d.Dir, "m3", "data")
@@ -40,7 +40,7 @@ func TestFullDisk(t *testing.T) {
 	hosttest.Needs(t, err == nil, "to mount a tmpfs: "+string(out))
 	t.Cleanup(func() { exec.Command("umount", "-l", disk).Run() })
 	must(d.start(ctx))
-	must(d.healthy(ctx))
+	must(d.awaitHealthy(ctx))
 	must(d.startLoad(ctx))
 	defer d.load.abort()
 
@@ -51,12 +51,12 @@ func TestFullDisk(t *testing.T) {
 	}
 	filler := filepath.Join(disk, "filler")
 	must(os.WriteFile(filler, make([]byte, free()-16<<20), 0o600))
-	check := show.Scene{Dir: d.Dir, Program: d.Program, Env: []string{"RAFTKVD_DATA=" + filepath.Join(d.nodes[0].dir, "data")}}
+	check := show.Scene{Dir: d.Dir, Binary: d.Binary, Env: []string{"RAFTKVD_DATA=" + filepath.Join(d.nodes[0].dir, "data")}}
 	screen, _ := termtest.Run(t, check.Prepare(ctx, "upgrade", "check", d.archive))
 	runbook().Check(t, "disk", strings.ReplaceAll(screen, d.Dir, "/srv"), "m3  store-space", "  seen ")
 	for _, n := range d.nodes {
 		var failed *exec.ExitError
-		_, err := d.order(t, d.Program, n, "stage", d.archive)
+		_, err := d.runCommand(t, d.Binary, n, "stage", d.archive)
 		if !errors.As(err, &failed) || failed.ExitCode() == upgradecmd.CodeOK || !strings.Contains(string(failed.Stderr), "m3") || !strings.Contains(string(failed.Stderr), "free") {
 			t.Fatalf("staged at %s: %v: %s", n.id, err, failed.Stderr)
 		}
@@ -66,7 +66,7 @@ func TestFullDisk(t *testing.T) {
 	}
 	must(os.Remove(filler))
 	for _, args := range [][]string{{"stage", d.archive}, {"start", "--watch"}} {
-		if out, err := d.order(t, d.Program, d.nodes[0], args...); err != nil {
+		if out, err := d.runCommand(t, d.Binary, d.nodes[0], args...); err != nil {
 			t.Fatalf("%q: %v\n%s", args, err, out)
 		}
 	}

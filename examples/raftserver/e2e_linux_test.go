@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/examples/internal/showtest"
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
@@ -28,24 +28,24 @@ var build = sync.OnceValues(func() ([]byte, error) {
 		return nil, err
 	}
 	defer os.RemoveAll(dir)
-	program := filepath.Join(dir, product)
-	cmd := exec.Command("go", "build", "-buildvcs=false", "-ldflags", "-s -w -X main.version="+firstVersion+" -X main.spoilt="+spoilPlace, "-o", program, ".")
+	binary := filepath.Join(dir, product)
+	cmd := exec.Command("go", "build", "-buildvcs=false", "-ldflags", "-s -w -X main.version="+firstVersion+" -X main.spoilt="+faultPlaceholder, "-o", binary, ".")
 	if tiertest.Selected() != tiertest.Quick {
 		cmd.Env = append(os.Environ(), "CGO_ENABLED=0") // a binary with cgo cannot drop its capabilities
 	}
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("build: %w\n%s", err, out)
 	}
-	return os.ReadFile(program)
+	return os.ReadFile(binary)
 })
 
 func built(t testing.TB) []byte {
 	t.Helper()
-	program, err := build()
+	binary, err := build()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return program
+	return binary
 }
 
 // sharedDir has the builds of released commits, and a go command for the demos that links each
@@ -93,20 +93,20 @@ func startDemo(t *testing.T, args ...string) *showtest.Demo {
 	if testing.Short() {
 		t.Skip("builds programs and runs a cluster")
 	}
-	program := filepath.Join(t.TempDir(), product)
-	if err := os.WriteFile(program, release(built(t), 0, spoil.Good), 0o755); err != nil {
+	binary := filepath.Join(t.TempDir(), product)
+	if err := os.WriteFile(binary, release(built(t), 0, faults.None), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	path := "PATH=" + sharedDir + ":" + os.Getenv("PATH")
-	return showtest.Start(t, program, []string{path}, append([]string{"demo"}, args...)...)
+	return showtest.Start(t, binary, []string{path}, append([]string{"demo"}, args...)...)
 }
 
-// shown runs a demo that must succeed. It repeats the demo if the machine stalled for long enough to cause an election,
+// runDemo runs a demo that must succeed. It repeats the demo if the machine stalled for long enough to cause an election,
 // which voids the demo's expectations.
-func shown(t *testing.T, args ...string) *showtest.Demo {
+func runDemo(t *testing.T, args ...string) *showtest.Demo {
 	t.Helper()
 	for try := 1; ; try++ {
-		late := lateness()
+		late := measureStalls()
 		d := startDemo(t, args...)
 		err := d.Wait()
 		stood := late()
@@ -120,9 +120,9 @@ func shown(t *testing.T, args ...string) *showtest.Demo {
 	}
 }
 
-// lateness starts measuring this process's scheduling delays. The returned function, which must be called, returns the
+// measureStalls starts measuring this process's scheduling delays. The returned function, which must be called, returns the
 // longest.
-func lateness() func() time.Duration {
+func measureStalls() func() time.Duration {
 	stop, most := make(chan struct{}), make(chan time.Duration)
 	go func() {
 		const pause = 10 * time.Millisecond
@@ -144,10 +144,10 @@ func lateness() func() time.Duration {
 	}
 }
 
-// summed runs a demo, and returns its summary.
-func summed(t *testing.T, args ...string) summary {
+// demoSummary runs a demo, and returns its summary.
+func demoSummary(t *testing.T, args ...string) summary {
 	t.Helper()
-	d := shown(t, append([]string{"--json"}, args...)...)
+	d := runDemo(t, append([]string{"--json"}, args...)...)
 	var s summary
 	d.Summary(&s)
 	if !s.OK || len(s.Problems) > 0 {
@@ -177,7 +177,7 @@ func TestDemo(t *testing.T) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
-			d := shown(t, strings.Fields(c.args)...)
+			d := runDemo(t, strings.Fields(c.args)...)
 			text := d.Out.Text() + d.Errs.Text()
 			for _, want := range []string{"✓ serving", "upgrade sign", c.want, "✓ no acknowledged write is lost"} {
 				if !strings.Contains(text, want) {
@@ -211,7 +211,7 @@ func TestDemoJSON(t *testing.T) {
 			continue
 		}
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
-			s := summed(t, "--members", fmt.Sprint(size), "--member-timeout", "3m")
+			s := demoSummary(t, "--members", fmt.Sprint(size), "--member-timeout", "3m")
 			if len(s.Members) != size || len(s.Order) != size || s.Status != "finished" || s.Lost != 0 || s.Writes.Sent == 0 || s.Writes.Failed != 0 ||
 				s.Gap <= 0 || s.Total <= 0 || s.BareSum <= 0 || s.FinalState == "" || len(s.Transcript) == 0 {
 				t.Errorf("summary: %+v", s)
@@ -233,7 +233,7 @@ func TestDemoBroken(t *testing.T) {
 	for _, name := range breakNames() {
 		t.Run(name, func(t *testing.T) {
 			timeout := cmp.Or(map[string]string{"START": "14s", "REJOIN": "14s"}[name], "3m")
-			s := summed(t, "--break", name, "--member-timeout", timeout)
+			s := demoSummary(t, "--break", name, "--member-timeout", timeout)
 			want := cmp.Or(map[string]string{"ARCHIVE": "none", "LEADER": "finished"}[name], "failed")
 			if s.Status != want || s.Lost != 0 || s.Break != name || s.Promised == "" {
 				t.Errorf("summary: %+v", s)
@@ -276,11 +276,11 @@ func TestDemoInterrupted(t *testing.T) {
 
 func TestDemoKept(t *testing.T) {
 	tiertest.Need(t, tiertest.Proof)
-	d := shown(t, "--keep")
+	d := runDemo(t, "--keep")
 	if n := len(d.Alive()); n != 3 {
 		t.Fatalf("%d processes are left, want the cluster", n)
 	}
-	goOn, end := d.ByHand()
+	goOn, end := d.ManualSteps()
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("curl is not installed")
 	}

@@ -19,8 +19,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// told summarizes a status: the run, and the current and previous version of each member.
-type told struct {
+// statusSummary summarizes a status: the run, and the current and previous version of each member.
+type statusSummary struct {
 	Status, Kind, From, To string
 	Members                string
 }
@@ -44,11 +44,11 @@ func testEarlier(t *testing.T, commit string) {
 	dir := d.Dir
 	old := committest.Build(t, sharedDir, commit, "examples/raftserver", "main.version="+demoOld)
 	now := filepath.Join(dir, "release", "bin", runtime.GOOS, runtime.GOARCH, product)
-	must(copyFile(old, d.Program))
+	must(copyFile(old, d.Binary))
 	must(d.Build(ctx, now, module, "main.version="+demoNew))
 	must(d.sign(ctx))
 	must(d.start(ctx))
-	must(d.healthy(ctx))
+	must(d.awaitHealthy(ctx))
 	pause := pace
 	if !tiertest.Runs(t, tiertest.Proof) {
 		pause = 200 * time.Millisecond // several clusters share the processors
@@ -56,35 +56,35 @@ func testEarlier(t *testing.T, commit string) {
 	d.load = startLoad(ctx, "load", pause, d.nodes, d.client)
 	defer d.load.abort()
 
-	order := func(program string, n *node, args ...string) []byte {
+	order := func(binary string, n *node, args ...string) []byte {
 		t.Helper()
-		out, err := d.order(t, program, n, args...)
+		out, err := d.runCommand(t, binary, n, args...)
 		if err != nil {
 			t.Fatalf("%q: %v\n%s", args, err, out)
 		}
 		return out
 	}
-	// goes switches the cluster to another version, and checks every member.
-	goes := func(by, kind, from, to string, args ...string) {
+	// switchVersion switches the cluster to another version, and checks every member.
+	switchVersion := func(by, kind, from, to string, args ...string) {
 		t.Helper()
 		order(by, d.nodes[0], args...)
-		want := told{Status: "finished", Kind: kind, From: from, To: to}
+		want := statusSummary{Status: "finished", Kind: kind, From: from, To: to}
 		installed, err := show.FileDigest(map[string]string{demoOld: old, demoNew: now}[to])
 		must(err)
 		for _, n := range d.nodes {
 			want.Members += fmt.Sprintf("%s runs %s and keeps %s; ", n.id, to, from)
 			i, err := n.info(ctx, n.fresh)
 			must(err)
-			digest, err := show.FileDigest(n.program)
+			digest, err := show.FileDigest(n.binary)
 			must(err)
 			if i.Version != to || digest != installed {
 				t.Errorf("%s serves %s, or another program than that of %s lies at its path", n.id, i.Version, to)
 			}
 		}
 		for _, n := range d.nodes {
-			for _, program := range []string{old, now} {
-				if diff := cmp.Diff(want, toldBy(t, order(program, n, "status", "-o", "json"))); diff != "" {
-					t.Errorf("%s of %s says (-want +got):\n%s", program, n.id, diff)
+			for _, binary := range []string{old, now} {
+				if diff := cmp.Diff(want, summarize(t, order(binary, n, "status", "-o", "json"))); diff != "" {
+					t.Errorf("%s of %s says (-want +got):\n%s", binary, n.id, diff)
 				}
 			}
 		}
@@ -103,14 +103,14 @@ func testEarlier(t *testing.T, commit string) {
 	order(old, d.nodes[1], "unstage", "--yes")
 
 	order(now, d.nodes[0], "stage", d.archive)
-	goes(now, "upgrade", demoOld, demoNew, "start", "--watch")
-	goes(old, "rollback", demoNew, demoOld, "rollback", "--yes", "--watch")
+	switchVersion(now, "upgrade", demoOld, demoNew, "start", "--watch")
+	switchVersion(old, "rollback", demoNew, demoOld, "rollback", "--yes", "--watch")
 	order(old, d.nodes[1], "unstage", "--yes") // otherwise the next rollback would refer to the same run
 	forward := []string{"rollback", "--yes", "--watch"}
 	if !committest.Before(commit, committest.Fourth) {
 		forward = append(forward, "--to", demoNew) // a version that was rolled back must be named
 	}
-	goes(now, "rollback", demoOld, demoNew, forward...)
+	switchVersion(now, "rollback", demoOld, demoNew, forward...)
 	order(old, d.nodes[2], "commit", "--yes")
 
 	d.lostNothing(t)
@@ -131,13 +131,13 @@ func (d *demo) upgraded(ctx context.Context, t *testing.T) *node {
 	}
 }
 
-func toldBy(t *testing.T, status []byte) told {
+func summarize(t *testing.T, status []byte) statusSummary {
 	t.Helper()
 	var s upgrade.Status
 	if err := json.Unmarshal(status, &s); err != nil || s.Run == nil {
 		t.Fatalf("the status is %v: %s", err, status)
 	}
-	got := told{Status: s.Status, Kind: s.Run.Kind, From: s.Run.From, To: s.Run.To}
+	got := statusSummary{Status: s.Status, Kind: s.Run.Kind, From: s.Run.From, To: s.Run.To}
 	for _, m := range s.Members {
 		keeps := "nothing"
 		if m.Previous != nil {
@@ -170,20 +170,20 @@ func TestEarlierBake(t *testing.T) {
 			}
 		}
 		now := filepath.Join(d.Dir, "release", "bin", runtime.GOOS, runtime.GOARCH, product)
-		must(copyFile(committest.Build(t, sharedDir, commit, "examples/raftserver", "main.version="+demoOld), d.Program))
+		must(copyFile(committest.Build(t, sharedDir, commit, "examples/raftserver", "main.version="+demoOld), d.Binary))
 		must(d.Build(ctx, now, module, "main.version="+demoNew))
 		must(d.sign(ctx))
 		must(d.start(ctx))
-		must(d.healthy(ctx))
+		must(d.awaitHealthy(ctx))
 		crashing, first := d.nodes[0], d.nodes[2]
 		first.stop()
-		must(d.Build(ctx, first.program, module, "main.version="+demoOld))
+		must(d.Build(ctx, first.binary, module, "main.version="+demoOld))
 		must(first.start())
-		must(first.serves(ctx))
-		must(d.healthy(ctx))
+		must(first.awaitServing(ctx))
+		must(d.awaitHealthy(ctx))
 		for _, line := range []string{"stage " + d.archive, "plan --bake-time 1h", "start --bake-time 1h --watch"} {
 			// With more endpoints, an older member would answer whenever this one is slow.
-			out, err := d.order(t, now, first, append(strings.Fields(line), "--endpoint", first.url)...)
+			out, err := d.runCommand(t, now, first, append(strings.Fields(line), "--endpoint", first.url)...)
 			_, bake, _ := strings.Cut(string(out), "\nBake ")
 			warns := strings.Contains(bake, "earlier version of the library")
 			if err != nil || strings.HasPrefix(line, "plan") && warns != committest.Before(commit, committest.Third) {

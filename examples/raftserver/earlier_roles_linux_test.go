@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
@@ -38,7 +38,7 @@ func TestEarlierLeader(t *testing.T) {
 // A member that keeps crashing after its acceptance rolls back to the released binary alone. The next release finishes.
 func testReleasedFollowers(t *testing.T, c *testCluster) {
 	before := c.infos()
-	c.stage(1, spoil.Good)
+	c.stage(1, faults.None)
 	c.run(upgradecmd.CodeOK, c.nodes[0], "start", "--pause-after", "1")
 	var accepted *node
 	c.await("the run pauses", func() bool {
@@ -61,8 +61,8 @@ func testReleasedFollowers(t *testing.T, c *testCluster) {
 	c.restartedOnly(before, accepted.id)
 
 	c.run(upgradecmd.CodeOK, c.nodes[0], "unstage", "--yes")
-	c.must(c.healthy(t.Context()))
-	c.stage(2, spoil.Good)
+	c.must(c.awaitHealthy(t.Context()))
+	c.stage(2, faults.None)
 	c.finishesWithoutTrial(2, "start")
 }
 
@@ -71,17 +71,17 @@ func testCurrentFollowers(t *testing.T, c *testCluster) {
 	leader := c.leader()
 	for _, n := range c.followers(leader) {
 		n.stop()
-		c.must(os.Rename(c.write("current", 0, spoil.Good), n.program))
+		c.must(os.Rename(c.write("current", 0, faults.None), n.binary))
 		c.must(n.start())
-		c.must(n.serves(t.Context()))
+		c.must(n.awaitServing(t.Context()))
 	}
-	c.must(c.healthy(t.Context()))
+	c.must(c.awaitHealthy(t.Context()))
 	c.elect(leader)
 	before := c.infos()
-	c.restartSays(upgradecmd.CodeRefused, c.followers(leader)[0], reasons.EarlierVersion, leader.id)
-	c.restartSays(upgradecmd.CodeRefused, leader)
+	c.expectRestart(upgradecmd.CodeRefused, c.followers(leader)[0], reasons.EarlierVersion, leader.id)
+	c.expectRestart(upgradecmd.CodeRefused, leader)
 	c.restartedOnly(before)
-	c.stage(1, spoil.Good)
+	c.stage(1, faults.None)
 	c.elect(leader) // the load of staging may have caused an election
 	plan := strings.Join(strings.Fields(c.run(upgradecmd.CodeOK, c.followers(leader)[0], "plan")), " ")
 	if want := "has no trial as the leader, because the leader " + leader.id; !strings.Contains(plan, want) {
@@ -118,8 +118,8 @@ func (c *testCluster) elect(leader *node) {
 		n := c.leader()
 		n.stop()
 		c.must(n.start())
-		c.must(n.serves(c.t.Context()))
-		c.must(c.healthy(c.t.Context()))
+		c.must(n.awaitServing(c.t.Context()))
+		c.must(c.awaitHealthy(c.t.Context()))
 	}
 }
 
@@ -132,7 +132,7 @@ func (c *testCluster) finishesWithoutTrial(version int, command string) {
 		if s = c.status(); s.Waiting != nil && s.Waiting.Reason == reasons.LeaderOnTrial {
 			c.t.Fatalf("the run waits for a trial: %+v", s.Waiting)
 		}
-		return over(&s)
+		return runEnded(&s)
 	})
 	tried := slices.ContainsFunc(s.Transcript.Lines, func(l tracking.Line) bool { return l.Type == "leader.accepted" })
 	if s.Status != string(tracking.Finished) || tried || damagedIn(s) != nil {

@@ -94,7 +94,7 @@ func TestFeedBehindNginx(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g := &group{t: t, size: 3, program: built(t), supervised: true,
+	g := &group{t: t, size: 3, binary: built(t), supervised: true,
 		args: []string{"--feed", "http://" + addresses[0], "--feed-interval", "500ms"}}
 	f := g.start()
 	f.begin(t)
@@ -108,7 +108,7 @@ func TestFeedBehindNginx(t *testing.T) {
 	n.holdAt.Store(size * 3 / 4)
 	go n.serve(t.Context(), l, addresses[1])
 
-	f.must(f.again(func(ctx context.Context) error {
+	f.must(f.retry(func(ctx context.Context) error {
 		_, err := f.client().SetPolicy(ctx, types.FeedPolicy{Mode: types.AutoInstall, MinAge: -1})
 		return err
 	}))
@@ -155,7 +155,7 @@ func (f *fleet) publish() int64 {
 	f.must(os.WriteFile(filepath.Join(f.d.Dir, "next.zip"), next, 0o644))
 	key, err := f.key.Text("")
 	f.must(err)
-	cmd := exec.Command(f.d.Program, "upgrade", "publish", "next.zip", "--new", "--counter", fmt.Sprint(f.next+1), "--key-env", "KEY",
+	cmd := exec.Command(f.d.Binary, "upgrade", "publish", "next.zip", "--new", "--counter", fmt.Sprint(f.next+1), "--key-env", "KEY",
 		"--to", "site")
 	cmd.Dir, cmd.Env = f.d.Dir, append(os.Environ(), "KEY="+key)
 	if out, err := cmd.CombinedOutput(); err != nil {

@@ -75,7 +75,7 @@ func TestSample(t *testing.T) {
 }
 
 func matrices() map[string][]*group {
-	return map[string][]*group{"TestProof": proofs(), "TestNoGood": noGoods()}
+	return map[string][]*group{"TestProof": proofs(), "TestNoGood": faultyReleaseGroups()}
 }
 
 // chosen reports whether the variant name of a demo test runs in the selected tier. The demo

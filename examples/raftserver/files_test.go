@@ -23,13 +23,13 @@ func TestFilesAsPeopleMakeThem(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs many archivers")
 	}
-	d := newDesk(t)
+	d := newFileFixture(t)
 	for _, kind := range []struct {
-		file  string
-		use   func(t *testing.T, made string) (does, says string)
-		good  string
-		forms map[string]form
-		says  map[string]string // part of the expected refusal, by form; all other forms must work
+		file    string
+		use     func(t *testing.T, made string) (does, message string)
+		good    string
+		forms   map[string]form
+		message map[string]string // part of the expected refusal, by form; all other forms must work
 	}{
 		{"release.pub", d.trusts, d.public, texts(t, map[string]form{
 			"no comment":            func(_ testing.TB, good string) string { return strings.SplitAfter(good, "\n")[1] },
@@ -160,27 +160,27 @@ func TestFilesAsPeopleMakeThem(t *testing.T) {
 		}},
 	} {
 		t.Run(kind.file, func(t *testing.T) {
-			good, says := kind.use(t, kind.good)
+			good, message := kind.use(t, kind.good)
 			if good == "" {
-				t.Fatalf("the good one does nothing: %s", says)
+				t.Fatalf("the good one does nothing: %s", message)
 			}
-			for name := range kind.says {
+			for name := range kind.message {
 				if kind.forms[name] == nil {
 					t.Errorf("nobody makes it as %q", name)
 				}
 			}
 			for name, change := range kind.forms {
 				t.Run(name, func(t *testing.T) {
-					does, says := kind.use(t, change(t, kind.good))
-					want := kind.says[name]
+					does, message := kind.use(t, change(t, kind.good))
+					want := kind.message[name]
 					if want == "" && does != good {
 						want = documents[name]
 					}
 					switch {
 					case want == "" && does != good:
-						t.Errorf("does %q, and the good one %q\n%s", does, good, says)
-					case want != "" && (does != "" || !strings.Contains(says, want)):
-						t.Errorf("want a word of %q, have %q %s", want, does, says)
+						t.Errorf("does %q, and the good one %q\n%s", does, good, message)
+					case want != "" && (does != "" || !strings.Contains(message, want)):
+						t.Errorf("want a word of %q, have %q %s", want, does, message)
 					}
 				})
 			}
@@ -253,9 +253,9 @@ func left(names ...string) form {
 
 // sumsForms returns forms that write sha256sums into a release folder, by running or imitating various tools.
 func sumsForms(folder string) map[string]form {
-	shell := func(program, command string) form {
+	shell := func(binary, command string) form {
 		return func(t testing.TB, _ string) string {
-			hosttest.Tool(t, program)
+			hosttest.Tool(t, binary)
 			cmd := exec.CommandContext(t.Context(), "sh", "-c", command)
 			cmd.Dir = folder
 			out, err := cmd.Output()

@@ -20,9 +20,9 @@ import (
 // it is unset, no hook is wrapped.
 const holdVariable = "RAFTKVD_HOLD"
 
-// held wraps the hooks, leadership transfers and record writes of c so that each first waits for a test's permission.
+// withTestHolds wraps the hooks, leadership transfers and record writes of c so that each first waits for a test's permission.
 // Outside tests it returns c unchanged.
-func held(c upgrade.Config) upgrade.Config {
+func withTestHolds(c upgrade.Config) upgrade.Config {
 	h := holder{socket: os.Getenv(holdVariable), member: string(c.Cluster.Self())}
 	if h.socket == "" {
 		return c
@@ -32,21 +32,21 @@ func held(c upgrade.Config) upgrade.Config {
 	c.Cluster = &heldCluster{c.Cluster.(*raftcluster.Member), h}
 	drain, stop, ready, restart := c.Drain, c.Stop, c.Ready, c.Restart.Restart
 	c.Drain = func(ctx context.Context) (func(), error) {
-		h.ask(ctx, "drain", h.member)
+		h.awaitPermission(ctx, "drain", h.member)
 		return drain(ctx)
 	}
 	c.Stop = func(ctx context.Context) error {
-		h.ask(ctx, "stop", h.member)
+		h.awaitPermission(ctx, "stop", h.member)
 		return stop(ctx)
 	}
 	c.Ready = func(ctx context.Context) error {
-		if h.returns(ctx, record) {
-			h.ask(ctx, "ready", h.member)
+		if h.isRejoining(ctx, record) {
+			h.awaitPermission(ctx, "ready", h.member)
 		}
 		return ready(ctx)
 	}
 	c.Restart.Restart = func(ctx context.Context, path string) error {
-		h.ask(ctx, "exec", h.member)
+		h.awaitPermission(ctx, "exec", h.member)
 		return restart(ctx, path)
 	}
 	return c
@@ -66,9 +66,9 @@ func snapshotForTest(r *raft.Raft) {
 // A holder lets a test pause a member before each step of an upgrade.
 type holder struct{ socket, member string }
 
-// returns reports whether the record shows this member as restarting or rejoining. Earlier calls of Ready are routine
+// isRejoining reports whether the record shows this member as restarting or rejoining. Earlier calls of Ready are routine
 // health checks.
-func (h holder) returns(ctx context.Context, record tracking.Store) bool {
+func (h holder) isRejoining(ctx context.Context, record tracking.Store) bool {
 	data, _, err := record.Load(ctx, tracking.KeyRun)
 	if err != nil {
 		return false
@@ -78,9 +78,9 @@ func (h holder) returns(ctx context.Context, record tracking.Store) bool {
 	return err == nil && t != nil && (t.State == tracking.Restarting || t.State == tracking.Rejoining)
 }
 
-// ask sends the test the next step and the member that it concerns, and waits for permission to continue. It returns at
+// awaitPermission sends the test the next step and the member that it concerns, and waits for permission to continue. It returns at
 // once if no test is listening.
-func (h holder) ask(ctx context.Context, what, whom string) {
+func (h holder) awaitPermission(ctx context.Context, what, whom string) {
 	c, err := net.Dial("unix", h.socket)
 	if err != nil {
 		return
@@ -100,19 +100,19 @@ type heldStore struct {
 // Swap implements tracking.Store.
 func (s *heldStore) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
 	if before, rev, err := s.Load(ctx, key); err == nil && rev == old {
-		s.moved(ctx, key, before, value)
+		s.holdTransitions(ctx, key, before, value)
 	}
 	return s.Store.Swap(ctx, key, old, value)
 }
 
-// moved compares the old and new values of a key. It waits for the test's permission for each turn that changes its
+// holdTransitions compares the old and new values of a key. It waits for the test's permission for each turn that changes its
 // state, ends or reports its result.
-func (s *heldStore) moved(ctx context.Context, key string, before, after []byte) {
+func (s *heldStore) holdTransitions(ctx context.Context, key string, before, after []byte) {
 	if key != tracking.KeyRun {
 		was, _ := tracking.DecodeReport(before)
 		is, _ := tracking.DecodeReport(after)
 		if is.Last != nil && (was.Last == nil || was.Last.Run != is.Last.Run) {
-			s.ask(ctx, "last-word", s.member)
+			s.awaitPermission(ctx, "last-word", s.member)
 		}
 		return
 	}
@@ -120,12 +120,12 @@ func (s *heldStore) moved(ctx context.Context, key string, before, after []byte)
 	is, _ := tracking.DecodeRun(after)
 	for _, t := range is.Turns {
 		if old := was.Turn(t.Member); old == nil || old.State != t.State {
-			s.ask(ctx, string(t.State), t.Member)
+			s.awaitPermission(ctx, string(t.State), t.Member)
 		}
 	}
 	for _, t := range was.Turns {
 		if is.Turn(t.Member) == nil {
-			s.ask(ctx, "end", t.Member)
+			s.awaitPermission(ctx, "end", t.Member)
 		}
 	}
 }
@@ -139,7 +139,7 @@ type heldCluster struct {
 // TransferLeadership implements cluster.Membership.
 func (c *heldCluster) TransferLeadership(ctx context.Context, to cluster.MemberID) error {
 	if string(to) != c.member {
-		c.ask(ctx, "transfer", string(to))
+		c.awaitPermission(ctx, "transfer", string(to))
 	}
 	return c.Member.TransferLeadership(ctx, to)
 }

@@ -25,11 +25,11 @@ type machine struct {
 	data map[string]string
 	sum  checksum // checksum of data; not persisted, since Restore recomputes it
 
-	spoil func(value string) (string, error) // returns the value unchanged, except in tests and the demo
+	inject func(value string) (string, error) // returns the value unchanged, except in tests and the demo
 }
 
-func newMachine(spoil func(value string) (string, error)) *machine {
-	return &machine{data: map[string]string{}, spoil: spoil}
+func newMachine(inject func(value string) (string, error)) *machine {
+	return &machine{data: map[string]string{}, inject: inject}
 }
 
 // Apply implements raft.FSM.
@@ -38,7 +38,7 @@ func (m *machine) Apply(l *raft.Log) any {
 	if err != nil {
 		return err // the same on every member
 	}
-	if c.value, err = m.spoil(c.value); err != nil {
+	if c.value, err = m.inject(c.value); err != nil {
 		return err
 	}
 	m.mu.Lock()

@@ -18,7 +18,7 @@ func applied(m *machine, entries ...[]byte) (answers []any) {
 	return answers
 }
 
-func unspoilt(value string) (string, error) { return value, nil }
+func noFault(value string) (string, error) { return value, nil }
 
 func TestMachine(t *testing.T) {
 	entries := [][]byte{
@@ -29,7 +29,7 @@ func TestMachine(t *testing.T) {
 		change{op: opDelete, key: "gone"}.encode(),
 		change{op: opDelete, key: "never"}.encode(),
 	}
-	a, b := newMachine(unspoilt), newMachine(unspoilt)
+	a, b := newMachine(noFault), newMachine(noFault)
 	for i, answer := range append(applied(a, entries...), applied(b, entries...)...) {
 		if answer != nil {
 			t.Errorf("entry %d: %v", i, answer)
@@ -46,7 +46,7 @@ func TestMachine(t *testing.T) {
 
 // A malformed entry is an error on every member, and changes nothing.
 func TestMachineStrangeEntries(t *testing.T) {
-	m := newMachine(unspoilt)
+	m := newMachine(noFault)
 	whole := change{op: opPut, key: "color", value: "blue"}.encode()
 	for _, e := range [][]byte{nil, {}, []byte("x"), {'p'}, whole[:4], append([]byte{'p'}, 0xff, 0xff, 0xff, 0xff, 0xff, 1)} {
 		if _, ok := applied(m, e)[0].(error); !ok {
@@ -76,7 +76,7 @@ func (s *sink) Close() error  { s.closed = true; return nil }
 func (s *sink) Cancel() error { s.cancelled = true; return nil }
 
 func TestMachineSnapshot(t *testing.T) {
-	m := newMachine(unspoilt)
+	m := newMachine(noFault)
 	for i := range 1000 {
 		applied(m, change{op: opPut, key: fmt.Sprint("key ", i), value: string(bytes.Repeat([]byte{0, '\n'}, i))}.encode())
 	}
@@ -96,7 +96,7 @@ func TestMachineSnapshot(t *testing.T) {
 		t.Error("the same state gives different snapshots")
 	}
 
-	n := newMachine(unspoilt)
+	n := newMachine(noFault)
 	applied(n, change{op: opPut, key: "before"}.encode()) // removed by Restore
 	if err := n.Restore(io.NopCloser(bytes.NewReader(out.Bytes()))); err != nil {
 		t.Fatal(err)
@@ -122,7 +122,7 @@ func TestMachineChecksum(t *testing.T) {
 	put := func(key, value string) []byte { return change{op: opPut, key: key, value: value}.encode() }
 	remove := func(key string) []byte { return change{op: opDelete, key: key}.encode() }
 	with := func(entries ...[]byte) *machine {
-		m := newMachine(unspoilt)
+		m := newMachine(noFault)
 		applied(m, entries...)
 		return m
 	}

@@ -20,7 +20,7 @@ import (
 // Set by the linker.
 var (
 	version = "1.0.0-dev"
-	spoilt  = "" // the spoil.Way of a faulty release, for tests and the demo
+	spoilt  = "" // the faults.Kind of a faulty release, for tests and the demo
 )
 
 const product = "raftkvd"
@@ -49,11 +49,11 @@ func main() {
 	os.Exit(code)
 }
 
-func upgradeCommand() *cobra.Command { return upgradecmd.New(commands()) }
+func upgradeCommand() *cobra.Command { return upgradecmd.New(commandConfig()) }
 
-// commands returns the configuration of "raftkvd upgrade" and "raftkvd members". They read the members' URLs and the
+// commandConfig returns the configuration of "raftkvd upgrade" and "raftkvd members". They read the members' URLs and the
 // credentials from a member's data directory: $RAFTKVD_DATA, or ./raftkvd-data.
-func commands() upgradecmd.Config {
+func commandConfig() upgradecmd.Config {
 	endpoints := web.Endpoints(dataDir())
 	if endpoints == nil {
 		endpoints = []string{"https://127.0.0.1:8092"}

@@ -50,14 +50,14 @@ func parseMembers(texts []string) (members, error) {
 }
 
 func parseMember(text string) (m member, err error) {
-	text = web.Typed(text)
+	text = web.TrimSetting(text)
 	if strings.Count(text, "=") > 1 {
-		return m, fmt.Errorf("names several members, and each has a --member of its own: write %s", oneByOne(text))
+		return m, fmt.Errorf("names several members, and each has a --member of its own: write %s", asMemberFlags(text))
 	}
 	id, rest, ok := strings.Cut(text, "=")
 	peer, url, ok2 := strings.Cut(rest, ",")
 	url, m.later = strings.CutSuffix(url, ",later")
-	m.id, m.peer, m.url = web.Typed(id), web.Typed(peer), strings.TrimRight(web.Typed(url), "/")
+	m.id, m.peer, m.url = web.TrimSetting(id), web.TrimSetting(peer), strings.TrimRight(web.TrimSetting(url), "/")
 	if !ok || !ok2 || m.id == "" || m.peer == "" || m.url == "" {
 		return m, errors.New("is not id=host:port,url, such as m1=127.0.0.1:9101,https://127.0.0.1:9111")
 	}
@@ -67,8 +67,8 @@ func parseMember(text string) (m member, err error) {
 	return m, web.CheckURL(m.url, "https")
 }
 
-// oneByOne rewrites a list of several members as separate --member flags, to suggest in an error message.
-func oneByOne(list string) string {
+// asMemberFlags rewrites a list of several members as separate --member flags, to suggest in an error message.
+func asMemberFlags(list string) string {
 	var flags []string
 	for _, part := range strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ';' || unicode.IsSpace(r) }) {
 		if strings.Contains(part, "=") || len(flags) == 0 {
@@ -99,14 +99,14 @@ func (ms members) servers() (list []raft.Server) {
 	return list
 }
 
-// first returns the initial raft configuration for member id. For a member that joins later, it instead returns the
+// bootstrap returns the initial raft configuration for member id. For a member that joins later, it instead returns the
 // peers to trust until it has received the configuration.
-func (ms members) first(id string) (first []raft.Server, trust []raft.ServerID) {
-	first = ms.servers()
+func (ms members) bootstrap(id string) (bootstrap []raft.Server, trust []raft.ServerID) {
+	bootstrap = ms.servers()
 	if self, _ := ms.get(id); !self.later {
-		return first, nil
+		return bootstrap, nil
 	}
-	for _, m := range first {
+	for _, m := range bootstrap {
 		trust = append(trust, m.ID)
 	}
 	return nil, trust

@@ -27,31 +27,31 @@ func membersCommand() *cobra.Command {
   raftkvd members remove m3`,
 		Args: cobra.NoArgs,
 	}
-	reach := upgradecmd.ServerFlags(commands(), group)
+	reach := upgradecmd.ServerFlags(commandConfig(), group)
 	// ask makes one change, if there is an id, and lists the members.
 	ask := func(cmd *cobra.Command, method, id string) error {
 		c, err := reach(cmd.Context(), cmd)
 		if err != nil {
 			return err
 		}
-		now, c, err := look(cmd.Context(), c)
+		now, c, err := queryMembers(cmd.Context(), c)
 		if err != nil {
 			return err
 		}
 		if method == http.MethodDelete && !force {
 			if err := removable(now.Members, id); err != nil {
-				return web.Misused(err)
+				return web.UsageError(err)
 			}
 		}
 		if id != "" {
 			if err := web.Call(cmd.Context(), c, method, membersPath+"/"+url.PathEscape(id), nil); err != nil {
 				return err
 			}
-			if now, _, err = look(cmd.Context(), c); err != nil {
+			if now, _, err = queryMembers(cmd.Context(), c); err != nil {
 				return err
 			}
 		}
-		return list(cmd, now)
+		return printMembers(cmd, now)
 	}
 	group.RunE = func(cmd *cobra.Command, _ []string) error { return ask(cmd, http.MethodGet, "") }
 	add := &cobra.Command{
@@ -95,8 +95,8 @@ func removable(members []clusterMember, id string) error {
 	return nil
 }
 
-// list prints the table of members, with advice about those that have no contact with the leader.
-func list(cmd *cobra.Command, now clusterView) error {
+// printMembers prints the table of members, with advice about those that have no contact with the leader.
+func printMembers(cmd *cobra.Command, now clusterView) error {
 	w := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "MEMBER\tROLE\tSTATE\tPEERS\tAPI")
 	var late []string

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/examples/internal/show"
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
 	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
@@ -19,11 +19,11 @@ func TestMembersCommand(t *testing.T) {
 		t.Skip("starts a cluster")
 	}
 	d := newTestDemo(t)
-	if err := os.WriteFile(d.Program, release(built(t), 0, spoil.Good), 0o755); err != nil {
+	if err := os.WriteFile(d.Binary, release(built(t), 0, faults.None), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	run := func(data string, args ...string) (string, error) {
-		s := show.Scene{Dir: d.Dir, Program: d.Program, Env: []string{"RAFTKVD_DATA=" + data}}
+		s := show.Scene{Dir: d.Dir, Binary: d.Binary, Env: []string{"RAFTKVD_DATA=" + data}}
 		out, err := s.Prepare(t.Context(), args...).CombinedOutput()
 		return string(out), err
 	}
@@ -33,7 +33,7 @@ func TestMembersCommand(t *testing.T) {
 	if err := d.start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := d.healthy(t.Context()); err != nil {
+	if err := d.awaitHealthy(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	m1, m3 := d.nodes[0], d.nodes[2]

@@ -30,16 +30,16 @@ func TestEarlierOutput(t *testing.T) {
 		}
 	}
 	next := filepath.Join(d.Dir, "release", "bin", runtime.GOOS, runtime.GOARCH, product)
-	must(t, d.Build(ctx, d.Program, module, "main.version="+demoOld))
+	must(t, d.Build(ctx, d.Binary, module, "main.version="+demoOld))
 	must(t, d.Build(ctx, next, module, "main.version="+demoNew, "main.spoilt=panics"))
 	must(t, d.sign(ctx))
 	must(t, d.start(ctx))
-	must(t, d.healthy(ctx))
-	if screen, _ := d.order(t, d.Program, d.nodes[0], "--yes", d.archive); !bytes.Contains(screen, []byte(words)) {
+	must(t, d.awaitHealthy(ctx))
+	if screen, _ := d.runCommand(t, d.Binary, d.nodes[0], "--yes", d.archive); !bytes.Contains(screen, []byte(words)) {
 		t.Errorf("the result does not show the panic:\n%s", screen)
 	}
 	status := func(t *testing.T, n *node) (s upgrade.Status, text []byte) {
-		text, _ = d.order(t, d.Program, n, "status", "-o", "json")
+		text, _ = d.runCommand(t, d.Binary, n, "status", "-o", "json")
 		must(t, json.Unmarshal(text, &s))
 		if s.Status != "failed" || s.ObservedBy != n.id {
 			t.Fatalf("%s says %s", n.id, text)
@@ -53,7 +53,7 @@ func TestEarlierOutput(t *testing.T) {
 			if failed := m.ID == *s.Run.FailedMember; strings.Contains(strings.Join(m.Output, "\n"), words) != failed {
 				t.Errorf("%s tells of %s: %q", n.id, m.ID, m.Output)
 			}
-			if path, _ := filepath.EvalSymlinks(d.nodes[i].program); m.ProgramPath != path {
+			if path, _ := filepath.EvalSymlinks(d.nodes[i].binary); m.ProgramPath != path {
 				t.Errorf("%s says that the program of %s lies at %q", n.id, m.ID, m.ProgramPath)
 			}
 		}
@@ -74,10 +74,10 @@ func TestEarlierOutput(t *testing.T) {
 		inUse.Lock()
 		defer inUse.Unlock()
 		other.stop()
-		must(t, os.Remove(other.program))
-		must(t, copyFile(released, other.program))
+		must(t, os.Remove(other.binary))
+		must(t, copyFile(released, other.binary))
 		must(t, other.start())
-		must(t, other.serves(ctx))
+		must(t, other.awaitServing(ctx))
 		want := !committest.Before(commit, committest.Third)
 		if _, text := status(t, other); bytes.Contains(text, []byte(words)) != want {
 			t.Errorf("the released member shows the panic: %t, want %t: %s", !want, want, text)

@@ -34,7 +34,7 @@ func (f *fleet) pins() (pins []string) {
 // working.
 func TestPage(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	g := &group{t: t, size: 3, program: built(t), args: []string{"--member-timeout", "10m"}} // a member is held for long
+	g := &group{t: t, size: 3, binary: built(t), args: []string{"--member-timeout", "10m"}} // a member is held for long
 	f := g.start()
 	f.t = t
 	users, err := os.ReadFile(filepath.Join(f.boxes[0].dir, "data", "users"))
@@ -54,7 +54,7 @@ func TestPage(t *testing.T) {
 	b.Says("Connected to " + first.id)
 
 	f.stage()
-	away := f.warden.trap(func(p point, _ int) bool { return p.what == "exec" && p.actor == first.id })
+	away := f.breakpoints.trap(func(p point, _ int) bool { return p.what == "exec" && p.actor == first.id })
 	b.Says("is staged")
 	b.Click("Start")
 	b.Says("goes last")
@@ -74,7 +74,7 @@ func TestPage(t *testing.T) {
 	b.Says("No upgrade is in progress")
 
 	f.stage()
-	ready := f.warden.inState("prepared", 1)
+	ready := f.breakpoints.inState("prepared", 1)
 	b.Click("Start")
 	b.Click("Start")
 	held = f.await(ready)

@@ -65,7 +65,7 @@ func (f *fleet) absentAtStage() {
 	defer cancel()
 	_, err := f.client().Stage(ctx, bytes.NewReader(next), int64(len(next)), httpapi.UploadOptions{})
 	f.refused("stage", err, b)
-	b.back()
+	b.bringUp()
 	f.answers(b, true)
 	f.stage()
 	f.start()
@@ -85,7 +85,7 @@ func (f *fleet) absentAtStart() {
 	if s, err := f.client().Status(ctx); err != nil || s.Status != "staged" {
 		f.problem("the start was refused, and the status is %s (%v)", s.Status, err)
 	}
-	b.back()
+	b.bringUp()
 	f.answers(b, true)
 	f.start()
 	f.finished(l)
@@ -95,7 +95,7 @@ func (f *fleet) absentAtStart() {
 func (f *fleet) joins() {
 	l := f.steady()
 	f.stage()
-	trap := f.warden.inState("prepared", 1)
+	trap := f.breakpoints.inState("prepared", 1)
 	f.start()
 	held := f.await(trap)
 	b := f.later[0]
@@ -105,12 +105,12 @@ func (f *fleet) joins() {
 	f.mu.Unlock()
 	f.allow(true)
 	b.start()
-	f.eye.listen(b)
+	f.monitor.listen(b)
 	f.record.listen(b)
-	b.back() // it has to be a member for that
-	f.warden.mu.Lock()
-	f.warden.size++
-	f.warden.mu.Unlock()
+	b.bringUp() // it has to be a member for that
+	f.breakpoints.mu.Lock()
+	f.breakpoints.size++
+	f.breakpoints.mu.Unlock()
 	held.release()
 	f.finished(l)
 }

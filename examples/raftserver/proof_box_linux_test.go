@@ -41,7 +41,7 @@ func (b *box) start() {
 }
 
 func (b *box) launch() (*show.Process, error) {
-	cmd := exec.Command(b.program, b.args...)
+	cmd := exec.Command(b.binary, b.args...)
 	cmd.Dir = b.dir
 	cmd.Env = append(os.Environ(), b.f.env...)
 	return show.Start(cmd, filepath.Join(b.dir, product+".log"))
@@ -103,8 +103,8 @@ func (b *box) crash() {
 	}
 }
 
-// back starts the member if the test has stopped it, and waits until it serves.
-func (b *box) back() {
+// bringUp starts the member if the test has stopped it, and waits until it serves.
+func (b *box) bringUp() {
 	b.f.t.Helper()
 	if b.runs() == 0 {
 		b.start()
@@ -139,8 +139,8 @@ func (b *box) answers() {
 	}
 }
 
-// lose stops the process by calling how, and keeps it down.
-func (b *box) lose(how func(*show.Process)) {
+// takeDown stops the process by calling how, and keeps it down.
+func (b *box) takeDown(how func(*show.Process)) {
 	b.f.mu.Lock()
 	b.pid, b.fault = 0, time.Now()
 	p := b.process
@@ -148,8 +148,8 @@ func (b *box) lose(how func(*show.Process)) {
 	how(p)
 }
 
-func (b *box) kill() { b.f.logf("kill %s", b.id); b.lose((*show.Process).Kill) }
-func (b *box) stop() { b.f.logf("stop %s", b.id); b.lose((*show.Process).Stop) }
+func (b *box) kill() { b.f.logf("kill %s", b.id); b.takeDown((*show.Process).Kill) }
+func (b *box) stop() { b.f.logf("stop %s", b.id); b.takeDown((*show.Process).Stop) }
 
 func (b *box) freeze() {
 	b.f.logf("freeze %s", b.id)

@@ -10,8 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// willGo lists the states in which a turn completes despite a cancellation.
-var willGo = []string{"restarting", "swapped", "rejoining", "accepting", "accepted", "done"}
+// uncancellable lists the states in which a turn completes despite a cancellation.
+var uncancellable = []string{"restarting", "swapped", "rejoining", "accepting", "accepted", "done"}
 
 // cancelled adds scenarios that cancel the run in each state of each turn.
 func cancelled(g *group, states []string) { cancelEach(g, states, false) }
@@ -35,9 +35,9 @@ func cancelEach(g *group, states []string, absent bool) {
 func (f *fleet) cancel(state string, turn int, absent bool) {
 	l := f.steady()
 	f.stage()
-	var held *prisoner
+	var held *pausedServer
 	if state != "staged" {
-		trap := f.warden.inState(state, turn)
+		trap := f.breakpoints.inState(state, turn)
 		f.start()
 		held = f.await(trap)
 	}
@@ -68,14 +68,14 @@ func (f *fleet) cancel(state string, turn int, absent bool) {
 	if err := <-asked; err != nil {
 		f.problem("cancel: %v", err)
 	}
-	f.went(turn, state)
+	f.expectUpgraded(turn, state)
 	if away != nil {
 		if len(away.leftovers()) == 0 {
 			f.problem("%s was down, and has nothing to clean up", away.id)
 		}
-		away.back()
+		away.bringUp()
 	}
-	f.exact(s, state)
+	f.checkFinalLine(s, state)
 	f.clean()
 	f.settle(l, s)
 	f.allow(false)
@@ -85,7 +85,7 @@ func (f *fleet) cancel(state string, turn int, absent bool) {
 }
 
 // absent kills a member that the current turn does not need.
-func (f *fleet) absent(held *prisoner, wanted bool) *box {
+func (f *fleet) absent(held *pausedServer, wanted bool) *box {
 	if !wanted {
 		return nil
 	}
@@ -99,23 +99,23 @@ func (f *fleet) absent(held *prisoner, wanted bool) *box {
 	return nil
 }
 
-// went records which members must run the new version: those with an earlier turn, and the current one if its turn
+// expectUpgraded records which members must run the new version: those with an earlier turn, and the current one if its turn
 // could no longer be stopped.
-func (f *fleet) went(turn int, state string) {
+func (f *fleet) expectUpgraded(turn int, state string) {
 	if state == "staged" || state == "pending" && turn == 0 {
 		return
 	}
-	f.warden.mu.Lock()
-	defer f.warden.mu.Unlock()
-	for i, id := range f.warden.order {
-		if i < turn || i == turn && slices.Contains(willGo, state) {
+	f.breakpoints.mu.Lock()
+	defer f.breakpoints.mu.Unlock()
+	for i, id := range f.breakpoints.order {
+		if i < turn || i == turn && slices.Contains(uncancellable, state) {
 			f.box(id).version = f.next
 		}
 	}
 }
 
-// exact compares the run's final line with the versions that are running.
-func (f *fleet) exact(s upgrade.Status, state string) {
+// checkFinalLine compares the run's final line with the versions that are running.
+func (f *fleet) checkFinalLine(s upgrade.Status, state string) {
 	f.t.Helper()
 	f.runs()
 	all := []string{}

@@ -38,14 +38,14 @@ func (f *fleet) everybodyRuns(version string) {
 	f.mu.Lock()
 	paths := map[string]string{}
 	for _, b := range f.boxes {
-		paths[b.id] = b.program
+		paths[b.id] = b.binary
 		if b.pid != 0 {
 			paths[b.id] = fmt.Sprintf("/proc/%d/exe", b.pid)
 		}
 	}
 	f.mu.Unlock()
 	for id, path := range paths {
-		if d, _, err := f.eye.digest(path); err != nil || f.versionOf(d) != version {
+		if d, _, err := f.monitor.digest(path); err != nil || f.versionOf(d) != version {
 			f.problem("finished, but %s has %s, not %s (%v)", id, f.versionOf(d), version, err)
 		}
 	}
@@ -63,7 +63,7 @@ func (f *fleet) steady() *load {
 		return show.Client(fresh, web.Trust(filepath.Join(f.boxes[0].dir, "data")))
 	}
 	for i := range nodes {
-		h := &hand{load: l, home: i, kind: i % 2, http: client(i%2 == 0)}
+		h := &loadClient{load: l, home: i, kind: i % 2, http: client(i%2 == 0)}
 		l.done.Go(func() {
 			defer h.http.CloseIdleConnections()
 			for ; ctx.Err() == nil; h.count++ {
@@ -87,7 +87,7 @@ func (f *fleet) settle(l *load, s upgrade.Status) {
 	l.end()
 	var lost int
 	var first string
-	err := f.again(func(ctx context.Context) (err error) {
+	err := f.retry(func(ctx context.Context) (err error) {
 		lost, first, err = l.lost(ctx, l.nodes)
 		return err
 	})
@@ -100,7 +100,7 @@ func (f *fleet) settle(l *load, s upgrade.Status) {
 	f.logf("%d writes, longest gap %v", l.writes.Sent, l.gap.Round(time.Millisecond))
 	for _, b := range f.boxes {
 		var own *upgrade.Status
-		err := f.again(func(ctx context.Context) (err error) {
+		err := f.retry(func(ctx context.Context) (err error) {
 			own, _, err = b.record(ctx, "")
 			return err
 		})
@@ -110,11 +110,11 @@ func (f *fleet) settle(l *load, s upgrade.Status) {
 	}
 	f.judgeExits()
 	f.judgeExecs()
-	f.warden.mu.Lock()
-	for _, w := range f.warden.wrong {
+	f.breakpoints.mu.Lock()
+	for _, w := range f.breakpoints.wrong {
 		f.problem("%s", w)
 	}
-	f.warden.mu.Unlock()
+	f.breakpoints.mu.Unlock()
 	f.judge()
 }
 
@@ -158,15 +158,15 @@ func (f *fleet) runs() {
 	for _, b := range f.boxes {
 		want := versionName(b.version)
 		var i nodeInfo
-		err1 := f.again(func(ctx context.Context) (err error) {
+		err1 := f.retry(func(ctx context.Context) (err error) {
 			i, err = b.info(ctx, b.fresh)
 			if err == nil && f.watched && i.PID != b.runs() {
 				return fmt.Errorf("the test has not yet found process %d of %s", i.PID, b.id)
 			}
 			return err
 		})
-		path, _, err2 := f.eye.digest(b.program)
-		exe, _, err3 := f.eye.digest(fmt.Sprintf("/proc/%d/exe", b.runs()))
+		path, _, err2 := f.monitor.digest(b.binary)
+		exe, _, err3 := f.monitor.digest(fmt.Sprintf("/proc/%d/exe", b.runs()))
 		if f.versionOf(path) != want || f.versionOf(exe) != want || i.Version != want {
 			f.problem("%s has %s at its path, runs %s, and says %s; want %s (%v, %v, %v)",
 				b.id, f.versionOf(path), f.versionOf(exe), i.Version, want, err1, err2, err3)

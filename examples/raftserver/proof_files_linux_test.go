@@ -18,7 +18,7 @@ func fileID(info fs.FileInfo) string {
 }
 
 // digest returns the digest of a file, cached by its fileID.
-func (e *eye) digest(path string) (string, fs.FileInfo, error) {
+func (e *monitor) digest(path string) (string, fs.FileInfo, error) {
 	r, err := os.Open(path)
 	if err != nil {
 		return "", nil, err

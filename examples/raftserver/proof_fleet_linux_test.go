@@ -14,7 +14,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode/democerts"
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/examples/internal/web"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -27,34 +27,34 @@ const waitLimit = 4 * time.Minute
 // A fleet is a cluster of real processes that is upgraded again and again. The
 // test acts on it from outside, and an observer looks on.
 type fleet struct {
-	t       *testing.T // the current scenario
-	began   time.Time  // start of the current scenario
-	d       *demo
-	boxes   []*box // the members of the cluster, in order
-	warden  *warden
-	record  *recorder
-	key     archive.PrivateKey
-	program []byte // the unpatched build
-	env     []string
-	next    int    // version that is staged, or was last
-	later   []*box // configured members that have not been started
+	t           *testing.T // the current scenario
+	began       time.Time  // start of the current scenario
+	d           *demo
+	boxes       []*box // the members of the cluster, in order
+	breakpoints *breakpointServer
+	record      *recorder
+	key         archive.PrivateKey
+	binary      []byte // the unpatched build
+	env         []string
+	next        int    // version that is staged, or was last
+	later       []*box // configured members that have not been started
 
-	supervised bool      // members that exit unexpectedly are restarted
-	watched    bool      // by their watchdogs rather than by the test
-	way        spoil.Way // the fault of the next version
+	supervised bool        // members that exit unexpectedly are restarted
+	watched    bool        // by their watchdogs rather than by the test
+	way        faults.Kind // the fault of the next version
 
 	mu       sync.Mutex
 	digests  map[int]string // digests of the binaries, by version
 	problems []string
 	notes    []string
-	eye      *eye
+	monitor  *monitor
 }
 
 // start starts the cluster of a group, with the first version. It ends with the group.
 func (g *group) start() *fleet {
 	t, size := g.t, g.size
 	t.Helper()
-	f := &fleet{program: g.program, supervised: g.supervised, watched: g.watched}
+	f := &fleet{binary: g.binary, supervised: g.supervised, watched: g.watched}
 	dir, err := os.MkdirTemp("", "proof-") // short, because socket paths are limited
 	if err != nil {
 		t.Fatal(err)
@@ -62,27 +62,27 @@ func (g *group) start() *fleet {
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	f.t, f.digests = t, map[int]string{}
 	f.d = &demo{size: size, minHealthy: 300 * time.Millisecond, memberTimeout: time.Minute}
-	f.d.Dir, f.d.Program = dir, filepath.Join(dir, product)
-	f.warden = newWarden(t, dir, size)
-	f.env = []string{holdVariable + "=" + f.warden.socket}
+	f.d.Dir, f.d.Binary = dir, filepath.Join(dir, product)
+	f.breakpoints = newBreakpointServer(t, dir, size)
+	f.env = []string{holdVariable + "=" + f.breakpoints.socket}
 	if f.key, err = archive.GenerateKey(); err != nil {
 		t.Fatal(err)
 	}
 	f.must(os.WriteFile(filepath.Join(dir, "release.pub"), []byte(f.key.Public().Text()), 0o600))
-	first := release(f.program, 0, spoil.Good)
-	f.must(os.WriteFile(f.d.Program, first, 0o755))
-	f.must(os.Chmod(f.d.Program, 0o755))
+	first := release(f.binary, 0, faults.None)
+	f.must(os.WriteFile(f.d.Binary, first, 0o755))
+	f.must(os.Chmod(f.d.Binary, 0o755))
 	f.digests[0] = string(archive.DigestOf(first))
 	f.install(size, g.later, g.args)
 	f.boxes, f.later = f.boxes[:size:size], f.boxes[size:]
 	for _, b := range f.boxes {
 		b.start()
 	}
-	f.eye = newEye(f)
+	f.monitor = newMonitor(f)
 	f.record = newRecorder(f)
 	t.Cleanup(f.end)
 	for _, b := range f.boxes {
-		b.back()
+		b.bringUp()
 	}
 	return f
 }
@@ -115,7 +115,7 @@ func (f *fleet) install(size, later int, args []string) {
 }
 
 func (f *fleet) end() {
-	f.eye.end()
+	f.monitor.end()
 	f.record.end()
 	for _, b := range f.boxes {
 		f.mu.Lock()
@@ -129,7 +129,7 @@ func (f *fleet) end() {
 			p.Kill()
 		}
 		if f.watched {
-			b.endKin()
+			b.killProcesses()
 		}
 	}
 }
@@ -159,10 +159,10 @@ func (f *fleet) logf(format string, args ...any) {
 func (f *fleet) story() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.warden.mu.Lock()
-	defer f.warden.mu.Unlock()
+	f.breakpoints.mu.Lock()
+	defer f.breakpoints.mu.Unlock()
 	var b strings.Builder
-	for _, text := range [][]string{f.notes, f.warden.log} {
+	for _, text := range [][]string{f.notes, f.breakpoints.log} {
 		fmt.Fprintf(&b, "%s\n\n", strings.Join(text, "\n"))
 	}
 	for _, box := range f.boxes {
@@ -193,9 +193,9 @@ func (f *fleet) ctx() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(f.t.Context(), waitLimit)
 }
 
-// again retries ask until it succeeds, because a busy member may drop a connection or time out. If it gives up, it
+// retry retries ask until it succeeds, because a busy member may drop a connection or time out. If it gives up, it
 // returns the last error.
-func (f *fleet) again(ask func(context.Context) error) error {
+func (f *fleet) retry(ask func(context.Context) error) error {
 	ctx, cancel := f.ctx()
 	defer cancel()
 	for {

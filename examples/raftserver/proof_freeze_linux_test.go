@@ -25,7 +25,7 @@ func frozen(g *group, states []string) {
 func (f *fleet) freezeTarget() {
 	l := f.steady()
 	f.stage()
-	trap := f.warden.inState("handing", 0)
+	trap := f.breakpoints.inState("handing", 0)
 	f.start()
 	held := f.await(trap)
 	target := f.box(held.whom)
@@ -35,7 +35,7 @@ func (f *fleet) freezeTarget() {
 		return s.Leader.Member != held.actor || s.Waiting != nil
 	})
 	target.thaw()
-	target.back()
+	target.bringUp()
 	f.finished(l)
 }
 
@@ -43,7 +43,7 @@ func (f *fleet) freezeTarget() {
 func (f *fleet) freezeLeader(state string, turn int) {
 	l := f.steady()
 	f.stage()
-	trap := f.warden.inState(state, turn)
+	trap := f.breakpoints.inState(state, turn)
 	f.start()
 	held := f.await(trap)
 	leader := f.leader()
@@ -54,7 +54,7 @@ func (f *fleet) freezeLeader(state string, turn int) {
 	f.record.await(f.t, "somebody else coordinates", func(s upgrade.Status) bool { return s.Leader.Member != leader.id || s.Status == "finished" })
 	time.Sleep(time.Until(began.Add(lease + 500*time.Millisecond))) // let the lease expire
 	leader.thaw()
-	leader.back()
+	leader.bringUp()
 	f.finished(l)
 }
 
@@ -63,7 +63,7 @@ func (f *fleet) freezeLeader(state string, turn int) {
 func (f *fleet) freezePermitted() {
 	l := f.steady()
 	f.stage()
-	trap := f.warden.inState("asked", 0)
+	trap := f.breakpoints.inState("asked", 0)
 	f.start()
 	held := f.await(trap)
 	member := f.box(held.whom)
@@ -79,7 +79,7 @@ func (f *fleet) freezePermitted() {
 	})
 	time.Sleep(lease + 500*time.Millisecond) // let the lease expire
 	member.thaw()
-	member.back()
+	member.bringUp()
 	f.finished(l)
 	lapsed := false
 	for _, line := range f.record.transcript(s.Run.ID) {

@@ -18,8 +18,8 @@ type point struct{ actor, what, whom string }
 
 func (p point) String() string { return fmt.Sprintf("%s, before %q of %s", p.actor, p.what, p.whom) }
 
-// A warden answers the servers' requests to continue. It lets all proceed, except those caught by a trap.
-type warden struct {
+// A breakpointServer answers the servers' requests to continue. It lets all proceed, except those caught by a trap.
+type breakpointServer struct {
 	socket string
 	began  time.Time
 
@@ -34,24 +34,24 @@ type warden struct {
 // A trap pauses the first server that reaches a point.
 type trap struct {
 	at   func(p point, turn int) bool
-	held chan *prisoner
+	held chan *pausedServer
 }
 
-// A prisoner is a server that a trap has paused.
-type prisoner struct {
+// A pausedServer is a server that a trap has paused.
+type pausedServer struct {
 	point
 	conn net.Conn
 }
 
 // release lets the server continue. It may have been killed meanwhile.
-func (p *prisoner) release() {
+func (p *pausedServer) release() {
 	p.conn.Write([]byte{'.'})
 	p.conn.Close()
 }
 
-func newWarden(t *testing.T, dir string, size int) *warden {
+func newBreakpointServer(t *testing.T, dir string, size int) *breakpointServer {
 	t.Helper()
-	w := &warden{socket: filepath.Join(dir, "hold"), size: size, began: time.Now()}
+	w := &breakpointServer{socket: filepath.Join(dir, "hold"), size: size, began: time.Now()}
 	l, err := net.Listen("unix", w.socket)
 	if err != nil {
 		t.Fatal(err)
@@ -70,7 +70,7 @@ func newWarden(t *testing.T, dir string, size int) *warden {
 }
 
 // begin forgets the previous run, and releases all paused servers.
-func (w *warden) begin() {
+func (w *breakpointServer) begin() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, t := range w.traps {
@@ -84,26 +84,26 @@ func (w *warden) begin() {
 }
 
 // had records that the members already had their turns in the previous run.
-func (w *warden) had(ids ...string) {
+func (w *breakpointServer) had(ids ...string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.order = append(w.order, ids...)
 }
 
-func (w *warden) answer(c net.Conn) {
+func (w *breakpointServer) answer(c net.Conn) {
 	line, err := bufio.NewReader(c).ReadString('\n')
 	words := strings.Fields(line)
 	if err != nil || len(words) != 3 {
 		c.Close()
 		return
 	}
-	p := &prisoner{point{words[0], words[1], words[2]}, c}
+	p := &pausedServer{point{words[0], words[1], words[2]}, c}
 	if !w.caught(p) {
 		p.release()
 	}
 }
 
-func (w *warden) caught(p *prisoner) bool {
+func (w *breakpointServer) caught(p *pausedServer) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.log = append(w.log, fmt.Sprintf("%7.3f %s", time.Since(w.began).Seconds(), p.point))
@@ -126,8 +126,8 @@ func (w *warden) caught(p *prisoner) bool {
 }
 
 // trap pauses the first server that reaches a point for which at returns true. Turns are counted from 0.
-func (w *warden) trap(at func(p point, turn int) bool) *trap {
-	t := &trap{at: at, held: make(chan *prisoner, 1)}
+func (w *breakpointServer) trap(at func(p point, turn int) bool) *trap {
+	t := &trap{at: at, held: make(chan *pausedServer, 1)}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.traps = append(w.traps, t)
@@ -135,7 +135,7 @@ func (w *warden) trap(at func(p point, turn int) bool) *trap {
 }
 
 // await waits until t has paused a server, and returns that server.
-func (f *fleet) await(t *trap) *prisoner {
+func (f *fleet) await(t *trap) *pausedServer {
 	f.t.Helper()
 	select {
 	case p := <-t.held:
@@ -164,7 +164,7 @@ var before = map[string]string{
 }
 
 // inState pauses the server that is about to move a turn out of the given state.
-func (w *warden) inState(state string, turn int) *trap {
+func (w *breakpointServer) inState(state string, turn int) *trap {
 	what := before[state]
 	return w.trap(func(p point, n int) bool {
 		if state == "handing" {

@@ -20,7 +20,7 @@ func (f *fleet) judge() {
 
 // judgeExits checks that each member that went down had permission, left enough others up, and was not the leader.
 func (f *fleet) judgeExits() {
-	e := f.eye
+	e := f.monitor
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, x := range e.exits {
@@ -65,7 +65,7 @@ func (f *fleet) permitted(x exit) time.Time {
 
 // ledUntil returns evidence that the member was the leader when it went down: its last report claimed so, and the next
 // leader still denied leading after the exit.
-func (e *eye) ledUntil(x exit) string {
+func (e *monitor) ledUntil(x exit) string {
 	var last sighting
 	for _, s := range e.sightings {
 		if s.member == x.member && s.got.Before(x.last) {
@@ -96,7 +96,7 @@ func (e *eye) ledUntil(x exit) string {
 
 // judgeExecs checks that no member switched its binary after the run was over.
 func (f *fleet) judgeExecs() {
-	e := f.eye
+	e := f.monitor
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	f.record.mu.Lock()
@@ -104,7 +104,7 @@ func (f *fleet) judgeExecs() {
 	for run, at := range f.record.overAt {
 		for _, x := range e.execs {
 			if x.last.After(at) && x.at.Before(at.Add(time.Minute)) && !f.begunAfter(run, x.last) {
-				f.problem("%s started %s at %s, after the run was over", x.member, f.versionOf(x.program), x.at.Format("05.000"))
+				f.problem("%s started %s at %s, after the run was over", x.member, f.versionOf(x.binary), x.at.Format("05.000"))
 			}
 		}
 	}

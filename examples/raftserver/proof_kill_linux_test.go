@@ -37,7 +37,7 @@ func killed(g *group, states []string) {
 func (f *fleet) slow() {
 	l := f.steady()
 	f.stage()
-	trap := f.warden.trap(func(p point, _ int) bool { return p.what == before["swapped"] })
+	trap := f.breakpoints.trap(func(p point, _ int) bool { return p.what == before["swapped"] })
 	f.start()
 	held := f.await(trap)
 	time.Sleep(2 * time.Second) // long enough for two health checks
@@ -48,7 +48,7 @@ func (f *fleet) slow() {
 func (f *fleet) killLeader(state string, turn int) {
 	l := f.steady()
 	f.stage()
-	trap := f.warden.inState(state, turn)
+	trap := f.breakpoints.inState(state, turn)
 	f.start()
 	held := f.await(trap)
 	leader := f.boxes[0]
@@ -60,7 +60,7 @@ func (f *fleet) killLeader(state string, turn int) {
 	if f.d.size > 1 {
 		f.leader(leader.id)
 	}
-	leader.back()
+	leader.bringUp()
 	f.finished(l)
 }
 
@@ -70,7 +70,7 @@ func killedMembers(g *group, states []string) {
 		g.run(name, func(f *fleet) {
 			l := f.steady()
 			f.stage()
-			trap := f.warden.inState(state, turn)
+			trap := f.breakpoints.inState(state, turn)
 			f.start()
 			held := f.await(trap)
 			whom := held.whom
@@ -79,7 +79,7 @@ func killedMembers(g *group, states []string) {
 			}
 			f.box(whom).kill()
 			held.release()
-			f.box(whom).back()
+			f.box(whom).bringUp()
 			f.finished(l)
 		})
 	})
@@ -92,7 +92,7 @@ func killedMembers(g *group, states []string) {
 func (f *fleet) killBystander() {
 	l := f.steady()
 	f.stage()
-	trap := f.warden.inState("prepared", 0)
+	trap := f.breakpoints.inState("prepared", 0)
 	f.start()
 	held := f.await(trap)
 	b := f.absent(held, true)
@@ -101,6 +101,6 @@ func (f *fleet) killBystander() {
 	f.record.await(f.t, "gate B holds "+held.whom+" back", func(s upgrade.Status) bool {
 		return s.Waiting != nil && s.Waiting.Gate == "B" && s.Waiting.Member == held.whom
 	})
-	b.back()
+	b.bringUp()
 	f.finished(l)
 }

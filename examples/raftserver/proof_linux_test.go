@@ -42,7 +42,7 @@ func proofs() []*group {
 		{"Away", away, nil, map[int][]string{3: nil}},
 		{"CancelledAbsent", cancelledAbsent, append(before, turnStates...),
 			map[int][]string{3: {"staged", "prepared", "restarting"}}},
-		{"Back", goneBack, nil, map[int][]string{3: nil}},
+		{"Back", rollbackScenarios, nil, map[int][]string{3: nil}},
 		{"KilledMember", killedMembers, turnStates, map[int][]string{3: {"claimed", "swapped"}}},
 	} {
 		for _, size := range []int{3, 5, 1} {
@@ -74,7 +74,7 @@ type group struct {
 	play  func(g *group)
 	usual func(scenario string) bool
 
-	program             []byte // the unpatched build
+	binary              []byte // the unpatched build
 	size, later         int    // numbers of initial members, and of members that may join later
 	args                []string
 	supervised, watched bool // as in fleet
@@ -95,12 +95,12 @@ func runGroups(t *testing.T, most int, groups []*group) {
 			t.Skip("needs /proc/locks:", err)
 		}
 	}
-	program := built(t)
+	binary := built(t)
 	if !tiertest.Runs(t, tiertest.CI) {
 		t.Parallel()
 		most = 2 // besides those of another test
 	}
-	room := make(chan struct{}, most)
+	freeSpace := make(chan struct{}, most)
 	var done sync.WaitGroup
 	defer done.Wait()
 	names := chosenOf(t, groups)
@@ -108,11 +108,11 @@ func runGroups(t *testing.T, most int, groups []*group) {
 		if !slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, t.Name()+"/"+g.name+"/") }) {
 			continue
 		}
-		room <- struct{}{}
+		freeSpace <- struct{}{}
 		done.Go(func() {
-			defer func() { <-room }()
+			defer func() { <-freeSpace }()
 			t.Run(g.name, func(t *testing.T) {
-				g.t, g.program, g.chosen = t, program, names
+				g.t, g.binary, g.chosen = t, binary, names
 				g.play(g)
 			})
 		})
@@ -154,8 +154,8 @@ func (f *fleet) begin(t *testing.T) {
 	f.mu.Lock()
 	f.problems, f.notes = nil, nil
 	f.mu.Unlock()
-	f.eye.mu.Lock()
-	f.eye.exits, f.eye.execs, f.eye.sightings = nil, nil, nil
-	f.eye.mu.Unlock()
+	f.monitor.mu.Lock()
+	f.monitor.exits, f.monitor.execs, f.monitor.sightings = nil, nil, nil
+	f.monitor.mu.Unlock()
 	f.logf("%s: %d members", t.Name(), len(f.boxes))
 }

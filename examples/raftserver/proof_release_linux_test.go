@@ -9,7 +9,7 @@ import (
 	"runtime"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
@@ -20,20 +20,20 @@ const firstVersion = "7.0.000"
 
 func versionName(n int) string { return fmt.Sprintf("7.0.%03d", n) }
 
-// spoilPlace is the placeholder for a fault name in the binary. It is long enough for any name, and trailing spaces are
+// faultPlaceholder is the placeholder for a fault name in the binary. It is long enough for any name, and trailing spaces are
 // ignored.
-const spoilPlace = "spoilt-in-this-way"
+const faultPlaceholder = "spoilt-in-this-way"
 
 // release returns a copy of the built binary, patched to version n and the given fault.
-func release(program []byte, n int, way spoil.Way) []byte {
-	made := bytes.ReplaceAll(program, []byte(spoilPlace), fmt.Appendf(nil, "%-*s", len(spoilPlace), way))
+func release(binary []byte, n int, way faults.Kind) []byte {
+	made := bytes.ReplaceAll(binary, []byte(faultPlaceholder), fmt.Appendf(nil, "%-*s", len(faultPlaceholder), way))
 	return bytes.ReplaceAll(made, []byte(firstVersion), []byte(versionName(n)))
 }
 
 // archive makes the release of version n.
 func (f *fleet) archive(n int) []byte {
 	f.t.Helper()
-	next := release(f.program, n, f.way)
+	next := release(f.binary, n, f.way)
 	f.mu.Lock()
 	f.digests[n] = string(archive.DigestOf(next))
 	f.mu.Unlock()
@@ -52,11 +52,11 @@ func (f *fleet) archive(n int) []byte {
 // stage makes the next version and stages it at a member.
 func (f *fleet) stage() {
 	f.t.Helper()
-	f.warden.begin()
+	f.breakpoints.begin()
 	f.next++
 	next := f.archive(f.next)
 	f.allow(true)
-	if err := f.again(func(ctx context.Context) error {
+	if err := f.retry(func(ctx context.Context) error {
 		_, err := f.client().Stage(ctx, bytes.NewReader(next), int64(len(next)), httpapi.UploadOptions{})
 		return err
 	}); err != nil {

@@ -14,7 +14,7 @@ import (
 // The monitor detects two members down at once, an exit that breaks the quorum, and binaries that are neither the old
 // nor the new one.
 func TestProofEye(t *testing.T) {
-	f := &fleet{t: t, d: &demo{size: 3}, warden: &warden{}, record: &recorder{}, digests: map[int]string{}}
+	f := &fleet{t: t, d: &demo{size: 3}, breakpoints: &breakpointServer{}, record: &recorder{}, digests: map[int]string{}}
 	var logs []*os.File
 	for _, id := range []string{"m1", "m2", "m3"} {
 		b := &box{node: &node{member: member{id: id}, dir: filepath.Join(t.TempDir(), id)}, f: f, allowed: map[string]bool{}}
@@ -23,11 +23,11 @@ func TestProofEye(t *testing.T) {
 		f.must(err)
 		defer log.Close()
 		logs, f.boxes = append(logs, log), append(f.boxes, b)
-		b.program = filepath.Join(b.dir, product)
-		f.must(os.WriteFile(b.program, []byte("old"), 0o755))
+		b.binary = filepath.Join(b.dir, product)
+		f.must(os.WriteFile(b.binary, []byte("old"), 0o755))
 	}
-	e := &eye{f: f, seen: map[string]*seen{}, known: map[string]string{}}
-	f.eye = e
+	e := &monitor{f: f, seen: map[string]*seen{}, known: map[string]string{}}
+	f.monitor = e
 	lock := func(how int, members ...int) {
 		for _, i := range members {
 			f.must(syscall.Flock(int(logs[i].Fd()), how))
@@ -75,10 +75,10 @@ func TestProofEye(t *testing.T) {
 	f.judgeExits()
 	expect("m2 left when only 1 others were up")
 
-	look := e.lookAtPrograms()
+	look := e.pollBinaries()
 	look()
 	expect("neither of the two programs lies at the path")
-	f.must(os.Remove(f.boxes[0].program))
+	f.must(os.Remove(f.boxes[0].binary))
 	look()
 	expect("m1: no program at its path")
 }
@@ -90,8 +90,8 @@ func TestProofLedUntil(t *testing.T) {
 		return sighting{member, at.Add(time.Duration(sent) * time.Millisecond), at.Add(time.Duration(got) * time.Millisecond), nodeInfo{Role: role, Term: term}}
 	}
 	for name, c := range map[string]struct {
-		led  bool
-		said []sighting
+		led    bool
+		output []sighting
 	}{
 		"never led":             {false, []sighting{say("m1", "Follower", 2, -9, -8), say("m2", "Leader", 3, 9, 10)}},
 		"another one before":    {false, []sighting{say("m1", "Leader", 2, -90, -80), say("m2", "Leader", 3, -9, 10)}},
@@ -99,7 +99,7 @@ func TestProofLedUntil(t *testing.T) {
 		"nobody":                {true, []sighting{say("m1", "Leader", 2, -90, -80), say("m2", "Follower", 2, 5, 6), say("m2", "Leader", 3, 9, 10)}},
 		"let go, said so":       {false, []sighting{say("m1", "Leader", 2, -90, -80), say("m1", "Follower", 3, -70, -60), say("m2", "Follower", 2, 5, 6), say("m2", "Leader", 3, 9, 10)}},
 	} {
-		e := &eye{sightings: c.said}
+		e := &monitor{sightings: c.output}
 		if got := e.ledUntil(exit{member: "m1", last: at.Add(-time.Millisecond), at: at}); (got != "") != c.led {
 			t.Errorf("%s: %q, want %v", name, got, c.led)
 		}

@@ -19,14 +19,14 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode/democerts"
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// restartSays restarts all members, and expects an exit code and texts in the output.
-func (c *testCluster) restartSays(code int, n *node, texts ...string) {
+// expectRestart restarts all members, and expects an exit code and texts in the output.
+func (c *testCluster) expectRestart(code int, n *node, texts ...string) {
 	c.t.Helper()
 	out := strings.Join(strings.Fields(c.run(code, n, "restart", "--yes", "--watch")), " ")
 	for _, text := range texts {
@@ -80,9 +80,9 @@ func (c *testCluster) expireAt(until time.Time) (issue func(*node, time.Time)) {
 		c.must(n.start())
 	}
 	for _, n := range c.nodes {
-		c.must(n.serves(c.t.Context()))
+		c.must(n.awaitServing(c.t.Context()))
 	}
-	c.must(c.healthy(c.t.Context()))
+	c.must(c.awaitHealthy(c.t.Context()))
 	c.api, err = c.newClient()
 	c.must(err)
 	c.load = startLoad(c.t.Context(), "renewed", 100*time.Millisecond, c.nodes, c.client)
@@ -100,7 +100,7 @@ func TestRollingRestart(t *testing.T) {
 	stolen := filepath.Join(c.Dir, "stolen.pub")
 	c.must(os.WriteFile(stolen, []byte(key.Public().Text()), 0o600))
 	c.memberTimeout, c.memberArgs = time.Hour, []string{"--upgrade-key", stolen}
-	c.begin(c.write("first", 0, spoil.Good))
+	c.begin(c.write("first", 0, faults.None))
 	issue := c.expireAt(time.Now().Add(30 * time.Minute))
 	m1, before := c.nodes[0], c.infos()
 	if out := c.run(upgradecmd.CodeRefused, m1, "check"); !strings.Contains(out, "member-certificate") {
@@ -110,7 +110,7 @@ func TestRollingRestart(t *testing.T) {
 	oldKey, err := os.ReadFile(filepath.Join(m1.dir, democerts.KeyFile))
 	c.must(err)
 	issue(m1, time.Now().Add(-time.Hour))
-	c.restartSays(upgradecmd.CodeRefused, m1, "has expired")
+	c.expectRestart(upgradecmd.CodeRefused, m1, "has expired")
 	renewed := time.Now().AddDate(1, 0, 0).Truncate(time.Second)
 	for _, n := range c.nodes {
 		issue(n, renewed)
@@ -131,7 +131,7 @@ func TestRollingRestart(t *testing.T) {
 	}
 	leader := c.leader()
 	term := c.infos()[leader.id].Term
-	c.restartSays(upgradecmd.CodeOK, m1)
+	c.expectRestart(upgradecmd.CodeOK, m1)
 	c.restartedOnly(before, "m1", "m2", "m3")
 	started := map[*node]time.Time{}
 	for _, n := range c.nodes {
@@ -162,7 +162,7 @@ func TestRollingRestartStopsAtTheFirstMember(t *testing.T) {
 	t.Parallel()
 	c := newTestCluster(t)
 	c.memberArgs = []string{"--confirm-timeout", "20s"}
-	c.begin(c.write("first", 0, spoil.Good))
+	c.begin(c.write("first", 0, faults.None))
 	before, users := c.infos(), ""
 	for _, n := range c.nodes[1:] { // the command logs in with the file of m1
 		users = c.edit(n, "data/users", "no password")
@@ -178,6 +178,6 @@ func TestRollingRestartStopsAtTheFirstMember(t *testing.T) {
 		c.edit(n, "data/users", users)
 	}
 	c.restartedOnly(before, r.Turn.Member)
-	c.must(c.healthy(t.Context()))
+	c.must(c.awaitHealthy(t.Context()))
 	c.lostNothing(t)
 }

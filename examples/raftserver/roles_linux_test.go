@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -21,7 +21,7 @@ func TestRejectedEntries(t *testing.T) {
 	t.Parallel()
 	c := newTestCluster(t)
 	c.memberEnv = []string{snapshotVariable + "=500ms"}
-	c.begin(c.write("old", 0, spoil.Good))
+	c.begin(c.write("old", 0, faults.None))
 	for _, n := range c.nodes {
 		c.await(n.id+" has taken a snapshot", func() bool {
 			taken, _ := filepath.Glob(filepath.Join(n.dir, "data", "raft", "snapshots", "*[0-9]"))
@@ -29,7 +29,7 @@ func TestRejectedEntries(t *testing.T) {
 		})
 	}
 	before := c.infos()
-	c.stage(1, spoil.Rejects)
+	c.stage(1, faults.Rejects)
 	c.run(upgradecmd.CodeFailed, c.nodes[0], "start", "--watch")
 
 	end := c.ending(tracking.KindUpgrade)
@@ -61,14 +61,14 @@ func TestCrashAsLeader(t *testing.T) {
 			if !supervised {
 				c.memberArgs = []string{"--supervised=false"}
 			}
-			c.begin(c.write("old", 0, spoil.Good))
+			c.begin(c.write("old", 0, faults.None))
 			for _, n := range c.nodes {
 				n.mu.Lock()
 				n.stopping = !supervised // the demo does not start it again
 				n.mu.Unlock()
 			}
 			before := c.infos()
-			c.stage(1, spoil.EndsLeading)
+			c.stage(1, faults.ExitsLeading)
 			leader := c.leader() // the load of staging may have caused an election
 			c.run(upgradecmd.CodeFailed, leader, "start", "--watch")
 

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
@@ -30,7 +30,7 @@ func BenchmarkRolls(b *testing.B) {
 	d.Out, d.Env = io.Discard, []string{"RAFTKVD_DATA=" + filepath.Join(d.Dir, "m1", "data")}
 	next := filepath.Join(d.Dir, "release", "bin", runtime.GOOS, runtime.GOARCH, product)
 	must(os.MkdirAll(filepath.Dir(next), 0o755))
-	must(os.WriteFile(d.Program, release(built(b), 0, spoil.Good), 0o755))
+	must(os.WriteFile(d.Binary, release(built(b), 0, faults.None), 0o755))
 	must(d.Command(ctx, "upgrade", "keygen", "--no-password", "--out", "release"))
 	must(d.start(ctx))
 
@@ -51,15 +51,15 @@ func BenchmarkRolls(b *testing.B) {
 		n := len(gaps) + 1
 		if n%3 == 1 { // between the rolls, since a start takes longer as the log grows
 			d.sum.BareSum = 0
-			must(d.healthy(ctx))
-			must(d.bareRestarts(ctx))
+			must(d.awaitHealthy(ctx))
+			must(d.measureBaseline(ctx))
 			bareGaps, bareTotals = append(bareGaps, d.sum.BareGap), append(bareTotals, d.sum.BareSum)
 		}
-		must(os.WriteFile(next, release(built(b), n, spoil.Good), 0o755))
+		must(os.WriteFile(next, release(built(b), n, faults.None), 0o755))
 		must(d.Command(ctx, "upgrade", "pack", "--product", product, "--version", versionName(n),
 			"--counter", strconv.Itoa(n+1), "--stored", "--out", d.archive, "release"))
 		must(d.Command(ctx, "upgrade", "sign", "--key", "release.key", d.archive))
-		must(d.healthy(ctx))
+		must(d.awaitHealthy(ctx))
 
 		stageGaps = append(stageGaps, gapDuring(n, "stage", d.archive))
 		gaps = append(gaps, gapDuring(n, "start", "--watch"))

@@ -23,8 +23,8 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/examples/internal/show"
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/termtest"
@@ -86,15 +86,15 @@ func TestRecipe(t *testing.T) {
 	}
 }
 
-// A night is a cluster that was set up by following docs/operating.md, on its own address.
-type night struct {
+// A runbookCluster is a cluster that was set up by following docs/operating.md, on its own address.
+type runbookCluster struct {
 	*testing.T
 	dir, page, host string
 	servers         []*show.Process
 }
 
 // blocks returns the command blocks under a heading of the page, with the versions and the address of this cluster.
-func (n *night) blocks(heading string) []string {
+func (n *runbookCluster) blocks(heading string) []string {
 	n.Helper()
 	_, text, found := strings.Cut(n.page, "\n## "+heading+"\n")
 	text, _, _ = strings.Cut(text, "\n## ")
@@ -112,7 +112,7 @@ func (n *night) blocks(heading string) []string {
 
 // types runs commands in a directory of the cluster, with yes to their questions, and
 // returns what they print.
-func (n *night) types(dir, commands string, code int) string {
+func (n *runbookCluster) types(dir, commands string, code int) string {
 	n.Helper()
 	cmd := exec.CommandContext(n.Context(), "sh", "-ec", commands)
 	cmd.Dir = filepath.Join(n.dir, dir)
@@ -126,7 +126,7 @@ func (n *night) types(dir, commands string, code int) string {
 }
 
 // atTerminal runs commands on a terminal, and returns its final screen.
-func (n *night) atTerminal(dir, commands string, code int) string {
+func (n *runbookCluster) atTerminal(dir, commands string, code int) string {
 	n.Helper()
 	cmd := exec.CommandContext(n.Context(), "sh", "-ec", commands)
 	cmd.Dir = filepath.Join(n.dir, dir)
@@ -139,7 +139,7 @@ func (n *night) atTerminal(dir, commands string, code int) string {
 
 // shows compares a screen of the page with out, from the line with first to that with last. The page calls the
 // version of that number 1.1.0, and any other one 1.0.0.
-func (n *night) shows(screen, out string, version int, first, last string) {
+func (n *runbookCluster) shows(screen, out string, version int, first, last string) {
 	n.Helper()
 	out = strings.NewReplacer(n.dir, "/srv", n.host, "127.0.0.1", versionName(version), "1.1.0").Replace(out)
 	out = regexp.MustCompile(`7\.0\.\d{3}`).ReplaceAllString(out, "1.0.0")
@@ -151,7 +151,7 @@ func (n *night) shows(screen, out string, version int, first, last string) {
 func asM2(id, out string) string { return strings.NewReplacer(id, "m2", "m2", id).Replace(out) }
 
 // start starts a member by the command that the page shows for m1. The log of m2 is JSON.
-func (n *night) start(id, more string) {
+func (n *runbookCluster) start(id, more string) {
 	n.Helper()
 	commands := n.blocks("Set up the example cluster")
 	line := strings.ReplaceAll(commands[len(commands)-1], "cd m1 && ", "exec ")
@@ -172,10 +172,10 @@ func (n *night) start(id, more string) {
 	n.servers = append(n.servers, p)
 }
 
-func (n *night) log(id string) string { return filepath.Join(n.dir, id, "raftkvd.log") }
+func (n *runbookCluster) log(id string) string { return filepath.Join(n.dir, id, "raftkvd.log") }
 
 // until waits for ok to return true.
-func (n *night) until(what string, ok func() bool) {
+func (n *runbookCluster) until(what string, ok func() bool) {
 	n.Helper()
 	for limit := time.Now().Add(waitLimit); !ok(); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(limit) {
@@ -185,7 +185,7 @@ func (n *night) until(what string, ok func() bool) {
 }
 
 // up waits until count members are healthy.
-func (n *night) up(count int) {
+func (n *runbookCluster) up(count int) {
 	n.Helper()
 	n.until(fmt.Sprint(count, " members are up"), func() bool {
 		out, _ := exec.CommandContext(n.Context(), "sh", "-c", "cd "+n.dir+"/m1 && ./raftkvd members").Output()
@@ -194,15 +194,15 @@ func (n *night) up(count int) {
 }
 
 // signal sends sig to the process that currently serves as member id.
-func (n *night) signal(id string, sig syscall.Signal) (pid int) {
+func (n *runbookCluster) signal(id string, sig syscall.Signal) (pid int) {
 	n.Helper()
 	n.until(id+" has logged its process", func() bool { // the others see a member before it does
 		log, err := os.ReadFile(n.log(id))
 		if err != nil {
 			n.Fatal(err)
 		}
-		for _, said := range regexp.MustCompile(`serving.*?pid(?:=|":)(\d+)`).FindAllStringSubmatch(string(log), -1) {
-			pid, _ = strconv.Atoi(said[1])
+		for _, output := range regexp.MustCompile(`serving.*?pid(?:=|":)(\d+)`).FindAllStringSubmatch(string(log), -1) {
+			pid, _ = strconv.Atoi(output[1])
 		}
 		return n.runs(pid)
 	})
@@ -213,20 +213,20 @@ func (n *night) signal(id string, sig syscall.Signal) (pid int) {
 }
 
 // stop stops the server of a member.
-func (n *night) stop(id string) {
+func (n *runbookCluster) stop(id string) {
 	n.Helper()
 	pid := n.signal(id, syscall.SIGTERM)
 	n.until(id+" has ended", func() bool { return !n.runs(pid) })
 }
 
 // runs reports whether pid is a live process of this cluster.
-func (n *night) runs(pid int) bool {
+func (n *runbookCluster) runs(pid int) bool {
 	exe, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid))
 	return err == nil && strings.HasPrefix(exe, n.dir)
 }
 
 // archive makes the release of a version, signed.
-func (n *night) archive(version int, way spoil.Way) {
+func (n *runbookCluster) archive(version int, way faults.Kind) {
 	n.Helper()
 	if err := os.WriteFile(filepath.Join(n.dir, "next"), release(built(n.T), version, way), 0o755); err != nil {
 		n.Fatal(err)
@@ -237,15 +237,15 @@ func (n *night) archive(version int, way spoil.Way) {
 ./raftkvd upgrade sign --key release.key %[1]s`, name, versionName(version), version+1), 0)
 }
 
-// ways lists the failure scenarios, by the headings of the page.
-var ways = []struct {
+// incidents lists the failure scenarios, by the headings of the page.
+var incidents = []struct {
 	name string
-	try  func(*night)
+	try  func(*runbookCluster)
 }{
-	{"It dies", (*night).dies}, {"It hangs", (*night).hangs}, {"It dies after the upgrade", (*night).diesLater},
-	{"A certificate has expired", (*night).expires},
-	{"The record cannot be read", (*night).damaged}, {"The way back is gone", (*night).noWayBack},
-	{"A member is dead", (*night).dead},
+	{"It dies", (*runbookCluster).dies}, {"It hangs", (*runbookCluster).hangs}, {"It dies after the upgrade", (*runbookCluster).diesLater},
+	{"A certificate has expired", (*runbookCluster).expires},
+	{"The record cannot be read", (*runbookCluster).damaged}, {"The way back is gone", (*runbookCluster).irreversible},
+	{"A member is dead", (*runbookCluster).dead},
 }
 
 // TestOperating breaks a cluster in each way that docs/operating.md describes, and runs the commands shown there.
@@ -267,12 +267,12 @@ func TestOperating(t *testing.T) {
 		}
 	}
 	host, _, _ := net.SplitHostPort(proctest.Listen(t).Addr().String())
-	n := &night{T: t, page: string(page), host: host}
+	n := &runbookCluster{T: t, page: string(page), host: host}
 	if n.dir, err = os.MkdirTemp("", "night-"); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { n.end() })
-	if err := os.WriteFile(filepath.Join(n.dir, product), release(built(t), 0, spoil.Good), 0o755); err != nil {
+	if err := os.WriteFile(filepath.Join(n.dir, product), release(built(t), 0, faults.None), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	set := n.blocks("Set up the example cluster")
@@ -281,7 +281,7 @@ func TestOperating(t *testing.T) {
 		n.start(id, "")
 	}
 	n.up(3)
-	for _, way := range ways {
+	for _, way := range incidents {
 		if !t.Run(way.name, func(t *testing.T) {
 			n.T = t
 			way.try(n)
@@ -301,7 +301,7 @@ func TestOperating(t *testing.T) {
 	}
 }
 
-func (n *night) end() {
+func (n *runbookCluster) end() {
 	for _, id := range []string{"m1", "m2", "m3"} {
 		if log, err := os.ReadFile(n.log(id)); err == nil && n.Failed() {
 			n.Logf("log of %s:\n%s", id, log[max(0, len(log)-4000):])
@@ -321,8 +321,8 @@ func (n *night) end() {
 	os.RemoveAll(n.dir)
 }
 
-func (n *night) dies() {
-	n.archive(1, spoil.EndsAtOnce)
+func (n *runbookCluster) dies() {
+	n.archive(1, faults.ExitsAtOnce)
 	out := n.types("m1", n.blocks("Upgrade")[0], upgradecmd.CodeFailed)
 	if !strings.Contains(out, "died before it was confirmed") {
 		n.Errorf("it does not say why:\n%s", out)
@@ -334,7 +334,7 @@ func (n *night) dies() {
 	_, failed, _ := strings.Cut(out, "✗ failed: ")
 	failed, _, _ = strings.Cut(failed, " ")
 	n.shows("dies", asM2(failed, out), 1, "✗ failed:", "  now  ")
-	n.archive(2, spoil.Good)
+	n.archive(2, faults.None)
 	n.up(3)
 	out = n.types("m1", strings.TrimSpace(n.blocks("The new version crashes")[0])+" --reason 'ticket 4711'; ./raftkvd upgrade history", 0)
 	if !strings.Contains(out, `by admin (local user "root"), reason "ticket 4711"`) || strings.Contains(out, "no effect") {
@@ -342,8 +342,8 @@ func (n *night) dies() {
 	}
 }
 
-func (n *night) hangs() {
-	n.archive(3, spoil.Hangs)
+func (n *runbookCluster) hangs() {
+	n.archive(3, faults.Hangs)
 	n.up(3)
 	n.types("m1", "./raftkvd upgrade stage ../raftkvd-"+versionName(3)+".zip; ./raftkvd upgrade start", 0)
 	hung := ""
@@ -378,8 +378,8 @@ func (n *night) hangs() {
 }
 
 // diesLater has a member hang on an accepted version while the others answer.
-func (n *night) diesLater() {
-	n.archive(3, spoil.Good)
+func (n *runbookCluster) diesLater() {
+	n.archive(3, faults.None)
 	n.up(3)
 	n.types("m1", "./raftkvd upgrade ../raftkvd-"+versionName(3)+".zip", 0)
 	commands := strings.Split(n.blocks("A server fails after the upgrade")[0], "\n")
@@ -400,7 +400,7 @@ func (n *night) diesLater() {
 	}
 }
 
-func (n *night) expires() {
+func (n *runbookCluster) expires() {
 	n.expire("m3")
 	n.stop("m3")
 	n.start("m3", "")
@@ -415,7 +415,7 @@ func (n *night) expires() {
 }
 
 // expire replaces a member's certificate with an expired one.
-func (n *night) expire(id string) {
+func (n *runbookCluster) expire(id string) {
 	n.Helper()
 	ca, err := tls.LoadX509KeyPair(filepath.Join(n.dir, "ca.pem"), filepath.Join(n.dir, "ca.key"))
 	own, err2 := tls.LoadX509KeyPair(filepath.Join(n.dir, id, "cert.pem"), filepath.Join(n.dir, id, "key.pem"))
@@ -437,7 +437,7 @@ func (n *night) expire(id string) {
 }
 
 // damaged repairs a member by following the advice in its log, as the page shows.
-func (n *night) damaged() {
+func (n *runbookCluster) damaged() {
 	n.stop("m3")
 	db := filepath.Join(n.dir, "m3", "raftkvd-data", "raft", "raft.db")
 	info, err := os.Stat(db)
@@ -450,10 +450,10 @@ func (n *night) damaged() {
 	n.start("m3", "")
 	<-n.servers[len(n.servers)-1].Ended
 	log, _ := os.ReadFile(n.log("m3"))
-	_, said, _ := strings.Cut(string(log), "To get them from there:\n")
-	remove, said, _ := strings.Cut(said, "\n")
-	move, said, _ := strings.Cut(said, "\n")
-	if !strings.HasPrefix(said, "Then start this one with  --member m3="+n.host+":9103,https://"+n.host+":9113,later") {
+	_, output, _ := strings.Cut(string(log), "To get them from there:\n")
+	remove, output, _ := strings.Cut(output, "\n")
+	move, output, _ := strings.Cut(output, "\n")
+	if !strings.HasPrefix(output, "Then start this one with  --member m3="+n.host+":9103,https://"+n.host+":9113,later") {
 		n.Fatalf("the member does not say what to do:\n%s", log)
 	}
 	n.shows("damaged", string(log), 0, "the data are damaged", "Then start this one")
@@ -464,9 +464,9 @@ func (n *night) damaged() {
 	n.up(3)
 }
 
-func (n *night) noWayBack() {
-	n.archive(2, spoil.Good) // a rollback target
-	n.archive(4, spoil.Good)
+func (n *runbookCluster) irreversible() {
+	n.archive(2, faults.None) // a rollback target
+	n.archive(4, faults.None)
 	n.types("m1", "./raftkvd upgrade ../raftkvd-"+versionName(4)+".zip; ./raftkvd upgrade commit", 0)
 	n.up(3)
 	out := n.atTerminal("m1", "./raftkvd upgrade rollback", upgradecmd.CodeRefused)
@@ -480,8 +480,8 @@ func (n *night) noWayBack() {
 	n.types("m1", back[1], 0)
 }
 
-func (n *night) dead() {
-	n.archive(6, spoil.Good)
+func (n *runbookCluster) dead() {
+	n.archive(6, faults.None)
 	n.up(3)
 	n.stop("m3")
 	n.up(2)

@@ -16,7 +16,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode"
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/examples/internal/web"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
@@ -46,7 +46,7 @@ type server struct {
 	ended      func(context.Context, upgrade.Ending) error
 
 	log     hclog.Logger
-	spoilt  *spoil.Program
+	faults  *faults.Injector
 	keys    []archive.PublicKey
 	auth    *web.Accounts
 	tls     *tls.Config // this member's certificate and the members' CA
@@ -138,18 +138,18 @@ func serveCommand() *cobra.Command {
 // serve runs the member until ctx is done or it replaces itself.
 func (s *server) serve(ctx context.Context) (err error) {
 	// Only tests and the demo set a fault.
-	if s.spoilt, err = spoil.New(strings.TrimSpace(spoilt), s.log.Error); err != nil {
+	if s.faults, err = faults.New(strings.TrimSpace(spoilt), s.log.Error); err != nil {
 		return err
 	}
-	if err := s.spoilt.Begin(); err != nil {
+	if err := s.faults.Begin(); err != nil {
 		return err
 	}
-	started, err := upgrade.Boot(s.spoilt.Identity(identity()))
+	started, err := upgrade.Boot(s.faults.Identity(identity()))
 	if err != nil {
 		s.log.Warn("the server is serving, but cannot upgrade itself", "error", err)
 	}
 	defer started.AskedToEndBy(ctx)() // a stop by signal does not count as a failed start
-	if err := s.spoilt.Booted(ctx); err != nil {
+	if err := s.faults.Booted(ctx); err != nil {
 		return err
 	}
 	if err := s.open(); err != nil {
@@ -165,7 +165,7 @@ func (s *server) serve(ctx context.Context) (err error) {
 	}
 	defer clients.Close()
 
-	if err := s.spoilt.Opened(ctx, filepath.Join(s.dir, "raft", "raft.db")); err != nil {
+	if err := s.faults.Opened(ctx, filepath.Join(s.dir, "raft", "raft.db")); err != nil {
 		return err
 	}
 	mux, peers := http.NewServeMux(), http.NewServeMux()
@@ -173,7 +173,7 @@ func (s *server) serve(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.stop()) }()
-	s.spoilt.Joined(func() bool { return s.node.Raft().State() == raft.Leader })
+	s.faults.Joined(func() bool { return s.node.Raft().State() == raft.Leader })
 	(&api{server: s, boot: started.BootID, since: started.At}).mount(mux)
 	s.http = &http.Server{
 		Handler: mux, TLSConfig: &tls.Config{Certificates: s.tls.Certificates, MinVersion: tls.VersionTLS12},
@@ -189,7 +189,7 @@ func (s *server) serve(ctx context.Context) (err error) {
 		return err
 	}
 	return web.Serve(ctx, s.http, func() error { return s.http.ServeTLS(clients, "", "") }, orchestrator.Run, func() error {
-		if err := s.spoilt.Serving(); err != nil {
+		if err := s.faults.Serving(); err != nil {
 			return err
 		}
 		if err := web.Announce(s.dir, s.ca, s.members.urls(s.id)...); err != nil {
@@ -198,7 +198,7 @@ func (s *server) serve(ctx context.Context) (err error) {
 		if err := sockets.Ready(); err != nil {
 			return err
 		}
-		go s.enter(ctx)
+		go s.joinIfNew(ctx)
 		s.log.Info("serving", "url", s.url, "version", version, "pid", os.Getpid())
 		return nil
 	})
@@ -207,7 +207,7 @@ func (s *server) serve(ctx context.Context) (err error) {
 // open validates the settings, creates the data directory and loads the accounts.
 func (s *server) open() (err error) {
 	if err := s.settings(); err != nil {
-		return web.Misused(err)
+		return web.UsageError(err)
 	}
 	if s.dir, err = filepath.Abs(s.dir); err != nil {
 		return err
@@ -228,10 +228,10 @@ func (s *server) stop() error {
 
 // ready is the Ready hook. It returns nil if the server answers a request to its own API.
 func (s *server) ready(ctx context.Context) error {
-	if err := s.spoilt.Ready(); err != nil {
+	if err := s.faults.Ready(); err != nil {
 		return err
 	}
-	return s.auth.Answers(ctx, s.url)
+	return s.auth.Ping(ctx, s.url)
 }
 
 // allow authorizes upgrade requests on the client port, where the routes between members are forbidden.

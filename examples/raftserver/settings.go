@@ -46,7 +46,7 @@ func (s *server) settings() (err error) {
 	if s.tls, err = raftnode.LoadTLS(s.ca, s.cert, s.key); err != nil {
 		return err
 	}
-	if !signed(s.tls) {
+	if !signedByCA(s.tls) {
 		return fmt.Errorf("--tls-ca %s did not sign --tls-cert %s, so no other member would believe it: give the certificate of the authority that did",
 			s.ca, s.cert)
 	}
@@ -74,7 +74,7 @@ func (s *server) startable() func(context.Context) error {
 }
 
 func (s *server) checkAddresses(self member) error {
-	s.listen, s.listenPeers = web.Typed(s.listen), web.Typed(s.listenPeers)
+	s.listen, s.listenPeers = web.TrimSetting(s.listen), web.TrimSetting(s.listenPeers)
 	for _, listen := range []struct{ flag, address, dialled string }{
 		{"--listen", s.listen, host(self.url)}, {"--listen-peers", s.listenPeers, self.peer},
 	} {
@@ -96,17 +96,17 @@ func host(address string) string {
 	return u.Host
 }
 
-// signed reports whether the certificate in c was issued by one of c.RootCAs. It ignores expiry.
-func signed(c *tls.Config) bool {
+// signedByCA reports whether the certificate in c was issued by one of c.RootCAs. It ignores expiry.
+func signedByCA(c *tls.Config) bool {
 	own := c.Certificates[0]
-	between := x509.NewCertPool()
+	intermediates := x509.NewCertPool()
 	for _, der := range own.Certificate[1:] {
 		if cert, err := x509.ParseCertificate(der); err == nil {
-			between.AddCert(cert)
+			intermediates.AddCert(cert)
 		}
 	}
-	_, err := own.Leaf.Verify(x509.VerifyOptions{Roots: c.RootCAs, Intermediates: between,
+	_, err := own.Leaf.Verify(x509.VerifyOptions{Roots: c.RootCAs, Intermediates: intermediates,
 		CurrentTime: own.Leaf.NotBefore, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
-	var stranger x509.UnknownAuthorityError
-	return !errors.As(err, &stranger)
+	var unknownCA x509.UnknownAuthorityError
+	return !errors.As(err, &unknownCA)
 }

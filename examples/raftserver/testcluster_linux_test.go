@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/examples/internal/show"
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -38,7 +38,7 @@ func newTestCluster(t *testing.T) *testCluster {
 	t.Cleanup(func() {
 		for _, n := range c.nodes {
 			n.stop()
-			(&box{node: n}).endKin() // a watchdog, or the server that it has become
+			(&box{node: n}).killProcesses() // a watchdog, or the server that it has become
 		}
 	})
 	return c
@@ -52,7 +52,7 @@ func (c *testCluster) must(err error) {
 }
 
 // write makes version n of this code at a path below the cluster's directory, and returns the full path.
-func (c *testCluster) write(path string, n int, way spoil.Way) string {
+func (c *testCluster) write(path string, n int, way faults.Kind) string {
 	c.t.Helper()
 	path = filepath.Join(c.Dir, path)
 	binary := release(built(c.t), n, way)
@@ -68,12 +68,12 @@ func (c *testCluster) write(path string, n int, way spoil.Way) string {
 func (c *testCluster) begin(binary string) {
 	c.t.Helper()
 	ctx := c.t.Context()
-	c.must(copyFile(binary, c.Program))
+	c.must(copyFile(binary, c.Binary))
 	c.must(c.Quiet(ctx, "upgrade", "keygen", "--no-password", "--out", "release"))
 	c.must(c.start(ctx))
-	c.must(c.healthy(ctx))
-	c.must(os.Remove(c.Program))
-	c.write(product, 0, spoil.Good)
+	c.must(c.awaitHealthy(ctx))
+	c.must(os.Remove(c.Binary))
+	c.write(product, 0, faults.None)
 	var err error
 	c.digests[0], err = show.FileDigest(binary)
 	c.must(err)
@@ -84,7 +84,7 @@ func (c *testCluster) begin(binary string) {
 }
 
 // stage makes the release of version n, and stages it.
-func (c *testCluster) stage(n int, way spoil.Way) {
+func (c *testCluster) stage(n int, way faults.Kind) {
 	c.t.Helper()
 	c.write(filepath.Join("release", "bin", runtime.GOOS, runtime.GOARCH, product), n, way)
 	file := fmt.Sprintf("./%d.zip", n)
@@ -103,7 +103,7 @@ func (c *testCluster) run(code int, n *node, args ...string) string {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), 2*waitLimit)
 	defer cancel()
-	s := show.Scene{Dir: c.Dir, Program: c.Program, Env: []string{"RAFTKVD_DATA=" + filepath.Join(n.dir, "data")}}
+	s := show.Scene{Dir: c.Dir, Binary: c.Binary, Env: []string{"RAFTKVD_DATA=" + filepath.Join(n.dir, "data")}}
 	cmd := s.Prepare(ctx, append([]string{"upgrade"}, args...)...)
 	out, err := cmd.CombinedOutput()
 	if exit := new(exec.ExitError); err != nil && !errors.As(err, &exit) || cmd.ProcessState.ExitCode() != code {
@@ -180,7 +180,7 @@ func (c *testCluster) allRun(version int) {
 	c.t.Helper()
 	infos := c.infos()
 	for _, n := range c.nodes {
-		digest, err := show.FileDigest(n.program)
+		digest, err := show.FileDigest(n.binary)
 		if got, want := infos[n.id].Version, versionName(version); got != want || digest != c.digests[version] {
 			c.t.Errorf("%s runs %s and has %s (%v), want %s and %s", n.id, got, digest, err, want, c.digests[version])
 		}

@@ -17,7 +17,7 @@ func newTestDemo(t testing.TB) *demo {
 		t.Fatal(err)
 	}
 	d := &demo{size: 3, minHealthy: 500 * time.Millisecond, memberTimeout: time.Minute}
-	d.Out, d.Dir, d.Program, d.archive = t.Output(), dir, filepath.Join(dir, product), "./next.zip"
+	d.Out, d.Dir, d.Binary, d.archive = t.Output(), dir, filepath.Join(dir, product), "./next.zip"
 	t.Cleanup(func() {
 		for _, n := range d.nodes {
 			if p := n.running(); p != nil && t.Failed() {
@@ -29,9 +29,9 @@ func newTestDemo(t testing.TB) *demo {
 	return d
 }
 
-// order runs an upgrade command against a member, with a binary of any version.
-func (d *demo) order(t *testing.T, program string, n *node, args ...string) ([]byte, error) {
-	s := show.Scene{Dir: d.Dir, Program: program, Env: []string{"RAFTKVD_DATA=" + filepath.Join(n.dir, "data")}}
+// runCommand runs an upgrade command against a member, with a binary of any version.
+func (d *demo) runCommand(t *testing.T, binary string, n *node, args ...string) ([]byte, error) {
+	s := show.Scene{Dir: d.Dir, Binary: binary, Env: []string{"RAFTKVD_DATA=" + filepath.Join(n.dir, "data")}}
 	return s.Prepare(t.Context(), append([]string{"upgrade"}, args...)...).Output()
 }
 

@@ -18,15 +18,15 @@ func (s *server) join(ctx context.Context, sockets *restart.Sockets, peers http.
 	if err != nil {
 		return err
 	}
-	s.machine = newMachine(s.spoilt.Apply)
-	first, trust := s.members.first(s.id)
+	s.machine = newMachine(s.faults.Apply)
+	first, trust := s.members.bootstrap(s.id)
 	s.node, err = raftnode.Open(ctx, raftnode.Config{
 		ID: s.id, Dir: filepath.Join(s.dir, "raft"), FSM: s.machine,
 		Listener: l, Advertise: s.members.peer(s.id), TLS: s.tls,
 		Bootstrap: first, Trust: trust, URL: s.members.apiURL, Peers: peers,
 		Raft: s.members.raft(), Logger: s.log,
 	})
-	return s.mendable(err)
+	return s.withRepairAdvice(err)
 }
 
 // upgrades creates the Orchestrator, and mounts the upgrade API on mux for clients and on peers for members. The caller
@@ -36,7 +36,7 @@ func (s *server) upgrades(mux, peers *http.ServeMux, started *upgrade.Started, s
 	if err != nil {
 		return nil, err
 	}
-	o, err := upgrade.New(held(s.releases.With(upgrade.Config{
+	o, err := upgrade.New(withTestHolds(s.releases.With(upgrade.Config{
 		Started:    started,
 		Archives:   archives,
 		Cluster:    s.node.Membership(),

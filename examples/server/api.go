@@ -21,10 +21,10 @@ type api struct {
 func (a *api) mount(mux *http.ServeMux) {
 	common := &web.API{Accounts: a.auth, Realm: "kvd", Facts: a.facts}
 	common.Mount(mux)
-	mux.HandleFunc("GET /api/v3/kv/{key}", common.Known(a.get))
-	mux.HandleFunc("PUT /api/v3/kv/{key}", common.Known(a.put))
-	mux.HandleFunc("POST /api/v3/kv/{key}", common.Known(a.put))
-	mux.HandleFunc("DELETE /api/v3/kv/{key}", common.Known(a.delete))
+	mux.HandleFunc("GET /api/v3/kv/{key}", common.RequireUser(a.get))
+	mux.HandleFunc("PUT /api/v3/kv/{key}", common.RequireUser(a.put))
+	mux.HandleFunc("POST /api/v3/kv/{key}", common.RequireUser(a.put))
+	mux.HandleFunc("DELETE /api/v3/kv/{key}", common.RequireUser(a.delete))
 }
 
 func (a *api) facts(*http.Request) map[string]any {

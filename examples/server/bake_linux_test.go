@@ -11,13 +11,13 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
 // baking starts a server with start, upgrades it to b, and returns it during the bake time.
-func baking(t *testing.T, b build, start func(*hosted)) *hosted {
+func baking(t *testing.T, b build, start func(*deployment)) *deployment {
 	if testing.Short() {
 		t.Skip("builds two versions")
 	}
@@ -30,7 +30,7 @@ func baking(t *testing.T, b build, start func(*hosted)) *hosted {
 }
 
 // alarm waits until version serves the client's data, and the status has an alarm that contains want.
-func (h *hosted) alarm(version, want string) {
+func (h *deployment) alarm(version, want string) {
 	h.t.Helper()
 	var s upgrade.Status
 	h.until(version+" serves with an alarm", func() bool {
@@ -38,25 +38,25 @@ func (h *hosted) alarm(version, want string) {
 		s, err = h.client().Status(h.t.Context())
 		return err == nil && s.Members[0].Version == version && s.Members[0].Bake != nil && s.Members[0].Bake.Alarm != ""
 	})
-	says(h.t, s.Members[0].Bake.Alarm, want)
-	says(h.t, h.get("key"), "written by a client")
+	wantContains(h.t, s.Members[0].Bake.Alarm, want)
+	wantContains(h.t, h.get("key"), "written by a client")
 }
 
-// watcher waits until the server has a watchdog whose PID differs from not, and returns both PIDs.
-func (h *hosted) watcher(not int) (server, watcher int) {
+// watchdog waits until the server has a watchdog whose PID differs from not, and returns both PIDs.
+func (h *deployment) watchdog(not int) (server, watchdog int) {
 	h.t.Helper()
 	watches := regexp.MustCompile(`through its bake time`)
 	h.until("the server is watched", func() bool {
 		all := h.alive()
 		for pid, line := range all {
 			if watches.MatchString(line) && pid != not && len(all) == 2 {
-				watcher = pid
+				watchdog = pid
 			}
 		}
 		_, err := h.client().Status(h.t.Context())
-		return watcher != 0 && err == nil
+		return watchdog != 0 && err == nil
 	})
-	return h.info().PID, watcher
+	return h.info().PID, watchdog
 }
 
 // shareSocket reports whether two processes have a socket in common.
@@ -77,20 +77,20 @@ func shareSocket(a, b int) bool {
 func TestBakeWithoutASupervisor(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
-	h := baking(t, build{version: "1.1.0"}, (*hosted).serve)
-	watcher := 0
+	h := baking(t, build{version: "1.1.0"}, (*deployment).serve)
+	watchdog := 0
 	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL, syscall.SIGTERM} {
-		_, watcher = h.watcher(watcher)
-		syscall.Kill(watcher, sig) // the server replaces it
+		_, watchdog = h.watchdog(watchdog)
+		syscall.Kill(watchdog, sig) // the server replaces it
 		var server int
-		server, watcher = h.watcher(watcher)
-		h.await(0, fmt.Sprintf("during its bake time: pid=%d", watcher)) // and is ready
+		server, watchdog = h.watchdog(watchdog)
+		h.await(0, fmt.Sprintf("during its bake time: pid=%d", watchdog)) // and is ready
 		h.holds("1.1.0")
-		h.until("the watcher has the server's socket", func() bool { return shareSocket(server, watcher) })
+		h.until("the watcher has the server's socket", func() bool { return shareSocket(server, watchdog) })
 		killed(t, server)
 		h.until("the server has ended", func() bool { return h.alive()[server] == "" })
 		h.http.CloseIdleConnections()
-		says(t, h.get("key"), "written by a client") // at the first try: clients wait meanwhile
+		wantContains(t, h.get("key"), "written by a client") // at the first try: clients wait meanwhile
 	}
 	h.alarm("1.0.0", "1.1.0 crashed 3 times in its bake time")
 	h.holds("1.0.0")
@@ -100,14 +100,14 @@ func TestBakeWithoutASupervisor(t *testing.T) {
 func TestBakeEndsOnRequest(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
-	h := baking(t, build{version: "1.1.0"}, (*hosted).serve)
+	h := baking(t, build{version: "1.1.0"}, (*deployment).serve)
 	for range 4 {
-		h.watcher(0)
+		h.watchdog(0)
 		h.cmd.Process.Signal(syscall.SIGTERM)
 		h.gone()
 		h.serve()
 	}
-	h.watcher(0)
+	h.watchdog(0)
 	h.holds("1.1.0")
 	h.operate(0, "commit", "--yes")
 	h.until("the watcher has ended", func() bool { return len(h.alive()) == 1 })
@@ -121,7 +121,7 @@ func TestBakeUnderASupervisor(t *testing.T) {
 	h.env, h.args = append(h.marked(), "SUPERVISOR_ENABLED=1"), []string{"--bake-time", "1h"}
 	s := h.supervise(0)
 	h.put("key", "written by a client")
-	h.upload("system/upgrade/stage", packedAs(t, build{version: "1.1.0", spoilt: spoil.EndsAccepted}, 2, h.key, nil)).ok(t, http.StatusCreated)
+	h.upload("system/upgrade/stage", packedAs(t, build{version: "1.1.0", fault: faults.ExitsAccepted}, 2, h.key, nil)).ok(t, http.StatusCreated)
 	h.run()
 	h.alarm("1.0.0", "1.1.0 crashed 3 times in its bake time")
 	if ends := s.ended(); len(ends) != 3 {
@@ -137,7 +137,7 @@ func TestBakeKeepsTheData(t *testing.T) {
 	for name, known := range map[string]bool{"known before": true, "found out by the previous version": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			h := baking(t, build{version: "1.1.0", format: "2"}, func(h *hosted) {
+			h := baking(t, build{version: "1.1.0", format: "2"}, func(h *deployment) {
 				h.env = append(h.env, "SUPERVISOR_ENABLED=1")
 				h.serve()
 			})

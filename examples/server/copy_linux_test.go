@@ -10,14 +10,14 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/datacopy"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
 // aside returns the data files that the log reports as set aside, if some are expected.
-func (h *hosted) aside(log int, some bool) []string {
+func (h *deployment) aside(log int, some bool) []string {
 	h.t.Helper()
 	if !some {
 		return nil
@@ -57,7 +57,7 @@ func TestAcknowledged(t *testing.T) {
 				h.serve()
 			}
 			h.put("color", "blue")
-			next := build{version: "1.1.0", spoilt: spoil.NeverReady}
+			next := build{version: "1.1.0", fault: faults.NeverReady}
 			if format != "1" {
 				next.format = format
 			}
@@ -134,7 +134,7 @@ func TestUnreadableSays(t *testing.T) {
 		if kept != "-" {
 			want = "move it to " + s.dataPath()
 		}
-		if err = s.unreadable(err, false); !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), s.dir) {
+		if err = s.explainOpenError(err, false); !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), s.dir) {
 			t.Errorf("with the copy %q it says %q", kept, err)
 		}
 	}

@@ -73,22 +73,22 @@ func (s *server) openData(ctx context.Context, started *upgrade.Started) (err er
 	if err := os.Remove(s.dataPath() + ".new"); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		s.log.Warn("remove what is left of a compaction or migration; the next one fails until it is gone", "error", err)
 	}
-	there, err := formatOf(s.dataPath())
-	older := 0 < there && there < s.format
-	if err == nil && older && s.noWayBack {
+	stored, err := formatOf(s.dataPath())
+	older := 0 < stored && stored < s.format
+	if err == nil && older && s.irreversible {
 		// Forbid a rollback before the migration changes the data.
 		if err = started.NoWayBack(ctx); err == nil {
 			err = s.copies.ForgetCopies()
 		}
 	}
 	if err == nil && older {
-		err = s.migrate(there)
+		err = s.migrate(stored)
 	}
 	if err == nil {
 		s.store, err = openStore(s.dataPath(), s.format)
 	}
 	if err != nil {
-		return s.unreadable(err, started.UpgradedFrom != "")
+		return s.explainOpenError(err, started.UpgradedFrom != "")
 	}
 	if started.UpgradedFrom == "" { // in an upgrade, clients are waiting and the previous binary has compacted
 		s.compact()
@@ -106,11 +106,11 @@ func (s *server) compact() {
 // newCopies returns the manager of the data copies for rollbacks, with this version's checks of the format.
 func (s *server) newCopies() *datacopy.Data {
 	return datacopy.New(datacopy.Config{
-		Path: s.dataPath(), Version: version, Logger: s.log, NoCopy: s.noWayBack,
+		Path: s.dataPath(), Version: version, Logger: s.log, NoCopy: s.irreversible,
 		Check: func(path string) error { return check(path, s.format) },
 		Format: func(path string) (string, error) {
-			there, err := formatOf(path)
-			return strconv.Itoa(there), err
+			stored, err := formatOf(path)
+			return strconv.Itoa(stored), err
 		},
 	})
 }
@@ -118,19 +118,19 @@ func (s *server) newCopies() *datacopy.Data {
 // check returns an error if the data file at path is damaged, or has a newer format than the given one. It changes
 // nothing.
 func check(path string, format int) error {
-	there, err := formatOf(path)
+	stored, err := formatOf(path)
 	if err != nil {
 		return err
 	}
-	if there > format {
-		return fmt.Errorf("%w: they are of format %d, and this version reads format %d", errUnreadable, there, format)
+	if stored > format {
+		return fmt.Errorf("%w: they are of format %d, and this version reads format %d", errUnreadable, stored, format)
 	}
 	f, err := os.Open(path)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	whole, lines, err := (&store{format: there, data: map[string]string{}, file: f}).replay()
+	whole, lines, err := (&store{format: stored, data: map[string]string{}, file: f}).replay()
 	if info, e := f.Stat(); err == nil && e == nil && lines == 0 && info.Size() > whole {
 		err = fmt.Errorf("%w: not a line is whole", errUnreadable)
 	}
@@ -145,11 +145,11 @@ func (s *server) migrate(from int) error {
 	}
 	defer old.close()
 	s.log.Info("brings the data to a newer format", "from", from, "to", s.format)
-	return web.WriteWhole(s.dataPath(), (&store{format: s.format, data: old.data}).snapshot())
+	return web.WriteAtomic(s.dataPath(), (&store{format: s.format, data: old.data}).snapshot())
 }
 
-// unreadable adds the directory to an error from opening the data, and recovery advice if the operator has to act.
-func (s *server) unreadable(err error, onTrial bool) error {
+// explainOpenError adds the directory to an error from opening the data, and recovery advice if the operator has to act.
+func (s *server) explainOpenError(err error, onTrial bool) error {
 	err = fmt.Errorf("in %s: %w", s.dir, err)
 	if !errors.Is(err, errUnreadable) || onTrial { // a binary on trial is rolled back automatically
 		return err
@@ -177,7 +177,7 @@ func (s *server) reacquire(context.Context) error {
 		return err
 	}
 	if err := s.store.reopen(); err != nil {
-		return s.unreadable(err, false)
+		return s.explainOpenError(err, false)
 	}
 	return nil
 }

@@ -10,14 +10,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
 // operate runs an upgrade command, which must exit with code, and returns its output.
-func (h *hosted) operate(code int, args ...string) string {
+func (h *deployment) operate(code int, args ...string) string {
 	h.t.Helper()
 	cmd := exec.Command(filepath.Join(built(h.t, "1.0.0"), "kvd"), append([]string{"upgrade"}, args...)...)
 	cmd.Env = append(os.Environ(), "KVD_DATA="+h.data)
@@ -32,12 +32,12 @@ func (h *hosted) operate(code int, args ...string) string {
 }
 
 // upgradeTo upgrades the server to b, which must succeed.
-func (h *hosted) upgradeTo(b build, counter uint64) {
+func (h *deployment) upgradeTo(b build, counter uint64) {
 	h.t.Helper()
 	h.upload("system/upgrade/stage", packedAs(h.t, b, counter, h.key, nil)).ok(h.t, http.StatusCreated)
 	h.run()
 	if s := h.outcome(); s.Status != "finished" {
-		h.t.Fatalf("the run ended as %s: %s", s.Status, said(s))
+		h.t.Fatalf("the run ended as %s: %s", s.Status, describeRun(s))
 	}
 	if got := h.info().Version; got != b.version {
 		h.t.Fatalf("%s serves", got)
@@ -45,7 +45,7 @@ func (h *hosted) upgradeTo(b build, counter uint64) {
 }
 
 // kept returns the names of the data copies.
-func (h *hosted) kept() (names []string) {
+func (h *deployment) kept() (names []string) {
 	h.t.Helper()
 	for _, name := range filesIn(h.t, h.data) {
 		if strings.HasPrefix(name, "kv.log.") {
@@ -73,7 +73,7 @@ func TestFormat(t *testing.T) {
 			h.put("color", "red")
 			h.operate(upgradecmd.CodeOK, "rollback", "--yes")
 			if s := h.outcome(); s.Status != "finished" || s.Run.Kind != "rollback" {
-				t.Errorf("the rollback ended as %s: %s", s.Status, said(s))
+				t.Errorf("the rollback ended as %s: %s", s.Status, describeRun(s))
 			}
 			if got := h.info().Version + " " + h.get("color"); got != "1.0.0 red" {
 				t.Errorf("after the rollback: %s", got)
@@ -83,23 +83,23 @@ func TestFormat(t *testing.T) {
 			h.upgradeTo(build{version: "1.2.0", format: "2"}, 3)
 			h.until("only the kept program has a copy", func() bool { return strings.Join(h.kept(), " ") == "kv.log.copy.1.0.0" })
 			h.put("color", "green")
-			said := h.operate(upgradecmd.CodeRefused, "rollback", "--yes")
-			if !strings.Contains(said, "1.0.0 cannot read") || !strings.Contains(said, "format 2") {
-				t.Errorf("the rollback is refused with %s", said)
+			output := h.operate(upgradecmd.CodeRefused, "rollback", "--yes")
+			if !strings.Contains(output, "1.0.0 cannot read") || !strings.Contains(output, "format 2") {
+				t.Errorf("the rollback is refused with %s", output)
 			}
-			said = h.operate(upgradecmd.CodeOK, "rollback", "--restore-data", "--yes", "--watch")
-			if !strings.Contains(said, "kv.log.aside.") {
-				t.Errorf("the rollback with the copy says %s", said)
+			output = h.operate(upgradecmd.CodeOK, "rollback", "--restore-data", "--yes", "--watch")
+			if !strings.Contains(output, "kv.log.aside.") {
+				t.Errorf("the rollback with the copy says %s", output)
 			}
 			if got := h.info().Version + " " + h.get("color"); got != "1.0.0 red" {
 				t.Errorf("with the copy: %s", got)
 			}
-			if said := h.operate(upgradecmd.CodeOK, "commit", "--yes"); !strings.Contains(said, "kv.log.aside.") {
-				t.Errorf("the commit says %s", said)
+			if output := h.operate(upgradecmd.CodeOK, "commit", "--yes"); !strings.Contains(output, "kv.log.aside.") {
+				t.Errorf("the commit says %s", output)
 			}
 			h.until("the copy is gone", func() bool { return len(h.kept()) == 0 })
 			h.until("the program from before is gone", func() bool {
-				return len(namesIn(t, filepath.Dir(h.program))) == 2
+				return len(namesIn(t, filepath.Dir(h.binary))) == 2
 			})
 			h.operate(upgradecmd.CodeRefused, "rollback", "--yes")
 		})
@@ -118,13 +118,13 @@ func TestNoWayBack(t *testing.T) {
 	h.args = []string{"--no-way-back", "--supervised", "--start-limit", "2", "--min-healthy", "10s"}
 	s := h.supervise(2)
 	h.put("color", "blue")
-	h.upload("system/upgrade/stage", packedAs(t, build{"1.1.0", spoil.EndsLate, "2"}, 2, h.key, nil)).ok(t, http.StatusCreated)
+	h.upload("system/upgrade/stage", packedAs(t, build{"1.1.0", faults.ExitsLate, "2"}, 2, h.key, nil)).ok(t, http.StatusCreated)
 	h.run()
 	h.awaitClosed(s.gaveUp)
 	if got, err := formatOf(filepath.Join(h.data, "kv.log")); got != 2 || err != nil || len(h.kept()) > 0 {
 		t.Errorf("the data are of format %d (%v), with copies %v", got, err, h.kept())
 	}
-	if got := digestOf(t, h.program); got != digestOf(t, filepath.Join(builtAs(t, build{"1.1.0", spoil.EndsLate, "2"}), "kvd")) {
+	if got := digestOf(t, h.binary); got != digestOf(t, filepath.Join(builtAs(t, build{"1.1.0", faults.ExitsLate, "2"}), "kvd")) {
 		t.Error("the program at the path is not the new one")
 	}
 	// Now it is started again and again, and serves for two seconds each time.
@@ -142,6 +142,6 @@ func TestNoWayBack(t *testing.T) {
 		t.Errorf("color is %q", value.Value)
 	}
 	if end.Status != "failed" || *end.Run.Reason != "NoWayBack" || *end.Run.FailedMember != "kvd" {
-		t.Errorf("the run ended as %s: %s", end.Status, said(end))
+		t.Errorf("the run ended as %s: %s", end.Status, describeRun(end))
 	}
 }

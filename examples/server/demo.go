@@ -96,7 +96,7 @@ func (d *demo) run(ctx context.Context) (err error) {
 		return err
 	}
 	d.sum.Dir = d.Dir
-	d.Program = filepath.Join(d.Dir, "installed", "kvd")
+	d.Binary = filepath.Join(d.Dir, "installed", "kvd")
 	d.Env = []string{"KVD_DATA=" + filepath.Join(d.Dir, "data")}
 	defer func() {
 		show.AwaitInterrupt(ctx, err)
@@ -128,7 +128,7 @@ func (d *demo) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	return d.judge(ctx)
+	return d.verify(ctx)
 }
 
 // build builds both versions of kvd and of its companion kvctl.
@@ -162,7 +162,7 @@ func (d *demo) sign(ctx context.Context) error {
 
 // start runs the old version as a process of its own, and waits until it serves.
 func (d *demo) start(ctx context.Context, flags ...string) error {
-	cmd := exec.Command(d.Program, append([]string{"serve", "--data", filepath.Join(d.Dir, "data"),
+	cmd := exec.Command(d.Binary, append([]string{"serve", "--data", filepath.Join(d.Dir, "data"),
 		"--listen", "127.0.0.1:0", "--upgrade-key", filepath.Join(d.Dir, "release.pub")}, flags...)...)
 	cmd.Dir = d.Dir
 	var err error
@@ -182,7 +182,7 @@ func (d *demo) start(ctx context.Context, flags ...string) error {
 		return fmt.Errorf("kvd %s: %w", demoOld, err)
 	}
 	d.sum.StartUpMS = time.Since(d.server.Began).Milliseconds()
-	d.sum.DigestBefore, err = show.FileDigest(d.Program)
+	d.sum.DigestBefore, err = show.FileDigest(d.Binary)
 	fmt.Fprintln(d.Out)
 	d.Say("✓", "serving   kvd %s, pid %d, %s, after %d ms", d.sum.VersionBefore, d.sum.PIDBefore, d.sum.URL, d.sum.StartUpMS)
 	return err

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/examples/internal/show"
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
@@ -28,9 +28,9 @@ func (d *demo) followFeed(ctx context.Context) error {
 	begin := time.Now()
 	for _, b := range []struct {
 		out, version string
-		way          spoil.Way
+		way          faults.Kind
 	}{
-		{d.Program, demoOld, spoil.Good}, {d.built(demoNew), demoNew, spoil.Good}, {d.built(demoBad), demoBad, spoil.EndsAccepted},
+		{d.Binary, demoOld, faults.None}, {d.built(demoNew), demoNew, faults.None}, {d.built(demoBad), demoBad, faults.ExitsAccepted},
 	} {
 		if err := d.Build(ctx, b.out, module+"/examples/server", "main.version="+b.version, "main.spoilt="+string(b.way)); err != nil {
 			return err

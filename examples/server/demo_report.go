@@ -14,8 +14,8 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/show"
 )
 
-// judge checks the versions, digest, PID and requests after the upgrade, and records any problem in the summary.
-func (d *demo) judge(ctx context.Context) error {
+// verify checks the versions, digest, PID and requests after the upgrade, and records any problem in the summary.
+func (d *demo) verify(ctx context.Context) error {
 	c, err := show.NewCaller(filepath.Join(d.Dir, "data"))
 	if err != nil {
 		return err
@@ -25,7 +25,7 @@ func (d *demo) judge(ctx context.Context) error {
 		return err
 	}
 	d.sum.VersionAfter, d.sum.PIDAfter = info.Version, info.PID
-	if d.sum.DigestAfter, err = show.FileDigest(d.Program); err != nil {
+	if d.sum.DigestAfter, err = show.FileDigest(d.Binary); err != nil {
 		return err
 	}
 	want, err := show.FileDigest(filepath.Join(d.Dir, "release", "bin", runtime.GOOS, runtime.GOARCH, "kvd"))
@@ -68,7 +68,7 @@ func (d *demo) report(stdout io.Writer) error {
 			return err
 		}
 	} else if d.sum.VersionAfter != "" && !d.feed {
-		d.table()
+		d.printSummary()
 	}
 	if !d.sum.OK {
 		return errors.New("not as promised: " + strings.Join(d.sum.Problems, "; "))
@@ -76,7 +76,7 @@ func (d *demo) report(stdout io.Writer) error {
 	return nil
 }
 
-func (d *demo) table() {
+func (d *demo) printSummary() {
 	s := d.sum
 	row := func(name, format string, args ...any) {
 		fmt.Fprintf(d.Out, "  %-24s%s\n", name, fmt.Sprintf(format, args...))
@@ -91,16 +91,16 @@ func (d *demo) table() {
 	row("status", "%s", s.Status)
 	if s.Kept {
 		row("everything lies in", "%s", s.Dir)
-		d.next()
+		d.printManualSteps()
 		return
 	}
 	row("everything lay in", "%s, removed (keep it with --keep)", s.Dir)
 }
 
-// next prints commands for using and removing the server that --keep leaves running.
-func (d *demo) next() {
+// printManualSteps prints commands for using and removing the server that --keep leaves running.
+func (d *demo) printManualSteps() {
 	data := filepath.Join(d.Dir, "data")
-	kvd := d.Program
+	kvd := d.Binary
 	fmt.Fprintf(d.Out, `
 The server is still running (pid %d). Go on by hand:
   export KVD_DATA=%s

@@ -14,8 +14,8 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/archive/archivetest"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/examples/internal/linktest"
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
 	"github.com/leaderlast/leaderlast/internal/freeport"
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 )
@@ -29,7 +29,7 @@ var builds struct {
 	key      archive.PrivateKey // trusted by every server, unless its test says otherwise
 	archives map[archiveID]func() ([]byte, error)
 
-	kvd, kvctl, plain func() (*linktest.Program, error) // plain is kvd without cgo
+	kvd, kvctl, plain func() (*linktest.Binary, error) // plain is kvd without cgo
 }
 
 func TestMain(m *testing.M) {
@@ -46,8 +46,8 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	builds.dir, builds.made, builds.archives = dir, map[string]func() error{}, map[archiveID]func() ([]byte, error){}
-	link := func(pkg string, env []string, variables ...string) func() (*linktest.Program, error) {
-		return sync.OnceValues(func() (*linktest.Program, error) { return linktest.Link(pkg, env, variables...) })
+	link := func(pkg string, env []string, variables ...string) func() (*linktest.Binary, error) {
+		return sync.OnceValues(func() (*linktest.Binary, error) { return linktest.Link(pkg, env, variables...) })
 	}
 	builds.kvd = link(".", nil, "main.version", "main.spoilt", "main.format")
 	builds.plain = link(".", []string{"CGO_ENABLED=0"}, "main.version", "main.spoilt", "main.format")
@@ -68,13 +68,13 @@ func freeAddress(t testing.TB) string {
 // A build holds the values that are linked into a kvd.
 type build struct {
 	version string
-	spoilt  spoil.Way
+	fault   faults.Kind
 	format  string // data format; 1 if ""
 }
 
 // name returns the build's directory name, which for a plain build is the version.
 func (b build) name() string {
-	return strings.TrimRight(fmt.Sprintf("%s,%s,%s", b.version, b.spoilt, b.format), ",")
+	return strings.TrimRight(fmt.Sprintf("%s,%s,%s", b.version, b.fault, b.format), ",")
 }
 
 // built returns a directory with fault-free builds of kvd and kvctl.
@@ -102,18 +102,18 @@ func builtAs(t testing.TB, b build) string {
 
 func (b build) make(dir string) error {
 	kvd := builds.kvd
-	if b.spoilt == spoil.NoCapabilities {
+	if b.fault == faults.NoCapabilities {
 		kvd = builds.plain
 	}
 	if b.format == "" {
 		b.format = "1"
 	}
-	for name, program := range map[string]func() (*linktest.Program, error){"kvd": kvd, "kvctl": builds.kvctl} {
-		p, err := program()
+	for name, binary := range map[string]func() (*linktest.Binary, error){"kvd": kvd, "kvctl": builds.kvctl} {
+		p, err := binary()
 		if err != nil {
 			return err
 		}
-		values := map[string]string{"main.version": b.version, "main.spoilt": string(b.spoilt), "main.format": b.format}
+		values := map[string]string{"main.version": b.version, "main.spoilt": string(b.fault), "main.format": b.format}
 		if err := p.Write(filepath.Join(dir, name), values); err != nil {
 			return err
 		}

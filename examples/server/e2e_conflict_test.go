@@ -95,7 +95,7 @@ func inProcess(t testing.TB, key archive.PrivateKey, members cluster.Membership,
 	t.Helper()
 	dir := t.TempDir()
 	copyFile(t, filepath.Join(built(t, "1.0.0"), "kvd"), filepath.Join(dir, "installed", "kvd"))
-	program, err := upgrade.ProgramAt(filepath.Join(dir, "installed", "kvd"))
+	binary, err := upgrade.ProgramAt(filepath.Join(dir, "installed", "kvd"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -109,7 +109,7 @@ func inProcess(t testing.TB, key archive.PrivateKey, members cluster.Membership,
 		t.Fatal(err)
 	}
 	o, err := upgrade.New(upgrade.Config{
-		Started:  &upgrade.Started{Identity: upgrade.Identity{Product: "kvd", Version: "1.0.0"}, Program: program, BootID: "one"},
+		Started:  &upgrade.Started{Identity: upgrade.Identity{Product: "kvd", Version: "1.0.0"}, Program: binary, BootID: "one"},
 		Archives: archives, Cluster: members, Tracking: record, Restart: restart.Method{
 			Name: "none",
 			// The real check objects to the test's child processes.
@@ -140,7 +140,7 @@ func inProcess(t testing.TB, key archive.PrivateKey, members cluster.Membership,
 	return s, store
 }
 
-func post(t testing.TB, s *httptest.Server, path string, body []byte, length int64) gotten {
+func post(t testing.TB, s *httptest.Server, path string, body []byte, length int64) response {
 	t.Helper()
 	req, err := http.NewRequest(http.MethodPost, s.URL+"/api/v3/"+path, bytes.NewReader(body))
 	if err != nil {

@@ -109,20 +109,20 @@ type contract struct {
 }
 
 // as sends a request with the headers of drpcli.
-func (c *contract) as(method, path string, header ...string) gotten {
+func (c *contract) as(method, path string, header ...string) response {
 	c.t.Helper()
 	return c.do(method, path, nil, append([]string{"Accept", "application/json", "Cache-Control", "no-store",
 		"Authorization", "Bearer " + c.token}, header...)...)
 }
 
 // action sends a request that has a content type but no body.
-func (c *contract) action(path string) gotten {
+func (c *contract) action(path string) response {
 	c.t.Helper()
 	return c.as(http.MethodPost, path, "Content-Type", "application/json", "Content-Length", "0")
 }
 
 // empty fails the test if the reply has a body.
-func (g gotten) empty(t testing.TB) gotten {
+func (g response) empty(t testing.TB) response {
 	t.Helper()
 	if len(g.body) > 0 {
 		t.Errorf("status %d with a body: %s", g.status, g.body)
@@ -261,7 +261,7 @@ func (c *contract) running() {
 	t.Helper()
 	etag := c.as(http.MethodHead, profilePath).header.Get("ETag")
 	type woken struct {
-		gotten
+		response
 		err error
 		log int
 	}

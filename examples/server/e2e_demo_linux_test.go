@@ -123,8 +123,8 @@ func TestDemoKept(t *testing.T) {
 	if len(d.Alive()) != 1 {
 		t.Fatalf("processes %v are left, want the server", d.Alive())
 	}
-	byHand, end := d.ByHand()
-	if out := d.Shell(byHand); !strings.Contains(out, "finished") || !strings.Contains(out, demoNew) {
+	manual, end := d.ManualSteps()
+	if out := d.Shell(manual); !strings.Contains(out, "finished") || !strings.Contains(out, demoNew) {
 		t.Errorf("the commands print:\n%s", out)
 	}
 	d.Shell(end)

@@ -28,8 +28,8 @@ func (k *kvd) trace() trace {
 	k.t.Helper()
 	i := k.info()
 	return trace{
-		Stored: filesIn(k.t, filepath.Join(k.data, "archives")), Installed: settled(namesIn(k.t, filepath.Dir(k.program))),
-		Program: digestOf(k.t, k.program), Companion: digestOf(k.t, filepath.Join(filepath.Dir(k.program), "kvctl")),
+		Stored: filesIn(k.t, filepath.Join(k.data, "archives")), Installed: settled(namesIn(k.t, filepath.Dir(k.binary))),
+		Program: digestOf(k.t, k.binary), Companion: digestOf(k.t, filepath.Join(filepath.Dir(k.binary), "kvctl")),
 		Record: k.status().Status, Version: i.Version, PID: i.PID,
 	}
 }
@@ -93,7 +93,7 @@ func TestArgumentsAreNotWritten(t *testing.T) {
 	t.Parallel()
 	k := startKVD(t, kvdConfig{})
 	whole(t, k.upgrade("1.1.0", 2))
-	journal, err := os.ReadFile(filepath.Join(filepath.Dir(k.program), ".kvd.upgrade.json"))
+	journal, err := os.ReadFile(filepath.Join(filepath.Dir(k.binary), ".kvd.upgrade.json"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -27,14 +27,14 @@ const patience = showtest.Patience
 
 // A kvd is a server as a process of its own.
 type kvd struct {
-	t       testing.TB
-	dir     string // directory of its files
-	program string // path of the installed binary, not a link
-	data    string
-	key     archive.PrivateKey // the release key that it trusts
-	url     string
-	pid     int
-	json    bool // the log is in JSON
+	t      testing.TB
+	dir    string // directory of its files
+	binary string // path of the installed binary, not a link
+	data   string
+	key    archive.PrivateKey // the release key that it trusts
+	url    string
+	pid    int
+	json   bool // the log is in JSON
 
 	cmd   *exec.Cmd
 	mark  string        // in the environment of all its processes, if there may be others; see alive
@@ -73,7 +73,7 @@ func startKVD(t testing.TB, c kvdConfig) *kvd {
 	}
 	dir := t.TempDir()
 	k := &kvd{
-		t: t, dir: dir, program: filepath.Join(dir, "installed", "kvd"), data: filepath.Join(dir, "data"),
+		t: t, dir: dir, binary: filepath.Join(dir, "installed", "kvd"), data: filepath.Join(dir, "data"),
 		json: slices.Contains(c.args, "--log-json"), key: c.key, http: c.http, ended: make(chan struct{}), more: make(chan struct{}),
 	}
 	from := built(t, c.version)
@@ -84,7 +84,7 @@ func startKVD(t testing.TB, c kvdConfig) *kvd {
 	if err := os.WriteFile(pub, []byte(c.key.Public().Text()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	k.cmd = exec.Command(k.program, append([]string{"serve", "--data", k.data, "--listen", freeAddress(t),
+	k.cmd = exec.Command(k.binary, append([]string{"serve", "--data", k.data, "--listen", freeAddress(t),
 		"--upgrade-key", pub, "--min-healthy", "200ms", "--log-level", "debug"}, c.args...)...)
 	k.cmd.Dir = dir
 	k.cmd.Env = append(os.Environ(), c.env...)
@@ -136,7 +136,7 @@ func (k *kvd) start() {
 	t.Cleanup(func() {
 		k.end(ended)
 		k.http.CloseIdleConnections()
-		k.tellLog()
+		k.logOnFailure()
 	})
 	k.serves()
 }
@@ -156,16 +156,16 @@ func (k *kvd) read(out *os.File) {
 // serves waits until the server logs its URL.
 func (k *kvd) serves() {
 	k.t.Helper()
-	said, before, after := "serving:", "url=", " "
+	output, before, after := "serving:", "url=", " "
 	if k.json {
-		said, before, after = `"serving"`, `"url":"`, `"`
+		output, before, after = `"serving"`, `"url":"`, `"`
 	}
-	_, rest, _ := strings.Cut(k.await(0, said), before)
+	_, rest, _ := strings.Cut(k.await(0, output), before)
 	k.url, _, _ = strings.Cut(rest, after)
 }
 
-// tellLog shows the log of the server, if the test has failed.
-func (k *kvd) tellLog() {
+// logOnFailure shows the log of the server, if the test has failed.
+func (k *kvd) logOnFailure() {
 	if k.t.Failed() {
 		k.mu.Lock()
 		defer k.mu.Unlock()

@@ -107,7 +107,7 @@ func TestBadArchivesAreRefused(t *testing.T) {
 	was := k.fresh()
 	good := mock(t, "1.1.0", 2, k.key, nil)
 	tarball := mock(t, "1.1.0", 2, k.key, func(c *archive.PackConfig) { c.Format = archive.TarGzip })
-	program, err := os.ReadFile(k.program)
+	binary, err := os.ReadFile(k.binary)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -124,7 +124,7 @@ func TestBadArchivesAreRefused(t *testing.T) {
 	}{
 		{"text", []byte("this is not an archive\n"), http.StatusUnprocessableEntity, archive.NotAnArchive},
 		{"HTML", []byte("<!DOCTYPE html><html><body>Sign in to download</body></html>"), http.StatusUnprocessableEntity, archive.NotAnArchive},
-		{"bare program", program, http.StatusUnprocessableEntity, archive.NotAnArchive},
+		{"bare program", binary, http.StatusUnprocessableEntity, archive.NotAnArchive},
 		{"gzip of something else", gz.Bytes(), http.StatusUnprocessableEntity, ""},
 		{"nothing", []byte{}, http.StatusUnprocessableEntity, ""},
 		{"half a zip", good[:len(good)/2], http.StatusUnprocessableEntity, archive.Truncated},
@@ -296,7 +296,7 @@ func TestBrokenUploadsAreRefused(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			gotten{res.StatusCode, 1, res.Header, b}.refused(t, http.StatusBadRequest, "BodyEndedEarly")
+			response{res.StatusCode, 1, res.Header, b}.refused(t, http.StatusBadRequest, "BodyEndedEarly")
 			k.unchanged(t, was)
 		})
 	}
@@ -308,7 +308,7 @@ func TestBrokenUploadsAreRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 		b, _ := io.ReadAll(res.Body)
-		gotten{res.StatusCode, 1, res.Header, b}.refused(t, http.StatusRequestEntityTooLarge, "BodyTooLarge")
+		response{res.StatusCode, 1, res.Header, b}.refused(t, http.StatusRequestEntityTooLarge, "BodyTooLarge")
 		k.unchanged(t, was)
 	})
 	t.Run("two at once", func(t *testing.T) {

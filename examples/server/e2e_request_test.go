@@ -12,8 +12,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// A gotten is a response with its complete body.
-type gotten struct {
+// A response is a response with its complete body.
+type response struct {
 	status int
 	proto  int
 	header http.Header
@@ -22,7 +22,7 @@ type gotten struct {
 
 // do sends a request below /api/v3, as the user of the server unless header has
 // an Authorization. header is name, value, and so on.
-func (k *kvd) do(method, path string, body io.Reader, header ...string) gotten {
+func (k *kvd) do(method, path string, body io.Reader, header ...string) response {
 	k.t.Helper()
 	g, err := k.try(k.t.Context(), method, path, body, header...)
 	if err != nil {
@@ -31,12 +31,12 @@ func (k *kvd) do(method, path string, body io.Reader, header ...string) gotten {
 	return g
 }
 
-func (k *kvd) try(ctx context.Context, method, path string, body io.Reader, header ...string) (gotten, error) {
+func (k *kvd) try(ctx context.Context, method, path string, body io.Reader, header ...string) (response, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, method, k.url+"/api/v3/"+path, body)
 	if err != nil {
-		return gotten{}, err
+		return response{}, err
 	}
 	req.SetBasicAuth(k.login())
 	for i := 0; i < len(header); i += 2 {
@@ -45,26 +45,26 @@ func (k *kvd) try(ctx context.Context, method, path string, body io.Reader, head
 	return send(k.http, req)
 }
 
-func send(c *http.Client, req *http.Request) (gotten, error) {
+func send(c *http.Client, req *http.Request) (response, error) {
 	res, err := c.Do(req)
 	if err != nil {
-		return gotten{}, err
+		return response{}, err
 	}
 	defer res.Body.Close()
 	b, err := io.ReadAll(res.Body)
-	return gotten{res.StatusCode, res.ProtoMajor, res.Header, b}, err
+	return response{res.StatusCode, res.ProtoMajor, res.Header, b}, err
 }
 
 // upload sends b as drpcli does: its length is not announced. Such a body cannot be sent
 // twice, so it must not go out on an idle connection that a restart is just closing.
-func (k *kvd) upload(path string, b []byte) gotten {
+func (k *kvd) upload(path string, b []byte) response {
 	k.t.Helper()
 	k.http.CloseIdleConnections()
 	return k.do(http.MethodPost, path, struct{ io.Reader }{bytes.NewReader(b)}, "Content-Type", "application/octet-stream")
 }
 
 // ok fails the test unless the reply has this status and the JSON content type.
-func (g gotten) ok(t testing.TB, status int) gotten {
+func (g response) ok(t testing.TB, status int) response {
 	t.Helper()
 	if g.status != status {
 		t.Fatalf("status %d, want %d: %s", g.status, status, g.body)
@@ -76,7 +76,7 @@ func (g gotten) ok(t testing.TB, status int) gotten {
 }
 
 // into decodes the body; it must be one JSON value.
-func (g gotten) into(t testing.TB, v any) {
+func (g response) into(t testing.TB, v any) {
 	t.Helper()
 	if err := json.Unmarshal(g.body, v); err != nil {
 		t.Fatalf("%v: %s", err, g.body)
@@ -93,7 +93,7 @@ type contractError struct {
 
 // refused fails the test unless the reply is an error object with this status,
 // and this Reason unless it is "".
-func (g gotten) refused(t testing.TB, status int, reason string) contractError {
+func (g response) refused(t testing.TB, status int, reason string) contractError {
 	t.Helper()
 	g.ok(t, status)
 	var e contractError

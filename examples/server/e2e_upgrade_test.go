@@ -25,7 +25,7 @@ import (
 func (k *kvd) ofVersion(version string) {
 	k.t.Helper()
 	for _, name := range []string{"kvd", "kvctl"} {
-		got := digestOf(k.t, filepath.Join(filepath.Dir(k.program), name))
+		got := digestOf(k.t, filepath.Join(filepath.Dir(k.binary), name))
 		if want := digestOf(k.t, filepath.Join(built(k.t, version), name)); got != want {
 			k.t.Errorf("%s is not that of %s", name, version)
 		}
@@ -151,7 +151,7 @@ func TestThreeUpgrades(t *testing.T) {
 		return len(filesIn(t, filepath.Join(k.data, "archives"))) == 5
 	})
 	k.until("only the previous programs lie beside the two that are installed", func() bool {
-		return slices.Equal(namesIn(t, filepath.Dir(k.program)), []string{".kvctl.previous", ".kvd.previous", "kvctl", "kvd"})
+		return slices.Equal(namesIn(t, filepath.Dir(k.binary)), []string{".kvctl.previous", ".kvd.previous", "kvctl", "kvd"})
 	})
 }
 
@@ -181,10 +181,10 @@ func TestUpgradeBehindALink(t *testing.T) {
 	if names := namesIn(t, filepath.Dir(link)); !slices.Equal(names, []string{"kvd"}) {
 		t.Errorf("beside the link lies %q", names)
 	}
-	if digestOf(t, k.program) != digestOf(t, filepath.Join(built(t, "1.1.0"), "kvd")) {
+	if digestOf(t, k.binary) != digestOf(t, filepath.Join(built(t, "1.1.0"), "kvd")) {
 		t.Error("the file behind the link is not that of 1.1.0")
 	}
-	if _, err := os.Lstat(filepath.Join(filepath.Dir(k.program), "kvctl")); err == nil {
+	if _, err := os.Lstat(filepath.Join(filepath.Dir(k.binary), "kvctl")); err == nil {
 		t.Error("a companion that was not there was installed")
 	}
 	if !slices.ContainsFunc(lines, func(l tracking.Line) bool {

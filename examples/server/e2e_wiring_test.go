@@ -8,11 +8,11 @@ import (
 
 // The manual quotes compiled code: the wiring of this server, and of one without package httpserver.
 func TestWiring(t *testing.T) {
-	const page, byHand = "../../docs/server.md", "../../docs/by-hand.md"
+	const page, manual = "../../docs/server.md", "../../docs/by-hand.md"
 	if !showtest.Wiring(t, "upgrade.go", 25, page, "wire") {
 		t.Errorf("no Go block of %s shows func (s *server) wire", page)
 	}
-	if !showtest.Wiring(t, "../../upgrade/example_test.go", 70, byHand, "serve", "upgrades") {
-		t.Errorf("no Go block of %s shows func serve", byHand)
+	if !showtest.Wiring(t, "../../upgrade/example_test.go", 70, manual, "serve", "upgrades") {
+		t.Errorf("no Go block of %s shows func serve", manual)
 	}
 }

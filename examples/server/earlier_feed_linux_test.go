@@ -20,7 +20,7 @@ func TestEarlierFeed(t *testing.T) {
 
 func testEarlierFeed(t *testing.T, commit string) {
 	e := &earlier{
-		hosted: install(t, t.TempDir(), os.Getuid(), os.Getgid()), written: map[string]string{},
+		deployment: install(t, t.TempDir(), os.Getuid(), os.Getgid()), written: map[string]string{},
 		old: committest.Build(t, builds.dir, commit, "examples/server", "main.version=1.0.0"),
 		now: filepath.Join(built(t, "1.1.0"), "kvd"),
 	}
@@ -40,14 +40,14 @@ func testEarlierFeed(t *testing.T, commit string) {
 		for _, name := range []string{"kvd", "kvctl"} {
 			copyFile(t, filepath.Join(built(t, version), name), filepath.Join(dir, "bin/linux", runtime.GOARCH, name))
 		}
-		e.order(by, append([]string{"publish", dir, "--version", version, "--key", key, "--to", site}, flags...)...)
+		e.runCommand(by, append([]string{"publish", dir, "--version", version, "--key", key, "--to", site}, flags...)...)
 	}
 	// switchVersion hides the feed, so that the next binary can know it only from the state file.
-	switchVersion := func(want told, args ...string) {
+	switchVersion := func(want statusSummary, args ...string) {
 		t.Helper()
 		before := e.status().Feed
 		must(os.Rename(site, site+".hidden"))
-		e.goes(e.now, want, args...)
+		e.switchVersion(e.now, want, args...)
 		if after := e.status().Feed; after.Serial == 0 || after.Serial != before.Serial || after.Policy.Only != "minor" {
 			t.Errorf("%s reports the feed as %+v, and %s as %+v", want.From, before, want.To, after)
 		}
@@ -55,16 +55,16 @@ func testEarlierFeed(t *testing.T, commit string) {
 	}
 
 	publish(e.old, "1.1.0", "--new")
-	copyFile(t, e.old, e.program)
+	copyFile(t, e.old, e.binary)
 	e.env, e.args = unsupervised(e.marked()), []string{"--feed", site, "--feed-interval", "1s"}
 	e.serve()
-	e.order(e.old, "auto", "download", "--only", "minor", "--min-age", "0")
+	e.runCommand(e.old, "auto", "download", "--only", "minor", "--min-age", "0")
 	e.until("1.1.0 is staged", func() bool { return e.status().Status == "staged" })
-	switchVersion(told{"finished", "upgrade", "1.0.0", "1.1.0", "1.1.0", "1.0.0"}, "start")
+	switchVersion(statusSummary{"finished", "upgrade", "1.0.0", "1.1.0", "1.1.0", "1.0.0"}, "start")
 
-	e.order(e.now, "auto", "install", "--only", "minor", "--min-age", "24h")
+	e.runCommand(e.now, "auto", "install", "--only", "minor", "--min-age", "24h")
 	publish(e.now, "1.2.0")
 	e.until("1.2.0 is offered", func() bool { return e.status().Feed.Latest == "1.2.0" })
-	switchVersion(told{"finished", "rollback", "1.1.0", "1.0.0", "1.0.0", "1.1.0"}, "rollback", "--yes")
-	says(t, string(e.order(e.old, "available")), "1.2.0")
+	switchVersion(statusSummary{"finished", "rollback", "1.1.0", "1.0.0", "1.0.0", "1.1.0"}, "rollback", "--yes")
+	wantContains(t, string(e.runCommand(e.old, "available")), "1.2.0")
 }

@@ -12,15 +12,15 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// told summarizes a status: the run, and the server's current and previous version.
-type told struct{ Status, Kind, From, To, Runs, Keeps string }
+// statusSummary summarizes a status: the run, and the server's current and previous version.
+type statusSummary struct{ Status, Kind, From, To, Runs, Keeps string }
 
 // A server with an older library version upgrades to the current one, rolls back, upgrades again, and recovers from a
 // faulty release. Each version reads the other's data, record and journal, and their commands report the same status.
@@ -40,36 +40,36 @@ func testEarlier(t *testing.T, commit string) {
 			old := committest.Build(t, builds.dir, commit, "examples/server", "main.version=1.0.0")
 			kvctl := committest.Build(t, builds.dir, commit, "examples/server/kvctl", "main.version=1.0.0")
 			e := &earlier{
-				hosted: install(t, t.TempDir(), os.Getuid(), os.Getgid()), written: map[string]string{},
+				deployment: install(t, t.TempDir(), os.Getuid(), os.Getgid()), written: map[string]string{},
 				old: old, now: filepath.Join(built(t, "1.1.0"), "kvd"),
 			}
-			copyFile(t, old, e.program)
+			copyFile(t, old, e.binary)
 			copyFile(t, kvctl, e.beside("kvctl"))
 			e.env = unsupervised(e.marked())
 			e.args = []string{"--restart", method, "--listen", freeAddress(t), "--min-healthy", "1s", "--confirm-timeout", "5m"}
 			e.serve()
 			e.write("at first")
 
-			bad := packedAs(t, build{version: "1.1.0", spoilt: spoil.EndsAtOnce}, 2, e.key, nil)
+			bad := packedAs(t, build{version: "1.1.0", fault: faults.ExitsAtOnce}, 2, e.key, nil)
 			e.upload("system/upgrade/stage", bad).ok(t, http.StatusCreated)
 			log := e.logged()
 			e.run()
 			e.failed(log, why)
-			e.order(e.now, "unstage", "--yes")
+			e.runCommand(e.now, "unstage", "--yes")
 			e.write("after it was put back")
 
 			e.upload("system/upgrade/stage", packed(t, "1.1.0", 2, e.key, nil)).ok(t, http.StatusCreated)
-			e.goes(e.now, told{"finished", "upgrade", "1.0.0", "1.1.0", "1.1.0", "1.0.0"}, "start")
+			e.switchVersion(e.now, statusSummary{"finished", "upgrade", "1.0.0", "1.1.0", "1.1.0", "1.0.0"}, "start")
 			e.featuresAreOwn(true)
-			e.goes(e.old, told{"finished", "rollback", "1.1.0", "1.0.0", "1.0.0", "1.1.0"}, "rollback", "--yes")
+			e.switchVersion(e.old, statusSummary{"finished", "rollback", "1.1.0", "1.0.0", "1.0.0", "1.1.0"}, "rollback", "--yes")
 			e.featuresAreOwn(!committest.Before(commit, committest.Third))
-			e.order(e.old, "unstage", "--yes") // otherwise the next rollback would refer to the same run
+			e.runCommand(e.old, "unstage", "--yes") // otherwise the next rollback would refer to the same run
 			forward := []string{"rollback", "--yes"}
 			if !committest.Before(commit, committest.Fourth) {
 				forward = append(forward, "--to", "1.1.0") // a version that was rolled back must be named
 			}
-			e.goes(e.now, told{"finished", "rollback", "1.0.0", "1.1.0", "1.1.0", "1.0.0"}, forward...)
-			e.order(e.old, "commit", "--yes")
+			e.switchVersion(e.now, statusSummary{"finished", "rollback", "1.0.0", "1.1.0", "1.1.0", "1.0.0"}, forward...)
+			e.runCommand(e.old, "commit", "--yes")
 			e.until("the way back is given up", func() bool { return digestOf(t, e.beside(".kvd.previous")) == "" })
 		})
 	}
@@ -101,42 +101,42 @@ func TestEarlierPutBackByHand(t *testing.T) {
 		t.Skip("builds an earlier version, and upgrades it")
 	}
 	t.Parallel()
-	committest.Each(t, testEarlierPutBackByHand)
+	committest.Each(t, testEarlierManualRollback)
 }
 
-func testEarlierPutBackByHand(t *testing.T, commit string) {
+func testEarlierManualRollback(t *testing.T, commit string) {
 	old := committest.Build(t, builds.dir, commit, "examples/server", "main.version=1.0.0")
 	h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
-	copyFile(t, old, h.program)
+	copyFile(t, old, h.binary)
 	h.env = unsupervised(h.marked())
 	h.args = []string{"--confirm-timeout", "5m"}
 	h.serve()
-	log := h.begin(spoil.Hangs)
+	log := h.begin(faults.Hangs)
 	h.await(log, "way=hangs")
 	if err := h.cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
 	h.gone()
-	if err := os.Remove(h.program); err != nil {
+	if err := os.Remove(h.binary); err != nil {
 		t.Fatal(err)
 	}
-	copyFile(t, old, h.program)
+	copyFile(t, old, h.binary)
 	h.serve()
 	why := "installed manually"
 	if committest.Before(commit, committest.Fourth) {
 		why = "put in place by hand"
 	}
 	if s := h.outcome(); s.Status != "failed" || !strings.Contains(*s.FinalState, why) {
-		t.Errorf("the run ended as %s: %s", s.Status, said(s))
+		t.Errorf("the run ended as %s: %s", s.Status, describeRun(s))
 	}
-	if digestOf(t, h.program) != digestOf(t, old) {
+	if digestOf(t, h.binary) != digestOf(t, old) {
 		t.Error("another program lies at the path than the operator put there")
 	}
 }
 
 // An earlier is a server that was first installed with an older library version.
 type earlier struct {
-	*hosted
+	*deployment
 	old, now string            // paths of the two binaries; the commands of both are used
 	written  map[string]string // by key
 }
@@ -148,19 +148,19 @@ func (e *earlier) write(key string) {
 	e.written[key] = "value " + key
 }
 
-// goes switches the server to another version with a command of the binary by, and checks the result.
-func (e *earlier) goes(by string, want told, args ...string) {
+// switchVersion switches the server to another version with a command of the binary by, and checks the result.
+func (e *earlier) switchVersion(by string, want statusSummary, args ...string) {
 	e.t.Helper()
 	log := e.logged()
-	e.order(by, args...)
+	e.runCommand(by, args...)
 	e.await(log, "serving:")
 	e.write(want.Kind + " to " + want.To + " on trial")
 	if s := e.outcome(); s.Status != "finished" {
-		e.t.Fatalf("the run ended as %s: %s", s.Status, said(s))
+		e.t.Fatalf("the run ended as %s: %s", s.Status, describeRun(s))
 	}
 	e.write(want.Kind + " to " + want.To + " finished")
-	program := map[string]string{"1.0.0": e.old, "1.1.0": e.now}[want.To]
-	if got := e.info().Version; got != want.To || digestOf(e.t, e.program) != digestOf(e.t, program) {
+	binary := map[string]string{"1.0.0": e.old, "1.1.0": e.now}[want.To]
+	if got := e.info().Version; got != want.To || digestOf(e.t, e.binary) != digestOf(e.t, binary) {
 		e.t.Errorf("%s serves, or another program than that of %s lies at the path", got, want.To)
 	}
 	for key, value := range e.written {
@@ -168,34 +168,34 @@ func (e *earlier) goes(by string, want told, args ...string) {
 			e.t.Errorf("with %s the value of %s is %q", want.To, key, got)
 		}
 	}
-	for _, program := range []string{e.old, e.now} {
-		if diff := cmp.Diff(want, e.told(program)); diff != "" {
-			e.t.Errorf("%s says (-want +got):\n%s", program, diff)
+	for _, binary := range []string{e.old, e.now} {
+		if diff := cmp.Diff(want, e.statusSummary(binary)); diff != "" {
+			e.t.Errorf("%s says (-want +got):\n%s", binary, diff)
 		}
 	}
 }
 
-// told returns a summary of the status that the given binary prints.
-func (e *earlier) told(program string) told {
+// statusSummary returns a summary of the status that the given binary prints.
+func (e *earlier) statusSummary(binary string) statusSummary {
 	e.t.Helper()
 	var s upgrade.Status
-	out := e.order(program, "status", "-o", "json")
+	out := e.runCommand(binary, "status", "-o", "json")
 	if err := json.Unmarshal(out, &s); err != nil || s.Run == nil || len(s.Members) != 1 || s.Members[0].Previous == nil {
 		e.t.Fatalf("the status is %v: %s", err, out)
 	}
-	return told{s.Status, s.Run.Kind, s.Run.From, s.Run.To, s.Members[0].Version, *s.Members[0].Previous}
+	return statusSummary{s.Status, s.Run.Kind, s.Run.From, s.Run.To, s.Members[0].Version, *s.Members[0].Previous}
 }
 
-// order runs an upgrade command with the given binary. It must succeed.
-func (e *earlier) order(program string, args ...string) []byte {
+// runCommand runs an upgrade command with the given binary. It must succeed.
+func (e *earlier) runCommand(binary string, args ...string) []byte {
 	e.t.Helper()
-	cmd := exec.Command(program, append([]string{"upgrade"}, args...)...)
+	cmd := exec.Command(binary, append([]string{"upgrade"}, args...)...)
 	cmd.Env = append(os.Environ(), "KVD_DATA="+e.data)
-	var said strings.Builder
-	cmd.Stderr = &said
+	var output strings.Builder
+	cmd.Stderr = &output
 	out, err := cmd.Output()
 	if err != nil {
-		e.t.Fatalf("%q: %v\n%s%s", cmd.Args, err, out, said.String())
+		e.t.Fatalf("%q: %v\n%s%s", cmd.Args, err, out, output.String())
 	}
 	return out
 }

@@ -29,7 +29,7 @@ func testEarlierWatched(t *testing.T, commit string) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
-			copyFile(t, old, h.program)
+			copyFile(t, old, h.binary)
 			h.env = unsupervised(h.marked())
 			h.args = []string{"--confirm-timeout", "5m"}
 			h.serve()
@@ -59,7 +59,7 @@ func testEarlierWatched(t *testing.T, commit string) {
 			if got := h.info().Version; got != want {
 				t.Errorf("%s serves", got)
 			}
-			if digestOf(t, h.program) != digestOf(t, map[string]string{"1.0.0": old, "1.1.0": filepath.Join(built(t, "1.1.0"), "kvd")}[want]) {
+			if digestOf(t, h.binary) != digestOf(t, map[string]string{"1.0.0": old, "1.1.0": filepath.Join(built(t, "1.1.0"), "kvd")}[want]) {
 				t.Errorf("another program than that of %s lies at the path", want)
 			}
 		})

@@ -10,13 +10,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
 // holdings returns the descriptors, children and library environment variables of a process, sorted for comparison.
-func (h *hosted) holdings(pid int) []string {
+func (h *deployment) holdings(pid int) []string {
 	h.t.Helper()
 	proc := filepath.Join("/proc", strconv.Itoa(pid))
 	var all []string
@@ -77,13 +77,13 @@ func TestLineage(t *testing.T) {
 	type lineage struct {
 		name   string
 		args   []string
-		spoilt spoil.Way
+		fault  faults.Kind
 		why    string
 		rounds int
 	}
 	for _, c := range some(t, 1, []lineage{
-		{"exec, watched", []string{"--confirm-timeout", "10s"}, spoil.Hangs, `did not become ready within 10s`, 4},
-		{"hand-over", []string{"--confirm-timeout", "5m", "--restart", "hand-over"}, spoil.EndsAtOnce, `exited with status 3`, 6},
+		{"exec, watched", []string{"--confirm-timeout", "10s"}, faults.Hangs, `did not become ready within 10s`, 4},
+		{"hand-over", []string{"--confirm-timeout", "5m", "--restart", "hand-over"}, faults.ExitsAtOnce, `exited with status 3`, 6},
 	}) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -94,14 +94,14 @@ func TestLineage(t *testing.T) {
 			pid := h.pid
 			var before []string
 			for round := range c.rounds {
-				if c.spoilt == spoil.Hangs { // the process survives the upgrade and the rollback
+				if c.fault == faults.Hangs { // the process survives the upgrade and the rollback
 					h.upgradeTo(build{version: "1.1.0"}, 2)
 					h.operate(upgradecmd.CodeOK, "rollback", "--yes")
 					if s := h.outcome(); s.Status != "finished" {
-						t.Fatalf("the rollback ended as %s", said(s))
+						t.Fatalf("the rollback ended as %s", describeRun(s))
 					}
 				}
-				h.upload("system/upgrade/stage", packedAs(t, build{version: "1.1.0", spoilt: c.spoilt}, 2, h.key, nil)).ok(t, http.StatusCreated)
+				h.upload("system/upgrade/stage", packedAs(t, build{version: "1.1.0", fault: c.fault}, 2, h.key, nil)).ok(t, http.StatusCreated)
 				log := h.logged()
 				h.operate(upgradecmd.CodeOK, "start", "--skip-check", "failed-before")
 				h.failed(log, c.why)
@@ -138,7 +138,7 @@ func TestLongLineage(t *testing.T) {
 	if tiertest.Runs(t, tiertest.Proof) {
 		lengths = map[string]int{"exec": 200, "hand-over": 60}
 	}
-	for method, programs := range lengths {
+	for method, binaries := range lengths {
 		t.Run(method, func(t *testing.T) {
 			t.Parallel()
 			h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
@@ -147,18 +147,18 @@ func TestLongLineage(t *testing.T) {
 			h.serve()
 			release := packedAs(t, build{version: "1.1.0"}, 2, h.key, nil)
 			var held, files []string
-			for program := 0; program < programs; program += 2 {
+			for binary := 0; binary < binaries; binary += 2 {
 				h.upload("system/upgrade/stage", release).ok(t, http.StatusCreated)
 				h.run()
 				if s := h.outcome(); s.Status != "finished" {
-					t.Fatalf("program %d: the upgrade ended as %s", program, said(s))
+					t.Fatalf("program %d: the upgrade ended as %s", binary, describeRun(s))
 				}
 				h.operate(upgradecmd.CodeOK, "rollback", "--yes")
 				if s := h.outcome(); s.Status != "finished" {
-					t.Fatalf("program %d: the rollback ended as %s", program, said(s))
+					t.Fatalf("program %d: the rollback ended as %s", binary, describeRun(s))
 				}
 				h.tidy()
-				if program == 0 {
+				if binary == 0 {
 					h.until("nobody watches", func() bool { return !slices.Contains(h.holdings(h.info().PID), "a child") })
 					held, files = h.holdings(h.info().PID), filesIn(t, h.data)
 				}

@@ -20,7 +20,7 @@ import (
 var (
 	version = "1.0.0-dev"
 	format  = "1" // the data format that this version writes
-	spoilt  = ""  // the spoil.Way of a faulty release, for tests and the demo
+	spoilt  = ""  // the faults.Kind of a faulty release, for tests and the demo
 )
 
 func identity() upgrade.Identity { return upgrade.Identity{Product: "kvd", Version: version} }

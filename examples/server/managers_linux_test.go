@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/internal/testsupport/machinetest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/systemdtest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
@@ -149,10 +149,10 @@ func TestManagers(t *testing.T) {
 			t.Parallel()
 			m.without = m.line
 			s := m.runs(t, "--restart hand-over")
-			if c := s.judged("restart-method"); c.Result != upgrade.Fail || !strings.Contains(c.Fix.Text, "exec in place") {
+			if c := s.checkResult("restart-method"); c.Result != upgrade.Fail || !strings.Contains(c.Fix.Text, "exec in place") {
 				t.Errorf("a hand-over: %+v", c)
 			}
-			c := s.judged("restart-policy")
+			c := s.checkResult("restart-policy")
 			switch {
 			case m.file == "docker run":
 				if c.Result != upgrade.Fail || c.Severity != upgrade.Warning || !strings.Contains(c.Fix.Text, "--restart always") {
@@ -165,7 +165,7 @@ func TestManagers(t *testing.T) {
 				}
 				s.m.Must("sed -i 's|^directory=.*|&\\n" + m.line + "|' " + m.file + " && " + strings.ReplaceAll(c.Fix.Command, "sudo ", ""))
 				s.m.Await("a server that listens", s.listens)
-				c = s.judged("restart-policy")
+				c = s.checkResult("restart-policy")
 			}
 			if c.Result != upgrade.Pass {
 				t.Errorf("as on the page: %+v", c)
@@ -182,14 +182,14 @@ func TestContainer(t *testing.T) {
 	m := all[len(all)-1]
 	s := m.runs(t, "--min-healthy 200ms")
 	s.m.Must("touch /run/.containerenv") // as podman does
-	if c := s.judged("container"); c.Result != upgrade.Pass || !strings.Contains(c.Seen, "mounted at /opt/kvd") {
+	if c := s.checkResult("container"); c.Result != upgrade.Pass || !strings.Contains(c.Seen, "mounted at /opt/kvd") {
 		t.Errorf("on a volume: %+v", c)
 	}
 	s.installs("1.1.0", 2)
 	s.m.Must(m.stop + "; mkdir -p /srv/kvd && cp /opt/kvd/kvd /opt/kvd/kvctl /srv/kvd && sed -i s,/opt/kvd/,/srv/kvd/, /run/command")
 	s.m.Must(m.start)
 	s.m.Await("a server that listens", s.listens)
-	if c := s.judged("container"); c.Result != upgrade.Fail || !strings.Contains(c.Fix.Text, "Build an image with the new binary") {
+	if c := s.checkResult("container"); c.Result != upgrade.Fail || !strings.Contains(c.Fix.Text, "Build an image with the new binary") {
 		t.Errorf("in the image: %+v", c)
 	}
 	s.upload("system/upgrade/stage", packed(t, "1.2.0", 3, s.key, nil)).ok(t, http.StatusCreated)
@@ -205,11 +205,11 @@ func TestPutBackManaged(t *testing.T) {
 	all := managers()
 	m := all[slices.IndexFunc(all, func(m manager) bool { return m.name == "OpenRC" })]
 	s := m.runs(t, "--confirm-timeout 5m --log-level debug")
-	s.upload("system/upgrade/stage", packedAs(t, build{version: "1.1.0", spoilt: spoil.Hangs}, 2, s.key, nil)).ok(t, http.StatusCreated)
+	s.upload("system/upgrade/stage", packedAs(t, build{version: "1.1.0", fault: faults.Hangs}, 2, s.key, nil)).ok(t, http.StatusCreated)
 	s.do(http.MethodPost, "system/upgrade/run", nil).ok(t, http.StatusAccepted)
 	s.m.Await("a version that hangs", func() bool { _, err := s.m.Run("grep way=hangs /var/log/kvd.log"); return err == nil })
-	if said := s.m.Must("/opt/kvd/kvd upgrade put-back --yes"); !strings.Contains(said, "supervise-daemon has started it") {
-		t.Errorf("it says: %s", said)
+	if output := s.m.Must("/opt/kvd/kvd upgrade put-back --yes"); !strings.Contains(output, "supervise-daemon has started it") {
+		t.Errorf("it says: %s", output)
 	}
 	s.serving("1.0.0")
 	if n := s.m.Must("pgrep -c kvd"); n != "1" {
@@ -230,7 +230,7 @@ func TestManaged(t *testing.T) {
 	for _, m := range managers() {
 		cells = append(cells, cell{m, "exec"}, cell{m, "exit"})
 	}
-	ways := badWays()
+	ways := supervisedFaults()
 	if !tiertest.Runs(t, tiertest.CI) {
 		ways = nil // they take half a minute
 	}
@@ -243,7 +243,7 @@ func TestManaged(t *testing.T) {
 			}
 			s := c.runs(t, args)
 			s.installs("1.1.0", 2)
-			s.ordeal(ways...)
+			s.testFailures(ways...)
 		})
 	}
 }

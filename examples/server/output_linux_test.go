@@ -9,13 +9,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
 // logTo makes the server append its log to a file, which the test follows.
-func (h *hosted) logTo(path string) {
+func (h *deployment) logTo(path string) {
 	h.t.Helper()
 	out, in, err := os.Pipe()
 	if err == nil {
@@ -60,19 +60,19 @@ func TestOutput(t *testing.T) {
 	t.Parallel()
 	const panicked = "panic: this version was spoilt"
 	for name, c := range map[string]struct {
-		way        spoil.Way
+		way        faults.Kind
 		args       []string
 		pipe       bool // the log is a pipe rather than a file
 		supervised bool
 		command    bool // an operator types put-back
 		want       string
 	}{
-		"watchdog":   {way: spoil.EndsAtOnce, want: "way=ends-at-once"},
-		"panic":      {way: spoil.Panics, pipe: true, want: panicked},
-		"next start": {way: spoil.Panics, pipe: true, supervised: true, args: []string{"--supervised"}, want: panicked},
-		"guard":      {way: spoil.Hangs, args: []string{"--confirm-timeout", "10s"}, want: "way=hangs"},
-		"command":    {way: spoil.Hangs, command: true, want: "way=hangs"},
-		"hand-over":  {way: spoil.EndsAtOnce, args: []string{"--restart", "hand-over"}, want: "way=ends-at-once"},
+		"watchdog":   {way: faults.ExitsAtOnce, want: "way=ends-at-once"},
+		"panic":      {way: faults.Panics, pipe: true, want: panicked},
+		"next start": {way: faults.Panics, pipe: true, supervised: true, args: []string{"--supervised"}, want: panicked},
+		"guard":      {way: faults.Hangs, args: []string{"--confirm-timeout", "10s"}, want: "way=hangs"},
+		"command":    {way: faults.Hangs, command: true, want: "way=hangs"},
+		"hand-over":  {way: faults.ExitsAtOnce, args: []string{"--restart", "hand-over"}, want: "way=ends-at-once"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -92,7 +92,7 @@ func TestOutput(t *testing.T) {
 				if info, err := os.Stat(trace); err != nil || info.Mode() != 0o600 {
 					t.Errorf("the file for a panic: %v, %v", info, err)
 				}
-				if out, err := exec.Command(h.program, "upgrade", "put-back", "--yes").CombinedOutput(); err != nil {
+				if out, err := exec.Command(h.binary, "upgrade", "put-back", "--yes").CombinedOutput(); err != nil {
 					t.Fatalf("%v: %s", err, out)
 				}
 			}
@@ -100,7 +100,7 @@ func TestOutput(t *testing.T) {
 			if _, err := os.Stat(trace); err == nil {
 				t.Errorf("%s is left", trace)
 			}
-			screen := exec.Command(h.program, "upgrade", "status")
+			screen := exec.Command(h.binary, "upgrade", "status")
 			screen.Env = []string{"KVD_DATA=" + h.data}
 			if out, _ := screen.CombinedOutput(); !strings.Contains(string(out), c.want) {
 				t.Errorf("the command status does not show %q:\n%s", c.want, out)
@@ -113,13 +113,13 @@ func TestOutput(t *testing.T) {
 	}
 }
 
-// tellsOutput checks that a server with access to the systemd journal finds the output of a failed binary there.
-func (u *installedUnit) tellsOutput(counter uint64) {
+// checkOutput checks that a server with access to the systemd journal finds the output of a failed binary there.
+func (u *installedUnit) checkOutput(counter uint64) {
 	u.t.Helper()
 	u.set("SupplementaryGroups=systemd-journal")
 	u.m.Must("systemctl restart " + u.unit)
 	u.serving("1.1.0")
-	u.run(packedAs(u.t, build{version: "1.1.0", spoilt: spoil.EndsAtOnce}, counter, u.key, nil))
+	u.run(packedAs(u.t, build{version: "1.1.0", fault: faults.ExitsAtOnce}, counter, u.key, nil))
 	s, err := u.client().Status(u.t.Context())
 	if err != nil {
 		u.t.Fatal(err)

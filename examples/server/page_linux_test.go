@@ -4,7 +4,7 @@ import (
 	"os/exec"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/internal/testsupport/browsertest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
@@ -20,7 +20,7 @@ func TestPageOfAHang(t *testing.T) {
 	k := startKVD(t, kvdConfig{args: []string{"--confirm-timeout", "10m"},
 		prepare: func(k *kvd, cmd *exec.Cmd) { cmd.Env = k.marked() }}) // another process serves in the end
 	b, archive := openPage(t, k)
-	b.Drop("Drop a signed archive here, or choose a file", archive(build{version: "1.1.0", spoilt: spoil.Hangs}, 2))
+	b.Drop("Drop a signed archive here, or choose a file", archive(build{version: "1.1.0", fault: faults.Hangs}, 2))
 	b.Says("What to expect")
 	b.Click("Start")
 	b.Says("The server is not responding after its restart into 1.1.0", "upgrade put-back")

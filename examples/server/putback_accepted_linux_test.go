@@ -19,13 +19,13 @@ import (
 
 // accepted starts a server with start and upgrades it to 1.1.0. If commit is not "", the previous binary is built from
 // that commit.
-func accepted(t *testing.T, commit string, start func(*hosted)) *hosted {
+func accepted(t *testing.T, commit string, start func(*deployment)) *deployment {
 	if testing.Short() {
 		t.Skip("builds two versions")
 	}
 	h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
 	if commit != "" {
-		copyFile(t, committest.Build(t, builds.dir, commit, "examples/server", "main.version=1.0.0"), h.program)
+		copyFile(t, committest.Build(t, builds.dir, commit, "examples/server", "main.version=1.0.0"), h.binary)
 	}
 	h.env = unsupervised(h.marked())
 	start(h)
@@ -34,8 +34,8 @@ func accepted(t *testing.T, commit string, start func(*hosted)) *hosted {
 	return h
 }
 
-// says checks that out contains all of want, ignoring line breaks.
-func says(t testing.TB, out string, want ...string) {
+// wantContains checks that out contains all of want, ignoring line breaks.
+func wantContains(t testing.TB, out string, want ...string) {
 	t.Helper()
 	for _, text := range want {
 		if !strings.Contains(strings.Join(strings.Fields(out), " "), text) {
@@ -44,8 +44,8 @@ func says(t testing.TB, out string, want ...string) {
 	}
 }
 
-// isBack checks that 1.0.0 serves the data, was notified of the rollback from 1.1.0, and accepts a later release.
-func (h *hosted) isBack(log int) {
+// checkRolledBack checks that 1.0.0 serves the data, was notified of the rollback from 1.1.0, and accepts a later release.
+func (h *deployment) checkRolledBack(log int) {
 	h.t.Helper()
 	h.await(log, "failed after it was accepted")
 	h.until("1.0.0 serves", func() bool { _, err := h.client().Status(h.t.Context()); return err == nil })
@@ -62,15 +62,15 @@ func (h *hosted) isBack(log int) {
 func TestPutBackAcceptedHangs(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
-	h := accepted(t, "", (*hosted).serve)
-	words := []string{"put-back", "--yes", "--program", h.program}
-	says(t, h.operate(upgradecmd.CodeRefused, words...), "(ServerAnswers)", "upgrade rollback")
-	says(t, h.operate(upgradecmd.CodeRefused, append(words, "--endpoint", "http://"+freeAddress(t))...), "(ServerNotAsked)")
+	h := accepted(t, "", (*deployment).serve)
+	words := []string{"put-back", "--yes", "--program", h.binary}
+	wantContains(t, h.operate(upgradecmd.CodeRefused, words...), "(ServerAnswers)", "upgrade rollback")
+	wantContains(t, h.operate(upgradecmd.CodeRefused, append(words, "--endpoint", "http://"+freeAddress(t))...), "(ServerNotAsked)")
 	log := h.logged()
 	h.cmd.Process.Signal(syscall.SIGSTOP)
-	says(t, h.operate(0, words...), "this command has started it", "1.1.0 is kept as")
+	wantContains(t, h.operate(0, words...), "this command has started it", "1.1.0 is kept as")
 	h.holds("1.0.0")
-	h.isBack(log)
+	h.checkRolledBack(log)
 }
 
 // The command that a rollback prints for a dead server can be pasted.
@@ -87,7 +87,7 @@ func TestEarlierPutBackAcceptedDead(t *testing.T) {
 }
 
 func putBackDead(t *testing.T, commit string) {
-	h := accepted(t, commit, (*hosted).serve)
+	h := accepted(t, commit, (*deployment).serve)
 	h.kill()
 	shell := func(line string) (string, int) {
 		cmd := exec.Command("sh", "-c", line)
@@ -95,14 +95,14 @@ func putBackDead(t *testing.T, commit string) {
 		out, _ := cmd.CombinedOutput()
 		return string(out), cmd.ProcessState.ExitCode()
 	}
-	out, _ := shell(h.program + " upgrade rollback --yes --timeout 1s")
-	says(t, out, "reached none on this machine", h.program+" upgrade put-back")
-	printed, _, _ := strings.Cut(out[strings.LastIndex(out, h.program):], "\n")
+	out, _ := shell(h.binary + " upgrade rollback --yes --timeout 1s")
+	wantContains(t, out, "reached none on this machine", h.binary+" upgrade put-back")
+	printed, _, _ := strings.Cut(out[strings.LastIndex(out, h.binary):], "\n")
 	if out, code := shell(printed + " --yes"); code != upgradecmd.CodeNeedsHands {
 		t.Fatalf("exit code %d:\n%s", code, out)
 	}
 	h.serve()
-	h.isBack(0)
+	h.checkRolledBack(0)
 }
 
 // The previous binary runs put-back while a supervisor keeps restarting the accepted one.
@@ -110,7 +110,7 @@ func TestPutBackAcceptedCrashLoop(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	var s *supervisor
-	h := accepted(t, "", func(h *hosted) {
+	h := accepted(t, "", func(h *deployment) {
 		// Once the file exists, 1.1.0 exits on an unknown flag.
 		h.with = []string{"sh", "-c", `[ -e crash ] && [ "$("$0" version)" = 1.1.0 ] && exec "$0" "$@" --no-such-flag; exec "$0" "$@"`}
 		h.env = append(h.env, "SUPERVISOR_ENABLED=1")
@@ -124,9 +124,9 @@ func TestPutBackAcceptedCrashLoop(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	says(t, string(out), "has started it")
+	wantContains(t, string(out), "has started it")
 	h.holds("1.0.0")
-	h.isBack(log)
+	h.checkRolledBack(log)
 }
 
 // While put-back holds its lock, a server that is started opens nothing.

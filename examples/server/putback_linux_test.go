@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
@@ -58,7 +58,7 @@ func (c putBackCase) run(t *testing.T) {
 	t.Parallel()
 	h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
 	if c.before != "" {
-		copyFile(t, committest.Build(t, builds.dir, c.before, "examples/server", "main.version=1.0.0"), h.program)
+		copyFile(t, committest.Build(t, builds.dir, c.before, "examples/server", "main.version=1.0.0"), h.binary)
 	}
 	h.env, h.args = unsupervised(h.marked()), append([]string{"--confirm-timeout", "5m"}, c.args...)
 	if c.supervised {
@@ -70,10 +70,10 @@ func (c putBackCase) run(t *testing.T) {
 	edit := func(p *archive.PackConfig) {
 		if c.next != "" {
 			p.Files[0].Path = committest.Build(t, builds.dir, c.next, "examples/server",
-				"main.version=1.1.0", "main.spoilt="+string(spoil.Hangs))
+				"main.version=1.1.0", "main.spoilt="+string(faults.Hangs))
 		}
 	}
-	h.upload("system/upgrade/stage", packedAs(t, build{version: "1.1.0", spoilt: spoil.Hangs}, 2, h.key, edit)).ok(t, http.StatusCreated)
+	h.upload("system/upgrade/stage", packedAs(t, build{version: "1.1.0", fault: faults.Hangs}, 2, h.key, edit)).ok(t, http.StatusCreated)
 	log := h.logged()
 	h.run()
 	h.await(log, "way=hangs")
@@ -84,7 +84,7 @@ func (c putBackCase) run(t *testing.T) {
 	}
 	by, words := h.beside(c.by), []string{"upgrade", "put-back", "--yes"}
 	if c.by == "copy" {
-		by, words = filepath.Join(t.TempDir(), "kvd"), append(words, "--program", h.program)
+		by, words = filepath.Join(t.TempDir(), "kvd"), append(words, "--program", h.binary)
 		copyFile(t, filepath.Join(built(t, "1.0.0"), "kvd"), by)
 	}
 	cmd := exec.Command(by, words...)

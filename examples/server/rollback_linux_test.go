@@ -31,7 +31,7 @@ func TestRollbackAgain(t *testing.T) {
 				h.env = unsupervised(h.marked())
 				h.serve()
 			}
-			before := stateOf(t, h.program)
+			before := stateOf(t, h.binary)
 			h.upgradeTo(build{version: "1.1.0"}, 2)
 			h.put("color", "red")
 
@@ -52,12 +52,12 @@ func TestRollbackAgain(t *testing.T) {
 			}
 			h.operate(upgradecmd.CodeOK, "rollback", "--yes", "--skip-check", "failed-before")
 			if end := h.outcome(); end.Status != "finished" {
-				t.Errorf("the second rollback ended as %s: %s", end.Status, said(end))
+				t.Errorf("the second rollback ended as %s: %s", end.Status, describeRun(end))
 			}
 			if got := h.info().Version + " " + h.get("color"); got != "1.0.0 red" {
 				t.Errorf("in the end: %s", got)
 			}
-			now := stateOf(t, h.program)
+			now := stateOf(t, h.binary)
 			if before.Changed = now.Changed; now != before { // links were made and removed
 				t.Errorf("the program is %+v, was %+v", now, before)
 			}

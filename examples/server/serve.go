@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/examples/internal/web"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -35,7 +35,7 @@ type server struct {
 	allowUnsigned bool
 	restart       string // one of restarts
 	supervised    bool
-	noWayBack     bool
+	irreversible  bool
 
 	minHealthy, memberTimeout time.Duration
 	startLimit                int
@@ -51,7 +51,7 @@ type server struct {
 	ended      func(context.Context, upgrade.Ending) error
 
 	log    hclog.Logger
-	spoilt *spoil.Program
+	faults *faults.Injector
 	auth   *web.Accounts
 	record *tracking.File // upgrade record; its lock also protects the data
 	store  *store
@@ -85,7 +85,7 @@ func serveCommand() *cobra.Command {
 	f.DurationVar(&s.startTime, "start-time", 0, "time for which a start must last (default 1m)")
 	f.DurationVar(&s.confirmTimeout, "confirm-timeout", 0, "time in which a new version must become healthy, or it is rolled back (default ten times what this version took, at least two minutes, at most half of --member-timeout)")
 	f.StringArrayVar(&s.skipChecks, "skip-check", nil, "check that upgrades go on without, as of \"kvd upgrade check\" (repeatable)")
-	f.BoolVar(&s.noWayBack, "no-way-back", false, "keep no copy of the data for the old version, and do not put it back once their format has changed")
+	f.BoolVar(&s.irreversible, "no-way-back", false, "keep no copy of the data for the old version, and do not put it back once their format has changed")
 	s.releases.Flags(f)
 	s.monitoring.Flags(f)
 	s.logging.Flags(f)
@@ -94,27 +94,27 @@ func serveCommand() *cobra.Command {
 
 // serve runs the server until ctx is done or it replaces itself.
 func (s *server) serve(ctx context.Context) (err error) {
-	if s.spoilt, err = spoil.New(spoilt, s.log.Error); err != nil { // only tests and the demo set a fault
+	if s.faults, err = faults.New(spoilt, s.log.Error); err != nil { // only tests and the demo set a fault
 		return err
 	}
-	if err := s.spoilt.Begin(); err != nil {
+	if err := s.faults.Begin(); err != nil {
 		return err
 	}
-	id := s.spoilt.Identity(identity())
-	self := &httpserver.Server{Config: httpserver.Config{Product: id.Product, Version: id.Version, Serving: s.spoilt.Serving}}
+	id := s.faults.Identity(identity())
+	self := &httpserver.Server{Config: httpserver.Config{Product: id.Product, Version: id.Version, Serving: s.faults.Serving}}
 	self.Upgrade.Logger = s.log
 	if err := self.Boot(); err != nil {
 		return err
 	}
 	defer self.Started.AskedToEndBy(ctx)() // a stop by signal does not count as a failed start
-	if err := s.spoilt.Booted(ctx); err != nil {
+	if err := s.faults.Booted(ctx); err != nil {
 		return err
 	}
 	if err := s.open(ctx, self.Started); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.store.close()) }()
-	if err := s.spoilt.Opened(ctx, s.dataPath()); err != nil {
+	if err := s.faults.Opened(ctx, s.dataPath()); err != nil {
 		return err
 	}
 	l, err := self.Sockets.Listen(ctx, "tcp", s.listen)
@@ -130,7 +130,7 @@ func (s *server) serve(ctx context.Context) (err error) {
 	(&api{store: s.store, auth: s.auth, boot: self.Started.BootID, since: self.Started.At}).mount(mux)
 	(&web.API{Accounts: s.auth, Realm: "kvd"}).Metrics(mux, self, s.cert, s.key)
 	s.wire(self, mux)
-	s.spoilt.Attach(&self.Upgrade)
+	s.faults.Attach(&self.Upgrade)
 	srv := &http.Server{Handler: mux, TLSConfig: s.tls, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 8 * time.Second, IdleTimeout: 2 * time.Minute, ErrorLog: s.log.StandardLogger(nil)}
 	if s.tls != nil {
 		return self.ServeTLS(ctx, srv, l, "", "")
@@ -143,7 +143,7 @@ func (s *server) settings() (err error) {
 	if err := s.checkRestart(); err != nil {
 		return err
 	}
-	s.listen = web.Typed(s.listen)
+	s.listen = web.TrimSetting(s.listen)
 	if err := web.CheckAddress(s.listen); err != nil {
 		return fmt.Errorf("--listen: %w", err)
 	}
@@ -177,7 +177,7 @@ func (s *server) startable() func(context.Context) error {
 // open reads the settings, the record and the data.
 func (s *server) open(ctx context.Context, started *upgrade.Started) (err error) {
 	if err := s.settings(); err != nil {
-		return web.Misused(err)
+		return web.UsageError(err)
 	}
 	if s.dir, err = filepath.Abs(s.dir); err != nil {
 		return err
@@ -203,14 +203,14 @@ func (s *server) scheme() string {
 
 // stop is the Stop hook. It closes the store after the drain, just before the binary is replaced.
 func (s *server) stop(context.Context) error {
-	s.spoilt.Stop()
+	s.faults.Stop()
 	return s.store.close()
 }
 
 // ready is the Ready hook. It returns nil if the server answers a request to its own API.
 func (s *server) ready(ctx context.Context) error {
-	if err := s.spoilt.Ready(); err != nil {
+	if err := s.faults.Ready(); err != nil {
 		return err
 	}
-	return s.auth.Answers(ctx, s.url)
+	return s.auth.Ping(ctx, s.url)
 }

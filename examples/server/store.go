@@ -37,13 +37,13 @@ type change struct {
 // openStore loads or creates the data file at path, which must have the given format. A last line truncated by a crash
 // was never acknowledged, and is dropped.
 func openStore(path string, format int) (*store, error) {
-	there, err := formatOf(path)
-	if err == nil && there != format && there != 0 {
-		err = fmt.Errorf("%w: they are of format %d, and this version reads format %d", errUnreadable, there, format)
+	stored, err := formatOf(path)
+	if err == nil && stored != format && stored != 0 {
+		err = fmt.Errorf("%w: they are of format %d, and this version reads format %d", errUnreadable, stored, format)
 	}
 	s := &store{path: path, format: format, data: map[string]string{}}
-	if err == nil && there == 0 && format > 1 {
-		err = web.WriteWhole(path, header(format))
+	if err == nil && stored == 0 && format > 1 {
+		err = web.WriteAtomic(path, header(format))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open the data in %s: %w", filepath.Base(path), err)

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/internal/testsupport/systemdtest"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
@@ -18,25 +18,27 @@ type supervised struct {
 	*kvd
 	m           *systemdtest.Machine
 	start, stop string // commands; stop returns when the server has ended
-	forgive     string // command that resets the supervisor's count of starts, if it has one
+	resetStarts string // command that resets the supervisor's count of starts, if it has one
 }
 
-// badWays returns the faults to test under each supervisor.
-func badWays() []spoil.Way { return []spoil.Way{spoil.EndsAtOnce, spoil.Hangs, spoil.EndsClean} }
+// supervisedFaults returns the faults to test under each supervisor.
+func supervisedFaults() []faults.Kind {
+	return []faults.Kind{faults.ExitsAtOnce, faults.Hangs, faults.ExitsClean}
+}
 
-// ordeal tests a supervised server after its upgrade to 1.1.0, with faulty releases and with a stop during a request.
-func (s *supervised) ordeal(ways ...spoil.Way) {
+// testFailures tests a supervised server after its upgrade to 1.1.0, with faulty releases and with a stop during a request.
+func (s *supervised) testFailures(ways ...faults.Kind) {
 	s.t.Helper()
 	for n, way := range ways {
-		s.putsBack(build{version: "1.2.0", spoilt: way}, uint64(3+n), "1.1.0")
+		s.expectRollback(build{version: "1.2.0", fault: way}, uint64(3+n), "1.1.0")
 	}
 	s.stopsGracefully()
 	s.m.Must(s.start)
 	s.serving("1.1.0")
 }
 
-// judged returns the result of the check id.
-func (s *supervised) judged(id string) upgrade.Check {
+// checkResult returns the result of the check id.
+func (s *supervised) checkResult(id string) upgrade.Check {
 	s.t.Helper()
 	r, err := s.client().Check(s.t.Context(), upgrade.CheckOptions{})
 	if err != nil {
@@ -84,21 +86,21 @@ func (s *supervised) installs(version string, counter uint64) {
 	s.serving(version)
 }
 
-// putsBack installs a faulty release, and checks that it is rolled back.
-func (s *supervised) putsBack(bad build, counter uint64, want string) {
+// expectRollback installs a faulty release, and checks that it is rolled back.
+func (s *supervised) expectRollback(bad build, counter uint64, want string) {
 	s.t.Helper()
-	s.putsBackArchive(string(bad.spoilt), packedAs(s.t, bad, counter, s.key, nil), want)
+	s.expectArchiveRollback(string(bad.fault), packedAs(s.t, bad, counter, s.key, nil), want)
 }
 
-func (s *supervised) putsBackArchive(what string, archive []byte, want string) {
+func (s *supervised) expectArchiveRollback(what string, archive []byte, want string) {
 	s.t.Helper()
 	if end := s.run(archive); end.status != string(tracking.Failed) || end.reason != "PutBack" {
 		s.t.Errorf("%s: %+v", what, end)
 	}
 	s.serving(want)
 	s.do(http.MethodDelete, "system/upgrade/stage", nil)
-	if s.forgive != "" {
-		s.m.Must(s.forgive)
+	if s.resetStarts != "" {
+		s.m.Must(s.resetStarts)
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/archive"
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/internal/testsupport/committest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/systemdtest"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
@@ -41,7 +41,7 @@ func startUnit(t *testing.T, unit, args string) *installedUnit {
 }
 
 // startUnitOf is like startUnit, but installs the given binary.
-func startUnitOf(t *testing.T, program, unit, args string) *installedUnit {
+func startUnitOf(t *testing.T, binary, unit, args string) *installedUnit {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("boots a systemd")
@@ -49,7 +49,7 @@ func startUnitOf(t *testing.T, program, unit, args string) *installedUnit {
 	opt, etc, state := t.TempDir(), t.TempDir(), t.TempDir()
 	m := systemdtest.Boot(t, map[string]string{"/opt/kvd": opt, "/etc/kvd": etc, "/var/lib/kvd": state})
 	key := builds.key
-	copyFile(t, program, filepath.Join(opt, "kvd"))
+	copyFile(t, binary, filepath.Join(opt, "kvd"))
 	copyFile(t, filepath.Join(built(t, "1.0.0"), "kvctl"), filepath.Join(opt, "kvctl"))
 	for name, text := range map[string]string{"release.pub": key.Public().Text(), unit: unitOfThePage(t, unit, args)} {
 		if err := os.WriteFile(filepath.Join(etc, name), []byte(text), 0o644); err != nil {
@@ -68,8 +68,8 @@ func startUnitOf(t *testing.T, program, unit, args string) *installedUnit {
 		http: &http.Client{Transport: &http.Transport{DialContext: m.Dial, ExpectContinueTimeout: patience}}}
 	k.pid = k.info().PID
 	return &installedUnit{supervised{kvd: k, m: m, start: "systemctl start " + unit,
-		stop:    "systemctl stop " + unit + " && test success = $(systemctl show --property=Result --value " + unit + ")",
-		forgive: "systemctl reset-failed " + unit}, unit}
+		stop:        "systemctl stop " + unit + " && test success = $(systemctl show --property=Result --value " + unit + ")",
+		resetStarts: "systemctl reset-failed " + unit}, unit}
 }
 
 // property returns a systemd property of the unit.
@@ -90,7 +90,7 @@ func TestSystemdPolicy(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	u := startUnit(t, "kvd.service", "--min-healthy 200ms")
-	judged := func() upgrade.Check { t.Helper(); return u.judged("restart-policy") }
+	judged := func() upgrade.Check { t.Helper(); return u.checkResult("restart-policy") }
 	if c := judged(); c.Result != upgrade.Pass {
 		t.Errorf("the unit of the page: %+v", c)
 	}
@@ -135,11 +135,11 @@ func TestSystemd(t *testing.T) {
 			if now := u.property("MainPID"); (now == began) != (c.method == "exec") {
 				t.Errorf("systemd knows process %s, before it knew %s", now, began)
 			}
-			u.ordeal(badWays()...)
+			u.testFailures(supervisedFaults()...)
 			if got := u.property("ActiveState"); got != "active" {
 				t.Errorf("the unit is %s", got)
 			}
-			u.tellsOutput(9)
+			u.checkOutput(9)
 		})
 	}
 }
@@ -177,14 +177,14 @@ func TestSystemdEarlier(t *testing.T) {
 }
 
 func testSystemdEarlier(t *testing.T, commit string) {
-	ways := []spoil.Way{spoil.EndsAtOnce, spoil.Start}
-	old := func(version string, way spoil.Way) string {
+	ways := []faults.Kind{faults.ExitsAtOnce, faults.Start}
+	old := func(version string, way faults.Kind) string {
 		return committest.Build(t, builds.dir, commit, "examples/server", "main.version="+version, "main.spoilt="+string(way))
 	}
 	first := committest.Build(t, builds.dir, commit, "examples/server", "main.version=1.0.0")
 	u := startUnitOf(t, first, "kvd-handover.service", "--min-healthy 200ms --confirm-timeout 1m")
 	for n, way := range ways {
-		u.putsBack(build{version: "1.1.0", spoilt: way}, uint64(2+n), "1.0.0")
+		u.expectRollback(build{version: "1.1.0", fault: way}, uint64(2+n), "1.0.0")
 	}
 	u.installs("1.1.0", 4)
 	u.ownsMain()
@@ -193,7 +193,7 @@ func testSystemdEarlier(t *testing.T, commit string) {
 	u.serving("1.1.0")
 
 	for n, way := range ways {
-		u.putsBackArchive(string(way), packedAs(t, build{version: "1.2.0"}, uint64(5+n), u.key, func(c *archive.PackConfig) {
+		u.expectArchiveRollback(string(way), packedAs(t, build{version: "1.2.0"}, uint64(5+n), u.key, func(c *archive.PackConfig) {
 			c.Files[0].Path = old("1.2.0", way)
 		}), "1.1.0")
 	}

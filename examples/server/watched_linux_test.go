@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
@@ -21,10 +21,10 @@ func unsupervised(env []string) []string {
 	})
 }
 
-// alone installs and starts a server without a supervisor, set up for the fault next. It also returns how long the
+// startUnsupervised installs and starts a server without a supervisor, set up for the fault next. It also returns how long the
 // start took.
-func alone(t *testing.T, next spoil.Way, args ...string) (h *hosted, started time.Duration) {
-	h = dressed(t, next)
+func startUnsupervised(t *testing.T, next faults.Kind, args ...string) (h *deployment, started time.Duration) {
+	h = installWithAttributes(t, next)
 	h.env = unsupervised(h.marked())
 	h.args = args
 	began := time.Now()
@@ -41,29 +41,29 @@ func TestWatched(t *testing.T) {
 	t.Parallel()
 	needsRoot(t, "setcap")
 	type meeting struct {
-		spoilt spoil.Way
+		fault  faults.Kind
 		flags  []string
 		why    string
 		inside bool // the release rolls itself back, so the process survives
 		unused bool // it has never accepted a client
 	}
 	for _, c := range some(t, 1, []meeting{
-		{spoilt: spoil.EndsBeforeBoot, why: `died before it became ready \(exit status 3\)`, unused: true},
-		{spoilt: spoil.EndsAtOnce, why: `died before it was confirmed \(exit status 3\)`, unused: true},
-		{spoilt: spoil.Start, why: `died before it was confirmed \(exit status 1\)`},
-		{spoilt: spoil.EndsLate, why: `died before it was confirmed \(exit status 3\)`, flags: []string{"--min-healthy", "10s"}},
-		{spoilt: spoil.Hangs, why: late, flags: []string{"--confirm-timeout", "10s"}, inside: true},
-		{spoilt: spoil.OtherVersion, why: lies, inside: true},
-		{spoilt: spoil.NoCapabilities, why: poor, inside: true},
-		{spoilt: spoil.NeverReady, why: never, flags: []string{"--confirm-timeout", "10s"}, inside: true},
+		{fault: faults.ExitsBeforeBoot, why: `died before it became ready \(exit status 3\)`, unused: true},
+		{fault: faults.ExitsAtOnce, why: `died before it was confirmed \(exit status 3\)`, unused: true},
+		{fault: faults.Start, why: `died before it was confirmed \(exit status 1\)`},
+		{fault: faults.ExitsLate, why: `died before it was confirmed \(exit status 3\)`, flags: []string{"--min-healthy", "10s"}},
+		{fault: faults.Hangs, why: late, flags: []string{"--confirm-timeout", "10s"}, inside: true},
+		{fault: faults.OtherVersion, why: lies, inside: true},
+		{fault: faults.NoCapabilities, why: poor, inside: true},
+		{fault: faults.NeverReady, why: never, flags: []string{"--confirm-timeout", "10s"}, inside: true},
 	}) {
-		t.Run(string(c.spoilt), func(t *testing.T) {
+		t.Run(string(c.fault), func(t *testing.T) {
 			t.Parallel()
-			h, started := alone(t, c.spoilt, append([]string{"--confirm-timeout", "5m"}, c.flags...)...)
+			h, started := startUnsupervised(t, c.fault, append([]string{"--confirm-timeout", "5m"}, c.flags...)...)
 			before, pid := h.states(), h.pid
 			h.put("color", "blue")
-			clients := h.knock()
-			log := h.begin(c.spoilt)
+			clients := h.startRequests()
+			log := h.begin(c.fault)
 			if !c.inside {
 				h.await(log, "spoilt")
 				died := time.Now()
@@ -78,7 +78,7 @@ func TestWatched(t *testing.T) {
 				t.Errorf("clients: %v", counted)
 			}
 			h.until("one process is left, the server", func() bool { return len(h.alive()) == 1 })
-			h.back(before)
+			h.checkRestored(before)
 			if got := h.info(); got.Version != "1.0.0" || (got.PID == pid) != c.inside {
 				t.Errorf("%+v serves; pid was %d", got, pid)
 			}
@@ -97,8 +97,8 @@ func TestWatchedEnds(t *testing.T) {
 	needsRoot(t, "setcap")
 	t.Run("confirmed", func(t *testing.T) {
 		t.Parallel()
-		h, _ := alone(t, spoil.Good)
-		h.begin(spoil.Good)
+		h, _ := startUnsupervised(t, faults.None)
+		h.begin(faults.None)
 		h.finished()
 		h.until("one process is left, the server", func() bool { return len(h.alive()) == 1 })
 		if got := h.info(); got.Version != "1.1.0" || got.PID != h.pid {
@@ -112,8 +112,8 @@ func TestWatchedEnds(t *testing.T) {
 	})
 	t.Run("started again beside it", func(t *testing.T) {
 		t.Parallel()
-		h, _ := alone(t, spoil.Good, "--min-healthy", "15s", "--start-limit", "2")
-		log := h.begin(spoil.Good)
+		h, _ := startUnsupervised(t, faults.None, "--min-healthy", "15s", "--start-limit", "2")
+		log := h.begin(faults.None)
 		h.await(log, "serving:")
 		for range 3 {
 			out, err := h.command().CombinedOutput()
@@ -129,8 +129,8 @@ func TestWatchedEnds(t *testing.T) {
 	})
 	t.Run("asked to end", func(t *testing.T) {
 		t.Parallel()
-		h, _ := alone(t, spoil.Good, "--min-healthy", "1m", "--confirm-timeout", "5m")
-		log := h.begin(spoil.Good)
+		h, _ := startUnsupervised(t, faults.None, "--min-healthy", "1m", "--confirm-timeout", "5m")
+		log := h.begin(faults.None)
 		h.await(log, "serving:")
 		if got := h.alive(); len(got) != 2 {
 			t.Errorf("processes: %v", got)
@@ -141,8 +141,8 @@ func TestWatchedEnds(t *testing.T) {
 	})
 	t.Run("its watcher is killed", func(t *testing.T) {
 		t.Parallel()
-		h, _ := alone(t, spoil.Good, "--min-healthy", "3s")
-		log := h.begin(spoil.Good)
+		h, _ := startUnsupervised(t, faults.None, "--min-healthy", "3s")
+		log := h.begin(faults.None)
 		h.await(log, "serving:")
 		for pid := range h.alive() {
 			if pid != h.pid {
@@ -160,13 +160,13 @@ func TestWatchedEnds(t *testing.T) {
 func TestWatchedPanic(t *testing.T) {
 	t.Parallel()
 	needsRoot(t, "setcap")
-	h := dressed(t, spoil.Good)
-	copyFile(t, filepath.Join(builtAs(t, build{version: "1.0.0", spoilt: spoil.StopPanics}), "kvd"), h.program)
+	h := installWithAttributes(t, faults.None)
+	copyFile(t, filepath.Join(builtAs(t, build{version: "1.0.0", fault: faults.StopPanics}), "kvd"), h.binary)
 	h.env, h.args = unsupervised(h.marked()), []string{"--min-healthy", "200ms"}
 	h.serve()
-	h.begin(spoil.Good)
+	h.begin(faults.None)
 	if s := h.outcome(); s.Status != "failed" {
-		t.Errorf("the run ended as %s: %s", s.Status, said(s))
+		t.Errorf("the run ended as %s: %s", s.Status, describeRun(s))
 	}
 	h.until("one process is left, the server", func() bool { return len(h.alive()) == 1 })
 	if got := h.info(); got.Version != "1.0.0" {

@@ -4,7 +4,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
@@ -18,29 +18,29 @@ func TestWatchedStopped(t *testing.T) {
 	needsRoot(t, "setcap")
 	for _, state := range []struct {
 		name, line string // the server is stopped when it logs line
-		spoilt     spoil.Way
+		fault      faults.Kind
 		minHealthy string
 	}{
 		{name: "while the watcher starts", line: "member.restarting: ", minHealthy: "100ms"},
 		{name: "before the restart", line: "monitors the new binary", minHealthy: "1m"},
-		{name: "hangs", line: "way=hangs", spoilt: spoil.Hangs, minHealthy: "1m"},
+		{name: "hangs", line: "way=hangs", fault: faults.Hangs, minHealthy: "1m"},
 		{name: "on trial", line: "serving:", minHealthy: "1m"},
 		{name: "accepted", line: "member.accepted: ", minHealthy: "100ms"},
 		{name: "finished", line: "run.finished: ", minHealthy: "100ms"},
 	} {
 		t.Run(state.name, func(t *testing.T) {
 			t.Parallel()
-			h, _ := alone(t, state.spoilt, "--confirm-timeout", "5m", "--min-healthy", state.minHealthy)
+			h, _ := startUnsupervised(t, state.fault, "--confirm-timeout", "5m", "--min-healthy", state.minHealthy)
 			h.put("color", "blue")
-			h.await(h.begin(state.spoilt), state.line)
+			h.await(h.begin(state.fault), state.line)
 			if err := h.cmd.Process.Signal(syscall.SIGTERM); err != nil {
 				t.Fatal(err)
 			}
 			// Does not wait for other writers of the log; an error means that it has exited.
 			_, _ = h.cmd.Process.Wait()
-			if state.spoilt != spoil.Good { // it would hang again
-				copyFile(t, built(t, "1.0.0")+"/kvd", h.program+".good")
-				if err := syscall.Rename(h.program+".good", h.program); err != nil {
+			if state.fault != faults.None { // it would hang again
+				copyFile(t, built(t, "1.0.0")+"/kvd", h.binary+".good")
+				if err := syscall.Rename(h.binary+".good", h.binary); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -54,7 +54,7 @@ func TestWatchedStopped(t *testing.T) {
 			}
 			if state.minHealthy != "1m" { // a stop is no reason to fail
 				if s := h.outcome(); s.Status != "finished" {
-					t.Errorf("the run ended as %s: %s", s.Status, said(s))
+					t.Errorf("the run ended as %s: %s", s.Status, describeRun(s))
 				}
 			}
 		})

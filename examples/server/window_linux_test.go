@@ -64,8 +64,8 @@ func TestWaitsForTheDisk(t *testing.T) {
 		}
 		return from + 1 + i
 	}
-	replaced := find(0, "rename", h.beside(".kvd.upgrade")+`"`, h.program+`"`)
-	executed := find(replaced, " execve(", h.program+`"`)
+	replaced := find(0, "rename", h.beside(".kvd.upgrade")+`"`, h.binary+`"`)
+	executed := find(replaced, " execve(", h.binary+`"`)
 	answered := find(executed, " write(", "<TCP", "HTTP/1.1")
 	last := executed
 	for !strings.Contains(lines[last], "HTTP/1.1") {
@@ -83,7 +83,7 @@ func TestWaitsForTheDisk(t *testing.T) {
 	if len(waits) > 3 {
 		t.Errorf("%d waits for the disk while nobody is answered, want 3 at most", len(waits))
 	}
-	durable := find(replaced, " fsync(", "<"+filepath.Dir(h.program)+">")
+	durable := find(replaced, " fsync(", "<"+filepath.Dir(h.binary)+">")
 	if opened := find(executed, "openat(", filepath.Join(h.data, "kv.log")+`"`); durable > opened {
 		t.Errorf("the new program opens its data at line %d, and is in place for good at %d", opened, durable)
 	}

@@ -41,7 +41,7 @@ func runDemo() error {
 	}
 	defer os.RemoveAll(dir)
 	d := &demo{Scene: show.Scene{
-		Out: os.Stdout, Dir: dir, Program: filepath.Join(dir, "installed", "tftpd"),
+		Out: os.Stdout, Dir: dir, Binary: filepath.Join(dir, "installed", "tftpd"),
 		Env: []string{"TFTPD_DIR=" + filepath.Join(dir, "upgrades")},
 	}}
 	if err = d.prepare(ctx); err == nil {
@@ -57,7 +57,7 @@ func runDemo() error {
 func (d *demo) prepare(ctx context.Context) error {
 	begin := time.Now()
 	next := filepath.Join(d.Dir, "build", "bin", runtime.GOOS, runtime.GOARCH, "tftpd")
-	for version, path := range map[string]string{"1.0.0": d.Program, "1.1.0": next} {
+	for version, path := range map[string]string{"1.0.0": d.Binary, "1.1.0": next} {
 		if err := d.Build(ctx, path, demoPackage, "main.version="+version); err != nil {
 			return err
 		}
@@ -86,7 +86,7 @@ func (d *demo) start(ctx context.Context) (*show.Process, error) {
 	}
 	d.addr = free.LocalAddr().(*net.UDPAddr)
 	free.Close()
-	cmd := exec.Command(d.Program, "-listen", d.addr.String(), "-min-healthy", "2s")
+	cmd := exec.Command(d.Binary, "-listen", d.addr.String(), "-min-healthy", "2s")
 	cmd.Dir, cmd.Env = d.Dir, append(os.Environ(), d.Env...)
 	server, err := show.Start(cmd, filepath.Join(d.Dir, "tftpd.log"))
 	if err != nil {

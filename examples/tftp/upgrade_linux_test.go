@@ -39,10 +39,10 @@ type tftpd struct {
 func install(t *testing.T, image []byte) *tftpd {
 	s := &tftpd{Server: servertest.New(t)}
 	s.Tool = s.Path("tftpd")
-	program, err := linktest.Link(".", nil, "main.version", "main.crashes")
+	binary, err := linktest.Link(".", nil, "main.version", "main.crashes")
 	s.Must(err)
-	s.Must(program.Write(s.Path("tftpd"), map[string]string{"main.version": "1.0.0"}))
-	_, err = program.Releases(s.Dir, "tftpd",
+	s.Must(binary.Write(s.Path("tftpd"), map[string]string{"main.version": "1.0.0"}))
+	_, err = binary.Releases(s.Dir, "tftpd",
 		map[string]string{"main.version": "1.1.0"}, map[string]string{"main.version": "1.2.0", "main.crashes": "yes"})
 	s.Must(err)
 	s.WriteFile("files/boot.img", image, 0o755)
@@ -135,10 +135,10 @@ func TestPort69(t *testing.T) {
 func TestDemo(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
-	program, err := linktest.Link(".", nil, "main.version")
+	binary, err := linktest.Link(".", nil, "main.version")
 	path := filepath.Join(t.TempDir(), "tftp")
 	if err == nil {
-		err = program.Write(path, map[string]string{"main.version": "1.0.0"})
+		err = binary.Write(path, map[string]string{"main.version": "1.0.0"})
 	}
 	if err != nil {
 		t.Fatal(err)

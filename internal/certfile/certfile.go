@@ -20,11 +20,11 @@ import (
 
 // Pair reads a certificate, followed by any intermediate certificates, and its private key.
 func Pair(certFile, keyFile string) (tls.Certificate, error) {
-	cert, err := certificates(certFile)
+	cert, err := readCertificates(certFile)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	key, err := privateKey(keyFile)
+	key, err := readPrivateKey(keyFile)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
@@ -37,7 +37,7 @@ func Pair(certFile, keyFile string) (tls.Certificate, error) {
 
 // Pool reads a file of CA certificates.
 func Pool(file string) (*x509.CertPool, error) {
-	text, err := certificates(file)
+	text, err := readCertificates(file)
 	if err != nil {
 		return nil, err
 	}
@@ -48,8 +48,8 @@ func Pool(file string) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// certificates reads a PEM or DER file and returns it as PEM. It fails if the file contains no certificate.
-func certificates(file string) ([]byte, error) {
+// readCertificates reads a PEM or DER file and returns it as PEM. It fails if the file contains no certificate.
+func readCertificates(file string) ([]byte, error) {
 	b, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err
@@ -61,11 +61,11 @@ func certificates(file string) ([]byte, error) {
 		}
 		return text.Bytes(), nil
 	}
-	b = lines(b)
+	b = normalizePEM(b)
 	for rest := b; ; {
 		var block *pem.Block
 		if block, rest = pem.Decode(rest); block == nil {
-			return nil, fmt.Errorf("there is no certificate in %s%s: %w", file, instead(b), fs.ErrInvalid)
+			return nil, fmt.Errorf("there is no certificate in %s%s: %w", file, describeContent(b), fs.ErrInvalid)
 		}
 		if block.Type == "CERTIFICATE" {
 			return b, nil
@@ -73,8 +73,8 @@ func certificates(file string) ([]byte, error) {
 	}
 }
 
-// lines strips whitespace and quotes from each line of a PEM text, because pem.Decode accepts no indentation.
-func lines(b []byte) []byte {
+// normalizePEM strips whitespace and quotes from each line of a PEM text, because pem.Decode accepts no indentation.
+func normalizePEM(b []byte) []byte {
 	var text bytes.Buffer
 	for _, line := range plaintext.Lines(b) {
 		text.WriteString(plaintext.Cell(line) + "\n")
@@ -82,21 +82,21 @@ func lines(b []byte) []byte {
 	return text.Bytes()
 }
 
-// privateKey reads a PEM or DER file and returns it as PEM. It fails if the file contains no private key, or an
+// readPrivateKey reads a PEM or DER file and returns it as PEM. It fails if the file contains no private key, or an
 // encrypted one.
-func privateKey(file string) ([]byte, error) {
+func readPrivateKey(file string) ([]byte, error) {
 	b, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err
 	}
-	if isKey(b) {
+	if isDERKey(b) {
 		return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: b}), nil
 	}
-	b = lines(b)
+	b = normalizePEM(b)
 	for rest := b; ; {
 		var block *pem.Block
 		if block, rest = pem.Decode(rest); block == nil {
-			return nil, fmt.Errorf("there is no private key in %s%s: %w", file, instead(b), fs.ErrInvalid)
+			return nil, fmt.Errorf("there is no private key in %s%s: %w", file, describeContent(b), fs.ErrInvalid)
 		}
 		if block.Type == "ENCRYPTED PRIVATE KEY" || block.Headers["DEK-Info"] != "" {
 			return nil, fmt.Errorf("the private key in %s has a password, which a server cannot prompt for; to remove it:  openssl pkey -in %[1]s -out plain.pem: %w",
@@ -108,8 +108,8 @@ func privateKey(file string) ([]byte, error) {
 	}
 }
 
-// isKey reports whether b is a private key in DER.
-func isKey(b []byte) bool {
+// isDERKey reports whether b is a private key in DER.
+func isDERKey(b []byte) bool {
 	if key, err := x509.ParsePKCS8PrivateKey(b); err == nil {
 		switch key.(type) {
 		case *rsa.PrivateKey, *ecdsa.PrivateKey, ed25519.PrivateKey:
@@ -123,9 +123,9 @@ func isKey(b []byte) bool {
 	return err == nil
 }
 
-// instead describes the content b of a file that lacks the expected certificate or key. The result is a clause to
+// describeContent describes the content b of a file that lacks the expected certificate or key. The result is a clause to
 // append to the error message, or "" if the content is not recognized.
-func instead(b []byte) string {
+func describeContent(b []byte) string {
 	if len(bytes.TrimSpace(b)) == 0 {
 		return ", which is empty"
 	}

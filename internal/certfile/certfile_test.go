@@ -80,7 +80,7 @@ func TestRefused(t *testing.T) {
 	cert, key := made(t)
 	good, goodKey := write(t, inPEM("CERTIFICATE", cert)), write(t, inPEM("PRIVATE KEY", key))
 	_, other := made(t)
-	for name, c := range map[string]struct{ cert, key, says string }{
+	for name, c := range map[string]struct{ cert, key, message string }{
 		"the files are swapped": {goodKey, good, "no certificate in " + goodKey + ", but a PRIVATE KEY"},
 		"another key":           {good, write(t, inPEM("PRIVATE KEY", other)), "does not match"},
 		"a key with a password": {good, write(t, inPEM("ENCRYPTED PRIVATE KEY", key)), "openssl pkey -in"},
@@ -91,8 +91,8 @@ func TestRefused(t *testing.T) {
 		"a word processor": {write(t, texttest.Marred(inPEM("CERTIFICATE", cert))["a word processor"]), goodKey,
 			", which is a word processor document"},
 	} {
-		if _, err := certfile.Pair(c.cert, c.key); err == nil || !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s: want a word of %q, have %v", name, c.says, err)
+		if _, err := certfile.Pair(c.cert, c.key); err == nil || !strings.Contains(err.Error(), c.message) {
+			t.Errorf("%s: want a word of %q, have %v", name, c.message, err)
 		}
 	}
 }

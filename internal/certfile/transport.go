@@ -25,44 +25,44 @@ type Transport struct {
 	// Optional allows File to be missing. The system's CAs are trusted until it exists.
 	Optional bool
 
-	mu   sync.Mutex
-	read []byte // the content of File from which the current transport was built
-	now  *http.Transport
+	mu        sync.Mutex
+	loadedPEM []byte // the content of File from which the current transport was built
+	current   *http.Transport
 }
 
 // RoundTrip implements http.RoundTripper.
 func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
-	now, err := t.fresh()
+	current, err := t.reload()
 	if err != nil {
 		if r.Body != nil {
 			_ = r.Body.Close()
 		}
 		return nil, err
 	}
-	return now.RoundTrip(r)
+	return current.RoundTrip(r)
 }
 
 // CloseIdleConnections is called by http.Client.
 func (t *Transport) CloseIdleConnections() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.now != nil {
-		t.now.CloseIdleConnections()
+	if t.current != nil {
+		t.current.CloseIdleConnections()
 	}
 }
 
-// fresh returns a transport that trusts the CAs in File. It builds a new one if the file has changed.
-func (t *Transport) fresh() (*http.Transport, error) {
+// reload returns a transport that trusts the CAs in File. It builds a new one if the file has changed.
+func (t *Transport) reload() (*http.Transport, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	text, err := os.ReadFile(t.File)
 	missing := t.Optional && errors.Is(err, fs.ErrNotExist)
-	if t.now != nil && (err != nil || bytes.Equal(text, t.read)) {
-		return t.now, nil
+	if t.current != nil && (err != nil || bytes.Equal(text, t.loadedPEM)) {
+		return t.current, nil
 	}
 	var pool *x509.CertPool
 	if !missing {
-		certs, err := certificates(t.File)
+		certs, err := readCertificates(t.File)
 		if pool = x509.NewCertPool(); t.Besides != nil {
 			pool = t.Besides.Clone()
 		}
@@ -70,8 +70,8 @@ func (t *Transport) fresh() (*http.Transport, error) {
 			err = fmt.Errorf("the certificate in %s is damaged: %w", t.File, fs.ErrInvalid)
 		}
 		if err != nil {
-			if t.now != nil { // the file is probably being rewritten
-				return t.now, nil
+			if t.current != nil { // the file is probably being rewritten
+				return t.current, nil
 			}
 			return nil, err
 		}
@@ -82,10 +82,10 @@ func (t *Transport) fresh() (*http.Transport, error) {
 	}
 	next.TLSClientConfig.RootCAs = pool
 	next.TLSClientConfig.NextProtos = nil // Clone lists HTTP/2 here even if the clone will not use it
-	if t.now != nil {
-		t.now.CloseIdleConnections()
+	if t.current != nil {
+		t.current.CloseIdleConnections()
 	}
-	t.now, t.read = next, text
+	t.current, t.loadedPEM = next, text
 	return next, nil
 }
 

@@ -47,7 +47,7 @@ func (OS) Lstat(path string) (Info, error) {
 func (OS) Rename(from, to string) error { return os.Rename(from, to) }
 func (OS) Link(from, to string) error   { return os.Link(from, to) }
 func (OS) Remove(path string) error     { return os.Remove(path) }
-func (OS) SyncDir(path string) error    { return syncNames(path) }
+func (OS) SyncDir(path string) error    { return syncDirPath(path) }
 
 type osFile struct {
 	f      *os.File // not embedded, because its ReadFrom would bypass Write

@@ -50,8 +50,8 @@ func (f *osFile) Share(from syscall.Conn) error {
 		return err
 	}
 	return f.control("share blocks with", func(fd int) (err error) {
-		if gone := raw.Control(func(src uintptr) { err = unix.IoctlFileClone(fd, int(src)) }); gone != nil {
-			return gone
+		if controlErr := raw.Control(func(src uintptr) { err = unix.IoctlFileClone(fd, int(src)) }); controlErr != nil {
+			return controlErr
 		}
 		return err
 	})
@@ -60,7 +60,7 @@ func (f *osFile) Share(from syscall.Conn) error {
 func (f *osFile) Xattrs() (map[string][]byte, error) {
 	var list []byte
 	err := f.control("flistxattr", func(fd int) error {
-		return grow(&list, func(p []byte) (int, error) { return unix.Flistxattr(fd, p) })
+		return readSized(&list, func(p []byte) (int, error) { return unix.Flistxattr(fd, p) })
 	})
 	if errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.ENOSYS) {
 		return nil, nil
@@ -75,7 +75,7 @@ func (f *osFile) Xattrs() (map[string][]byte, error) {
 		}
 		var value []byte
 		err := f.control("fgetxattr "+name, func(fd int) error {
-			return grow(&value, func(p []byte) (int, error) { return unix.Fgetxattr(fd, name, p) })
+			return readSized(&value, func(p []byte) (int, error) { return unix.Fgetxattr(fd, name, p) })
 		})
 		switch {
 		case errors.Is(err, unix.ENODATA), errors.Is(err, unix.EACCES), errors.Is(err, unix.EPERM), errors.Is(err, unix.EOPNOTSUPP):
@@ -88,9 +88,9 @@ func (f *osFile) Xattrs() (map[string][]byte, error) {
 	return attrs, nil
 }
 
-// grow reads a value of unknown size into *dst. It calls get with nil to learn the size and then with a buffer, and
+// readSized reads a value of unknown size into *dst. It calls get with nil to learn the size and then with a buffer, and
 // starts again if the value has grown in between.
-func grow(dst *[]byte, get func([]byte) (int, error)) error {
+func readSized(dst *[]byte, get func([]byte) (int, error)) error {
 	for {
 		n, err := get(nil)
 		if err != nil {

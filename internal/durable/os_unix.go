@@ -27,7 +27,7 @@ func InfoOf(i fs.FileInfo) Info {
 	return info
 }
 
-func syncNames(dir string) error {
+func syncDirPath(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {
 		return err
@@ -48,7 +48,7 @@ func syncOpenDir(d *os.File) error {
 	return err
 }
 
-func hasOtherNames(i fs.FileInfo) bool {
+func hasHardLinks(i fs.FileInfo) bool {
 	st, ok := i.Sys().(*syscall.Stat_t)
 	return ok && st.Nlink > 1
 }

@@ -41,8 +41,8 @@ func fillSpare(path, spare string, data []byte) (err error) {
 	if old, err := os.Lstat(path); err == nil && os.SameFile(info, old) {
 		return fmt.Errorf("%s is the same file: %w", spare, fs.ErrInvalid)
 	}
-	room := info.Size() - int64(len(data))
-	if !info.Mode().IsRegular() || room < 0 {
+	padding := info.Size() - int64(len(data))
+	if !info.Mode().IsRegular() || padding < 0 {
 		return fmt.Errorf("%s has too little free space for %d bytes: %w", spare, len(data), fs.ErrInvalid)
 	}
 	f, err := os.OpenFile(spare, os.O_WRONLY|noFollow, 0)
@@ -57,7 +57,7 @@ func fillSpare(path, spare string, data []byte) (err error) {
 	if now, err := f.Stat(); err != nil || !os.SameFile(info, now) {
 		return errors.Join(fs.ErrInvalid, err)
 	}
-	if _, err := io.Copy(f, io.MultiReader(bytes.NewReader(data), bytes.NewReader(bytes.Repeat([]byte{' '}, int(room))))); err != nil {
+	if _, err := io.Copy(f, io.MultiReader(bytes.NewReader(data), bytes.NewReader(bytes.Repeat([]byte{' '}, int(padding))))); err != nil {
 		return err
 	}
 	return f.Sync()

@@ -10,7 +10,7 @@ import "fmt"
 // Like PostgreSQL, SyncDir ignores EINVAL and ENOTSUP, which some network and user-space file systems return because
 // they cannot sync a directory.
 func SyncDir(dir string) error {
-	if err := syncNames(dir); err != nil {
+	if err := syncDirPath(dir); err != nil {
 		return fmt.Errorf("durable: sync directory %s: %w", dir, err)
 	}
 	return nil

@@ -25,11 +25,11 @@ import (
 
 // A Server is a PostgreSQL server with its data. Only Addr and URL are safe for concurrent use.
 type Server struct {
-	bin   string // the directory of the PostgreSQL binaries
-	dir   string // holds the data and the log
-	port  int
-	owner owner
-	ended chan struct{} // closed when the process exits; nil while the server is stopped
+	bin    string // the directory of the PostgreSQL binaries
+	dir    string // holds the data and the log
+	port   int
+	owner  owner
+	exited chan struct{} // closed when the process exits; nil while the server is stopped
 }
 
 // Start makes an empty database in a new directory below dir, and returns once it accepts connections. The temporary directory
@@ -116,7 +116,7 @@ func (s *Server) Promote(ctx context.Context) error { return s.run(ctx, "pg_ctl"
 func (s *Server) Tool(name string) string { return filepath.Join(s.bin, name) }
 
 func (s *Server) start(ctx context.Context, settings ...string) error {
-	if s.ended != nil {
+	if s.exited != nil {
 		return nil
 	}
 	logName := filepath.Join(s.dir, "log")
@@ -131,9 +131,9 @@ func (s *Server) start(ctx context.Context, settings ...string) error {
 		cmd.Args = append(cmd.Args, "-c", setting)
 	}
 	cmd.Stdout, cmd.Stderr = log, log
-	started, ended := make(chan error), make(chan struct{})
+	started, exited := make(chan error), make(chan struct{})
 	go func() {
-		defer close(ended)
+		defer close(exited)
 		// Linux sends the parent-death signal when the starting thread exits, so keep that thread alive.
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
@@ -145,19 +145,19 @@ func (s *Server) start(ctx context.Context, settings ...string) error {
 	if err := <-started; err != nil {
 		return fmt.Errorf("localpg: start PostgreSQL: %w", err)
 	}
-	s.ended = ended
+	s.exited = exited
 	for !s.ready(cmd.Process.Pid) {
 		select {
-		case <-ended:
-			s.ended = nil
+		case <-exited:
+			s.exited = nil
 			text, _ := os.ReadFile(logName)
 			return fmt.Errorf("localpg: PostgreSQL ended while it started: %s", strings.TrimSpace(string(text)))
 		default:
 		}
 		if err := wait.For(ctx, 10*time.Millisecond); err != nil {
 			_ = cmd.Process.Kill() // it may already have exited
-			<-ended
-			s.ended = nil
+			<-exited
+			s.exited = nil
 			return fmt.Errorf("localpg: wait for PostgreSQL to start: %w", err)
 		}
 	}
@@ -178,15 +178,15 @@ func (s *Server) Stop() error { return s.stop("fast") }
 func (s *Server) Close() error { return errors.Join(s.stop("immediate"), os.RemoveAll(s.dir)) }
 
 func (s *Server) stop(mode string) error {
-	if s.ended == nil {
+	if s.exited == nil {
 		return nil
 	}
 	ctx, cancel := wait.Within(context.Background(), time.Minute)
 	defer cancel()
 	err := s.run(ctx, "pg_ctl", "stop", "--no-wait", "--mode="+mode) // fails if the server has already exited
 	select {
-	case <-s.ended:
-		s.ended = nil
+	case <-s.exited:
+		s.exited = nil
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("localpg: stop PostgreSQL in %s: %w", s.dir, errors.Join(err, context.Cause(ctx)))

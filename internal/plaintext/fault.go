@@ -30,7 +30,7 @@ func Fault(b []byte) string {
 // Strange describes the first invisible or look-alike character in s, or returns "" if there is none.
 func Strange(s string) string {
 	for i, r := range s {
-		what := hidden(r)
+		what := describeInvisible(r)
 		switch {
 		case what != "":
 			return what
@@ -45,8 +45,8 @@ func Strange(s string) string {
 	return ""
 }
 
-// hidden describes r if it is an invisible character without width, and otherwise returns "".
-func hidden(r rune) string {
+// describeInvisible describes r if it is an invisible character without width, and otherwise returns "".
+func describeInvisible(r rune) string {
 	switch r {
 	case 0:
 		return "a NUL byte"

@@ -34,7 +34,7 @@ func Decode(b []byte) []byte {
 // still write. Unlike [Decode], it detects UTF-16 without a byte-order mark, and removes trailing NUL bytes and DOS
 // end-of-file marks. Use it only for formats that cannot contain NUL.
 func Unix(b []byte) []byte {
-	if text, ok := unmarked(b); ok {
+	if text, ok := decodeBareUTF16(b); ok {
 		b = text
 	}
 	b = bytes.TrimRight(Decode(b), "\x00\x1a")
@@ -42,9 +42,9 @@ func Unix(b []byte) []byte {
 	return bytes.ReplaceAll(b, []byte{'\r'}, []byte{'\n'})
 }
 
-// unmarked decodes b as UTF-16 without a byte-order mark, and reports whether that is plausible: most characters must
+// decodeBareUTF16 decodes b as UTF-16 without a byte-order mark, and reports whether that is plausible: most characters must
 // be Latin, and none NUL. Random bytes do not pass this test.
-func unmarked(b []byte) ([]byte, bool) {
+func decodeBareUTF16(b []byte) ([]byte, bool) {
 	if len(b)%2 != 0 || bytes.IndexByte(bytes.TrimRight(b, "\x00"), 0) < 0 {
 		return nil, false
 	}
@@ -93,7 +93,7 @@ func Lines(b []byte) iter.Seq2[int, string] {
 // Trim removes leading and trailing whitespace and zero-width characters.
 func Trim(s string) string {
 	for {
-		s = strings.TrimFunc(s, func(r rune) bool { return unicode.IsSpace(r) || hidden(r) != "" })
+		s = strings.TrimFunc(s, func(r rune) bool { return unicode.IsSpace(r) || describeInvisible(r) != "" })
 		// Also remove a trailing Windows-1252 non-breaking space, which is invalid UTF-8.
 		if r, n := utf8.DecodeLastRuneInString(s); r != utf8.RuneError || n != 1 || s[len(s)-1] != 0xa0 {
 			return s
@@ -113,7 +113,7 @@ func Cell(s string) string { return Value(strings.TrimRight(Trim(s), ",;")) }
 // Trace describes signs that an editor has changed the encoding or line endings of b. It is for error messages about
 // files that must stay byte for byte, and continues the phrase "the file ...". It returns "" if there is no such sign.
 func Trace(b []byte) string {
-	_, wide := unmarked(b)
+	_, wide := decodeBareUTF16(b)
 	switch {
 	case bytes.HasPrefix(b, []byte(marks[0])):
 		return "begins with a byte-order mark"

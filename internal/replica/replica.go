@@ -16,8 +16,8 @@ type Provider interface {
 	Replica() *Observer
 }
 
-// kept is how many rejected entries an Observer remembers.
-const kept = 256
+// maxRejections is how many rejected entries an Observer remembers.
+const maxRejections = 256
 
 // An Observer follows one state machine in one process. It is safe for concurrent use.
 type Observer struct {
@@ -25,7 +25,7 @@ type Observer struct {
 
 	succeeded, failed atomic.Uint64
 	since, last       atomic.Uint64 // rejected is complete for the indexes in (since, last]
-	rejected          [kept]atomic.Uint64
+	rejected          [maxRejections]atomic.Uint64
 
 	rebuilt   atomic.Bool
 	snapshot  atomic.Uint64             // 1 + the value of failed at the last snapshot; 0 before the first
@@ -50,7 +50,7 @@ func (o *Observer) Applied(index uint64, result any) {
 		o.since.Store(index - 1)
 	}
 	if _, failed := result.(error); failed {
-		slot := &o.rejected[o.failed.Load()%kept]
+		slot := &o.rejected[o.failed.Load()%maxRejections]
 		o.since.Store(max(o.since.Load(), slot.Load())) // first, so that no reader misses the evicted index
 		slot.Store(index)
 		o.failed.Add(1)

@@ -37,7 +37,7 @@ func TestCompare(t *testing.T) {
 		"another is behind":        {applied(1, 9, seventh), []Rejections{applied(1, 6, none)}, 0, 0},
 		"another began later":      {applied(1, 9, seventh), []Rejections{applied(8, 9, none)}, 0, 0},
 		"another has forgotten it": {applied(1, 9, seventh), []Rejections{applied(1, 5000, all)}, 0, 0},
-		"more than are remembered": {applied(1, 5000, all), []Rejections{applied(1, 5000, none)}, 5000 - kept + 1, 0},
+		"more than are remembered": {applied(1, 5000, all), []Rejections{applied(1, 5000, none)}, 5000 - maxRejections + 1, 0},
 		"only another rejected it": {applied(1, 9, none), []Rejections{applied(1, 9, seventh)}, 0, 0},
 	} {
 		if diverged, shared := c.own.Compare(c.others...); diverged != c.diverged || shared != c.shared {

@@ -16,13 +16,13 @@ import (
 // unless dir is "". Exec returns only on failure, and then restores the state of the process.
 func (s Start) Exec(path, dir string, env []string) (err error) {
 	if dir != "" {
-		back, unknown := os.Getwd()
+		previousDir, getwdErr := os.Getwd()
 		if err := os.Chdir(dir); err != nil {
 			return fmt.Errorf("change to the original working directory: %w", err)
 		}
 		defer func() {
-			if unknown == nil { // otherwise the previous directory has been removed
-				err = errors.Join(err, os.Chdir(back))
+			if getwdErr == nil { // otherwise the previous directory has been removed
+				err = errors.Join(err, os.Chdir(previousDir))
 			}
 		}()
 	}

@@ -16,7 +16,7 @@ type Start struct {
 	Umask  *int    // nil leaves the umask unchanged
 	Rights *Rights // nil if they were not recorded; they are compared, never regained
 
-	later string // the working directory when Get was called
+	currentDir string // the working directory when Get was called
 }
 
 var process struct {
@@ -36,7 +36,7 @@ func Record() {
 	if process.start != nil {
 		return
 	}
-	s := now()
+	s := currentState()
 	s.Umask, s.Rights = readUmask(), CurrentRights()
 	process.start, process.env = &s, initialEnviron()
 	for _, c := range children.List() {
@@ -44,21 +44,21 @@ func Record() {
 	}
 }
 
-func now() Start {
+func currentState() Start {
 	dir, err := os.Getwd()
 	return Start{Args: slices.Clone(os.Args), Dir: dir, DirErr: err}
 }
 
 // Get returns the state saved by [Record], or the current arguments and working directory if Record was not called.
 func Get() Start {
-	present := now()
+	present := currentState()
 	process.Lock()
 	defer process.Unlock()
 	if process.start == nil {
 		return present
 	}
 	s := *process.start
-	s.later = present.Dir
+	s.currentDir = present.Dir
 	return s
 }
 
@@ -70,8 +70,8 @@ func (s Start) WorkDir() (string, error) {
 	if err == nil {
 		err = enterable(s.Dir)
 	}
-	if err != nil && s.later != "" && enterable(s.later) == nil {
-		return s.later, nil
+	if err != nil && s.currentDir != "" && enterable(s.currentDir) == nil {
+		return s.currentDir, nil
 	}
 	return s.Dir, err
 }

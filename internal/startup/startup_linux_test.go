@@ -130,10 +130,10 @@ func TestWorkDir(t *testing.T) {
 		start Start
 		want  string // "" for an error
 	}{
-		{Start{Dir: first, later: later}, first},
-		{Start{Dir: gone, later: later}, later},
-		{Start{DirErr: io.EOF, later: later}, later},
-		{Start{Dir: gone, later: gone}, ""},
+		{Start{Dir: first, currentDir: later}, first},
+		{Start{Dir: gone, currentDir: later}, later},
+		{Start{DirErr: io.EOF, currentDir: later}, later},
+		{Start{Dir: gone, currentDir: gone}, ""},
 	} {
 		if dir, err := c.start.WorkDir(); (err != nil) != (c.want == "") || err == nil && dir != c.want {
 			t.Errorf("%+v: %s, %v", c.start, dir, err)

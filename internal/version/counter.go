@@ -18,7 +18,7 @@ func Numbers(v string) (n [3]uint64, ok bool) {
 // Prerelease reports whether v is known to be a pre-release, such as 1.2.0-rc1.
 func Prerelease(v string) bool {
 	x, ok := parse(v)
-	return ok && early(x.pre)
+	return ok && isPrereleaseSuffix(x.pre)
 }
 
 var buildNumber = lazy.Regexp(`^(r|rev|b|build)[-_.]?\d+$`)
@@ -47,10 +47,10 @@ func Counter(v string) (counter uint64, ok bool) {
 		return counter + 9999, true
 	}
 	words := tokens(x.pre)
-	if len(words) == 0 || len(words) > 2 || stage(words[0]) == 0 {
+	if len(words) == 0 || len(words) > 2 || stageRank(words[0]) == 0 {
 		return 0, false
 	}
-	counter += uint64(stage(words[0])-1) * 3001
+	counter += uint64(stageRank(words[0])-1) * 3001
 	if len(words) == 1 {
 		return counter, true
 	}

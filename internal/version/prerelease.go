@@ -15,17 +15,17 @@ var (
 	// numbered matches an identifier such as rc, 10 or rc10. A commit hash usually does not match.
 	numbered = lazy.Regexp(`^([a-z]*)(\d{0,19})$`)
 
-	earlyWord = lazy.Regexp(`^-(alpha|beta|rc|pre|preview|dev|devel|snapshot|nightly|canary|next|milestone|test)([^a-z]|$)`)
+	prereleaseWord = lazy.Regexp(`^-(alpha|beta|rc|pre|preview|dev|devel|snapshot|nightly|canary|next|milestone|test)([^a-z]|$)`)
 )
 
-// early reports whether a version suffix clearly marks a pre-release. Other suffixes, such as -hotfix or -1, may mark a
+// isPrereleaseSuffix reports whether a version suffix clearly marks a pre-release. Other suffixes, such as -hotfix or -1, may mark a
 // version after the release.
-func early(pre string) bool {
-	return earlyWord().MatchString(strings.ToLower(pre)) || module.IsPseudoVersion("v1.0.0"+pre)
+func isPrereleaseSuffix(pre string) bool {
+	return prereleaseWord().MatchString(strings.ToLower(pre)) || module.IsPseudoVersion("v1.0.0"+pre)
 }
 
-// stage returns 1, 2 or 3 for "alpha", "beta" or "rc". It returns 0 for other words, which have no agreed order.
-func stage(word string) int { return 1 + slices.Index([]string{"alpha", "beta", "rc"}, word) }
+// stageRank returns 1, 2 or 3 for "alpha", "beta" or "rc". It returns 0 for other words, which have no agreed order.
+func stageRank(word string) int { return 1 + slices.Index([]string{"alpha", "beta", "rc"}, word) }
 
 // tokens splits a version suffix into lower-case words and numbers. Both -rc10 and -RC.10 yield "rc" and "10".
 func tokens(pre string) (all []string) {
@@ -44,9 +44,9 @@ func tokens(pre string) (all []string) {
 func comparePre(a, b string) (order int, ok bool) {
 	switch {
 	case b == "":
-		return -1, early(a)
+		return -1, isPrereleaseSuffix(a)
 	case a == "":
-		return 1, early(b)
+		return 1, isPrereleaseSuffix(b)
 	}
 	x, y := tokens(a), tokens(b)
 	for i := range min(len(x), len(y)) {
@@ -57,7 +57,7 @@ func comparePre(a, b string) (order int, ok bool) {
 			return cmp.Compare(m, n), true
 		case notM == nil && notN == nil, x[i] == y[i]:
 		default:
-			return cmp.Compare(stage(x[i]), stage(y[i])), stage(x[i]) > 0 && stage(y[i]) > 0
+			return cmp.Compare(stageRank(x[i]), stageRank(y[i])), stageRank(x[i]) > 0 && stageRank(y[i]) > 0
 		}
 	}
 	rest := slices.Concat(x[min(len(x), len(y)):], y[min(len(x), len(y)):])

@@ -48,8 +48,8 @@ func TestMain(m *testing.M) {
 	}
 }
 
-var build = sync.OnceValues(func() (*linktest.Program, error) {
-	program, err := linktest.Link("./testdata/app", nil, "main.version")
+var build = sync.OnceValues(func() (*linktest.Binary, error) {
+	binary, err := linktest.Link("./testdata/app", nil, "main.version")
 	if err != nil {
 		return nil, err
 	}
@@ -57,8 +57,8 @@ var build = sync.OnceValues(func() (*linktest.Program, error) {
 	for _, version := range []string{v1, v2, v3, v4} {
 		releases = append(releases, map[string]string{"main.version": version})
 	}
-	_, err = program.Releases(made, "app", releases...)
-	return program, errors.Join(err, program.Write(filepath.Join(made, "app"), map[string]string{"main.version": v0}))
+	_, err = binary.Releases(made, "app", releases...)
+	return binary, errors.Join(err, binary.Write(filepath.Join(made, "app"), map[string]string{"main.version": v0}))
 })
 
 var startPostgres = sync.OnceValue(func() (err error) {
@@ -83,12 +83,12 @@ func begin(t *testing.T, files ...string) app {
 func start(t *testing.T, version string, files ...string) app {
 	s := app{servertest.New(t)}
 	s.Tool = filepath.Join(made, "app")
-	program, err := build()
+	binary, err := build()
 	s.Must(err)
 	key, err := os.ReadFile(filepath.Join(made, "release.pub"))
 	s.Must(err)
 	s.WriteFile("release.pub", key, 0o644)
-	s.Must(program.Write(s.Path("app"), map[string]string{"main.version": v0}))
+	s.Must(binary.Write(s.Path("app"), map[string]string{"main.version": v0}))
 	s.touch(files...)
 	s.Env = append(s.Env, "ADDR="+s.Addr)
 	if slices.Contains(files, "fleet") {

@@ -110,8 +110,8 @@ func TestCutWorkIsReported(t *testing.T) {
 		}
 	}
 	for name, c := range map[string]struct {
-		file, says string
-		then       func(s app, old *session)
+		file, message string
+		then          func(s app, old *session)
 	}{
 		"time":   {"brief", "closed 1 connection, because its time was up", func(app, *session) {}},
 		"signal": {"a.job", "left 1 job unfinished", send(syscall.SIGTERM, 1)},
@@ -129,9 +129,9 @@ func TestCutWorkIsReported(t *testing.T) {
 			s.install(0, v1)
 			c.then(s, old)
 			s.awaitExit(old)
-			s.awaitEvent("notice member.cut", "("+v0+")", c.says)
-			contains(t, s.run(0, "status"), c.says)
-			s.Await("the history has it", func() bool { return strings.Contains(s.run(0, "history"), c.says) })
+			s.awaitEvent("notice member.cut", "("+v0+")", c.message)
+			contains(t, s.run(0, "status"), c.message)
+			s.Await("the history has it", func() bool { return strings.Contains(s.run(0, "history"), c.message) })
 			s.open(s.status().Run.To)
 		})
 	}

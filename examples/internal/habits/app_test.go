@@ -38,18 +38,18 @@ func TestMain(m *testing.M) {
 
 // build creates version 1.0.0, a good release 1.1.0 and a bad release 1.2.0. The bad one crashes, and the watchdog
 // rolls it back. In the proof tier it is never ready instead, and rolls itself back.
-var build = sync.OnceValues(func() (*linktest.Program, error) {
-	program, err := linktest.Link(".", nil, "main.version", "main.flaw")
+var build = sync.OnceValues(func() (*linktest.Binary, error) {
+	binary, err := linktest.Link(".", nil, "main.version", "main.flaw")
 	if err != nil {
 		return nil, err
 	}
-	if err := program.Write(filepath.Join(made, "app"), map[string]string{"main.version": "1.0.0"}); err != nil {
+	if err := binary.Write(filepath.Join(made, "app"), map[string]string{"main.version": "1.0.0"}); err != nil {
 		return nil, err
 	}
 	flaw := map[bool]string{false: "crashes", true: "never ready"}[tiertest.Selected() == tiertest.Proof]
-	_, err = program.Releases(made, "app",
+	_, err = binary.Releases(made, "app",
 		map[string]string{"main.version": "1.1.0"}, map[string]string{"main.version": "1.2.0", "main.flaw": flaw})
-	return program, err
+	return binary, err
 })
 
 // An app is one installed server. A habit may change its fields before it is started.
@@ -75,12 +75,12 @@ func (s *app) write(name, text string) { s.WriteFile(name, []byte(text), 0o644) 
 
 // install puts version 1.0.0 and the key into Dir.
 func (s *app) install() {
-	program, err := build()
+	binary, err := build()
 	s.Must(err)
 	key, err := os.ReadFile(filepath.Join(made, "release.pub"))
 	s.Must(err)
 	s.write("release.pub", string(key))
-	s.Must(program.Write(s.Path(s.name), map[string]string{"main.version": "1.0.0"}))
+	s.Must(binary.Write(s.Path(s.name), map[string]string{"main.version": "1.0.0"}))
 }
 
 // start starts the server from a shell, without a supervisor.

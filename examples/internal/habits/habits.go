@@ -39,50 +39,50 @@ func init() {
 }
 
 // habits holds the startup behaviours by name. The selected one is called between httpserver.New and serving.
-var habits = map[string]func(h *host){
-	"unsets a secret":        func(*host) { secret(); os.Unsetenv("SECRET") },
-	"empties a secret":       func(*host) { secret(); os.Setenv("SECRET", "") },
-	"clears its environment": func(*host) { secret(); os.Clearenv() },
-	"loads an env file": func(h *host) {
+var habits = map[string]func(h *application){
+	"unsets a secret":        func(*application) { secret(); os.Unsetenv("SECRET") },
+	"empties a secret":       func(*application) { secret(); os.Setenv("SECRET", "") },
+	"clears its environment": func(*application) { secret(); os.Clearenv() },
+	"loads an env file": func(h *application) {
 		h.Upgrade.CleanEnv = true
 		if os.Getenv("SETTING") == "" {
 			os.Setenv("SETTING", read("setting"))
 		}
 		h.value = os.Getenv("SETTING")
 	},
-	"counts in a variable": func(h *host) {
+	"counts in a variable": func(h *application) {
 		h.value = os.Getenv("SETTING") + "I"
 		os.Setenv("SETTING", h.value)
 	},
-	"takes activated sockets itself": func(*host) {
+	"takes activated sockets itself": func(*application) {
 		if os.Getenv("LISTEN_FDS") != "" {
 			must(errors.Join(syscall.Close(3), os.Unsetenv("LISTEN_FDS"), os.Unsetenv("LISTEN_PID")))
 		}
 	},
-	"hides its arguments": func(*host) { os.Args[1] = "--password=***" },
-	"changes its directory": func(h *host) {
+	"hides its arguments": func(*application) { os.Args[1] = "--password=***" },
+	"changes its directory": func(h *application) {
 		h.Dir, h.Keys = absolute("app-upgrades"), []string{"../release.pub"}
 		must(os.Chdir("data"))
 		syscall.Umask(0o077)
 	},
-	"sets its umask":  func(*host) { syscall.Umask(0o077) },
-	"profiles itself": func(*host) { must(pprof.StartCPUProfile(io.Discard)) },
-	"sets an alarm": func(*host) {
+	"sets its umask":  func(*application) { syscall.Umask(0o077) },
+	"profiles itself": func(*application) { must(pprof.StartCPUProfile(io.Discard)) },
+	"sets an alarm": func(*application) {
 		_, err := unix.Setitimer(unix.ItimerReal, unix.MakeItimerval(0, time.Hour))
 		must(err)
 	},
-	"logs to a file": func(*host) {
+	"logs to a file": func(*application) {
 		f, err := os.OpenFile("app.log", os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 		must(errors.Join(err, unix.Dup2(int(f.Fd()), 1), unix.Dup2(int(f.Fd()), 2), os.Stdin.Close()))
 	},
-	"locks a PID file": func(h *host) {
+	"locks a PID file": func(h *application) {
 		must(h.Boot())
 		f, err := os.Create("app.pid")
 		must(errors.Join(err, syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)))
 		fmt.Fprintln(f, os.Getpid())
 		h.Upgrade.Stop = func(context.Context) error { return f.Close() }
 	},
-	"releases its lock": func(h *host) {
+	"releases its lock": func(h *application) {
 		must(h.Boot())
 		f, err := os.Create("app.pid")
 		lock := func(how int) func(context.Context) error {
@@ -93,42 +93,42 @@ var habits = map[string]func(h *host){
 			h.HandOver.Release, h.HandOver.Reacquire = lock(syscall.LOCK_UN), lock(syscall.LOCK_EX)
 		}
 	},
-	"drops root": func(h *host) {
+	"drops root": func(h *application) {
 		must(h.Boot())
 		dropRoot()
 	},
-	"leaves the home of root": func(h *host) {
+	"leaves the home of root": func(h *application) {
 		must(os.Chdir(filepath.Dir(executable())))
 		dropRoot()
 	},
 
-	"reads its address from a file": func(h *host) { h.srv.Addr = read("setting") },
-	"removes its socket file": func(h *host) {
+	"reads its address from a file": func(h *application) { h.srv.Addr = read("setting") },
+	"removes its socket file": func(h *application) {
 		os.Remove("app.sock")
 		serveUnix(h)
 	},
 	"leaves its socket file": serveUnix,
-	"serves TLS": func(h *host) {
+	"serves TLS": func(h *application) {
 		h.serve = func() error { return h.ListenAndServeTLS(h.srv, "cert.pem", "key.pem") }
 	},
-	"has administrators": func(h *host) {
+	"has administrators": func(h *application) {
 		h.Admin = func(*http.Request) error { return errors.New("administrators only") }
 	},
-	"checks its settings": func(h *host) {
+	"checks its settings": func(h *application) {
 		load := func(context.Context) error { _, err := strconv.Atoi(read("setting")); return err }
 		must(load(context.Background()))
 		h.Upgrade.Startable = load
 	},
 
-	"shuts down in Stop": func(h *host) { h.Upgrade.Stop = h.srv.Shutdown },
-	"shuts down when it drains": func(h *host) {
+	"shuts down in Stop": func(h *application) { h.Upgrade.Stop = h.srv.Shutdown },
+	"shuts down when it drains": func(h *application) {
 		must(h.Boot())
 		go func() {
 			<-h.Sockets.Draining()
 			h.srv.Shutdown(context.Background())
 		}()
 	},
-	"shuts down at SIGUSR1": func(h *host) {
+	"shuts down at SIGUSR1": func(h *application) {
 		c := make(chan os.Signal, 1)
 		signal.Notify(c, syscall.SIGUSR1)
 		go func() {
@@ -137,19 +137,19 @@ var habits = map[string]func(h *host){
 		}()
 	},
 
-	"runs commands": func(*host) {
+	"runs commands": func(*application) {
 		go func() {
 			for {
 				must(exec.Command("sleep", "0.4").Run())
 			}
 		}()
 	},
-	"ends its worker in Stop": func(h *host) {
+	"ends its worker in Stop": func(h *application) {
 		worker := startWorker(h)
 		h.Upgrade.Stop = func(context.Context) error { worker.Process.Kill(); worker.Wait(); return nil }
 	},
-	"leaves its worker running": func(h *host) { startWorker(h) },
-	"reaps every child":         func(*host) { signal.Ignore(syscall.SIGCHLD) },
+	"leaves its worker running": func(h *application) { startWorker(h) },
+	"reaps every child":         func(*application) { signal.Ignore(syscall.SIGCHLD) },
 }
 
 func secret() {
@@ -184,14 +184,14 @@ func dropRoot() {
 	}
 }
 
-func serveUnix(h *host) {
+func serveUnix(h *application) {
 	must(h.Boot())
 	l, err := h.Sockets.Listen(context.Background(), "unix", "app.sock")
 	must(err)
 	h.serve = func() error { return h.Serve(context.Background(), h.srv, l) }
 }
 
-func startWorker(h *host) *exec.Cmd {
+func startWorker(h *application) *exec.Cmd {
 	worker := exec.Command("sleep", "600")
 	must(worker.Start())
 	h.value = strconv.Itoa(worker.Process.Pid)

@@ -29,9 +29,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// A life is the test case for one habit. The server is started, checked and upgraded. It then gets a faulty release,
+// A habitCase is the test case for one habit. The server is started, checked and upgraded. It then gets a faulty release,
 // and rolls back.
-type life struct {
+type habitCase struct {
 	name    string
 	habit   string                     // value of HABIT; defaults to the name
 	setup   func(s *app)               // runs before the binary is installed
@@ -43,11 +43,11 @@ type life struct {
 	then    func(s *app, all []answer) // checks the answers at first, after the upgrade and after the rollback
 	own     func(s *start)             // removes the values that differ between starts
 
-	// alone is set if two such servers cannot run at once. A hand-over must then fail harmlessly, with this text.
-	alone string
+	// handOverError is set if two such servers cannot run at once. A hand-over must then fail harmlessly, with this text.
+	handOverError string
 }
 
-var lives = []life{
+var lives = []habitCase{
 	{name: "none"},
 
 	{name: "unsets a secret"},
@@ -70,7 +70,7 @@ var lives = []life{
 	{name: "profiles itself"},
 	{name: "sets an alarm"},
 	{name: "logs to a file"},
-	{name: "locks a PID file", alone: "warning (app: restart-effects)"},
+	{name: "locks a PID file", handOverError: "warning (app: restart-effects)"},
 	{name: "releases its lock"},
 	{name: "drops root", root: true, warns: "next-start"},
 	{name: "leaves the home of root", root: true, warns: "next-start",
@@ -92,11 +92,11 @@ var lives = []life{
 		s.Await("the socket is back", func() bool { return exists(s.Path("app-upgrades/socket")) })
 	}},
 
-	{name: "widens its address", habit: "reads its address from a file", alone: "address already in use",
+	{name: "widens its address", habit: "reads its address from a file", handOverError: "address already in use",
 		setup:  func(s *app) { ownPort(s, 0); s.write("setting", s.Addr) },
 		before: func(s *app) { s.write("setting", portOf(s)) },
 		then:   reachedElsewhere(true)},
-	{name: "narrows its address", habit: "reads its address from a file", alone: "address already in use",
+	{name: "narrows its address", habit: "reads its address from a file", handOverError: "address already in use",
 		setup:  func(s *app) { ownPort(s, 1); s.write("setting", portOf(s)) },
 		before: func(s *app) { s.write("setting", s.Addr) },
 		then:   reachedElsewhere(false)},
@@ -168,7 +168,7 @@ func TestHabits(t *testing.T) {
 	}
 }
 
-func (l life) live(s *app) {
+func (l habitCase) live(s *app) {
 	if l.setup != nil {
 		l.setup(s)
 	}
@@ -181,9 +181,9 @@ func (l life) live(s *app) {
 	if l.before != nil {
 		l.before(s)
 	}
-	if s.handOver && l.alone != "" {
-		if out := s.upgrade(upgradecmd.CodeFailed, "1.1.0.zip", "--yes"); !strings.Contains(out, l.alone) {
-			s.Errorf("want %q:\n%s", l.alone, out)
+	if s.handOver && l.handOverError != "" {
+		if out := s.upgrade(upgradecmd.CodeFailed, "1.1.0.zip", "--yes"); !strings.Contains(out, l.handOverError) {
+			s.Errorf("want %q:\n%s", l.handOverError, out)
 		}
 		serves(s, "1.0.0")
 		return

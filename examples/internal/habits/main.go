@@ -43,8 +43,8 @@ type answer struct {
 	Start   start
 }
 
-// A host holds the parts of the server that a habit may change before it serves.
-type host struct {
+// An application holds the parts of the server that a habit may change before it serves.
+type application struct {
 	*httpserver.Server
 	srv   *http.Server
 	serve func() error
@@ -75,7 +75,7 @@ var atStart = func() (s start) {
 func main() {
 	self := httpserver.New(httpserver.Config{Product: "app", Version: version, Keys: []string{"release.pub"}})
 	self.Upgrade.MinHealthy = 100 * time.Millisecond
-	h := &host{Server: self, srv: &http.Server{Addr: os.Getenv("ADDR")}}
+	h := &application{Server: self, srv: &http.Server{Addr: os.Getenv("ADDR")}}
 	h.serve = func() error { return self.ListenAndServe(h.srv) }
 	h.srv.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if peer, _, err := net.SplitHostPort(r.RemoteAddr); err == nil && !net.ParseIP(peer).IsLoopback() {

@@ -12,26 +12,26 @@ import (
 	"syscall"
 )
 
-// room is the maximum length of a value, in bytes.
-const room = 32
+// maxValueLen is the maximum length of a value, in bytes.
+const maxValueLen = 32
 
-// A Program is a linked binary with placeholders for its string variables.
-type Program struct {
+// A Binary is a linked binary with placeholders for its string variables.
+type Binary struct {
 	pkg   string
 	env   []string
 	text  []byte // content of the binary; nil if it is not in ELF format
 	order binary.ByteOrder
-	word  int64             // pointer size in bytes
-	at    map[string]places // by variable
+	word  int64                    // pointer size in bytes
+	at    map[string]stringOffsets // by variable
 }
 
-// places holds the file offsets of a string's bytes and of its header (pointer and length).
-type places struct{ bytes, header int64 }
+// stringOffsets holds the file offsets of a string's bytes and of its header (pointer and length).
+type stringOffsets struct{ bytes, header int64 }
 
 // Link links the main package pkg, with a placeholder for each of the string variables, such as main.version. env is
 // added to the environment of the go command.
-func Link(pkg string, env []string, variables ...string) (*Program, error) {
-	p := &Program{pkg: pkg, env: env}
+func Link(pkg string, env []string, variables ...string) (*Binary, error) {
+	p := &Binary{pkg: pkg, env: env}
 	dir, err := os.MkdirTemp("", "linktest-")
 	if err != nil {
 		return nil, err
@@ -39,7 +39,7 @@ func Link(pkg string, env []string, variables ...string) (*Program, error) {
 	defer os.RemoveAll(dir)
 	values := map[string]string{}
 	for _, v := range variables {
-		values[v] = strings.Repeat("-", room-len(v)) + v // unique, so that the linker cannot merge two placeholders
+		values[v] = strings.Repeat("-", maxValueLen-len(v)) + v // unique, so that the linker cannot merge two placeholders
 	}
 	path := filepath.Join(dir, "program")
 	if err := p.link(path, values); err != nil {
@@ -55,7 +55,7 @@ func Link(pkg string, env []string, variables ...string) (*Program, error) {
 	return p, p.find(values)
 }
 
-func (p *Program) link(path string, values map[string]string) error {
+func (p *Binary) link(path string, values map[string]string) error {
 	flags := "-s -w"
 	for name, value := range values {
 		flags += " -X " + name + "=" + value
@@ -71,12 +71,12 @@ func (p *Program) link(path string, values map[string]string) error {
 
 // find records where each placeholder is in the binary. It needs no symbol table, which would make every archive
 // larger.
-func (p *Program) find(values map[string]string) error {
+func (p *Binary) find(values map[string]string) error {
 	f, err := elf.NewFile(bytes.NewReader(p.text))
 	if err != nil {
 		return err
 	}
-	p.order, p.word, p.at = f.ByteOrder, 8, map[string]places{}
+	p.order, p.word, p.at = f.ByteOrder, 8, map[string]stringOffsets{}
 	if f.Class == elf.ELFCLASS32 {
 		p.word = 4
 	}
@@ -91,23 +91,23 @@ func (p *Program) find(values map[string]string) error {
 }
 
 // locate returns the copy of value that a string header points to. The build information has another one.
-func (p *Program) locate(constants *elf.Section, value string) (_ places, found bool) {
+func (p *Binary) locate(constants *elf.Section, value string) (_ stringOffsets, found bool) {
 	header := make([]byte, 2*p.word)
-	p.putWord(header[p.word:], room)
+	p.putWord(header[p.word:], maxValueLen)
 	for offset := int(constants.Offset); ; offset++ {
 		i := bytes.Index(p.text[offset:], []byte(value))
 		if i < 0 {
-			return places{}, false
+			return stringOffsets{}, false
 		}
 		offset += i
 		p.putWord(header, constants.Addr+uint64(offset)-constants.Offset)
 		if at := bytes.Index(p.text, header); at >= 0 {
-			return places{int64(offset), int64(at)}, true
+			return stringOffsets{int64(offset), int64(at)}, true
 		}
 	}
 }
 
-func (p *Program) putWord(b []byte, n uint64) {
+func (p *Binary) putWord(b []byte, n uint64) {
 	if p.word == 8 {
 		p.order.PutUint64(b, n)
 	} else {
@@ -117,15 +117,15 @@ func (p *Program) putWord(b []byte, n uint64) {
 
 // Write writes a copy of the binary with the given values, of at most 32 bytes each. Omitted variables are "". The file
 // can be executed at once.
-func (p *Program) Write(path string, values map[string]string) error {
+func (p *Binary) Write(path string, values map[string]string) error {
 	if p.text == nil {
 		return p.link(path, values)
 	}
 	text := bytes.Clone(p.text)
 	for name, at := range p.at {
 		value := values[name]
-		if len(value) > room {
-			return fmt.Errorf("%s=%s is longer than %d bytes", name, value, room)
+		if len(value) > maxValueLen {
+			return fmt.Errorf("%s=%s is longer than %d bytes", name, value, maxValueLen)
 		}
 		copy(text[at.bytes:], value)
 		p.putWord(text[at.header+p.word:], uint64(len(value)))

@@ -32,7 +32,7 @@ func main() { os.Stdout.WriteString(a + "|" + b) }
 	again.text = nil // as on a system without ELF
 	long := "a text that has exactly 32 bytes"
 	for _, c := range []struct {
-		p          *Program
+		p          *Binary
 		a, b, want string
 	}{{p, "x", "", "x|"}, {p, long, "yy", long + "|yy"}, {p, "", "zzz", "|zzz"}, {&again, "x", "yy", "x|yy"}} {
 		path := filepath.Join(dir, "bin", "program")

@@ -11,7 +11,7 @@ import (
 // Releases creates the key pair release.pub and release.key in dir, and a signed archive VERSION.zip for each set of
 // values, with increasing counters. VERSION is the value of main.version. The binary is called name, and must have the
 // upgrade commands. Releases returns the path of the first binary.
-func (p *Program) Releases(dir, name string, releases ...map[string]string) (tool string, err error) {
+func (p *Binary) Releases(dir, name string, releases ...map[string]string) (tool string, err error) {
 	commands := [][]string{{"keygen", "--no-password", "--out", "release"}}
 	for i, values := range releases {
 		version := values["main.version"]

@@ -28,7 +28,7 @@ func TestCopyAfterPutBack(t *testing.T) {
 	s.serves("1.0.0 cannot read them")
 	s.ends(0, []string{"rollback", "--restore-data", "--yes"}, "later writes are in")
 	s.serves("1.0.0 1")
-	s.ends(upgradecmd.CodeRefused, []string{"put-back", "--restore-data", "--yes", "--program", s.program()}, "already")
+	s.ends(upgradecmd.CodeRefused, []string{"put-back", "--restore-data", "--yes", "--program", s.binary()}, "already")
 }
 
 // A lack of free space is detected before anything stops. If the copy still fails, the release is not blamed.
@@ -68,7 +68,7 @@ func TestPutBackIsRefusedByTheData(t *testing.T) {
 	logged := len(s.ServerLog())
 	s.launch()
 	s.Await("it hangs", func() bool { return strings.Contains(s.ServerLog()[logged:], "opened by") })
-	screen := s.ends(upgradecmd.CodeNeedsHands, []string{"put-back", "--yes", "--program", s.program()}, "1.0.0 does not start")
+	screen := s.ends(upgradecmd.CodeNeedsHands, []string{"put-back", "--yes", "--program", s.binary()}, "1.0.0 does not start")
 	s.follow(screen, "--restore-data", "--program")
 	s.start()
 	s.serves("1.0.0 1")

@@ -37,7 +37,7 @@ func TestReleasedProgramIsPutBack(t *testing.T) {
 			s.ends(0, []string{"plan", archive}, "1.0.0 has an earlier version of the library")
 			s.ends(upgradecmd.CodeFailed, []string{"--yes", archive})
 			if s.serves(c.serves); c.serves != "1.0.0 1" {
-				s.ends(0, []string{"put-back", "--restore-data", "--yes", "--program", s.program()}, "were restored from the copy")
+				s.ends(0, []string{"put-back", "--restore-data", "--yes", "--program", s.binary()}, "were restored from the copy")
 				s.serves("1.0.0 1")
 			}
 		})

@@ -137,7 +137,7 @@ func (h *history) fail() {
 	if flaw == "unready" {
 		h.acknowledged[h.add()] = true
 	}
-	h.ok(append([]string{"put-back", "--yes", "--program", h.program()}, []string{"--restore-data"}[:h.IntN(2)]...)...)
+	h.ok(append([]string{"put-back", "--yes", "--program", h.binary()}, []string{"--restore-data"}[:h.IntN(2)]...)...)
 	h.Await("the run has ended", func() bool { return h.answers() && h.status().Status == "failed" })
 }
 
@@ -169,7 +169,7 @@ func (h *history) die() {
 	h.start()
 	screen, _ := h.run("rollback", "--yes", "--timeout", "1s")
 	h.follow(screen, "put-back")
-	if out, err := exec.Command("cmp", h.program(), h.Path(".notes.previous")).CombinedOutput(); err == nil {
+	if out, err := exec.Command("cmp", h.binary(), h.Path(".notes.previous")).CombinedOutput(); err == nil {
 		h.Fatalf("nothing was put back: %s", out)
 	}
 	h.describe(h.runs, h.schemas[h.runs], "")

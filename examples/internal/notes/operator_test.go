@@ -43,8 +43,8 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// today returns a binary built from the current source. It also runs the operator's commands.
-var today = sync.OnceValues(func() (string, error) {
+// currentBinary returns a binary built from the current source. It also runs the operator's commands.
+var currentBinary = sync.OnceValues(func() (string, error) {
 	path := filepath.Join(made, "tool")
 	build := exec.Command("go", "build", "-buildvcs=false", "-ldflags", "-s -w", "-o", path, ".")
 	if out, err := build.CombinedOutput(); err != nil {
@@ -65,20 +65,20 @@ func newOperator(t *testing.T, data, hooks string) *operator {
 	hosttest.Tool(t, "sqlite3")
 	s := &operator{Server: servertest.New(t), hooks: hooks}
 	var err error
-	s.Tool, err = today()
+	s.Tool, err = currentBinary()
 	s.Must(err)
 	s.Env = []string{"ADDR=" + s.Addr, "KEY=" + filepath.Join(made, "release.pub"),
 		"RELEASES=" + s.Path("../releases"), "DATA=" + data, "HOOKS=" + hooks}
 	return s
 }
 
-func (s *operator) program() string { return s.Path("notes") }
+func (s *operator) binary() string { return s.Path("notes") }
 
 func versionOf(minor int) string { return fmt.Sprintf("1.%d.0", minor) }
 
 // write copies a binary to path, and stamps it with a version.
-func (s *operator) write(path, program string, minor int) {
-	text, err := os.ReadFile(program)
+func (s *operator) write(path, binary string, minor int) {
+	text, err := os.ReadFile(binary)
 	s.Must(err)
 	s.WriteFile(path, bytes.Replace(text, []byte(stamp), fmt.Appendf(nil, "<version %-7s>", versionOf(minor)), 1), 0o755)
 }
@@ -89,8 +89,8 @@ func (s *operator) describe(version string, schema int, flaw string) {
 }
 
 // install installs a binary as version 1.0.0, and starts it.
-func (s *operator) install(program string) {
-	s.write(s.program(), program, 0)
+func (s *operator) install(binary string) {
+	s.write(s.binary(), binary, 0)
 	s.describe("1.0.0", 1, "")
 	s.start()
 }
@@ -125,7 +125,7 @@ func (s *operator) start() {
 func (s *operator) launch() {
 	s.Helper()
 	before := s.ServerLog()
-	s.Start(s.Command(s.program()))
+	s.Start(s.Command(s.binary()))
 	s.Await("the server has started", func() bool { return s.ServerLog() != before })
 }
 
@@ -240,7 +240,7 @@ func (s *operator) follow(screen string, words ...string) (string, int) {
 	case command[0] == "rollback":
 		command = append(command, "--watch")
 	case !slices.Contains(command, "--program"): // advice in the server's log refers to the server's own binary
-		command = append(command, "--program", s.program())
+		command = append(command, "--program", s.binary())
 	}
 	return s.run(append(command, "--yes")...)
 }

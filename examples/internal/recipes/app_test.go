@@ -40,8 +40,8 @@ const (
 	neverReady = "1.4.0"
 )
 
-var build = sync.OnceValues(func() (*linktest.Program, error) {
-	program, err := linktest.Link(".", nil, "main.version", "main.flaw")
+var build = sync.OnceValues(func() (*linktest.Binary, error) {
+	binary, err := linktest.Link(".", nil, "main.version", "main.flaw")
 	if err != nil {
 		return nil, err
 	}
@@ -49,8 +49,8 @@ var build = sync.OnceValues(func() (*linktest.Program, error) {
 	for _, r := range [][2]string{{good, ""}, {crashes, "crashes"}, {fails, "fails"}, {neverReady, "never ready"}} {
 		releases = append(releases, map[string]string{"main.version": r[0], "main.flaw": r[1]})
 	}
-	tool, err = program.Releases(made, "app", releases...)
-	return program, err
+	tool, err = binary.Releases(made, "app", releases...)
+	return binary, err
 })
 
 // An app is version 1.0.0 of one recipe, without a supervisor.
@@ -71,10 +71,10 @@ func install(t *testing.T, recipe string, env ...string) *app {
 	}
 	t.Parallel()
 	s := &app{Server: servertest.New(t)}
-	program, err := build()
+	binary, err := build()
 	s.Must(err)
 	s.Tool, s.Env = tool, append(env, "RECIPE="+recipe, "ADDR="+s.Addr)
-	s.Must(program.Write(s.Path("app"), map[string]string{"main.version": "1.0.0"}))
+	s.Must(binary.Write(s.Path("app"), map[string]string{"main.version": "1.0.0"}))
 	s.Must(os.Symlink(filepath.Join(made, "release.pub"), s.Path("release.pub")))
 	return s
 }

@@ -46,12 +46,12 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-var build = sync.OnceValues(func() (*linktest.Program, error) {
-	program, err := linktest.Link("./testdata/app", nil, "main.version")
+var build = sync.OnceValues(func() (*linktest.Binary, error) {
+	binary, err := linktest.Link("./testdata/app", nil, "main.version")
 	if err == nil {
-		tool, err = program.Releases(made, "app", map[string]string{"main.version": release})
+		tool, err = binary.Releases(made, "app", map[string]string{"main.version": release})
 	}
-	return program, err
+	return binary, err
 })
 
 // An app is one installation of the previous version.
@@ -67,12 +67,12 @@ func install(t *testing.T, env ...string) app {
 // newApp is install for a test that already runs in parallel.
 func newApp(t *testing.T, env ...string) app {
 	s := app{servertest.New(t)}
-	program, err := build()
+	binary, err := build()
 	s.Must(err)
 	key, err := os.ReadFile(filepath.Join(made, "release.pub"))
 	s.Must(err)
 	s.Tool, s.Env = tool, append([]string{"MIN_HEALTHY=100ms", "ADDR=" + s.Addr}, env...)
-	s.Must(program.Write(s.Path("app"), map[string]string{"main.version": previous}))
+	s.Must(binary.Write(s.Path("app"), map[string]string{"main.version": previous}))
 	s.WriteFile("release.pub", key, 0o644)
 	return s
 }

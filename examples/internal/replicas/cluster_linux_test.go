@@ -24,16 +24,16 @@ import (
 // released names the binary built with an older library version. Its own version is 1.0.0.
 const released = "released"
 
-// programs holds what the members can run.
-type programs struct {
-	today    *linktest.Program
+// binaries holds what the members can run.
+type binaries struct {
+	today    *linktest.Binary
 	released []byte
 	flags    []string // passed to every member
 }
 
 // A cluster consists of real processes. The ID of a member begins with v if it has a vote; v1 begins the cluster.
 type cluster struct {
-	programs
+	binaries
 	*servertest.Server // runs the operator's commands in the directory of v1; Root has a directory for each member
 
 	members map[string]*member
@@ -43,8 +43,8 @@ type cluster struct {
 type member struct{ http, raft string }
 
 // newCluster starts members, each given as ID=version.
-func newCluster(t *testing.T, p programs, members ...string) *cluster {
-	s := &cluster{programs: p, Server: servertest.New(t), members: map[string]*member{}}
+func newCluster(t *testing.T, p binaries, members ...string) *cluster {
+	s := &cluster{binaries: p, Server: servertest.New(t), members: map[string]*member{}}
 	s.Dir, s.Tool = filepath.Join(s.Root, "v1"), filepath.Join(s.Root, "tool")
 	s.install(s.Tool, "0.0.0")
 	for _, m := range members {

@@ -46,7 +46,7 @@ func main() {
 	must(err)
 	logs, err := raftboltdb.New(raftboltdb.Options{Path: "raft.db", NoSync: true})
 	must(err)
-	config, fsm := raft.DefaultConfig(), raftcluster.Wrap(nothing{})
+	config, fsm := raft.DefaultConfig(), raftcluster.Wrap(emptyFSM{})
 	config.LocalID, config.LogLevel = raft.ServerID(*id), "warn"
 	config.HeartbeatTimeout, config.ElectionTimeout, config.LeaderLeaseTimeout = 3*time.Second, 3*time.Second, 3*time.Second
 	r, err := raft.NewRaft(config, fsm, logs, logs, raft.NewDiscardSnapshotStore(),
@@ -63,7 +63,7 @@ func main() {
 	must(err)
 
 	up := &self.Upgrade
-	up.Cluster, up.Tracking, up.PeerClient = node.Cluster, logged{node.Tracking}, node.PeerClient
+	up.Cluster, up.Tracking, up.PeerClient = node.Cluster, loggingStore{node.Tracking}, node.PeerClient
 	up.AllowUnsigned, up.Watch = true, upgrade.WatchNever
 	up.MinHealthy, up.ConfirmTimeout, up.DrainTimeout = 300*time.Millisecond, *confirm, 5*time.Minute
 	up.Stop = func(context.Context) error { return errors.Join(r.Shutdown().Error(), logs.Close()) }
@@ -86,7 +86,7 @@ func drain(ctx context.Context) (func(), error) {
 }
 
 func ready(context.Context) error {
-	if ill, _ := os.ReadFile("ill"); string(ill) == version {
+	if unready, _ := os.ReadFile("ill"); string(unready) == version {
 		return errors.New("it is ill")
 	}
 	return nil
@@ -119,10 +119,10 @@ func control(r *raft.Raft) http.HandlerFunc {
 	}
 }
 
-// logged is a store that appends each successful write of the run to ../swaps.
-type logged struct{ tracking.Store }
+// loggingStore is a store that appends each successful write of the run to ../swaps.
+type loggingStore struct{ tracking.Store }
 
-func (s logged) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
+func (s loggingStore) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
 	rev, err := s.Store.Swap(ctx, key, old, value)
 	if err == nil && key == tracking.KeyRun {
 		f, err := os.OpenFile("../swaps", os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
@@ -133,11 +133,11 @@ func (s logged) Swap(ctx context.Context, key string, old tracking.Revision, val
 	return rev, err
 }
 
-// nothing is a state machine without a state.
-type nothing struct{}
+// emptyFSM is a state machine without a state.
+type emptyFSM struct{}
 
-func (nothing) Apply(*raft.Log) any                 { return nil }
-func (nothing) Snapshot() (raft.FSMSnapshot, error) { return nothing{}, nil }
-func (nothing) Restore(io.ReadCloser) error         { return nil }
-func (nothing) Persist(s raft.SnapshotSink) error   { return s.Close() }
-func (nothing) Release()                            {}
+func (emptyFSM) Apply(*raft.Log) any                 { return nil }
+func (emptyFSM) Snapshot() (raft.FSMSnapshot, error) { return emptyFSM{}, nil }
+func (emptyFSM) Restore(io.ReadCloser) error         { return nil }
+func (emptyFSM) Persist(s raft.SnapshotSink) error   { return s.Close() }
+func (emptyFSM) Release()                            {}

@@ -20,7 +20,7 @@ func TestMain(m *testing.M) {
 
 func TestWavesBesideReleased(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	var p programs
+	var p binaries
 	var err error
 	if p.released, err = os.ReadFile(committest.BuildWith(t, t.TempDir(), committest.Second, "main.go")); err != nil {
 		t.Fatal(err)
@@ -28,7 +28,7 @@ func TestWavesBesideReleased(t *testing.T) {
 	if p.today, err = linktest.Link(".", nil, "main.version"); err != nil {
 		t.Fatal(err)
 	}
-	for name, test := range map[string]func(*testing.T, programs){
+	for name, test := range map[string]func(*testing.T, binaries){
 		"it runs, or is the target":                    releasedTakesPart,
 		"it joins in a wave":                           releasedJoins,
 		"it inherits a wave with two who are promoted": releasedInherits,
@@ -51,7 +51,7 @@ func (s *cluster) expect(what, got, pattern string) {
 // oneAtATime matches a list of grants in which no turns overlap.
 const oneAtATime = `(, \w+)+$`
 
-func releasedTakesPart(t *testing.T, p programs) {
+func releasedTakesPart(t *testing.T, p binaries) {
 	s := newCluster(t, p, "v1=1.0.0", "n1=released", "n2=released", "n3=released")
 	s.stage("1.1.0", "1.1.0")
 	s.expect("plan", s.order("plan --waves 1,2 --allow-outage"), "one member at a time: n1 runs 1.0.0, which does not support waves")
@@ -71,7 +71,7 @@ func releasedTakesPart(t *testing.T, p programs) {
 }
 
 // inWave returns a cluster of three voters whose second wave, of n2, n3 and n4, is held before the drain.
-func inWave(t *testing.T, p programs, flags string, others ...string) *cluster {
+func inWave(t *testing.T, p binaries, flags string, others ...string) *cluster {
 	members := []string{"v1=1.0.0", "v2=1.0.0", "v3=1.0.0", "n1=1.0.0", "n2=1.0.0", "n3=1.0.0", "n4=1.0.0"}
 	s := newCluster(t, p, append(members, others...)...)
 	s.put("hold", "yes", "n2", "n3", "n4")
@@ -81,7 +81,7 @@ func inWave(t *testing.T, p programs, flags string, others ...string) *cluster {
 	return s
 }
 
-func releasedJoins(t *testing.T, p programs) {
+func releasedJoins(t *testing.T, p binaries) {
 	s := inWave(t, p, "", "n5=1.0.0")
 	s.join("n6", released)
 	s.put("hold", "", "n2", "n3", "n4")
@@ -96,7 +96,7 @@ func (s *cluster) leads(id string) {
 	s.await(id+" coordinates", func() bool { return s.run().Leader == id })
 }
 
-func releasedInherits(t *testing.T, p programs) {
+func releasedInherits(t *testing.T, p binaries) {
 	s := inWave(t, p, "--max-down 3")
 	s.make("n2", "voter")
 	s.make("n3", "voter")
@@ -113,7 +113,7 @@ func releasedInherits(t *testing.T, p programs) {
 
 // An older leader ends the run at the first failure, regardless of the failure budget. Members on trial then roll back
 // automatically.
-func releasedInheritsBadRelease(t *testing.T, p programs) {
+func releasedInheritsBadRelease(t *testing.T, p binaries) {
 	p.flags = []string{"-confirm=15s"} // the test waits until that has expired
 	s := inWave(t, p, "--max-failures 3")
 	s.put("ill", "1.1.0", "n2", "n3", "n4")

@@ -47,7 +47,7 @@ func (s *Scene) Quiet(ctx context.Context, args ...string) error {
 
 // capture prints a command line, runs the command and returns its stdout. Stderr is passed through.
 func (s *Scene) capture(ctx context.Context, args ...string) ([]byte, error) {
-	name := filepath.Base(s.Program) + " " + strings.Join(args, " ")
+	name := filepath.Base(s.Binary) + " " + strings.Join(args, " ")
 	fmt.Fprintln(s.Out, strings.Join(wrap("$ ", name, width-len(` \`)), " \\\n"))
 	cmd := s.Prepare(ctx, args...)
 	cmd.Stderr = s.Out

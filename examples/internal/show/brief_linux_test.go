@@ -23,7 +23,7 @@ func TestBriefOutputKeepsProblems(t *testing.T) {
 		{true, report + "; exit 3", "! m1 b: Slow.\n✗ m2 c: Full. (0 B)\n✗ checked   1 pass, 1 warn, 1 fail\n"},
 	} {
 		var out strings.Builder
-		s := Scene{Out: &out, Dir: t.TempDir(), Program: "/bin/sh"}
+		s := Scene{Out: &out, Dir: t.TempDir(), Binary: "/bin/sh"}
 		err := os.WriteFile(filepath.Join(s.Dir, "upgrade"), []byte(c.script), 0o600)
 		if err != nil {
 			t.Fatal(err)

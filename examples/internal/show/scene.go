@@ -15,11 +15,11 @@ import (
 // A Scene is the environment of a demo: its output, the directory for its files, and the binary whose commands it
 // shows.
 type Scene struct {
-	Out     io.Writer // human-readable output
-	Dir     string
-	Program string   // path of the binary
-	Env     []string // added to the environment of its commands
-	Module  string   // the directory below Source in which Build runs; "" for the library's own module
+	Out    io.Writer // human-readable output
+	Dir    string
+	Binary string   // path of the binary
+	Env    []string // added to the environment of its commands
+	Module string   // the directory below Source in which Build runs; "" for the library's own module
 }
 
 // Say prints a formatted line, prefixed with a mark such as "✓".
@@ -64,7 +64,7 @@ func (s *Scene) Build(ctx context.Context, out, pkg string, values ...string) er
 
 // Command runs the demo's binary with args, and prints the command line and its output.
 func (s *Scene) Command(ctx context.Context, args ...string) error {
-	name := filepath.Base(s.Program) + " " + strings.Join(args, " ")
+	name := filepath.Base(s.Binary) + " " + strings.Join(args, " ")
 	fmt.Fprintf(s.Out, "\n$ %s\n", name)
 	cmd := s.Prepare(ctx, args...)
 	cmd.Stdout, cmd.Stderr = s.Out, s.Out
@@ -76,7 +76,7 @@ func (s *Scene) Command(ctx context.Context, args ...string) error {
 
 // Prepare returns an unstarted command that runs the demo's binary with args, and is interrupted when ctx is done.
 func (s *Scene) Prepare(ctx context.Context, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, s.Program, args...)
+	cmd := exec.CommandContext(ctx, s.Binary, args...)
 	cmd.Dir = s.Dir
 	cmd.Env = append(os.Environ(), s.Env...)
 	Interruptible(cmd)

@@ -27,13 +27,13 @@ type Demo struct {
 }
 
 // Start starts a demo, with env added to its environment. All its processes are killed at the end of the test.
-func Start(t testing.TB, program string, env []string, args ...string) *Demo {
+func Start(t testing.TB, binary string, env []string, args ...string) *Demo {
 	t.Helper()
 	d := &Demo{
 		t: t, Tmp: t.TempDir(), mark: fmt.Sprintf("SHOWTEST_MARK=%s-%d", t.Name(), time.Now().UnixNano()),
 		Out: NewOutput(t), Errs: NewOutput(t), end: make(chan error, 1),
 	}
-	d.cmd = exec.Command(program, args...)
+	d.cmd = exec.Command(binary, args...)
 	d.cmd.Env = append(append(os.Environ(), "TMPDIR="+d.Tmp, d.mark), env...)
 	d.cmd.Stdout, d.cmd.Stderr = d.Out, d.Errs
 	d.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -111,8 +111,8 @@ func (d *Demo) Gone() {
 	}
 }
 
-// ByHand returns the two scripts that a demo prints with --keep: one to continue manually, and one to clean up.
-func (d *Demo) ByHand() (goOn, end string) {
+// ManualSteps returns the two scripts that a demo prints with --keep: one to continue manually, and one to clean up.
+func (d *Demo) ManualSteps() (goOn, end string) {
 	d.t.Helper()
 	_, hints, _ := strings.Cut(d.Out.Text(), "Go on by hand:\n")
 	goOn, end, found := strings.Cut(hints, "End it and remove everything:\n")

@@ -33,12 +33,12 @@ const DefaultUser = "admin"
 // Open reads the users and the token secret from dir. On the first start it creates both, with one user "admin" who has
 // a random password.
 func Open(dir string) (*Accounts, error) {
-	secret, err := readOrMake(filepath.Join(dir, "token.key"), func() string { return randomHex(32) })
+	secret, err := readOrCreate(filepath.Join(dir, "token.key"), func() string { return randomHex(32) })
 	if err != nil {
 		return nil, err
 	}
 	file := filepath.Join(dir, "users")
-	text, err := readOrMake(file, func() string { return DefaultUser + ":" + randomHex(12) })
+	text, err := readOrCreate(file, func() string { return DefaultUser + ":" + randomHex(12) })
 	if err != nil {
 		return nil, err
 	}
@@ -112,8 +112,8 @@ func (a *Accounts) May(r *http.Request, right httpapi.Right) error {
 	return err
 }
 
-// spaced replaces the non-breaking spaces in a password, which an editor may have inserted unnoticed, with plain ones.
-func spaced(password string) []byte {
+// normalizeSpaces replaces the non-breaking spaces in a password, which an editor may have inserted unnoticed, with plain ones.
+func normalizeSpaces(password string) []byte {
 	return []byte(strings.ReplaceAll(password, "\u00a0", " "))
 }
 
@@ -122,7 +122,7 @@ func spaced(password string) []byte {
 func (a *Accounts) User(r *http.Request) (string, error) {
 	if name, password, ok := r.BasicAuth(); ok {
 		want, known := a.users[name]
-		if subtle.ConstantTimeCompare(spaced(password), spaced(want)) == 1 && known {
+		if subtle.ConstantTimeCompare(normalizeSpaces(password), normalizeSpaces(want)) == 1 && known {
 			return name, nil
 		}
 		return "", fmt.Errorf("wrong user or password: %w", httpapi.ErrUnauthenticated)

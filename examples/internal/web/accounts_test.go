@@ -63,7 +63,7 @@ func TestUsersAsSaved(t *testing.T) {
 		delete(bad, fine)
 	}
 	bad["no password"] = "admin:a\n\nguest\n"
-	says := map[string]string{"no password": ", line 3: it is not", "a spreadsheet": ", line 1: it stands in quotes",
+	message := map[string]string{"no password": ", line 3: it is not", "a spreadsheet": ", line 1: it stands in quotes",
 		"a word processor": "save it as plain text", "a page from a browser": "a web page"}
 	for name, saved := range bad {
 		if err := os.WriteFile(file, []byte(saved), 0o600); err != nil {
@@ -72,8 +72,8 @@ func TestUsersAsSaved(t *testing.T) {
 		_, server := Open(dir)
 		_, _, command := Login(dir)
 		for _, err := range []error{server, command} {
-			if err == nil || !strings.Contains(err.Error(), file) || !strings.Contains(err.Error(), says[name]) {
-				t.Errorf("%s: want %q, have %v", name, says[name], err)
+			if err == nil || !strings.Contains(err.Error(), file) || !strings.Contains(err.Error(), message[name]) {
+				t.Errorf("%s: want %q, have %v", name, message[name], err)
 			}
 		}
 	}

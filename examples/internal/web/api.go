@@ -22,12 +22,12 @@ type API struct {
 
 // Mount registers the shared routes on mux.
 func (a *API) Mount(mux *http.ServeMux) {
-	mux.HandleFunc("GET /api/v3/info", a.Known(a.info))
-	mux.HandleFunc("GET /api/v3/users/{user}/token", a.Known(a.token))
+	mux.HandleFunc("GET /api/v3/info", a.RequireUser(a.info))
+	mux.HandleFunc("GET /api/v3/users/{user}/token", a.RequireUser(a.token))
 }
 
-// Known returns a handler that calls f for authenticated users, and otherwise responds with 401.
-func (a *API) Known(f func(w http.ResponseWriter, r *http.Request, user string)) http.HandlerFunc {
+// RequireUser returns a handler that calls f for authenticated users, and otherwise responds with 401.
+func (a *API) RequireUser(f func(w http.ResponseWriter, r *http.Request, user string)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		user, err := a.Accounts.User(r)
 		if err != nil {

@@ -27,8 +27,8 @@ func Call(ctx context.Context, c httpapi.ClientConfig, method, path string, v an
 	var errs []error
 	for _, server := range c.Servers {
 		err := callAt(ctx, c, method, strings.TrimRight(server, "/")+path, v)
-		var no *StatusError
-		if err == nil || errors.As(err, &no) && no.Code != http.StatusConflict && no.Code != http.StatusServiceUnavailable {
+		var statusErr *StatusError
+		if err == nil || errors.As(err, &statusErr) && statusErr.Code != http.StatusConflict && statusErr.Code != http.StatusServiceUnavailable {
 			return err
 		}
 		if errs = append(errs, err); ctx.Err() != nil {
@@ -60,10 +60,10 @@ func callAt(ctx context.Context, c httpapi.ClientConfig, method, url string, v a
 		return fmt.Errorf("%s: %w", url, err)
 	}
 	if res.StatusCode >= http.StatusBadRequest {
-		var said struct{ Messages []string }
+		var reply struct{ Messages []string }
 		text := res.Status
-		if json.Unmarshal(body, &said) == nil && len(said.Messages) > 0 {
-			text = strings.Join(said.Messages, "; ")
+		if json.Unmarshal(body, &reply) == nil && len(reply.Messages) > 0 {
+			text = strings.Join(reply.Messages, "; ")
 		}
 		return &StatusError{res.StatusCode, text}
 	}

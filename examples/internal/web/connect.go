@@ -42,11 +42,11 @@ func Announce(dir, trust string, urls ...string) error {
 		if err != nil {
 			return err
 		}
-		if err := WriteWhole(filepath.Join(dir, "server.crt"), string(pem)); err != nil {
+		if err := WriteAtomic(filepath.Join(dir, "server.crt"), string(pem)); err != nil {
 			return err
 		}
 	}
-	return WriteWhole(filepath.Join(dir, "url"), strings.Join(urls, "\n")+"\n")
+	return WriteAtomic(filepath.Join(dir, "url"), strings.Join(urls, "\n")+"\n")
 }
 
 // Endpoints returns the URLs of the server with the data directory dir, and of the other members of its cluster. It
@@ -93,9 +93,9 @@ func Trust(dir string) *tls.Config {
 	return c
 }
 
-// trusting returns a transport that trusts only the CA file ca, if given. Otherwise it trusts the same certificates as
+// trustTransport returns a transport that trusts only the CA file ca, if given. Otherwise it trusts the same certificates as
 // [Trust], plus those in SSL_CERT_FILE and SSL_CERT_DIR. It picks up a renewed certificate.
-func trusting(dir, ca string, base *http.Transport) http.RoundTripper {
+func trustTransport(dir, ca string, base *http.Transport) http.RoundTripper {
 	if ca != "" {
 		return &certfile.Transport{Base: base, File: ca}
 	}
@@ -110,7 +110,7 @@ func trusting(dir, ca string, base *http.Transport) http.RoundTripper {
 // the data directory dir. variable is the environment variable that sets dir, for error messages.
 func Connect(dir, variable string) func(context.Context, upgradecmd.Target) (httpapi.ClientConfig, error) {
 	return func(_ context.Context, t upgradecmd.Target) (httpapi.ClientConfig, error) {
-		c := httpapi.ClientConfig{Servers: t.Endpoints, HTTP: &http.Client{Transport: trusting(dir, t.CAFile, &http.Transport{
+		c := httpapi.ClientConfig{Servers: t.Endpoints, HTTP: &http.Client{Transport: trustTransport(dir, t.CAFile, &http.Transport{
 			Proxy:                 http.ProxyFromEnvironment,
 			ExpectContinueTimeout: 5 * time.Second, // lets the server refuse an upload before it is sent
 		})}}
@@ -128,8 +128,8 @@ func Connect(dir, variable string) func(context.Context, upgradecmd.Target) (htt
 	}
 }
 
-// Answers returns nil if the server at url responds to an authenticated API request.
-func (a *Accounts) Answers(ctx context.Context, url string) error {
+// Ping returns nil if the server at url responds to an authenticated API request.
+func (a *Accounts) Ping(ctx context.Context, url string) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/api/v3/info", nil)
 	if err != nil {
 		return err

@@ -9,9 +9,9 @@ import (
 	"os"
 )
 
-// readOrMake returns the content of a file. If the file is missing, it creates it from text, atomically, so that a
+// readOrCreate returns the content of a file. If the file is missing, it creates it from text, atomically, so that a
 // power loss cannot leave a truncated secret.
-func readOrMake(path string, text func() string) (string, error) {
+func readOrCreate(path string, text func() string) (string, error) {
 	b, err := os.ReadFile(path)
 	if err == nil && len(b) == 0 {
 		return "", fmt.Errorf("%s is empty; remove it to have a new one made", path)
@@ -20,12 +20,12 @@ func readOrMake(path string, text func() string) (string, error) {
 		return string(b), err
 	}
 	made := text() + "\n"
-	return made, WriteWhole(path, made)
+	return made, WriteAtomic(path, made)
 }
 
-// WriteWhole atomically replaces the file at path. It writes nothing if the file already contains text, so that a
+// WriteAtomic atomically replaces the file at path. It writes nothing if the file already contains text, so that a
 // server can start on a full disk.
-func WriteWhole(path, text string) error {
+func WriteAtomic(path, text string) error {
 	if now, err := os.ReadFile(path); err == nil && string(now) == text {
 		return nil
 	}

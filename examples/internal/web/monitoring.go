@@ -35,7 +35,7 @@ func (m *Monitoring) Flags(f *pflag.FlagSet) {
 		"also "+webhookURL+" in the environment. Its secret is there as "+webhookSecret+": none for Slack")
 }
 
-func (m *Monitoring) address() string { return Typed(cmp.Or(m.webhook, os.Getenv(webhookURL))) }
+func (m *Monitoring) address() string { return TrimSetting(cmp.Or(m.webhook, os.Getenv(webhookURL))) }
 
 // Ended returns the upgrade.Config.Ended hook, which posts the result of each upgrade to the webhook. It returns nil if
 // no webhook is set.
@@ -69,5 +69,5 @@ func (a *API) Metrics(mux *http.ServeMux, source metrics.Source, cert, key strin
 		return []*x509.Certificate{now.Certificates[0].Leaf}
 	}}))
 	page := promhttp.HandlerFor(registry, promhttp.HandlerOpts{})
-	mux.HandleFunc("GET /metrics", a.Known(func(w http.ResponseWriter, r *http.Request, _ string) { page.ServeHTTP(w, r) }))
+	mux.HandleFunc("GET /metrics", a.RequireUser(func(w http.ResponseWriter, r *http.Request, _ string) { page.ServeHTTP(w, r) }))
 }

@@ -19,14 +19,14 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// alone returns the configuration of a standalone server that stores everything in dir.
-func alone(t *testing.T, dir string) upgrade.Config {
+// standaloneConfig returns the configuration of a standalone server that stores everything in dir.
+func standaloneConfig(t *testing.T, dir string) upgrade.Config {
 	t.Helper()
-	program := filepath.Join(dir, "kvd")
-	if err := os.WriteFile(program, nil, 0o700); err != nil {
+	binary := filepath.Join(dir, "kvd")
+	if err := os.WriteFile(binary, nil, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	started, err := upgrade.BootAt(program, upgrade.Identity{Product: "kvd", Version: "1.0.0"}, upgrade.Process{})
+	started, err := upgrade.BootAt(binary, upgrade.Identity{Product: "kvd", Version: "1.0.0"}, upgrade.Process{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,7 +51,7 @@ func TestMonitoring(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o, err := upgrade.New(alone(t, dir))
+	o, err := upgrade.New(standaloneConfig(t, dir))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,17 +11,17 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// Misused wraps err so that the process exits with the status for a usage error, after which a supervisor need not
+// UsageError wraps err so that the process exits with the status for a usage error, after which a supervisor need not
 // retry. It returns nil if err is nil.
-func Misused(err error) error {
+func UsageError(err error) error {
 	if err == nil {
 		return nil
 	}
 	return &upgradecmd.ExitError{Code: upgradecmd.CodeUsage, Err: err}
 }
 
-// Typed removes the spaces, quotes and invisible characters that may surround a pasted setting.
-func Typed(text string) string { return plaintext.Value(text) }
+// TrimSetting removes the spaces, quotes and invisible characters that may surround a pasted setting.
+func TrimSetting(text string) string { return plaintext.Value(text) }
 
 // CheckAddress returns an error with a suggested correction if address is not a valid host:port.
 func CheckAddress(address string) error {

@@ -26,7 +26,7 @@ server, as its user; ` + variable + ` names its data directory.`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if ttl < time.Second || ttl > maxTTL {
-				return Misused(fmt.Errorf("--ttl %v: give a time from 1s to %v", ttl, maxTTL))
+				return UsageError(fmt.Errorf("--ttl %v: give a time from 1s to %v", ttl, maxTTL))
 			}
 			if _, err := os.Stat(filepath.Join(dir, "token.key")); err != nil {
 				return fmt.Errorf("no server has served from %s: %w; name its data directory in the environment (%s)", dir, err, variable)
@@ -36,7 +36,7 @@ server, as its user; ` + variable + ` names its data directory.`,
 				return err
 			}
 			if _, known := a.users[name]; !known {
-				return Misused(fmt.Errorf("--user: there is no user %q in %s", name, filepath.Join(dir, "users")))
+				return UsageError(fmt.Errorf("--user: there is no user %q in %s", name, filepath.Join(dir, "users")))
 			}
 			_, err = fmt.Fprintln(cmd.OutOrStdout(), a.Token(name, ttl))
 			return err

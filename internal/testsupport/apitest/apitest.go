@@ -107,7 +107,7 @@ func (d *Description) Watch(next http.Handler, wrong func(error)) http.Handler {
 			if e.Body, err = io.ReadAll(r.Body); err != nil {
 				unread = err.Error()
 			}
-			r.Body = io.NopCloser(io.MultiReader(bytes.NewReader(e.Body), failing{err}))
+			r.Body = io.NopCloser(io.MultiReader(bytes.NewReader(e.Body), errReader{err}))
 		}
 		next.ServeHTTP(seen, r)
 		e.Status, e.ReplyHeader, e.Reply = seen.status, seen.Header(), seen.body.Bytes()
@@ -125,10 +125,10 @@ func (d *Description) Watch(next http.Handler, wrong func(error)) http.Handler {
 	})
 }
 
-// failing is a reader that returns the read error of the original body, or io.EOF if there was none.
-type failing struct{ err error }
+// errReader is a reader that returns the read error of the original body, or io.EOF if there was none.
+type errReader struct{ err error }
 
-func (f failing) Read([]byte) (int, error) {
+func (f errReader) Read([]byte) (int, error) {
 	if f.err != nil {
 		return 0, f.err
 	}

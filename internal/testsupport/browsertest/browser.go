@@ -45,7 +45,7 @@ type Config struct {
 // Start starts Chromium, or skips the test if it is not installed.
 func Start(t testing.TB, c Config) *Browser {
 	t.Helper()
-	program := hosttest.Tool(t, "chromium")
+	binary := hosttest.Tool(t, "chromium")
 	tooltest.Need(t)
 	c.Patience = cmp.Or(c.Patience, time.Minute)
 	dir, err := os.MkdirTemp("", "browser-")
@@ -63,7 +63,7 @@ func Start(t testing.TB, c Config) *Browser {
 		}
 	})
 	b := &Browser{t: t, driver: driver}
-	b.call("start chromium", "Launch", Launch{Config: c, Program: program, Dir: dir}, nil)
+	b.call("start chromium", "Launch", Launch{Config: c, Program: binary, Dir: dir}, nil)
 	t.Cleanup(func() {
 		if t.Failed() {
 			text, err := eval[string](b, "document.body.innerText")

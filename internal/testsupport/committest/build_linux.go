@@ -26,27 +26,27 @@ const module = "github.com/leaderlast/leaderlast"
 // cache, the test is skipped, or fails if LEADERLAST_NOSKIP is set.
 func Build(t testing.TB, dir, commit, pkg string, values ...string) string {
 	t.Helper()
-	needs(t, commit)
-	program, err := build(filepath.Join(dir, commit), commit, pkg, "", values)
+	requireCommit(t, commit)
+	binary, err := build(filepath.Join(dir, commit), commit, pkg, "", values)
 	if err != nil {
 		t.Fatalf("build %s of commit %s: %v", pkg, commit, err)
 	}
-	return program
+	return binary
 }
 
 // BuildWith is like [Build], but compiles the current source file main against the library as of commit.
 func BuildWith(t testing.TB, dir, commit, main string) string {
 	t.Helper()
-	needs(t, commit)
-	program, err := build(filepath.Join(dir, commit), commit, "internal/with/"+strings.TrimSuffix(filepath.Base(main), ".go"), main, nil)
+	requireCommit(t, commit)
+	binary, err := build(filepath.Join(dir, commit), commit, "internal/with/"+strings.TrimSuffix(filepath.Base(main), ".go"), main, nil)
 	if err != nil {
 		t.Fatalf("build %s with commit %s: %v", main, commit, err)
 	}
-	return program
+	return binary
 }
 
-// needs skips the test if the Git history lacks commit, or fails it if LEADERLAST_NOSKIP is set.
-func needs(t testing.TB, commit string) {
+// requireCommit skips the test if the Git history lacks commit, or fails it if LEADERLAST_NOSKIP is set.
+func requireCommit(t testing.TB, commit string) {
 	t.Helper()
 	if err := run(exec.Command("git", "cat-file", "-e", commit+"^{commit}")); err != nil {
 		why := "needs commit " + commit + " from the history of the project: " + err.Error()
@@ -73,7 +73,7 @@ func build(dir, commit, pkg, main string, values []string) (string, error) {
 		return "", os.NewSyscallError("flock", err)
 	}
 	source := filepath.Join(dir, "source")
-	if err := once(source, func(to string) error { return export(commit, to) }); err != nil {
+	if err := createOnce(source, func(to string) error { return export(commit, to) }); err != nil {
 		return "", err
 	}
 	if main != "" {
@@ -88,8 +88,8 @@ func build(dir, commit, pkg, main string, values []string) (string, error) {
 			return "", err
 		}
 	}
-	program := filepath.Join(dir, url.PathEscape(strings.Join(append([]string{pkg}, values...), " ")), path.Base(pkg))
-	return program, once(program, func(to string) error {
+	binary := filepath.Join(dir, url.PathEscape(strings.Join(append([]string{pkg}, values...), " ")), path.Base(pkg))
+	return binary, createOnce(binary, func(to string) error {
 		flags := "-s -w"
 		for _, v := range values {
 			flags += " -X " + v
@@ -102,9 +102,9 @@ func build(dir, commit, pkg, main string, values []string) (string, error) {
 	})
 }
 
-// once creates path unless it exists. It calls make with a temporary path and renames the result, so path is never
+// createOnce creates path unless it exists. It calls make with a temporary path and renames the result, so path is never
 // incomplete.
-func once(path string, make func(to string) error) error {
+func createOnce(path string, make func(to string) error) error {
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

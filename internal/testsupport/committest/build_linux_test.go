@@ -16,15 +16,15 @@ func TestBuild(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds a server")
 	}
-	needs(t, First)
+	requireCommit(t, First)
 	dir := t.TempDir()
 	var made [3]os.FileInfo
 	var asking sync.WaitGroup
 	for i := range made {
 		asking.Go(func() {
-			program, err := build(dir, First, "examples/server/kvctl", "", []string{"main.version=0.1.2"})
+			binary, err := build(dir, First, "examples/server/kvctl", "", []string{"main.version=0.1.2"})
 			if err == nil {
-				made[i], err = os.Stat(program)
+				made[i], err = os.Stat(binary)
 			}
 			if err != nil {
 				t.Error(err)

@@ -39,9 +39,9 @@ func Trace(t *testing.T, write func(dir string) error) *faultfs.Log {
 			"ftruncate,fallocate,copy_file_range",
 		os.Args[0], "-test.run", "^"+t.Name()+"$")
 	traced.Env = append(os.Environ(), variable+"="+dir)
-	if said, err := traced.CombinedOutput(); err != nil {
-		hosttest.Needs(t, !strings.Contains(string(said), "ptrace"), "the right to trace")
-		t.Fatalf("%v: %s", err, said)
+	if output, err := traced.CombinedOutput(); err != nil {
+		hosttest.Needs(t, !strings.Contains(string(output), "ptrace"), "the right to trace")
+		t.Fatalf("%v: %s", err, output)
 	}
 	f, err := os.Open(out)
 	if err != nil {
@@ -55,7 +55,7 @@ func Trace(t *testing.T, write func(dir string) error) *faultfs.Log {
 	lines := bufio.NewScanner(f)
 	lines.Buffer(nil, 64<<20)
 	for lines.Scan() {
-		if err := r.line(lines.Text()); err != nil {
+		if err := r.replayLine(lines.Text()); err != nil {
 			t.Fatalf("%v: %.200s", err, lines.Text())
 		}
 	}
@@ -87,8 +87,8 @@ var (
 	handle  = regexp.MustCompile(`^\d+<((?:\\x[0-9a-f]{2}|[^>])*)>`)
 )
 
-// line parses one line of strace output, and replays the system call if it is complete and succeeded.
-func (r *replay) line(s string) error {
+// replayLine parses one line of strace output, and replays the system call if it is complete and succeeded.
+func (r *replay) replayLine(s string) error {
 	thread, s, _ := strings.Cut(s, " ")
 	s = strings.TrimLeft(s, " ")
 	if before, cut := strings.CutSuffix(s, " <unfinished ...>"); cut {
@@ -110,7 +110,7 @@ func (r *replay) line(s string) error {
 	if h := handle.FindStringSubmatch(m[2]); h != nil {
 		on = unhex(h[1])
 	}
-	return r.again(m[1], m[2], on, texts)
+	return r.replayCall(m[1], m[2], on, texts)
 }
 
 func unhex(s string) string {
@@ -120,15 +120,15 @@ func unhex(s string) string {
 	return s
 }
 
-// here maps a path in the traced directory to the replay directory. It returns false for any other path.
-func (r *replay) here(path string) (string, bool) {
+// replayPath maps a path in the traced directory to the replay directory. It returns false for any other path.
+func (r *replay) replayPath(path string) (string, bool) {
 	rest, ok := strings.CutPrefix(path, r.from)
 	return r.to + rest, ok && (rest == "" || rest[0] == '/')
 }
 
-// again repeats the system call name if it concerns the traced directory. args is its raw argument list, on is the path
+// replayCall repeats the system call name if it concerns the traced directory. args is its raw argument list, on is the path
 // of its first file descriptor, and texts are its string arguments.
-func (r *replay) again(name, args, on string, texts []string) (err error) {
+func (r *replay) replayCall(name, args, on string, texts []string) (err error) {
 	subject := on
 	switch name {
 	case "openat", "rename", "renameat", "renameat2", "link", "linkat", "unlink", "unlinkat":
@@ -138,7 +138,7 @@ func (r *replay) again(name, args, on string, texts []string) (err error) {
 			subject = unhex(h[1])
 		}
 	}
-	path, ours := r.here(subject)
+	path, ours := r.replayPath(subject)
 	if !ours {
 		return nil
 	}
@@ -156,7 +156,7 @@ func (r *replay) again(name, args, on string, texts []string) (err error) {
 			return r.fs.SyncDir(path)
 		}
 	case "rename", "renameat", "renameat2":
-		to, _ := r.here(texts[1])
+		to, _ := r.replayPath(texts[1])
 		if strings.Contains(args, "RENAME_") {
 			return fmt.Errorf("not known here: %s", name)
 		}
@@ -164,7 +164,7 @@ func (r *replay) again(name, args, on string, texts []string) (err error) {
 		delete(r.open, path)
 		return r.fs.Rename(path, to)
 	case "link", "linkat":
-		to, _ := r.here(texts[1])
+		to, _ := r.replayPath(texts[1])
 		r.open[to] = file
 		return r.fs.Link(path, to)
 	case "unlink", "unlinkat":
@@ -178,7 +178,7 @@ func (r *replay) again(name, args, on string, texts []string) (err error) {
 	case "write":
 		_, err = file.Write([]byte(texts[0]))
 	case "copy_file_range": // assumed to copy a whole file
-		from, _ := r.here(on)
+		from, _ := r.replayPath(on)
 		var text []byte
 		if text, err = os.ReadFile(from); err == nil {
 			_, err = file.Write(text)

@@ -53,11 +53,11 @@ func (h *home) run(dir string, words ...string) string {
 	h.t.Helper()
 	out, err := h.command(dir, words...).Output()
 	if err != nil {
-		said := ""
+		output := ""
 		if exit, ok := err.(*exec.ExitError); ok {
-			said = string(exit.Stderr)
+			output = string(exit.Stderr)
 		}
-		h.t.Fatalf("%q: %v\n%s%s", words, err, out, said)
+		h.t.Fatalf("%q: %v\n%s%s", words, err, out, output)
 	}
 	return strings.TrimSpace(string(out))
 }

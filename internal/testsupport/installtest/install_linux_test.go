@@ -22,7 +22,7 @@ func TestMain(m *testing.M) {
 
 // The source of a user's standalone server, and of a cluster member.
 const (
-	alone = `package main
+	standalone = `package main
 
 import (
 	"fmt"
@@ -54,7 +54,7 @@ func TestInstall(t *testing.T) {
 	h := newHome(t)
 	t.Run("one server", func(t *testing.T) {
 		h := h.in(t)
-		h.write("alone/main.go", alone)
+		h.write("alone/main.go", standalone)
 		h.run("alone", "go", "mod", "init", "example.com/alone")
 		h.build("alone", "mine")
 		if mod := h.read("alone/go.mod"); strings.Contains(mod, "raft") {
@@ -109,13 +109,13 @@ func (h *home) build(dir, want string) {
 func (h *home) demos() {
 	h.t.Helper()
 	for _, name := range []string{"server", "raftserver"} {
-		program := filepath.Join(h.dir, "bin", name)
+		binary := filepath.Join(h.dir, "bin", name)
 		var sum struct {
 			OK       bool
 			Status   string
 			Problems []string
 		}
-		out := h.run("elsewhere", program, "demo", "--json")
+		out := h.run("elsewhere", binary, "demo", "--json")
 		if err := json.Unmarshal([]byte(out), &sum); err != nil || !sum.OK || sum.Status != "finished" {
 			h.t.Errorf("the demo of %s says %v: %s", name, err, out)
 		}
@@ -130,7 +130,7 @@ func (h *home) demos() {
 func (h *home) upgrades() {
 	t := h.t
 	t.Helper()
-	program := filepath.Join(h.dir, "bin", "server")
+	binary := filepath.Join(h.dir, "bin", "server")
 	next := filepath.Join("elsewhere", "release", "bin", runtime.GOOS, runtime.GOARCH)
 	build := h.command("elsewhere", "go", "install", "-ldflags=-X main.version=1.1.0", module+"/examples/server@latest")
 	build.Env = append(build.Env, "GOBIN="+filepath.Join(h.dir, next))
@@ -142,10 +142,10 @@ func (h *home) upgrades() {
 		"pack --product kvd --version 1.1.0 --counter 2 --out next.zip release",
 		"sign --key release.key next.zip",
 	} {
-		h.run("elsewhere", append([]string{program, "upgrade"}, strings.Fields(args)...)...)
+		h.run("elsewhere", append([]string{binary, "upgrade"}, strings.Fields(args)...)...)
 	}
 	l := proctest.Listen(t)
-	serve := h.command("elsewhere", program, "serve", "--upgrade-key", "release.pub", "--min-healthy", "1s",
+	serve := h.command("elsewhere", binary, "serve", "--upgrade-key", "release.pub", "--min-healthy", "1s",
 		"--listen", l.Addr().String())
 	serve.Cancel = func() error { return serve.Process.Signal(os.Interrupt) }
 	serve.Stdout, serve.Stderr, serve.WaitDelay = t.Output(), t.Output(), 15*time.Second
@@ -163,8 +163,8 @@ func (h *home) upgrades() {
 			t.Fatal("it does not serve")
 		}
 	}
-	h.run("elsewhere", program, "upgrade", "./next.zip")
-	if got := h.run("elsewhere", program, "version"); got != "1.1.0" {
+	h.run("elsewhere", binary, "upgrade", "./next.zip")
+	if got := h.run("elsewhere", binary, "version"); got != "1.1.0" {
 		t.Errorf("%s is installed", got)
 	}
 }

@@ -80,10 +80,10 @@ func removeGroup(group string) {
 }
 
 // inGroups returns a command that joins the given cgroups before it executes the binary.
-func inGroups(groups []string, program string, args ...string) *exec.Cmd {
+func inGroups(groups []string, binary string, args ...string) *exec.Cmd {
 	join := ""
 	for _, group := range groups {
 		join += "echo $$ >" + group + "/cgroup.procs && "
 	}
-	return exec.Command("/bin/sh", append([]string{"-c", join + `exec "$0" "$@"`, program}, args...)...)
+	return exec.Command("/bin/sh", append([]string{"-c", join + `exec "$0" "$@"`, binary}, args...)...)
 }

@@ -32,7 +32,7 @@ type Machine struct {
 // Start starts a container with the given command line as its init process. Options for systemd-nspawn may precede the
 // command. binds maps paths in the container to the directories to mount there. Without root or systemd-nspawn the test
 // is skipped, or fails if LEADERLAST_NOSKIP is set.
-func Start(t testing.TB, binds map[string]string, program ...string) *Machine {
+func Start(t testing.TB, binds map[string]string, binary ...string) *Machine {
 	t.Helper()
 	hosttest.Needs(t, os.Getuid() == 0, "root")
 	Needs(t, "systemd-nspawn", "systemd-container")
@@ -47,7 +47,7 @@ func Start(t testing.TB, binds map[string]string, program ...string) *Machine {
 		t.Fatal(err)
 	}
 	defer log.Close()
-	m := &Machine{t: t, log: log.Name(), ended: make(chan struct{}), cmd: inGroups(ownGroups(t), "systemd-nspawn", append(args, program...)...)}
+	m := &Machine{t: t, log: log.Name(), ended: make(chan struct{}), cmd: inGroups(ownGroups(t), "systemd-nspawn", append(args, binary...)...)}
 	m.cmd.Stdout, m.cmd.Stderr = log, log
 	if err := m.cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -56,8 +56,8 @@ func Start(t testing.TB, binds map[string]string, program ...string) *Machine {
 	t.Cleanup(m.Stop)
 	m.Await("a first process", func() bool {
 		m.Init = childOf(m.cmd.Process.Pid)
-		program, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", m.Init))
-		return err == nil && filepath.Base(program) != "systemd-nspawn"
+		binary, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", m.Init))
+		return err == nil && filepath.Base(binary) != "systemd-nspawn"
 	})
 	return m
 }

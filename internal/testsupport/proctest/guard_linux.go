@@ -29,7 +29,7 @@ const guardVariable = "LEADERLAST_TEST_GUARD"
 func Guard() {
 	if run := os.Getenv(guardVariable); run != "" {
 		io.Copy(io.Discard, os.Stdin) // returns when the test binary has exited
-		endAll(Variable + "=" + run)
+		killAll(Variable + "=" + run)
 		os.Exit(0)
 	}
 	if os.Getenv(Variable) != "" {
@@ -53,22 +53,22 @@ func Guard() {
 	os.Setenv(Variable, run)
 }
 
-// endAll kills all processes that have entry in their environment, and their descendants. It keeps searching for a
+// killAll kills all processes that have entry in their environment, and their descendants. It keeps searching for a
 // moment after the last kill, because a starting process briefly has no environment.
-func endAll(entry string) {
+func killAll(entry string) {
 	const pause = 10 * time.Millisecond
 	begun := time.Now()
 	for last := begun; time.Since(last) < 20*pause && time.Since(begun) < time.Minute; time.Sleep(pause) {
-		for _, p := range stopped(entry) {
+		for _, p := range freezeAll(entry) {
 			p.Kill()
 			last = time.Now()
 		}
 	}
 }
 
-// stopped sends SIGSTOP to the processes marked with entry and their descendants until it finds no new ones, and
+// freezeAll sends SIGSTOP to the processes marked with entry and their descendants until it finds no new ones, and
 // returns them all. Killing them at once could orphan a child that has not been found yet.
-func stopped(entry string) []*os.Process {
+func freezeAll(entry string) []*os.Process {
 	still := map[int]bool{}
 	for {
 		all, more := family(entry), false

@@ -90,7 +90,7 @@ func TestGuardWhileTheyStart(t *testing.T) {
 
 // ends runs TestServers until n of its processes have printed their role, and reports whether all four had started.
 func ends(t *testing.T, limit time.Duration, n int, end func(*os.Process)) bool {
-	roles, said, err := os.Pipe()
+	roles, output, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -102,11 +102,11 @@ func ends(t *testing.T, limit time.Duration, n int, end func(*os.Process)) bool 
 	defer life.Close() // stops any remaining processes
 	cmd := exec.Command("/proc/self/exe", "-test.run=^TestServers$", "-test.timeout="+limit.String())
 	cmd.Env = append(os.Environ(), Variable+"=", "PROCTEST_HANGS=1")
-	cmd.Stdin, cmd.ExtraFiles = in, []*os.File{said}
+	cmd.Stdin, cmd.ExtraFiles = in, []*os.File{output}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	err = cmd.Start()
 	in.Close()
-	said.Close()
+	output.Close()
 	if err != nil {
 		t.Fatal(err)
 	}

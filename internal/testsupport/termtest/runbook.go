@@ -31,7 +31,7 @@ func (r Runbook) Check(t testing.TB, name, output, first, last string) {
 		t.Errorf("%s has no screen %q", r.Path, name)
 	case seen == "":
 		t.Errorf("for the screen %q there is nothing from %q to %q in:\n%s", name, first, last, output)
-	case steady(seen) == steady(shown):
+	case maskVolatile(seen) == maskVolatile(shown):
 	case !r.Update:
 		t.Errorf("%s shows as the screen %q:\n%s\nThe command has printed this; -update writes it there:\n%s", r.Path, name, shown, seen)
 	default:
@@ -67,12 +67,12 @@ func isWrapped(line, next string) bool {
 	return indent(next) > indent(line) && !strings.Contains(strings.TrimSpace(next), "  ")
 }
 
-// steady masks the parts of a screen that vary between test runs: times, sizes, PIDs, run IDs, digests, keys, member
+// maskVolatile masks the parts of a screen that vary between test runs: times, sizes, PIDs, run IDs, digests, keys, member
 // names, leadership, the output of a failed binary, and line wrapping. It keeps versions and counts.
-func steady(screen string) string {
-	unsteady := regexp.MustCompile(`(\d{4}-\d\d-\d\d[T ])?\d\d:\d\d(:\d\dZ?)?|\b(\d+m )?[\d.]+m?s\b|[\d.]+ [kMG]?B\b|` +
+func maskVolatile(screen string) string {
+	volatile := regexp.MustCompile(`(\d{4}-\d\d-\d\d[T ])?\d\d:\d\d(:\d\dZ?)?|\b(\d+m )?[\d.]+m?s\b|[\d.]+ [kMG]?B\b|` +
 		`process \d+|\(\d+\)|run [0-9A-Z]{4,}|plan [0-9a-f]+|\b[0-9a-f]{6}\.\.[0-9a-f]{4}|\b[0-9A-F]{16}\b|\bm\d\b`)
 	screen = regexp.MustCompile(`(?s)\n    \| .*?(\n  [a-z]+  |$)`).ReplaceAllString(screen, " | $1")
 	screen = strings.ReplaceAll(strings.Join(strings.Fields(screen), " "), " (leader)", "")
-	return unsteady.ReplaceAllString(screen, "#")
+	return volatile.ReplaceAllString(screen, "#")
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 )
 
 // BenchmarkPutBack measures the time from the crash of a faulty release until the old version responds, for each
@@ -18,7 +18,7 @@ func BenchmarkPutBack(b *testing.B) {
 			var back, bare time.Duration
 			for b.Loop() {
 				bare += bareStart(b)
-				back += putBack(b, method)
+				back += rollbackOutage(b, method)
 			}
 			pause := backOff
 			if method == "hand-over" {
@@ -35,7 +35,7 @@ func BenchmarkPutBack(b *testing.B) {
 }
 
 // answers waits until the server has answered a new request, and returns the time.
-func (h *hosted) answers() time.Time {
+func (h *deployment) answers() time.Time {
 	h.t.Helper()
 	for limit := time.Now().Add(patience); time.Now().Before(limit); time.Sleep(200 * time.Microsecond) {
 		if g, err := h.try(h.t.Context(), "GET", "info", nil); err == nil && g.status == 200 {
@@ -65,8 +65,8 @@ func bareStart(b *testing.B) time.Duration {
 	return took
 }
 
-// putBack returns the length of the outage after a release exits at startup.
-func putBack(b *testing.B, method string) time.Duration {
+// rollbackOutage returns the length of the outage after a release exits at startup.
+func rollbackOutage(b *testing.B, method string) time.Duration {
 	h := install(b, b.TempDir(), 0, 0)
 	h.args = []string{"--restart", method, "--start-limit", "1"}
 	if method == "hand-over" {
@@ -76,7 +76,7 @@ func putBack(b *testing.B, method string) time.Duration {
 		h.supervise(0)
 	}
 	h.put("color", "blue")
-	log := h.begin(spoil.EndsAtOnce)
+	log := h.begin(faults.ExitsAtOnce)
 	h.await(log, "spoilt:")
 	died := time.Now()
 	took := h.answers().Sub(died)
@@ -87,18 +87,18 @@ func putBack(b *testing.B, method string) time.Duration {
 // BenchmarkBadSuccessor counts failed requests, each on a new connection, during a hand-over to a faulty release and
 // its rollback. None fail if the release never accepts connections. Otherwise it may lose those that it has accepted.
 func BenchmarkBadSuccessor(b *testing.B) {
-	for _, w := range []spoil.Way{spoil.EndsAtOnce, spoil.Hangs, spoil.Start, spoil.EndsLate, spoil.NeverReady} {
+	for _, w := range []faults.Kind{faults.ExitsAtOnce, faults.Hangs, faults.Start, faults.ExitsLate, faults.NeverReady} {
 		b.Run(string(w), func(b *testing.B) {
-			var all toll
+			var all requestStats
 			for b.Loop() {
 				h := install(b, b.TempDir(), 0, 0)
 				h.env = h.marked()
 				h.args = []string{"--restart", "hand-over", "--confirm-timeout", "2s"}
-				if w == spoil.EndsLate {
+				if w == faults.ExitsLate {
 					h.args = append(h.args, "--min-healthy", "5s", "--confirm-timeout", "1m")
 				}
 				h.serve()
-				clients := h.knock()
+				clients := h.startRequests()
 				h.failed(h.begin(w), "")
 				got := clients()
 				all.sent, all.failed, all.gap = all.sent+got.sent, all.failed+got.failed, max(all.gap, got.gap)

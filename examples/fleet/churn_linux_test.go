@@ -53,7 +53,7 @@ func TestRemovedBeforeItsTurn(t *testing.T) {
 // A server that is scaled in during its trial leaves the fleet cleanly, so the run continues.
 func TestRemovedInItsTurn(t *testing.T) {
 	f := startFleet(t, 2, quick)
-	first, _, others := f.firstToSuffer(notReady, v1)
+	first, _, others := f.firstToHit(notReady, v1)
 	first.awaitLog("member.rejoining") // a process that has not joined yet cannot leave
 	first.terminate()
 	f.names(others[0].ends("finished"), first)
@@ -66,7 +66,7 @@ func TestVanishesOnTrial(t *testing.T) {
 	settings := quick
 	settings.Unwatched, settings.Evict, settings.ConfirmTimeout = true, 4*time.Second, 15*time.Second
 	f := startFleet(t, 2, settings)
-	first, _, others := f.firstToSuffer(dies, v1)
+	first, _, others := f.firstToHit(dies, v1)
 	s := others[0].ends("failed")
 	if f.names(s, first); s.Run.FailedMember == nil || *s.Run.FailedMember != first.ID {
 		t.Errorf("the failed member is not %s: %s", first.ID, *s.FinalState)
@@ -90,7 +90,7 @@ func TestNewIDOutsideItsTurn(t *testing.T) {
 	before := done.awaitStatus("the new ID is listed", func(s upgrade.Status) bool { return len(s.Members) == 3 })
 	done.do("resume")
 	f.names(done.ends("finished"), pending[0])
-	after := f.settled(v1, f.but(pending[0])...)
+	after := f.settled(v1, f.except(pending[0])...)
 
 	for _, m := range after.Members {
 		if _, listed := row(before, m.ID); !listed {
@@ -105,7 +105,7 @@ func TestNewIDAtEveryStart(t *testing.T) {
 	settings := quick
 	settings.NewID, settings.Evict, settings.ConfirmTimeout = true, 4*time.Second, 15*time.Second
 	f := startFleet(t, 2, settings)
-	first, _, others := f.firstToSuffer(notReady, v1)
+	first, _, others := f.firstToHit(notReady, v1)
 	s := others[0].ends("failed")
 	if !strings.Contains(*s.FinalState, first.ID) {
 		t.Errorf("the final line does not name %s: %s", first.ID, *s.FinalState)
@@ -121,7 +121,7 @@ func TestNewIDAtEveryStart(t *testing.T) {
 // When the leader is killed another takes over, and finishes the run without a wait for the eviction.
 func TestLeaderKilled(t *testing.T) {
 	f := startFleet(t, 3, quick)
-	first, cure, others := f.firstToSuffer(notReady, v1)
+	first, cure, others := f.firstToHit(notReady, v1)
 	s := first.awaitStatus("somebody leads", func(s upgrade.Status) bool { return s.Leader != nil })
 	leader := others[max(0, slices.IndexFunc(others, func(m *member) bool { return m.ID == s.Leader.Member }))]
 	if leader.ID != s.Leader.Member {
@@ -130,14 +130,14 @@ func TestLeaderKilled(t *testing.T) {
 	leader.crash()
 	cure()
 	f.names(first.ends("finished"), leader)
-	f.settled(v1, f.but(leader)...)
+	f.settled(v1, f.except(leader)...)
 }
 
 // Fleet members have no peer port. The operator's commands still work at any member, and report on all of them.
 func TestNoPeerPort(t *testing.T) {
 	f := startFleet(t, 2, quick)
-	says(t, f.members[0].do("check", "--all", release(v1)), "m1", "m2")
-	says(t, f.members[1].do("plan", release(v1)), "m1", "m2", v0, v1)
+	wantContains(t, f.members[0].do("check", "--all", release(v1)), "m1", "m2")
+	wantContains(t, f.members[1].do("plan", release(v1)), "m1", "m2", v0, v1)
 	f.members[1].do("stage", release(v1))
 	for _, m := range f.members {
 		m.awaitStatus("all hold the archive", func(s upgrade.Status) bool {

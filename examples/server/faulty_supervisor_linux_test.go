@@ -15,7 +15,7 @@ import (
 
 // A supervisor restarts a server after a pause whenever it exits, until the test ends or it reaches its limit.
 type supervisor struct {
-	h       *hosted
+	h       *deployment
 	backOff time.Duration
 	limit   int           // maximum number of restarts; 0 means no limit
 	gaveUp  chan struct{} // closed when the limit is reached
@@ -30,7 +30,7 @@ type supervisor struct {
 const backOff = 50 * time.Millisecond
 
 // supervise starts the installed binary, and restarts it whenever it exits.
-func (h *hosted) supervise(limit int) *supervisor {
+func (h *deployment) supervise(limit int) *supervisor {
 	t := h.t
 	t.Helper()
 	out, in, err := os.Pipe()
@@ -48,7 +48,7 @@ func (h *hosted) supervise(limit int) *supervisor {
 	t.Cleanup(func() {
 		s.stop()
 		h.http.CloseIdleConnections()
-		h.tellLog()
+		h.logOnFailure()
 	})
 	h.serves()
 	return s
@@ -115,27 +115,27 @@ func (s *supervisor) stop() {
 	}
 }
 
-// A toll holds the results of requests that each used a new connection.
-type toll struct {
+// A requestStats holds the results of requests that each used a new connection.
+type requestStats struct {
 	sent, failed int
 	first        string        // the first error
 	gap          time.Duration // longest time without a response
 }
 
-func (c toll) String() string {
+func (c requestStats) String() string {
 	return fmt.Sprintf("%d sent, %d failed, %v without an answer (%s)", c.sent, c.failed, c.gap.Round(time.Millisecond), c.first)
 }
 
-// knock sends requests continuously, and counts the failures. It pauses between them to spare other tests, unless it
+// startRequests sends requests continuously, and counts the failures. It pauses between them to spare other tests, unless it
 // has to measure the gap precisely.
-func (h *hosted) knock() (stop func() toll) {
+func (h *deployment) startRequests() (stop func() requestStats) {
 	pause := 10 * time.Millisecond
 	if tiertest.Runs(h.t, tiertest.Proof) {
 		pause = time.Millisecond
 	}
-	ended, result := make(chan struct{}), make(chan toll)
+	ended, result := make(chan struct{}), make(chan requestStats)
 	go func() {
-		var c toll
+		var c requestStats
 		defer func() { result <- c }()
 		for last := time.Now(); ; {
 			select {
@@ -155,7 +155,7 @@ func (h *hosted) knock() (stop func() toll) {
 			}
 		}
 	}()
-	return sync.OnceValue(func() toll { close(ended); return <-result })
+	return sync.OnceValue(func() requestStats { close(ended); return <-result })
 }
 
 // killed sends SIGKILL to one process.

@@ -12,12 +12,12 @@ import (
 )
 
 const (
-	// lookTime limits the whole query for the list of members.
-	lookTime = 10 * time.Second
-	// lookNext is how long to wait for one server before also asking the next.
-	lookNext = time.Second
-	// lookMore is how long to wait for a better answer after one from a server without contact to the leader.
-	lookMore = 3 * time.Second
+	// queryTimeout limits the whole query for the list of members.
+	queryTimeout = 10 * time.Second
+	// hedgeDelay is how long to wait for one server before also asking the next.
+	hedgeDelay = time.Second
+	// staleViewGrace is how long to wait for a better answer after one from a server without contact to the leader.
+	staleViewGrace = 3 * time.Second
 )
 
 // isInTouch reports whether the view comes from a member that has contact with the leader, and so is up to date.
@@ -29,27 +29,27 @@ func (v clusterView) isInTouch() bool {
 	return leads && slices.ContainsFunc(v.Members, func(m clusterMember) bool { return m.Healthy })
 }
 
-// A sight is one server's response to a request for the members.
-type sight struct {
+// A membersReply is one server's response to a request for the members.
+type membersReply struct {
 	from int // index of the server
 	view clusterView
 	err  error
 }
 
-// look asks the servers of c for the members, and returns the first view from a server that has contact with the
+// queryMembers asks the servers of c for the members, and returns the first view from a server that has contact with the
 // leader. If a server is slow, the next one is asked concurrently. If none has contact, it returns the view of the
 // first server in c that responded, with all responders marked healthy. The returned configuration lists the chosen
 // server first.
-func look(ctx context.Context, c httpapi.ClientConfig) (clusterView, httpapi.ClientConfig, error) {
-	ctx, cancel := context.WithTimeout(ctx, lookTime)
+func queryMembers(ctx context.Context, c httpapi.ClientConfig) (clusterView, httpapi.ClientConfig, error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	answers := make(chan sight, len(c.Servers))
+	answers := make(chan membersReply, len(c.Servers))
 	asked := 0
 	ask := func() {
 		if asked == len(c.Servers) {
 			return
 		}
-		a, one := sight{from: asked}, c
+		a, one := membersReply{from: asked}, c
 		one.Servers = c.Servers[asked : asked+1]
 		asked++
 		go func() {
@@ -57,9 +57,9 @@ func look(ctx context.Context, c httpapi.ClientConfig) (clusterView, httpapi.Cli
 			answers <- a
 		}()
 	}
-	var known, failed []sight
+	var known, failed []membersReply
 	var enough <-chan time.Time
-	next := time.NewTicker(lookNext)
+	next := time.NewTicker(hedgeDelay)
 	defer next.Stop()
 	ask()
 	for done := false; !done && len(known)+len(failed) < len(c.Servers); {
@@ -77,7 +77,7 @@ func look(ctx context.Context, c httpapi.ClientConfig) (clusterView, httpapi.Cli
 				known = append(known, a)
 			}
 			if len(known) == 1 && enough == nil {
-				enough = time.After(lookMore)
+				enough = time.After(staleViewGrace)
 			}
 			ask()
 		case <-next.C:
@@ -86,15 +86,15 @@ func look(ctx context.Context, c httpapi.ClientConfig) (clusterView, httpapi.Cli
 			done = true
 		}
 	}
-	byServer := func(a, b sight) int { return a.from - b.from }
+	byServer := func(a, b membersReply) int { return a.from - b.from }
 	slices.SortFunc(known, byServer)
 	slices.SortFunc(failed, byServer)
 	if len(known) == 0 {
-		return clusterView{}, c, refusal(failed)
+		return clusterView{}, c, queryError(failed)
 	}
 	best := known[0]
 	for i, m := range best.view.Members {
-		best.view.Members[i].Healthy = m.Healthy || slices.ContainsFunc(known, func(a sight) bool { return a.view.By == m.ID })
+		best.view.Members[i].Healthy = m.Healthy || slices.ContainsFunc(known, func(a membersReply) bool { return a.view.By == m.ID })
 	}
 	return best.view, startingWith(c, best.from), nil
 }
@@ -105,13 +105,13 @@ func startingWith(c httpapi.ClientConfig, i int) httpapi.ClientConfig {
 	return c
 }
 
-// refusal picks the error to report when all servers failed: the first error response other than 503, or else all
+// queryError picks the error to report when all servers failed: the first error response other than 503, or else all
 // errors joined.
-func refusal(failed []sight) error {
+func queryError(failed []membersReply) error {
 	var errs []error
 	for _, a := range failed {
-		var no *web.StatusError
-		if errors.As(a.err, &no) && no.Code != http.StatusServiceUnavailable {
+		var statusErr *web.StatusError
+		if errors.As(a.err, &statusErr) && statusErr.Code != http.StatusServiceUnavailable {
 			return a.err
 		}
 		errs = append(errs, a.err)

@@ -27,9 +27,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// A desk holds a valid file of each kind that operators create for a server. Its methods try a variant in place of one,
+// A fileFixture holds a valid file of each kind that operators create for a server. Its methods try a variant in place of one,
 // and return its effect ("" if it is refused) and the printed message.
-type desk struct {
+type fileFixture struct {
 	dir string
 
 	public, publicLine, strangers string // release.pub, the key in it, and an untrusted key
@@ -44,8 +44,8 @@ type desk struct {
 	otherMember, otherKey, otherAuthority       string
 }
 
-func newDesk(t *testing.T) *desk {
-	d := &desk{dir: t.TempDir(), token: "YWRtaW4.1797000000.c2lnbmVk"}
+func newFileFixture(t *testing.T) *fileFixture {
+	d := &fileFixture{dir: t.TempDir(), token: "YWRtaW4.1797000000.c2lnbmVk"}
 	key, other := newKey(t), newKey(t)
 	d.public, d.publicLine, d.strangers = key.Public().Text(), key.Public().String(), other.Public().Text()
 	d.secret = keyText(t, key)
@@ -78,7 +78,7 @@ func newDesk(t *testing.T) *desk {
 	return d
 }
 
-func (d *desk) certificates(t *testing.T) {
+func (d *fileFixture) certificates(t *testing.T) {
 	read := func(name string) string {
 		b, err := os.ReadFile(filepath.Join(d.dir, name))
 		if err != nil {
@@ -144,7 +144,7 @@ func selfSigned(t testing.TB) string {
 func unusedKey(t testing.TB) string { return keyText(t, newKey(t)) }
 
 // write creates a file that only its owner can read.
-func (d *desk) write(t testing.TB, name, text string) string {
+func (d *fileFixture) write(t testing.TB, name, text string) string {
 	t.Helper()
 	file := filepath.Join(d.dir, name)
 	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
@@ -157,7 +157,7 @@ func (d *desk) write(t testing.TB, name, text string) string {
 }
 
 // upgrade runs an upgrade command, and returns its output with normalized whitespace.
-func (d *desk) upgrade(t testing.TB, args ...string) (out string, ok bool) {
+func (d *fileFixture) upgrade(t testing.TB, args ...string) (out string, ok bool) {
 	t.Helper()
 	var text bytes.Buffer
 	root := &cobra.Command{Use: product, SilenceUsage: true}
@@ -171,7 +171,7 @@ func (d *desk) upgrade(t testing.TB, args ...string) (out string, ok bool) {
 }
 
 // inspect returns the release in an archive, without the container and what varies.
-func (d *desk) inspect(t testing.TB, file string, less func(*archive.Release), args ...string) (does, says string) {
+func (d *fileFixture) inspect(t testing.TB, file string, less func(*archive.Release), args ...string) (does, message string) {
 	t.Helper()
 	out, ok := d.upgrade(t, append([]string{"inspect", "-o", "json", file}, args...)...)
 	if !ok {
@@ -187,7 +187,7 @@ func (d *desk) inspect(t testing.TB, file string, less func(*archive.Release), a
 	return fmt.Sprintf("%+v", got.Release), ""
 }
 
-func (d *desk) trusts(t *testing.T, made string) (does, says string) {
+func (d *fileFixture) trusts(t *testing.T, made string) (does, message string) {
 	key := made
 	if key != d.publicLine && !strings.HasPrefix(key, d.dir) {
 		key = d.write(t, "release.pub", made)
@@ -195,7 +195,7 @@ func (d *desk) trusts(t *testing.T, made string) (does, says string) {
 	return d.inspect(t, d.write(t, "release.zip", d.archive), func(*archive.Release) {}, "--pub", key)
 }
 
-func (d *desk) signs(t *testing.T, made string) (does, says string) {
+func (d *fileFixture) signs(t *testing.T, made string) (does, message string) {
 	out, ok := d.upgrade(t, "sign", "--key", d.write(t, "release.key", made), "--out", filepath.Join(d.dir, "signed.zip"),
 		d.write(t, "release.zip", d.archive))
 	if !ok {
@@ -210,7 +210,7 @@ RWRTY0IyUYhQ+x7TydXYl0fVVnz0TVmtgLm5RpFdZ5zkQpB9fwsAgAAAAAAAAAAAEAAAAAAA7aIysu7P
 	`rGB2tYPqBvW8EsPvJ6zwBp51k2D7PhMZ9iwh/rRdSGA6xc4QJluxqVyvhcPwdUkaQwRCJj7Y+nI6RQ3ty9kfVhAbmss=
 `
 
-func (d *desk) opens(t *testing.T, made string) (does, says string) {
+func (d *fileFixture) opens(t *testing.T, made string) (does, message string) {
 	out, ok := d.upgrade(t, "sign", "--key", d.write(t, "locked.key", lockedKey), "--password-file", d.write(t, "password", made),
 		"--out", filepath.Join(d.dir, "signed.zip"), d.write(t, "release.zip", d.archive))
 	if !ok {
@@ -219,18 +219,18 @@ func (d *desk) opens(t *testing.T, made string) (does, says string) {
 	return out, ""
 }
 
-func (d *desk) sends(t *testing.T, made string) (does, says string) {
+func (d *fileFixture) sends(t *testing.T, made string) (does, message string) {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		does = r.Header.Get("Authorization")
 		w.WriteHeader(http.StatusUnauthorized)
 	}))
 	defer srv.Close()
-	says, _ = d.upgrade(t, "status", "--endpoint", srv.URL, "--token-file", d.write(t, "token", made))
+	message, _ = d.upgrade(t, "status", "--endpoint", srv.URL, "--token-file", d.write(t, "token", made))
 	srv.Close()
-	return does, says
+	return does, message
 }
 
-func (d *desk) letsIn(t *testing.T, made string) (does, says string) {
+func (d *fileFixture) letsIn(t *testing.T, made string) (does, message string) {
 	dir := filepath.Dir(d.write(t, "data/users", made))
 	accounts, err := web.Open(dir)
 	if err != nil {
@@ -251,7 +251,7 @@ func (d *desk) letsIn(t *testing.T, made string) (does, says string) {
 }
 
 // packed is the folder as a zip with another file in it, and without its signature.
-func (d *desk) packed(t *testing.T, name, content string, signed bool) string {
+func (d *fileFixture) packed(t *testing.T, name, content string, signed bool) string {
 	t.Helper()
 	var b bytes.Buffer
 	w := zip.NewWriter(&b)
@@ -276,7 +276,7 @@ func (d *desk) packed(t *testing.T, name, content string, signed bool) string {
 	return d.write(t, "packed.zip", b.String())
 }
 
-func (d *desk) lists(t *testing.T, made string) (does, says string) {
+func (d *fileFixture) lists(t *testing.T, made string) (does, message string) {
 	made, signed := strings.CutPrefix(made, "signed ")
 	args := []string{}
 	if signed {
@@ -285,7 +285,7 @@ func (d *desk) lists(t *testing.T, made string) (does, says string) {
 	return d.inspect(t, d.packed(t, archive.SumsName, made, signed), func(r *archive.Release) { r.Sums = "" }, args...)
 }
 
-func (d *desk) describes(t *testing.T, made string) (does, says string) {
+func (d *fileFixture) describes(t *testing.T, made string) (does, message string) {
 	old := ""
 	for _, f := range d.files {
 		if f.Name == archive.ManifestName {
@@ -307,23 +307,23 @@ func (d *desk) describes(t *testing.T, made string) (does, says string) {
 }
 
 // installs verifies a release as a server does, and checks that it can be signed again.
-func (d *desk) installs(t *testing.T, made string) (does, says string) {
+func (d *fileFixture) installs(t *testing.T, made string) (does, message string) {
 	file := d.write(t, "release.zip", made)
-	if does, says = d.inspect(t, file, func(*archive.Release) {}, "--pub", d.publicLine); does == "" {
-		return does, says
+	if does, message = d.inspect(t, file, func(*archive.Release) {}, "--pub", d.publicLine); does == "" {
+		return does, message
 	}
 	other := newKey(t)
 	out, ok := d.upgrade(t, "sign", "--key", d.write(t, "other.key", keyText(t, other)), file)
 	if !ok {
 		return "", out
 	}
-	if _, says := d.inspect(t, file, func(*archive.Release) {}, "--pub", other.Public().String()); says != "" {
-		return "", says
+	if _, message := d.inspect(t, file, func(*archive.Release) {}, "--pub", other.Public().String()); message != "" {
+		return "", message
 	}
 	return does, ""
 }
 
-func (d *desk) packs(t *testing.T, made string) (does, says string) {
+func (d *fileFixture) packs(t *testing.T, made string) (does, message string) {
 	out := filepath.Join(d.dir, "made.zip")
 	text, ok := d.upgrade(t, "pack", "--version", "1.2.0", "--counter", "7", "--out", out, made)
 	if !ok {
@@ -333,7 +333,7 @@ func (d *desk) packs(t *testing.T, made string) (does, says string) {
 }
 
 // serve reads the settings of m1, as at its start.
-func (d *desk) serve(t *testing.T, change func(*server)) (does, says string) {
+func (d *fileFixture) serve(t *testing.T, change func(*server)) (does, message string) {
 	file := func(name string) string { return filepath.Join(d.dir, "certificates", name) }
 	s := &server{id: "m1", memberTexts: []string{"m1=127.0.0.1:9101,https://127.0.0.1:9111"}, allowUnsigned: true,
 		restart: "exec", listen: "127.0.0.1:9111", listenPeers: "127.0.0.1:9101", dir: filepath.Join(d.dir, "member"),
@@ -348,7 +348,7 @@ func (d *desk) serve(t *testing.T, change func(*server)) (does, says string) {
 	return fmt.Sprintf("%+v %x", s.members, s.tls.Certificates[0].Certificate[0]), ""
 }
 
-func (d *desk) proves(t *testing.T, made string) (does, says string) {
+func (d *fileFixture) proves(t *testing.T, made string) (does, message string) {
 	return d.serve(t, func(s *server) {
 		s.cert = d.write(t, "cert.pem", made)
 		if strings.Contains(made, "BEGIN CERTIFICATE") && strings.Contains(made, "PRIVATE KEY") {
@@ -357,6 +357,6 @@ func (d *desk) proves(t *testing.T, made string) (does, says string) {
 	})
 }
 
-func (d *desk) starts(t *testing.T, made string) (does, says string) {
+func (d *fileFixture) starts(t *testing.T, made string) (does, message string) {
 	return d.serve(t, func(s *server) { s.memberTexts = []string{made} })
 }

@@ -1,4 +1,4 @@
-package spoil
+package faults
 
 import (
 	"bytes"
@@ -14,7 +14,7 @@ import (
 )
 
 // start calls all hooks as a server would, and returns the failures in order.
-func start(t *testing.T, way Way) (wrong []string) {
+func start(t *testing.T, way Kind) (wrong []string) {
 	t.Helper()
 	p, err := New(string(way), func(string, ...any) {})
 	if err != nil {
@@ -26,7 +26,7 @@ func start(t *testing.T, way Way) (wrong []string) {
 		}
 	}()
 	ended := false
-	p.exit = func(code int) { ended = code == status }
+	p.exit = func(code int) { ended = code == exitStatus }
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel() // so that no hook hangs
 	data := filepath.Join(t.TempDir(), "data")
@@ -70,24 +70,24 @@ func start(t *testing.T, way Way) (wrong []string) {
 
 // Each fault takes effect at its documented stage, and at no other.
 func TestWays(t *testing.T) {
-	want := map[Way][]string{
-		Good:           nil,
-		EndsBeforeBoot: {"begin ends"},
-		EndsAtOnce:     {"booted ends"},
-		Panics:         {"panics"},
-		Hangs:          {"booted fails"},
-		OtherVersion:   {"other version"},
-		Corrupts:       {"opened ends", "data spoilt"},
-		CorruptsHangs:  {"opened fails", "data spoilt"},
-		Start:          {"serving fails"},
-		EndsLate:       nil, // exits only after a delay
-		NeverReady:     {"ready fails", "ready again fails"},
-		Flaps:          {"ready again fails"},
-		NoCatchUp:      nil, // Apply does not return
-		Rejects:        {"apply fails"},
-		WrongValues:    {"wrong value"},
+	want := map[Kind][]string{
+		None:            nil,
+		ExitsBeforeBoot: {"begin ends"},
+		ExitsAtOnce:     {"booted ends"},
+		Panics:          {"panics"},
+		Hangs:           {"booted fails"},
+		OtherVersion:    {"other version"},
+		Corrupts:        {"opened ends", "data spoilt"},
+		CorruptsHangs:   {"opened fails", "data spoilt"},
+		Start:           {"serving fails"},
+		ExitsLate:       nil, // exits only after a delay
+		NeverReady:      {"ready fails", "ready again fails"},
+		Flaps:           {"ready again fails"},
+		NoCatchUp:       nil, // Apply does not return
+		Rejects:         {"apply fails"},
+		WrongValues:     {"wrong value"},
 	}
-	for way := range ways {
+	for way := range descriptions {
 		if way == NoCapabilities {
 			continue // needs a separate process
 		}

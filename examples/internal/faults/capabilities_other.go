@@ -1,6 +1,6 @@
 //go:build !linux
 
-package spoil
+package faults
 
 import (
 	"errors"

@@ -6,25 +6,25 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 )
 
 // A fault is a faulty release, with the failure that the record must report.
 type fault struct {
-	way spoil.Way
+	way faults.Kind
 	why string // pattern of the message after the version
 }
 
 // soon lists the faults that are detected quickly, because the release exits or never becomes ready.
 var soon = []fault{
-	{spoil.EndsBeforeBoot, `exited 3 times within .* of its start`},
-	{spoil.EndsAtOnce, `exited 3 times within .* of its start`},
-	{spoil.Start, `exited 3 times within .* of its start`},
-	{spoil.Hangs, `did not become ready within 20s`},
-	{spoil.NeverReady, `is not ready: .*it is never ready, 20s after its start`},
-	{spoil.NoCatchUp, `(is catching up|cannot rejoin the cluster, although m. m. answer and m. is the leader): .*, 20s after its start`},
-	{spoil.OtherVersion, `reports version "7\.0\....-other", not "7\.0\...."`},
-	{spoil.NoCapabilities, `runs without ` + granted + `, which the previous binary had`},
+	{faults.ExitsBeforeBoot, `exited 3 times within .* of its start`},
+	{faults.ExitsAtOnce, `exited 3 times within .* of its start`},
+	{faults.Start, `exited 3 times within .* of its start`},
+	{faults.Hangs, `did not become ready within 20s`},
+	{faults.NeverReady, `is not ready: .*it is never ready, 20s after its start`},
+	{faults.NoCatchUp, `(is catching up|cannot rejoin the cluster, although m. m. answer and m. is the leader): .*, 20s after its start`},
+	{faults.OtherVersion, `reports version "7\.0\....-other", not "7\.0\...."`},
+	{faults.NoCapabilities, `runs without ` + granted + `, which the previous binary had`},
 }
 
 // granted are the file capabilities for the release that drops them.
@@ -32,26 +32,26 @@ const granted = "cap_net_bind_service,cap_net_raw"
 
 // late lists the faults that appear after a healthy period, which must be shorter than MinHealthy.
 var late = []fault{
-	{spoil.EndsLate, `exited 3 times within .* of its start`},
-	{spoil.Flaps, `(is not ready: .*|did not stay healthy for 3s within 20s of its start)`},
+	{faults.ExitsLate, `exited 3 times within .* of its start`},
+	{faults.Flaps, `(is not ready: .*|did not stay healthy for 3s within 20s of its start)`},
 }
 
 // atOnce lists the faults that crash on the first start. A watchdog rolls them back without a second start.
 var atOnce = append([]fault{
-	{spoil.EndsBeforeBoot, `died before it (became ready|was confirmed)`},
-	{spoil.EndsAtOnce, `died before it (became ready|was confirmed)`},
-	{spoil.Start, `died before it (became ready|was confirmed)`},
+	{faults.ExitsBeforeBoot, `died before it (became ready|was confirmed)`},
+	{faults.ExitsAtOnce, `died before it (became ready|was confirmed)`},
+	{faults.Start, `died before it (became ready|was confirmed)`},
 }, soon[3:]...)
 
-var lateOnce = []fault{{spoil.EndsLate, `died before it (became ready|was confirmed)`}, late[1]}
+var lateOnce = []fault{{faults.ExitsLate, `died before it (became ready|was confirmed)`}, late[1]}
 
 // TestNoGood upgrades real three-member clusters to various faulty releases, and also kills the processes that roll
 // them back. In the end the previous binary must be installed and serving, and the record must name the member, the
 // reason and the next step. The other members keep their processes. As in TestProof, no acknowledged write is lost and
 // nothing is left behind.
-func TestNoGood(t *testing.T) { runGroups(t, clusters+2, noGoods()) } // these wait for even more of it
+func TestNoGood(t *testing.T) { runGroups(t, clusters+2, faultyReleaseGroups()) } // these wait for even more of it
 
-func noGoods() []*group {
+func faultyReleaseGroups() []*group {
 	// Long enough for a release to crash three times, even on a busy machine.
 	soonest := []string{"--confirm-timeout", "20s", "--start-time", "30s"}
 	patient := []string{"--confirm-timeout", "20s", "--start-time", "30s", "--min-healthy", "3s"}
@@ -59,7 +59,7 @@ func noGoods() []*group {
 	brief := []string{"--confirm-timeout", "10s", "--start-time", "30s", "--member-timeout", memberTime}
 	exits := func(args []string) []string { return append([]string{"--restart", "exit"}, args...) }
 	guard := scenario{"guard killed", (*fleet).guardKilled}
-	noProgram := scenario{"no program", (*fleet).noProgram}
+	notExecutable := scenario{"no program", (*fleet).notExecutable}
 	alone := func(args []string) []string { return append([]string{"--supervised=false"}, args...) }
 	var all []*group
 	for _, row := range []struct {
@@ -67,11 +67,11 @@ func noGoods() []*group {
 		run  func(g *group)
 		args []string
 	}{
-		{"Exec", eachWay(soon, scenario{"remembered", (*fleet).remembered}, noProgram), soonest},
-		{"Exit", eachWay(soon, noProgram), exits(soonest)},
+		{"Exec", eachWay(soon, scenario{"remembered", (*fleet).remembered}, notExecutable), soonest},
+		{"Exit", eachWay(soon, notExecutable), exits(soonest)},
 		{"ExecLate", eachWay(late, guard), patient},
 		{"ExitLate", eachWay(late, guard), exits(patient)},
-		{"Watched", eachWay(atOnce, noProgram), alone(soonest)},
+		{"Watched", eachWay(atOnce, notExecutable), alone(soonest)},
 		{"WatchedLate", eachWay(lateOnce, guard, scenario{"swapped", died("swapped")}, scenario{"rejoining", died("rejoining")}), alone(patient)},
 		{"Killed", killedAround, calm},
 		{"KilledExit", killedAround, exits(calm)},
@@ -95,7 +95,7 @@ type scenario struct {
 func eachWay(ways []fault, more ...scenario) func(g *group) {
 	return func(g *group) {
 		for _, s := range ways {
-			g.run(string(s.way), func(f *fleet) { f.noGood(s) })
+			g.run(string(s.way), func(f *fleet) { f.faultyRelease(s) })
 		}
 		for _, m := range more {
 			g.run(m.name, m.run)
@@ -103,22 +103,22 @@ func eachWay(ways []fault, more ...scenario) func(g *group) {
 	}
 }
 
-// noGood upgrades to a faulty release. The cluster must end as it began, except that it remembers the failure.
-func (f *fleet) noGood(s fault) {
-	l, was := f.steady(), f.look()
-	if f.way = s.way; s.way == spoil.NoCapabilities {
+// faultyRelease upgrades to a faulty release. The cluster must end as it began, except that it remembers the failure.
+func (f *fleet) faultyRelease(s fault) {
+	l, was := f.steady(), f.infos()
+	if f.way = s.way; s.way == faults.NoCapabilities {
 		f.grant()
 	}
 	f.stage()
 	id := f.begins(f.client().Run(f.t.Context(), startPlainly))
-	f.isBack(l, was, f.ended(id), s.why)
+	f.checkRolledBack(l, was, f.ended(id), s.why)
 }
 
 // grant gives each installed binary file capabilities, which the next binary must keep.
 func (f *fleet) grant() {
 	f.t.Helper()
 	for _, b := range f.boxes {
-		switch out, err := exec.Command("setcap", granted+"=ep", b.program).CombinedOutput(); {
+		switch out, err := exec.Command("setcap", granted+"=ep", b.binary).CombinedOutput(); {
 		case err != nil && os.Getenv("LEADERLAST_NOSKIP") == "":
 			f.t.Skipf("needs setcap: %v: %s", err, out)
 		case err != nil:
@@ -130,14 +130,14 @@ func (f *fleet) grant() {
 // remembered checks that a member refuses a release that it has rolled back. If the operator insists, it rolls back
 // again.
 func (f *fleet) remembered() {
-	l, was := f.steady(), f.look()
+	l, was := f.steady(), f.infos()
 	s := soon[0]
 	f.way = s.way
 	f.stage()
 	end := f.ended(f.begins(f.client().Run(f.t.Context(), startPlainly)))
 	bad := f.failedWith(end, "PutBack", s.why)
 	for i, skip := range [][]string{nil, {"failed-before"}} {
-		f.warden.begin()
+		f.breakpoints.begin()
 		id, err := f.client().Retry(f.t.Context(), retrying(skip...))
 		switch {
 		case i == 0 && err != nil: // the member that received the request has refused it
@@ -149,17 +149,17 @@ func (f *fleet) remembered() {
 			end = f.ended(f.begins(id, err))
 		}
 	}
-	f.isBack(l, was, end, s.why)
+	f.checkRolledBack(l, was, end, s.why)
 }
 
-// noProgram checks that a file that cannot be executed is refused before any member is changed.
-func (f *fleet) noProgram() {
-	l, was := f.steady(), f.look()
+// notExecutable checks that a file that cannot be executed is refused before any member is changed.
+func (f *fleet) notExecutable() {
+	l, was := f.steady(), f.infos()
 	f.way = ""
-	whole := f.program
-	f.program = whole[:8192]
+	whole := f.binary
+	f.binary = whole[:8192]
 	f.stage()
-	f.program = whole
+	f.binary = whole
 	_, err := f.client().Run(f.t.Context(), startPlainly)
 	f.refused("start", err, f.boxes[0])
 	f.unstage()

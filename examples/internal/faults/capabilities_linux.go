@@ -1,4 +1,4 @@
-package spoil
+package faults
 
 import (
 	"errors"

@@ -19,7 +19,7 @@ func (b *box) follow(p *show.Process) {
 	for b.has(p, last) {
 		next := last
 		if !isServer(last) {
-			next = b.heir() // reads all of /proc
+			next = b.successor() // reads all of /proc
 		}
 		switch {
 		case next == 0:
@@ -42,9 +42,9 @@ func (b *box) has(p *show.Process, pid int) bool {
 	return b.process == p && b.pid == pid
 }
 
-// heir returns the PID that serves as this member, or 0 if there is none.
-func (b *box) heir() int {
-	for _, pid := range b.kin() {
+// successor returns the PID that serves as this member, or 0 if there is none.
+func (b *box) successor() int {
+	for _, pid := range b.processes() {
 		if isServer(pid) {
 			return pid
 		}
@@ -57,8 +57,8 @@ func isServer(pid int) bool {
 	return err == nil && bytes.Contains(line, []byte("\x00serve\x00"))
 }
 
-// kin returns all processes that were started in this member's directory.
-func (b *box) kin() (pids []int) {
+// processes returns all processes that were started in this member's directory.
+func (b *box) processes() (pids []int) {
 	all, _ := filepath.Glob("/proc/[0-9]*/cwd")
 	for _, link := range all {
 		if dir, err := os.Readlink(link); err == nil && dir == b.dir {
@@ -70,14 +70,14 @@ func (b *box) kin() (pids []int) {
 	return pids
 }
 
-// endKin kills this member's watchdog, or the server that it has become.
-func (b *box) endKin() {
+// killProcesses kills this member's watchdog, or the server that it has become.
+func (b *box) killProcesses() {
 	for limit := time.Now().Add(waitLimit); time.Now().Before(limit); time.Sleep(5 * time.Millisecond) {
-		kin := b.kin()
-		if len(kin) == 0 {
+		processes := b.processes()
+		if len(processes) == 0 {
 			return
 		}
-		for _, pid := range kin {
+		for _, pid := range processes {
 			syscall.Kill(pid, syscall.SIGKILL) // it may already have exited
 		}
 	}

@@ -13,31 +13,31 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/cluster/sqlcluster"
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/httpserver"
 )
 
-// spoilt is the spoil.Way that this binary has on every server. It is set by the linker.
+// spoilt is the faults.Kind that this binary has on every server. It is set by the linker.
 var spoilt string
 
-// A trouble is a fault of one version on one server. It is active while the file NAME-VERSION exists in the server's
+// A fileFault is a fault of one version on one server. It is active while the file NAME-VERSION exists in the server's
 // working directory.
-type trouble string
+type fileFault string
 
 const (
-	slowStart  trouble = "slow-start"  // delays serving until the file is removed
-	slowFetch  trouble = "slow-fetch"  // blocks archive downloads, but not heartbeats
-	notReady   trouble = "not-ready"   // serves, but fails the Ready hook
-	dies       trouble = "dies"        // kills the process when it begins to serve
-	noWayBack  trouble = "no-way-back" // calls NoWayBack before serving
-	noDatabase trouble = "no-database" // gives the fleet a closed database
+	slowStart    fileFault = "slow-start"  // delays serving until the file is removed
+	slowFetch    fileFault = "slow-fetch"  // blocks archive downloads, but not heartbeats
+	notReady     fileFault = "not-ready"   // serves, but fails the Ready hook
+	dies         fileFault = "dies"        // kills the process when it begins to serve
+	irreversible fileFault = "no-way-back" // calls NoWayBack before serving
+	noDatabase   fileFault = "no-database" // gives the fleet a closed database
 )
 
-func (t trouble) file(version string) string { return string(t) + "-" + version }
+func (t fileFault) file(version string) string { return string(t) + "-" + version }
 
-// befalls reports whether the fault's control file exists for the running version, and logs that if so.
-func (t trouble) befalls() bool {
+// active reports whether the fault's control file exists for the running version, and logs that if so.
+func (t fileFault) active() bool {
 	if _, err := os.Stat(t.file(version)); err != nil {
 		return false
 	}
@@ -45,37 +45,37 @@ func (t trouble) befalls() bool {
 	return true
 }
 
-// pass blocks while the fault is active, or until ctx is done.
-func (t trouble) pass(ctx context.Context) {
-	for t.befalls() && ctx.Err() == nil {
+// waitUntilCleared blocks while the fault is active, or until ctx is done.
+func (t fileFault) waitUntilCleared(ctx context.Context) {
+	for t.active() && ctx.Err() == nil {
 		time.Sleep(100 * time.Millisecond)
 	}
 }
 
-// invite installs the hooks that inject faults into the server, and boots it.
-func invite(self *httpserver.Server) {
+// injectFaults installs the hooks that inject faults into the server, and boots it.
+func injectFaults(self *httpserver.Server) {
 	ready := self.Upgrade.Ready
 	self.Upgrade.Ready = func(ctx context.Context) error {
-		if notReady.befalls() {
+		if notReady.active() {
 			return errors.New("a test has made it ill")
 		}
 		return ready(ctx)
 	}
-	release, err := spoil.New(spoilt, slog.Warn)
+	release, err := faults.New(spoilt, slog.Warn)
 	must(err)
-	if routes := http.DefaultServeMux; release.Is(spoil.Errors) {
+	if routes := http.DefaultServeMux; release.Is(faults.Errors) {
 		http.DefaultServeMux = http.NewServeMux()
 		http.Handle("/", release.Handler(routes))
 	}
 	self.Serving = func() error {
-		if !dies.befalls() {
+		if !dies.active() {
 			return release.Serving()
 		}
 		p, err := os.FindProcess(os.Getpid())
 		must(err)
 		return p.Kill()
 	}
-	if noDatabase.befalls() {
+	if noDatabase.active() {
 		db, err := sql.Open("pgx", os.Getenv("DATABASE_URL"))
 		must(err)
 		must(db.Close())
@@ -85,8 +85,8 @@ func invite(self *httpserver.Server) {
 	if self.Started == nil {
 		must(self.Boot())
 	}
-	slowStart.pass(context.Background())
-	if noWayBack.befalls() {
+	slowStart.waitUntilCleared(context.Background())
+	if irreversible.active() {
 		must(self.Started.NoWayBack(context.Background()))
 	}
 }
@@ -114,6 +114,6 @@ func (f slowFleet) ExpectRecord() {
 type slowArchives struct{ archive.Store }
 
 func (a slowArchives) Open(ctx context.Context, d archive.Digest) (io.ReadSeekCloser, int64, error) {
-	slowFetch.pass(ctx)
+	slowFetch.waitUntilCleared(ctx)
 	return a.Store.Open(ctx, d)
 }

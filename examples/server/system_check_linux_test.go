@@ -29,33 +29,33 @@ func TestRefusedByTheMachine(t *testing.T) {
 	}
 	for _, c := range []struct {
 		name, id, word string
-		before         func(t *testing.T, h *hosted) // runs before the server starts
-		after          func(t *testing.T, h *hosted)
+		before         func(t *testing.T, h *deployment) // runs before the server starts
+		after          func(t *testing.T, h *deployment)
 	}{
 		{"no programs from there", "file-system", "noexec",
-			func(t *testing.T, h *hosted) { mount(t, "tmpfs", "size=64m", filepath.Dir(h.program)) },
-			func(t *testing.T, h *hosted) { sh(t, "mount", "-o", "remount,noexec", filepath.Dir(h.program)) }},
+			func(t *testing.T, h *deployment) { mount(t, "tmpfs", "size=64m", filepath.Dir(h.binary)) },
+			func(t *testing.T, h *deployment) { sh(t, "mount", "-o", "remount,noexec", filepath.Dir(h.binary)) }},
 		{"read-only", "file-system", "read-only",
-			func(t *testing.T, h *hosted) {
-				dir := filepath.Dir(h.program)
+			func(t *testing.T, h *deployment) {
+				dir := filepath.Dir(h.binary)
 				sh(t, "mount", "--bind", dir, dir)
 				t.Cleanup(func() { unix.Unmount(dir, unix.MNT_DETACH) })
 			},
-			func(t *testing.T, h *hosted) {
-				sh(t, "mount", "-o", "remount,bind,ro", filepath.Dir(h.program))
+			func(t *testing.T, h *deployment) {
+				sh(t, "mount", "-o", "remount,bind,ro", filepath.Dir(h.binary))
 			}},
 		{"a container", "container", "overlay",
-			func(t *testing.T, h *hosted) {
+			func(t *testing.T, h *deployment) {
 				dirs := t.TempDir()
 				for _, name := range []string{"lower", "upper", "work"} {
 					if err := os.Mkdir(filepath.Join(dirs, name), 0o755); err != nil {
 						t.Fatal(err)
 					}
 				}
-				mount(t, "overlay", fmt.Sprintf("lowerdir=%[1]s/lower,upperdir=%[1]s/upper,workdir=%[1]s/work", dirs), filepath.Dir(h.program))
+				mount(t, "overlay", fmt.Sprintf("lowerdir=%[1]s/lower,upperdir=%[1]s/upper,workdir=%[1]s/work", dirs), filepath.Dir(h.binary))
 			}, nil},
 		{"no new privileges", "no-new-privileges", "cap_net_bind_service",
-			func(t *testing.T, h *hosted) { h.with = []string{"setpriv", "--no-new-privs"} }, nil},
+			func(t *testing.T, h *deployment) { h.with = []string{"setpriv", "--no-new-privs"} }, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			h := install(t, t.TempDir(), 0, 0)
@@ -65,7 +65,7 @@ func TestRefusedByTheMachine(t *testing.T) {
 					copyFile(t, filepath.Join(built(t, "1.0.0"), name), h.beside(name))
 				}
 			}
-			sh(t, "setcap", "cap_net_bind_service+ep", h.program)
+			sh(t, "setcap", "cap_net_bind_service+ep", h.binary)
 			h.serve()
 			if c.after != nil {
 				c.after(t, h)

@@ -8,29 +8,29 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// goneBack adds scenarios that request a rollback during an upgrade.
-func goneBack(g *group, _ []string) {
+// rollbackScenarios adds scenarios that request a rollback during an upgrade.
+func rollbackScenarios(g *group, _ []string) {
 	// The member that was upgraded first also restarts first, and loses its memory of the request.
 	g.run("next", func(f *fleet) {
-		f.goBack("rejoining", 1, func(held *prisoner) string { return f.warden.order[0] })
+		f.rollBackDuring("rejoining", 1, func(held *pausedServer) string { return f.breakpoints.order[0] })
 	})
 	g.run("leader", func(f *fleet) {
-		f.goBack("restarting", 1, func(held *prisoner) string { return f.leader().id })
+		f.rollBackDuring("restarting", 1, func(held *pausedServer) string { return f.leader().id })
 	})
 	g.run("untouched", func(f *fleet) {
-		f.goBack("prepared", 0, func(held *prisoner) string { return f.leader().id })
+		f.rollBackDuring("prepared", 0, func(held *pausedServer) string { return f.leader().id })
 	})
 }
 
-// goBack requests a rollback at one member, while another is paused in the given state of its turn.
-func (f *fleet) goBack(state string, turn int, asked func(*prisoner) string) {
+// rollBackDuring requests a rollback at one member, while another is paused in the given state of its turn.
+func (f *fleet) rollBackDuring(state string, turn int, asked func(*pausedServer) string) {
 	l := f.steady()
 	f.stage()
-	trap := f.warden.inState(state, turn)
+	trap := f.breakpoints.inState(state, turn)
 	f.start()
 	held := f.await(trap)
 	whom, not := asked(held), []string{}
-	f.went(turn, state)
+	f.expectUpgraded(turn, state)
 	var olds []string
 	for _, b := range f.boxes {
 		if b.id != whom {
@@ -43,8 +43,8 @@ func (f *fleet) goBack(state string, turn int, asked func(*prisoner) string) {
 	f.logf("%s is asked to go back, %s run the old version", whom, olds)
 	was := versionName(f.box(olds[0]).version)
 	back := f.begins(f.client(not...).Rollback(f.t.Context(), upgrade.RollbackOptions{Now: true}))
-	f.warden.begin()
-	f.warden.had(olds...)
+	f.breakpoints.begin()
+	f.breakpoints.had(olds...)
 	held.release()
 	s := f.ended(back)
 	want := "rolled back from " + versionName(f.next)

@@ -33,7 +33,7 @@ type tracer struct {
 
 // tamper injects a fault into the server's system calls with strace's inject option. If paths are given, it affects
 // only calls on those. With a signal, the call itself is not made.
-func (h *hosted) tamper(inject string, paths ...string) *tracer {
+func (h *deployment) tamper(inject string, paths ...string) *tracer {
 	h.t.Helper()
 	calls, _, _ := strings.Cut(inject, ":")
 	x := &tracer{t: h.t, log: filepath.Join(h.t.TempDir(), "calls"), ended: make(chan struct{})}
@@ -42,7 +42,7 @@ func (h *hosted) tamper(inject string, paths ...string) *tracer {
 		args = append(args, "-P", p)
 	}
 	x.cmd = exec.Command("strace", args...)
-	said, err := x.cmd.StderrPipe()
+	output, err := x.cmd.StderrPipe()
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -53,7 +53,7 @@ func (h *hosted) tamper(inject string, paths ...string) *tracer {
 	go func() {
 		defer close(x.ended)
 		var all []string
-		for s := bufio.NewScanner(said); s.Scan(); {
+		for s := bufio.NewScanner(output); s.Scan(); {
 			if all = append(all, s.Text()); strings.Contains(s.Text(), "attached") {
 				select {
 				case attached <- "":
@@ -97,7 +97,7 @@ func (x *tracer) calls() string {
 
 // hold keeps a request with an unfinished body in flight until release is called, so that a drain has to wait. The
 // server's ReadTimeout may expire before the drain begins, so further requests start at intervals.
-func (h *hosted) hold() (release func()) {
+func (h *deployment) hold() (release func()) {
 	const readTimeout = 8 * time.Second // as in serve
 	h.t.Helper()
 	put, err := http.NewRequestWithContext(h.t.Context(), http.MethodPut, h.url+"/api/v3/kv/held", nil)
@@ -143,10 +143,10 @@ func TestKilled(t *testing.T) {
 		name   string
 		staged bool   // the release is staged at the time of the kill
 		there  string // installed version after the kill
-		kill   func(h *hosted)
+		kill   func(h *deployment)
 	}
 	for _, c := range some(t, 2, []moment{
-		{"during the upload", false, "1.0.0", func(h *hosted) {
+		{"during the upload", false, "1.0.0", func(h *deployment) {
 			r, w := io.Pipe()
 			defer r.Close()
 			go h.try(h.t.Context(), http.MethodPost, "system/upgrade/stage", r)
@@ -155,40 +155,40 @@ func TestKilled(t *testing.T) {
 			}
 			h.kill()
 		}},
-		{"at the rename of the archive", false, "1.0.0", func(h *hosted) {
+		{"at the rename of the archive", false, "1.0.0", func(h *deployment) {
 			h.tamper("?rename,renameat,?renameat2:signal=KILL", filepath.Join(h.data, "archives", "sha256", sum[:2], sum))
 			go h.try(h.t.Context(), http.MethodPost, "system/upgrade/stage", bytes.NewReader(release))
 			h.gone()
 		}},
-		{"staged", true, "1.0.0", func(h *hosted) {
+		{"staged", true, "1.0.0", func(h *deployment) {
 			h.upload("system/upgrade/stage", release).ok(h.t, http.StatusCreated)
 			h.kill()
 		}},
-		{"about to probe", true, "1.0.0", func(h *hosted) {
+		{"about to probe", true, "1.0.0", func(h *deployment) {
 			h.upload("system/upgrade/stage", release).ok(h.t, http.StatusCreated)
 			h.tamper("?link,linkat:signal=KILL", h.beside(".kvd.probe"))
 			go h.try(h.t.Context(), http.MethodPost, "system/upgrade/run", nil)
 			h.gone()
 		}},
-		{"at the rename of the journal", true, "1.0.0", func(h *hosted) {
+		{"at the rename of the journal", true, "1.0.0", func(h *deployment) {
 			h.upload("system/upgrade/stage", release).ok(h.t, http.StatusCreated)
 			h.tamper("?rename,renameat,?renameat2:signal=KILL", h.beside(".kvd.upgrade.json"))
 			go h.try(h.t.Context(), http.MethodPost, "system/upgrade/run", nil)
 			h.gone()
 		}},
-		{"claimed", true, "1.0.0", func(h *hosted) {
+		{"claimed", true, "1.0.0", func(h *deployment) {
 			h.upload("system/upgrade/stage", release).ok(h.t, http.StatusCreated)
-			h.tamper("?link,linkat:signal=KILL", h.program)
+			h.tamper("?link,linkat:signal=KILL", h.binary)
 			go h.try(h.t.Context(), http.MethodPost, "system/upgrade/run", nil)
 			h.gone()
 		}},
-		{"half prepared", true, "1.0.0", func(h *hosted) {
+		{"half prepared", true, "1.0.0", func(h *deployment) {
 			h.upload("system/upgrade/stage", release).ok(h.t, http.StatusCreated)
 			h.tamper("fsync:signal=KILL", h.beside(".kvd.upgrade"))
 			go h.try(h.t.Context(), http.MethodPost, "system/upgrade/run", nil)
 			h.gone()
 		}},
-		{"while clients leave", true, "1.0.0", func(h *hosted) {
+		{"while clients leave", true, "1.0.0", func(h *deployment) {
 			h.upload("system/upgrade/stage", release).ok(h.t, http.StatusCreated)
 			done := h.hold()
 			h.run()
@@ -196,44 +196,44 @@ func TestKilled(t *testing.T) {
 			h.kill()
 			done()
 		}},
-		{"right before clients leave", true, "1.0.0", func(h *hosted) {
+		{"right before clients leave", true, "1.0.0", func(h *deployment) {
 			h.upload("system/upgrade/stage", release).ok(h.t, http.StatusCreated)
 			h.tamper("?rename,renameat,?renameat2:signal=KILL", h.beside("..kvd.upgrade.json.tmp-0"))
 			go h.try(h.t.Context(), http.MethodPost, "system/upgrade/run", nil)
 			h.gone()
 		}},
-		{"while its data are copied", true, "1.0.0", func(h *hosted) {
+		{"while its data are copied", true, "1.0.0", func(h *deployment) {
 			h.put("color", "blue")
 			h.upload("system/upgrade/stage", release).ok(h.t, http.StatusCreated)
 			h.tamper("fsync:signal=KILL", filepath.Join(h.data, "kv.log.copy.1.0.0.left"))
 			go h.try(h.t.Context(), http.MethodPost, "system/upgrade/run", nil)
 			h.gone()
 		}},
-		{"between the companion and the server", true, "1.0.0", func(h *hosted) {
+		{"between the companion and the server", true, "1.0.0", func(h *deployment) {
 			h.upload("system/upgrade/stage", release).ok(h.t, http.StatusCreated)
-			h.tamper("?rename,renameat,?renameat2:signal=KILL", h.program)
+			h.tamper("?rename,renameat,?renameat2:signal=KILL", h.binary)
 			go h.try(h.t.Context(), http.MethodPost, "system/upgrade/run", nil)
 			h.gone()
 		}},
-		{"at the end of the replacement", true, "1.1.0", func(h *hosted) {
+		{"at the end of the replacement", true, "1.1.0", func(h *deployment) {
 			h.upload("system/upgrade/stage", release).ok(h.t, http.StatusCreated)
 			h.tamper("?unlink,unlinkat:signal=KILL", h.beside(".kvd.upgrade.list"))
 			go h.try(h.t.Context(), http.MethodPost, "system/upgrade/run", nil)
 			h.gone()
 		}},
-		{"between the rename and the exec", true, "1.1.0", func(h *hosted) {
+		{"between the rename and the exec", true, "1.1.0", func(h *deployment) {
 			h.upload("system/upgrade/stage", release).ok(h.t, http.StatusCreated)
-			h.tamper("execve:signal=KILL", h.program)
+			h.tamper("execve:signal=KILL", h.binary)
 			go h.try(h.t.Context(), http.MethodPost, "system/upgrade/run", nil)
 			h.gone()
 		}},
-		{"right after the exec", true, "1.1.0", func(h *hosted) {
+		{"right after the exec", true, "1.1.0", func(h *deployment) {
 			h.upload("system/upgrade/stage", release).ok(h.t, http.StatusCreated)
 			h.tamper("openat:signal=KILL", h.beside(".kvd.upgrade.json")) // only read at startup
 			go h.try(h.t.Context(), http.MethodPost, "system/upgrade/run", nil)
 			h.gone()
 		}},
-		{"rejoining", true, "1.1.0", func(h *hosted) {
+		{"rejoining", true, "1.1.0", func(h *deployment) {
 			h.upload("system/upgrade/stage", release).ok(h.t, http.StatusCreated)
 			h.run()
 			h.reach("member.rejoining")
@@ -315,8 +315,8 @@ func TestExecFails(t *testing.T) {
 	if n := calls(); n == 0 {
 		t.Error("nobody called meanwhile")
 	}
-	if s.Status != "failed" || s.Run.Reason == nil || *s.Run.Reason != "RestartFailed" || !strings.Contains(said(s), "no such file") {
-		t.Errorf("the run ended as %s: %s", s.Status, said(s))
+	if s.Status != "failed" || s.Run.Reason == nil || *s.Run.Reason != "RestartFailed" || !strings.Contains(describeRun(s), "no such file") {
+		t.Errorf("the run ended as %s: %s", s.Status, describeRun(s))
 	}
 	if got := h.info(); got.Version != "1.0.0" || got.PID != h.pid {
 		t.Errorf("%+v serves, pid was %d", got, h.pid)
@@ -332,7 +332,7 @@ func TestExecFails(t *testing.T) {
 
 // call sends requests continuously, each on a new connection. The returned function stops them, checks that all
 // succeeded, and returns their number.
-func (h *hosted) call() func() int {
+func (h *deployment) call() func() int {
 	stop, stopped := make(chan struct{}), make(chan int)
 	go func() {
 		n := 0

@@ -11,12 +11,12 @@ import (
 	"time"
 )
 
-// glance is the monitor's polling interval.
-const glance = 8 * time.Millisecond
+// monitorInterval is the monitor's polling interval.
+const monitorInterval = 8 * time.Millisecond
 
 // A monitor observes the processes and files of a fleet from outside. A member counts as up while it holds the lock on
 // its raft log, which Stop releases and the next binary takes. /proc shows which binary is running.
-type eye struct {
+type monitor struct {
 	f      *fleet
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -41,11 +41,11 @@ type seen struct {
 
 // ran is the state of a member's binaries at the previous poll.
 type ran struct {
-	pid     int
-	program string    // identity of the running file
-	last    time.Time // when that was seen last
-	file    string    // identity of the file at the path
-	mode    fs.FileMode
+	pid    int
+	binary string    // identity of the running file
+	last   time.Time // when that was seen last
+	file   string    // identity of the file at the path
+	mode   fs.FileMode
 }
 
 // An exit records that a member released its log, although the test had not disturbed it.
@@ -60,7 +60,7 @@ type exit struct {
 type execed struct {
 	member   string
 	last, at time.Time
-	program  string // digest
+	binary   string // digest
 }
 
 // A sighting is one info response of a member.
@@ -70,15 +70,15 @@ type sighting struct {
 	nodeInfo
 }
 
-func newEye(f *fleet) *eye {
+func newMonitor(f *fleet) *monitor {
 	ctx, cancel := context.WithCancel(context.Background())
-	e := &eye{f: f, ctx: ctx, cancel: cancel, seen: map[string]*seen{}, known: map[string]string{}}
-	for _, look := range []func(){e.look, e.lookAtPrograms()} {
+	e := &monitor{f: f, ctx: ctx, cancel: cancel, seen: map[string]*seen{}, known: map[string]string{}}
+	for _, look := range []func(){e.look, e.pollBinaries()} {
 		e.done.Go(func() {
 			for ctx.Err() == nil {
 				look()
 				select {
-				case <-time.After(glance):
+				case <-time.After(monitorInterval):
 				case <-ctx.Done():
 				}
 			}
@@ -90,10 +90,10 @@ func newEye(f *fleet) *eye {
 	return e
 }
 
-func (e *eye) end() { e.cancel(); e.done.Wait() }
+func (e *monitor) end() { e.cancel(); e.done.Wait() }
 
 // listen polls a member's info continuously.
-func (e *eye) listen(b *box) {
+func (e *monitor) listen(b *box) {
 	e.done.Go(func() {
 		for e.ctx.Err() == nil {
 			sent := time.Now()
@@ -113,8 +113,8 @@ func (e *eye) listen(b *box) {
 	})
 }
 
-// lookAtPrograms checks the binaries separately from the locks, because reading them is slow.
-func (e *eye) lookAtPrograms() func() {
+// pollBinaries checks the binaries separately from the locks, because reading them is slow.
+func (e *monitor) pollBinaries() func() {
 	all := map[string]*ran{}
 	return func() {
 		e.f.mu.Lock()
@@ -132,7 +132,7 @@ func (e *eye) lookAtPrograms() func() {
 	}
 }
 
-func (e *eye) look() {
+func (e *monitor) look() {
 	faults, frozen, pids := map[string]bool{}, map[string]bool{}, map[string]int{} // as of the start of this poll
 	e.f.mu.Lock()
 	boxes := e.f.boxes
@@ -196,13 +196,13 @@ func (e *eye) look() {
 }
 
 // lookAt compares a member's installed and running binaries with those at the previous poll.
-func (e *eye) lookAt(b *box, pid int, s *ran) {
-	info, err := os.Stat(b.program)
+func (e *monitor) lookAt(b *box, pid int, s *ran) {
+	info, err := os.Stat(b.binary)
 	switch {
 	case err != nil:
 		e.f.problem("%s: no program at its path: %v", b.id, err)
 	case fileID(info) != s.file:
-		d, info, err := e.digest(b.program)
+		d, info, err := e.digest(b.binary)
 		switch {
 		case err != nil:
 			e.f.problem("%s: read the program: %v", b.id, err)
@@ -226,7 +226,7 @@ func (e *eye) lookAt(b *box, pid int, s *ran) {
 	switch {
 	case err != nil:
 		return // the process is exiting
-	case fileID(info) == s.program && pid == s.pid:
+	case fileID(info) == s.binary && pid == s.pid:
 		s.last = at
 		return
 	}
@@ -243,5 +243,5 @@ func (e *eye) lookAt(b *box, pid int, s *ran) {
 		e.f.problem("%s runs neither of the two programs, but %s", b.id, d)
 	}
 	e.f.logf("eye: %s runs %s", b.id, e.f.versionOf(d))
-	s.pid, s.program, s.last = pid, fileID(info), time.Now()
+	s.pid, s.binary, s.last = pid, fileID(info), time.Now()
 }

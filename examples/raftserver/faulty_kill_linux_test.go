@@ -7,15 +7,15 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
 // guardKilled kills the new binary during its rollback. The next process must complete the rollback.
 func (f *fleet) guardKilled() {
-	l, was := f.steady(), f.look()
-	f.way = spoil.NeverReady
+	l, was := f.steady(), f.infos()
+	f.way = faults.NeverReady
 	f.stage()
 	id := f.begins(f.client().Run(f.t.Context(), startPlainly))
 	s := f.record.await(f.t, "somebody rejoins", func(s upgrade.Status) bool { return rejoins(s) != "" })
@@ -26,7 +26,7 @@ func (f *fleet) guardKilled() {
 		}
 	}
 	b.crash()
-	f.isBack(l, was, f.ended(id), `is not ready: .*it is never ready, 20s after its start`)
+	f.checkRolledBack(l, was, f.ended(id), `is not ready: .*it is never ready, 20s after its start`)
 	if b.starts == 0 {
 		f.problem("%s was not started again", b.id)
 		f.judge()
@@ -56,15 +56,15 @@ func (b *box) journalPhase() string {
 // the watchdog rolls it back.
 func died(state string) func(*fleet) {
 	return func(f *fleet) {
-		l, was := f.steady(), f.look()
-		f.way = spoil.Good
+		l, was := f.steady(), f.infos()
+		f.way = faults.None
 		f.stage()
-		trap := f.warden.inState(state, 0)
+		trap := f.breakpoints.inState(state, 0)
 		id := f.begins(f.client().Run(f.t.Context(), startPlainly))
 		held := f.await(trap)
 		f.box(held.whom).crash()
 		held.release()
-		f.isBack(l, was, f.ended(id), `died before it (became ready|was confirmed)`)
+		f.checkRolledBack(l, was, f.ended(id), `died before it (became ready|was confirmed)`)
 	}
 }
 
@@ -74,9 +74,9 @@ func killedAround(g *group) {
 	for _, state := range []string{"swapped", "rejoining", "accepted", "done"} {
 		g.run(state, func(f *fleet) {
 			l := f.steady()
-			f.way = spoil.Good
+			f.way = faults.None
 			f.stage()
-			trap := f.warden.inState(state, 0)
+			trap := f.breakpoints.inState(state, 0)
 			f.start()
 			held := f.await(trap)
 			f.box(held.whom).crash()
@@ -84,19 +84,19 @@ func killedAround(g *group) {
 			f.finished(l)
 		})
 	}
-	g.run("Retry", (*fleet).putBackAndRetry)
+	g.run("Retry", (*fleet).rollBackAndRetry)
 	g.run("Rollback", (*fleet).rollsBack)
 }
 
-// putBackAndRetry kills the second member until it rolls back, after the first is done. A retry upgrades only the
+// rollBackAndRetry kills the second member until it rolls back, after the first is done. A retry upgrades only the
 // remaining members.
-func (f *fleet) putBackAndRetry() {
-	l, was := f.steady(), f.look()
-	f.way = spoil.Good
+func (f *fleet) rollBackAndRetry() {
+	l, was := f.steady(), f.infos()
+	f.way = faults.None
 	f.stage()
 	killed := ""
 	for i := range 3 {
-		trap := f.warden.trap(func(p point, n int) bool {
+		trap := f.breakpoints.trap(func(p point, n int) bool {
 			if i == 0 {
 				return p.what == "ready" && n == 1
 			}
@@ -123,7 +123,7 @@ func (f *fleet) putBackAndRetry() {
 		f.judge()
 	}
 	b.answers()
-	done := f.look()
+	done := f.infos()
 	f.box(first).version = f.next
 	f.runs()
 	for id := range was {
@@ -131,12 +131,12 @@ func (f *fleet) putBackAndRetry() {
 			f.problem("%s was touched", id)
 		}
 	}
-	f.warden.begin()
-	f.warden.had(first)
+	f.breakpoints.begin()
+	f.breakpoints.had(first)
 	id := f.begins(f.client().Retry(f.t.Context(), retrying("failed-before")))
 	f.ended(id)
 	f.finished(l)
-	if now := f.look()[first]; now.Boot != done[first].Boot {
+	if now := f.infos()[first]; now.Boot != done[first].Boot {
 		f.problem("%s was done, and had another turn", first)
 		f.judge()
 	}
@@ -145,7 +145,7 @@ func (f *fleet) putBackAndRetry() {
 // rollsBack rolls back a finished run on all members.
 func (f *fleet) rollsBack() {
 	l := f.steady()
-	f.way = spoil.Good
+	f.way = faults.None
 	f.stage()
 	old := map[string]int{}
 	for _, b := range f.boxes {
@@ -155,7 +155,7 @@ func (f *fleet) rollsBack() {
 	if s := f.ended(id); s.Status != string(tracking.Finished) {
 		f.t.Fatalf("the run ends %s: %v\n%s", s.Status, *s.FinalState, f.story())
 	}
-	f.warden.begin()
+	f.breakpoints.begin()
 	back := f.begins(f.client().Rollback(f.t.Context(), upgrade.RollbackOptions{}))
 	s := f.ended(back)
 	if s.Status != string(tracking.Finished) || !strings.Contains(*s.FinalState, "rolled back from "+versionName(f.next)) || s.Run.RollbackOf == nil || *s.Run.RollbackOf != id {
@@ -168,6 +168,6 @@ func (f *fleet) rollsBack() {
 	f.settle(l, s)
 	f.unstage()
 	f.clean()
-	f.noStrangers()
+	f.checkNoStrayProcesses()
 	f.judge()
 }

@@ -9,12 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-func (h *hosted) awaitClosed(c <-chan struct{}) {
+func (h *deployment) awaitClosed(c <-chan struct{}) {
 	h.t.Helper()
 	select {
 	case <-c:
@@ -24,7 +24,7 @@ func (h *hosted) awaitClosed(c <-chan struct{}) {
 }
 
 // pidIn returns the PID in a log line such as "... pid=1".
-func (h *hosted) pidIn(line string) int {
+func (h *deployment) pidIn(line string) int {
 	h.t.Helper()
 	_, rest, _ := strings.Cut(line, "pid=")
 	pid, err := strconv.Atoi(strings.Fields(rest + " ")[0])
@@ -35,9 +35,9 @@ func (h *hosted) pidIn(line string) int {
 }
 
 // begin stages a build of 1.1.0 and starts the run. It returns the index of the next log line.
-func (h *hosted) begin(w spoil.Way) (log int) {
+func (h *deployment) begin(w faults.Kind) (log int) {
 	h.t.Helper()
-	h.upload("system/upgrade/stage", packedAs(h.t, build{version: "1.1.0", spoilt: w}, 2, h.key, nil)).ok(h.t, http.StatusCreated)
+	h.upload("system/upgrade/stage", packedAs(h.t, build{version: "1.1.0", fault: w}, 2, h.key, nil)).ok(h.t, http.StatusCreated)
 	log = h.logged()
 	h.run()
 	return log
@@ -55,44 +55,44 @@ func TestSpoiltKilled(t *testing.T) {
 	type victim struct {
 		name    string
 		method  string
-		spoilt  spoil.Way
+		fault   faults.Kind
 		confirm string
 		why     string
 		ends    string // how the supervised processes exited
-		kill    func(h *hosted, s *supervisor, log int)
+		kill    func(h *deployment, s *supervisor, log int)
 	}
 	for _, c := range some(t, 1, []victim{
-		{"the old one between swap and exec", "exec", spoil.EndsAtOnce, "5m", `exited 2 times`, "[signal: killed exit status 3 exit status 3]", func(h *hosted, s *supervisor, log int) {
+		{"the old one between swap and exec", "exec", faults.ExitsAtOnce, "5m", `exited 2 times`, "[signal: killed exit status 3 exit status 3]", func(h *deployment, s *supervisor, log int) {
 			// tampered with before the run
 		}},
-		{"the old one while the new one starts beside it", "hand-over", spoil.Hangs, "10s", late, "",
-			func(h *hosted, s *supervisor, log int) {
+		{"the old one while the new one starts beside it", "hand-over", faults.Hangs, "10s", late, "",
+			func(h *deployment, s *supervisor, log int) {
 				h.await(log, "spoilt:")
 				killed(h.t, h.pid)
 			}},
-		{"the new one before it is confirmed", "exec", spoil.NeverReady, "5m", `exited 2 times`, "[signal: killed signal: killed]", func(h *hosted, s *supervisor, log int) {
+		{"the new one before it is confirmed", "exec", faults.NeverReady, "5m", `exited 2 times`, "[signal: killed signal: killed]", func(h *deployment, s *supervisor, log int) {
 			for range 2 {
 				log = h.next(log, "serving:")
 				s.signal(os.Kill)
 			}
 		}},
-		{"the new one beside the old one", "hand-over", spoil.NeverReady, "5m", `failed to take over: .*killed`, "", func(h *hosted, s *supervisor, log int) {
+		{"the new one beside the old one", "hand-over", faults.NeverReady, "5m", `failed to take over: .*killed`, "", func(h *deployment, s *supervisor, log int) {
 			killed(h.t, h.pidIn(h.await(log, "serving:")))
 		}},
-		{"the guard before it says so", "exec", spoil.Hangs, "10s", late, "[signal: killed]",
-			func(h *hosted, s *supervisor, log int) {
+		{"the guard before it says so", "exec", faults.Hangs, "10s", late, "[signal: killed]",
+			func(h *deployment, s *supervisor, log int) {
 				h.await(log, "spoilt:")
 				h.tamper(rename, h.beside(".kvd.upgrade.json"))
 			}},
-		{"the guard at the rename", "exec", spoil.Hangs, "10s", late, "[signal: killed]",
-			func(h *hosted, s *supervisor, log int) {
+		{"the guard at the rename", "exec", faults.Hangs, "10s", late, "[signal: killed]",
+			func(h *deployment, s *supervisor, log int) {
 				h.await(log, "spoilt:")
-				h.tamper(rename, h.program)
+				h.tamper(rename, h.binary)
 			}},
-		{"the guard between the rename and the exec", "exec", spoil.Hangs, "10s", late, "[signal: killed]",
-			func(h *hosted, s *supervisor, log int) {
+		{"the guard between the rename and the exec", "exec", faults.Hangs, "10s", late, "[signal: killed]",
+			func(h *deployment, s *supervisor, log int) {
 				h.await(log, "spoilt:")
-				h.tamper("execve:signal=KILL", h.program)
+				h.tamper("execve:signal=KILL", h.binary)
 			}},
 	}) {
 		t.Run(c.name, func(t *testing.T) {
@@ -110,12 +110,12 @@ func TestSpoiltKilled(t *testing.T) {
 			before := h.states()
 			h.put("color", "blue")
 			if strings.Contains(c.name, "swap and exec") {
-				h.tamper("execve:signal=KILL", h.program)
+				h.tamper("execve:signal=KILL", h.binary)
 			}
-			log := h.begin(c.spoilt)
+			log := h.begin(c.fault)
 			c.kill(h, s, log)
 			h.failed(log, c.why)
-			h.back(before)
+			h.checkRestored(before)
 			if got := h.info().Version + " " + h.get("color"); got != "1.0.0 blue" {
 				t.Errorf("in the end: %s", got)
 			}
@@ -130,7 +130,7 @@ func TestSpoiltKilled(t *testing.T) {
 
 // next awaits a line of the log from number from on, and returns the number after
 // it.
-func (h *hosted) next(from int, text string) int {
+func (h *deployment) next(from int, text string) int {
 	h.t.Helper()
 	line := h.await(from, text)
 	h.mu.Lock()
@@ -151,7 +151,7 @@ func TestRetry(t *testing.T) {
 	h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
 	h.args = []string{"--supervised", "--start-limit", "1", "--min-healthy", "10s", "--confirm-timeout", "5m"}
 	s := h.supervise(0)
-	log := h.begin(spoil.Good)
+	log := h.begin(faults.None)
 	h.await(log, "serving:")
 	s.signal(os.Kill)
 	h.failed(log, `1.1.0 exited 1 times within`)
@@ -179,7 +179,7 @@ func TestSupervisorGivesUp(t *testing.T) {
 	h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
 	h.args = []string{"--supervised", "--start-limit", "2", "--confirm-timeout", "5m"}
 	s := h.supervise(1)
-	h.begin(spoil.EndsAtOnce)
+	h.begin(faults.ExitsAtOnce)
 	h.awaitClosed(s.gaveUp)
 	h.serve()
 	h.failed(0, `exited 2 times within`)

@@ -17,7 +17,7 @@ import (
 
 // A powered is a server on a disk of its own, whose power can be cut.
 type powered struct {
-	*hosted
+	*deployment
 	image string
 }
 
@@ -41,8 +41,8 @@ func powerUp(t testing.TB) *powered {
 		hosttest.Needs(t, false, "loop mounts of ext4: "+string(out))
 	}
 	t.Cleanup(func() { unix.Unmount(disk, unix.MNT_DETACH) })
-	p.hosted = install(t, disk, 0, 0)
-	sh(t, "setcap", "cap_net_bind_service+ep", p.program)
+	p.deployment = install(t, disk, 0, 0)
+	sh(t, "setcap", "cap_net_bind_service+ep", p.binary)
 	sh(t, "sync", "-f", disk)
 	return p
 }
@@ -70,10 +70,10 @@ func (p *powered) cut() {
 	p.remove()
 	p.image = image
 	sh(p.t, "mount", "-o", "loop", p.image, p.dir)
-	if got, err := capabilities.Text(p.program); err != nil || got != "cap_net_bind_service=ep" {
+	if got, err := capabilities.Text(p.binary); err != nil || got != "cap_net_bind_service=ep" {
 		p.t.Errorf("capabilities of the program after the cut: %q, %v", got, err)
 	}
-	if got := stateOf(p.t, p.program).Mode; got != 0o755 {
+	if got := stateOf(p.t, p.binary).Mode; got != 0o755 {
 		p.t.Errorf("mode of the program after the cut: %v", got)
 	}
 }

@@ -35,19 +35,19 @@ func systemUser(t testing.TB) (name string, uid, gid int) {
 }
 
 // asUser makes the server run as its user, with rules mounted privately in place of /etc/sudoers.d.
-func (h *hosted) asUser(rules string) {
+func (h *deployment) asUser(rules string) {
 	h.with = []string{"unshare", "--mount", "--propagation", "private", "sh", "-c",
 		`mount --bind "$1" /etc/sudoers.d && shift && exec "$@"`, "-", rules}
 	h.with = append(h.with, h.become()...)
 }
 
 // become returns the command prefix that switches from root to the server's user.
-func (h *hosted) become() []string {
+func (h *deployment) become() []string {
 	return []string{"setpriv", "--reuid", strconv.Itoa(h.uid), "--regid", strconv.Itoa(h.gid), "--clear-groups"}
 }
 
 // inside returns a command that runs in the server's mount namespace.
-func (h *hosted) inside(words ...string) *exec.Cmd {
+func (h *deployment) inside(words ...string) *exec.Cmd {
 	return exec.Command("nsenter", append([]string{"--target", strconv.Itoa(h.pid), "--mount"}, words...)...)
 }
 
@@ -72,15 +72,15 @@ func TestCapabilitiesBySudo(t *testing.T) {
 					}
 				}
 			}
-			if err := os.Chmod(h.program, 0o750|0o005); err != nil {
+			if err := os.Chmod(h.binary, 0o750|0o005); err != nil {
 				t.Fatal(err)
 			}
-			sh(t, "setcap", "cap_net_bind_service+ep", h.program)
+			sh(t, "setcap", "cap_net_bind_service+ep", h.binary)
 			rules := t.TempDir()
 			h.asUser(rules)
 			h.args = []string{"--listen", h.lowPort()}
 			h.serve()
-			before, files := stateOf(t, h.program), h.states()
+			before, files := stateOf(t, h.binary), h.states()
 			archive := packed(t, "1.1.0", 2, h.key, nil)
 
 			c := failedCheck(t, h.check().Checks, "capability-method")
@@ -136,11 +136,11 @@ func TestCapabilitiesBySudo(t *testing.T) {
 			if got := h.info(); got.PID != h.pid || h.url != url {
 				t.Errorf("pid %d at %s, was %d at %s", got.PID, h.url, h.pid, url)
 			}
-			after := stateOf(t, h.program)
+			after := stateOf(t, h.binary)
 			if after.Capabilities != before.Capabilities || after.Mode != before.Mode || after.Inode == before.Inode {
 				t.Errorf("was %+v, is %+v", before, after)
 			}
-			if got := sh(t, "getcap", h.program); got != h.program+" cap_net_bind_service=ep" {
+			if got := sh(t, "getcap", h.binary); got != h.binary+" cap_net_bind_service=ep" {
 				t.Errorf("getcap says %q", got)
 			}
 			kept := stateOf(t, h.beside(".kvd.previous"))
@@ -148,7 +148,7 @@ func TestCapabilitiesBySudo(t *testing.T) {
 				digestOf(t, h.beside(".kvd.previous")) != digestOf(t, filepath.Join(built(t, "1.0.0"), "kvd")) {
 				t.Errorf("kept %+v of %+v", kept, before)
 			}
-			words := said(s)
+			words := describeRun(s)
 			if owner == uid {
 				if kept.Inode != before.Inode || after.UID != before.UID || after.GID != before.GID {
 					t.Errorf("was %+v, is %+v, kept %+v", before, after, kept)
@@ -169,7 +169,7 @@ func TestCapabilitiesBySudo(t *testing.T) {
 }
 
 // unchanged fails the test if any file next to the binary has changed.
-func (h *hosted) unchanged(want map[string]fileState) {
+func (h *deployment) unchanged(want map[string]fileState) {
 	h.t.Helper()
 	got := h.states()
 	for name, state := range want {
@@ -187,20 +187,20 @@ func TestCapabilitiesByRoot(t *testing.T) {
 	t.Parallel()
 	needsRoot(t, "setcap")
 	h := install(t, t.TempDir(), 0, 0)
-	if err := os.Chown(h.program, 12345, 23456); err != nil {
+	if err := os.Chown(h.binary, 12345, 23456); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Chmod(h.program, 0o751); err != nil {
+	if err := os.Chmod(h.binary, 0o751); err != nil {
 		t.Fatal(err)
 	}
-	sh(t, "setcap", "cap_net_bind_service,cap_net_raw+ep", h.program)
-	before := stateOf(t, h.program)
+	sh(t, "setcap", "cap_net_bind_service,cap_net_raw+ep", h.binary)
+	before := stateOf(t, h.binary)
 	h.env = []string{"PATH=/nonexistent"}
 	h.serve()
 	h.stage()
 	h.run()
 	h.finished()
-	after := stateOf(t, h.program)
+	after := stateOf(t, h.binary)
 	if after.Capabilities != before.Capabilities || after.Mode != before.Mode || after.UID != before.UID || after.GID != before.GID {
 		t.Errorf("was %+v, is %+v", before, after)
 	}

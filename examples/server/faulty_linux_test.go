@@ -10,14 +10,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// A way describes a faulty release and its expected symptoms.
-type way struct {
-	spoilt spoil.Way
+// A faultCase describes a faulty release and its expected symptoms.
+type faultCase struct {
+	fault  faults.Kind
 	format string // data format of the new version; 1 if ""
 	flags  []string
 	ends   []int  // exit status of each counted start; none if the guard stops it
@@ -32,36 +32,38 @@ const (
 	poor  = `runs without cap_net_bind_service,cap_net_raw,cap_setfcap, which the previous binary had`
 )
 
-// ways are the rows of the matrix. Timeouts are short where they should expire, and long elsewhere.
-var ways = []way{
-	{spoilt: spoil.EndsBeforeBoot, ends: []int{3, 3}, unused: true},
-	{spoilt: spoil.EndsAtOnce, ends: []int{3, 3}, unused: true},
-	{spoilt: spoil.Hangs, why: late, unused: true},
-	{spoilt: spoil.OtherVersion, why: lies, unused: true},
-	{spoilt: spoil.NoCapabilities, why: poor, unused: true},
-	{spoilt: spoil.Corrupts, format: "2", ends: []int{3, 1}, unused: true},
-	{spoilt: spoil.CorruptsHangs, format: "2", why: late, unused: true},
-	{spoilt: spoil.Corrupts, ends: []int{3, 1}, unused: true},
-	{spoilt: spoil.CorruptsHangs, why: late, unused: true},
-	{spoilt: spoil.Start, ends: []int{1, 1}},
-	{spoilt: spoil.EndsLate, ends: []int{3, 3}, flags: []string{"--min-healthy", "10s"}},
-	{spoilt: spoil.NeverReady, why: never, flags: []string{"--confirm-timeout", "10s"}}, // to get that far
-	{spoilt: spoil.Flaps, why: never + `|did not stay healthy for 1s`, flags: []string{"--confirm-timeout", "10s", "--min-healthy", "1s"}},
+// faultCases are the rows of the matrix. Timeouts are short where they should expire, and long elsewhere.
+var faultCases = []faultCase{
+	{fault: faults.ExitsBeforeBoot, ends: []int{3, 3}, unused: true},
+	{fault: faults.ExitsAtOnce, ends: []int{3, 3}, unused: true},
+	{fault: faults.Hangs, why: late, unused: true},
+	{fault: faults.OtherVersion, why: lies, unused: true},
+	{fault: faults.NoCapabilities, why: poor, unused: true},
+	{fault: faults.Corrupts, format: "2", ends: []int{3, 1}, unused: true},
+	{fault: faults.CorruptsHangs, format: "2", why: late, unused: true},
+	{fault: faults.Corrupts, ends: []int{3, 1}, unused: true},
+	{fault: faults.CorruptsHangs, why: late, unused: true},
+	{fault: faults.Start, ends: []int{1, 1}},
+	{fault: faults.ExitsLate, ends: []int{3, 3}, flags: []string{"--min-healthy", "10s"}},
+	{fault: faults.NeverReady, why: never, flags: []string{"--confirm-timeout", "10s"}}, // to get that far
+	{fault: faults.Flaps, why: never + `|did not stay healthy for 1s`, flags: []string{"--confirm-timeout", "10s", "--min-healthy", "1s"}},
 }
 
 // name returns the name of the case's subtests.
-func (w way) name() string {
+func (w faultCase) name() string {
 	if w.format != "" {
-		return string(w.spoilt) + " format " + w.format
+		return string(w.fault) + " format " + w.format
 	}
-	return string(w.spoilt)
+	return string(w.fault)
 }
 
-// spoils reports whether the fault corrupts the data.
-func (w way) spoils() bool { return w.spoilt == spoil.Corrupts || w.spoilt == spoil.CorruptsHangs }
+// corruptsData reports whether the fault corrupts the data.
+func (w faultCase) corruptsData() bool {
+	return w.fault == faults.Corrupts || w.fault == faults.CorruptsHangs
+}
 
 // reason returns the expected reason for the rollback under a restart method.
-func (w way) reason(method string) string {
+func (w faultCase) reason(method string) string {
 	switch {
 	case w.ends == nil:
 		return w.why
@@ -72,7 +74,7 @@ func (w way) reason(method string) string {
 }
 
 // arguments returns the server's flags for this case.
-func (w way) arguments() []string {
+func (w faultCase) arguments() []string {
 	args := []string{"--start-limit", "2", "--start-time", "1m", "--confirm-timeout", "10s"}
 	if w.why != late {
 		args = append(args, "--confirm-timeout", "5m") // it dies or is rejected before, unless its flags set a limit
@@ -89,11 +91,11 @@ func TestSpoilt(t *testing.T) {
 	t.Parallel()
 	needsRoot(t, "setcap")
 	type cell struct {
-		way
+		faultCase
 		method string
 	}
 	var cells []cell
-	for _, w := range ways {
+	for _, w := range faultCases {
 		for _, method := range []string{"exec", "hand-over", "exit"} {
 			cells = append(cells, cell{w, method})
 		}
@@ -101,14 +103,14 @@ func TestSpoilt(t *testing.T) {
 	for _, c := range some(t, 3, cells) {
 		t.Run(c.name()+" "+c.method, func(t *testing.T) {
 			t.Parallel()
-			c.by(t, c.method)
+			c.run(t, c.method)
 		})
 	}
 }
 
-// by runs the case with one restart method.
-func (w way) by(t *testing.T, method string) {
-	h := dressed(t, w.spoilt)
+// run runs the case with one restart method.
+func (w faultCase) run(t *testing.T, method string) {
+	h := installWithAttributes(t, w.fault)
 	h.env = h.marked()
 	h.args = append(w.arguments(), "--restart", method)
 	var s *supervisor
@@ -120,16 +122,16 @@ func (w way) by(t *testing.T, method string) {
 	}
 	before, pid := h.states(), h.pid
 	h.put("color", "blue")
-	h.upload("system/upgrade/stage", packedAs(t, build{"1.1.0", w.spoilt, w.format}, 2, h.key, nil)).ok(t, http.StatusCreated)
-	log, clients := h.logged(), h.knock()
+	h.upload("system/upgrade/stage", packedAs(t, build{"1.1.0", w.fault, w.format}, 2, h.key, nil)).ok(t, http.StatusCreated)
+	log, clients := h.logged(), h.startRequests()
 	h.run()
 	end := h.failed(log, w.reason(method))
 	counted := clients()
 	if end.Run.StartedBy == "" || end.Run.FailedMember == nil || *end.Run.FailedMember != "kvd" {
 		t.Errorf("who: %+v", end.Run)
 	}
-	aside := h.aside(log, w.spoils())
-	h.back(before, aside...)
+	aside := h.aside(log, w.corruptsData())
+	h.checkRestored(before, aside...)
 	if got := h.info(); got.Version != "1.0.0" || method != "exit" && (s == nil || w.ends == nil) && got.PID != pid {
 		t.Errorf("%+v serves; pid was %d", got, pid)
 	}
@@ -153,30 +155,30 @@ func (w way) by(t *testing.T, method string) {
 			t.Errorf("the processes ended with %q, want %q", got, want)
 		}
 	}
-	h.upload("system/upgrade/stage", packedAs(t, build{"1.1.0", w.spoilt, w.format}, 2, h.key, nil)).ok(t, http.StatusCreated)
+	h.upload("system/upgrade/stage", packedAs(t, build{"1.1.0", w.fault, w.format}, 2, h.key, nil)).ok(t, http.StatusCreated)
 	again := h.do(http.MethodPost, "system/upgrade/run", nil)
 	if e := again.refused(t, http.StatusConflict, "PrerequisiteFailed"); !strings.Contains(strings.Join(e.Messages, " "), "failed-before") {
 		t.Errorf("the program that failed is refused with %q", e.Messages)
 	}
 }
 
-// dressed installs a server whose binary has attributes that must be preserved. It runs as root, or as an ordinary user
+// installWithAttributes installs a server whose binary has attributes that must be preserved. It runs as root, or as an ordinary user
 // if the fault concerns file capabilities.
-func dressed(t testing.TB, w spoil.Way) *hosted {
+func installWithAttributes(t testing.TB, w faults.Kind) *deployment {
 	t.Helper()
-	if w != spoil.NoCapabilities {
+	if w != faults.NoCapabilities {
 		h := install(t, t.TempDir(), 0, 0)
-		dress(t, h.program)
+		setAttributes(t, h.binary)
 		return h
 	}
 	h := install(t, openDir(t), 12345, 23456)
-	dress(t, h.program)
-	sh(t, "setcap", "cap_net_bind_service,cap_net_raw,cap_setfcap+ep", h.program)
+	setAttributes(t, h.binary)
+	sh(t, "setcap", "cap_net_bind_service,cap_net_raw,cap_setfcap+ep", h.binary)
 	return h
 }
 
-// dress gives a binary attributes that an upgrade must preserve.
-func dress(t testing.TB, path string) {
+// setAttributes gives a binary attributes that an upgrade must preserve.
+func setAttributes(t testing.TB, path string) {
 	t.Helper()
 	if err := os.Chown(path, 12345, 23456); err != nil {
 		t.Fatal(err)
@@ -188,12 +190,12 @@ func dress(t testing.TB, path string) {
 }
 
 // failed waits until the run has failed, checks that the reason matches why, and returns the status.
-func (h *hosted) failed(log int, why string) upgrade.Status {
+func (h *deployment) failed(log int, why string) upgrade.Status {
 	h.t.Helper()
 	h.await(log, "member.put-back: ")
 	s := h.outcome()
 	if s.Status != "failed" || s.Run.Reason == nil || *s.Run.Reason != "PutBack" {
-		h.t.Fatalf("the run ended as %s: %s", s.Status, said(s))
+		h.t.Fatalf("the run ended as %s: %s", s.Status, describeRun(s))
 	}
 	if !regexp.MustCompile(why).MatchString(*s.FinalState) {
 		h.t.Errorf("the reason is %q, want %q", *s.FinalState, why)
@@ -201,8 +203,8 @@ func (h *hosted) failed(log int, why string) upgrade.Status {
 	return s
 }
 
-// back checks that the binaries are unchanged, and that the upgrade has left nothing but the data that was set aside.
-func (h *hosted) back(before map[string]fileState, aside ...string) {
+// checkRestored checks that the binaries are unchanged, and that the upgrade has left nothing but the data that was set aside.
+func (h *deployment) checkRestored(before map[string]fileState, aside ...string) {
 	h.t.Helper()
 	h.holds("1.0.0")
 	h.tidy()
@@ -229,12 +231,12 @@ func (h *hosted) back(before map[string]fileState, aside ...string) {
 	}
 }
 
-func (h *hosted) put(key, value string) {
+func (h *deployment) put(key, value string) {
 	h.t.Helper()
 	h.do(http.MethodPut, "kv/"+key, bytes.NewBufferString(value)).ok(h.t, http.StatusOK)
 }
 
-func (h *hosted) get(key string) string {
+func (h *deployment) get(key string) string {
 	h.t.Helper()
 	var v struct{ Value string }
 	h.do(http.MethodGet, "kv/"+key, nil).ok(h.t, http.StatusOK).into(h.t, &v)

@@ -18,12 +18,12 @@ var startPlainly = upgrade.StartOptions{}
 
 func retrying(skip ...string) upgrade.RetryOptions { return upgrade.RetryOptions{Skip: skip} }
 
-// look returns the info that each member reports.
-func (f *fleet) look() map[string]nodeInfo {
+// infos returns the info that each member reports.
+func (f *fleet) infos() map[string]nodeInfo {
 	f.t.Helper()
 	all := map[string]nodeInfo{}
 	for _, b := range f.boxes {
-		f.must(f.again(func(ctx context.Context) error {
+		f.must(f.retry(func(ctx context.Context) error {
 			i, err := b.info(ctx, b.fresh)
 			all[b.id] = i
 			return err
@@ -35,7 +35,7 @@ func (f *fleet) look() map[string]nodeInfo {
 // untouched checks that all members except one still have their original process and binary.
 func (f *fleet) untouched(was map[string]nodeInfo, but *box) {
 	f.t.Helper()
-	for id, now := range f.look() {
+	for id, now := range f.infos() {
 		if w := was[id]; (but == nil || id != but.id) && (now.PID != w.PID || now.Boot != w.Boot || now.Version != w.Version) {
 			f.problem("%s was touched: it was pid %d boot %s version %s, and is pid %d boot %s version %s", id, w.PID, w.Boot, w.Version, now.PID, now.Boot, now.Version)
 		}
@@ -95,8 +95,8 @@ func (f *fleet) failedWith(s upgrade.Status, reason, why string) *box {
 	return b
 }
 
-// isBack makes the final checks of a scenario in which a member rolled back.
-func (f *fleet) isBack(l *load, was map[string]nodeInfo, s upgrade.Status, why string) {
+// checkRolledBack makes the final checks of a scenario in which a member rolled back.
+func (f *fleet) checkRolledBack(l *load, was map[string]nodeInfo, s upgrade.Status, why string) {
 	f.t.Helper()
 	b := f.failedWith(s, "PutBack", why)
 	all := []string{}
@@ -125,14 +125,14 @@ func (f *fleet) inPlace(l *load, was map[string]nodeInfo, s upgrade.Status, b *b
 	l.mu.Unlock()
 	f.unstage()
 	f.clean()
-	f.noStrangers()
+	f.checkNoStrayProcesses()
 	f.allow(false)
 	f.runs()
 	f.judge()
 }
 
-// noStrangers checks that no process other than the members runs their binaries.
-func (f *fleet) noStrangers() {
+// checkNoStrayProcesses checks that no process other than the members runs their binaries.
+func (f *fleet) checkNoStrayProcesses() {
 	f.t.Helper()
 	for limit := time.Now().Add(20 * time.Second); ; time.Sleep(20 * time.Millisecond) {
 		pids := map[string]bool{}

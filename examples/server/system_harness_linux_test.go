@@ -21,8 +21,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-// A hosted is a kvd that is installed as an administrator would, and that tests can kill and restart.
-type hosted struct {
+// A deployment is a kvd that is installed as an administrator would, and that tests can kill and restart.
+type deployment struct {
 	*kvd
 	uid  int // user ID of the server
 	gid  int
@@ -35,10 +35,10 @@ type hosted struct {
 }
 
 // install installs version 1.0.0 in dir/installed and creates a data directory, both owned by uid and gid.
-func install(t testing.TB, dir string, uid, gid int) *hosted {
+func install(t testing.TB, dir string, uid, gid int) *deployment {
 	t.Helper()
-	h := &hosted{uid: uid, gid: gid, addr: freeAddress(t), kvd: &kvd{
-		t: t, dir: dir, program: filepath.Join(dir, "installed", "kvd"), data: filepath.Join(dir, "data"),
+	h := &deployment{uid: uid, gid: gid, addr: freeAddress(t), kvd: &kvd{
+		t: t, dir: dir, binary: filepath.Join(dir, "installed", "kvd"), data: filepath.Join(dir, "data"),
 		key: builds.key, http: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}},
 		more: make(chan struct{}),
 	}}
@@ -51,7 +51,7 @@ func install(t testing.TB, dir string, uid, gid int) *hosted {
 	if err := os.Mkdir(h.data, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	for _, path := range []string{h.data, h.program, h.beside("kvctl"), filepath.Dir(h.program)} {
+	for _, path := range []string{h.data, h.binary, h.beside("kvctl"), filepath.Dir(h.binary)} {
 		if err := os.Lchown(path, uid, gid); err != nil {
 			t.Fatal(err)
 		}
@@ -59,12 +59,12 @@ func install(t testing.TB, dir string, uid, gid int) *hosted {
 	return h
 }
 
-func (h *hosted) pub() string { return filepath.Join(h.dir, "release.pub") }
+func (h *deployment) pub() string { return filepath.Join(h.dir, "release.pub") }
 
-func (h *hosted) beside(name string) string { return filepath.Join(filepath.Dir(h.program), name) }
+func (h *deployment) beside(name string) string { return filepath.Join(filepath.Dir(h.binary), name) }
 
 // serve starts the installed binary, as a supervisor would, and waits until it serves.
-func (h *hosted) serve() {
+func (h *deployment) serve() {
 	h.t.Helper()
 	h.cmd = h.command()
 	h.ended = make(chan struct{})
@@ -75,8 +75,8 @@ func (h *hosted) serve() {
 }
 
 // command returns a command that starts the installed binary.
-func (h *hosted) command() *exec.Cmd {
-	line := slices.Concat(h.with, []string{h.program, "serve", "--data", h.data, "--upgrade-key", h.pub(),
+func (h *deployment) command() *exec.Cmd {
+	line := slices.Concat(h.with, []string{h.binary, "serve", "--data", h.data, "--upgrade-key", h.pub(),
 		"--min-healthy", "100ms", "--log-level", "debug", "--listen", h.addr}, h.args)
 	cmd := exec.Command(line[0], line[1:]...)
 	cmd.Dir, cmd.Env, cmd.ExtraFiles = h.dir, h.env, h.files
@@ -87,14 +87,14 @@ func (h *hosted) command() *exec.Cmd {
 }
 
 // kill kills the server with SIGKILL.
-func (h *hosted) kill() {
+func (h *deployment) kill() {
 	h.t.Helper()
 	h.cmd.Process.Kill()
 	h.gone()
 }
 
 // gone waits until the process has exited.
-func (h *hosted) gone() {
+func (h *deployment) gone() {
 	h.t.Helper()
 	select {
 	case <-h.ended:
@@ -104,18 +104,18 @@ func (h *hosted) gone() {
 }
 
 // stage uploads version 1.1.0.
-func (h *hosted) stage() {
+func (h *deployment) stage() {
 	h.t.Helper()
 	h.upload("system/upgrade/stage", packed(h.t, "1.1.0", 2, h.key, nil)).ok(h.t, http.StatusCreated)
 }
 
-func (h *hosted) run() {
+func (h *deployment) run() {
 	h.t.Helper()
 	h.do(http.MethodPost, "system/upgrade/run", nil).ok(h.t, http.StatusAccepted)
 }
 
 // outcome returns the status once the run is over. It uses short polls, because a long poll would delay the drain.
-func (h *hosted) outcome() upgrade.Status {
+func (h *deployment) outcome() upgrade.Status {
 	h.t.Helper()
 	ctx, cancel := context.WithTimeout(h.t.Context(), patience)
 	defer cancel()
@@ -130,17 +130,17 @@ func (h *hosted) outcome() upgrade.Status {
 }
 
 // reach returns once the transcript has a line of this type.
-func (h *hosted) reach(kind string) {
+func (h *deployment) reach(kind string) {
 	h.t.Helper()
 	h.await(0, kind+": ")
 }
 
 // finished waits for the end of the run, and checks that 1.1.0 is serving and completely installed.
-func (h *hosted) finished() upgrade.Status {
+func (h *deployment) finished() upgrade.Status {
 	h.t.Helper()
 	s := h.outcome()
 	if s.Status != "finished" {
-		h.t.Fatalf("the run ended as %s: %s", s.Status, said(s))
+		h.t.Fatalf("the run ended as %s: %s", s.Status, describeRun(s))
 	}
 	if got := h.info(); got.Version != "1.1.0" {
 		h.t.Fatalf("%s serves", got.Version)
@@ -149,8 +149,8 @@ func (h *hosted) finished() upgrade.Status {
 	return s
 }
 
-// said formats the final state and the transcript of a run.
-func said(s upgrade.Status) string {
+// describeRun formats the final state and the transcript of a run.
+func describeRun(s upgrade.Status) string {
 	var b strings.Builder
 	if s.FinalState != nil {
 		fmt.Fprintln(&b, *s.FinalState)
@@ -162,7 +162,7 @@ func said(s upgrade.Status) string {
 }
 
 // holds checks that both binaries of version are completely installed.
-func (h *hosted) holds(version string) {
+func (h *deployment) holds(version string) {
 	h.t.Helper()
 	for _, name := range []string{"kvd", "kvctl"} {
 		if digestOf(h.t, h.beside(name)) != digestOf(h.t, filepath.Join(built(h.t, version), name)) {
@@ -172,27 +172,27 @@ func (h *hosted) holds(version string) {
 }
 
 // installedVersion runs the installed binary, which must be complete, and returns the version that it prints.
-func (h *hosted) installedVersion() string {
+func (h *deployment) installedVersion() string {
 	h.t.Helper()
-	out, err := exec.Command(h.program, "version").Output()
+	out, err := exec.Command(h.binary, "version").Output()
 	if err != nil {
 		h.t.Fatalf("what lies at the path does not run: %v", err)
 	}
 	version := strings.TrimSpace(string(out))
-	if digestOf(h.t, h.program) != digestOf(h.t, filepath.Join(built(h.t, version), "kvd")) {
+	if digestOf(h.t, h.binary) != digestOf(h.t, filepath.Join(built(h.t, version), "kvd")) {
 		h.t.Fatalf("what lies at the path is not kvd %s, though it says so", version)
 	}
 	return version
 }
 
 // tidy unstages the release, and fails the test if the upgrade has left anything but the rollback target.
-func (h *hosted) tidy() {
+func (h *deployment) tidy() {
 	h.t.Helper()
 	h.do(http.MethodDelete, "system/upgrade/stage", nil)
 	var left []string
 	for limit := time.Now().Add(patience); ; time.Sleep(5 * time.Millisecond) {
 		left = filesIn(h.t, filepath.Join(h.data, "archives"))
-		for _, name := range namesIn(h.t, filepath.Dir(h.program)) {
+		for _, name := range namesIn(h.t, filepath.Dir(h.binary)) {
 			if !slices.Contains([]string{"kvd", "kvctl", ".kvd.previous", ".kvctl.previous"}, name) {
 				left = append(left, name)
 			}
@@ -233,10 +233,10 @@ func stateOf(t testing.TB, path string) fileState {
 }
 
 // states returns the state of every file next to the binary.
-func (h *hosted) states() map[string]fileState {
+func (h *deployment) states() map[string]fileState {
 	h.t.Helper()
 	m := map[string]fileState{}
-	for _, name := range slices.DeleteFunc(namesIn(h.t, filepath.Dir(h.program)), isNextJournal) {
+	for _, name := range slices.DeleteFunc(namesIn(h.t, filepath.Dir(h.binary)), isNextJournal) {
 		m[name] = stateOf(h.t, h.beside(name))
 	}
 	return m
@@ -276,7 +276,7 @@ func sh(t testing.TB, words ...string) string {
 }
 
 // lowPort returns h.addr with a privileged port.
-func (h *hosted) lowPort() string {
+func (h *deployment) lowPort() string {
 	h.t.Helper()
 	host, _, err := net.SplitHostPort(h.addr)
 	if err != nil {
@@ -301,7 +301,7 @@ func failedCheck(t testing.TB, checks []upgrade.Check, id string) upgrade.Check 
 }
 
 // check asks the server for the prerequisites.
-func (h *hosted) check() upgrade.CheckReport {
+func (h *deployment) check() upgrade.CheckReport {
 	h.t.Helper()
 	r, err := h.client().Check(h.t.Context(), upgrade.CheckOptions{})
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster/raftcluster/raftnode"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/examples/internal/show"
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade"
 )
@@ -21,19 +21,19 @@ const memberTime = "40s"
 // absentFrom adds scenarios in which a member returns or wakes up after the run has failed without it. The member must
 // only clean up its files.
 func absentFrom(g *group) {
-	g.run("killed/prepared", func(f *fleet) { f.comesLate("prepared", (*box).kill, (*box).back) })
+	g.run("killed/prepared", func(f *fleet) { f.comesLate("prepared", (*box).kill, (*box).bringUp) })
 	g.run("frozen/restarting", func(f *fleet) {
-		f.comesLate("restarting", (*box).freeze, func(b *box) { b.thaw(); b.back() })
+		f.comesLate("restarting", (*box).freeze, func(b *box) { b.thaw(); b.bringUp() })
 	})
 	g.run("killed/swapped", (*fleet).comesLateAsNew)
 }
 
 // comesLate takes a member down in the given state of its turn, until the run has ended.
 func (f *fleet) comesLate(state string, leave, back func(*box)) {
-	l, was := f.steady(), f.look()
-	f.way = spoil.Good
+	l, was := f.steady(), f.infos()
+	f.way = faults.None
 	f.stage()
-	trap := f.warden.inState(state, 0)
+	trap := f.breakpoints.inState(state, 0)
 	f.start()
 	held := f.await(trap)
 	b := f.box(held.whom)
@@ -52,9 +52,9 @@ func (f *fleet) comesLate(state string, leave, back func(*box)) {
 // binary after the run has failed, and a retry leaves it unchanged.
 func (f *fleet) comesLateAsNew() {
 	l := f.steady()
-	f.way = spoil.Good
+	f.way = faults.None
 	f.stage()
-	trap := f.warden.inState("swapped", 0)
+	trap := f.breakpoints.inState("swapped", 0)
 	f.start()
 	held := f.await(trap)
 	b := f.box(held.whom)
@@ -62,16 +62,16 @@ func (f *fleet) comesLateAsNew() {
 	held.release()
 	s := f.record.await(f.t, "the run fails", func(s upgrade.Status) bool { return s.Status == string(tracking.Failed) })
 	f.failedWith(s, "MemberTimeout", "was restarting when its timeout of "+memberTime+" expired")
-	b.back()
+	b.bringUp()
 	b.version = f.next
 	f.answers(b, true)
 	f.runs()
-	boot := f.look()[b.id].Boot
-	f.warden.begin()
-	f.warden.had(b.id)
+	boot := f.infos()[b.id].Boot
+	f.breakpoints.begin()
+	f.breakpoints.had(b.id)
 	f.ended(f.begins(f.client().Retry(f.t.Context(), retrying())))
 	f.finished(l)
-	if now := f.look()[b.id]; now.Boot != boot {
+	if now := f.infos()[b.id]; now.Boot != boot {
 		f.problem("%s ran it already, and had another turn", b.id)
 		f.judge()
 	}
@@ -84,13 +84,13 @@ func corrupted(g *group) {
 }
 
 func (f *fleet) corrupts() {
-	l, was := f.steady(), f.look()
-	f.way = spoil.Corrupts
+	l, was := f.steady(), f.infos()
+	f.way = faults.Corrupts
 	f.stage()
 	id := f.begins(f.client().Run(f.t.Context(), startPlainly))
 	s := f.ended(id)
 	b := f.failedWith(s, "MemberTimeout", "was restarting when its timeout of "+memberTime+" expired; it waited because m. is restarting, and does not answer")
-	if d, _, err := f.eye.digest(b.program); err != nil || f.versionOf(d) != versionName(b.version) {
+	if d, _, err := f.monitor.digest(b.binary); err != nil || f.versionOf(d) != versionName(b.version) {
 		f.problem("%s has %s at its path (%v)", b.id, f.versionOf(d), err)
 	}
 	for limit := time.Now().Add(waitLimit); ; time.Sleep(restartPause / 10) {
@@ -122,7 +122,7 @@ func (f *fleet) corrupts() {
 			b.args[i] += ",later"
 		}
 	}
-	b.back()
+	b.bringUp()
 	f.answers(b, true)
 	f.inPlace(l, was, s, b)
 }

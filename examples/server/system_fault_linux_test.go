@@ -79,8 +79,8 @@ func TestFaults(t *testing.T) {
 				}
 				if g.status == http.StatusAccepted {
 					s := h.outcome()
-					if s.Status == "finished" != (c.end == "finished") || s.Status == "failed" && !strings.Contains(said(s), c.end) {
-						t.Errorf("the run ended as %s: %s", s.Status, said(s))
+					if s.Status == "finished" != (c.end == "finished") || s.Status == "failed" && !strings.Contains(describeRun(s), c.end) {
+						t.Errorf("the run ended as %s: %s", s.Status, describeRun(s))
 					}
 				} else {
 					g.refused(t, g.status, "")
@@ -105,7 +105,7 @@ func TestFaults(t *testing.T) {
 				h.finished()
 				h.tidy()
 			}
-			if names := namesIn(t, filepath.Dir(h.program)); !slices.Contains(names, ".kvd.previous") {
+			if names := namesIn(t, filepath.Dir(h.binary)); !slices.Contains(names, ".kvd.previous") {
 				t.Errorf("no way back: %v", names)
 			}
 		})

@@ -18,16 +18,16 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/web"
 )
 
-// enter asks the other members to add this one to the cluster, and retries until one does or ctx is done. It does
+// joinIfNew asks the other members to add this one to the cluster, and retries until one does or ctx is done. It does
 // nothing unless this member is marked "later" and has not joined yet.
-func (s *server) enter(ctx context.Context) {
+func (s *server) joinIfNew(ctx context.Context) {
 	self, _ := s.members.get(s.id)
 	if conf := s.node.Raft().GetConfiguration(); conf.Error() != nil || !self.later || slices.ContainsFunc(conf.Configuration().Servers, func(m raft.Server) bool {
 		return m.ID == raft.ServerID(s.id)
 	}) {
 		return
 	}
-	client := &http.Client{Timeout: patience, Transport: &http.Transport{
+	client := &http.Client{Timeout: leaderTimeout, Transport: &http.Transport{
 		DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: s.tls.RootCAs, MinVersion: tls.VersionTLS12},
 	}}
 	for {
@@ -35,7 +35,7 @@ func (s *server) enter(ctx context.Context) {
 			if m.id == s.id {
 				continue
 			}
-			err := s.askToEnter(ctx, client, m)
+			err := s.requestJoin(ctx, client, m)
 			if err == nil {
 				s.log.Info("joined the cluster", "through", m.id)
 				return
@@ -50,7 +50,7 @@ func (s *server) enter(ctx context.Context) {
 	}
 }
 
-func (s *server) askToEnter(ctx context.Context, client *http.Client, m member) error {
+func (s *server) requestJoin(ctx context.Context, client *http.Client, m member) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, m.url+"/api/v3/members/"+s.id, nil)
 	if err != nil {
 		return err
@@ -100,8 +100,8 @@ type clusterView struct {
 	Apart []string `json:"-"`
 }
 
-// cluster serves the list of members. Without contact to the leader, it serves this member's local view.
-func (a *api) cluster(w http.ResponseWriter, r *http.Request, _ string) {
+// listMembers serves the list of members. Without contact to the leader, it serves this member's local view.
+func (a *api) listMembers(w http.ResponseWriter, r *http.Request, _ string) {
 	ctx, cancel := context.WithTimeout(r.Context(), time.Second)
 	inTouch := a.node.Barrier(ctx) == nil // also waits for a recent membership change to arrive
 	cancel()
@@ -131,14 +131,14 @@ func (a *api) cluster(w http.ResponseWriter, r *http.Request, _ string) {
 	web.Reply(w, http.StatusOK, clusterView{Members: list, By: a.id, InTouch: &inTouch})
 }
 
-// admit adds a voter to the cluster. It must be listed in this server's --member flags.
-func (a *api) admit(w http.ResponseWriter, r *http.Request, _ string) {
+// addMember adds a voter to the cluster. It must be listed in this server's --member flags.
+func (a *api) addMember(w http.ResponseWriter, r *http.Request, _ string) {
 	m, ok := a.members.get(r.PathValue("id"))
 	if !ok {
 		web.Fail(w, r, http.StatusNotFound, "no --member names "+r.PathValue("id")+" here: start this member again with the full list, "+r.PathValue("id")+" in it with ,later")
 		return
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), patience)
+	ctx, cancel := context.WithTimeout(r.Context(), leaderTimeout)
 	defer cancel()
 	if err := a.node.Join(ctx, raft.ServerID(m.id), raft.ServerAddress(m.peer), true); err != nil {
 		web.Fail(w, r, http.StatusServiceUnavailable, err.Error())
@@ -147,15 +147,15 @@ func (a *api) admit(w http.ResponseWriter, r *http.Request, _ string) {
 	web.Reply(w, http.StatusNoContent, nil)
 }
 
-// dismiss removes another member from the cluster, so that a damaged one can rejoin with empty data, or a permanently
+// removeMember removes another member from the cluster, so that a damaged one can rejoin with empty data, or a permanently
 // lost one no longer counts.
-func (a *api) dismiss(w http.ResponseWriter, r *http.Request, _ string) {
+func (a *api) removeMember(w http.ResponseWriter, r *http.Request, _ string) {
 	id := r.PathValue("id")
 	if id == a.id {
 		web.Fail(w, r, http.StatusConflict, "this is "+id+" itself: ask another member to remove it")
 		return
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), patience)
+	ctx, cancel := context.WithTimeout(r.Context(), leaderTimeout)
 	defer cancel()
 	if err := a.node.Remove(ctx, raft.ServerID(id)); err != nil {
 		web.Fail(w, r, http.StatusServiceUnavailable, err.Error())
@@ -164,9 +164,9 @@ func (a *api) dismiss(w http.ResponseWriter, r *http.Request, _ string) {
 	web.Reply(w, http.StatusNoContent, nil)
 }
 
-// mendable adds the commands for restoring a replica from the other members to an error about damaged raft data. It
+// withRepairAdvice adds the commands for restoring a replica from the other members to an error about damaged raft data. It
 // returns other errors unchanged.
-func (s *server) mendable(err error) error {
+func (s *server) withRepairAdvice(err error) error {
 	if !errors.Is(err, raftnode.ErrDamaged) || len(s.members) < 2 {
 		return err
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leaderlast/leaderlast/examples/internal/spoil"
+	"github.com/leaderlast/leaderlast/examples/internal/faults"
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
@@ -19,16 +19,16 @@ func TestSpoiltSlowly(t *testing.T) {
 	}
 	t.Parallel()
 	type slow struct {
-		spoilt spoil.Way
-		asked  bool
+		fault faults.Kind
+		asked bool
 	}
-	for _, c := range some(t, 1, []slow{{spoil.EndsLate, false}, {spoil.NeverReady, true}}) {
-		t.Run(string(c.spoilt), func(t *testing.T) {
+	for _, c := range some(t, 1, []slow{{faults.ExitsLate, false}, {faults.NeverReady, true}}) {
+		t.Run(string(c.fault), func(t *testing.T) {
 			t.Parallel()
 			h := install(t, t.TempDir(), os.Getuid(), os.Getgid())
 			h.args = []string{"--supervised", "--start-time", "1s", "--min-healthy", "4s", "--confirm-timeout", "5s"}
 			s := h.supervise(0)
-			log := h.begin(c.spoilt)
+			log := h.begin(c.fault)
 			from := log
 			for c.asked {
 				line := h.await(log, "serving:")

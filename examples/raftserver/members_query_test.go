@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// sayMembers runs "raftkvd members" with these servers.
-func sayMembers(t *testing.T, servers ...http.HandlerFunc) string {
+// runMembers runs "raftkvd members" with these servers.
+func runMembers(t *testing.T, servers ...http.HandlerFunc) string {
 	t.Helper()
 	token := filepath.Join(t.TempDir(), "token")
 	if err := os.WriteFile(token, []byte("secret"), 0o600); err != nil {
@@ -34,8 +34,8 @@ func sayMembers(t *testing.T, servers ...http.HandlerFunc) string {
 	return out.String()
 }
 
-// saying returns a handler that lists the members m1, m2 and m3. If leads is set, m2 is the leader.
-func saying(by string, leads, inTouch bool, healthy ...string) http.HandlerFunc {
+// membersHandler returns a handler that lists the members m1, m2 and m3. If leads is set, m2 is the leader.
+func membersHandler(by string, leads, inTouch bool, healthy ...string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		list := []map[string]any{}
 		for _, id := range []string{"m1", "m2", "m3"} {
@@ -52,19 +52,19 @@ func saying(by string, leads, inTouch bool, healthy ...string) http.HandlerFunc 
 // A member that has just restarted does not know any member's health. The command must not report members as down for
 // that.
 func TestMembersFromOneThatIsBack(t *testing.T) {
-	back := saying("m1", true, false)
-	if out := sayMembers(t, back, saying("m2", true, true, "m1", "m2", "m3")); strings.Count(out, " up ") != 3 {
+	back := membersHandler("m1", true, false)
+	if out := runMembers(t, back, membersHandler("m2", true, true, "m1", "m2", "m3")); strings.Count(out, " up ") != 3 {
 		t.Errorf("the other one knows better:\n%s", out)
 	}
-	out := sayMembers(t, back, saying("m2", true, true, "m2", "m3"))
+	out := runMembers(t, back, membersHandler("m2", true, true, "m2", "m3"))
 	if strings.Contains(out, "no answer") || !strings.Contains(out, "m1 runs, and is not in touch") {
 		t.Errorf("m1 has answered:\n%s", out)
 	}
-	out = sayMembers(t, back)
+	out = runMembers(t, back)
 	if strings.Count(out, " up ") != 1 || !strings.Contains(out, "m1 is not in touch with the leader yet") {
 		t.Errorf("it does not say that it knows nothing:\n%s", out)
 	}
-	if out := sayMembers(t, saying("m1", false, false), saying("m3", false, false)); strings.Count(out, " up ") != 2 || !strings.Contains(out, "No member leads") {
+	if out := runMembers(t, membersHandler("m1", false, false), membersHandler("m3", false, false)); strings.Count(out, " up ") != 2 || !strings.Contains(out, "No member leads") {
 		t.Errorf("two have answered, and nobody leads:\n%s", out)
 	}
 }
@@ -76,11 +76,11 @@ func TestMembersWhileOneHangs(t *testing.T) {
 		<-r.Context().Done()
 		left.Store(true)
 	}
-	out := sayMembers(t, hangs, func(w http.ResponseWriter, r *http.Request) {
+	out := runMembers(t, hangs, func(w http.ResponseWriter, r *http.Request) {
 		if left.Load() {
 			t.Error("the next one is asked only after the first was given up")
 		}
-		saying("m2", true, true, "m2", "m3")(w, r)
+		membersHandler("m2", true, true, "m2", "m3")(w, r)
 	})
 	if strings.Count(out, " up ") != 2 {
 		t.Errorf("it is not listed who is there:\n%s", out)
