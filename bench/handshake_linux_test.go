@@ -23,7 +23,8 @@ func BenchmarkHandshake(b *testing.B) {
 			defer server.Close()
 			if h2 {
 				server.EnableHTTP2, server.TLS = true, &tls.Config{Certificates: make([]tls.Certificate, 1)}
-				if server.TLS.Certificates[0], err = tls.LoadX509KeyPair(k.cert(), k.certKey()); err != nil {
+				server.TLS.Certificates[0], err = tls.LoadX509KeyPair(k.cert(), k.certKey())
+				if err != nil {
 					b.Fatal(err)
 				}
 				server.StartTLS()

@@ -122,7 +122,8 @@ func (l *load) note(i int, begun time.Time, err error) {
 	l.sent++
 	now := time.Now()
 	if err != nil {
-		if l.failed++; l.first == nil {
+		l.failed++
+		if l.first == nil {
 			l.first, l.firstAt = err, now
 		}
 		return

@@ -108,7 +108,8 @@ func (d *demo) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if d.nodes, err = planNodes(d.Dir, d.addr); err != nil {
+	d.nodes, err = planNodes(d.Dir, d.addr)
+	if err != nil {
 		return err
 	}
 	for _, n := range d.nodes {

@@ -72,7 +72,8 @@ func (d *demo) run(parent context.Context) {
 
 // prepare creates the demo's directory and database.
 func (d *demo) prepare(ctx context.Context) (err error) {
-	if d.Dir, err = os.MkdirTemp("", "shop-demo-"); err != nil {
+	d.Dir, err = os.MkdirTemp("", "shop-demo-")
+	if err != nil {
 		return err
 	}
 	d.sum.Dir, d.Binary, d.Module = d.Dir, filepath.Join(d.Dir, "shop"), "examples/fleet"
@@ -166,7 +167,8 @@ func (d *demo) add(ctx context.Context) (s *server, err error) {
 	if d.fixedMembership() {
 		s.zone = demoZones[len(d.servers)%len(demoZones)]
 	}
-	if s.addr, err = freeAddress(); err != nil {
+	s.addr, err = freeAddress()
+	if err != nil {
 		return nil, err
 	}
 	if err := errors.Join(s.install(d.Binary, filepath.Join(d.Dir, "release.pub")), s.start()); err != nil {
@@ -277,7 +279,8 @@ func (d *demo) clean(interrupted bool) {
 	if err := d.database.close(); err != nil {
 		d.sum.problem("%v", err)
 	}
-	if d.sum.OK = len(d.sum.Problems) == 0; d.sum.OK || interrupted || len(d.servers) == 0 {
+	d.sum.OK = len(d.sum.Problems) == 0
+	if d.sum.OK || interrupted || len(d.servers) == 0 {
 		os.RemoveAll(d.Dir)
 	} else {
 		d.Say("✗", "left for a look: %s", d.Dir)

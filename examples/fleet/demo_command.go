@@ -51,7 +51,8 @@ func demoCommand() *cobra.Command {
 			if d.broken != "" && d.broken != breakStart && d.broken != breakErrors {
 				return fmt.Errorf("--break %s: use %s or %s", d.broken, breakErrors, breakStart)
 			}
-			if d.Out = cmd.OutOrStdout(); d.json {
+			d.Out = cmd.OutOrStdout()
+			if d.json {
 				d.Out = io.Discard
 			}
 			d.run(cmd.Context())

@@ -26,7 +26,8 @@ type database struct {
 // open starts a PostgreSQL unless one is given, and makes the schema. Call close even after an error.
 func (b *database) open(ctx context.Context, given string) (err error) {
 	if given == "" {
-		if b.own, err = localpg.Start(ctx, ""); errors.Is(err, exec.ErrNotFound) {
+		b.own, err = localpg.Start(ctx, "")
+		if errors.Is(err, exec.ErrNotFound) {
 			return errors.New("the demo needs a PostgreSQL, and none is installed: install one (apt-get install postgresql, or " +
 				"brew install postgresql), or name one that runs: --database postgres://USER:PASSWORD@HOST/DATABASE")
 		} else if err != nil {

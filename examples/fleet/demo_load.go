@@ -27,7 +27,8 @@ func startLoad(clients int, pause time.Duration, order func() error) *load {
 			for {
 				err := order()
 				l.mu.Lock()
-				if l.sent++; err != nil {
+				l.sent++
+				if err != nil {
 					l.failed = append(l.failed, err)
 				}
 				l.mu.Unlock()
@@ -98,7 +99,8 @@ func (b *balancer) check(ctx context.Context, s *server) {
 	healthy := s.health(ctx) == nil
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.up = slices.DeleteFunc(b.up, func(other *server) bool { return other == s && !healthy }); healthy && !slices.Contains(b.up, s) {
+	b.up = slices.DeleteFunc(b.up, func(other *server) bool { return other == s && !healthy })
+	if healthy && !slices.Contains(b.up, s) {
 		b.up = append(b.up, s)
 	}
 }

@@ -59,7 +59,8 @@ func (d *demo) verify(ctx context.Context) (err error) {
 		s.FirstFailure = failed[0].Error()
 		s.problem("%d of %d requests failed, first: %s", s.Failed, sent, s.FirstFailure)
 	}
-	if s.Orders, err = d.database.orders(ctx); err != nil {
+	s.Orders, err = d.database.orders(ctx)
+	if err != nil {
 		return err
 	}
 	if s.Orders < answered || answered == 0 {

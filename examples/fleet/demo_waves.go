@@ -65,7 +65,8 @@ func (d *demo) roll(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if d.sum.Analysis = status.Analysis; status.Waves != nil {
+	d.sum.Analysis = status.Analysis
+	if status.Waves != nil {
 		d.sum.Waves = status.Waves.Sizes
 	}
 	if id := status.Run.FailedMember; id != nil {

@@ -69,7 +69,8 @@ func binaryPath(t testing.TB, version string) string {
 		for i := range rolls() + 1 {
 			releases = append(releases, map[string]string{"main.version": nth(i)})
 		}
-		if shared.linked, shared.linkErr = linktest.Link(".", nil, "main.version", "main.spoilt"); shared.linkErr == nil {
+		shared.linked, shared.linkErr = linktest.Link(".", nil, "main.version", "main.spoilt")
+		if shared.linkErr == nil {
 			_, shared.linkErr = shared.linked.Releases(shared.dir, "shop", releases...)
 		}
 		for name, way := range map[string]faults.Kind{"spoilt": faults.Start, "errors": faults.Errors} {

@@ -59,13 +59,15 @@ func rehearse(self *httpserver.Server, db *sql.DB) {
 	self.HealthDelay, self.Restart.LameDuck = r.HealthDelay, r.HealthDelay
 	u := &self.Upgrade
 	u.MemberID, u.MinAvailable, u.MinHealthy, u.ConfirmTimeout = cluster.MemberID(r.ID), r.MinAvailable, r.MinHealthy, r.ConfirmTimeout
-	if self.Feed, u.FeedOptions.Interval = r.Feed, r.Heartbeat; r.Keys[version] != nil {
+	self.Feed, u.FeedOptions.Interval = r.Feed, r.Heartbeat
+	if r.Keys[version] != nil {
 		self.Keys = r.Keys[version]
 	}
 	if r.NewID {
 		u.MemberID += cluster.MemberID("-" + rand.Text()[:6])
 	}
-	if self.API.Page = r.Token != ""; self.API.Page {
+	self.API.Page = r.Token != ""
+	if self.API.Page {
 		self.Admin = func(req *http.Request) error {
 			if subtle.ConstantTimeCompare([]byte(req.Header.Get("Authorization")), []byte("Bearer "+r.Token)) != 1 {
 				return httpapi.ErrUnauthenticated

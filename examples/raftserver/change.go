@@ -36,7 +36,8 @@ func parseChange(b []byte) (c change, err error) {
 	}
 	r := bufio.NewReader(bytes.NewReader(b[1:]))
 	c.op = b[0]
-	if c.key, err = readText(r); err != nil {
+	c.key, err = readText(r)
+	if err != nil {
 		return c, fmt.Errorf("an entry ends within its key: %w", err)
 	}
 	value, err := io.ReadAll(r)

@@ -121,7 +121,8 @@ func (d *demo) validate() error {
 // run runs the demo, except for the final report. It stops all processes before it returns, unless --keep is set and
 // the demo was not interrupted.
 func (d *demo) run(ctx context.Context) (err error) {
-	if d.Dir, err = os.MkdirTemp("", product+"-demo-"); err != nil {
+	d.Dir, err = os.MkdirTemp("", product+"-demo-")
+	if err != nil {
 		return err
 	}
 	d.sum.Dir = d.Dir

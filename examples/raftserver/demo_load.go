@@ -150,7 +150,8 @@ func (h *loadClient) send(ctx context.Context, t *tally, method, path, body stri
 		final := err == nil || errors.As(err, &status) && status.Code < 500 || time.Since(began) > l.limit
 		l.mu.Lock()
 		if err != nil {
-			if t.Errors++; t.First == "" {
+			t.Errors++
+			if t.First == "" {
 				t.First = n.id + ": " + err.Error()
 			}
 		}

@@ -37,7 +37,8 @@ func (d *demo) recordMember(ctx context.Context, n *node, m *memberSummary) (err
 	n.mu.Lock()
 	m.Restarts = n.restarts
 	n.mu.Unlock()
-	if m.DigestAfter, err = show.FileDigest(n.binary); err != nil {
+	m.DigestAfter, err = show.FileDigest(n.binary)
+	if err != nil {
 		return err
 	}
 	// A member that cannot start does not respond.

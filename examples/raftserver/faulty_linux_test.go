@@ -106,7 +106,8 @@ func eachWay(ways []fault, more ...scenario) func(g *group) {
 // faultyRelease upgrades to a faulty release. The cluster must end as it began, except that it remembers the failure.
 func (f *fleet) faultyRelease(s fault) {
 	l, was := f.steady(), f.infos()
-	if f.way = s.way; s.way == faults.NoCapabilities {
+	f.way = s.way
+	if s.way == faults.NoCapabilities {
 		f.grant()
 	}
 	f.stage()

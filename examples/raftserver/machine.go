@@ -38,7 +38,8 @@ func (m *machine) Apply(l *raft.Log) any {
 	if err != nil {
 		return err // the same on every member
 	}
-	if c.value, err = m.inject(c.value); err != nil {
+	c.value, err = m.inject(c.value)
+	if err != nil {
 		return err
 	}
 	m.mu.Lock()

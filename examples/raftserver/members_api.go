@@ -121,7 +121,8 @@ func (a *api) listMembers(w http.ResponseWriter, r *http.Request, _ string) {
 			if string(m.ID) != c.ID {
 				continue
 			}
-			if c.Healthy = m.Healthy; m.Leader {
+			c.Healthy = m.Healthy
+			if m.Leader {
 				c.Role = "leader"
 			}
 			inTouch = inTouch && (m.Healthy || c.ID != a.id)

@@ -65,7 +65,8 @@ func (g *group) start() *fleet {
 	f.d.Dir, f.d.Binary = dir, filepath.Join(dir, product)
 	f.breakpoints = newBreakpointServer(t, dir, size)
 	f.env = []string{holdVariable + "=" + f.breakpoints.socket}
-	if f.key, err = archive.GenerateKey(); err != nil {
+	f.key, err = archive.GenerateKey()
+	if err != nil {
 		t.Fatal(err)
 	}
 	f.must(os.WriteFile(filepath.Join(dir, "release.pub"), []byte(f.key.Public().Text()), 0o600))

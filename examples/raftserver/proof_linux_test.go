@@ -143,7 +143,8 @@ func (g *group) run(name string, scenario func(f *fleet)) {
 		f.begin(t)
 		scenario(f)
 	})
-	if f.t = g.t; !ok {
+	f.t = g.t
+	if !ok {
 		g.f = nil
 	}
 }

@@ -268,7 +268,8 @@ func TestOperating(t *testing.T) {
 	}
 	host, _, _ := net.SplitHostPort(proctest.Listen(t).Addr().String())
 	n := &runbookCluster{T: t, page: string(page), host: host}
-	if n.dir, err = os.MkdirTemp("", "night-"); err != nil {
+	n.dir, err = os.MkdirTemp("", "night-")
+	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { n.end() })

@@ -138,7 +138,8 @@ func serveCommand() *cobra.Command {
 // serve runs the member until ctx is done or it replaces itself.
 func (s *server) serve(ctx context.Context) (err error) {
 	// Only tests and the demo set a fault.
-	if s.faults, err = faults.New(strings.TrimSpace(spoilt), s.log.Error); err != nil {
+	s.faults, err = faults.New(strings.TrimSpace(spoilt), s.log.Error)
+	if err != nil {
 		return err
 	}
 	if err := s.faults.Begin(); err != nil {
@@ -209,7 +210,8 @@ func (s *server) open() (err error) {
 	if err := s.settings(); err != nil {
 		return web.UsageError(err)
 	}
-	if s.dir, err = filepath.Abs(s.dir); err != nil {
+	s.dir, err = filepath.Abs(s.dir)
+	if err != nil {
 		return err
 	}
 	if err := os.MkdirAll(s.dir, 0o700); err != nil {

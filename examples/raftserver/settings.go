@@ -19,7 +19,8 @@ func (s *server) settings() (err error) {
 	if err := s.checkRestart(); err != nil {
 		return err
 	}
-	if s.members, err = parseMembers(s.memberTexts); err != nil {
+	s.members, err = parseMembers(s.memberTexts)
+	if err != nil {
 		return err
 	}
 	self, ok := s.members.get(s.id)
@@ -30,10 +31,12 @@ func (s *server) settings() (err error) {
 	if err := s.checkAddresses(self); err != nil {
 		return err
 	}
-	if s.keys, err = web.Keys(s.keyFiles, s.log); err != nil {
+	s.keys, err = web.Keys(s.keyFiles, s.log)
+	if err != nil {
 		return err
 	}
-	if s.ended, err = s.monitoring.Ended(); err != nil {
+	s.ended, err = s.monitoring.Ended()
+	if err != nil {
 		return err
 	}
 	if len(s.keys) == 0 && !s.allowUnsigned {
@@ -43,7 +46,8 @@ func (s *server) settings() (err error) {
 	if s.ca == "" || s.cert == "" || s.key == "" {
 		return errors.New("members know each other by certificates: --tls-ca, --tls-cert and --tls-key are needed; serve --help says how to make them")
 	}
-	if s.tls, err = raftnode.LoadTLS(s.ca, s.cert, s.key); err != nil {
+	s.tls, err = raftnode.LoadTLS(s.ca, s.cert, s.key)
+	if err != nil {
 		return err
 	}
 	if !signedByCA(s.tls) {

@@ -63,7 +63,8 @@ func (s *server) dataPath() string { return filepath.Join(s.dir, "kv.log") }
 // openData opens the store, and migrates it if it has an older format. Before that, it saves a copy of the data if this
 // binary is on trial, or ensures that the data is readable if it was rolled back to.
 func (s *server) openData(ctx context.Context, started *upgrade.Started) (err error) {
-	if s.format, err = strconv.Atoi(format); err != nil {
+	s.format, err = strconv.Atoi(format)
+	if err != nil {
 		return fmt.Errorf("this version was linked with the format %q: %w", format, err)
 	}
 	s.copies = s.newCopies()

@@ -92,7 +92,8 @@ func demoCommand() *cobra.Command {
 // run runs the demo, except for the final report. It stops the server before it returns, unless --keep is set and the
 // demo was not interrupted.
 func (d *demo) run(ctx context.Context) (err error) {
-	if d.Dir, err = os.MkdirTemp("", "kvd-demo-"); err != nil {
+	d.Dir, err = os.MkdirTemp("", "kvd-demo-")
+	if err != nil {
 		return err
 	}
 	d.sum.Dir = d.Dir
@@ -166,7 +167,8 @@ func (d *demo) start(ctx context.Context, flags ...string) error {
 		"--listen", "127.0.0.1:0", "--upgrade-key", filepath.Join(d.Dir, "release.pub")}, flags...)...)
 	cmd.Dir = d.Dir
 	var err error
-	if d.server, err = show.Start(cmd, filepath.Join(d.Dir, "kvd.log")); err != nil {
+	d.server, err = show.Start(cmd, filepath.Join(d.Dir, "kvd.log"))
+	if err != nil {
 		return err
 	}
 	err = d.server.Await(ctx, 30*time.Second, func(ctx context.Context) error {

@@ -87,7 +87,8 @@ func (l *load) note(err error) {
 	defer l.mu.Unlock()
 	l.sent++
 	if err != nil {
-		if l.failed++; l.first == "" {
+		l.failed++
+		if l.first == "" {
 			l.first = err.Error()
 		}
 		return

@@ -25,7 +25,8 @@ func (d *demo) verify(ctx context.Context) error {
 		return err
 	}
 	d.sum.VersionAfter, d.sum.PIDAfter = info.Version, info.PID
-	if d.sum.DigestAfter, err = show.FileDigest(d.Binary); err != nil {
+	d.sum.DigestAfter, err = show.FileDigest(d.Binary)
+	if err != nil {
 		return err
 	}
 	want, err := show.FileDigest(filepath.Join(d.Dir, "release", "bin", runtime.GOOS, runtime.GOARCH, "kvd"))

@@ -368,7 +368,8 @@ func TestEveryAnswerIsWhole(t *testing.T) {
 				if err == nil && g.status != http.StatusOK {
 					err = fmt.Errorf("status %d", g.status)
 				}
-				if o.err = err; err == nil && (len(o.versions) == 0 || o.versions[len(o.versions)-1] != info.Version) {
+				o.err = err
+				if err == nil && (len(o.versions) == 0 || o.versions[len(o.versions)-1] != info.Version) {
 					o.versions = append(o.versions, info.Version)
 				}
 			}

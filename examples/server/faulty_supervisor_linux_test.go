@@ -150,7 +150,8 @@ func (h *deployment) startRequests() (stop func() requestStats) {
 				last = time.Now()
 				continue
 			}
-			if c.failed++; c.first == "" {
+			c.failed++
+			if c.first == "" {
 				c.first = fmt.Sprintf("%v %d", err, g.status)
 			}
 		}

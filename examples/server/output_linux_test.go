@@ -23,7 +23,8 @@ func (h *deployment) logTo(path string) {
 		err = os.WriteFile(path, nil, 0o600)
 	}
 	tail := exec.CommandContext(h.t.Context(), "tail", "-n", "+1", "-s", "0.05", "-f", path)
-	if tail.Stdout = in; err == nil {
+	tail.Stdout = in
+	if err == nil {
 		err = tail.Start()
 	}
 	if err != nil {

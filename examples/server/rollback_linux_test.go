@@ -58,7 +58,8 @@ func TestRollbackAgain(t *testing.T) {
 				t.Errorf("in the end: %s", got)
 			}
 			now := stateOf(t, h.binary)
-			if before.Changed = now.Changed; now != before { // links were made and removed
+			before.Changed = now.Changed // links were made and removed
+			if now != before {
 				t.Errorf("the program is %+v, was %+v", now, before)
 			}
 			h.holds("1.0.0")

@@ -94,7 +94,8 @@ func serveCommand() *cobra.Command {
 
 // serve runs the server until ctx is done or it replaces itself.
 func (s *server) serve(ctx context.Context) (err error) {
-	if s.faults, err = faults.New(spoilt, s.log.Error); err != nil { // only tests and the demo set a fault
+	s.faults, err = faults.New(spoilt, s.log.Error) // only tests and the demo set a fault
+	if err != nil {
 		return err
 	}
 	if err := s.faults.Begin(); err != nil {
@@ -150,13 +151,16 @@ func (s *server) settings() (err error) {
 	if (s.cert == "") != (s.key == "") {
 		return errors.New("--tls-cert and --tls-key go together")
 	}
-	if s.tls, err = web.Certificate(s.cert, s.key); err != nil {
+	s.tls, err = web.Certificate(s.cert, s.key)
+	if err != nil {
 		return err
 	}
-	if s.keys, err = web.Keys(s.keyFiles, s.log); err != nil {
+	s.keys, err = web.Keys(s.keyFiles, s.log)
+	if err != nil {
 		return err
 	}
-	if s.ended, err = s.monitoring.Ended(); err != nil {
+	s.ended, err = s.monitoring.Ended()
+	if err != nil {
 		return err
 	}
 	if len(s.keys) == 0 && !s.allowUnsigned {
@@ -179,16 +183,19 @@ func (s *server) open(ctx context.Context, started *upgrade.Started) (err error)
 	if err := s.settings(); err != nil {
 		return web.UsageError(err)
 	}
-	if s.dir, err = filepath.Abs(s.dir); err != nil {
+	s.dir, err = filepath.Abs(s.dir)
+	if err != nil {
 		return err
 	}
 	if err := os.MkdirAll(s.dir, 0o700); err != nil {
 		return err
 	}
-	if s.auth, err = web.Open(s.dir); err != nil {
+	s.auth, err = web.Open(s.dir)
+	if err != nil {
 		return err
 	}
-	if s.record, err = tracking.NewFile(filepath.Join(s.dir, "upgrade.json")); err != nil {
+	s.record, err = tracking.NewFile(filepath.Join(s.dir, "upgrade.json"))
+	if err != nil {
 		return err
 	}
 	return s.openData(ctx, started)

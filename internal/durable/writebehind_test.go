@@ -30,7 +30,8 @@ func (d *modelDisk) Sync() error {
 	n := d.dirty.Swap(0)
 	time.Sleep(d.stall + d.latency + d.perMiB*time.Duration(n)>>20)
 	d.stall, d.largest = 0, max(d.largest, n)
-	if d.syncs++; d.syncs == d.failAt {
+	d.syncs++
+	if d.syncs == d.failAt {
 		return syscall.EIO
 	}
 	return nil

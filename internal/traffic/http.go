@@ -89,7 +89,8 @@ func (m *Meter) Serve(next http.Handler, w http.ResponseWriter, r *http.Request)
 	next.ServeHTTP(wrap(c), r)
 	c.body.enforceLimit(c.real, int(c.status))
 	c.respond(http.StatusOK)
-	if c.returned = true; c.hijacked && c.streams() {
+	c.returned = true
+	if c.hijacked && c.streams() {
 		return c.handOff()
 	}
 	return nil

@@ -152,7 +152,8 @@ func (m *Meter) Watch(v View, watched Routes) {
 		addRoute(routes, name)
 	}
 	for name, r := range routes {
-		if r.byStatus = watched.Prefixes; old != nil && old.prefixes == watched.Prefixes && old.routes[name] != nil {
+		r.byStatus = watched.Prefixes
+		if old != nil && old.prefixes == watched.Prefixes && old.routes[name] != nil {
 			routes[name] = old.routes[name] // with its open streams
 		}
 	}

@@ -55,7 +55,8 @@ func (c *call) respond(status int) {
 // wrote notes that a write has taken n of the bytes offered. net/http itself refuses those that the header excludes.
 func (c *call) wrote(n, offered int, err error) {
 	excess := c.declared >= 0 && c.written+int64(offered) > c.declared
-	if c.written += int64(n); err != nil && !excess && !errors.Is(err, http.ErrBodyNotAllowed) {
+	c.written += int64(n)
+	if err != nil && !excess && !errors.Is(err, http.ErrBodyNotAllowed) {
 		c.lost(err)
 	}
 }

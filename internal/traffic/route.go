@@ -150,7 +150,8 @@ func (r *route) take() Counts {
 func (r *route) takeStreams(n *Counts) {
 	aborted, finished := r.aborted.Swap(0), r.finished.Swap(0)
 	begun, logLatency := r.streams.take()
-	if r.distrust = max(0, r.distrust-1); aborted > 0 {
+	r.distrust = max(0, r.distrust-1)
+	if aborted > 0 {
 		r.distrust = lastingSeconds
 	}
 	if begun += r.withheld; begun > 0 {

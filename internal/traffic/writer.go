@@ -154,7 +154,8 @@ func (w http1Wrapper) ReadFrom(src io.Reader) (int64, error) {
 	before := w.c.status
 	w.c.respond(http.StatusOK)
 	n, err := w.c.real.(io.ReaderFrom).ReadFrom(src)
-	if w.c.written += n; n == 0 {
+	w.c.written += n
+	if n == 0 {
 		w.c.status = before // no status was sent, and the handler may still report an error
 	}
 	// Other errors are taken for those of src, which have the same type.

@@ -204,7 +204,8 @@ func (p *Injector) Ready() error {
 // Joined enables the faults that depend on leadership. Call it before a member of a cluster serves. leads reports
 // whether the member is the leader.
 func (p *Injector) Joined(leads func() bool) {
-	if p.leads = leads; p.kind == ExitsLeading {
+	p.leads = leads
+	if p.kind == ExitsLeading {
 		go func() {
 			for !leads() {
 				time.Sleep(2 * time.Millisecond)

@@ -89,7 +89,8 @@ var habits = map[string]func(h *application){
 			return func(context.Context) error { return syscall.Flock(int(f.Fd()), how|syscall.LOCK_NB) }
 		}
 		must(errors.Join(err, lock(syscall.LOCK_EX)(context.Background())))
-		if h.Upgrade.Stop = lock(syscall.LOCK_UN); h.HandOver != nil {
+		h.Upgrade.Stop = lock(syscall.LOCK_UN)
+		if h.HandOver != nil {
 			h.HandOver.Release, h.HandOver.Reacquire = lock(syscall.LOCK_UN), lock(syscall.LOCK_EX)
 		}
 	},

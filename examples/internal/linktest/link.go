@@ -45,7 +45,8 @@ func Link(pkg string, env []string, variables ...string) (*Binary, error) {
 	if err := p.link(path, values); err != nil {
 		return nil, err
 	}
-	if p.text, err = os.ReadFile(path); err != nil {
+	p.text, err = os.ReadFile(path)
+	if err != nil {
 		return nil, err
 	}
 	if !bytes.HasPrefix(p.text, []byte(elf.ELFMAG)) {

@@ -81,7 +81,8 @@ func (h *history) hold() {
 		if !h.answers() {
 			continue
 		}
-		if h.runs, shown, _ = h.get(""); shown == nil {
+		h.runs, shown, _ = h.get("")
+		if shown == nil {
 			if h.hooks != "" {
 				h.Fatalf("%s was started on data that it cannot read", h.runs)
 			}
@@ -94,7 +95,8 @@ func (h *history) hold() {
 		found = append(found, h.notesIn(f.Path)...)
 	}
 	for note, served := range h.acknowledged {
-		switch h.acknowledged[note] = slices.Contains(shown, note); {
+		h.acknowledged[note] = slices.Contains(shown, note)
+		switch {
 		case !slices.Contains(found, note):
 			h.Fatalf("note %s is gone; there are %v", note, found)
 		case served && !h.acknowledged[note] && !(h.mayRestore && data.Outcome == "replaced"):

@@ -22,10 +22,12 @@ func TestWavesBesideReleased(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	var p binaries
 	var err error
-	if p.released, err = os.ReadFile(committest.BuildWith(t, t.TempDir(), committest.Second, "main.go")); err != nil {
+	p.released, err = os.ReadFile(committest.BuildWith(t, t.TempDir(), committest.Second, "main.go"))
+	if err != nil {
 		t.Fatal(err)
 	}
-	if p.today, err = linktest.Link(".", nil, "main.version"); err != nil {
+	p.today, err = linktest.Link(".", nil, "main.version")
+	if err != nil {
 		t.Fatal(err)
 	}
 	for name, test := range map[string]func(*testing.T, binaries){

@@ -104,7 +104,8 @@ func (d *Description) Watch(next http.Handler, wrong func(error)) http.Handler {
 		unread := ""
 		if op.TakesJSON && r.Body != nil { // any other body is left to the handler, which may refuse it unread
 			var err error
-			if e.Body, err = io.ReadAll(r.Body); err != nil {
+			e.Body, err = io.ReadAll(r.Body)
+			if err != nil {
 				unread = err.Error()
 			}
 			r.Body = io.NopCloser(io.MultiReader(bytes.NewReader(e.Body), errReader{err}))
