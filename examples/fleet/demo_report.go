@@ -2,13 +2,13 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
 
+	"github.com/leaderlast/leaderlast/examples/internal/show"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
@@ -93,9 +93,7 @@ func (d *demo) verify(ctx context.Context) (err error) {
 // report prints the summary, and returns an error that lists the problems, if any.
 func (d *demo) report(stdout io.Writer) error {
 	if d.json {
-		enc := json.NewEncoder(stdout)
-		enc.SetIndent("", "  ")
-		if err := enc.Encode(d.sum); err != nil {
+		if err := show.PrintJSON(stdout, d.sum); err != nil {
 			return err
 		}
 	} else if d.sum.Members != nil {

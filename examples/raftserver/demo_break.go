@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/examples/internal/faults"
+	"github.com/leaderlast/leaderlast/examples/internal/show"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
@@ -241,7 +242,7 @@ func (d *demo) checkAllUpgraded() {
 	old := []string{}
 	for _, m := range s.Members {
 		if m.VersionBefore != demoOld || m.VersionAfter != demoNew || m.DigestAfter != d.target || !m.NewBoot {
-			old = append(old, fmt.Sprintf("%s runs %s, installed %s", m.ID, m.VersionAfter, short(m.DigestAfter)))
+			old = append(old, fmt.Sprintf("%s runs %s, installed %s", m.ID, m.VersionAfter, show.ShortDigest(m.DigestAfter)))
 		}
 	}
 	s.addFinding(len(old) == 0, "every member runs the new binary", "%d of %d do%s", d.size-len(old), d.size, strings.Join(append([]string{""}, old...), "; "))
@@ -265,10 +266,7 @@ func (d *demo) checkUntouched(except string) {
 // checkNoClientErrors checks that every client request succeeded on its first attempt, and that no write was lost.
 func (d *demo) checkNoClientErrors() {
 	s := &d.sum
-	first := s.Writes.First
-	if first == "" {
-		first = s.Reads.First
-	}
+	first := cmp.Or(s.Writes.First, s.Reads.First)
 	if first != "" {
 		first = "; first: " + first
 	}

@@ -56,9 +56,7 @@ func startLoad(ctx context.Context, name string, pause time.Duration, nodes []*n
 	for i := range nodes {
 		for kind, each := range []func(context.Context, *loadClient){l.write, l.write, l.read} {
 			h := &loadClient{load: l, home: i, kind: kind, http: client(kind == 0)}
-			l.done.Add(1)
-			go func() {
-				defer l.done.Done()
+			l.done.Go(func() {
 				defer h.http.CloseIdleConnections()
 				for ; ctx.Err() == nil; h.count++ {
 					select {
@@ -68,7 +66,7 @@ func startLoad(ctx context.Context, name string, pause time.Duration, nodes []*n
 					}
 					each(ctx, h)
 				}
-			}()
+			})
 		}
 	}
 	return l

@@ -1,8 +1,8 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -51,9 +51,7 @@ func (d *demo) recordMember(ctx context.Context, n *node, m *memberSummary) (err
 // report prints the summary, and returns an error that lists the problems, if any.
 func (d *demo) report(stdout io.Writer) error {
 	if d.json {
-		enc := json.NewEncoder(stdout)
-		enc.SetIndent("", "  ")
-		if err := enc.Encode(d.sum); err != nil {
+		if err := show.PrintJSON(stdout, d.sum); err != nil {
 			return err
 		}
 	} else if d.sum.Findings != nil {
@@ -111,7 +109,8 @@ func (d *demo) measurements() {
 		if m.Took > 0 {
 			turn = "turn " + m.Took.String()
 		}
-		row("member "+m.ID, "%s -> %s, %s%s", m.VersionBefore, orNone(m.VersionAfter), turn, d.baselineNote(", plain restart %s", m.BareRestart))
+		row("member "+m.ID, "%s -> %s, %s%s", m.VersionBefore, cmp.Or(m.VersionAfter, "does not answer"), turn,
+			d.baselineNote(", plain restart %s", m.BareRestart))
 	}
 	if s.Total > 0 {
 		row("total time", "%s%s", s.Total, d.baselineNote("; plain restarts %s, min-healthy %d x %s", s.BareSum, d.size, ms(d.minHealthy)))
@@ -134,13 +133,6 @@ func (d *demo) baselineNote(format string, args ...any) string {
 	return fmt.Sprintf(format, args...)
 }
 
-func orNone(version string) string {
-	if version == "" {
-		return "does not answer"
-	}
-	return version
-}
-
 // printManualSteps prints commands for using and removing the cluster that --keep leaves running.
 func (d *demo) printManualSteps() {
 	data := filepath.Join(d.nodes[0].dir, "data")
@@ -160,12 +152,4 @@ The cluster is still running. Go on by hand:
 End it and remove everything:
   kill %[6]s && rm -r %[7]s
 `, data, d.Binary, d.nodes[0].url, d.nodes[len(d.nodes)-1].url, strings.Join(logs, " "), strings.Join(pids, " "), d.Dir)
-}
-
-func short(digest string) string {
-	digest = strings.TrimPrefix(digest, "sha256:")
-	if len(digest) < 12 {
-		return digest
-	}
-	return digest[:12]
 }

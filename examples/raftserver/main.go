@@ -4,6 +4,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -63,9 +64,4 @@ func commandConfig() upgradecmd.Config {
 	}
 }
 
-func dataDir() string {
-	if data := os.Getenv("RAFTKVD_DATA"); data != "" {
-		return data
-	}
-	return "raftkvd-data"
-}
+func dataDir() string { return cmp.Or(os.Getenv("RAFTKVD_DATA"), "raftkvd-data") }

@@ -1,23 +1,12 @@
 package main
 
 import (
-	"fmt"
-	"slices"
-	"strings"
-
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
 // restarts are the valid values of --restart. Hand-over is not offered, because two processes cannot share a raft log.
 var restarts = []string{"exec", "exit"}
-
-func (s *server) checkRestart() error {
-	if !slices.Contains(restarts, s.restart) {
-		return fmt.Errorf("--restart %q: say %s", s.restart, strings.Join(restarts, ", "))
-	}
-	return nil
-}
 
 // method returns the restart method that --restart selects.
 func (s *server) method(sockets *restart.Sockets) restart.Method {

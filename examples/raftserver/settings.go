@@ -16,7 +16,7 @@ import (
 // settings validates the flags, and loads the keys, certificates and list of members. It rejects settings with which
 // the member could not join its cluster, or would form a separate one.
 func (s *server) settings() (err error) {
-	if err := s.checkRestart(); err != nil {
+	if err := web.CheckRestart(s.restart, restarts); err != nil {
 		return err
 	}
 	s.members, err = parseMembers(s.memberTexts)

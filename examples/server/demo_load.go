@@ -65,9 +65,7 @@ func (d *demo) startLoad(ctx context.Context) (*load, error) {
 			return nil, err
 		}
 		client := show.Client(fresh, nil)
-		l.done.Add(1)
-		go func() {
-			defer l.done.Done()
+		l.done.Go(func() {
 			defer client.CloseIdleConnections()
 			for ctx.Err() == nil {
 				err := c.Call(ctx, client, method, path, body, nil)
@@ -77,7 +75,7 @@ func (d *demo) startLoad(ctx context.Context) (*load, error) {
 				l.note(err)
 				time.Sleep(2 * time.Millisecond) // a steady load, not a flood
 			}
-		}()
+		})
 	}
 	return l, nil
 }

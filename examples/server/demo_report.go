@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -63,9 +62,7 @@ func (d *demo) verify(ctx context.Context) error {
 // report prints the summary, and returns an error that lists the problems, if any.
 func (d *demo) report(stdout io.Writer) error {
 	if d.json {
-		enc := json.NewEncoder(stdout)
-		enc.SetIndent("", "  ")
-		if err := enc.Encode(d.sum); err != nil {
+		if err := show.PrintJSON(stdout, d.sum); err != nil {
 			return err
 		}
 	} else if d.sum.VersionAfter != "" && !d.feed {
@@ -84,7 +81,7 @@ func (d *demo) printSummary() {
 	}
 	fmt.Fprintln(d.Out, "What happened")
 	row("version", "%s -> %s", s.VersionBefore, s.VersionAfter)
-	row("digest of the program", "%s -> %s", short(s.DigestBefore), short(s.DigestAfter))
+	row("digest of the program", "%s -> %s", show.ShortDigest(s.DigestBefore), show.ShortDigest(s.DigestAfter))
 	row("process", "pid %d -> %d%s", s.PIDBefore, s.PIDAfter, map[bool]string{true: " (unchanged)"}[s.PIDBefore == s.PIDAfter])
 	row("companion", "kvctl %s -> %s", demoOld, s.Companion)
 	row("requests meanwhile", "%d sent, %d failed", s.Requests, s.Failed)
@@ -112,12 +109,4 @@ The server is still running (pid %d). Go on by hand:
 End it and remove everything:
   kill %d && rm -r %s
 `, d.sum.PIDAfter, data, kvd, kvd, filepath.Join(d.Dir, "installed", "kvctl"), data, filepath.Join(d.Dir, "kvd.log"), d.sum.PIDAfter, d.Dir)
-}
-
-func short(digest string) string {
-	digest = strings.TrimPrefix(digest, "sha256:")
-	if len(digest) < 12 {
-		return digest
-	}
-	return digest[:12]
 }

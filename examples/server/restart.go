@@ -2,9 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/leaderlast/leaderlast/upgrade"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
@@ -12,13 +9,6 @@ import (
 
 // restarts are the valid values of --restart.
 var restarts = []string{"exec", "hand-over", "exit"}
-
-func (s *server) checkRestart() error {
-	if !slices.Contains(restarts, s.restart) {
-		return fmt.Errorf("--restart %q: say %s", s.restart, strings.Join(restarts, ", "))
-	}
-	return nil
-}
 
 // method returns the restart method that --restart selects.
 func (s *server) method(sockets *restart.Sockets) restart.Method {

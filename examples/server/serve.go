@@ -141,7 +141,7 @@ func (s *server) serve(ctx context.Context) (err error) {
 
 // settings validates the flags, and loads the release keys and the certificate.
 func (s *server) settings() (err error) {
-	if err := s.checkRestart(); err != nil {
+	if err := web.CheckRestart(s.restart, restarts); err != nil {
 		return err
 	}
 	s.listen = web.TrimSetting(s.listen)

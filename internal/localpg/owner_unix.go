@@ -3,6 +3,7 @@
 package localpg
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"os/exec"
@@ -35,10 +36,7 @@ func findOwner() (owner, error) {
 
 // makeDir creates a directory owned by o in parent, or in the temporary directory if o cannot access parent.
 func (o owner) makeDir(parent string) (string, error) {
-	if parent == "" {
-		parent = os.TempDir()
-	}
-	parent, err := filepath.Abs(parent)
+	parent, err := filepath.Abs(cmp.Or(parent, os.TempDir()))
 	if err != nil {
 		return "", err
 	}

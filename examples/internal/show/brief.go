@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"path/filepath"
 	"strings"
 	"unicode/utf8"
@@ -86,4 +87,11 @@ func (s *Scene) Check(ctx context.Context, archive string) error {
 	}
 	s.Say(verdict, "checked   %d pass, %d warn, %d fail", passed, warned, failed)
 	return err
+}
+
+// PrintJSON writes v to w as indented JSON.
+func PrintJSON(w io.Writer, v any) error {
+	enc := json.NewEncoder(w)
+	enc.SetIndent("", "  ")
+	return enc.Encode(v)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -68,4 +69,12 @@ func CheckPort(address, listen string) error {
 		return nil // a different host may be a gateway that maps ports
 	}
 	return fmt.Errorf("%s is another port than the one that is listened on, %s", address, listen)
+}
+
+// CheckRestart returns an error unless method, the value of --restart, is one of supported.
+func CheckRestart(method string, supported []string) error {
+	if !slices.Contains(supported, method) {
+		return fmt.Errorf("--restart %q: say %s", method, strings.Join(supported, ", "))
+	}
+	return nil
 }

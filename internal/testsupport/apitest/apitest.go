@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/iotest"
 
 	"github.com/leaderlast/leaderlast/internal/testsupport/tooltest"
 )
@@ -108,7 +109,7 @@ func (d *Description) Watch(next http.Handler, wrong func(error)) http.Handler {
 			if err != nil {
 				unread = err.Error()
 			}
-			r.Body = io.NopCloser(io.MultiReader(bytes.NewReader(e.Body), errReader{err}))
+			r.Body = io.NopCloser(io.MultiReader(bytes.NewReader(e.Body), iotest.ErrReader(cmp.Or(err, io.EOF))))
 		}
 		next.ServeHTTP(seen, r)
 		e.Status, e.ReplyHeader, e.Reply = seen.status, seen.Header(), seen.body.Bytes()
@@ -124,16 +125,6 @@ func (d *Description) Watch(next http.Handler, wrong func(error)) http.Handler {
 			wrong(fmt.Errorf("the reply to %s %s is not as described: %s", r.Method, r.URL, v.Reply))
 		}
 	})
-}
-
-// errReader is a reader that returns the read error of the original body, or io.EOF if there was none.
-type errReader struct{ err error }
-
-func (f errReader) Read([]byte) (int, error) {
-	if f.err != nil {
-		return 0, f.err
-	}
-	return 0, io.EOF
 }
 
 // A recorder is a ResponseWriter that keeps a copy of the status and the body.

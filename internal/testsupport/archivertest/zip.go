@@ -2,6 +2,7 @@ package archivertest
 
 import (
 	"bytes"
+	"cmp"
 	"compress/flate"
 	"encoding/binary"
 	"hash/crc32"
@@ -89,10 +90,7 @@ func Zip(files []ZipFile, end ZipEnd) []byte {
 		}
 		m := or(f.Method, method)
 		crc, size, packed := or(f.CRC, crc32.ChecksumIEEE([]byte(f.Content))), or(f.Size, uint32(len(f.Content))), or(f.Packed, uint32(len(data)))
-		need := f.Need
-		if need == 0 {
-			need = 20
-		}
+		need := cmp.Or(f.Need, 20)
 		out.Write(f.Before)
 		at := uint32(out.Len())
 		if !f.NoLocal {
@@ -100,10 +98,7 @@ func Zip(files []ZipFile, end ZipEnd) []byte {
 			if f.Flags&8 != 0 {
 				lcrc, lsize, lpacked = 0, 0, 0
 			}
-			name := f.LocalName
-			if name == "" {
-				name = f.Name
-			}
+			name := cmp.Or(f.LocalName, f.Name)
 			h := le.AppendUint32(nil, 0x04034b50)
 			h = le.AppendUint16(h, need)
 			h = le.AppendUint16(h, or(f.LocalFlags, f.Flags))
@@ -130,10 +125,7 @@ func Zip(files []ZipFile, end ZipEnd) []byte {
 		if len(f.Name) > 0 && f.Name[len(f.Name)-1] == '/' {
 			attributes = 0o040755<<16 | 0x10
 		}
-		madeBy := f.MadeBy
-		if madeBy == 0 {
-			madeBy = 3<<8 | 20
-		}
+		madeBy := cmp.Or(f.MadeBy, 3<<8|20)
 		h := le.AppendUint32(nil, 0x02014b50)
 		h = le.AppendUint16(h, madeBy)
 		h = le.AppendUint16(h, need)

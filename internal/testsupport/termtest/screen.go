@@ -13,15 +13,13 @@ import (
 type Screen struct {
 	t testing.TB
 
-	mu     sync.Mutex
-	w, h   int
-	lines  [][]rune // including the scrollback
-	row    int
-	col    int
-	esc    string
-	rest   string
-	colour bool
-	Codes  map[string]int
+	mu    sync.Mutex
+	w, h  int
+	lines [][]rune // including the scrollback
+	row   int
+	col   int
+	esc   string
+	Codes map[string]int
 
 	written []byte
 }
@@ -35,7 +33,7 @@ func (s *Screen) Write(p []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.written = append(s.written, p...)
-	for _, r := range s.rest + string(p) {
+	for _, r := range string(p) {
 		s.put(r)
 	}
 	return len(p), nil
@@ -99,8 +97,7 @@ func (s *Screen) escape(code string) {
 	case code == "\x1b[J":
 		s.lines[s.row] = s.lines[s.row][:min(s.col, len(s.lines[s.row]))]
 		s.lines = s.lines[:s.row+1]
-	case last == 'm':
-		s.colour = code != "\x1b[0m"
+	case last == 'm': // colours are accepted, but not rendered
 	default:
 		s.t.Errorf("screen: escape %q", code)
 	}
@@ -143,8 +140,7 @@ func (s *Screen) Size() (int, int) {
 func (s *Screen) Count(code string) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	n := s.Codes[code]
-	return n
+	return s.Codes[code]
 }
 
 // Text returns the rendered text, including the scrollback.
