@@ -1,0 +1,204 @@
+package decide
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// The versions in the scripts, which also serve as the digests of their binaries.
+const scriptOld, scriptNew = "1.0.0", "2.0.0"
+
+var scriptRules = tracking.Rules{
+	MaxUnavailable: 1, MemberTimeout: time.Hour, RestartLease: 30 * time.Second, MinHealthy: 10 * time.Second,
+}
+
+// A scriptCluster stands in for the engine in TestScripts. It builds views and performs steps, which always succeed
+// and take no time. Next and Timers make all decisions.
+type scriptCluster struct {
+	t        *testing.T
+	position string // file and line in the script
+
+	shared    View // the clock, the record and the membership
+	processes map[string]*scriptProcess
+	elected   time.Time // when leadership last moved
+	lastID    int       // for unique process IDs and nonces
+}
+
+// A scriptProcess is the current process of a member.
+type scriptProcess struct {
+	Local
+	timers    Timers
+	boot      string
+	trouble   string // why it is unhealthy; "" if it is healthy
+	started   time.Time
+	requested time.Time // when it last requested its restart
+}
+
+func newScriptCluster(t *testing.T) *scriptCluster {
+	shared := View{Now: modelNow, MinAvailable: 1, Reports: map[string]tracking.Report{}}
+	return &scriptCluster{t: t, shared: shared, processes: map[string]*scriptProcess{}}
+}
+
+func (c *scriptCluster) newID() string {
+	c.lastID++
+	return fmt.Sprint(c.lastID)
+}
+
+func (c *scriptCluster) member(id string) *cluster.Member {
+	i := slices.Index(memberIDs(c.shared.Members), id)
+	if i < 0 {
+		c.fatalf("unknown member %q", id)
+	}
+	return &c.shared.Members[i]
+}
+
+func (c *scriptCluster) process(id string) *scriptProcess {
+	return c.processes[string(c.member(id).ID)]
+}
+
+func (c *scriptCluster) join(id string) {
+	c.shared.Members = append(c.shared.Members, cluster.Member{ID: cluster.MemberID(id), Voter: true, Healthy: true})
+	if !slices.IsSorted(memberIDs(c.shared.Members)) {
+		c.fatalf("members must join in the order of their IDs")
+	}
+	c.start(id, scriptOld)
+}
+
+func (c *scriptCluster) elect(id string) {
+	for i := range c.shared.Members {
+		c.shared.Members[i].Leader = false
+	}
+	c.member(id).Leader, c.elected = true, c.shared.Now
+}
+
+// start replaces the process of a member with a new one that runs version.
+func (c *scriptCluster) start(id, version string) *scriptProcess {
+	p := &scriptProcess{boot: c.newID(), started: c.shared.Now}
+	p.Version, p.Program = version, version
+	if version == scriptNew {
+		p.Previous = scriptOld
+	}
+	c.processes[id] = p
+	return p
+}
+
+// sleep advances the clock, after every member has started its timers for the current state.
+func (c *scriptCluster) sleep(d time.Duration) {
+	for id := range c.processes {
+		c.view(id)
+	}
+	c.shared.Now = c.shared.Now.Add(d)
+}
+
+// view returns what a member observes. As in the engine, only the leader reads the plan and the other reports.
+func (c *scriptCluster) view(id string) View {
+	v, p := c.shared, c.process(id)
+	v.Self, v.Boot, v.Local = id, p.boot, p.Local
+	if !v.Leads() {
+		v.Reports = map[string]tracking.Report{id: v.Reports[id]}
+	}
+	if !v.Leads() || v.Plan.Run != v.Run.ID {
+		v.Plan = tracking.Plan{}
+	}
+	l, passed := &v.Local, p.trouble == "" && v.Now.Sub(p.started) >= scriptRules.MinHealthy
+	l.Stale = p.Nonce != "" && v.Now.Sub(p.requested) >= scriptRules.RestartLease
+	l.CanCatchUp, l.Restart.Confirmed = v.Late() != "", passed
+	if t := v.Run.Turn(id); t != nil && t.State == tracking.Rejoining {
+		l.Rejoin = &tracking.Rejoin{Run: v.Run.ID, Attempt: t.Attempt, Boot: p.boot, Program: p.Program}
+		if p.trouble != "" {
+			l.Rejoin.Trouble, l.Rejoin.Reason = p.trouble, reasons.ServerNotReady
+		}
+	}
+	if p.OnTrial && v.LostTurn() {
+		l.Trial = &Trial{Passed: passed}
+	}
+	if v.Leads() && v.Now.Sub(c.elected) >= scriptRules.MinHealthy {
+		l.Leading = &tracking.Analysis{Verdict: tracking.VerdictPassed}
+	}
+	p.timers.Observe(v.Now, &v)
+	return v
+}
+
+// step performs the next step of a member, after updating its report if Next asks for that. It returns the step in
+// the words of the scripts.
+func (c *scriptCluster) step(id string) string {
+	if v := c.view(id); Next(v).Do == ActReport {
+		c.report(v)
+	}
+	v, p, run := c.view(id), c.process(id), &c.shared.Run
+	switch s := Next(v); s.Do {
+	case ActNothing:
+		return "idle"
+	case ActSwap, ActRestartSwap:
+		*run = s.Run
+		return describeWrite(v.Run, s.Run)
+	case ActFreeze:
+		c.shared.Plan = tracking.Plan{Run: run.ID, Rules: run.Rules, Members: v.PlanMembers()}
+		return "write plan"
+	case ActHold:
+		p.Holds = run.Archive.Sums
+		return "fetch release"
+	case ActCheck:
+		checked := &tracking.Checked{Run: run.ID, Target: run.Archive.Version, Version: run.Archive.Version, Waves: true}
+		c.shared.report(id, func(r *tracking.Report) { r.Checked = checked })
+		return "run checks"
+	case ActPrepare:
+		*run, p.NeedsCleanup = v.TurnStep(id, tracking.Prepared, "prepared", nil).Run, true
+		return describeWrite(v.Run, *run)
+	case ActHandOver:
+		c.elect(s.To)
+		return "transfer leadership to " + s.To
+	case ActAsk:
+		*run, p.Drained, p.Nonce, p.requested = v.Draft(), true, c.newID(), v.Now
+		t := run.Turn(id)
+		t.Asked, t.Answer, t.Waiting = p.Nonce, "", nil
+		return "drain and ask to restart"
+	case ActUndrain:
+		p.LocalRequest = LocalRequest{}
+		return "serve again"
+	case ActLeave:
+		c.start(id, run.Archive.Version).OnTrial = true
+		return "restart into " + run.Archive.Version
+	case ActCleanUp:
+		p.LocalRequest, p.NeedsCleanup = LocalRequest{}, false
+		return "clean up"
+	case ActAccept:
+		p.OnTrial = false
+		return "accept own binary"
+	case ActCatchUp:
+		c.start(id, run.Fleet.Target.Version).OnTrial = true
+		return "catch up to " + run.Fleet.Target.Version
+	case ActRestartAsk:
+		p.Restart.Nonce = c.newID()
+		*run = *v.AskRestart(run.Restart.ID, p.Restart.Nonce, time.Minute)
+		return "drain and ask to restart"
+	case ActRestart:
+		c.start(id, p.Version)
+		return "restart"
+	default:
+		c.fatalf("unexpected action %q of %s", s.Do, id)
+		return ""
+	}
+}
+
+// report writes the report of the member that has observed v.
+func (c *scriptCluster) report(v View) {
+	p := c.process(v.Self)
+	c.shared.report(v.Self, func(r *tracking.Report) {
+		if t := v.AcceptedTurn(); t != nil {
+			p.OnTrial, v.Local.OnTrial = false, false
+			r.Last = &tracking.LastWord{
+				Run: v.Run.ID, Attempt: t.Attempt, State: tracking.Done, Version: p.Version, Program: p.Program,
+			}
+		}
+		r.Boot, r.Version, r.Program, r.Previous = p.boot, p.Version, p.Program, p.Previous
+		r.Holds, r.HoldsFor, r.Rejoin, r.OnTrial = p.Holds, v.Run.ID, v.Local.Rejoin, v.TrialBoot()
+		r.Features, r.FeaturesOf = Features(), p.boot
+	})
+}

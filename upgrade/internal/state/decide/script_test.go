@@ -1,0 +1,228 @@
+package decide
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leaderlast/leaderlast/tracking"
+)
+
+// TestScripts runs the scenarios in testdata against the real Next. Text after # is a comment. A line such as
+//
+//	m1: m2 granted
+//
+// calls Next for the member m1, expects that step, and performs it. A write is described by what it changes, and "idle"
+// means that there is nothing to do. A member updates its report first if necessary, which scripts do not show.
+//
+// The other lines are events and assertions:
+//
+//	cluster ID...       create voters that run 1.0.0; the first is the leader
+//	fleet ID...         the same for a fleet, in which one member must keep serving
+//	upgrade [WAVES]     start an upgrade to 2.0.0
+//	restart             start a rolling restart
+//	pause, resume       pause or resume the run
+//	cancel, rollback    cancel the run; rollback also undoes it
+//	join ID             add a member that runs 1.0.0
+//	down ID, up ID      make a member unreachable, or reachable again
+//	elect ID            move leadership
+//	unready ID          make a member's current process fail its health checks
+//	revert ID           roll a member back locally, as its guard does after a failed trial
+//	sleep DURATION      let time pass
+//	until ID: STEP      let all members work, and time pass, up to and including that step
+//	versions VERSION... expect the members to run these versions
+func TestScripts(t *testing.T) {
+	files, err := filepath.Glob("testdata/*.txt")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("found no scripts: %v", err)
+	}
+	for _, file := range files {
+		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
+			text, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			c := newScriptCluster(t)
+			for i, line := range strings.Split(string(text), "\n") {
+				c.position = fmt.Sprintf("%s:%d", file, i+1)
+				line, _, _ = strings.Cut(line, "#")
+				if words := strings.Fields(line); len(words) > 0 {
+					c.execute(words[0], strings.Join(words[1:], " "))
+				}
+			}
+		})
+	}
+}
+
+// execute runs one line of a script.
+func (c *scriptCluster) execute(command, arg string) {
+	if id, ok := strings.CutSuffix(command, ":"); ok {
+		c.expect(c.step(id), arg)
+		return
+	}
+	switch run := &c.shared.Run; command {
+	case "cluster", "fleet":
+		c.shared.Fleet = command == "fleet"
+		for id := range strings.FieldsSeq(arg) {
+			c.join(id)
+		}
+		c.elect(string(c.shared.Members[0].ID))
+	case "upgrade":
+		*run = tracking.Run{
+			ID: "upgrade", Kind: tracking.KindUpgrade, Status: tracking.Working, Started: c.shared.Now, From: scriptOld,
+			Archive: tracking.Archive{Version: scriptNew, Sums: "sums"}, Rules: scriptRules,
+		}
+		run.Rules.Rollout.Waves = arg
+	case "restart":
+		next, err := c.view(c.shared.leader()).BeginRestart(tracking.Restart{ID: "restart", Rules: scriptRules})
+		c.must(err)
+		*run = *next
+	case "pause":
+		run.Wish = tracking.Pause
+	case "resume":
+		run.Wish = tracking.Go
+	case "cancel":
+		run.Wish = tracking.Cancel
+	case "rollback":
+		next, err := c.view(c.shared.leader()).WantBack(tracking.Back{Run: "rollback", Rules: scriptRules})
+		c.must(err)
+		*run = next
+	case "join":
+		c.join(arg)
+	case "down", "up":
+		c.member(arg).Healthy = command == "up"
+	case "elect":
+		c.elect(arg)
+	case "unready":
+		c.process(arg).trouble = "is not ready"
+	case "revert":
+		c.start(arg, c.process(arg).Previous).PutBack = "failed its trial"
+	case "sleep":
+		d, err := time.ParseDuration(arg)
+		c.must(err)
+		c.sleep(d)
+	case "until":
+		c.runUntil(arg)
+	case "versions":
+		var versions []string
+		for _, id := range memberIDs(c.shared.Members) {
+			versions = append(versions, c.process(id).Version)
+		}
+		c.expect(strings.Join(versions, " "), arg)
+	default:
+		c.fatalf("unknown command %q", command)
+	}
+}
+
+// runUntil lets the reachable members take steps in rotation until one takes the step want. A second passes whenever
+// all are idle.
+func (c *scriptCluster) runUntil(want string) {
+	var steps []string
+	for range 500 {
+		before := len(steps)
+		for _, id := range memberIDsWhere(c.shared.Members, c.shared.Healthy) {
+			if got := c.step(id); id+": "+got == want {
+				return
+			} else if got != "idle" {
+				steps = append(steps, id+": "+got)
+			}
+		}
+		if len(steps) == before {
+			c.sleep(time.Second)
+		}
+	}
+	c.fatalf("%q did not happen; the last steps were:\n%s", want, strings.Join(steps[max(0, len(steps)-20):], "\n"))
+}
+
+func (c *scriptCluster) expect(got, want string) {
+	if got != want {
+		c.fatalf("got %q, want %q", got, want)
+	}
+}
+
+func (c *scriptCluster) must(err error) {
+	if err != nil {
+		c.fatalf("%v", err)
+	}
+}
+
+func (c *scriptCluster) fatalf(format string, args ...any) {
+	c.t.Fatalf("%s: %s", c.position, fmt.Sprintf(format, args...))
+}
+
+// describeWrite returns the differences between two values of the run, in the words of the scripts.
+func describeWrite(old, next tracking.Run) string {
+	if old.Restart.InProgress() {
+		return describeRestartWrite(old.Restart, next.Restart)
+	}
+	switch {
+	case next.ID != old.ID:
+		return "start " + next.Kind + " to " + next.Archive.Version
+	case next.Status != old.Status && next.Status == tracking.None:
+		return "run removed"
+	case next.Status != old.Status:
+		return withReason("run "+string(next.Status), next.Reason)
+	case next.Takeover != old.Takeover:
+		return "take over"
+	case !slices.Equal(next.Fleet.CatchingUp, old.Fleet.CatchingUp):
+		return fmt.Sprint("slots ", next.Fleet.CatchingUp)
+	}
+	var changes []string
+	for _, t := range old.Turns {
+		if next.Turn(t.Member) == nil {
+			changes = append(changes, describeTurn(&t, nil))
+		}
+	}
+	for _, t := range next.Turns {
+		if change := describeTurn(old.Turn(t.Member), &t); change != "" {
+			changes = append(changes, change)
+		}
+	}
+	return cmp.Or(strings.Join(changes, ", "), describeWait(next.WaitsFor()))
+}
+
+func describeRestartWrite(old, next *tracking.Restart) string {
+	if next.Status != old.Status {
+		return withReason("restart "+string(next.Status), next.Reason)
+	}
+	return cmp.Or(describeTurn(old.Turn, next.Turn), describeWait(next.Waiting))
+}
+
+// describeTurn returns how a turn has changed, or "" if it has not. A nil turn is not in the run.
+func describeTurn(old, next *tracking.Turn) string {
+	switch {
+	case old == nil && next == nil:
+	case next == nil && old.State == tracking.Accepted:
+		return old.Member + " done"
+	case next == nil:
+		return old.Member + " pending"
+	case old == nil || next.State != old.State:
+		return withReason(next.Member+" "+string(next.State), next.Reason)
+	case next.To != old.To:
+		return "choose successor " + next.To
+	case next.LeaderTrial != old.LeaderTrial:
+		return "end the leader's trial"
+	case next.Budget != old.Budget:
+		return fmt.Sprintf("%s has %v left", next.Member, next.Budget)
+	}
+	return ""
+}
+
+func describeWait(w *tracking.Waiting) string {
+	if w == nil {
+		return "write"
+	}
+	return withReason(w.Member+" waits", w.Reason)
+}
+
+func withReason(text, reason string) string {
+	if reason == "" {
+		return text
+	}
+	return text + " (" + reason + ")"
+}
