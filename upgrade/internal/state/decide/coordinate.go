@@ -147,19 +147,19 @@ func (v View) unreachableWait(t tracking.Turn) *tracking.Waiting {
 // member that has stopped applying the log is exempt until it restarts: it may fail health probes and still take its
 // turn.
 func (v View) unreachableInTurn(t tracking.Turn) bool {
-	return !v.Healthy(t.Member) && v.Local.Stands[t.Member] > unreachableAfter && (!v.stalled(t.Member) || isRestarting(t))
+	return !v.Healthy(t.Member) && v.Local.InStateFor[t.Member] > unreachableAfter && (!v.stalled(t.Member) || isRestarting(t))
 }
 
 // recentlyRequested reports whether the member of t has an unanswered restart request that is younger than
 // RestartLease. Such a member counts as reachable, because health probes may use the port that its drain has closed.
 func (v View) recentlyRequested(t tracking.Turn) bool {
-	return t.State == tracking.Prepared && t.Asked != "" && t.Asked != t.Answer && v.Local.Questions[t.Member] < v.Plan.Rules.RestartLease
+	return t.State == tracking.Prepared && t.Asked != "" && t.Asked != t.Answer && v.Local.RequestedFor[t.Member] < v.Plan.Rules.RestartLease
 }
 
 // mayStillRestart reports whether the member of t may hold an unexpired permission to restart. Its turn must not time
 // out yet, because the turn, and not the lease, keeps two members from restarting at once.
 func (v View) mayStillRestart(t tracking.Turn) bool {
-	return t.State == tracking.Restarting && v.Local.Stands[t.Member] < v.Plan.Rules.RestartLease
+	return t.State == tracking.Restarting && v.Local.InStateFor[t.Member] < v.Plan.Rules.RestartLease
 }
 
 // nextTurnDeadline returns the time until the coordinator has to reexamine an active turn, or 0 if there is none.
@@ -169,9 +169,9 @@ func (v View) nextTurnDeadline() time.Duration {
 		spent := v.Local.Spent[t.Member]
 		d = Soonest(d, max(min(t.Budget-spent, budgetRewrite-spent), time.Millisecond))
 		e := v.Reports[t.Member].Rejoin
-		reportDecides := (v.Fleet || e != nil && e.Soaking) && v.Local.Steady[t.Member] >= v.Plan.Rules.MinHealthy
+		reportDecides := (v.Fleet || e != nil && e.Soaking) && v.Local.HealthyFor[t.Member] >= v.Plan.Rules.MinHealthy
 		if t.State == tracking.Rejoining && !reportDecides {
-			d = Soonest(d, max(v.Plan.Rules.MinHealthy-v.Local.Steady[t.Member], time.Millisecond))
+			d = Soonest(d, max(v.Plan.Rules.MinHealthy-v.Local.HealthyFor[t.Member], time.Millisecond))
 		}
 	}
 	return d

@@ -30,7 +30,7 @@ func three() View {
 			LocalBinary:  LocalBinary{Program: "old", Version: "1"},
 			LocalRelease: LocalRelease{Holds: "sums"},
 			LocalTimers: LocalTimers{
-				Stands: map[string]time.Duration{"m1": time.Hour, "m2": time.Hour, "m3": time.Hour},
+				InStateFor: map[string]time.Duration{"m1": time.Hour, "m2": time.Hour, "m3": time.Hour},
 			},
 		},
 	}
@@ -141,7 +141,7 @@ func TestDecide(t *testing.T) {
 		"an old request does not count as reachable": {func(v *View) {
 			v.turnOf2(tracking.Prepared, func(t *tracking.Turn) { t.Asked = "n" })
 			v.Members[1].Healthy = false
-			v.Local.Questions = map[string]time.Duration{"m2": 30 * time.Second}
+			v.Local.RequestedFor = map[string]time.Duration{"m2": 30 * time.Second}
 		}, waits("m2:prepared", " NotBackYet m2")},
 		"a member on the target is skipped": {func(v *View) { v.report("m2", func(r *tracking.Report) { r.Program = "new" }) }, working("m3:granted")},
 		"one in flight":                     {func(v *View) { v.turnOf2(tracking.Claimed, nil) }, outcome{}},
@@ -222,11 +222,11 @@ func TestDecide(t *testing.T) {
 		"one left with a grant": {func(v *View) { v.turnOf2(tracking.Granted, nil); v.Members = slices.Delete(v.Members, 1, 2) }, working("")},
 		"one died with a grant": {func(v *View) {
 			v.turnOf2(tracking.Granted, nil)
-			v.Members[1].Healthy, v.Local.Stands = false, map[string]time.Duration{"m2": unreachableAfter + 1}
+			v.Members[1].Healthy, v.Local.InStateFor = false, map[string]time.Duration{"m2": unreachableAfter + 1}
 		}, working("")},
 		"one with a grant is briefly unreachable": {func(v *View) {
 			v.turnOf2(tracking.Granted, nil)
-			v.Members[1].Healthy, v.Local.Stands = false, map[string]time.Duration{"m2": unreachableAfter}
+			v.Members[1].Healthy, v.Local.InStateFor = false, map[string]time.Duration{"m2": unreachableAfter}
 		}, outcome{}},
 		"the only voter asks while it leads": {func(v *View) {
 			v.done("m2")
@@ -290,7 +290,7 @@ func TestDecide(t *testing.T) {
 			v.report("m2", func(r *tracking.Report) {
 				r.Rejoin = &tracking.Rejoin{Run: "R", Attempt: 1, Boot: "b9", Program: "new"}
 			})
-			v.Local.Steady = map[string]time.Duration{"m2": 10 * time.Second}
+			v.Local.HealthyFor = map[string]time.Duration{"m2": 10 * time.Second}
 		}, working("m2:accepted")},
 		"accepted, no result yet": {func(v *View) { v.turnOf2(tracking.Accepted, nil) }, outcome{}},
 		"accepted, result reported": {func(v *View) { v.turnOf2(tracking.Accepted, nil); v.done("m2") },

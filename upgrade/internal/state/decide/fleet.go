@@ -152,7 +152,7 @@ func (v View) reachedTarget(id string) bool {
 // rollback continues without it.
 func (v View) endStuckFleetTurn(t tracking.Turn) Step {
 	_, member := v.MemberOf(t.Member)
-	stands := v.Local.Stands[t.Member]
+	stands := v.Local.InStateFor[t.Member]
 	switch t.State {
 	case tracking.Restarting, tracking.Rejoining:
 		if v.Run.Wish == tracking.Cancel && v.Replaceable() {
@@ -219,7 +219,7 @@ func (v View) Goodbye() Step {
 		return Step{}
 	case v.reportOwnFailure(*t).Do != ActNothing: // only this member knows of the failure
 		return v.reportOwnFailure(*t)
-	case t.State == tracking.Rejoining && v.hasRejoinReport(*t) && e.Trouble != "" && v.Local.Stands[v.Self] >= Patience:
+	case t.State == tracking.Rejoining && v.hasRejoinReport(*t) && e.Trouble != "" && v.Local.InStateFor[v.Self] >= Patience:
 		return v.FailTurn(*t, reasons.Vanished, fmt.Sprintf("was stopped while running %s, which %s", v.Local.Version, e.Trouble))
 	}
 	return v.dropTurn(v.Self, "member.discarded", fmt.Sprintf("leaves the fleet; it was %s", describeState(t.State)))

@@ -154,7 +154,7 @@ func (v View) catchUp() Step {
 // no such timeout, and keep their slots until they are evicted.
 func (v View) expiredSlot() string {
 	for _, id := range v.slots() {
-		if limit := v.Reports[id].Presence.Confirm; v.Leads() && limit > 0 && v.Local.Absent[id] >= limit {
+		if limit := v.Reports[id].Presence.Confirm; v.Leads() && limit > 0 && v.Local.AbsentFor[id] >= limit {
 			return id
 		}
 	}

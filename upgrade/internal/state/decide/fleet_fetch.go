@@ -130,7 +130,7 @@ func (v View) admitFetches() Step {
 // doneFetching reports whether the run no longer waits for the checks of a member that it has admitted.
 func (v View) doneFetching(id string) bool {
 	m, member := v.MemberOf(id)
-	return !member || !v.Unsaid(id) || v.skipReason(m) != ""
+	return !member || !v.AwaitsCheck(id) || v.skipReason(m) != ""
 }
 
 // grantFetched grants turns as grantAmong does, but preserves their order when fetching by wave: no member overtakes a
@@ -178,18 +178,18 @@ func (v View) awaitsDownload(id string) bool {
 // behind others, so its timer restarts whenever the number of unchecked members reaches a new low. It restarts one last
 // time when the download succeeds or fails. An expired timer is kept, so that its member is not admitted again.
 func (t *Timers) observeFetches(now time.Time, v *View) {
-	if unchecked := len(memberIDsWhere(v.Members, v.Unsaid)); unchecked < t.fewest || t.fewestOf != v.Run.ID {
+	if unchecked := len(memberIDsWhere(v.Members, v.AwaitsCheck)); unchecked < t.fewest || t.fewestOf != v.Run.ID {
 		t.fewest, t.fewestOf = unchecked, v.Run.ID
 	}
 	admitted, queued := v.Run.Fetch.Members, fmt.Sprint(v.Run.ID, " ", t.fewest)
 	maps.DeleteFunc(t.waits, func(id string, w stopwatch) bool {
-		keeps := strings.HasPrefix(w.value, v.Run.ID) && v.Unsaid(id) &&
+		keeps := strings.HasPrefix(w.value, v.Run.ID) && v.AwaitsCheck(id) &&
 			(now.Sub(w.since) >= v.fetchLimit(id) || slices.Contains(admitted, id))
 		return id != "" && !keeps
 	})
 	for _, id := range admitted {
 		switch w, timed := t.waits[id]; {
-		case !v.Unsaid(id), w.value == v.Run.ID:
+		case !v.AwaitsCheck(id), w.value == v.Run.ID:
 		case !v.downloads(id):
 			t.waits.track(now, id, v.Run.ID)
 		case !timed || now.Sub(w.since) < v.fetchLimit(id):

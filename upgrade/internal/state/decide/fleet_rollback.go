@@ -173,13 +173,13 @@ func (v View) lostMemberTimeLeft(t tracking.Turn) (left time.Duration, ok bool) 
 	if !v.Fleet || !back || !isRestarting(t) || v.Healthy(t.Member) || t.Budget == 0 || v.mayStillRestart(t) {
 		return 0, false
 	}
-	absent := v.Local.Absent[t.Member]
+	absent := v.Local.AbsentFor[t.Member]
 	if w := v.waitOf(t.Member); w != nil && !v.Leads() { // an estimate for the status: only the leader watches it
 		absent = max(absent, v.Now.Sub(w.Since))
 	}
 	left = min(v.turnEnds(t).Sub(v.Now), max(t.Confirm, Patience)-absent)
 	if _, member := v.MemberOf(t.Member); !member {
-		left = min(left, t.Confirm-v.Local.Stands[t.Member])
+		left = min(left, t.Confirm-v.Local.InStateFor[t.Member])
 	}
 	return max(left, 0), true
 }

@@ -148,15 +148,15 @@ func (v View) healthGate(t tracking.Turn) Step {
 			Gate: "C", Reason: e.Reason, Member: t.Member, Message: t.Member + " " + e.Trouble,
 			Do: "look at the log of " + t.Member,
 		})
-	case !e.AnalyzedUntil.IsZero() && (t.Canary || v.Local.Steady[t.Member] >= v.Plan.Rules.MinHealthy):
+	case !e.AnalyzedUntil.IsZero() && (t.Canary || v.Local.HealthyFor[t.Member] >= v.Plan.Rules.MinHealthy):
 		return v.recordWait(analysisWait(t, e))
-	case e.Soaking && !v.Fleet && v.Local.Steady[t.Member] >= v.Plan.Rules.MinHealthy+reportOverdue:
+	case e.Soaking && !v.Fleet && v.Local.HealthyFor[t.Member] >= v.Plan.Rules.MinHealthy+reportOverdue:
 		return v.recordWait(unconfirmedWait(t.Member, "has not reported the end of its trial, and may be stuck"))
-	case v.Local.Steady[t.Member] < v.Plan.Rules.MinHealthy, e.Soaking:
+	case v.Local.HealthyFor[t.Member] < v.Plan.Rules.MinHealthy, e.Soaking:
 		return v.recordWait(&tracking.Waiting{
 			Gate: "C", Reason: reasons.Soaking, Member: t.Member,
 			Message: fmt.Sprintf("%s is healthy; it must stay healthy for %s", t.Member, formatDuration(v.Plan.Rules.MinHealthy)),
-			Until:   v.Now.Add(v.Plan.Rules.MinHealthy - v.Local.Steady[t.Member]), Owner: "when it is accepted, if it stays healthy",
+			Until:   v.Now.Add(v.Plan.Rules.MinHealthy - v.Local.HealthyFor[t.Member]), Owner: "when it is accepted, if it stays healthy",
 			Do: "nothing",
 		})
 	case v.Local.Unconfirmed[t.Member] != "":
@@ -164,7 +164,7 @@ func (v View) healthGate(t tracking.Turn) Step {
 	}
 	healthy, result := v.Plan.Rules.MinHealthy, ""
 	if a := v.analysisOf(t.Member); a != nil {
-		healthy = max(healthy, v.Local.Steady[t.Member].Truncate(time.Second))
+		healthy = max(healthy, v.Local.HealthyFor[t.Member].Truncate(time.Second))
 		if a.Verdict == tracking.VerdictDegraded {
 			result = " by its health checks, but " + a.Version + " " + a.Text
 		} else if a.Verdict != tracking.VerdictPending {

@@ -150,8 +150,8 @@ func (v View) reportingIDs() []string {
 	return slices.DeleteFunc(v.healthyIDs(), func(id string) bool { return id != v.Self && v.Reports[id].Version == "" })
 }
 
-// Strayed reports whether a healthy member runs a version other than the one that the current run installs.
-func (v View) Strayed() bool { return v.sharedVersion(v.reportingIDs()) != v.Run.Archive.Version }
+// AnyOffTarget reports whether a healthy member runs a version other than the one that the current run installs.
+func (v View) AnyOffTarget() bool { return v.sharedVersion(v.reportingIDs()) != v.Run.Archive.Version }
 
 // versionsOn returns the versions that a member reports having: the running one, then those kept for a rollback.
 func (v View) versionsOn(id string) []string {

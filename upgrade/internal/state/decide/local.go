@@ -139,17 +139,17 @@ type LocalTrial struct {
 type LocalTimers struct {
 	// Spent is the time that each turn has used since its budget was last written to the record.
 	Spent map[string]time.Duration
-	// Stands is how long each turn has been in its current state.
-	Stands map[string]time.Duration
-	// Questions is how long each turn's restart request has been in the record.
-	Questions map[string]time.Duration
-	// Steady is how long each rejoining member has been continuously healthy.
-	Steady map[string]time.Duration
+	// InStateFor is how long each turn has been in its current state.
+	InStateFor map[string]time.Duration
+	// RequestedFor is how long each turn's restart request has been in the record.
+	RequestedFor map[string]time.Duration
+	// HealthyFor is how long each rejoining member has been continuously healthy.
+	HealthyFor map[string]time.Duration
 	// Back is the time since a member in its turn was seen to have restarted with the wrong binary. Other members have
 	// no entry.
 	Back map[string]time.Duration
-	// Absent is how long each fleet member that is restarting or catching up has missed its heartbeats.
-	Absent map[string]time.Duration
+	// AbsentFor is how long each fleet member that is restarting or catching up has missed its heartbeats.
+	AbsentFor map[string]time.Duration
 	// Waits is how long the coordinator has waited for each member's checks. The key "" holds the age of the run's own
 	// wait: at a gate, or for a fleet's staging to make progress.
 	Waits map[string]time.Duration

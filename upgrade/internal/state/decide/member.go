@@ -347,7 +347,7 @@ func (v View) rejoiningStep(t tracking.Turn) Step {
 		return Step{Wait: Soonest(v.healthPollInterval(), v.Local.Soak)} // check that it stays healthy
 	}
 	// Poll often at first, so that a quick start is not delayed, and then back off.
-	return Step{Wait: min(max(v.Local.Stands[t.Member]/20, 50*time.Millisecond), time.Second)}
+	return Step{Wait: min(max(v.Local.InStateFor[t.Member]/20, 50*time.Millisecond), time.Second)}
 }
 
 // SameTurn reports whether a step that the local member chose for its turn from v is still valid for the newer run r.

@@ -191,8 +191,8 @@ func (m *fleetModel) judgeRest(w *fleetWorld) string {
 		case !p.responds():
 		case p.trial || p.drained || p.prepared:
 			return fmt.Sprintf("F9: %s stays in the middle of a turn or a trial", memberName(i))
-		case late && p.putBack == 0 && m.tooOld(w, p.bin),
-			late && p.putBack == 0 && !p.unready && taken < MaxCatchingUp && w.count(i, server.responds) >= m.min:
+		case late && p.rolledBackIn == 0 && m.tooOld(w, p.bin),
+			late && p.rolledBackIn == 0 && !p.unready && taken < MaxCatchingUp && w.count(i, server.responds) >= m.min:
 			return fmt.Sprintf("F9: %s does not catch up", memberName(i))
 		}
 	}

@@ -54,11 +54,11 @@ type server struct {
 	in, seen bool   // it is a member; it is healthy
 	report   uint32 // in fleetModel.reports; 0: it has none
 
-	bin, was uint8 // the installed binary, and the one that a failed trial would restore
-	trial    bool
-	byTurn   bool  // its last restart was for a turn
-	owes     bool  // it has restarted in this run, and was not accepted yet
-	putBack  uint8 // number of the run during which it rolled back locally, plus one
+	bin, was     uint8 // the installed binary, and the one that a failed trial would restore
+	trial        bool
+	byTurn       bool  // its last restart was for a turn
+	owes         bool  // it has restarted in this run, and was not accepted yet
+	rolledBackIn uint8 // number of the run during which it rolled back locally, plus one
 
 	promoted   bool // to a voter
 	downgraded bool // its old binary has an older library version
@@ -253,8 +253,8 @@ func (m *fleetModel) view(l fleetLook) View {
 		LocalRequest:  LocalRequest{Drained: p.drained, Stale: p.stale},
 		LocalTrial:    LocalTrial{OnTrial: p.trial},
 		LocalTransfer: LocalTransfer{Fixed: p.fixed},
-		LocalTimers:   LocalTimers{Waits: waits, Stands: stands, Steady: stands, Questions: stands},
-		LocalFleet:    LocalFleet{Presence: tracking.Presence{Unready: p.unready}, CanCatchUp: p.putBack == 0},
+		LocalTimers:   LocalTimers{Waits: waits, InStateFor: stands, HealthyFor: stands, RequestedFor: stands},
+		LocalFleet:    LocalFleet{Presence: tracking.Presence{Unready: p.unready}, CanCatchUp: p.rolledBackIn == 0},
 	}
 	m.local(&v, l)
 	if m.waves != nil {
@@ -267,7 +267,7 @@ func (m *fleetModel) view(l fleetLook) View {
 func (m *fleetModel) local(v *View, l fleetLook) {
 	p, r, own := l.own, v.Run, &v.Local
 	if l.waited >= m.rules.MemberTimeout {
-		own.Spent = own.Stands
+		own.Spent = own.InStateFor
 	}
 	if p.holds {
 		own.Holds = "sums"
@@ -278,7 +278,7 @@ func (m *fleetModel) local(v *View, l fleetLook) {
 	if p.unready {
 		own.Unwell = "overloaded"
 	}
-	if int(p.putBack) == runNumber(r.ID)+1 {
+	if int(p.rolledBackIn) == runNumber(r.ID)+1 {
 		own.PutBack = "was not healthy"
 	}
 	if t := r.Turn(v.Self); t != nil && t.State == tracking.Rejoining && t.NewBoot == v.Boot {

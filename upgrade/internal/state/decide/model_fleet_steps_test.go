@@ -64,7 +64,7 @@ func (m *fleetModel) ownSteps(w fleetWorld, i int, emit func(fleetEvent, fleetWo
 		}
 		if q := &w.m[i]; p.trial && p.unready && !m.tooOld(&w, p.was) {
 			q.at, q.bin, q.trial, q.byTurn, q.memory = restarting, p.was, false, false, memory{}
-			q.putBack = uint8(runNumber(m.run(&w).ID)) + 1
+			q.rolledBackIn = uint8(runNumber(m.run(&w).ID)) + 1
 			emit(fleetEvent{who: i, what: "puts the previous program back"}, w)
 		}
 	case restarting:

@@ -23,14 +23,14 @@ func TestModelRoles(t *testing.T) {
 		{modelConfig{members: 3, checked: true, patient: true, release: hangsAsLeader, budget: budgets{crash: 1}}, slow},
 		{modelConfig{members: 3, late: true, patient: true, release: crashesAsLeader, budget: budgets{move: 1}}, large},
 		// These may end the run for another reason, or take the last old voter away.
-		{modelConfig{members: 3, late: true, release: failsAsLeader, budget: budgets{putBack: 1}}, slow},
+		{modelConfig{members: 3, late: true, release: failsAsLeader, budget: budgets{localRollback: 1}}, slow},
 		{modelConfig{members: 3, late: true, release: failsAsLeader, budget: budgets{stall: 1}}, slow},
 		// Local rollbacks.
 		{modelConfig{members: 3, late: true, release: crashesAsFollower}, small},
-		{modelConfig{members: 3, checked: true, budget: budgets{putBack: 1}}, middle},
+		{modelConfig{members: 3, checked: true, budget: budgets{localRollback: 1}}, middle},
 		{modelConfig{members: 3, checked: true, release: crashesAsFollower}, slow},
-		{modelConfig{members: 3, checked: true, budget: budgets{putBack: 1, move: 1}}, slow},
-		{modelConfig{members: 3, checked: true, budget: budgets{putBack: 1, back: 1}}, slow},
+		{modelConfig{members: 3, checked: true, budget: budgets{localRollback: 1, move: 1}}, slow},
+		{modelConfig{members: 3, checked: true, budget: budgets{localRollback: 1, back: 1}}, slow},
 		// Stalled members.
 		{modelConfig{members: 3, late: true, release: stallsAsFollower, budget: budgets{stall: 1}}, small},
 		{modelConfig{members: 3, checked: true, budget: budgets{stall: 1}}, middle},

@@ -185,7 +185,7 @@ func (m *model) rollBack(w *world, i int) {
 
 // misbehaves emits the effects of a faulty release, a stall or the put-back command on member i, which is up.
 func (m *model) misbehaves(w world, i int, emit func(event, *world)) {
-	if w.budget.stall+w.budget.putBack == 0 && m.release == "" && w.m[i].stall == applies {
+	if w.budget.stall+w.budget.localRollback == 0 && m.release == "" && w.m[i].stall == applies {
 		return
 	}
 	happens := func(kind string, by class, change func(*world)) {
@@ -203,9 +203,9 @@ func (m *model) misbehaves(w world, i int, emit func(event, *world)) {
 			w.m[i].stall = stalledUnnoticed
 		})
 	}
-	if w.budget.putBack > 0 && m.watched(&w, i) {
+	if w.budget.localRollback > 0 && m.watched(&w, i) {
 		happens("is rolled back by an operator", byOthers, func(w *world) {
-			w.budget.putBack--
+			w.budget.localRollback--
 			m.rollBack(w, i)
 		})
 	}

@@ -21,7 +21,7 @@ func TestModelRolesVariants(t *testing.T) {
 		want string
 	}{
 		// A member does not report why it runs the old binary again.
-		{"silent rollback", fromLastTurn("", budgets{putBack: 1}), "20"},
+		{"silent rollback", fromLastTurn("", budgets{localRollback: 1}), "20"},
 		{"silent rollback", fromLastTurn(crashesAsFollower, budgets{}), "20"},
 		// The old leader restarts as soon as another member leads.
 		{"no leader's trial", fromLastTurn(failsAsLeader, budgets{}), "21"},

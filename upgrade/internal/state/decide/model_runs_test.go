@@ -97,7 +97,7 @@ func (c modelConfig) String() string {
 		name string
 		n    uint8
 	}{{"back", b.back}, {"fail", b.fail}, {"pause", b.pause}, {"join", b.join}, {"part", b.part},
-		{"hand", b.manual}, {"now", b.now}, {"stall", b.stall}, {"put-back", b.putBack}} {
+		{"hand", b.manual}, {"now", b.now}, {"stall", b.stall}, {"put-back", b.localRollback}} {
 		if more.n > 0 {
 			s += fmt.Sprintf(" %s=%d", more.name, more.n)
 		}

@@ -28,7 +28,7 @@ type world struct {
 const modelMax = 5 // members
 
 // budgets limit how many more times each external event may occur.
-type budgets struct{ crash, move, cancel, retry, fail, pause, join, part, back, manual, now, stall, putBack uint8 }
+type budgets struct{ crash, move, cancel, retry, fail, pause, join, part, back, manual, now, stall, localRollback uint8 }
 
 // An operator is one Retry or Rollback: it looked at the run, and is about to begin another.
 type operator struct {
@@ -338,7 +338,7 @@ func (w *world) encode(b []byte, n int) {
 		b[6+k] = uint8(o.who+1)<<4 | o.id
 	}
 	b[8], b[9], b[10] = w.orders, w.frozen|w.m[strayMember].bin>>1<<7, w.out|w.budget.now<<6|w.budget.manual<<7
-	b[11] = w.budget.stall<<2 | w.budget.putBack
+	b[11] = w.budget.stall<<2 | w.budget.localRollback
 	for i := range n {
 		p, c := &w.m[i], b[12+14*i:]
 		c[11] = p.was | bit(p.trial, 2) | bit(p.returned, 3) | p.stall<<4

@@ -199,7 +199,7 @@ func (m *model) view(w *world, i int, c choice) View {
 		LocalRequest:  LocalRequest{Drained: p.drained, Stale: c&leaseOver > 0 || p.late},
 		LocalTransfer: LocalTransfer{Fixed: p.fixed},
 		LocalTimers: LocalTimers{
-			Spent: map[string]time.Duration{}, Steady: map[string]time.Duration{}, Questions: map[string]time.Duration{},
+			Spent: map[string]time.Duration{}, HealthyFor: map[string]time.Duration{}, RequestedFor: map[string]time.Duration{},
 		},
 	}
 	if v.Local.Stale {
@@ -220,7 +220,7 @@ func (m *model) view(w *world, i int, c choice) View {
 	}
 	v.Local.OnTrial, v.Local.Trial = p.trial, m.trialView(w, i, c, v)
 	m.observeRoles(w, i, c, &v)
-	v.Local.Stands, v.Local.Waits = map[string]time.Duration{}, map[string]time.Duration{}
+	v.Local.InStateFor, v.Local.Waits = map[string]time.Duration{}, map[string]time.Duration{}
 	since := 10 * time.Second // long enough to be missed, and less than a lease
 	switch {
 	case c&justNow > 0:
@@ -236,16 +236,16 @@ func (m *model) view(w *world, i int, c choice) View {
 		}
 	}
 	for _, t := range v.Run.Turns {
-		v.Local.Stands[t.Member] = since
+		v.Local.InStateFor[t.Member] = since
 	}
 	v.Local.Handovers = int(c >> tryShift)
 	for _, t := range r.Turns {
 		if c&budgetOver > 0 {
 			v.Local.Spent[t.Member] = t.Budget
-			v.Local.Questions[t.Member] = m.plan.Rules.RestartLease
+			v.Local.RequestedFor[t.Member] = m.plan.Rules.RestartLease
 		}
 		if c&minHealthyOver > 0 {
-			v.Local.Steady[t.Member] = m.plan.Rules.MinHealthy
+			v.Local.HealthyFor[t.Member] = m.plan.Rules.MinHealthy
 		}
 	}
 	return v

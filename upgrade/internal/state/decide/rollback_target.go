@@ -78,7 +78,7 @@ func (v View) WayBack() api.StatusRollback {
 	if len(w.Cannot) > 0 && v.neverRanOnAll(w.To) && w.To != v.recordedTarget() && !slices.Contains(w.ByName, w.To) {
 		return api.StatusRollback{Members: []string{}, Cannot: []string{}, ByName: w.ByName}
 	}
-	w.Further = r.Kind == tracking.KindRollback && r.Status == tracking.Finished && !v.Strayed()
+	w.Further = r.Kind == tracking.KindRollback && r.Status == tracking.Finished && !v.AnyOffTarget()
 	return w
 }
 
@@ -117,7 +117,7 @@ func (v View) rollbackTarget() string {
 		return r.Archive.Version
 	case r.Status == tracking.Working:
 		return v.versionBeforeRun()
-	case r.Status == tracking.Finished && back && !v.Strayed():
+	case r.Status == tracking.Finished && back && !v.AnyOffTarget():
 		if to := v.BackTo(); to != r.From { // a repeated rollback does not undo itself
 			return to
 		}

@@ -238,8 +238,10 @@ func (v View) waitForAdmission(w *tracking.Waiting) Step {
 	return v.FailRun(v.Draft(), who, w.Reason, fmt.Sprintf("%s, for %v", w.Message, limit))
 }
 
-// Unsaid reports whether member has yet to report its prerequisite checks for this run.
-func (v View) Unsaid(member string) bool { return v.checkResult(member) == nil && !v.Finished(member) }
+// AwaitsCheck reports whether member has yet to report its prerequisite checks for this run.
+func (v View) AwaitsCheck(member string) bool {
+	return v.checkResult(member) == nil && !v.Finished(member)
+}
 
 // waitForCheck waits for m to report its prerequisite checks, and fails the run after MemberTimeout.
 func (v View) waitForCheck(m cluster.Member) Step {

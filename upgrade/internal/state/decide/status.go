@@ -318,9 +318,9 @@ func someTime(t time.Time) *time.Time {
 	return &t
 }
 
-// CameBack reports whether the report r shows that the member of t has restarted with the wrong binary, in a process
+// RestartedWithWrongBinary reports whether the report r shows that the member of t has restarted with the wrong binary, in a process
 // that the turn does not know.
-func (v View) CameBack(t tracking.Turn, r tracking.Report) bool {
+func (v View) RestartedWithWrongBinary(t tracking.Turn, r tracking.Report) bool {
 	left := t.State == tracking.Restarting || t.State == tracking.Rejoining || t.State == tracking.TurnFailed
 	return left && r.Boot != "" && r.Boot != t.OldBoot && r.Boot != t.NewBoot && r.Program != t.Digest
 }

@@ -48,9 +48,9 @@ func (t *Timers) Observe(now time.Time, v *View) {
 	t.observeWaits(now, v)
 	t.observeAbsent(now, v)
 	l := &v.Local
-	l.Spent, l.Steady, l.Back = t.spent.read(now), t.healthy.read(now), t.wrongBinary.read(now)
-	l.Questions, l.Stands, l.Waits = t.requests.read(now), t.inState.read(now), t.waits.read(now)
-	l.Led, l.Absent = t.led.read(now)[""], t.absent.read(now)
+	l.Spent, l.HealthyFor, l.Back = t.spent.read(now), t.healthy.read(now), t.wrongBinary.read(now)
+	l.RequestedFor, l.InStateFor, l.Waits = t.requests.read(now), t.inState.read(now), t.waits.read(now)
+	l.Led, l.AbsentFor = t.led.read(now)[""], t.absent.read(now)
 }
 
 // observeAbsent times the missed heartbeats of fleet members that are catching up or restarting.
@@ -75,7 +75,7 @@ func (t *Timers) observeTurns(now time.Time, v *View) {
 		t.spent.track(now, id, fmt.Sprint(v.Run.ID, turn.Attempt, turn.Budget, turn.LeaderTrial != 0))
 		t.requests.track(now, id, turn.Asked)
 		t.inState.track(now, id, fmt.Sprint(v.Run.ID, turn.State, turn.Since.UnixNano()))
-		if v.CameBack(turn, report) {
+		if v.RestartedWithWrongBinary(turn, report) {
 			t.wrongBinary.track(now, id, report.Boot)
 		} else {
 			delete(t.wrongBinary, id)
@@ -122,7 +122,7 @@ func (t *Timers) observeWaits(now time.Time, v *View) {
 		return
 	}
 	for _, m := range v.Members {
-		if id := string(m.ID); v.Unsaid(id) {
+		if id := string(m.ID); v.AwaitsCheck(id) {
 			t.waits.track(now, id, v.Run.ID)
 		} else {
 			delete(t.waits, id)

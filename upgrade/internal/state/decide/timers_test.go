@@ -48,7 +48,7 @@ func TestCameBack(t *testing.T) {
 				t.Errorf("back for %v, %v; want %v", d, got, c.want)
 			}
 			v.Run.Turns = nil
-			if timers.Observe(second(2), &v); len(v.Local.Back)+len(v.Local.Spent)+len(v.Local.Stands) > 0 {
+			if timers.Observe(second(2), &v); len(v.Local.Back)+len(v.Local.Spent)+len(v.Local.InStateFor) > 0 {
 				t.Errorf("timers outlive the turn: %+v", v.Local)
 			}
 		})
@@ -64,9 +64,9 @@ func TestTimersSkipAnOutage(t *testing.T) {
 	wants := func(at int, spent, steady time.Duration) {
 		t.Helper()
 		timers.Observe(second(at), &v)
-		if l := v.Local; l.Spent["m2"] != spent || l.Waits[""] != spent || l.Steady["m2"] != steady {
+		if l := v.Local; l.Spent["m2"] != spent || l.Waits[""] != spent || l.HealthyFor["m2"] != steady {
 			t.Errorf("at %d s: spent %v, waited %v, healthy for %v; want %v, %[5]v, %v",
-				at, l.Spent["m2"], l.Waits[""], l.Steady["m2"], spent, steady)
+				at, l.Spent["m2"], l.Waits[""], l.HealthyFor["m2"], spent, steady)
 		}
 	}
 	wants(0, 0, 0)

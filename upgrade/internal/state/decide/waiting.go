@@ -58,5 +58,5 @@ const StopRenewal = 5 * time.Second
 
 // stopping reports whether the member of t has recently recorded that its Stop hook is still running.
 func (v View) stopping(t tracking.Turn) bool {
-	return t.Waiting != nil && t.Waiting.Reason == reasons.Stopping && v.Local.Stands[t.Member] < 3*StopRenewal
+	return t.Waiting != nil && t.Waiting.Reason == reasons.Stopping && v.Local.InStateFor[t.Member] < 3*StopRenewal
 }
