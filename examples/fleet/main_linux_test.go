@@ -61,7 +61,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// binaryPath returns the path of a version. The first call makes all releases, from one link.
+// binaryPath returns the path of a version's binary. The first call creates all releases, from one link.
 func binaryPath(t testing.TB, version string) string {
 	t.Helper()
 	shared.link.Do(func() {

@@ -1,4 +1,4 @@
-// Package children lists the child processes of this one, on Linux and macOS, and reaps them.
+// Package children lists and reaps the child processes of this process. Listing works on Linux and macOS.
 package children
 
 import (
@@ -10,18 +10,18 @@ import (
 type Child struct {
 	PID   int
 	Name  string
-	Ended bool // it is a zombie: nobody has waited for it yet
+	Ended bool // it has exited, but has not been reaped (a zombie)
 }
 
 func (c Child) String() string { return fmt.Sprintf("%s (%d)", c.Name, c.PID) }
 
-// Reap waits in the background for the child pid, so that it leaves no zombie. It waits for
-// no other child: their exit status belongs to whoever has started them.
+// Reap waits for the child pid in the background, so that it leaves no zombie. It reaps no other child, because the
+// code that started those needs their exit status.
 func Reap(pid int) {
-	if pid <= 0 { // these stand for groups of processes
+	if pid <= 0 { // wait(2) would treat these as process groups
 		return
 	}
 	if p, err := os.FindProcess(pid); err == nil {
-		go p.Wait() // fails at once if it is no child
+		go p.Wait() // fails at once if pid is not a child
 	}
 }

@@ -20,7 +20,7 @@ func List() (list []Child) {
 	return list
 }
 
-// candidates are the PIDs that may be those of children.
+// candidates returns the PIDs that /proc lists as children of this process, or all PIDs if the kernel has no such list.
 func candidates() (pids []string) {
 	threads, _ := filepath.Glob("/proc/self/task/*/children")
 	for _, file := range threads {

@@ -2,5 +2,5 @@
 
 package children
 
-// List returns nothing: the children are not known here.
+// List returns nil, because listing child processes is not implemented on this system.
 func List() []Child { return nil }

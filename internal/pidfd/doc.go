@@ -1,3 +1,3 @@
-// Package pidfd is what the kernel tells of a process that is no child of this one, by a
-// descriptor that stands for it and for no other.
+// Package pidfd waits for and inspects a process that is not a child of this one. It uses a Linux pidfd, a descriptor
+// that keeps referring to the same process even if its PID is reused.
 package pidfd

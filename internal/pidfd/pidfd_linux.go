@@ -8,10 +8,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Unknown is the fate of no process: it has stopped, and has not.
+// Unknown means that an exit status is not available. No real process has this status.
 const Unknown = ^unix.WaitStatus(0)
 
-// Await returns when no thread of the process is left.
+// Await blocks until all threads of the process with the pidfd fd have exited.
 func Await(fd int) {
 	fds := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
 	for {
@@ -28,27 +28,27 @@ func Exiting(pid int) bool {
 	return s.State == "" || s.Flags&exiting != 0
 }
 
-// Debugged reports whether a debugger has stopped the process. seen is false if that cannot be told.
+// Debugged reports whether a debugger has stopped the process. seen is false if its state cannot be read.
 func Debugged(pid int) (stopped, seen bool) {
 	s := procstat.Of(pid)
 	return s.State == "t", s.State != ""
 }
 
-// Fate is how the process ended that had the number pid and that fd stands for, Unknown
-// if the kernel does not tell. Once its parent has asked, those before 6.15 do not.
+// Fate returns the exit status of the process with the given PID and pidfd, or [Unknown]. Before Linux 6.15, the status
+// is only available until the parent has reaped the process.
 func Fate(pid, fd int) unix.WaitStatus {
 	s := procstat.Of(pid)
 	if s.State != "Z" || s.ExitCode < 0 {
-		return past(fd) // it was reaped, and another process may have the number
+		return past(fd) // it was reaped, and the PID may have been reused
 	}
 	return unix.WaitStatus(s.ExitCode)
 }
 
-// past is how a process ended that is gone altogether: the kernel keeps that for who
-// has it open (PIDFD_GET_INFO in linux/pidfd.h).
+// past returns the exit status of a process that has been reaped, or Unknown. The kernel keeps the status for holders
+// of a pidfd (PIDFD_GET_INFO in linux/pidfd.h).
 func past(fd int) unix.WaitStatus {
 	const (
-		getInfo = 0xc040ff0b // of the first 64 bytes
+		getInfo = 0xc040ff0b // PIDFD_GET_INFO for a 64-byte struct
 		exit    = 1 << 3     // PIDFD_INFO_EXIT, asked for and answered in mask
 	)
 	var info struct {

@@ -13,7 +13,7 @@ func lookUp(pid int) process {
 	s := procstat.Of(pid)
 	p := process{name: s.Name, parent: s.Parent, group: s.Group, session: s.Session, terminal: s.Terminal != 0}
 	if len(p.name) == 15 && strings.HasPrefix(OpenRC, p.name) {
-		p.name = OpenRC // of which the kernel keeps 15 bytes
+		p.name = OpenRC // the kernel truncates names to 15 bytes
 	}
 	return p
 }

@@ -4,13 +4,13 @@ import "context"
 
 type startsKey struct{}
 
-// WithStarts tells a restart.Method's Policy how many starts it takes until a program that
-// always crashes is put back, the last one included. 0: nothing is put back.
+// WithStarts stores in ctx how many starts it takes to roll back a binary that always crashes, including the start that
+// performs the rollback. 0 means that there is no rollback. The Policy of a restart.Method reads this number.
 func WithStarts(ctx context.Context, n int) context.Context {
 	return context.WithValue(ctx, startsKey{}, n)
 }
 
-// Starts returns what WithStarts has set, or otherwise.
+// Starts returns the number of starts that [WithStarts] stored in ctx, or the default otherwise.
 func Starts(ctx context.Context, otherwise int) int {
 	if n, ok := ctx.Value(startsKey{}).(int); ok {
 		return n

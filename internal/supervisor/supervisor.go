@@ -1,5 +1,5 @@
-// Package supervisor knows who starts a server again that has ended, other than systemd, by
-// the name of the process. Each knows the server by its PID, and follows to no other.
+// Package supervisor detects process supervisors other than systemd, by their process names. All of them track the
+// server by its PID, and cannot follow it to another process.
 package supervisor
 
 import (
@@ -9,56 +9,56 @@ import (
 	"github.com/leaderlast/leaderlast/internal/startup"
 )
 
-// Supervisors that start a server again only as far as they are told to.
+// Supervisors whose restart behaviour depends on their configuration.
 const (
 	OpenRC      = "supervise-daemon"
 	Supervisord = "supervisord"
 	Launchd     = "launchd"
-	Daemon      = "daemon(8)" // of FreeBSD; on other systems any program may be called daemon
+	Daemon      = "daemon(8)" // FreeBSD only; elsewhere, any binary may be called daemon
 )
 
-// Always reports whether a supervisor starts the server again whatever it ends with, and
-// however often.
+// Always reports whether the named supervisor restarts a server after any exit, without a limit.
 func Always(name string) bool {
 	return slices.Contains([]string{"runsv", "s6-supervise", "supervise", "perpd"}, name)
 }
 
-// Restarts reports whether a supervisor starts the server again, if it is told to.
+// Restarts reports whether name is a known supervisor that can restart a server, at least if configured to.
 func Restarts(name string) bool {
 	return Always(name) || slices.Contains([]string{OpenRC, Supervisord, Launchd, Daemon, "monit", "circusd"}, name)
 }
 
-// IsInit reports whether a process does nothing but end with the one that it has started.
+// IsInit reports whether name is a container's init process or shim, which exits together with its child.
 func IsInit(name string) bool {
 	return slices.Contains([]string{"tini", "dumb-init", "docker-init", "catatonit", "podman-init", "conmon"}, name) ||
 		strings.HasPrefix(name, "containerd-shim")
 }
 
-// Of returns the process that waits for process pid: its parent, or the supervisor of that
-// where it may end with pid. first says that a container may end with pid, too. The name is
-// empty if the parent cannot be seen, or has only adopted the process.
+// Of returns the name and PID of the process that waits for process pid. That is the nearest supervisor, if only
+// scripts and init processes are in between, and otherwise the parent. The name is empty if the parent is not visible,
+// or has only adopted the process. first reports that a container may stop when pid exits.
 //
-// launchd is seen only if pid is this process, since it takes a variable to tell.
+// launchd is detected only if pid is this process, because that requires an environment variable.
 func Of(pid int) (name string, waits int, first bool) {
 	return table(lookUp).of(pid, startup.Getenv("XPC_SERVICE_NAME"))
 }
 
-// Detached reports whether process pid was typed at the prompt of a shell, and whether it
-// has lost its parent. The variables of a supervisor may then come from a terminal, an sshd
-// or an editor, which is what the supervisor watches.
+// Detached reports whether process pid was started from an interactive shell, and whether it has lost its parent. In
+// either case, a supervisor's environment variables may just be inherited from a terminal, sshd or editor that the
+// supervisor manages.
 func Detached(pid int) (typed, orphan bool) {
 	t := table(lookUp)
 	return t.typed(pid), t.orphan(pid)
 }
 
-// Terminal reports whether the terminal of process pid may close when that exits, which sends SIGHUP to its process
-// group: it is the terminal's command, or was started by a script that is. leads is true in the first case.
+// Terminal reports whether the terminal of process pid may close when the process exits, which sends SIGHUP to its
+// group. That applies if the process is the terminal's command, or was started by a script that is. leads is true in
+// the first case.
 func Terminal(pid int) (closes, leads bool) {
 	p := lookUp(pid)
 	return p.terminal && p.group == p.session, p.terminal && p.session == pid
 }
 
-// A process is what the operating system tells about one.
+// A process is an entry of the operating system's process table.
 type process struct {
 	name                   string
 	parent, group, session int
@@ -68,7 +68,8 @@ type process struct {
 // A table finds a process by its PID. It returns the zero process for one that is gone or hidden.
 type table func(pid int) process
 
-// of is Of. label is the value of XPC_SERVICE_NAME.
+// of implements [Of]: it walks up from pid through scripts and init processes, looking for a supervisor. label is the
+// value of launchd's XPC_SERVICE_NAME.
 func (t table) of(pid int, label string) (name string, waits int, first bool) {
 	if pid == 1 {
 		return "", 0, true
@@ -85,7 +86,7 @@ func (t table) of(pid int, label string) (name string, waits int, first bool) {
 		switch {
 		case !adopted && Restarts(above):
 			return above, up, false
-		case adopted && child == pid && above != "systemd": // which does follow to an orphan
+		case adopted && child == pid && above != "systemd": // systemd can track an adopted process
 			return "", up, false
 		case adopted, !IsInit(above) && (!isScript(above) || self.terminal):
 			return name, waits, false
@@ -103,8 +104,8 @@ func isJob(label string) bool {
 		!strings.HasPrefix(label, "application.") && !strings.HasPrefix(label, "com.apple.xpc.launchd.oneshot.")
 }
 
-// orphan reports whether process 1 has only adopted process pid. What it starts itself stays
-// in its session, or leads a new one.
+// orphan reports whether process 1 has adopted process pid rather than started it. Its own children stay in its
+// session, or lead a new one.
 func (t table) orphan(pid int) bool {
 	p := t(pid)
 	if p.parent != 1 || p.session == pid {
@@ -127,8 +128,8 @@ func (t table) typed(pid int) bool {
 	return false
 }
 
-// isScript reports whether a process may be a script that waits for the server. At a
-// terminal somebody sits there, who has started it.
+// isScript reports whether name is a shell or wrapper that may be waiting for the server. The caller must rule out an
+// interactive shell, which has a terminal.
 func isScript(name string) bool {
 	return slices.Contains([]string{"sh", "dash", "ash", "bash", "busybox", "su", "sudo", "runuser"}, name)
 }

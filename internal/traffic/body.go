@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 )
 
-// A body watches a request body for a client that breaks it off, and for the limit of an http.MaxBytesReader.
+// A body wraps a request body, to detect a client that aborts it and an exceeded http.MaxBytesReader.
 //
-// At its limit, that reader makes an HTTP/1 server close the connection after the response. It does so through an
+// At its limit, a MaxBytesReader makes an HTTP/1 server close the connection after the response. It does so through an
 // unexported method of the ResponseWriter, which no wrapper can have. So body recognizes the read that exceeds the
 // limit: the reader shortens the buffer to one byte more than it allows, that buffer is filled, and no read follows.
 type body struct {
@@ -50,13 +50,14 @@ func (b *body) Read(p []byte) (int, error) {
 		b.brokenOff.Store(true)
 	}
 	if err == io.EOF && b.request.Trailer == nil && b.original.Trailer != nil {
-		b.request.Trailer = b.original.Trailer // that the client had not announced
+		b.request.Trailer = b.original.Trailer // a trailer that the client had not announced
 	}
 	return n, err
 }
 
-// enforceLimit passes an exceeded limit on to the real writer. A handler that has read the whole body and reports no
-// error has shortened the buffer itself, as io.CopyN does.
+// enforceLimit notifies the underlying ResponseWriter if the handler's http.MaxBytesReader has exceeded its limit, so
+// that net/http closes the connection. If the handler has read the whole body and reports no error, it shortened the
+// buffer itself, as io.CopyN does, and no limit was exceeded.
 func (b *body) enforceLimit(real http.ResponseWriter, status int) {
 	if b == nil {
 		return
@@ -71,8 +72,8 @@ func (b *body) enforceLimit(real http.ResponseWriter, status int) {
 	}
 }
 
-// finish copies back what is read after the handler: net/http removes the files of the form, and middleware logs the
-// pattern.
+// finish copies two fields from the handler's request back to the original: net/http needs the form to remove its
+// files, and middleware may log the pattern.
 func (b *body) finish() {
 	b.original.MultipartForm, b.original.Pattern = b.request.MultipartForm, b.request.Pattern
 }

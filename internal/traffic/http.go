@@ -17,10 +17,10 @@ type call struct {
 	response
 	ctx     callContext
 	real    http.ResponseWriter
-	request *http.Request      // as the handler has it
+	request *http.Request      // the request passed to the handler
 	body    *body              // nil unless the request has one
 	watch   Observer           // nil if there is none, and after the first flush
-	cohorts [1 + views]*cohort // of its routes, once it is a stream
+	cohorts [1 + views]*cohort // one per route, once the response is a stream
 	settled atomic.Bool        // the request has its result, is a stream, or needs no result
 }
 
@@ -41,7 +41,7 @@ func (c *callContext) Value(key any) any {
 
 func (c *callContext) String() string { return fmt.Sprint(c.Context) }
 
-// An Observer is a handler that is told how its response begins, also if the Meter is disabled.
+// An Observer is a handler that is notified when its response begins, even if the Meter is disabled.
 type Observer interface {
 	// Observe is called before the status is sent, and before the first flush. header is nil if the handler has not
 	// asked for it.
@@ -98,7 +98,8 @@ func (m *Meter) Serve(next http.Handler, w http.ResponseWriter, r *http.Request)
 
 func (c *call) streams() bool { return c.cohorts[0] != nil }
 
-// settle reports whether the request still had to be counted.
+// settle marks the request as counted, and records whether it used TLS. It returns false if the request was already
+// counted or withdrawn.
 func (c *call) settle() bool {
 	if c.settled.Load() || c.settled.Swap(true) {
 		return false
@@ -111,7 +112,8 @@ func (c *call) settle() bool {
 	return true
 }
 
-// beginStream counts the request by its status, because the response is on its way and may never end.
+// beginStream counts a streaming response as soon as it begins, because it may never end. If its status is a success,
+// it is then tracked as an open stream.
 func (c *call) beginStream() {
 	if c.respond(http.StatusOK); !c.settle() {
 		return
@@ -143,7 +145,8 @@ func (c *call) finish() {
 	}
 }
 
-// handOff returns a function that ends the stream in place of finish. It does not keep the request in memory.
+// handOff keeps the stream of a hijacked connection open after its handler has returned. The returned function ends the
+// stream, and holds no reference to the request.
 func (c *call) handOff() func() {
 	routes, cohorts := c.routes, c.cohorts
 	c.cohorts[0] = nil
@@ -172,7 +175,8 @@ func HealthCheck(ctx context.Context) {
 	}
 }
 
-// withdraw returns the Meter that had counted the request, or nil.
+// withdraw removes the request of ctx from the counts, and returns its Meter. It returns nil if ctx has no request, or
+// if the result was already counted.
 func withdraw(ctx context.Context) *Meter {
 	c, ok := ctx.Value(callKey{}).(*call)
 	if !ok || c.settled.Swap(true) {

@@ -24,9 +24,9 @@ type Meter struct {
 	connections *atomic.Int64
 	jobs        *atomic.Int64 // calls of Request that are not done
 	active      chan struct{} // holds a value if something was counted since the last Take
-	tickets     sync.Pool     // of *atomic.Uint64, for Request
+	tickets     sync.Pool     // holds *atomic.Uint64 values for Request
 
-	served, dropped              atomic.Uint32 // of Protocol
+	served, dropped              atomic.Uint32 // bit sets of type Protocol
 	disabled, portLost, draining atomic.Bool
 
 	reader sync.Mutex // held by Take, Merge and Watch
@@ -110,8 +110,8 @@ func (m *Meter) Track(names []string) {
 	})
 }
 
-// Merge replaces each route that is a key of into by the route of its value, or removes it if that is Other. Open
-// streams move along. Other requests in flight, and the counts since the last Take, are dropped.
+// Merge combines routes: into maps the name of an existing route to the route that replaces it, or to Other to remove
+// it. Open streams move to the new route. Other requests in flight, and the counts since the last Take, are dropped.
 func (m *Meter) Merge(into map[string]string) {
 	if m.off() || len(into) == 0 {
 		return
@@ -135,8 +135,9 @@ func (m *Meter) Merge(into map[string]string) {
 	}
 }
 
-// Watch also counts all requests by the routes of another process, which it never changes. It replaces the routes of
-// that view; without names, it ends the view.
+// Watch makes the Meter count every request a second time, in view v, by the fixed routes of another process. This
+// makes the counts comparable with that process's baseline. It replaces any earlier routes of v; an empty list disables
+// the view.
 func (m *Meter) Watch(v View, watched Routes) {
 	if m.off() {
 		return
@@ -163,7 +164,7 @@ func (m *Meter) Watch(v View, watched Routes) {
 	m.tables[1+v].Store(t)
 }
 
-// Disable turns the Meter off for good. Handlers then get the ResponseWriter of net/http itself.
+// Disable turns the Meter off permanently. Handlers then get net/http's ResponseWriter unwrapped.
 func (m *Meter) Disable() {
 	if m != nil {
 		m.disabled.Store(true)
@@ -184,7 +185,7 @@ func (m *Meter) AddConnections(n int64) {
 	}
 }
 
-// Drop adds p to Dropped in the next Sample.
+// Drop records that a connection with protocol p failed before its first request. See Sample.Dropped.
 func (m *Meter) Drop(p Protocol) {
 	if !m.off() {
 		setBits(&m.dropped, uint32(p))
@@ -192,7 +193,7 @@ func (m *Meter) Drop(p Protocol) {
 	}
 }
 
-// Reach sets Reached in the next Sample.
+// Reach records that a request or health check has reached the application. See Sample.Reached.
 func (m *Meter) Reach() {
 	if !m.off() {
 		m.unjudged.begun.Add(1)
@@ -200,7 +201,8 @@ func (m *Meter) Reach() {
 	}
 }
 
-// LostPort sets PortLost in all later Samples.
+// LostPort records that an inherited socket was closed because the application did not claim it. It sets PortLost in
+// all later Samples.
 func (m *Meter) LostPort() {
 	if !m.off() {
 		m.portLost.Store(true)

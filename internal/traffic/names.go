@@ -69,9 +69,9 @@ func cutSegment(path string) (segment, rest string) {
 	return segment, rest
 }
 
-// endpointOf returns the path of a router's pattern if that is one endpoint and matches path; otherwise "". A pattern
-// that matches every path says nothing. One may hide another router if it ends with a slash, or takes the rest of the
-// path for every method.
+// endpointOf returns the path of a router's pattern if the pattern identifies one endpoint and matches path. Otherwise
+// it returns "". A catch-all pattern is not an endpoint. Nor is one that may lead to another router, because it ends
+// with a slash, or matches the rest of the path for every method.
 func endpointOf(pattern, path string) string {
 	start := strings.IndexByte(pattern, '/')
 	if start < 0 || strings.HasSuffix(pattern, "/") || len(pattern)-start > maxName-len("OPTIONS ") {
@@ -93,8 +93,9 @@ func endpointOf(pattern, path string) string {
 	return endpoint
 }
 
-// appendShape appends the learned form of a path, which is printable ASCII. known is the node of the method, and may
-// be nil: a segment is a variable where the routes below it have one.
+// appendShape appends a generalized form of path to name, in printable ASCII: IDs become ":id", and an overlong tail
+// becomes "...". known is the tree of the method's existing routes, and may be nil. A segment becomes "*" where that
+// tree has a variable and no exact match.
 func appendShape(name []byte, known *node, path string) []byte {
 	if path == "" || path == "/" {
 		return append(name, '/')
@@ -126,7 +127,8 @@ func isID(segment string, last bool) bool {
 		strings.ContainsAny(segment[:dot], "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ")
 }
 
-// isWord reports whether a segment could have been chosen by a programmer.
+// isWord reports whether a path segment looks like a fixed name rather than an ID: it is short, and has letters and few
+// digits.
 func isWord(segment string) bool {
 	var letters, digits, word int
 	for i := range len(segment) {
@@ -147,8 +149,8 @@ func isWord(segment string) bool {
 	return letters > 0
 }
 
-// appendPrefix appends the name that 9f6fcb3c gives to a request: its method, and up to three segments before the first
-// ID.
+// appendPrefix appends the route name that the older library version 9f6fcb3c gives to a request: its method, and up to
+// three path segments before the first ID.
 func appendPrefix(name []byte, method, path string) []byte {
 	if len(method) > 16 || !isWord(method) {
 		method = "OTHER"

@@ -16,6 +16,7 @@ type pending struct {
 	method, path string            // without a method, path is the name of the route
 }
 
+// begin counts the start of a request on its route in each active table.
 func (m *Meter) begin(method, path string) pending {
 	p := pending{meter: m, began: time.Since(m.epoch), method: method, path: path}
 	for i := range m.tables {
@@ -30,7 +31,8 @@ func (m *Meter) begin(method, path string) pending {
 
 func (p *pending) age() time.Duration { return time.Since(p.meter.epoch) - p.began }
 
-// end counts the result r. byStatus is the result for routes with that flag. pattern is that of the router, or "".
+// end counts the result r of a finished request on each of its routes. Routes from an older library version count
+// byStatus instead, the result judged only by the status code. pattern is the router's pattern, or "".
 func (p *pending) end(r, byStatus result, pattern string, latency time.Duration) {
 	p.learn(r, pattern)
 	for _, route := range p.routes {
@@ -45,7 +47,7 @@ func (p *pending) end(r, byStatus result, pattern string, latency time.Duration)
 	wait.Signal(p.meter.active)
 }
 
-// withdraw undoes begin.
+// withdraw removes the request from the counts of begun requests.
 func (p *pending) withdraw() {
 	for _, route := range p.routes {
 		if route != nil {
@@ -54,7 +56,8 @@ func (p *pending) withdraw() {
 	}
 }
 
-// learn moves a successful request to its route in the Meter's own table, which it creates if necessary.
+// learn moves a successful request to a more specific route in the Meter's own table, and creates that route if
+// necessary. pattern is the router's pattern, or "".
 func (p *pending) learn(r result, pattern string) {
 	m, from := p.meter, p.routes[0]
 	if known := from.pattern.Load(); known != nil && *known == pattern {
@@ -69,7 +72,8 @@ func (p *pending) learn(r result, pattern string) {
 	}
 }
 
-// move is the part of learn that few requests need.
+// move is the slow path of learn. It derives a route name for the request, creates the route if the table is not full,
+// and moves the request there. For an unsuccessful request it only remembers the name.
 func (p *pending) move(r result, t *table, pattern, endpoint string) {
 	m, from := p.meter, p.routes[0]
 	var buf [maxName]byte
@@ -98,6 +102,8 @@ func (p *pending) move(r result, t *table, pattern, endpoint string) {
 	p.routes[0] = to
 }
 
+// appendName appends the request's route name to name. It uses the router's endpoint if there is one, and otherwise the
+// generalized path.
 func (p *pending) appendName(name []byte, t *table, endpoint string) []byte {
 	if p.method == "" {
 		return append(name, p.path...)
@@ -109,8 +115,8 @@ func (p *pending) appendName(name []byte, t *table, endpoint string) []byte {
 	return appendShape(name, t.methods.child(method), p.path)
 }
 
-// misses has hashes of the names on which requests have gone wrong before their route existed. A name may overwrite
-// another.
+// misses is a lossy set of the route names on which requests were unsuccessful before the route existed. It stores
+// hashes, and one may overwrite another.
 type misses struct {
 	seed   maphash.Seed
 	hashes [1024]atomic.Uint64

@@ -14,7 +14,8 @@ const (
 	// sendTime is how long net/http may need to send a response after its handler has returned.
 	sendTime = time.Millisecond
 
-	// minUnbuffered is the least size of a body of which net/http sends a part without a flush. ReadFrom has that limit.
+	// minUnbuffered is the smallest body of which net/http may send a part without a flush. The value comes from its
+	// ReadFrom.
 	minUnbuffered = 512
 )
 
@@ -24,18 +25,19 @@ type response struct {
 	header http.Header
 
 	written  int64
-	declared int64        // by Content-Length, or -1
-	deadline atomic.Int64 // for writes, as an age of the call; 0 if there is none
+	declared int64        // value of Content-Length, or -1
+	deadline atomic.Int64 // write deadline relative to the start of the call; 0 if there is none
 	status   int16        // 0 until the response begins
 
-	leftBefore bool // the client had left by then
+	leftBefore bool // the client disconnected before the response began
 	leftDuring bool // a write has failed because of the client
 	broken     bool // a write has failed because of the server
 	hijacked   bool
 	returned   bool // the handler has not panicked
 }
 
-// respond is called before anything that sends the status, unless an earlier one has been sent.
+// respond records the status and the Content-Length when the response begins, and notifies the Observer. It ignores
+// informational statuses, and all calls after the first.
 func (c *call) respond(status int) {
 	if c.status != 0 || status < 200 || status > 999 {
 		return
@@ -52,7 +54,8 @@ func (c *call) respond(status int) {
 	}
 }
 
-// wrote notes that a write has taken n of the bytes offered. net/http itself refuses those that the header excludes.
+// wrote records a write that sent n of the offered bytes. An error counts as a connection failure, unless net/http
+// refused the data because it exceeds Content-Length or the status allows no body.
 func (c *call) wrote(n, offered int, err error) {
 	excess := c.declared >= 0 && c.written+int64(offered) > c.declared
 	c.written += int64(n)
@@ -61,6 +64,8 @@ func (c *call) wrote(n, offered int, err error) {
 	}
 }
 
+// flushed records the result of a flush. If an HTTP/1 flush succeeds after the known write deadline, that deadline is
+// obsolete and is cleared.
 func (c *call) flushed(err error) {
 	if err != nil {
 		c.lost(err)
@@ -69,8 +74,8 @@ func (c *call) flushed(err error) {
 	}
 }
 
-// lost notes the first error of the connection or stream. HTTP/2 has the same error for its deadline as for a client
-// that has left.
+// lost attributes the first write error to either the server or the client. It also checks the time, because HTTP/2
+// returns the same error for an expired deadline as for a client that has disconnected.
 func (c *call) lost(err error) {
 	if !c.broken && !c.leftDuring && !c.hijacked {
 		c.broken = causedByServer(err) || c.late(c.age())
@@ -98,7 +103,8 @@ func (c *call) late(age time.Duration) bool {
 	return deadline > 0 && age+sendTime > deadline
 }
 
-// byStatus is the result as far as the beginning of the response shows it.
+// byStatus classifies the request by its status code. It counts as failed if the client disconnected before the
+// response began.
 func (c *call) byStatus() result {
 	reads := c.method == http.MethodGet || c.method == http.MethodHead
 	switch {
@@ -112,7 +118,8 @@ func (c *call) byStatus() result {
 	return rejected
 }
 
-// result is the result of a call whose handler has ended.
+// result classifies a request whose handler has ended. Besides the status, it considers disconnects, panics, write
+// deadlines, truncated bodies and the gRPC status.
 func (c *call) result(age time.Duration) result {
 	r, left := c.byStatus(), c.leftDuring || c.ctx.Err() != nil
 	hasBody := c.method != http.MethodHead && c.status != http.StatusNotModified
@@ -128,7 +135,7 @@ func (c *call) result(age time.Duration) result {
 		return failed
 	case !c.leftDuring && (!left || c.request.ProtoMajor > 1) && !sent && c.late(age): // HTTP/2 cancels the context
 		return failed
-	case left && !c.leftDuring && !c.streams() && c.written < minUnbuffered: // it has not even got the status
+	case left && !c.leftDuring && !c.streams() && c.written < minUnbuffered: // the client did not even get the status
 		return failed
 	case left:
 		return r

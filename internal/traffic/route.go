@@ -21,8 +21,8 @@ const (
 
 func (r result) succeeded() bool { return r < rejected }
 
-// lastingSeconds is the age from which an open stream is evidence although others are aborted, and how long an abort
-// is remembered.
+// lastingSeconds is how long a stream must stay open to count as a success while others are aborted. It is also how
+// long an abort is remembered.
 const lastingSeconds = 10
 
 // A route has the counters of one route. Requests change them without a lock.
@@ -30,23 +30,23 @@ type route struct {
 	// These fill the first cache line. Most requests need no other.
 	begun, rejected, unauthorized, failed, slowest atomic.Int64
 
-	good     successes              // that were sent whole
-	pattern  atomic.Pointer[string] // of the router; nil if the route was learned
+	good     successes              // complete responses
+	pattern  atomic.Pointer[string] // the router's pattern; nil if derived from paths
 	seen     atomic.Uint32          // a bit for each kind of success
-	byStatus bool                   // it is a prefix of 9f6fcb3c, and counts results as that release does
+	byStatus bool                   // a route of library version 9f6fcb3c, which counts only by status
 
-	streams           successes // that have begun
+	streams           successes // streams that have begun
 	finished, aborted atomic.Int64
-	newest            atomic.Pointer[cohort] // which the next stream joins
+	newest            atomic.Pointer[cohort] // the cohort that the next stream joins
 	missed            atomic.Bool            // Counts.Missed
 
 	// Only the reader of the Meter uses these.
 	cohorts     []*cohort
 	distrust    int // seconds until the last abort is forgotten
 	withheld    int64
-	withheldLog float64 // their LogLatency
+	withheldLog float64 // LogLatency of the withheld streams
 
-	_ [40]byte // to a multiple of a cache line
+	_ [40]byte // padding to a multiple of the cache line size
 }
 
 // A cohort counts the open streams that began in one second.
@@ -61,21 +61,23 @@ func newRoute() *route {
 	return r
 }
 
-// successes has a number of requests and the sum of their latencies in one word, so that take never separates them. It
-// holds at least 16 million requests, and wraps around if nobody calls take.
+// successes packs a request count and the sum of the latencies into one word, so that take reads both atomically. It
+// holds at least 16 million requests, and wraps around if take is never called.
 type successes struct{ packed atomic.Uint64 }
 
 const (
 	sumBits  = 38   // the low bits: the sum of Log(latency) - Log(0)
-	sumScale = 1024 // units of that sum in 1
+	sumScale = 1024 // fixed-point scale of that sum
 )
 
+// take returns and resets the number of requests and the sum of their logarithmic latencies.
 func (s *successes) take() (n int64, logLatency float64) {
 	packed := s.packed.Swap(0)
 	n = int64(packed >> sumBits)
 	return n, float64(packed&(1<<sumBits-1))/sumScale + float64(n)*Log(0)
 }
 
+// addSuccess adds one request and its logarithmic latency to the counter to, and updates the route's maximum latency.
 func (r *route) addSuccess(to *successes, latency time.Duration) {
 	for old := r.slowest.Load(); int64(latency) > old && !r.slowest.CompareAndSwap(old, int64(latency)); {
 		old = r.slowest.Load()
@@ -83,14 +85,15 @@ func (r *route) addSuccess(to *successes, latency time.Duration) {
 	to.packed.Add(1<<sumBits + uint64(math.Log(1+float64(latency)/float64(latencyOffset))*sumScale+0.5))
 }
 
-// setBits writes only if that changes something, so that the cache line stays shared.
+// setBits atomically sets bits in word. It skips the write if they are already set, so that the cache line stays
+// shared.
 func setBits(word *atomic.Uint32, bits uint32) {
 	if word.Load()&bits != bits {
 		word.Or(bits)
 	}
 }
 
-// note counts all about a result but the number of successes.
+// note counts an unsuccessful result. For a success it only records the kind, and the caller counts it.
 func (r *route) note(res result) {
 	switch res {
 	case rejected:
@@ -110,6 +113,7 @@ func (r *route) end(res result, latency time.Duration) {
 	}
 }
 
+// beginStream counts a newly opened stream, and returns its cohort for endStream.
 func (r *route) beginStream(latency time.Duration) *cohort {
 	c := r.newest.Load()
 	c.open.Add(1)
@@ -117,6 +121,7 @@ func (r *route) beginStream(latency time.Duration) *cohort {
 	return c
 }
 
+// endStream removes a stream from its cohort c, and counts it as finished or aborted.
 func (r *route) endStream(c *cohort, res result) {
 	if c.open.Add(-1); r.byStatus {
 		res = good
@@ -128,7 +133,8 @@ func (r *route) endStream(c *cohort, res result) {
 	}
 }
 
-// take reads the results before begun, so that no request ends in an earlier Sample than it begins.
+// take returns and resets the route's counts. It reads the results before begun, so that no request ends in an earlier
+// Sample than it begins.
 func (r *route) take() Counts {
 	n := Counts{Unauthorized: r.unauthorized.Swap(0), Failed: r.failed.Swap(0), Missed: r.missed.Swap(false)}
 	n.Rejected = n.Unauthorized + r.rejected.Swap(0)

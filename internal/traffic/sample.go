@@ -16,20 +16,20 @@ const Other = ""
 type Counts struct {
 	Begun int64
 
-	// Of the requests that have ended, or have begun to stream. A stream that is aborted later counts a second time.
+	// The results of requests that have ended or begun to stream. A stream that is aborted later counts a second time.
 	Good         int64
 	Rejected     int64
 	Unauthorized int64 // those of Rejected that got 401
 	Failed       int64
 
-	// Of the good requests.
+	// Details of the good requests.
 	LogLatency     float64 // the sum of Log
 	Slowest        time.Duration
-	Content, Empty bool // some had a body; some that could have had one had none
+	Content, Empty bool // some had a body; some had none although one was allowed
 
 	Open int64 // streams at the end of the interval
 
-	// About the route; Add leaves them out.
+	// Properties of the route, which Add ignores.
 	Pattern bool // its name is a pattern of the router, and so has no text from a client
 	Missed  bool // it is new, and requests for it have gone wrong before
 }
@@ -42,7 +42,7 @@ func (c *Counts) Add(other Counts) {
 	c.LogLatency, c.Slowest = c.LogLatency+other.LogLatency, max(c.Slowest, other.Slowest)
 }
 
-// Ended is the number of requests that have a result.
+// Ended returns the number of requests that have a result.
 func (c Counts) Ended() int64 { return c.Good + c.Rejected + c.Failed }
 
 // Works reports whether the route has served a client: with a successful response, or with an open stream.
@@ -54,7 +54,7 @@ const latencyOffset = 10 * time.Millisecond
 // Log returns a latency on a logarithmic scale, so that a few slow requests hardly move a mean.
 func Log(latency time.Duration) float64 { return math.Log((latency + latencyOffset).Seconds()) }
 
-// Exp is the inverse of Log.
+// Exp converts a value on the logarithmic scale of [Log] back to a latency.
 func Exp(log float64) time.Duration {
 	return max(0, time.Duration(math.Exp(log)*float64(time.Second))-latencyOffset)
 }
@@ -71,7 +71,7 @@ const (
 // A View is a second way in which a Meter counts its requests: by the routes of another process.
 type View int
 
-// The views, by whose routes they have.
+// The views, named after the process whose routes they use.
 const (
 	PreviousBinary View = iota
 	PreviousLeader
@@ -83,8 +83,8 @@ const (
 type Routes struct {
 	Names []string
 
-	// Prefixes means that 9f6fcb3c has named them. Requests are then counted as that release does: by the beginning of
-	// their path, and by their status alone.
+	// Prefixes means that the names come from the older library version 9f6fcb3c. Requests are then counted as that
+	// version does: by the beginning of their path, and only by their status.
 	Prefixes bool
 }
 
@@ -94,15 +94,15 @@ type Sample struct {
 	Full   bool              // the Meter has MaxRoutes
 
 	Reached     bool     // a request of a client or a health check has reached the application
-	Served      Protocol // of all client requests so far
-	Dropped     Protocol // of the connections that have failed before their first request
-	PortLost    bool     // this process has closed an inherited network socket, because nobody asked for it
-	Connections int      // that are open now
+	Served      Protocol // protocols of all client requests so far
+	Dropped     Protocol // protocols of connections that failed before their first request
+	PortLost    bool     // an inherited network socket was closed, because the application did not claim it
+	Connections int      // number of open connections
 
 	views [views]map[string]Counts
 }
 
-// In returns s with the routes of a view.
+// In returns a copy of s whose Routes are the counts of view v.
 func (s Sample) In(v View) Sample {
 	s.Routes = s.views[v]
 	return s

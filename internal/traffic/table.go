@@ -15,7 +15,7 @@ type table struct {
 	prefixes bool // see Routes.Prefixes
 }
 
-// A node is a position in the paths of the routes.
+// A node is a path segment in the tree of routes.
 type node struct {
 	segment      string
 	words        []*node // a few comparisons cost less than a map
@@ -64,7 +64,7 @@ func (n *node) insert(path string, r *route) {
 	n.exact = r
 }
 
-// child returns nil if there is none, also if n is nil.
+// child returns the child of n for a segment of a route name. It returns nil if there is none, or if n is nil.
 func (n *node) child(segment string) *node {
 	switch {
 	case n == nil:

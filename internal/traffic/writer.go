@@ -41,7 +41,8 @@ type knownWriter struct {
 	wrap func(*call) http.ResponseWriter
 }
 
-// wrapperFor remembers the result for the first type of writer, which is the only one in most servers.
+// wrapperFor returns the constructor of a counting wrapper with the same methods as w, or nil if there is none. It
+// caches the result for the first type of writer, which is the only one in most servers.
 func (m *Meter) wrapperFor(w http.ResponseWriter) func(*call) http.ResponseWriter {
 	known := m.writer.Load()
 	if known == nil {
