@@ -90,7 +90,7 @@ func TestJudgeFailed(t *testing.T) {
 		"it took long":    {func(d *demo) { d.sum.Total = ms(time.Minute) }, "the run ends failed"},
 		"nobody is named": {func(d *demo) { d.sum.FailedMember = "" }, "the member and the reason are named"},
 		"no reason":       {func(d *demo) { d.sum.FailedReason = "" }, "the member and the reason are named"},
-		"not put back":    {func(d *demo) { d.sum.Members[0].VersionAfter = demoNew }, "it serves its previous binary again"},
+		"not rolled back": {func(d *demo) { d.sum.Members[0].VersionAfter = demoNew }, "it serves its previous binary again"},
 		"another, too":    {func(d *demo) { d.sum.Members[1].NewBoot = true }, "nobody else is touched"},
 		"a write failed":  {func(d *demo) { d.sum.Writes.Failed = 1 }, "the others go on serving"},
 		"a write is lost": {func(d *demo) { d.sum.Lost = 1 }, "no acknowledged write is lost"},

@@ -59,7 +59,7 @@ func faultyReleaseGroups() []*group {
 	brief := []string{"--confirm-timeout", "10s", "--start-time", "30s", "--member-timeout", memberTime}
 	exits := func(args []string) []string { return append([]string{"--restart", "exit"}, args...) }
 	guard := scenario{"guard killed", (*fleet).guardKilled}
-	notExecutable := scenario{"no program", (*fleet).notExecutable}
+	notExecutable := scenario{"not a binary", (*fleet).notExecutable}
 	alone := func(args []string) []string { return append([]string{"--supervised=false"}, args...) }
 	var all []*group
 	for _, row := range []struct {

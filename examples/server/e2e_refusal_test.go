@@ -124,7 +124,7 @@ func TestBadArchivesAreRefused(t *testing.T) {
 	}{
 		{"text", []byte("this is not an archive\n"), http.StatusUnprocessableEntity, archive.NotAnArchive},
 		{"HTML", []byte("<!DOCTYPE html><html><body>Sign in to download</body></html>"), http.StatusUnprocessableEntity, archive.NotAnArchive},
-		{"bare program", binary, http.StatusUnprocessableEntity, archive.NotAnArchive},
+		{"bare binary", binary, http.StatusUnprocessableEntity, archive.NotAnArchive},
 		{"gzip of something else", gz.Bytes(), http.StatusUnprocessableEntity, ""},
 		{"nothing", []byte{}, http.StatusUnprocessableEntity, ""},
 		{"half a zip", good[:len(good)/2], http.StatusUnprocessableEntity, archive.Truncated},
@@ -165,7 +165,7 @@ func TestBadArchivesAreRefused(t *testing.T) {
 			p := archive.Platform{OS: "windows", Arch: "arm64"}
 			c.Files = []archive.PackFile{inMemory("bin/windows/arm64/kvd", archivetest.Program(p, "kvd"))}
 		}), http.StatusUnprocessableEntity, archive.NoPlatform},
-		{"other program", mock(t, "1.1.0", 2, k.key, func(c *archive.PackConfig) { c.Files[0].Name = inArchive("other") }),
+		{"other binary", mock(t, "1.1.0", 2, k.key, func(c *archive.PackConfig) { c.Files[0].Name = inArchive("other") }),
 			http.StatusUnprocessableEntity, archive.NoProgram},
 	} {
 		t.Run(c.name, func(t *testing.T) {

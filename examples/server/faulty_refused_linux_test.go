@@ -39,7 +39,7 @@ func refusals(t *testing.T, args []string) {
 		refused string // at "stage" or "run"
 		word    string
 	}{
-		{"no program", inMemory("", archivetest.Program(archive.Platform{OS: runtime.GOOS, Arch: runtime.GOARCH}, "no program")), "run", "does not start"},
+		{"not a binary", inMemory("", archivetest.Program(archive.Platform{OS: runtime.GOOS, Arch: runtime.GOARCH}, "no program")), "run", "does not start"},
 		{"its loader is missing", inMemory("", []byte("#!/nonexistent/loader\n")), "run", "no such file"},
 		{"cannot be executed half", inMemory("", half(t, filepath.Join(built(t, "1.1.0"), "kvd"))), "run", "probe"},
 		{"crashes before main", archive.PackFile{Path: crashing(t)}, "run", "crashed before main"},

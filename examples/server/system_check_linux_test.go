@@ -32,7 +32,7 @@ func TestRefusedByTheMachine(t *testing.T) {
 		before         func(t *testing.T, h *deployment) // runs before the server starts
 		after          func(t *testing.T, h *deployment)
 	}{
-		{"no programs from there", "file-system", "noexec",
+		{"mounted noexec", "file-system", "noexec",
 			func(t *testing.T, h *deployment) { mount(t, "tmpfs", "size=64m", filepath.Dir(h.binary)) },
 			func(t *testing.T, h *deployment) { sh(t, "mount", "-o", "remount,noexec", filepath.Dir(h.binary)) }},
 		{"read-only", "file-system", "read-only",

@@ -35,16 +35,16 @@ func TestFaults(t *testing.T) {
 		{"the disk is read-only", true, renames + ":error=EROFS", "data/archives/sha256/" + sum[:2] + "/" + sum, ""},
 		{"flush of the names", true, "fsync:error=EIO", "data/archives/sha256", ""},
 
-		{"no room beside", false, "write:error=ENOSPC", "installed/.kvd.upgrade", "no space left"},
-		{"no room for the companion", false, "write:error=EDQUOT", "installed/.kvctl.upgrade", "quota"},
+		{"no space for the binary", false, "write:error=ENOSPC", "installed/.kvd.upgrade", "no space left"},
+		{"no space for the companion", false, "write:error=EDQUOT", "installed/.kvctl.upgrade", "quota"},
 		{"bad block", false, "write:error=EIO:when=2+", "installed/.kvd.upgrade", "input/output error"},
-		{"flush of the new program", false, "fsync:error=EIO", "installed/.kvd.upgrade", "input/output error"},
+		{"flush of the new binary", false, "fsync:error=EIO", "installed/.kvd.upgrade", "input/output error"},
 		{"mode", false, "fchmod:error=EPERM", "installed/.kvd.upgrade", "not permitted"},
 		{"hard link", false, "?link,linkat:error=EPERM", "installed/kvd", "finished"},
 		{"hard link, worse", false, "?link,linkat:error=EIO", "installed/kvd", "input/output error"},
 		{"journal", false, renames + ":error=EIO", "installed/.kvd.upgrade.json", "input/output error"},
 		{"rename of the companion", false, renames + ":error=EPERM", "installed/kvctl", "not permitted"},
-		{"rename of the program", false, renames + ":error=EPERM", "installed/kvd", "not permitted"},
+		{"rename of the binary", false, renames + ":error=EPERM", "installed/kvd", "not permitted"},
 		{"flush of the directory", false, "fsync:error=EIO", "installed", "input/output error"},
 	}) {
 		t.Run(c.name, func(t *testing.T) {

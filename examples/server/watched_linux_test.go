@@ -139,7 +139,7 @@ func TestWatchedEnds(t *testing.T) {
 		h.gone()
 		h.holds("1.1.0")
 	})
-	t.Run("its watcher is killed", func(t *testing.T) {
+	t.Run("its watchdog is killed", func(t *testing.T) {
 		t.Parallel()
 		h, _ := startUnsupervised(t, faults.None, "--min-healthy", "3s")
 		log := h.begin(faults.None)

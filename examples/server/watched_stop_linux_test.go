@@ -21,7 +21,7 @@ func TestWatchedStopped(t *testing.T) {
 		fault      faults.Kind
 		minHealthy string
 	}{
-		{name: "while the watcher starts", line: "member.restarting: ", minHealthy: "100ms"},
+		{name: "while the watchdog starts", line: "member.restarting: ", minHealthy: "100ms"},
 		{name: "before the restart", line: "monitors the new binary", minHealthy: "1m"},
 		{name: "hangs", line: "way=hangs", fault: faults.Hangs, minHealthy: "1m"},
 		{name: "on trial", line: "serving:", minHealthy: "1m"},

@@ -39,14 +39,14 @@ func Debugged(pid int) (stopped, seen bool) {
 func Fate(pid, fd int) unix.WaitStatus {
 	s := procstat.Of(pid)
 	if s.State != "Z" || s.ExitCode < 0 {
-		return past(fd) // it was reaped, and the PID may have been reused
+		return reapedStatus(fd) // it was reaped, and the PID may have been reused
 	}
 	return unix.WaitStatus(s.ExitCode)
 }
 
-// past returns the exit status of a process that has been reaped, or Unknown. The kernel keeps the status for holders
+// reapedStatus returns the exit status of a process that has been reaped, or Unknown. The kernel keeps the status for holders
 // of a pidfd (PIDFD_GET_INFO in linux/pidfd.h).
-func past(fd int) unix.WaitStatus {
+func reapedStatus(fd int) unix.WaitStatus {
 	const (
 		getInfo = 0xc040ff0b // PIDFD_GET_INFO for a 64-byte struct
 		exit    = 1 << 3     // PIDFD_INFO_EXIT, asked for and answered in mask

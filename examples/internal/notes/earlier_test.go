@@ -22,9 +22,9 @@ func earlier(t *testing.T) string {
 func TestReleasedProgramIsPutBack(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for name, c := range map[string]struct{ data, hooks, serves string }{
-		"without a check":                  {"notes.db", "", "1.0.0 cannot read them"},
-		"behind a link, with a check":      {"link.db", "check", "1.0.0 1"},
-		"its program among them, with one": {"../app", "check", "1.0.0 cannot read them"},
+		"without a check":                 {"notes.db", "", "1.0.0 cannot read them"},
+		"behind a link, with a check":     {"link.db", "check", "1.0.0 1"},
+		"its binary among them, with one": {"../app", "check", "1.0.0 cannot read them"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
