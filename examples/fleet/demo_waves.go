@@ -19,7 +19,8 @@ const (
 	breakErrors = "ERRORS" // it is ready, but answers every request with 500
 )
 
-// fixedMembership reports whether the upgrade runs without servers being killed or added, as it does with --waves or --break.
+// fixedMembership reports whether the upgrade runs without servers being killed or added, as it does with --waves or
+// --break.
 func (d *demo) fixedMembership() bool { return d.waves != "" || d.broken != "" }
 
 // supervise restarts any server that exits, as systemd would, until ctx is done.

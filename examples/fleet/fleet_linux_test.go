@@ -122,8 +122,8 @@ func (m *member) awaitStatus(what string, is func(upgrade.Status) bool) (s upgra
 	return s
 }
 
-// awaitSoleMember waits until no other member is healthy, which makes this one the leader. A member that could not leave in
-// time stays listed.
+// awaitSoleMember waits until no other member is healthy, which makes this one the leader. A member that could not
+// leave in time stays listed.
 func (m *member) awaitSoleMember() {
 	m.f.t.Helper()
 	m.awaitStatus("it is alone", func(s upgrade.Status) bool {
@@ -212,7 +212,8 @@ func (m *member) begin(version string, flags ...string) {
 	m.do(append([]string{"start"}, flags...)...)
 }
 
-// pause starts an upgrade, and returns once it has paused: with the member that is done, and those that wait for their turn.
+// pause starts an upgrade, and returns once it has paused: with the member that is done, and those that wait for their
+// turn.
 func (f *fleet) pause(version string, flags ...string) (done *member, pending []*member) {
 	f.t.Helper()
 	f.members[0].begin(version, append(flags, "--pause-after", "1")...)

@@ -16,8 +16,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 )
 
-// haproxyConfig sends no request twice, and none to another server. Its listener is file descriptor 3. The limits are so long
-// that a stalled machine does not make a server look dead.
+// haproxyConfig sends no request twice, and none to another server. Its listener is file descriptor 3. The limits are
+// so long that a stalled machine does not make a server look dead.
 const haproxyConfig = `
 global
 	nbthread 1

@@ -27,8 +27,9 @@ type year struct {
 	replaced int
 }
 
-// A fleet installs six releases automatically: the second is bad, the third brings a new key, and the fourth is signed by
-// that alone, migrates, and is withdrawn. Every machine is replaced twice from the first image, and one is always down.
+// A fleet installs six releases automatically: the second is bad, the third brings a new key, and the fourth is signed
+// by that alone, migrates, and is withdrawn. Every machine is replaced twice from the first image, and one is always
+// down.
 func TestYear(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()

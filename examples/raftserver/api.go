@@ -12,8 +12,8 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/web"
 )
 
-// leaderTimeout is how long a request waits for a leader. A leadership transfer takes milliseconds, and an election a second
-// or two.
+// leaderTimeout is how long a request waits for a leader. A leadership transfer takes milliseconds, and an election a
+// second or two.
 const leaderTimeout = 25 * time.Second
 
 // api serves the key-value store, server information and tokens. Any member accepts any request, and reads are as up to
@@ -80,8 +80,8 @@ func (a *api) delete(w http.ResponseWriter, r *http.Request, _ string) {
 	}
 }
 
-// awaitCommitted waits until this member has applied every entry that was committed before the request. On failure it sends an
-// error response and returns false.
+// awaitCommitted waits until this member has applied every entry that was committed before the request. On failure it
+// sends an error response and returns false.
 func (a *api) awaitCommitted(w http.ResponseWriter, r *http.Request) bool {
 	return a.retry(w, r, a.node.Barrier)
 }

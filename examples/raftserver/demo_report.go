@@ -125,7 +125,8 @@ func (d *demo) bySize(standalone, cluster string) string {
 	return cluster
 }
 
-// baselineNote formats a comparison with the baseline of plain restarts. It returns "" with --break, which has no baseline.
+// baselineNote formats a comparison with the baseline of plain restarts. It returns "" with --break, which has no
+// baseline.
 func (d *demo) baselineNote(format string, args ...any) string {
 	if d.broken != "" {
 		return ""

@@ -72,7 +72,8 @@ func (d *demo) start(ctx context.Context) error {
 	return nil
 }
 
-// recordInitialState starts observing the cluster, and records each member's version, process and digest before the upgrade.
+// recordInitialState starts observing the cluster, and records each member's version, process and digest before the
+// upgrade.
 func (d *demo) recordInitialState(ctx context.Context) error {
 	polled := d.nodes
 	if d.broken == breakErrors {
@@ -95,7 +96,8 @@ func (d *demo) recordInitialState(ctx context.Context) error {
 	return d.awaitHealthy(ctx)
 }
 
-// awaitHealthy waits up to a minute until the status shows all members as healthy, which takes a moment after their start.
+// awaitHealthy waits up to a minute until the status shows all members as healthy, which takes a moment after their
+// start.
 func (d *demo) awaitHealthy(ctx context.Context) error {
 	client, err := d.newClient()
 	if err != nil {

@@ -77,8 +77,8 @@ func (w *observer) leader() string {
 	return w.leaders[len(w.leaders)-1].Member
 }
 
-// leaderChanges returns the changes of leader observed after since, not counting re-elections. It may miss a leader that
-// lasts for less than the polling interval.
+// leaderChanges returns the changes of leader observed after since, not counting re-elections. It may miss a leader
+// that lasts for less than the polling interval.
 func (w *observer) leaderChanges(since time.Time) []leadership {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -101,8 +101,8 @@ func startDemo(t *testing.T, args ...string) *showtest.Demo {
 	return showtest.Start(t, binary, []string{path}, append([]string{"demo"}, args...)...)
 }
 
-// runDemo runs a demo that must succeed. It repeats the demo if the machine stalled for long enough to cause an election,
-// which voids the demo's expectations.
+// runDemo runs a demo that must succeed. It repeats the demo if the machine stalled for long enough to cause an
+// election, which voids the demo's expectations.
 func runDemo(t *testing.T, args ...string) *showtest.Demo {
 	t.Helper()
 	for try := 1; ; try++ {
@@ -120,8 +120,8 @@ func runDemo(t *testing.T, args ...string) *showtest.Demo {
 	}
 }
 
-// measureStalls starts measuring this process's scheduling delays. The returned function, which must be called, returns the
-// longest.
+// measureStalls starts measuring this process's scheduling delays. The returned function, which must be called, returns
+// the longest.
 func measureStalls() func() time.Duration {
 	stop, most := make(chan struct{}), make(chan time.Duration)
 	go func() {

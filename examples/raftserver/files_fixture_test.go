@@ -27,8 +27,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// A fileFixture holds a valid file of each kind that operators create for a server. Its methods try a variant in place of one,
-// and return its effect ("" if it is refused) and the printed message.
+// A fileFixture holds a valid file of each kind that operators create for a server. Its methods try a variant in place
+// of one, and return its effect ("" if it is refused) and the printed message.
 type fileFixture struct {
 	dir string
 

@@ -20,8 +20,8 @@ import (
 // it is unset, no hook is wrapped.
 const holdVariable = "RAFTKVD_HOLD"
 
-// withTestHolds wraps the hooks, leadership transfers and record writes of c so that each first waits for a test's permission.
-// Outside tests it returns c unchanged.
+// withTestHolds wraps the hooks, leadership transfers and record writes of c so that each first waits for a test's
+// permission. Outside tests it returns c unchanged.
 func withTestHolds(c upgrade.Config) upgrade.Config {
 	h := holder{socket: os.Getenv(holdVariable), member: string(c.Cluster.Self())}
 	if h.socket == "" {
@@ -66,8 +66,8 @@ func snapshotForTest(r *raft.Raft) {
 // A holder lets a test pause a member before each step of an upgrade.
 type holder struct{ socket, member string }
 
-// isRejoining reports whether the record shows this member as restarting or rejoining. Earlier calls of Ready are routine
-// health checks.
+// isRejoining reports whether the record shows this member as restarting or rejoining. Earlier calls of Ready are
+// routine health checks.
 func (h holder) isRejoining(ctx context.Context, record tracking.Store) bool {
 	data, _, err := record.Load(ctx, tracking.KeyRun)
 	if err != nil {
@@ -78,8 +78,8 @@ func (h holder) isRejoining(ctx context.Context, record tracking.Store) bool {
 	return err == nil && t != nil && (t.State == tracking.Restarting || t.State == tracking.Rejoining)
 }
 
-// awaitPermission sends the test the next step and the member that it concerns, and waits for permission to continue. It returns at
-// once if no test is listening.
+// awaitPermission sends the test the next step and the member that it concerns, and waits for permission to continue.
+// It returns at once if no test is listening.
 func (h holder) awaitPermission(ctx context.Context, what, whom string) {
 	c, err := net.Dial("unix", h.socket)
 	if err != nil {
@@ -105,8 +105,8 @@ func (s *heldStore) Swap(ctx context.Context, key string, old tracking.Revision,
 	return s.Store.Swap(ctx, key, old, value)
 }
 
-// holdTransitions compares the old and new values of a key. It waits for the test's permission for each turn that changes its
-// state, ends or reports its result.
+// holdTransitions compares the old and new values of a key. It waits for the test's permission for each turn that
+// changes its state, ends or reports its result.
 func (s *heldStore) holdTransitions(ctx context.Context, key string, before, after []byte) {
 	if key != tracking.KeyRun {
 		was, _ := tracking.DecodeReport(before)

@@ -52,8 +52,8 @@ func main() {
 
 func upgradeCommand() *cobra.Command { return upgradecmd.New(commandConfig()) }
 
-// commandConfig returns the configuration of "raftkvd upgrade" and "raftkvd members". They read the members' URLs and the
-// credentials from a member's data directory: $RAFTKVD_DATA, or ./raftkvd-data.
+// commandConfig returns the configuration of "raftkvd upgrade" and "raftkvd members". They read the members' URLs and
+// the credentials from a member's data directory: $RAFTKVD_DATA, or ./raftkvd-data.
 func commandConfig() upgradecmd.Config {
 	endpoints := web.Endpoints(dataDir())
 	if endpoints == nil {

@@ -148,8 +148,8 @@ func (a *api) addMember(w http.ResponseWriter, r *http.Request, _ string) {
 	web.Reply(w, http.StatusNoContent, nil)
 }
 
-// removeMember removes another member from the cluster, so that a damaged one can rejoin with empty data, or a permanently
-// lost one no longer counts.
+// removeMember removes another member from the cluster, so that a damaged one can rejoin with empty data, or a
+// permanently lost one no longer counts.
 func (a *api) removeMember(w http.ResponseWriter, r *http.Request, _ string) {
 	id := r.PathValue("id")
 	if id == a.id {
@@ -165,8 +165,8 @@ func (a *api) removeMember(w http.ResponseWriter, r *http.Request, _ string) {
 	web.Reply(w, http.StatusNoContent, nil)
 }
 
-// withRepairAdvice adds the commands for restoring a replica from the other members to an error about damaged raft data. It
-// returns other errors unchanged.
+// withRepairAdvice adds the commands for restoring a replica from the other members to an error about damaged raft
+// data. It returns other errors unchanged.
 func (s *server) withRepairAdvice(err error) error {
 	if !errors.Is(err, raftnode.ErrDamaged) || len(s.members) < 2 {
 		return err

@@ -36,8 +36,8 @@ type membersReply struct {
 	err  error
 }
 
-// queryMembers asks the servers of c for the members, and returns the first view from a server that has contact with the
-// leader. If a server is slow, the next one is asked concurrently. If none has contact, it returns the view of the
+// queryMembers asks the servers of c for the members, and returns the first view from a server that has contact with
+// the leader. If a server is slow, the next one is asked concurrently. If none has contact, it returns the view of the
 // first server in c that responded, with all responders marked healthy. The returned configuration lists the chosen
 // server first.
 func queryMembers(ctx context.Context, c httpapi.ClientConfig) (clusterView, httpapi.ClientConfig, error) {

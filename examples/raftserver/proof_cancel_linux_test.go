@@ -99,8 +99,8 @@ func (f *fleet) absent(held *pausedServer, wanted bool) *box {
 	return nil
 }
 
-// expectUpgraded records which members must run the new version: those with an earlier turn, and the current one if its turn
-// could no longer be stopped.
+// expectUpgraded records which members must run the new version: those with an earlier turn, and the current one if its
+// turn could no longer be stopped.
 func (f *fleet) expectUpgraded(turn int, state string) {
 	if state == "staged" || state == "pending" && turn == 0 {
 		return

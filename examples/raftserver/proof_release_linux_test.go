@@ -20,8 +20,8 @@ const firstVersion = "7.0.000"
 
 func versionName(n int) string { return fmt.Sprintf("7.0.%03d", n) }
 
-// faultPlaceholder is the placeholder for a fault name in the binary. It is long enough for any name, and trailing spaces are
-// ignored.
+// faultPlaceholder is the placeholder for a fault name in the binary. It is long enough for any name, and trailing
+// spaces are ignored.
 const faultPlaceholder = "spoilt-in-this-way"
 
 // release returns a copy of the built binary, patched to version n and the given fault.

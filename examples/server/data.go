@@ -149,7 +149,8 @@ func (s *server) migrate(from int) error {
 	return web.WriteAtomic(s.dataPath(), (&store{format: s.format, data: old.data}).snapshot())
 }
 
-// explainOpenError adds the directory to an error from opening the data, and recovery advice if the operator has to act.
+// explainOpenError adds the directory to an error from opening the data, and recovery advice if the operator has to
+// act.
 func (s *server) explainOpenError(err error, onTrial bool) error {
 	err = fmt.Errorf("in %s: %w", s.dir, err)
 	if !errors.Is(err, errUnreadable) || onTrial { // a binary on trial is rolled back automatically

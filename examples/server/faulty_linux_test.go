@@ -162,8 +162,8 @@ func (w faultCase) run(t *testing.T, method string) {
 	}
 }
 
-// installWithAttributes installs a server whose binary has attributes that must be preserved. It runs as root, or as an ordinary user
-// if the fault concerns file capabilities.
+// installWithAttributes installs a server whose binary has attributes that must be preserved. It runs as root, or as an
+// ordinary user if the fault concerns file capabilities.
 func installWithAttributes(t testing.TB, w faults.Kind) *deployment {
 	t.Helper()
 	if w != faults.NoCapabilities {
@@ -203,7 +203,8 @@ func (h *deployment) failed(log int, why string) upgrade.Status {
 	return s
 }
 
-// checkRestored checks that the binaries are unchanged, and that the upgrade has left nothing but the data that was set aside.
+// checkRestored checks that the binaries are unchanged, and that the upgrade has left nothing but the data that was set
+// aside.
 func (h *deployment) checkRestored(before map[string]fileState, aside ...string) {
 	h.t.Helper()
 	h.holds("1.0.0")

@@ -126,8 +126,8 @@ func (c requestStats) String() string {
 	return fmt.Sprintf("%d sent, %d failed, %v without an answer (%s)", c.sent, c.failed, c.gap.Round(time.Millisecond), c.first)
 }
 
-// startRequests sends requests continuously, and counts the failures. It pauses between them to spare other tests, unless it
-// has to measure the gap precisely.
+// startRequests sends requests continuously, and counts the failures. It pauses between them to spare other tests,
+// unless it has to measure the gap precisely.
 func (h *deployment) startRequests() (stop func() requestStats) {
 	pause := 10 * time.Millisecond
 	if tiertest.Runs(h.t, tiertest.Proof) {

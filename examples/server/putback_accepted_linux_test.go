@@ -44,7 +44,8 @@ func wantContains(t testing.TB, out string, want ...string) {
 	}
 }
 
-// checkRolledBack checks that 1.0.0 serves the data, was notified of the rollback from 1.1.0, and accepts a later release.
+// checkRolledBack checks that 1.0.0 serves the data, was notified of the rollback from 1.1.0, and accepts a later
+// release.
 func (h *deployment) checkRolledBack(log int) {
 	h.t.Helper()
 	h.await(log, "failed after it was accepted")

@@ -26,7 +26,8 @@ func supervisedFaults() []faults.Kind {
 	return []faults.Kind{faults.ExitsAtOnce, faults.Hangs, faults.ExitsClean}
 }
 
-// testFailures tests a supervised server after its upgrade to 1.1.0, with faulty releases and with a stop during a request.
+// testFailures tests a supervised server after its upgrade to 1.1.0, with faulty releases and with a stop during a
+// request.
 func (s *supervised) testFailures(ways ...faults.Kind) {
 	s.t.Helper()
 	for n, way := range ways {

@@ -21,8 +21,8 @@ func unsupervised(env []string) []string {
 	})
 }
 
-// startUnsupervised installs and starts a server without a supervisor, set up for the fault next. It also returns how long the
-// start took.
+// startUnsupervised installs and starts a server without a supervisor, set up for the fault next. It also returns how
+// long the start took.
 func startUnsupervised(t *testing.T, next faults.Kind, args ...string) (h *deployment, started time.Duration) {
 	h = installWithAttributes(t, next)
 	h.env = unsupervised(h.marked())

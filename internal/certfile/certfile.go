@@ -123,8 +123,8 @@ func isDERKey(b []byte) bool {
 	return err == nil
 }
 
-// describeContent describes the content b of a file that lacks the expected certificate or key. The result is a clause to
-// append to the error message, or "" if the content is not recognized.
+// describeContent describes the content b of a file that lacks the expected certificate or key. The result is a clause
+// to append to the error message, or "" if the content is not recognized.
 func describeContent(b []byte) string {
 	if len(bytes.TrimSpace(b)) == 0 {
 		return ", which is empty"

@@ -88,8 +88,8 @@ func (f *osFile) Xattrs() (map[string][]byte, error) {
 	return attrs, nil
 }
 
-// readSized reads a value of unknown size into *dst. It calls get with nil to learn the size and then with a buffer, and
-// starts again if the value has grown in between.
+// readSized reads a value of unknown size into *dst. It calls get with nil to learn the size and then with a buffer,
+// and starts again if the value has grown in between.
 func readSized(dst *[]byte, get func([]byte) (int, error)) error {
 	for {
 		n, err := get(nil)

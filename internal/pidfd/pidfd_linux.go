@@ -44,8 +44,8 @@ func Fate(pid, fd int) unix.WaitStatus {
 	return unix.WaitStatus(s.ExitCode)
 }
 
-// reapedStatus returns the exit status of a process that has been reaped, or Unknown. The kernel keeps the status for holders
-// of a pidfd (PIDFD_GET_INFO in linux/pidfd.h).
+// reapedStatus returns the exit status of a process that has been reaped, or Unknown. The kernel keeps the status for
+// holders of a pidfd (PIDFD_GET_INFO in linux/pidfd.h).
 func reapedStatus(fd int) unix.WaitStatus {
 	const (
 		getInfo = 0xc040ff0b // PIDFD_GET_INFO for a 64-byte struct

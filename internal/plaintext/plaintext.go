@@ -42,8 +42,8 @@ func Unix(b []byte) []byte {
 	return bytes.ReplaceAll(b, []byte{'\r'}, []byte{'\n'})
 }
 
-// decodeBareUTF16 decodes b as UTF-16 without a byte-order mark, and reports whether that is plausible: most characters must
-// be Latin, and none NUL. Random bytes do not pass this test.
+// decodeBareUTF16 decodes b as UTF-16 without a byte-order mark, and reports whether that is plausible: most characters
+// must be Latin, and none NUL. Random bytes do not pass this test.
 func decodeBareUTF16(b []byte) ([]byte, bool) {
 	if len(b)%2 != 0 || bytes.IndexByte(bytes.TrimRight(b, "\x00"), 0) < 0 {
 		return nil, false

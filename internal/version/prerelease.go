@@ -18,8 +18,8 @@ var (
 	prereleaseWord = lazy.Regexp(`^-(alpha|beta|rc|pre|preview|dev|devel|snapshot|nightly|canary|next|milestone|test)([^a-z]|$)`)
 )
 
-// isPrereleaseSuffix reports whether a version suffix clearly marks a pre-release. Other suffixes, such as -hotfix or -1, may mark a
-// version after the release.
+// isPrereleaseSuffix reports whether a version suffix clearly marks a pre-release. Other suffixes, such as -hotfix or
+// -1, may mark a version after the release.
 func isPrereleaseSuffix(pre string) bool {
 	return prereleaseWord().MatchString(strings.ToLower(pre)) || module.IsPseudoVersion("v1.0.0"+pre)
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// A Kind names a fault of a release. All faults pass the version probe, because they only take effect when the binary is
-// started as a server.
+// A Kind names a fault of a release. All faults pass the version probe, because they only take effect when the binary
+// is started as a server.
 type Kind string
 
 // None is a release without a fault.
@@ -88,8 +88,8 @@ type Injector struct {
 	leads func() bool // nil before Joined
 }
 
-// New returns an Injector for the named fault, or an error if the name is unknown. The logging function is called before
-// the fault makes the process exit or hang.
+// New returns an Injector for the named fault, or an error if the name is unknown. The logging function is called
+// before the fault makes the process exit or hang.
 func New(kind string, log func(msg string, args ...any)) (*Injector, error) {
 	if _, ok := descriptions[Kind(kind)]; !ok {
 		return nil, fmt.Errorf("this version was linked as spoilt in a way that there is not: %q", kind)

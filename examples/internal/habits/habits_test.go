@@ -29,8 +29,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// A habitCase is the test case for one habit. The server is started, checked and upgraded. It then gets a faulty release,
-// and rolls back.
+// A habitCase is the test case for one habit. The server is started, checked and upgraded. It then gets a faulty
+// release, and rolls back.
 type habitCase struct {
 	name    string
 	habit   string                     // value of HABIT; defaults to the name

@@ -112,7 +112,8 @@ func (a *Accounts) May(r *http.Request, right httpapi.Right) error {
 	return err
 }
 
-// normalizeSpaces replaces the non-breaking spaces in a password, which an editor may have inserted unnoticed, with plain ones.
+// normalizeSpaces replaces the non-breaking spaces in a password, which an editor may have inserted unnoticed, with
+// plain ones.
 func normalizeSpaces(password string) []byte {
 	return []byte(strings.ReplaceAll(password, "\u00a0", " "))
 }

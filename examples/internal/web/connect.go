@@ -93,8 +93,8 @@ func Trust(dir string) *tls.Config {
 	return c
 }
 
-// trustTransport returns a transport that trusts only the CA file ca, if given. Otherwise it trusts the same certificates as
-// [Trust], plus those in SSL_CERT_FILE and SSL_CERT_DIR. It picks up a renewed certificate.
+// trustTransport returns a transport that trusts only the CA file ca, if given. Otherwise it trusts the same
+// certificates as [Trust], plus those in SSL_CERT_FILE and SSL_CERT_DIR. It picks up a renewed certificate.
 func trustTransport(dir, ca string, base *http.Transport) http.RoundTripper {
 	if ca != "" {
 		return &certfile.Transport{Base: base, File: ca}

@@ -102,8 +102,8 @@ func build(dir, commit, pkg, main string, values []string) (string, error) {
 	})
 }
 
-// createOnce creates path unless it exists. It calls make with a temporary path and renames the result, so path is never
-// incomplete.
+// createOnce creates path unless it exists. It calls make with a temporary path and renames the result, so path is
+// never incomplete.
 func createOnce(path string, make func(to string) error) error {
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
 		return err

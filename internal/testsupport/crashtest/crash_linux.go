@@ -126,8 +126,8 @@ func (r *replay) replayPath(path string) (string, bool) {
 	return r.to + rest, ok && (rest == "" || rest[0] == '/')
 }
 
-// replayCall repeats the system call name if it concerns the traced directory. args is its raw argument list, on is the path
-// of its first file descriptor, and texts are its string arguments.
+// replayCall repeats the system call name if it concerns the traced directory. args is its raw argument list, on is the
+// path of its first file descriptor, and texts are its string arguments.
 func (r *replay) replayCall(name, args, on string, texts []string) (err error) {
 	subject := on
 	switch name {

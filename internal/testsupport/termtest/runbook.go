@@ -67,8 +67,8 @@ func isWrapped(line, next string) bool {
 	return indent(next) > indent(line) && !strings.Contains(strings.TrimSpace(next), "  ")
 }
 
-// maskVolatile masks the parts of a screen that vary between test runs: times, sizes, PIDs, run IDs, digests, keys, member
-// names, leadership, the output of a failed binary, and line wrapping. It keeps versions and counts.
+// maskVolatile masks the parts of a screen that vary between test runs: times, sizes, PIDs, run IDs, digests, keys,
+// member names, leadership, the output of a failed binary, and line wrapping. It keeps versions and counts.
 func maskVolatile(screen string) string {
 	volatile := regexp.MustCompile(`(\d{4}-\d\d-\d\d[T ])?\d\d:\d\d(:\d\dZ?)?|\b(\d+m )?[\d.]+m?s\b|[\d.]+ [kMG]?B\b|` +
 		`process \d+|\(\d+\)|run [0-9A-Z]{4,}|plan [0-9a-f]+|\b[0-9a-f]{6}\.\.[0-9a-f]{4}|\b[0-9A-F]{16}\b|\bm\d\b`)
