@@ -28,7 +28,7 @@ type request struct {
 	unframed bool // HTTP/1.0 has no chunks
 }
 
-type trackKey struct{}
+type trackerKey struct{}
 
 // Attach lets a restart see the requests of srv. Call it once for each server, before
 // Serve: it wraps Handler and chains ConnState and ConnContext, so these must be set.
@@ -80,24 +80,24 @@ func (s *Sockets) Attach(srv *http.Server) error {
 				return nil // net/http has its own word for that
 			}
 		}
-		t := find(c)
+		t := trackerOf(c)
 		if t == nil && reflect.TypeOf(c).Comparable() {
-			t = s.track(nil, nil)
+			t = s.newTracker(nil, nil)
 			s.foreign.Store(c, t)
 		}
 		if t != nil {
 			ctx = lameduck.With(ctx, t.awaited)
 		}
-		return context.WithValue(ctx, trackKey{}, t)
+		return context.WithValue(ctx, trackerKey{}, t)
 	}
 	return nil
 }
 
-// find returns the track of the connection that c is or is made of.
-func find(c net.Conn) *track {
+// trackerOf returns the track of the connection that c is or is made of.
+func trackerOf(c net.Conn) *tracker {
 	for c != nil {
 		switch w := c.(type) {
-		case interface{ tracked() *track }:
+		case interface{ tracked() *tracker }:
 			return w.tracked()
 		case interface{ NetConn() net.Conn }:
 			c = w.NetConn()
@@ -109,10 +109,10 @@ func find(c net.Conn) *track {
 }
 
 func (s *Sockets) connState(c net.Conn, st http.ConnState, internal bool) {
-	t := find(c)
+	t := trackerOf(c)
 	if t == nil && reflect.TypeOf(c).Comparable() {
 		if v, ok := s.foreign.Load(c); ok {
-			t = v.(*track)
+			t = v.(*tracker)
 		}
 	}
 	if t == nil {
@@ -137,7 +137,7 @@ func (s *Sockets) connState(c net.Conn, st http.ConnState, internal bool) {
 	t.setState(st)
 	if t.raw == nil && (st == http.StateClosed || st == http.StateHijacked) {
 		s.foreign.Delete(c)
-		t.gone()
+		t.markClosed()
 	}
 }
 
@@ -156,7 +156,7 @@ type handler struct {
 // there is one only: after accepting has paused, when the client's next
 // connection is the next program's.
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	t, _ := r.Context().Value(trackKey{}).(*track)
+	t, _ := r.Context().Value(trackerKey{}).(*tracker)
 	next := h.next
 	if t != nil {
 		q := request{method: r.Method, path: r.URL.Path, since: time.Now()}
@@ -169,16 +169,16 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if h.s.c.CloseAfter > 0 {
 			next, r = t.classify(&q, next, w, r)
 		}
-		t.begin(&q, r.ProtoMajor)
-		defer t.end(&q)
+		t.addRequest(&q, r.ProtoMajor)
+		defer t.removeRequest(&q)
 	}
-	if h.s.lame.Load() && (r.ProtoMajor < 2 || h.s.paused.Load()) {
+	if h.s.lameDuck.Load() && (r.ProtoMajor < 2 || h.s.paused.Load()) {
 		w.Header().Set("Connection", "close")
 		if t != nil {
-			t.asks.Store(true)
+			t.closeHeaderSet.Store(true)
 		}
-		if t != nil && !r.Close && !t.told.Load() {
-			t.told.Store(true)
+		if t != nil && !r.Close && !t.askedToClose.Load() {
+			t.askedToClose.Store(true)
 			h.s.notify()
 		}
 	}
@@ -191,21 +191,21 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // awaited is lameduck.Awaited for the request that is being served.
-func (t *track) awaited() <-chan struct{} {
+func (t *tracker) awaited() <-chan struct{} {
 	t.mu.Lock()
 	if t.reqs != nil {
 		t.reqs.poll = true
 	}
 	t.mu.Unlock()
-	if t.asks.Load() || t.proto.Load() == http2Proto {
+	if t.closeHeaderSet.Load() || t.proto.Load() == http2Proto {
 		return nil
 	}
 	t.s.mu.Lock()
 	defer t.s.mu.Unlock()
-	return t.s.lameBegun
+	return t.s.lameDuckBegun
 }
 
-func (t *track) begin(q *request, major int) {
+func (t *tracker) addRequest(q *request, major int) {
 	t.mu.Lock()
 	if q.next = t.reqs; q.next != nil {
 		q.next.prev = q
@@ -222,7 +222,7 @@ func (t *track) begin(q *request, major int) {
 	t.seq.Add(1)
 }
 
-func (t *track) end(q *request) {
+func (t *tracker) removeRequest(q *request) {
 	t.mu.Lock()
 	if q.prev != nil {
 		q.prev.next = q.next

@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// releaseBound is ample for a watcher to close its copy of a socket that was closed here.
-	releaseBound = 5 * time.Second
-	bindAgain    = 5 * time.Millisecond
+	// releaseTimeout is ample for a watcher to close its copy of a socket that was closed here.
+	releaseTimeout    = 5 * time.Second
+	bindRetryInterval = 5 * time.Millisecond
 )
 
 // bind calls open, and again if what was in its way is a leftover of this server: an inherited
@@ -30,7 +30,7 @@ func bind[T any](ctx context.Context, s *Sockets, open func() (T, error)) (v T, 
 	}
 	switch addr := op.Addr.(type) {
 	case *net.UnixAddr:
-		if isStale(op.Net, addr.Name) && os.Remove(addr.Name) == nil {
+		if isStaleSocketFile(op.Net, addr.Name) && os.Remove(addr.Name) == nil {
 			v, err = open()
 		}
 	case interface{ AddrPort() netip.AddrPort }:
@@ -38,9 +38,9 @@ func bind[T any](ctx context.Context, s *Sockets, open func() (T, error)) (v T, 
 		if displaced, shared = s.closeBlocking(op.Net, addr.AddrPort()); shared != nil {
 			return v, false, fmt.Errorf("%w; %w", err, shared)
 		}
-		for end := time.Now().Add(releaseBound); displaced; {
+		for end := time.Now().Add(releaseTimeout); displaced; {
 			v, err = open()
-			if !errors.Is(err, syscall.EADDRINUSE) || time.Now().After(end) || pauseFor(ctx, bindAgain) != nil {
+			if !errors.Is(err, syscall.EADDRINUSE) || time.Now().After(end) || sleepContext(ctx, bindRetryInterval) != nil {
 				break
 			}
 		}
@@ -54,7 +54,7 @@ func (s *Sockets) closeBlocking(network string, want netip.AddrPort) (found bool
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	blocks := func(h *inheritedFile) bool { return h.blocks(network, want) }
-	inUse := func(h *held) bool { return h.from != nil && blocks(h.from) && descriptor(h.conn) >= 0 }
+	inUse := func(h *heldFile) bool { return h.from != nil && blocks(h.from) && descriptor(h.conn) >= 0 }
 	i := slices.IndexFunc(s.received, blocks)
 	switch {
 	case i < 0, slices.ContainsFunc(s.held, inUse):
@@ -73,8 +73,8 @@ func (s *Sockets) closeBlocking(network string, want netip.AddrPort) (found bool
 	return true, nil
 }
 
-// isStale reports whether path is the file of a unix socket on which nobody listens any more.
-func isStale(network, path string) bool {
+// isStaleSocketFile reports whether path is the file of a unix socket on which nobody listens any more.
+func isStaleSocketFile(network, path string) bool {
 	if info, err := os.Lstat(path); err != nil || info.Mode()&fs.ModeSocket == 0 {
 		return false
 	}

@@ -20,24 +20,24 @@ import (
 const (
 	// killGrace is what a successor that is not wanted any more has to end itself.
 	killGrace = 5 * time.Second
-	// killBound is ample for the kernel to end it.
-	killBound = 30 * time.Second
+	// killTimeout is ample for the kernel to end it.
+	killTimeout = 30 * time.Second
 )
 
 // A successor is the next program while this one lives on beside it.
 type successor struct {
 	process *os.Process
-	beside  *sibling // nil if it is a child of this process
+	sibling *sibling // nil if it is a child of this process
 	began   time.Time
 	link    *os.File
 
 	oomScore string // that it has inherited
 
 	ready, confirmed chan struct{} // closed when it has said so
-	mute             chan struct{} // closed when it can say nothing any more
-	ended            chan struct{} // closed when it has ended, after
+	linkClosed       chan struct{} // closed when it can say nothing any more
+	exited           chan struct{} // closed when it has ended, after
 	status           syscall.WaitStatus
-	known            bool // status is
+	statusKnown      bool // status is
 }
 
 // spawn starts the program at path, with everything that lives on: as a child of this
@@ -54,7 +54,7 @@ func (s *Sockets) spawn(ctx context.Context, path string, p predecessor) (*succe
 	}
 	defer unix.Close(theirs)
 	p.OOMScore = oomScore(os.Getpid())
-	env, files, done, err := s.bequeath(path, p, theirs, nonce)
+	env, files, done, err := s.successorEnvAndFiles(path, p, theirs, nonce)
 	if err != nil {
 		ours.Close()
 		return nil, err
@@ -62,14 +62,14 @@ func (s *Sockets) spawn(ctx context.Context, path string, p predecessor) (*succe
 	defer done()
 	c := &successor{
 		link: ours, oomScore: p.OOMScore,
-		ready: make(chan struct{}), confirmed: make(chan struct{}), mute: make(chan struct{}), ended: make(chan struct{}),
+		ready: make(chan struct{}), confirmed: make(chan struct{}), linkClosed: make(chan struct{}), exited: make(chan struct{}),
 	}
 	pid := 0
 	var sys *syscall.SysProcAttr
 	if _, other := nextParent(); other {
-		c.beside, sys = newSibling()
+		c.sibling, sys = newSibling()
 	}
-	err = whileBusy(ctx, func() (err error) {
+	err = retryWhileBusy(ctx, func() (err error) {
 		c.began = time.Now()
 		// Package os would make the sockets block, for both.
 		pid, err = s.start.ForkExec(path, &syscall.ProcAttr{Dir: dir, Env: env, Files: files, Sys: sys})
@@ -82,21 +82,21 @@ func (s *Sockets) spawn(ctx context.Context, path string, p predecessor) (*succe
 	raiseOOMScore(pid)
 	c.process, _ = os.FindProcess(pid) // it cannot fail on Unix
 	go c.wait()
-	go c.listen()
+	go c.readMessages()
 	return c, nil
 }
 
-// bequeath returns environment and descriptors of a child: the standard ones, those
+// successorEnvAndFiles returns environment and descriptors of a child: the standard ones, those
 // of the service manager by their numbers, and then the others. done is to be
 // called when it has been started, or not.
-func (s *Sockets) bequeath(path string, p predecessor, theirs int, nonce string) (env []string, files []uintptr, done func(), err error) {
+func (s *Sockets) successorEnvAndFiles(path string, p predecessor, theirs int, nonce string) (env []string, files []uintptr, done func(), err error) {
 	var dups []int
 	done = func() {
 		for _, fd := range dups {
 			unix.Close(fd)
 		}
 	}
-	give := func(fd int) (there int) {
+	give := func(fd int) (childFD int) {
 		files = append(files, uintptr(fd))
 		return len(files) - 1
 	}
@@ -131,30 +131,30 @@ func (s *Sockets) bequeath(path string, p predecessor, theirs int, nonce string)
 }
 
 func (c *successor) wait() {
-	defer close(c.ended)
-	if c.beside != nil {
-		c.status, c.known = c.beside.wait(c.process.Pid)
+	defer close(c.exited)
+	if c.sibling != nil {
+		c.status, c.statusKnown = c.sibling.wait(c.process.Pid)
 		return
 	}
 	// An error means that the host waits for any child, and had this one: then it
 	// has ended as well.
 	if state, _ := c.process.Wait(); state != nil {
-		c.status, c.known = state.Sys().(syscall.WaitStatus)
+		c.status, c.statusKnown = state.Sys().(syscall.WaitStatus)
 	}
 }
 
-func (c *successor) listen() {
-	defer close(c.mute)
+func (c *successor) readMessages() {
+	defer close(c.linkClosed)
 	ready := sync.OnceFunc(func() { close(c.ready) })
 	confirmed := sync.OnceFunc(func() { close(c.confirmed) })
 	b := make([]byte, 64)
 	for {
 		n, err := c.link.Read(b)
-		for _, word := range b[:n] {
-			switch word {
-			case saysReady:
+		for _, msg := range b[:n] {
+			switch msg {
+			case msgReady:
 				ready()
-			case saysConfirmed:
+			case msgConfirmed:
 				confirmed()
 			}
 		}
@@ -164,34 +164,34 @@ func (c *successor) listen() {
 	}
 }
 
-// end ends the successor and waits until it has gone.
-func (c *successor) end() error {
+// terminate ends the successor and waits until it has gone.
+func (c *successor) terminate() error {
 	defer func() {
 		c.link.Close()
-		<-c.mute
+		<-c.linkClosed
 	}()
 	c.process.Signal(syscall.SIGTERM) // fails where it has ended
-	if closedWithin(c.ended, killGrace) {
+	if closedWithin(c.exited, killGrace) {
 		return nil
 	}
 	c.process.Kill()
-	if closedWithin(c.ended, killBound) {
+	if closedWithin(c.exited, killTimeout) {
 		return nil
 	}
-	return fmt.Errorf("process %d did not exit within %v of SIGKILL", c.process.Pid, killBound)
+	return fmt.Errorf("process %d did not exit within %v of SIGKILL", c.process.Pid, killTimeout)
 }
 
 func (c *successor) diedOfHangUp() bool {
-	return isClosed(c.ended) && c.known && c.status.Signaled() && c.status.Signal() == syscall.SIGHUP
+	return isClosed(c.exited) && c.statusKnown && c.status.Signaled() && c.status.Signal() == syscall.SIGHUP
 }
 
-// fate says how a successor has ended.
-func (c *successor) fate() string {
+// describeExit says how a successor has ended.
+func (c *successor) describeExit() string {
 	how := "exited with an unknown status"
 	switch {
-	case c.known && c.status.Signaled():
+	case c.statusKnown && c.status.Signaled():
 		how = "was killed by a signal (" + c.status.Signal().String() + ")"
-	case c.known:
+	case c.statusKnown:
 		how = "exited with status " + strconv.Itoa(c.status.ExitStatus())
 	}
 	return fmt.Sprintf("%s after %v", how, time.Since(c.began).Round(time.Millisecond))

@@ -14,9 +14,9 @@ import (
 	"github.com/leaderlast/leaderlast/internal/subprocess"
 )
 
-// commandBound is how long a command may take where ctx sets no limit: what
+// commandTimeout is how long a command may take where ctx sets no limit: what
 // systemd gives a service to stop by default.
-const commandBound = 90 * time.Second
+const commandTimeout = 90 * time.Second
 
 // Command is the Method that has somebody else restart the server, by a command such as
 // "systemctl restart app". The line is split as a shell would do it, but no shell runs
@@ -41,13 +41,13 @@ func Command(line string) (Method, error) {
 	return Method{
 		Name: "command",
 		Check: func(ctx context.Context, path string) error {
-			if err := checkProgram(path); err != nil {
+			if err := checkExecutable(path); err != nil {
 				return fmt.Errorf("restart: command: %w", err)
 			}
 			if _, err := exec.LookPath(args[0]); err != nil {
 				return fmt.Errorf("restart: command: %w; install it or name it by its full path", err)
 			}
-			if err := maySudo(ctx, args); err != nil {
+			if err := checkSudo(ctx, args); err != nil {
 				return fmt.Errorf("restart: command %s: %w; permit it without a password, in a file of /etc/sudoers.d", shellquote.Join(args...), err)
 			}
 			return ctx.Err()
@@ -58,25 +58,25 @@ func Command(line string) (Method, error) {
 			}
 			return nil
 		},
-		Policy: seePolicy,
+		Policy: checkPolicy,
 		Last:   func() Report { return Report{} },
 	}, nil
 }
 
-// maySudo asks sudo, if the command begins with that, whether it would run the rest.
-func maySudo(ctx context.Context, args []string) error {
+// checkSudo asks sudo, if the command begins with that, whether it would run the rest.
+func checkSudo(ctx context.Context, args []string) error {
 	if filepath.Base(args[0]) != "sudo" {
 		return nil
 	}
 	cmd := exec.CommandContext(ctx, args[0], append([]string{"-n", "-l"}, args[1:]...)...)
 	subprocess.OwnSession(cmd)
 	cmd.WaitDelay = time.Second
-	said, err := cmd.CombinedOutput()
+	output, err := cmd.CombinedOutput()
 	if !subprocess.Failed(err) {
 		return nil
 	}
 	t := subprocess.Tail{Max: 1 << 10}
-	t.Write(said)
+	t.Write(output)
 	if s := t.Line(); s != "" {
 		err = fmt.Errorf("%w: %s", err, s)
 	}
@@ -89,14 +89,14 @@ func runDetached(ctx context.Context, args []string) error {
 	}
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, commandBound)
+		ctx, cancel = context.WithTimeout(ctx, commandTimeout)
 		defer cancel()
 	}
 	cmd := exec.Command(args[0], args[1:]...)
 	subprocess.OwnSession(cmd)
 	// Not a pipe: when this process is ended, the command must be able to write
 	// on.
-	out, err := scratch()
+	out, err := anonymousFile()
 	if err != nil {
 		out = nil // then it is not known what it says
 	}

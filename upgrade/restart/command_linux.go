@@ -6,9 +6,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// scratch returns a file in memory: the sandbox of a service may have no directory to
+// anonymousFile returns a file in memory: the sandbox of a service may have no directory to
 // write to.
-func scratch() (*os.File, error) {
+func anonymousFile() (*os.File, error) {
 	fd, err := unix.MemfdCreate("leaderlast-command", unix.MFD_CLOEXEC)
 	if err != nil {
 		return nil, os.NewSyscallError("memfd_create", err)

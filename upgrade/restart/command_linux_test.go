@@ -12,7 +12,7 @@ func TestSudoLeavesAChild(t *testing.T) {
 	if err := os.WriteFile(sudo, []byte("#!/bin/sh\nsleep 5 &\n"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := maySudo(t.Context(), []string{sudo, "true"}); err != nil {
+	if err := checkSudo(t.Context(), []string{sudo, "true"}); err != nil {
 		t.Error(err)
 	}
 }

@@ -4,5 +4,5 @@ package restart
 
 import "os"
 
-// scratch returns no file: an open one cannot be removed here.
-func scratch() (*os.File, error) { return nil, nil }
+// anonymousFile returns no file: an open one cannot be removed here.
+func anonymousFile() (*os.File, error) { return nil, nil }

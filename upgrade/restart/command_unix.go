@@ -4,8 +4,8 @@ package restart
 
 import "os"
 
-// scratch returns an open file that has no name any more.
-func scratch() (*os.File, error) {
+// anonymousFile returns an open file that has no name any more.
+func anonymousFile() (*os.File, error) {
 	f, err := os.CreateTemp("", "leaderlast-command-")
 	if err != nil {
 		return nil, err

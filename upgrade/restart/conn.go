@@ -23,33 +23,33 @@ const (
 // of the connection.
 const noState = -1
 
-// A track is what is known of one connection. Whoever changes what a survey
+// A tracker is what is known of one connection. Whoever changes what a survey
 // reads does it first and adds to seq last: a judgement over an unchanged seq
 // still holds.
-type track struct {
+type tracker struct {
 	s    *Sockets
 	raw  net.Conn // nil if it was accepted by a listener that is not ours
 	gate *gate    // the listener that has accepted raw
 
-	accepted int64
-	seq      atomic.Uint64
-	state    atomic.Int32 // http.ConnState or noState
-	proto    atomic.Int32
-	seen     atomic.Int64 // when the silence of its client began
-	dirty    atomic.Bool  // bytes were read since it was new or idle
-	reading  atomic.Bool  // the server is in Read
-	told     atomic.Bool  // an answer that asks the client to leave is on its way
-	asks     atomic.Bool  // like told, but also if the request itself said Connection: close
-	h2c      atomic.Bool  // it was hijacked to speak HTTP/2
-	hungUp   atomic.Bool  // a read has found that the client is gone
+	accepted       int64
+	seq            atomic.Uint64
+	state          atomic.Int32 // http.ConnState or noState
+	proto          atomic.Int32
+	silentSince    atomic.Int64 // when the silence of its client began
+	dirty          atomic.Bool  // bytes were read since it was new or idle
+	reading        atomic.Bool  // the server is in Read
+	askedToClose   atomic.Bool  // an answer that asks the client to leave is on its way
+	closeHeaderSet atomic.Bool  // like told, but also if the request itself said Connection: close
+	h2c            atomic.Bool  // it was hijacked to speak HTTP/2
+	hungUp         atomic.Bool  // a read has found that the client is gone
 
 	closed chan struct{}
 	once   sync.Once
 
-	mu   sync.Mutex
-	want time.Time // the read deadline that the server wants
-	hold *hold
-	reqs *request // being served, newest first
+	mu           sync.Mutex
+	readDeadline time.Time // the read deadline that the server wants
+	hold         *hold
+	reqs         *request // being served, newest first
 
 	onClose func() // may be nil
 }
@@ -63,10 +63,10 @@ type hold struct {
 	release chan struct{}
 }
 
-// watch returns c so wrapped that it is tracked until it is closed. What the
+// wrapConn returns c so wrapped that it is tracked until it is closed. What the
 // wrapper embeds keeps sendfile and CloseWrite working.
-func (g *gate) watch(c net.Conn) net.Conn {
-	t := g.s.track(c, g)
+func (g *gate) wrapConn(c net.Conn) net.Conn {
+	t := g.s.newTracker(c, g)
 	switch c := c.(type) {
 	case *net.TCPConn:
 		return &tcpConn{TCPConn: c, t: t}
@@ -77,8 +77,8 @@ func (g *gate) watch(c net.Conn) net.Conn {
 	}
 }
 
-func (s *Sockets) track(raw net.Conn, g *gate) *track {
-	t := &track{s: s, raw: raw, gate: g, accepted: s.now(), closed: make(chan struct{})}
+func (s *Sockets) newTracker(raw net.Conn, g *gate) *tracker {
+	t := &tracker{s: s, raw: raw, gate: g, accepted: s.now(), closed: make(chan struct{})}
 	t.state.Store(noState)
 	s.connMu.Lock()
 	s.conns[t] = struct{}{}
@@ -87,7 +87,7 @@ func (s *Sockets) track(raw net.Conn, g *gate) *track {
 	return t
 }
 
-func (t *track) gone() {
+func (t *tracker) markClosed() {
 	t.once.Do(func() {
 		t.mu.Lock()
 		close(t.closed)
@@ -103,7 +103,7 @@ func (t *track) gone() {
 		if t.raw != nil {
 			t.s.hijacked.Delete(t.raw.LocalAddr())
 		}
-		if t.told.Load() && http.ConnState(t.state.Load()) != http.StateHijacked {
+		if t.askedToClose.Load() && http.ConnState(t.state.Load()) != http.StateHijacked {
 			t.s.retired.Add(1)
 		}
 		t.s.notify()
@@ -111,7 +111,7 @@ func (t *track) gone() {
 }
 
 // afterClose calls f when the connection is closed. It does so at once if t is nil, or closed already.
-func (t *track) afterClose(f func()) {
+func (t *tracker) afterClose(f func()) {
 	if t != nil {
 		t.mu.Lock()
 		defer t.mu.Unlock()
@@ -123,7 +123,7 @@ func (t *track) afterClose(f func()) {
 	f()
 }
 
-func (t *track) read(p []byte) (int, error) {
+func (t *tracker) read(p []byte) (int, error) {
 	if http.ConnState(t.state.Load()) == http.StateNew {
 		t.resetSilence() // the client could not go on while the server did its part of a handshake
 	}
@@ -132,7 +132,7 @@ func (t *track) read(p []byte) (int, error) {
 		n, err := t.raw.Read(p)
 		t.reading.Store(false)
 		if n > 0 {
-			t.got(p[:n])
+			t.noteRead(p[:n])
 			return n, err
 		}
 		if err == nil || !errors.Is(err, os.ErrDeadlineExceeded) {
@@ -147,11 +147,11 @@ func (t *track) read(p []byte) (int, error) {
 		if h == nil {
 			return n, err
 		}
-		if unread(t.raw) {
+		if hasUnread(t.raw) {
 			t.resetSilence() // the server was late, and the client was not silent
 		}
 		if t.seq.Load() != h.seq {
-			t.letGo(h)
+			t.releaseHold(h)
 			t.s.notify() // judge it again
 			continue
 		}
@@ -165,22 +165,22 @@ func (t *track) read(p []byte) (int, error) {
 	}
 }
 
-func (t *track) got(p []byte) {
+func (t *tracker) noteRead(p []byte) {
 	if t.proto.Load() == unknownProto {
-		t.proto.Store(sniff(p))
+		t.proto.Store(sniffProto(p))
 	}
 	t.dirty.Store(true)
 	t.resetSilence()
 }
 
 // resetSilence counts the client's silence from now on.
-func (t *track) resetSilence() {
-	t.seen.Store(t.s.now())
+func (t *tracker) resetSilence() {
+	t.silentSince.Store(t.s.now())
 	t.seq.Add(1)
 }
 
-// sniff tells from the first bytes of a connection what is spoken on it.
-func sniff(p []byte) int32 {
+// sniffProto tells from the first bytes of a connection what is spoken on it.
+func sniffProto(p []byte) int32 {
 	switch {
 	case p[0] == 0x16: // a TLS handshake record
 		return tlsProto
@@ -191,10 +191,10 @@ func sniff(p []byte) int32 {
 }
 
 // setReadDeadline remembers what the server wants while the connection is held.
-func (t *track) setReadDeadline(d time.Time, both bool) error {
+func (t *tracker) setReadDeadline(d time.Time, both bool) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.want = d
+	t.readDeadline = d
 	if both {
 		if t.hold == nil {
 			return t.raw.SetDeadline(d)
@@ -208,7 +208,7 @@ func (t *track) setReadDeadline(d time.Time, both bool) error {
 }
 
 // freeze asks the connection to park if nothing has happened since seq.
-func (t *track) freeze(seq uint64) {
+func (t *tracker) freeze(seq uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.hold != nil {
@@ -219,44 +219,44 @@ func (t *track) freeze(seq uint64) {
 }
 
 // thaw lets a connection read again.
-func (t *track) thaw() {
+func (t *tracker) thaw() {
 	t.mu.Lock()
 	h := t.hold
 	t.mu.Unlock()
 	if h != nil {
-		t.letGo(h)
+		t.releaseHold(h)
 	}
 }
 
-func (t *track) letGo(h *hold) {
+func (t *tracker) releaseHold(h *hold) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.hold != h {
 		return
 	}
 	t.hold = nil
-	t.raw.SetReadDeadline(t.want)
+	t.raw.SetReadDeadline(t.readDeadline)
 	close(h.release)
 }
 
-// held returns the hold in effect, nil if there is none.
-func (t *track) held() *hold {
+// currentHold returns the hold in effect, nil if there is none.
+func (t *tracker) currentHold() *hold {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.hold
 }
 
 // parked reports whether the connection is frozen.
-func (t *track) parked() bool {
-	h := t.held()
+func (t *tracker) parked() bool {
+	h := t.currentHold()
 	return h != nil && h.parked.Load()
 }
 
 // setState is told by an attached server.
-func (t *track) setState(st http.ConnState) {
+func (t *tracker) setState(st http.ConnState) {
 	if st == http.StateIdle {
 		t.dirty.Store(false)
-		t.seen.Store(t.s.now())
+		t.silentSince.Store(t.s.now())
 	}
 	t.state.Store(int32(st))
 	t.seq.Add(1)
@@ -265,33 +265,33 @@ func (t *track) setState(st http.ConnState) {
 
 type tcpConn struct {
 	*net.TCPConn
-	t *track
+	t *tracker
 }
 
 func (c *tcpConn) Read(p []byte) (int, error)        { return c.t.read(p) }
-func (c *tcpConn) Close() error                      { defer c.t.gone(); return c.TCPConn.Close() }
+func (c *tcpConn) Close() error                      { defer c.t.markClosed(); return c.TCPConn.Close() }
 func (c *tcpConn) SetDeadline(d time.Time) error     { return c.t.setReadDeadline(d, true) }
 func (c *tcpConn) SetReadDeadline(d time.Time) error { return c.t.setReadDeadline(d, false) }
-func (c *tcpConn) tracked() *track                   { return c.t }
+func (c *tcpConn) tracked() *tracker                 { return c.t }
 
 type unixConn struct {
 	*net.UnixConn
-	t *track
+	t *tracker
 }
 
 func (c *unixConn) Read(p []byte) (int, error)        { return c.t.read(p) }
-func (c *unixConn) Close() error                      { defer c.t.gone(); return c.UnixConn.Close() }
+func (c *unixConn) Close() error                      { defer c.t.markClosed(); return c.UnixConn.Close() }
 func (c *unixConn) SetDeadline(d time.Time) error     { return c.t.setReadDeadline(d, true) }
 func (c *unixConn) SetReadDeadline(d time.Time) error { return c.t.setReadDeadline(d, false) }
-func (c *unixConn) tracked() *track                   { return c.t }
+func (c *unixConn) tracked() *tracker                 { return c.t }
 
 type otherConn struct {
 	net.Conn
-	t *track
+	t *tracker
 }
 
 func (c *otherConn) Read(p []byte) (int, error)        { return c.t.read(p) }
-func (c *otherConn) Close() error                      { defer c.t.gone(); return c.Conn.Close() }
+func (c *otherConn) Close() error                      { defer c.t.markClosed(); return c.Conn.Close() }
 func (c *otherConn) SetDeadline(d time.Time) error     { return c.t.setReadDeadline(d, true) }
 func (c *otherConn) SetReadDeadline(d time.Time) error { return c.t.setReadDeadline(d, false) }
-func (c *otherConn) tracked() *track                   { return c.t }
+func (c *otherConn) tracked() *tracker                 { return c.t }

@@ -50,7 +50,7 @@ func (e *BusyError) Error() string {
 }
 
 func describeRequests(list []Request) string {
-	return someOf(list, func(r Request) string {
+	return joinFirst(list, func(r Request) string {
 		return fmt.Sprintf("%s %s (%v)", r.Method, r.Path, r.Age.Round(time.Millisecond))
 	})
 }
@@ -63,10 +63,10 @@ func sortByAge(list []Request) {
 type verdict int
 
 const (
-	hosts    verdict = iota // hijacked, or of a server that is not attached
+	appOwned verdict = iota // hijacked, or of a server that is not attached
 	serving                 // a request is in a handler
 	unlisted                // a request of h2c may be in flight: it is waited for, but fails no drain
-	between                 // part of a request or of an answer is under way
+	partial                 // part of a request or of an answer is under way
 	recent                  // nothing under way, but not silent for long
 	quiet                   // silent for long enough to be frozen
 	frozen
@@ -78,29 +78,29 @@ const (
 )
 
 // blocks reports whether a connection fails a drain if it keeps the verdict v.
-func (v verdict) blocks() bool { return v == serving || v == between || v == recent || v == quiet }
+func (v verdict) blocks() bool { return v == serving || v == partial || v == recent || v == quiet }
 
-// goneAway is how long an HTTP/2 connection that was told to go away must be
+// quietAfterGoAway is how long an HTTP/2 connection that was told to go away must be
 // silent: its client opens no more streams, but must have heard.
-const goneAway = 100 * time.Millisecond
+const quietAfterGoAway = 100 * time.Millisecond
 
 // judge returns the verdict on a connection, the seq it holds for, and for
 // recent when it may become quiet.
-func (t *track) judge(now int64) (v verdict, seq uint64, at int64) {
-	if h := t.held(); h != nil && h.parked.Load() {
+func (t *tracker) judge(now int64) (v verdict, seq uint64, at int64) {
+	if h := t.currentHold(); h != nil && h.parked.Load() {
 		return frozen, h.seq, 0
 	}
 	seq = t.seq.Load()
 	state := t.state.Load()
 	silent := int64(t.s.c.Quiet)
-	since := max(t.seen.Load(), t.accepted)
+	since := max(t.silentSince.Load(), t.accepted)
 	switch {
 	case t.h2c.Load():
 		if http.ConnState(state) != http.StateIdle {
 			return unlisted, seq, 0
 		}
 	case http.ConnState(state) == http.StateHijacked:
-		return hosts, seq, 0
+		return appOwned, seq, 0
 	case t.busy():
 		return serving, seq, 0
 	case state == noState:
@@ -108,16 +108,16 @@ func (t *track) judge(now int64) (v verdict, seq uint64, at int64) {
 		if now-since < silent {
 			return recent, seq, since + silent
 		}
-		return hosts, seq, 0
+		return appOwned, seq, 0
 	case http.ConnState(state) == http.StateActive, http.ConnState(state) == http.StateClosed:
-		return between, seq, 0
+		return partial, seq, 0
 	}
 	switch p := t.proto.Load(); {
 	case t.sentGoAway():
-		silent = min(silent, int64(goneAway))
+		silent = min(silent, int64(quietAfterGoAway))
 	case t.dirty.Load() && p != http2Proto && p != tlsProto:
 		// In HTTP/2 and in a TLS handshake not every byte is of a request.
-		return between, seq, 0
+		return partial, seq, 0
 	}
 	if now-since < silent {
 		return recent, seq, since + silent
@@ -127,21 +127,21 @@ func (t *track) judge(now int64) (v verdict, seq uint64, at int64) {
 
 // sentGoAway reports whether the connection speaks HTTP/2, and was asked to leave. Its server
 // takes no more streams (RFC 9113, 6.8), so what still arrives begins no request.
-func (t *track) sentGoAway() bool { return t.proto.Load() == http2Proto && t.told.Load() }
+func (t *tracker) sentGoAway() bool { return t.proto.Load() == http2Proto && t.askedToClose.Load() }
 
-func (t *track) busy() bool {
+func (t *tracker) busy() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.reqs != nil
 }
 
 // onlyPolls reports whether all requests on t are long polls of package httpapi.
-func (t *track) onlyPolls() bool {
-	return t.requests(nil, func(q *request) bool { return !q.poll }) == nil
+func (t *tracker) onlyPolls() bool {
+	return t.appendRequests(nil, func(q *request) bool { return !q.poll }) == nil
 }
 
-// oldest returns when the longest-running request began, zero if there is none.
-func (t *track) oldest() (since time.Time) {
+// oldestRequestStart returns when the longest-running request began, zero if there is none.
+func (t *tracker) oldestRequestStart() (since time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for q := t.reqs; q != nil; q = q.next {
@@ -150,8 +150,8 @@ func (t *track) oldest() (since time.Time) {
 	return since
 }
 
-// requests adds those of t to list for which wanted is true.
-func (t *track) requests(list []Request, wanted func(*request) bool) []Request {
+// appendRequests adds those of t to list for which wanted is true.
+func (t *tracker) appendRequests(list []Request, wanted func(*request) bool) []Request {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for q := t.reqs; q != nil; q = q.next {
@@ -162,10 +162,10 @@ func (t *track) requests(list []Request, wanted func(*request) bool) []Request {
 	return list
 }
 
-func (s *Sockets) connections() []*track {
+func (s *Sockets) connections() []*tracker {
 	s.connMu.Lock()
 	defer s.connMu.Unlock()
-	list := make([]*track, 0, len(s.conns))
+	list := make([]*tracker, 0, len(s.conns))
 	for t := range s.conns {
 		list = append(list, t)
 	}
@@ -176,7 +176,7 @@ func (s *Sockets) connections() []*track {
 // how many connections have something under way, how many others need more time, how
 // many of the application's there are, and when to look again. Connections of h2c are
 // left out once the drain is overdue.
-func (s *Sockets) settle(overdue bool) (busy, unsettled, hostsOwn int, next int64) {
+func (s *Sockets) settle(overdue bool) (busy, unsettled, owned int, next int64) {
 	now := s.now()
 	for _, t := range s.connections() {
 		if overdue && t.h2c.Load() {
@@ -187,8 +187,8 @@ func (s *Sockets) settle(overdue bool) (busy, unsettled, hostsOwn int, next int6
 		case frozen, exempt:
 		case expired:
 			s.closeOverdue(t)
-		case hosts:
-			hostsOwn++
+		case appOwned:
+			owned++
 		case quiet:
 			t.freeze(seq)
 			unsettled++
@@ -201,13 +201,13 @@ func (s *Sockets) settle(overdue bool) (busy, unsettled, hostsOwn int, next int6
 			busy++
 		}
 	}
-	return busy, unsettled, hostsOwn, next
+	return busy, unsettled, owned, next
 }
 
-// unasked counts the connections of list that have not been asked to leave and
+// countUnasked counts the connections of list that have not been asked to leave and
 // that waiting longer may help: not those that serve one long request, not HTTP/2,
 // which is not asked yet, and not opaque ones that something else will end.
-func (s *Sockets) unasked(list []*track) (n int) {
+func (s *Sockets) countUnasked(list []*tracker) (n int) {
 	now := s.now()
 	for _, t := range list {
 		select {
@@ -216,13 +216,13 @@ func (s *Sockets) unasked(list []*track) (n int) {
 		default:
 		}
 		v, _, _ := t.judge(now)
-		if t.told.Load() || v == hosts || t.proto.Load() == http2Proto {
+		if t.askedToClose.Load() || v == appOwned || t.proto.Load() == http2Proto {
 			continue
 		}
 		if end, _ := s.graceEnd(t, v, s.long.leftToStop.Load()); end > 0 && t.opaque() {
 			continue
 		}
-		if since := t.oldest(); !since.IsZero() && time.Since(since) > s.c.Quiet {
+		if since := t.oldestRequestStart(); !since.IsZero() && time.Since(since) > s.c.Quiet {
 			continue
 		}
 		n++
@@ -231,30 +231,30 @@ func (s *Sockets) unasked(list []*track) (n int) {
 }
 
 // countConns counts what a program that ends now leaves behind.
-func (s *Sockets) countConns() (idle, cut, hostsOwn int) {
+func (s *Sockets) countConns() (idle, cut, owned int) {
 	now := s.now()
 	for _, t := range s.connections() {
 		switch v, _, _ := t.judge(now); {
-		case v == hosts:
-			hostsOwn++
-		case v == serving, v == unlisted, v == between, t.raw != nil && !t.sentGoAway() && unread(t.raw):
+		case v == appOwned:
+			owned++
+		case v == serving, v == unlisted, v == partial, t.raw != nil && !t.sentGoAway() && hasUnread(t.raw):
 			cut++
 		default:
 			idle++
 		}
 	}
-	return idle, cut + int(s.long.cut.Load()), hostsOwn + int(s.long.closed.Load())
+	return idle, cut + int(s.long.cut.Load()), owned + int(s.long.closed.Load())
 }
 
-// dismiss closes the frozen connections whose clients have said nothing since:
+// closeFrozen closes the frozen connections whose clients have said nothing since:
 // whoever speaks later finds that out, and connects again.
-func (s *Sockets) dismiss() {
+func (s *Sockets) closeFrozen() {
 	for _, t := range s.connections() {
-		if t.parked() && !unread(t.raw) {
-			t.told.Store(true) // counted as retired
+		if t.parked() && !hasUnread(t.raw) {
+			t.askedToClose.Store(true) // counted as retired
 			t.raw.Close()
 			t.thaw()
-			t.gone()
+			t.markClosed()
 		}
 	}
 }
@@ -262,11 +262,11 @@ func (s *Sockets) dismiss() {
 // thawLate lets the frozen connections read again on which a request has arrived, and reports whether there was one. It
 // closes the other frozen ones then, or their requests could keep a drain going for ever.
 func (s *Sockets) thawLate() bool {
-	late := func(t *track) bool { return t.parked() && !t.sentGoAway() && unread(t.raw) }
+	late := func(t *tracker) bool { return t.parked() && !t.sentGoAway() && hasUnread(t.raw) }
 	if !slices.ContainsFunc(s.connections(), late) {
 		return false
 	}
-	s.dismiss()
+	s.closeFrozen()
 	for _, t := range s.connections() {
 		if late(t) {
 			t.resetSilence()
@@ -280,7 +280,7 @@ func (s *Sockets) thawLate() bool {
 func (s *Sockets) busyError() *BusyError {
 	e := &BusyError{Bound: s.c.DrainBound}
 	now := s.now()
-	var opaque []*track
+	var opaque []*tracker
 	for _, t := range s.connections() {
 		switch v, _, _ := s.assess(t, now, s.long.leftToStop.Load()); {
 		case t.opaque():
@@ -288,8 +288,8 @@ func (s *Sockets) busyError() *BusyError {
 				opaque = append(opaque, t)
 			}
 		case v == serving, v == inGrace, v == expired:
-			e.Requests = t.requests(e.Requests, func(*request) bool { return true })
-		case v == between:
+			e.Requests = t.appendRequests(e.Requests, func(*request) bool { return true })
+		case v == partial:
 			e.Half++
 		case v.blocks() && !t.h2c.Load():
 			e.Restless++

@@ -13,26 +13,26 @@ import (
 )
 
 const (
-	// pauseBound is ample for an accept loop to see its deadline.
-	pauseBound = 5 * time.Second
-	// lookAgain is the least time between two looks at all connections if nothing changes.
+	// pauseTimeout is ample for an accept loop to see its deadline.
+	pauseTimeout = 5 * time.Second
+	// minScanInterval is the least time between two looks at all connections if nothing changes.
 	// Else that is lookRest times what the last one took, or a core might do nothing but
 	// look.
-	lookAgain = 2 * time.Millisecond
-	lookRest  = 5
-	// ageAgain is when to look again for what changes by time alone.
-	ageAgain = 20 * time.Millisecond
-	// lateAgain is when to look again for requests on frozen connections, which are no event.
-	lateAgain = 100 * time.Millisecond
-	// lastWord is ample for a silent connection to freeze.
-	lastWord = 250 * time.Millisecond
+	minScanInterval = 2 * time.Millisecond
+	scanRestFactor  = 5
+	// ageScanInterval is when to look again for what changes by time alone.
+	ageScanInterval = 20 * time.Millisecond
+	// frozenScanInterval is when to look again for requests on frozen connections, which are no event.
+	frozenScanInterval = 100 * time.Millisecond
+	// freezeTimeout is ample for a silent connection to freeze.
+	freezeTimeout = 250 * time.Millisecond
 )
 
 // A drain is in effect from its beginning until it is undone, or the program
 // ends.
 type drain struct {
 	begun  time.Time
-	paused mark          // when accepting ended
+	paused instant       // when accepting ended
 	waited time.Duration // how long the drain took
 }
 
@@ -65,17 +65,17 @@ type drain struct {
 // called more than once. To replace the program, call Restart of Exec before undo. A
 // second Drain meanwhile is refused with ErrDraining.
 func (s *Sockets) Drain(ctx context.Context) (undo func(), err error) {
-	return s.drainBefore(ctx, s.stops.attached())
+	return s.runDrain(ctx, s.stops.attached())
 }
 
-// drainBefore is Drain. stopFollows says that the stops of AttachStop come next.
-func (s *Sockets) drainBefore(ctx context.Context, stopFollows bool) (undo func(), err error) {
+// runDrain is Drain. stopFollows says that the stops of AttachStop come next.
+func (s *Sockets) runDrain(ctx context.Context, stopFollows bool) (undo func(), err error) {
 	d, gates, err := s.beginDrain(stopFollows)
 	if err != nil {
 		return nil, fmt.Errorf("restart: drain: %w", err)
 	}
 	undo = sync.OnceFunc(func() { s.undrain(gates) })
-	err = s.drainTo(ctx, d, gates)
+	err = s.drainSteps(ctx, d, gates)
 	if err != nil && cutoff.InRollback(ctx) && !errors.Is(ctx.Err(), context.Canceled) {
 		if err = nil; !s.paused.Load() { // the time was up in the lame duck
 			err = s.stopAccepting(context.WithoutCancel(ctx), d, gates)
@@ -105,19 +105,19 @@ func (s *Sockets) beginDrain(stopFollows bool) (*drain, []*gate, error) {
 	return s.drain, s.gatesLocked(), nil
 }
 
-func (s *Sockets) drainTo(ctx context.Context, d *drain, gates []*gate) error {
+func (s *Sockets) drainSteps(ctx context.Context, d *drain, gates []*gate) error {
 	s.retired.Store(0)
 	existing := s.connections()
-	s.watched.Store(true)
-	defer s.watched.Store(false)
-	s.lame.Store(true)
+	s.hasWaiter.Store(true)
+	defer s.hasWaiter.Store(false)
+	s.lameDuck.Store(true)
 	s.mu.Lock()
-	close(s.lameBegun)
+	close(s.lameDuckBegun)
 	s.mu.Unlock()
 
 	lame := time.Now().Add(max(0, s.c.LameDuck))
 	err := s.await(ctx, lame, func() (bool, int64) {
-		return s.unasked(existing) == 0, s.now() + int64(ageAgain) // a request that grows old is no event
+		return s.countUnasked(existing) == 0, s.now() + int64(ageScanInterval) // a request that grows old is no event
 	})
 	if err != nil && !errors.Is(err, errBound) {
 		return err
@@ -129,18 +129,18 @@ func (s *Sockets) drainTo(ctx context.Context, d *drain, gates []*gate) error {
 		return err
 	}
 	bound := time.Now().Add(s.c.DrainBound)
-	patience := time.Now().Add(s.c.Quiet) // with what is the host's
-	overdue, looked := false, s.now()
+	ownedDeadline := time.Now().Add(s.c.Quiet) // with what is the host's
+	overdue, lastScan := false, s.now()
 	settled := func() (bool, int64) {
-		busy, unsettled, hosts, next := s.settle(overdue)
-		done := busy+unsettled == 0 && (hosts == 0 || !time.Now().Before(patience))
+		busy, unsettled, owned, next := s.settle(overdue)
+		done := busy+unsettled == 0 && (owned == 0 || !time.Now().Before(ownedDeadline))
 		if busy+unsettled == 0 {
-			next = int64(patience.Sub(s.epoch))
+			next = int64(ownedDeadline.Sub(s.epoch))
 		}
-		if done || s.now()-looked >= int64(lateAgain) {
-			done, looked = !s.thawLate() && done, s.now()
+		if done || s.now()-lastScan >= int64(frozenScanInterval) {
+			done, lastScan = !s.thawLate() && done, s.now()
 		}
-		if due := looked + int64(lateAgain); next == 0 || due < next {
+		if due := lastScan + int64(frozenScanInterval); next == 0 || due < next {
 			next = due
 		}
 		return done, next
@@ -149,7 +149,7 @@ func (s *Sockets) drainTo(ctx context.Context, d *drain, gates []*gate) error {
 	if overdue = errors.Is(err, errBound); overdue {
 		if busy, _, _, _ := s.settle(overdue); busy == 0 {
 			// Nothing is in flight: what fell idle just now gets its time.
-			err = s.await(ctx, time.Now().Add(s.c.Quiet+lastWord), settled)
+			err = s.await(ctx, time.Now().Add(s.c.Quiet+freezeTimeout), settled)
 		}
 	}
 	if errors.Is(err, errBound) {
@@ -183,13 +183,13 @@ func (s *Sockets) await(ctx context.Context, bound time.Time, done func() (bool,
 		}
 		select {
 		case <-s.changed:
-			if rest = max(0, rest+lookRest*took-time.Since(begun)); rest >= time.Millisecond {
-				if err := pauseFor(ctx, rest); err != nil {
+			if rest = max(0, rest+scanRestFactor*took-time.Since(begun)); rest >= time.Millisecond {
+				if err := sleepContext(ctx, rest); err != nil {
 					return err
 				}
 				rest = 0
 			}
-		case <-time.After(max(left, lookAgain)):
+		case <-time.After(max(left, minScanInterval)):
 		case <-ctx.Done():
 			return fmt.Errorf("restart: drain: %w", context.Cause(ctx))
 		}
@@ -199,14 +199,14 @@ func (s *Sockets) await(ctx context.Context, bound time.Time, done func() (bool,
 // poll reports whether done has become true before the end of ctx. Unlike await it is cheap enough to last for hours.
 func poll(ctx context.Context, done func() bool) bool {
 	for attempt := 0; !done(); attempt++ {
-		if pauseFor(ctx, backoff.Delay(attempt, lookAgain, 250*time.Millisecond)) != nil {
+		if sleepContext(ctx, backoff.Delay(attempt, minScanInterval, 250*time.Millisecond)) != nil {
 			return false
 		}
 	}
 	return true
 }
 
-func pauseFor(ctx context.Context, d time.Duration) error {
+func sleepContext(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):
 		return nil
@@ -221,13 +221,13 @@ func (s *Sockets) stopAccepting(ctx context.Context, d *drain, gates []*gate) er
 	if err := s.pause(ctx, gates); err != nil {
 		return err
 	}
-	d.paused = markNow()
-	s.announce()
+	d.paused = instantNow()
+	s.announcePause()
 	return nil
 }
 
-// announce tells the application and its clients that accepting has paused.
-func (s *Sockets) announce() {
+// announcePause tells the application and its clients that accepting has paused.
+func (s *Sockets) announcePause() {
 	s.long.notifiedAt.Store(s.now())
 	s.meter.SetDraining(true)
 	s.paused.Store(true)
@@ -239,7 +239,7 @@ func (s *Sockets) announce() {
 }
 
 func (s *Sockets) pause(ctx context.Context, gates []*gate) error {
-	ctx, cancel := context.WithTimeout(ctx, pauseBound)
+	ctx, cancel := context.WithTimeout(ctx, pauseTimeout)
 	defer cancel()
 	for _, g := range gates {
 		if err := g.pause(ctx); err != nil {
@@ -251,7 +251,7 @@ func (s *Sockets) pause(ctx context.Context, gates []*gate) error {
 
 // undrain undoes whatever of a drain was done.
 func (s *Sockets) undrain(gates []*gate) {
-	s.lame.Store(false)
+	s.lameDuck.Store(false)
 	s.paused.Store(false)
 	s.meter.SetDraining(false)
 	for _, t := range s.connections() {
@@ -261,8 +261,8 @@ func (s *Sockets) undrain(gates []*gate) {
 	if isClosed(s.draining) {
 		s.draining = make(chan struct{})
 	}
-	if isClosed(s.lameBegun) {
-		s.lameBegun = make(chan struct{})
+	if isClosed(s.lameDuckBegun) {
+		s.lameDuckBegun = make(chan struct{})
 	}
 	s.drain = nil
 	s.mu.Unlock()

@@ -146,7 +146,7 @@ func TestCutRequests(t *testing.T) {
 	io.WriteString(c, "GET / HTTP/1.1\r\nHost: a\r\n\r\n")
 	<-entered
 	undo := drained(t, s)
-	if p := s.account(); p.Counts.Cut != 1 || p.Counts.Retired != 0 {
+	if p := s.restartCost(); p.Counts.Cut != 1 || p.Counts.Retired != 0 {
 		t.Errorf("%+v, want 1 cut", p.Counts)
 	}
 	undo()
@@ -256,7 +256,7 @@ func TestDrainLeavesHijacked(t *testing.T) {
 	}
 	undo := drained(t, s)
 	defer undo()
-	if p := s.account(); p.Counts.Hijacked != 1 || p.Counts.Cut != 0 {
+	if p := s.restartCost(); p.Counts.Hijacked != 1 || p.Counts.Cut != 0 {
 		t.Errorf("%+v, want 1 hijacked", p.Counts)
 	}
 	io.WriteString(c, "x") // goes on

@@ -9,15 +9,15 @@ import (
 	"github.com/leaderlast/leaderlast/internal/traffic"
 )
 
-// hasty is the age below which a server has no reason to close a connection for the silence of its client.
-const hasty = time.Second
+// minClientTimeout is the age below which a server has no reason to close a connection for the silence of its client.
+const minClientTimeout = time.Second
 
 // dropped returns the possible protocols of c if the server has dropped it before its first request; otherwise 0. It is
 // called when c is closed, and before the state of t says so.
 //
 // A connection is not dropped if its client leaves without sending, is silent until a timeout, or gets an error
 // response from net/http.
-func (t *track) dropped(c net.Conn) traffic.Protocol {
+func (t *tracker) dropped(c net.Conn) traffic.Protocol {
 	if http.ConnState(t.state.Load()) != http.StateNew && t.proto.Load() != tlsProto {
 		return 0
 	}
@@ -36,13 +36,13 @@ func (t *track) dropped(c net.Conn) traffic.Protocol {
 		} else if t.dirty.Load() || state.Version != 0 {
 			return spoken
 		}
-	case interface{ tracked() *track }: // the server does not speak TLS
+	case interface{ tracked() *tracker }: // the server does not speak TLS
 		if spoken == traffic.TLS {
 			return spoken
 		}
 	}
 	fresh := t.raw != nil && http.ConnState(t.state.Load()) == http.StateNew
-	if fresh && !t.hungUp.Load() && time.Duration(t.s.now()-t.accepted) < hasty {
+	if fresh && !t.hungUp.Load() && time.Duration(t.s.now()-t.accepted) < minClientTimeout {
 		return spoken
 	}
 	return 0

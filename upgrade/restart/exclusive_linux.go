@@ -20,12 +20,12 @@ import (
 // socketWarnings names the sockets on which this process listens, and which a successor neither inherits nor can bind.
 func (s *Sockets) socketWarnings() []error {
 	var names []string
-	for _, fd := range s.unpassed(unix.S_IFSOCK) {
+	for _, fd := range s.unpassedFDs(unix.S_IFSOCK) {
 		f := inheritedFile{handoffFile: handoffFile{FD: fd}}
-		f.describe()
+		f.inspect()
 		_, unconnected := unix.Getpeername(fd)
 		bound := f.network != "" && f.addr != "" && f.addr != "@"
-		if bound && (f.Kind == kindListener || f.Kind == kindPacket && unconnected != nil && !ofClient(f.addr)) {
+		if bound && (f.Kind == kindListener || f.Kind == kindPacket && unconnected != nil && !isEphemeralAddr(f.addr)) {
 			names = append(names, f.network+" "+f.addr)
 		}
 	}
@@ -35,13 +35,13 @@ func (s *Sockets) socketWarnings() []error {
 	slices.Sort(names)
 	return []error{fixable{
 		error: fmt.Errorf("the server has opened %s without the library, so the new process of a hand-over may lack it",
-			someOf(slices.Compact(names), func(name string) string { return name })),
+			joinFirst(slices.Compact(names), func(name string) string { return name })),
 		text: "The application should open every listening socket with Sockets.Listen or ListenPacket, or restart by exec.",
 	}}
 }
 
-// ofClient reports whether the kernel seems to have chosen the address of a packet socket, as for a client of QUIC.
-func ofClient(addr string) bool {
+// isEphemeralAddr reports whether the kernel seems to have chosen the address of a packet socket, as for a client of QUIC.
+func isEphemeralAddr(addr string) bool {
 	text, _ := os.ReadFile("/proc/sys/net/ipv4/ip_local_port_range")
 	var low, high uint16
 	_, _ = fmt.Sscan(string(text), &low, &high)
@@ -57,7 +57,7 @@ func (s *Sockets) lockWarnings(ctx context.Context) (list []error) {
 		text, _ := os.ReadFile("/proc/self/fdinfo/" + strconv.Itoa(fd))
 		return string(exclusive.Find(text))
 	}
-	for _, fd := range s.unpassed(unix.S_IFREG) {
+	for _, fd := range s.unpassedFDs(unix.S_IFREG) {
 		lock := lockOf(fd)
 		if lock == "" {
 			continue
@@ -66,7 +66,7 @@ func (s *Sockets) lockWarnings(ctx context.Context) (list []error) {
 		if filepath.Base(name) == linger.From(ctx).OwnLock || strings.HasSuffix(name, " (deleted)") {
 			continue
 		}
-		if strings.HasSuffix(lock, " 0 EOF") || pauseFor(ctx, lasting) == nil && lockOf(fd) == lock {
+		if strings.HasSuffix(lock, " 0 EOF") || sleepContext(ctx, minLifetime) == nil && lockOf(fd) == lock {
 			list = append(list, fixable{
 				error: fmt.Errorf("the server has locked %s, so the new process of a hand-over cannot", name),
 				text:  "The application should restart by exec, or release that lock in HandOverConfig.Release.",
@@ -76,8 +76,8 @@ func (s *Sockets) lockWarnings(ctx context.Context) (list []error) {
 	return list
 }
 
-// unpassed returns the descriptors of this process whose file has the given type, and is not passed on.
-func (s *Sockets) unpassed(fileType uint32) (fds []int) {
+// unpassedFDs returns the descriptors of this process whose file has the given type, and is not passed on.
+func (s *Sockets) unpassedFDs(fileType uint32) (fds []int) {
 	passed := s.passedFiles()
 	open, _ := os.ReadDir("/proc/self/fd")
 	for _, entry := range open {

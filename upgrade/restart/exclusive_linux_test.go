@@ -57,7 +57,7 @@ func TestPacketSocketOfAClient(t *testing.T) {
 	for addr, want := range map[string]bool{
 		"[::]:" + port: true, "0.0.0.0:0": true, "[::]:53": false, "127.0.0.1:" + port: false,
 	} {
-		if ofClient(addr) != want {
+		if isEphemeralAddr(addr) != want {
 			t.Errorf("%s: want %v", addr, want)
 		}
 	}

@@ -33,8 +33,8 @@ func (s *Sockets) Exec() Method {
 		Confirm: s.Confirm, // the program before may have handed over
 		InPlace: true,
 		Lend:    s.lend,
-		Alone:   alone,
-		Policy:  seePolicy,
+		Alone:   isUnsupervised,
+		Policy:  checkPolicy,
 		Last:    s.Last,
 		Traffic: s.meter,
 
@@ -42,32 +42,32 @@ func (s *Sockets) Exec() Method {
 	}
 }
 
-// account is the word to the next program: what the restart costs.
-func (s *Sockets) account() predecessor {
-	idle, cut, hosts := s.countConns()
+// restartCost is the word to the next program: what the restart costs.
+func (s *Sockets) restartCost() predecessor {
+	idle, cut, owned := s.countConns()
 	p := predecessor{Counts: Report{
 		Retired:  int(s.retired.Load()) + idle,
 		Cut:      cut,
-		Hijacked: hosts,
-	}, Paused: markNow()}
+		Hijacked: owned,
+	}, Paused: instantNow()}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if d := s.drain; d != nil && d.paused != (mark{}) {
+	if d := s.drain; d != nil && d.paused != (instant{}) {
 		p.Counts.Waited = d.waited
 		p.Paused = d.paused
 	}
 	return p
 }
 
-// begin lets one restart at a time through.
-func (s *Sockets) begin(ctx context.Context, method string) error {
+// beginRestart lets one restart at a time through.
+func (s *Sockets) beginRestart(ctx context.Context, method string) error {
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("restart: %s: %w", method, context.Cause(ctx))
 	}
 	if cutoff.InRollback(ctx) {
 		s.releaseParent(ctx)
 	}
-	if err := s.overlapped(); err != nil {
+	if err := s.checkNoStandby(); err != nil {
 		return fmt.Errorf("restart: %s: %w", method, err)
 	}
 	s.mu.Lock()
@@ -79,7 +79,7 @@ func (s *Sockets) begin(ctx context.Context, method string) error {
 	return nil
 }
 
-func (s *Sockets) over() {
+func (s *Sockets) endRestart() {
 	s.mu.Lock()
 	s.restarting = false
 	s.mu.Unlock()

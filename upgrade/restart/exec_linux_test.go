@@ -21,7 +21,7 @@ func TestCheckNoExecMount(t *testing.T) {
 	if err := os.WriteFile(path, []byte("x"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := checkProgram(path); err == nil || !strings.Contains(err.Error(), "noexec") {
+	if err := checkExecutable(path); err == nil || !strings.Contains(err.Error(), "noexec") {
 		t.Errorf("%v, want noexec named", err)
 	}
 }

@@ -26,7 +26,7 @@ func (s *Sockets) checkExec(ctx context.Context, path string) error {
 	if err := s.checkStart(path); err != nil {
 		return fmt.Errorf("restart: exec: %w", err)
 	}
-	if err := s.overlapped(); err != nil && !cutoff.InRollback(ctx) {
+	if err := s.checkNoStandby(); err != nil && !cutoff.InRollback(ctx) {
 		return fmt.Errorf("restart: exec: %w", err)
 	}
 	return ctx.Err()
@@ -34,7 +34,7 @@ func (s *Sockets) checkExec(ctx context.Context, path string) error {
 
 // checkStart tells whether path can be started as this program was.
 func (s *Sockets) checkStart(path string) error {
-	if err := checkProgram(path); err != nil {
+	if err := checkExecutable(path); err != nil {
 		return err
 	}
 	const elsewhere = "start the server in a directory that is not removed"
@@ -62,60 +62,60 @@ func (s *Sockets) checkStart(path string) error {
 const busyRetries = 50
 
 func (s *Sockets) restartExec(ctx context.Context, path string) error {
-	if err := s.begin(ctx, "exec"); err != nil {
+	if err := s.beginRestart(ctx, "exec"); err != nil {
 		return err
 	}
-	defer s.over()
-	asked := hearEnding()
-	defer asked.leave(ctx)
-	if err := checkProgram(path); err != nil {
+	defer s.endRestart()
+	signals := catchStopSignals()
+	defer signals.release(ctx)
+	if err := checkExecutable(path); err != nil {
 		return fmt.Errorf("restart: exec: %w", err)
 	}
 	dir, err := s.start.WorkDir()
 	if err != nil {
 		return fmt.Errorf("restart: exec: return to the original working directory, %s: %w", dir, err)
 	}
-	if told, _ := sdNotify(reloading()); told {
+	if notified, _ := sdNotify(reloadingMessage()); notified {
 		defer sdNotify(notifyReady) // reached only if exec failed
 	}
-	err = whileBusy(ctx, func() error { return s.execve(ctx, path, dir, asked) })
+	err = retryWhileBusy(ctx, func() error { return s.execve(ctx, path, dir, signals) })
 	return fmt.Errorf("restart: exec %s: %w; this process keeps running", path, err)
 }
 
-// whileBusy calls start again while the program is open for writing.
-func whileBusy(ctx context.Context, start func() error) error {
+// retryWhileBusy calls start again while the program is open for writing.
+func retryWhileBusy(ctx context.Context, start func() error) error {
 	for try := 0; ; try++ {
 		err := start()
 		if !errors.Is(err, syscall.ETXTBSY) || try == busyRetries {
 			return err
 		}
-		if e := pauseFor(ctx, 10*time.Millisecond); e != nil {
+		if e := sleepContext(ctx, 10*time.Millisecond); e != nil {
 			return err
 		}
 	}
 }
 
-// reloading is what the service manager is told when a restart begins.
-func reloading() string {
+// reloadingMessage is what the service manager is told when a restart begins.
+func reloadingMessage() string {
 	return fmt.Sprintf("%s\nMONOTONIC_USEC=%d", notifyReloading, monotonic()/1000)
 }
 
-// An ending has the signals that ask the server to end while it restarts. One that the host
+// An stopSignals has the signals that ask the server to end while it restarts. One that the host
 // has been notified of, and the next program not, would be lost.
-type ending chan os.Signal
+type stopSignals chan os.Signal
 
-// hearing is ample for a host to hear of a signal and end its context.
-const hearing = 5 * time.Second
+// signalGrace is ample for a host to hear of a signal and end its context.
+const signalGrace = 5 * time.Second
 
-func hearEnding() ending {
-	e := make(ending, 1)
+func catchStopSignals() stopSignals {
+	e := make(stopSignals, 1)
 	signal.Notify(e, syscall.SIGTERM, syscall.SIGINT)
 	return e
 }
 
 // err returns an error if ctx has ended by a signal that has come by now. Where nobody heard
 // one, it ends the process, as it would have without this.
-func (e ending) err(ctx context.Context) error {
+func (e stopSignals) err(ctx context.Context) error {
 	// Stop returns when every signal is with those who have asked for it.
 	c := make(chan os.Signal, 1)
 	signal.Notify(c, syscall.SIGCONT)
@@ -125,25 +125,25 @@ func (e ending) err(ctx context.Context) error {
 	// before the drain: until the host has stopped, a signal must still reach its handler.
 	bound := time.Millisecond
 	if len(e) > 0 {
-		bound = hearing
+		bound = signalGrace
 	}
-	if pauseFor(ctx, bound) != nil {
+	if sleepContext(ctx, bound) != nil {
 		return context.Cause(ctx)
 	}
-	e.pass()
+	e.reraise()
 	return nil
 }
 
-// leave is for a restart that came to nothing.
-func (e ending) leave(ctx context.Context) {
+// release is for a restart that came to nothing.
+func (e stopSignals) release(ctx context.Context) {
 	signal.Stop(e)
 	if ctx.Err() == nil {
-		e.pass()
+		e.reraise()
 	}
 }
 
-// pass sends the process what only e has heard.
-func (e ending) pass() {
+// reraise sends the process what only e has heard.
+func (e stopSignals) reraise() {
 	select {
 	case sig := <-e:
 		_ = syscall.Kill(os.Getpid(), sig.(syscall.Signal))
@@ -152,8 +152,8 @@ func (e ending) pass() {
 }
 
 // execve replaces the program. When it returns everything is as before.
-func (s *Sockets) execve(ctx context.Context, path, dir string, asked ending) error {
-	p := s.account()
+func (s *Sockets) execve(ctx context.Context, path, dir string, signals stopSignals) error {
+	p := s.restartCost()
 
 	// No child is forked between here and the exec, so that none inherits what
 	// is passed on: a child that holds a listener keeps clients hanging in its
@@ -167,7 +167,7 @@ func (s *Sockets) execve(ctx context.Context, path, dir string, asked ending) er
 	for _, c := range children.List() {
 		p.Children = append(p.Children, c.PID)
 	}
-	if err := asked.err(ctx); err != nil {
+	if err := signals.err(ctx); err != nil {
 		return err
 	}
 	l := inheritedState{Format: stateFormat, PID: os.Getpid(), Started: s.started, predecessor: p}
@@ -182,7 +182,7 @@ func (s *Sockets) execve(ctx context.Context, path, dir string, asked ending) er
 	}()
 	s.mu.Lock()
 	l.Lent = s.lent
-	names, err := s.passFiles(&l, path, func(fd int) (there int, err error) {
+	names, err := s.passFiles(&l, path, func(fd int) (nextFD int, err error) {
 		if slices.Contains(fds, fd) { // each spelling needs a number of its own
 			if fd, err = unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, firstFD); err != nil {
 				return 0, os.NewSyscallError("dup", err)

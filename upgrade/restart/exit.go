@@ -44,13 +44,13 @@ func Exit(c ExitConfig) Method {
 			if c.Code < 0 || c.Code > 125 {
 				return fmt.Errorf("restart: exit: %d is not an exit status from 0 to 125: %w", c.Code, os.ErrInvalid)
 			}
-			if err := checkProgram(path); err != nil {
+			if err := checkExecutable(path); err != nil {
 				return fmt.Errorf("restart: exit: %w", err)
 			}
 			if c.Trust {
 				return nil
 			}
-			if err := lookUp(ctx, c.Code); err != nil {
+			if err := checkRestartsOnExit(ctx, c.Code); err != nil {
 				return fmt.Errorf("restart: exit: %w", err)
 			}
 			return nil
@@ -66,10 +66,10 @@ func Exit(c ExitConfig) Method {
 			if c.Trust {
 				return nil
 			}
-			if lookUp(ctx, c.Code) != nil { // Check has said why
+			if checkRestartsOnExit(ctx, c.Code) != nil { // Check has said why
 				return errors.New("restart: exit: the check of this method fails")
 			}
-			return seePolicy(ctx)
+			return checkPolicy(ctx)
 		},
 		Last: func() Report { return Report{} },
 	}
@@ -80,9 +80,9 @@ func Exit(c ExitConfig) Method {
 	return m
 }
 
-// lookUp looks for who would start the process again.
-func lookUp(ctx context.Context, code int) error {
-	e := seeEvidence()
+// checkRestartsOnExit looks for who would start the process again.
+func checkRestartsOnExit(ctx context.Context, code int) error {
+	e := gatherEvidence()
 	if e.unit != "" && e.invocation {
 		props, err := unitProperties(ctx, e)
 		if err != nil {
@@ -94,7 +94,7 @@ func lookUp(ctx context.Context, code int) error {
 	case supervisor.Always(e.parent), e.parent == supervisor.OpenRC:
 		return nil
 	case e.parent == supervisor.Supervisord:
-		c, err := supervisordProgram(e.waits)
+		c, err := supervisordProgram(e.parentPID)
 		if err != nil || c.restartsOn(code) {
 			return err
 		}

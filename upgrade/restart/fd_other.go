@@ -14,7 +14,7 @@ import (
 
 func adopt(int) *inheritedFile { return nil }
 
-func passed(int) bool { return false }
+func isInheritedFD(int) bool { return false }
 
 func (h *inheritedFile) close() {}
 
@@ -24,9 +24,9 @@ func dupFile(*os.File, string) (*os.File, error) { return nil, errors.ErrUnsuppo
 
 func spareOf(syscall.Conn) (*os.File, error) { return nil, nil }
 
-func (h *inheritedFile) describe() {}
+func (h *inheritedFile) inspect() {}
 
-func unread(net.Conn) bool { return false }
+func hasUnread(net.Conn) bool { return false }
 
 func mayExecute(string) error { return nil }
 

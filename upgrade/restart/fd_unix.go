@@ -12,9 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// passed reports whether a descriptor was there when this program began. What it has
+// isInheritedFD reports whether a descriptor was there when this program began. What it has
 // opened itself, the Go runtime included, is closed on exec.
-func passed(fd int) bool {
+func isInheritedFD(fd int) bool {
 	flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0)
 	return err == nil && flags&unix.FD_CLOEXEC == 0
 }
@@ -67,8 +67,8 @@ func spareOf(c syscall.Conn) (*os.File, error) {
 	return os.NewFile(uintptr(fd), "spare"), nil
 }
 
-// describe finds out what the descriptor is.
-func (h *inheritedFile) describe() {
+// inspect finds out what the descriptor is.
+func (h *inheritedFile) inspect() {
 	h.Kind = kindFile
 	sotype, err := unix.GetsockoptInt(h.FD, unix.SOL_SOCKET, unix.SO_TYPE)
 	if err != nil {
@@ -106,9 +106,9 @@ func setCloseOnExec(fd int, on bool) error {
 	return err
 }
 
-// unread reports whether bytes of a connection lie in the kernel that nobody has
+// hasUnread reports whether bytes of a connection lie in the kernel that nobody has
 // read.
-func unread(c net.Conn) (yes bool) {
+func hasUnread(c net.Conn) (yes bool) {
 	sc, ok := c.(syscall.Conn)
 	if !ok {
 		return false

@@ -47,7 +47,7 @@ func TestFramesAfterGoAwayAreNotCut(t *testing.T) {
 	}()
 	defer drained(t, s)()
 	io.WriteString(c, goodbye)
-	if r := s.account().Counts; r.Cut != 0 || r.Retired != 1 {
+	if r := s.restartCost().Counts; r.Cut != 0 || r.Retired != 1 {
 		t.Errorf("%+v, want one connection retired and none cut", r)
 	}
 }

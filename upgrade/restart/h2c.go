@@ -27,18 +27,18 @@ func packageOf(h http.Handler) string {
 
 // hijackedTrack returns the track of the hijacked connection that c wraps, or nil. The wrapper
 // of h2c does not give it away, but has the same pointer as its local address.
-func (s *Sockets) hijackedTrack(c net.Conn) *track {
+func (s *Sockets) hijackedTrack(c net.Conn) *tracker {
 	switch addr := c.LocalAddr().(type) {
 	case *net.TCPAddr, *net.UnixAddr:
 		if t, ok := s.hijacked.Load(addr); ok {
-			return t.(*track)
+			return t.(*tracker)
 		}
 	}
 	return nil
 }
 
 // detectH2C is called before the state of t becomes next.
-func (t *track) detectH2C(next http.ConnState) {
+func (t *tracker) detectH2C(next http.ConnState) {
 	switch was := http.ConnState(t.state.Load()); {
 	case t.raw == nil:
 		return

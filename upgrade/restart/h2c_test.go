@@ -74,7 +74,7 @@ func TestDrainWaitsForH2C(t *testing.T) {
 			if err := <-drained; err != nil {
 				t.Error(err)
 			}
-			if r := s.account().Counts; r.Cut != wantCut || r.Hijacked != 0 || r.Retired != 1-wantCut {
+			if r := s.restartCost().Counts; r.Cut != wantCut || r.Hijacked != 0 || r.Retired != 1-wantCut {
 				t.Errorf("%+v, want %d cut", r, wantCut)
 			}
 		})

@@ -162,8 +162,8 @@ func (s *Sockets) HandOver(c HandOverConfig) Method {
 			return pid
 		},
 		Lend:   s.lend, // for the watchdog of a bake time
-		Alone:  alone,
-		Policy: seePolicy,
+		Alone:  isUnsupervised,
+		Policy: checkPolicy,
 		Last:   s.Last,
 
 		KeepSockets: s.keepSockets, // for Become

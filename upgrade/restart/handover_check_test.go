@@ -179,16 +179,16 @@ func TestWatchedBy(t *testing.T) {
 		{"runit", evidence{parent: "runsv"}, 42, false, false, false},
 		{"monit with a PID file", evidence{parent: "monit"}, 42, true, true, false},
 		{"tini", evidence{parent: "tini"}, 42, false, false, false},
-		{"a script, the first process of a container", evidence{parent: "sh", first: true}, 42, false, false, true},
+		{"a script, the first process of a container", evidence{parent: "sh", containerMain: true}, 42, false, false, true},
 		{"containerd", evidence{parent: "containerd-shim-runc-v2"[:15]}, 42, false, false, false},
 		{"Kubernetes", evidence{parent: "sh", hints: []string{"in a pod"}}, 42, false, true, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			err := tt.e.follows(tt.pid, tt.trust)
+			err := tt.e.checkHandOver(tt.pid, tt.trust)
 			if (err == nil) != tt.follows || err != nil && !errors.Is(err, errors.ErrUnsupported) {
 				t.Errorf("follows: %v", err)
 			}
-			if got := tt.e.alone(tt.pid); got != tt.alone {
+			if got := tt.e.isUnsupervised(tt.pid); got != tt.alone {
 				t.Errorf("alone: %v", got)
 			}
 		})

@@ -118,8 +118,8 @@ func TestHandOverReadsLate(t *testing.T) {
 		"only ready":          {UntilConfirmed, open, false},
 		"nobody waits for it": {UntilReady, closed, false},
 	} {
-		child := &successor{process: &os.Process{Pid: 1}, ready: closed, confirmed: c.confirmed, mute: closed, ended: closed}
-		h := &handOver{c: HandOverConfig{Until: c.until}, child: child, unwanted: t.Context()}
+		child := &successor{process: &os.Process{Pid: 1}, ready: closed, confirmed: c.confirmed, linkClosed: closed, exited: closed}
+		h := &handOver{c: HandOverConfig{Until: c.until}, child: child, stopEarly: t.Context()}
 		for range 50 { // select chooses at random
 			if err := h.await(t.Context(), child.ready, false, time.Hour, "before it was ready"); (err == nil) != c.goesOn {
 				t.Fatalf("%s: %v", name, err)

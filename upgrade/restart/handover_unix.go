@@ -19,11 +19,11 @@ import (
 )
 
 const (
-	// hookBound is what Reacquire is given, and the least for stop functions: the restart is decided then,
+	// hookTimeout is what Reacquire is given, and the least for stop functions: the restart is decided then,
 	// whatever has become of its context.
-	hookBound = time.Minute
-	// farewell is ample for the successor to take the last word.
-	farewell = time.Second
+	hookTimeout = time.Minute
+	// sendTimeout is ample for the successor to take the last word.
+	sendTimeout = time.Second
 )
 
 func (s *Sockets) checkHandOver(ctx context.Context, c HandOverConfig, path string) error {
@@ -32,7 +32,7 @@ func (s *Sockets) checkHandOver(ctx context.Context, c HandOverConfig, path stri
 		err = s.checkStart(path)
 	}
 	if err == nil && !cutoff.InRollback(ctx) {
-		err = cmp.Or(s.overlapped(), c.checkOverlap(ctx))
+		err = cmp.Or(s.checkNoStandby(), c.checkOverlap(ctx))
 	}
 	if err == nil {
 		err = ctx.Err()
@@ -52,11 +52,11 @@ func (c HandOverConfig) checkOverlap(ctx context.Context) error {
 			text: "The application should restart by exec, or close its data in HandOverConfig.Release.",
 		}
 	}
-	e := seeEvidence()
-	if err := e.follows(os.Getpid(), c.Trust); err != nil || e.unit == "" || !e.notify {
+	e := gatherEvidence()
+	if err := e.checkHandOver(os.Getpid(), c.Trust); err != nil || e.unit == "" || !e.notify {
 		return err
 	}
-	return managerListens()
+	return checkNotifySocket()
 }
 
 // A handOver is one under way.
@@ -71,19 +71,19 @@ type handOver struct {
 	unshare  func(restore bool) // ends shareFiles
 	drain    *drain             // until accepting has stopped; nil with Release
 
-	hooks      linger.Hooks
-	unwanted   context.Context // done when this process is to stop within a short bound; nil before the successor
-	dismiss    context.CancelCauseFunc
-	urgent     context.Context // done after a SIGTERM under systemd, which shortens that bound
-	hurry      context.CancelFunc
-	retirement *retirement // nil until it has begun
+	hooks       linger.Hooks
+	stopEarly   context.Context // done when this process is to stop within a short bound; nil before the successor
+	requestStop context.CancelCauseFunc
+	urgent      context.Context // done after a SIGTERM under systemd, which shortens that bound
+	hurry       context.CancelFunc
+	retirement  *retirement // nil until it has begun
 }
 
 func (s *Sockets) restartHandOver(ctx context.Context, c HandOverConfig, path string) error {
-	if err := s.begin(ctx, "hand-over"); err != nil {
+	if err := s.beginRestart(ctx, "hand-over"); err != nil {
 		return err
 	}
-	defer s.over()
+	defer s.endRestart()
 	if err := s.checkHandOver(ctx, c, path); err != nil {
 		return fmt.Errorf("%w: %w", linger.ErrNotStarted, err)
 	}
@@ -93,40 +93,40 @@ func (s *Sockets) restartHandOver(ctx context.Context, c HandOverConfig, path st
 		}
 	}
 	sched.ReserveThreads()
-	told, _ := sdNotify(reloading())
+	notified, _ := sdNotify(reloadingMessage())
 	h := &handOver{s: s, c: c, begun: time.Now(), unshare: func(bool) {}, hooks: linger.From(ctx)}
-	err := h.advance(ctx, path)
+	err := h.attempt(ctx, path)
 	if err == nil {
-		h.leave(ctx)
+		h.finishAndExit(ctx)
 		return nil // never
 	}
 	if errors.Is(err, cutoff.ErrNeedsExec) {
 		return fmt.Errorf("restart: hand-over to %s: %w: %w", path, ErrNotReacquired, err)
 	}
-	if h.unwanted == nil {
+	if h.stopEarly == nil {
 		err = fmt.Errorf("%w: %w", linger.ErrNotStarted, err)
 	}
-	err = h.back(ctx, err)
-	if told && !errors.Is(err, ErrNotReacquired) {
+	err = h.abort(ctx, err)
+	if notified && !errors.Is(err, ErrNotReacquired) {
 		sdNotify(notifyReady)
 	}
 	return fmt.Errorf("restart: hand-over to %s: %w", path, err)
 }
 
-// advance goes as far as there is a way back.
-func (h *handOver) advance(ctx context.Context, path string) (err error) {
+// attempt goes as far as there is a way back.
+func (h *handOver) attempt(ctx context.Context, path string) (err error) {
 	s, c := h.s, h.c
 	var p predecessor
 	if c.Release != nil {
-		if h.undo, err = s.drainBefore(ctx, false); err != nil {
+		if h.undo, err = s.runDrain(ctx, false); err != nil {
 			return err
 		}
-		s.dismiss()
+		s.closeFrozen()
 		if err := h.release(ctx); err != nil {
 			return fmt.Errorf("release: %w", err)
 		}
 		h.released = true
-		p = s.account()
+		p = s.restartCost()
 		h.gates = s.gates()
 	} else {
 		if h.drain, h.gates, err = s.beginDrain(s.stops.attached()); err != nil {
@@ -134,13 +134,13 @@ func (h *handOver) advance(ctx context.Context, path string) (err error) {
 		}
 		h.undo = sync.OnceFunc(func() { s.undrain(h.gates) })
 	}
-	unwanted := context.Background()
+	stopEarly := context.Background()
 	if h.hooks.Begin != nil {
-		if unwanted, err = h.hooks.Begin(h.standbyWork); err != nil {
+		if stopEarly, err = h.hooks.Begin(h.standbyWork); err != nil {
 			return err
 		}
 	}
-	h.unwanted, h.dismiss = context.WithCancelCause(unwanted)
+	h.stopEarly, h.requestStop = context.WithCancelCause(stopEarly)
 	h.urgent, h.hurry = context.WithCancel(context.Background())
 	h.unshare = s.shareFiles()
 	if err := h.startSuccessor(ctx, path, p); err != nil {
@@ -179,7 +179,7 @@ func (h *handOver) stopAccepting(ctx context.Context) error {
 	}
 	h.drain, h.begun = nil, time.Now()
 	h.s.retired.Store(0)
-	h.s.lame.Store(true)
+	h.s.lameDuck.Store(true)
 	return h.s.stopAccepting(ctx, d, h.gates)
 }
 
@@ -188,7 +188,7 @@ func (h *handOver) release(ctx context.Context) error {
 	if !cutoff.InRollback(ctx) {
 		return h.c.Release(ctx)
 	}
-	err := cutoff.Call(ctx, hookBound, h.c.Release)
+	err := cutoff.Call(ctx, hookTimeout, h.c.Release)
 	if err != nil && ctx.Err() == nil {
 		return fmt.Errorf("%w: %w", cutoff.ErrNeedsExec, err)
 	}
@@ -197,28 +197,28 @@ func (h *handOver) release(ctx context.Context) error {
 
 // await waits for a word of the successor. The last one counts although it has
 // ended since: others may have acted on it. Then so does any word before it.
-func (h *handOver) await(ctx context.Context, word <-chan struct{}, last bool, limit time.Duration, before string) error {
+func (h *handOver) await(ctx context.Context, msg <-chan struct{}, last bool, limit time.Duration, before string) error {
 	timer := time.NewTimer(limit)
 	defer timer.Stop()
-	c, unwanted := h.child, h.unwanted.Done()
+	c, stopEarly := h.child, h.stopEarly.Done()
 	if h.retirement != nil {
-		unwanted = nil
+		stopEarly = nil
 	}
 	select {
-	case <-unwanted: // it must not serve any more, but stays to start the server again if the successor fails
+	case <-stopEarly: // it must not serve any more, but stays to start the server again if the successor fails
 		_ = h.stopAccepting(ctx) // if it fails, accepting ends when the stops close the listeners
 		h.s.keepSockets()
 		h.retire(ctx)
-		return h.await(ctx, word, last, limit, before)
-	case <-word:
-		if last || !isClosed(c.ended) {
+		return h.await(ctx, msg, last, limit, before)
+	case <-msg:
+		if last || !isClosed(c.exited) {
 			return nil
 		}
-		closedWithin(c.mute, reapBound) // the last word may be under way
-	case <-c.ended:
-		closedWithin(c.mute, reapBound) // what it has said may be under way
-	case <-c.mute:
-		closedWithin(c.ended, reapBound) // it is about to end, or has closed what it was to report by
+		closedWithin(c.linkClosed, exitTimeout) // the last word may be under way
+	case <-c.exited:
+		closedWithin(c.linkClosed, exitTimeout) // what it has said may be under way
+	case <-c.linkClosed:
+		closedWithin(c.exited, exitTimeout) // it is about to end, or has closed what it was to report by
 	case <-timer.C:
 		setting := "ReadyTimeout"
 		if last {
@@ -231,18 +231,18 @@ func (h *handOver) await(ctx context.Context, word <-chan struct{}, last bool, l
 		return fmt.Errorf("%s the successor (process %d) was stopped: %w", before, c.process.Pid, context.Cause(ctx))
 	}
 	switch {
-	case isClosed(word) && h.c.Until == UntilConfirmed && isClosed(c.confirmed):
+	case isClosed(msg) && h.c.Until == UntilConfirmed && isClosed(c.confirmed):
 		return nil
-	case isClosed(c.ended):
-		return fmt.Errorf("the successor (process %d) %s, %s; check its output", c.process.Pid, c.fate(), before)
+	case isClosed(c.exited):
+		return fmt.Errorf("the successor (process %d) %s, %s; check its output", c.process.Pid, c.describeExit(), before)
 	}
 	return fmt.Errorf("the successor (process %d) closed its link to this process %s, and was stopped", c.process.Pid, before)
 }
 
-// back returns to where the hand-over began, and err with what could not be undone.
-func (h *handOver) back(ctx context.Context, err error) error {
+// abort returns to where the hand-over began, and err with what could not be undone.
+func (h *handOver) abort(ctx context.Context, err error) error {
 	if h.child != nil {
-		if e := h.child.end(); e != nil {
+		if e := h.child.terminate(); e != nil {
 			err = fmt.Errorf("%w; %w", err, e)
 		}
 	}
@@ -250,12 +250,12 @@ func (h *handOver) back(ctx context.Context, err error) error {
 		h.awaitRetirement()
 		h.s.long.begin(false) // so that the next program does not report the closed connections again
 		h.unshare(true)
-		why := context.Cause(h.unwanted)
+		why := context.Cause(h.stopEarly)
 		return fmt.Errorf("%w; %w: this process has stopped, because %w", err, ErrNotReacquired, why)
 	}
 	h.unshare(true)
 	if h.released {
-		if e := cutoff.Call(context.WithoutCancel(ctx), hookBound, h.c.Reacquire); e != nil {
+		if e := cutoff.Call(context.WithoutCancel(ctx), hookTimeout, h.c.Reacquire); e != nil {
 			return fmt.Errorf("%w; %w: %w; the server stays drained, restart it", err, ErrNotReacquired, e)
 		}
 	}
@@ -265,25 +265,25 @@ func (h *handOver) back(ctx context.Context, err error) error {
 	return fmt.Errorf("%w; this process keeps serving", err)
 }
 
-// leave ends this process once it has finished its work. The successor is on its own from here on.
-func (h *handOver) leave(ctx context.Context) {
+// finishAndExit ends this process once it has finished its work. The successor is on its own from here on.
+func (h *handOver) finishAndExit(ctx context.Context) {
 	if cutoff.InRollback(ctx) {
-		h.dismiss(errors.New("its version was rolled back"))
+		h.requestStop(errors.New("its version was rolled back"))
 	}
 	h.unshare(false)
 	restoreOOMScore(h.child.process.Pid, h.child.oomScore)
 	// One message: after it the next one would be of a process that is not the
 	// main one any more.
-	word := fmt.Sprintf("MAINPID=%d\n%s", h.child.process.Pid, notifyReady)
+	msg := fmt.Sprintf("MAINPID=%d\n%s", h.child.process.Pid, notifyReady)
 	if startup.Getenv(watchdogUsec) != "" {
-		word += "\n" + notifyWatchdog // the successor has a whole interval from here
+		msg += "\n" + notifyWatchdog // the successor has a whole interval from here
 	}
-	asked := hearEnding()
-	told, _ := sdNotify(word)
+	signals := catchStopSignals()
+	notified, _ := sdNotify(msg)
 	go func() {
-		<-asked
-		h.dismiss(errors.New("it was asked to stop"))
-		if told { // the server may have crashed, and systemd starts it again only once nothing is left of it
+		<-signals
+		h.requestStop(errors.New("it was asked to stop"))
+		if notified { // the server may have crashed, and systemd starts it again only once nothing is left of it
 			h.hurry()
 		}
 	}()
@@ -293,18 +293,18 @@ func (h *handOver) leave(ctx context.Context) {
 	}
 	r := h.retire(ctx)
 	if h.hooks.LetGo != nil {
-		h.hooks.LetGo(linger.Terms{Limit: h.c.MaxOld, Holds: h.holds})
+		h.hooks.LetGo(linger.Terms{Limit: h.c.MaxOld, Holds: h.remainingWork})
 	}
-	h.child.tell([]byte{saysLetGo})
+	h.child.send([]byte{msgReleased})
 	h.awaitRetirement()
 	if b, err := json.Marshal(r.report); err == nil {
-		h.child.tell(b)
+		h.child.send(b)
 	}
 	os.Exit(0)
 }
 
-// tell fails only if the successor has ended, or has replaced its program.
-func (c *successor) tell(word []byte) {
-	c.link.SetWriteDeadline(time.Now().Add(farewell))
-	c.link.Write(word)
+// send fails only if the successor has ended, or has replaced its program.
+func (c *successor) send(msg []byte) {
+	c.link.SetWriteDeadline(time.Now().Add(sendTimeout))
+	c.link.Write(msg)
 }

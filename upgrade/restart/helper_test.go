@@ -275,7 +275,7 @@ func obey(s *Sockets, parent *parentProcess, c serverConfig, st *store, answer f
 		case "confirm":
 			s.Confirm()
 		case "letgo": // wait until it cannot take over again
-			for s.overlapped() != nil {
+			for s.checkNoStandby() != nil {
 				time.Sleep(time.Millisecond)
 			}
 		case "elder": // wait until it has gone

@@ -19,7 +19,7 @@ func TestIdleConnectionsAreClosedBeforeStop(t *testing.T) {
 	defer drained(t, s)()
 	s.Exec().KeepSockets()
 	wantClosed(t, idle)
-	if r := s.account().Counts; r.Retired != 1 || r.Cut != 0 {
+	if r := s.restartCost().Counts; r.Retired != 1 || r.Cut != 0 {
 		t.Errorf("counted %+v", r)
 	}
 }
@@ -43,7 +43,7 @@ func TestRequestOnAFrozenConnectionIsServed(t *testing.T) {
 	go func() {
 		defer close(leave) // only after the late request, which must not wait for the slow one
 		poll(t.Context(), func() bool {
-			return len(slices.DeleteFunc(s.connections(), (*track).parked)) == 1
+			return len(slices.DeleteFunc(s.connections(), (*tracker).parked)) == 1
 		})
 		io.WriteString(late, "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 0\r\n\r\n")
 		if _, err := http.ReadResponse(bufio.NewReader(late), nil); err != nil {
@@ -51,7 +51,7 @@ func TestRequestOnAFrozenConnectionIsServed(t *testing.T) {
 		}
 	}()
 	defer drained(t, s)()
-	if r := s.account().Counts; r.Cut != 0 {
+	if r := s.restartCost().Counts; r.Cut != 0 {
 		t.Fatalf("counted %+v", r)
 	}
 	wantClosed(t, idle)

@@ -78,9 +78,9 @@ type handoffFile struct {
 
 // A predecessor is the word of the program that ran before in this process.
 type predecessor struct {
-	Ignored []int  `json:"ignored,omitempty"` // signals that are ignored for the restart's sake
-	Counts  Report `json:"report"`
-	Paused  mark   `json:"paused,omitzero"`
+	Ignored []int   `json:"ignored,omitempty"` // signals that are ignored for the restart's sake
+	Counts  Report  `json:"report"`
+	Paused  instant `json:"paused,omitzero"`
 
 	Children []int  `json:"children,omitempty"`  // PIDs that nobody waits for after the exec
 	OOMScore string `json:"oom_score,omitempty"` // that the successor of a hand-over has after its trial
@@ -88,15 +88,15 @@ type predecessor struct {
 	known bool
 }
 
-// end stops the clock of the pause.
-func (p *predecessor) end() {
+// endPause stops the clock of the pause.
+func (p *predecessor) endPause() {
 	p.Counts = p.report()
-	p.Paused = mark{}
+	p.Paused = instant{}
 }
 
 func (p *predecessor) report() Report {
 	r := p.Counts
-	if p.known && p.Paused != (mark{}) {
+	if p.known && p.Paused != (instant{}) {
 		r.Paused = p.Paused.since()
 	}
 	return r
@@ -120,13 +120,13 @@ func (s *Sockets) inherit() {
 	value := startup.Getenv(Variable)
 	startup.Unsetenv(Variable)
 	var l inheritedState
-	if value != "" && json.Unmarshal([]byte(value), &l) == nil && l.Format == stateFormat && s.isHeir(&l) {
+	if value != "" && json.Unmarshal([]byte(value), &l) == nil && l.Format == stateFormat && s.isRecipient(&l) {
 		s.last = l.predecessor
 		s.last.known = true
 		for _, b := range l.Sockets {
-			there := passed(b.FD) // else it was closed at the last moment, and the number may be another file's
+			inherited := isInheritedFD(b.FD) // else it was closed at the last moment, and the number may be another file's
 			if h := adopt(b.FD); h != nil {
-				if h.describe(); there || h.network != "" {
+				if h.inspect(); inherited || h.network != "" {
 					h.handoffFile = b
 					s.inherited = append(s.inherited, h)
 				}
@@ -180,8 +180,8 @@ func (s *Sockets) checkWatchdog() {
 	}
 }
 
-// isHeir reports whether this process is the one that is meant.
-func (s *Sockets) isHeir(l *inheritedState) bool {
+// isRecipient reports whether this process is the one that is meant.
+func (s *Sockets) isRecipient(l *inheritedState) bool {
 	if l.Link == nil {
 		return l.PID == os.Getpid() && l.Started == processStart()
 	}
@@ -210,7 +210,7 @@ func takeOverVariables() {
 // activate takes over n sockets of the service manager.
 func (s *Sockets) activate(n int, names []string) {
 	for i := range n {
-		if !passed(firstFD + i) {
+		if !isInheritedFD(firstFD + i) {
 			break // the numbers have no gaps
 		}
 		h := adopt(firstFD + i)
@@ -221,21 +221,21 @@ func (s *Sockets) activate(n int, names []string) {
 		if i < len(names) && names[i] != "" {
 			h.name = names[i]
 		}
-		h.describe()
+		h.inspect()
 		s.activated = append(s.activated, h)
 	}
 }
 
-// mark is an instant that another program of the same machine can measure from.
-type mark struct {
+// instant is an instant that another program of the same machine can measure from.
+type instant struct {
 	Mono int64 `json:"mono,omitempty"` // monotonic, 0 if the system has no such clock
 	Wall int64 `json:"wall,omitempty"` // Unix nanoseconds
 }
 
-func markNow() mark { return mark{Mono: monotonic(), Wall: time.Now().UnixNano()} }
+func instantNow() instant { return instant{Mono: monotonic(), Wall: time.Now().UnixNano()} }
 
-func (m mark) since() time.Duration {
-	now := markNow()
+func (m instant) since() time.Duration {
+	now := instantNow()
 	if m.Mono > 0 && now.Mono > 0 {
 		return time.Duration(now.Mono - m.Mono)
 	}

@@ -217,7 +217,7 @@ func TestAnswers(t *testing.T) {
 		{listener("tcp", "127.0.0.1:80"), FromManager, "web", true},
 		{listener("tcp", "127.0.0.1:80"), FromManager, "other", false},
 	} {
-		if got := tt.h.answers(context.Background(), key{kindListener, tt.network, tt.addr}); got != tt.want {
+		if got := tt.h.matchesActivated(context.Background(), key{kindListener, tt.network, tt.addr}); got != tt.want {
 			t.Errorf("%s %s asked for as %s %s: %v", tt.h.network, tt.h.addr, tt.network, tt.addr, got)
 		}
 	}

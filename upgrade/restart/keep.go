@@ -6,7 +6,7 @@ package restart
 //
 // Idle connections are closed first. Their next requests would be lost, and now wait in the queue like new ones.
 func (s *Sockets) keepSockets() {
-	s.dismiss()
+	s.closeFrozen()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, h := range s.held {

@@ -25,7 +25,7 @@ func (s *Sockets) lend(pid, first int, give func(variable string, descriptors []
 	}()
 	s.mu.Lock()
 	s.lent = nil
-	var listeners, packets []*held
+	var listeners, packets []*heldFile
 	for _, h := range s.held {
 		if h.Kind == kindPacket {
 			packets = append(packets, h)
@@ -43,7 +43,7 @@ func (s *Sockets) lend(pid, first int, give func(variable string, descriptors []
 			continue
 		}
 		bound := inheritedFile{handoffFile: handoffFile{FD: fd}}
-		if bound.describe(); bound.Kind != kindListener && h.Kind != kindPacket || len(fds) == maxLent {
+		if bound.inspect(); bound.Kind != kindListener && h.Kind != kindPacket || len(fds) == maxLent {
 			unix.Close(fd)
 			continue
 		}

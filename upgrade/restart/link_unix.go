@@ -20,7 +20,7 @@ func claimLink(l *link, parent int) *parentProcess {
 	if n, _, err := unix.Recvfrom(l.FD, b, unix.MSG_PEEK|unix.MSG_DONTWAIT); err != nil || string(b[:n]) != l.Nonce {
 		return nil
 	}
-	if os.Getppid() != parent && !hungUp(l.FD) {
+	if os.Getppid() != parent && !peerClosed(l.FD) {
 		return nil
 	}
 	if _, _, err := unix.Recvfrom(l.FD, b, unix.MSG_DONTWAIT); err != nil {
@@ -32,8 +32,8 @@ func claimLink(l *link, parent int) *parentProcess {
 	return &parentProcess{pid: parent, link: os.NewFile(uintptr(l.FD), "link to the previous process")}
 }
 
-// hungUp reports whether the other end of a socket pair is closed.
-func hungUp(fd int) bool {
+// peerClosed reports whether the other end of a socket pair is closed.
+func peerClosed(fd int) bool {
 	p := []unix.PollFd{{Fd: int32(fd)}}
 	n, err := unix.Poll(p, 0)
 	return err == nil && n == 1 && p[0].Revents&unix.POLLHUP != 0

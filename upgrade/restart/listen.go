@@ -38,8 +38,8 @@ func (k key) String() string {
 	return k.Network + " " + k.Addr
 }
 
-// held is a socket or file that the host has.
-type held struct {
+// heldFile is a socket or file that the host has.
+type heldFile struct {
 	key
 	conn syscall.Conn
 	gate *gate       // nil unless it is a listener
@@ -52,7 +52,7 @@ type held struct {
 }
 
 // managed reports whether it is passed on by its original number, as the service manager's.
-func (h *held) managed() bool { return h.from != nil && h.from.manager }
+func (h *heldFile) managed() bool { return h.from != nil && h.from.manager }
 
 // Listen returns the listener for this network and address. If the previous program or
 // the service manager has passed one on, it is that one; otherwise it is new. A restart
@@ -81,8 +81,8 @@ func (s *Sockets) ListenPeers(ctx context.Context, network, addr string) (net.Li
 }
 
 func (s *Sockets) listen(ctx context.Context, network, addr string, whenReady bool) (net.Listener, error) {
-	h := &held{key: key{kindListener, network, addr}}
-	l, err := take(ctx, s, h, net.FileListener, func() (net.Listener, error) { return s.c.ListenConfig.Listen(ctx, network, addr) })
+	h := &heldFile{key: key{kindListener, network, addr}}
+	l, err := inheritOrOpen(ctx, s, h, net.FileListener, func() (net.Listener, error) { return s.c.ListenConfig.Listen(ctx, network, addr) })
 	if err != nil {
 		return nil, fmt.Errorf("restart: listen: %w", err)
 	}
@@ -95,7 +95,7 @@ func (s *Sockets) listen(ctx context.Context, network, addr string, whenReady bo
 		return nil, fmt.Errorf("restart: listen: %v: a %T cannot pause: %w", h.key, l, errors.ErrUnsupported)
 	}
 	g := newGate(s, a)
-	g.shut = whenReady
+	g.awaitingReady = whenReady
 	if h.from != nil {
 		g.tune = s.tuneConn
 	}
@@ -104,7 +104,7 @@ func (s *Sockets) listen(ctx context.Context, network, addr string, whenReady bo
 		g.file = h.file
 	}
 	h.conn, h.gate = a, g
-	s.keep(h)
+	s.register(h)
 	return g, nil
 }
 
@@ -113,8 +113,8 @@ func (s *Sockets) listen(ctx context.Context, network, addr string, whenReady bo
 // was read, and close it. Datagrams that arrive from then on wait for the next program, as
 // many as the receive buffer of the socket holds.
 func (s *Sockets) ListenPacket(ctx context.Context, network, addr string) (net.PacketConn, error) {
-	h := &held{key: key{kindPacket, network, addr}}
-	p, err := take(ctx, s, h, net.FilePacketConn, func() (net.PacketConn, error) {
+	h := &heldFile{key: key{kindPacket, network, addr}}
+	p, err := inheritOrOpen(ctx, s, h, net.FilePacketConn, func() (net.PacketConn, error) {
 		return s.c.ListenConfig.ListenPacket(ctx, network, addr)
 	})
 	if err != nil {
@@ -126,7 +126,7 @@ func (s *Sockets) ListenPacket(ctx context.Context, network, addr string) (net.P
 		return nil, fmt.Errorf("restart: listen: %v: a %T has no descriptor: %w", h.key, p, errors.ErrUnsupported)
 	}
 	h.conn = c
-	s.keep(h)
+	s.register(h)
 	return p, nil
 }
 
@@ -134,13 +134,13 @@ func (s *Sockets) ListenPacket(ctx context.Context, network, addr string) (net.P
 // else what open returns. It is for descriptors that package net does not know: raw
 // sockets, devices, locks. The caller closes it.
 func (s *Sockets) File(name string, open func() (*os.File, error)) (*os.File, error) {
-	h := &held{key: key{Kind: kindFile, Addr: name}}
-	f, err := take(context.Background(), s, h, func(f *os.File) (*os.File, error) { return dupFile(f, name) }, open)
+	h := &heldFile{key: key{Kind: kindFile, Addr: name}}
+	f, err := inheritOrOpen(context.Background(), s, h, func(f *os.File) (*os.File, error) { return dupFile(f, name) }, open)
 	if err != nil {
 		return nil, fmt.Errorf("restart: file %s: %w", name, err)
 	}
 	h.conn = f
-	s.keep(h)
+	s.register(h)
 	return f, nil
 }
 
@@ -164,23 +164,23 @@ type Activation struct {
 	Taken   bool   // Listen, ListenPacket or File has returned it
 }
 
-func (s *Sockets) keep(h *held) {
+func (s *Sockets) register(h *heldFile) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	// Forget what the host has closed meanwhile.
-	s.held = slices.DeleteFunc(s.held, func(h *held) bool { return descriptor(h.conn) < 0 })
+	s.held = slices.DeleteFunc(s.held, func(h *heldFile) bool { return descriptor(h.conn) < 0 })
 	s.held = append(s.held, h)
 	h.keepFile(s.parent != nil)
 	if h.gate != nil {
 		// Two accept from one queue otherwise, and what this one has accepted is
 		// lost if it comes to nothing.
-		h.gate.shut = !s.ready && (h.gate.shut || s.parent != nil)
+		h.gate.awaitingReady = !s.ready && (h.gate.awaitingReady || s.parent != nil)
 	}
 }
 
 // keepFile says whether the file of a unix listener stays when that is closed. The service
 // manager's always does.
-func (h *held) keepFile(on bool) {
+func (h *heldFile) keepFile(on bool) {
 	if h.file != nil {
 		h.file.keep.Store(on || h.managed())
 	}
@@ -206,7 +206,7 @@ func (s *Sockets) gates() []*gate {
 func (s *Sockets) shareFiles() (unshare func(restore bool)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	releases := map[*held]func(bool){}
+	releases := map[*heldFile]func(bool){}
 	for _, h := range s.held {
 		if h.file != nil && !h.managed() {
 			h.keepFile(true)
@@ -221,9 +221,9 @@ func (s *Sockets) shareFiles() (unshare func(restore bool)) {
 	}
 }
 
-// take returns what convert makes of the inherited socket for h, or else what open returns.
+// inheritOrOpen returns what convert makes of the inherited socket for h, or else what open returns.
 // It notes in h where that came from.
-func take[T any](ctx context.Context, s *Sockets, h *held, convert func(*os.File) (T, error), open func() (T, error)) (v T, err error) {
+func inheritOrOpen[T any](ctx context.Context, s *Sockets, h *heldFile, convert func(*os.File) (T, error), open func() (T, error)) (v T, err error) {
 	if h.from, err = s.claim(ctx, h.key); err == nil && h.from != nil {
 		var f *os.File
 		if f, err = h.from.open(); err == nil {
@@ -250,14 +250,14 @@ func (s *Sockets) claim(ctx context.Context, k key) (*inheritedFile, error) {
 	defer s.mu.Unlock()
 	for _, spelled := range []bool{true, false} { // sockets may share an address: then in their order
 		for i, h := range s.inherited {
-			if h.spelled(k) == spelled && h.is(ctx, k) {
+			if h.sameSpelling(k) == spelled && h.matches(ctx, k) {
 				s.inherited = slices.Delete(s.inherited, i, i+1)
 				return h, nil
 			}
 		}
 	}
 	for _, h := range s.activated {
-		if !h.taken && h.answers(ctx, k) {
+		if !h.taken && h.matchesActivated(ctx, k) {
 			h.taken = true
 			return h, nil
 		}

@@ -32,19 +32,19 @@ type gate struct {
 	tune func(net.Conn) // what a fresh listener would have done to the connection
 	file *socketFile    // that Close removes, or nil
 
-	mu       sync.Mutex
-	paused   bool
-	shut     bool          // until open: the host is not ready
-	deadline time.Time     // the server's own
-	inside   int           // goroutines that may take from the queue
-	change   chan struct{} // closed and replaced when one of them changes
-	closed   chan struct{}
-	once     sync.Once
-	opened   time.Time // when those who had waited could come in, the last time
+	mu            sync.Mutex
+	paused        bool
+	awaitingReady bool          // until open: the host is not ready
+	deadline      time.Time     // the server's own
+	accepting     int           // goroutines that may take from the queue
+	change        chan struct{} // closed and replaced when one of them changes
+	closed        chan struct{}
+	once          sync.Once
+	opened        time.Time // when those who had waited could come in, the last time
 }
 
-// crowdedFor is ample for the first of those who have waited to be answered.
-const crowdedFor = 50 * time.Millisecond
+// burstDuration is ample for the first of those who have waited to be answered.
+const burstDuration = 50 * time.Millisecond
 
 func newGate(s *Sockets, a acceptor) *gate {
 	return &gate{acceptor: a, s: s, change: make(chan struct{}), closed: make(chan struct{})}
@@ -52,7 +52,7 @@ func newGate(s *Sockets, a acceptor) *gate {
 
 // Accept returns the next connection, watched.
 func (g *gate) Accept() (net.Conn, error) {
-	if g.crowded() {
+	if g.inBurst() {
 		sched.Yield()
 	}
 	for {
@@ -66,7 +66,7 @@ func (g *gate) Accept() (net.Conn, error) {
 			}
 			// Known before it leaves: there is no instant at which it is
 			// neither in the queue nor counted.
-			c = g.watch(c)
+			c = g.wrapConn(c)
 		}
 		g.leave()
 		if err != nil && errors.Is(err, os.ErrDeadlineExceeded) && !g.expired() {
@@ -79,8 +79,8 @@ func (g *gate) Accept() (net.Conn, error) {
 func (g *gate) enter() error {
 	for {
 		g.mu.Lock()
-		if !g.paused && !g.shut {
-			g.inside++
+		if !g.paused && !g.awaitingReady {
+			g.accepting++
 			g.mu.Unlock()
 			return nil
 		}
@@ -120,7 +120,7 @@ func (g *gate) expired() bool {
 
 func (g *gate) leave() {
 	g.mu.Lock()
-	g.inside--
+	g.accepting--
 	g.wakeLocked()
 	g.mu.Unlock()
 }
@@ -142,9 +142,9 @@ func (g *gate) pause(ctx context.Context) error {
 	}
 	for err == nil {
 		g.mu.Lock()
-		inside, change := g.inside, g.change
+		accepting, change := g.accepting, g.change
 		g.mu.Unlock()
-		if inside == 0 {
+		if accepting == 0 {
 			return nil
 		}
 		select {
@@ -179,7 +179,7 @@ func (g *gate) AcceptMeanwhile() (end func()) {
 		defer cancel()
 		_ = g.pause(ctx) // if it fails, the restart may cut a command
 		poll(ctx, func() bool {
-			return !slices.ContainsFunc(g.s.connections(), func(t *track) bool { return t.gate == g })
+			return !slices.ContainsFunc(g.s.connections(), func(t *tracker) bool { return t.gate == g })
 		})
 	}
 }
@@ -188,18 +188,18 @@ func (g *gate) AcceptMeanwhile() (end func()) {
 func (g *gate) open() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.shut = false
+	g.awaitingReady = false
 	g.opened = time.Now()
 	g.wakeLocked()
 }
 
-// crowded reports whether those who have waited come in, all at once. Then whoever is
+// inBurst reports whether those who have waited come in, all at once. Then whoever is
 // being served goes before the next one. So the first ones have their answers before the
 // cores have gone through the TLS handshakes of all.
-func (g *gate) crowded() bool {
+func (g *gate) inBurst() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return time.Since(g.opened) < crowdedFor
+	return time.Since(g.opened) < burstDuration
 }
 
 // Close closes the listening socket. It is not passed on any more, unless keepSockets came first.

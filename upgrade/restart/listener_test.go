@@ -33,7 +33,7 @@ func openGate(t *testing.T) *gate {
 func TestGateClosesOnce(t *testing.T) {
 	for range 1000 {
 		g := openGate(t)
-		g.shut = true
+		g.awaitingReady = true
 		served := make(chan struct{})
 		go func() {
 			defer close(served)
@@ -135,7 +135,7 @@ func TestGatePauseFails(t *testing.T) {
 	}
 	g.resume()
 	g.mu.Lock()
-	g.inside++ // somebody who never comes back
+	g.accepting++ // somebody who never comes back
 	g.mu.Unlock()
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
@@ -165,7 +165,7 @@ func TestConnKeepsItsNature(t *testing.T) {
 	}); !ok {
 		t.Error("SetKeepAlive is gone")
 	}
-	if find(c) == nil {
+	if trackerOf(c) == nil {
 		t.Error("not found again")
 	}
 }
@@ -221,7 +221,7 @@ func TestFreezeComesTooLate(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	tr := find(c)
+	tr := trackerOf(c)
 	seq := tr.seq.Load()
 	b := make([]byte, 1)
 	for i, want := range "ab" {
@@ -235,7 +235,7 @@ func TestFreezeComesTooLate(t *testing.T) {
 			tr.freeze(seq)
 		}
 	}
-	if tr.held() != nil {
+	if tr.currentHold() != nil {
 		t.Error("still held")
 	}
 	// Nothing has happened since: now it parks, until it is let go.
@@ -245,7 +245,7 @@ func TestFreezeComesTooLate(t *testing.T) {
 		_, err := c.Read(b)
 		read <- err
 	}()
-	for h := tr.held(); !h.parked.Load(); {
+	for h := tr.currentHold(); !h.parked.Load(); {
 		time.Sleep(time.Millisecond)
 	}
 	client.Write([]byte("c"))
@@ -298,7 +298,7 @@ func TestCrowdWaitsForWhoIsBeingServed(t *testing.T) {
 	if _, err := client.Write([]byte{1}); err != nil {
 		t.Fatal(err)
 	}
-	for !isClosed(heard) && !unread(find(served).raw) { // until it has arrived
+	for !isClosed(heard) && !hasUnread(trackerOf(served).raw) { // until it has arrived
 		runtime.Gosched()
 	}
 	for range crowd {

@@ -35,14 +35,14 @@ func (l *longLived) begin(leftToStop bool) {
 
 // opaque reports whether nothing tells where the requests on t begin and end: it is hijacked, or
 // its server is not attached.
-func (t *track) opaque() bool {
+func (t *tracker) opaque() bool {
 	state := t.state.Load()
 	return t.raw != nil && !t.h2c.Load() && (state == noState || http.ConnState(state) == http.StateHijacked)
 }
 
 // assess is judge with the policy for long-lived connections applied. A drain, its error and the warnings before it all
 // go by its verdict. leftToStop says that the stops of AttachStop follow the drain.
-func (s *Sockets) assess(t *track, now int64, leftToStop bool) (v verdict, seq uint64, at int64) {
+func (s *Sockets) assess(t *tracker, now int64, leftToStop bool) (v verdict, seq uint64, at int64) {
 	v, seq, at = t.judge(now)
 	switch end, closes := s.graceEnd(t, v, leftToStop); {
 	case t.raw == nil && (v == quiet || v == recent): // not ours to hold, and nothing under way on it
@@ -61,7 +61,7 @@ func (s *Sockets) assess(t *track, now int64, leftToStop bool) (v verdict, seq u
 
 // graceEnd returns until when a drain waits for t, whose verdict is v, and whether it closes t
 // then. end is 0 if neither CloseAfter nor AttachStop applies to t.
-func (s *Sockets) graceEnd(t *track, v verdict, leftToStop bool) (end int64, closes bool) {
+func (s *Sockets) graceEnd(t *tracker, v verdict, leftToStop bool) (end int64, closes bool) {
 	grace := s.c.CloseAfter
 	end = s.long.notifiedAt.Load() + int64(grace)
 	// Time for the first request, which a graceful stop would take for an idle connection.
@@ -84,7 +84,7 @@ func (s *Sockets) graceEnd(t *track, v verdict, leftToStop bool) (end int64, clo
 }
 
 // newestOrdinary returns when the last request began that is no stream, zero if there is none.
-func (t *track) newestOrdinary() time.Time {
+func (t *tracker) newestOrdinary() time.Time {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for q := t.reqs; q != nil; q = q.next {
@@ -96,16 +96,16 @@ func (t *track) newestOrdinary() time.Time {
 }
 
 // closeOverdue closes a connection whose grace time is over.
-func (s *Sockets) closeOverdue(t *track) {
+func (s *Sockets) closeOverdue(t *tracker) {
 	if t.opaque() || t.newestOrdinary().IsZero() {
 		s.long.closed.Add(1)
 	} else {
 		s.long.cut.Add(1)
 	}
-	t.told.Store(false) // it has not left by itself
+	t.askedToClose.Store(false) // it has not left by itself
 	t.resetOnClose()
 	t.raw.Close()
-	t.gone()
+	t.markClosed()
 }
 
 // drainWarnings names the connections that would fail a drain now. stopFollows says that the stops
@@ -114,12 +114,12 @@ func (s *Sockets) drainWarnings(ctx context.Context, stopFollows bool) (list []e
 	if s.c.CutRequests {
 		return nil
 	}
-	const author = "The application can have a restart close them: restart.Config.CloseAfter."
+	const appAdvice = "The application can have a restart close them: restart.Config.CloseAfter."
 	if busy := s.lastingConnections(ctx, stopFollows); len(busy) > 0 {
 		list = append(list, fixable{
 			error: fmt.Errorf("%s in use (%s): if that continues, new clients wait %v, and then the upgrade fails",
 				humanize.Count(len(busy), "connection stays", "connections stay"), describePeers(busy), s.c.DrainBound),
-			text: "Disconnect these clients for the upgrade. " + author,
+			text: "Disconnect these clients for the upgrade. " + appAdvice,
 		})
 	}
 	if open := s.lastingRequests(stopFollows); len(open) > 0 {
@@ -127,7 +127,7 @@ func (s *Sockets) drainWarnings(ctx context.Context, stopFollows bool) (list []e
 			error: fmt.Errorf("%s open (%s): unless the server ends such requests when it drains, "+
 				"new clients would wait %v, and then the upgrade fails",
 				humanize.Count(len(open), "request stays", "requests stay"), describeRequests(open), s.c.DrainBound),
-			text: "Let these requests finish, or disconnect their clients for the upgrade. " + author,
+			text: "Let these requests finish, or disconnect their clients for the upgrade. " + appAdvice,
 		})
 	}
 	return list
@@ -135,13 +135,13 @@ func (s *Sockets) drainWarnings(ctx context.Context, stopFollows bool) (list []e
 
 // lastingConnections returns the opaque connections that keep a drain waiting now, and still do
 // after Quiet.
-func (s *Sockets) lastingConnections(ctx context.Context, stopFollows bool) []*track {
-	harmless := func(t *track) bool {
+func (s *Sockets) lastingConnections(ctx context.Context, stopFollows bool) []*tracker {
+	harmless := func(t *tracker) bool {
 		v, _, _ := s.assess(t, s.now(), stopFollows)
 		return isClosed(t.closed) || !t.opaque() || !v.blocks()
 	}
 	list := slices.DeleteFunc(s.connections(), harmless)
-	if len(list) == 0 || pauseFor(ctx, s.c.Quiet) != nil {
+	if len(list) == 0 || sleepContext(ctx, s.c.Quiet) != nil {
 		return nil
 	}
 	return slices.DeleteFunc(list, harmless)
@@ -151,7 +151,7 @@ func (s *Sockets) lastingConnections(ctx context.Context, stopFollows bool) []*t
 func (s *Sockets) lastingRequests(stopFollows bool) (list []Request) {
 	for _, t := range s.connections() {
 		if v, _, _ := s.assess(t, s.now(), stopFollows); v.blocks() && !t.opaque() {
-			list = t.requests(list, func(q *request) bool {
+			list = t.appendRequests(list, func(q *request) bool {
 				return !q.poll && (q.kind != ordinary || time.Since(q.since) > s.c.DrainBound)
 			})
 		}
@@ -161,9 +161,9 @@ func (s *Sockets) lastingRequests(stopFollows bool) (list []Request) {
 }
 
 // describePeers says who is connected where, for the oldest connections of list.
-func describePeers(list []*track) string {
-	slices.SortFunc(list, func(a, b *track) int { return cmp.Compare(a.accepted, b.accepted) })
-	return someOf(list, func(t *track) string {
+func describePeers(list []*tracker) string {
+	slices.SortFunc(list, func(a, b *tracker) int { return cmp.Compare(a.accepted, b.accepted) })
+	return joinFirst(list, func(t *tracker) string {
 		if from, ok := t.raw.RemoteAddr().(*net.TCPAddr); ok {
 			return fmt.Sprintf("from %v to %v", from, t.raw.LocalAddr())
 		}
@@ -171,8 +171,8 @@ func describePeers(list []*track) string {
 	})
 }
 
-// someOf names the first elements of list, and counts the others.
-func someOf[T any](list []T, name func(T) string) string {
+// joinFirst names the first elements of list, and counts the others.
+func joinFirst[T any](list []T, name func(T) string) string {
 	const most = 5
 	var names []string
 	for _, v := range list[:min(len(list), most)] {

@@ -167,7 +167,7 @@ func TestCloseAfter(t *testing.T) {
 	<-busy
 	wantClosed(t, silent)
 	wantClosed(t, socket)
-	if r := s.account().Counts; r.Hijacked != 3 || r.Cut != 0 || r.Retired != 0 {
+	if r := s.restartCost().Counts; r.Hijacked != 3 || r.Cut != 0 || r.Retired != 0 {
 		t.Errorf("counted %+v", r)
 	}
 	again := dial(t, l.Addr().String())
@@ -230,7 +230,7 @@ func TestOrdinaryRequestHasDrainBound(t *testing.T) {
 	if text, err := io.ReadAll(resp.Body); !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("the answer ends with %q, %v", text, err)
 	}
-	if r := s.account().Counts; r.Cut != 1 || r.Hijacked != 0 {
+	if r := s.restartCost().Counts; r.Cut != 1 || r.Hijacked != 0 {
 		t.Errorf("counted %+v", r)
 	}
 }

@@ -19,19 +19,19 @@ import (
 // nextParent returns the process that a successor is to be a child of: systemd where
 // this one is its child, and tells it of the successor; else this one.
 func nextParent() (pid int, other bool) {
-	if runtime.GOOS == "linux" && seeEvidence().ofSystemd(os.Getppid()) {
+	if runtime.GOOS == "linux" && gatherEvidence().parentIsSystemd(os.Getppid()) {
 		return os.Getppid(), true
 	}
 	return os.Getpid(), false
 }
 
-// ofSystemd reports whether the parent is the systemd that listens on NOTIFY_SOCKET.
-func (e evidence) ofSystemd(parent int) bool {
+// parentIsSystemd reports whether the parent is the systemd that listens on NOTIFY_SOCKET.
+func (e evidence) parentIsSystemd(parent int) bool {
 	return e.notify && e.unit != "" && (parent == 1 || e.parent == "systemd")
 }
 
-// managerListens returns an error if nobody can be told of the successor.
-func managerListens() error {
+// checkNotifySocket returns an error if nobody can be told of the successor.
+func checkNotifySocket() error {
 	c, err := dialManager()
 	if err != nil {
 		return fmt.Errorf("systemd cannot be notified of the successor: %w; let the unit reach the socket that NOTIFY_SOCKET names", err)
@@ -39,25 +39,25 @@ func managerListens() error {
 	return c.Close()
 }
 
-// introduce has systemd look once more at its main process, this one, which was a child
+// reannounceMainPID has systemd look once more at its main process, this one, which was a child
 // of the program before when it was told of it: so does a program of an earlier
 // version. That one is ending. Two messages are needed, as one that names the process
 // that is known changes nothing, and the second has to come from the process that the
 // first has named.
-func introduce(before int) {
+func reannounceMainPID(oldPID int) {
 	if startup.Getenv(notifySocket) == "" {
 		return
 	}
-	for end := time.Now().Add(reapBound); os.Getppid() == before; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(exitTimeout); os.Getppid() == oldPID; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			return
 		}
 	}
-	e := seeEvidence()
-	if !e.ofSystemd(os.Getppid()) {
+	e := gatherEvidence()
+	if !e.parentIsSystemd(os.Getppid()) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), introduceBound)
+	ctx, cancel := context.WithTimeout(context.Background(), reannounceTimeout)
 	defer cancel()
 	if props, err := unitProperties(ctx, e); err == nil && props["MainPID"] != strconv.Itoa(os.Getpid()) {
 		return
@@ -78,13 +78,13 @@ func introduce(before int) {
 	if _, err := bufio.NewReader(out).ReadString('\n'); err != nil {
 		return // there is no systemd-notify
 	}
-	if told, _ := sdNotify(fmt.Sprintf("MAINPID=%d", cmd.Process.Pid)); told {
+	if notified, _ := sdNotify(fmt.Sprintf("MAINPID=%d", cmd.Process.Pid)); notified {
 		fmt.Fprintln(in)
 	}
 }
 
-// reapBound is ample for a process to end that has closed everything.
-const reapBound = time.Second
+// exitTimeout is ample for a process to end that has closed everything.
+const exitTimeout = time.Second
 
-// introduceBound is ample for systemd to answer.
-const introduceBound = 10 * time.Second
+// reannounceTimeout is ample for systemd to answer.
+const reannounceTimeout = 10 * time.Second

@@ -12,23 +12,23 @@ import (
 	"time"
 )
 
-// lookupBound is how long a host name may take to resolve while clients wait. After that the
+// lookupTimeout is how long a host name may take to resolve while clients wait. After that the
 // name is taken to mean what it meant for the previous program.
-const lookupBound = time.Second
+const lookupTimeout = time.Second
 
-// spelled reports whether the previous program has asked for h with the words of k. JSON has
+// sameSpelling reports whether the previous program has asked for h with the words of k. JSON has
 // replaced the bytes in them that are not UTF-8, as the conversion to runes does.
-func (h *inheritedFile) spelled(k key) bool {
+func (h *inheritedFile) sameSpelling(k key) bool {
 	k.Addr = string([]rune(k.Addr))
 	return h.key == k
 }
 
-// is reports whether h is the socket that a fresh bind for k would be. Where the socket itself
+// matches reports whether h is the socket that a fresh bind for k would be. Where the socket itself
 // cannot tell (port 0, a name, a failed lookup), the spelling decides.
-func (h *inheritedFile) is(ctx context.Context, k key) bool {
+func (h *inheritedFile) matches(ctx context.Context, k key) bool {
 	switch {
 	case k.Kind == kindFile, k.Network == FromManager, h.network == "":
-		return h.spelled(k)
+		return h.sameSpelling(k)
 	case h.Kind != k.Kind, strings.TrimRight(k.Network, "46") != h.network:
 		return false
 	case strings.HasPrefix(h.network, "unix"):
@@ -37,13 +37,13 @@ func (h *inheritedFile) is(ctx context.Context, k key) bool {
 	have, err := netip.ParseAddrPort(h.addr)
 	host, service, malformed := net.SplitHostPort(k.Addr)
 	if err != nil || malformed != nil || strings.Contains(host, "%") {
-		return h.spelled(k)
+		return h.sameSpelling(k)
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookupBound)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	port, err := net.DefaultResolver.LookupPort(ctx, h.network, service)
 	if err != nil || port == 0 {
-		return h.spelled(k)
+		return h.sameSpelling(k)
 	}
 	if port != int(have.Port()) {
 		return false
@@ -51,10 +51,10 @@ func (h *inheritedFile) is(ctx context.Context, k key) bool {
 	ips := []net.IP{net.IPv6unspecified}
 	if host != "" {
 		if ips, err = net.DefaultResolver.LookupIP(ctx, "ip"+k.Network[len(h.network):], host); err != nil {
-			return h.spelled(k)
+			return h.sameSpelling(k)
 		}
 	}
-	if !h.spelled(k) { // of several addresses, package net binds the first one of IPv4
+	if !h.sameSpelling(k) { // of several addresses, package net binds the first one of IPv4
 		ips = ips[max(0, slices.IndexFunc(ips, func(ip net.IP) bool { return ip.To4() != nil })):][:1]
 	}
 	return slices.ContainsFunc(ips, func(ip net.IP) bool {
@@ -68,20 +68,20 @@ func (h *inheritedFile) is(ctx context.Context, k key) bool {
 // isAtPath reports whether clients that connect to the path of k reach the unix socket h.
 func (h *inheritedFile) isAtPath(k key) bool {
 	if isAbstract(k.Addr) {
-		return h.spelled(k) || k.Addr == h.addr
+		return h.sameSpelling(k) || k.Addr == h.addr
 	}
 	info, err := os.Stat(k.Addr)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return false
 	case err != nil: // the server may have dropped the right to look
-		return h.spelled(k)
+		return h.sameSpelling(k)
 	case h.File != (fileID{}):
 		return h.File == idOf(info)
 	}
 	// An earlier version has not said which file it is.
 	bound, err := os.Stat(h.addr)
-	return info.Mode()&fs.ModeSocket != 0 && (h.spelled(k) || err == nil && os.SameFile(info, bound))
+	return info.Mode()&fs.ModeSocket != 0 && (h.sameSpelling(k) || err == nil && os.SameFile(info, bound))
 }
 
 // isAbstract reports whether the address of a unix socket names no file.
@@ -108,8 +108,8 @@ func covers(wide netip.Addr, network string, addr netip.Addr) bool {
 	return wide.IsUnspecified() && (dualStack || wide.Is4() == addr.Is4())
 }
 
-// answers reports whether a socket of the service manager is what k asks for.
-func (h *inheritedFile) answers(ctx context.Context, k key) bool {
+// matchesActivated reports whether a socket of the service manager is what k asks for.
+func (h *inheritedFile) matchesActivated(ctx context.Context, k key) bool {
 	if k.Kind == kindFile || k.Network == FromManager {
 		return h.name == k.Addr && (k.Kind == kindFile || h.Kind == k.Kind)
 	}

@@ -52,7 +52,7 @@ func TestIs(t *testing.T) {
 		{"tcp localhost:80", "127.0.0.9:80", "tcp localhost:80", false}, // the name has moved
 		{"tcp [fe80::1%a]:80", "[fe80::1]:80", "tcp [fe80::1%b]:80", false},
 	} {
-		if got := boundTo(c.before, c.bound).is(t.Context(), boundTo(c.now, "").key); got != c.want {
+		if got := boundTo(c.before, c.bound).matches(t.Context(), boundTo(c.now, "").key); got != c.want {
 			t.Errorf("%s at %s is %s: %v", c.before, c.bound, c.now, got)
 		}
 	}
@@ -116,7 +116,7 @@ func receive(t *testing.T, s *Sockets, l net.Listener, k key) *inheritedFile {
 		t.Fatal(err)
 	}
 	h := adopt(fd)
-	h.describe()
+	h.inspect()
 	h.key = k
 	s.inherited, s.received = append(s.inherited, h), append(s.received, h)
 	if u, ok := l.(*net.UnixListener); ok {

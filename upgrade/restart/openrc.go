@@ -25,9 +25,9 @@ func openrcOptions(service string) func(name string) (int, error) {
 	}
 }
 
-// enoughStarts is how many a release that is no good takes at most where nothing else is
+// startsForRollback is how many a release that is no good takes at most where nothing else is
 // said: with the last one the program from before is back.
-const enoughStarts = 4
+const startsForRollback = 4
 
 // judgeOpenRC returns a *PolicyError if supervise-daemon will give the service up: after
 // so many starts in a period, or in all where none is set.
@@ -41,7 +41,7 @@ func judgeOpenRC(service string, option func(name string) (int, error)) error {
 	}
 	seen := fmt.Sprintf("supervise-daemon has respawn_max=%d", limit)
 	if period, err := option("respawn_period"); err == nil && period > 0 {
-		if limit >= enoughStarts {
+		if limit >= startsForRollback {
 			return nil
 		}
 		seen += fmt.Sprintf(" in respawn_period=%d", period)
@@ -50,7 +50,7 @@ func judgeOpenRC(service string, option func(name string) (int, error)) error {
 		seen += fmt.Sprintf(", and counts for as long as the service runs: %d so far", used)
 		limit -= used
 	}
-	return &PolicyError{Doubtful: limit >= enoughStarts, Seen: seen,
+	return &PolicyError{Doubtful: limit >= startsForRollback, Seen: seen,
 		Todo:    fmt.Sprintf("Set respawn_max=0 in /etc/init.d/%s, and restart the service.", service),
 		Command: shellquote.Join("sudo", "rc-service", service, "restart")}
 }

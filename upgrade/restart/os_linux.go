@@ -32,9 +32,9 @@ func noExec(path string) bool {
 	return unix.Statfs(path, &st) == nil && st.Flags&unix.ST_NOEXEC != 0
 }
 
-// passing are the signals that ask a server for something other than its end,
+// controlSignals are the signals that ask a server for something other than its end,
 // and whose default is its end.
-func passing() []syscall.Signal {
+func controlSignals() []syscall.Signal {
 	return []syscall.Signal{syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2}
 }
 
@@ -51,7 +51,7 @@ func ignoreSignals() (ignored []int, restore func()) {
 		return nil, func() {}
 	}
 	old := make(map[syscall.Signal]*sigaction)
-	for _, sig := range passing() {
+	for _, sig := range controlSignals() {
 		was := new(sigaction)
 		if setAction(sig, &sigaction{sigIgnore}, was) != nil {
 			continue

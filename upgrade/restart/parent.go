@@ -12,13 +12,13 @@ import (
 
 // What a successor says over its link, a byte each.
 const (
-	saysReady     = 'R'
-	saysConfirmed = 'C'
+	msgReady     = 'R'
+	msgConfirmed = 'C'
 )
 
-// saysLetGo is the parent's answer: it will not take over again. Its Report follows as JSON when it exits.
+// msgReleased is the parent's answer: it will not take over again. Its Report follows as JSON when it exits.
 // Earlier versions parse both together, so the byte is white space.
-const saysLetGo = '\n'
+const msgReleased = '\n'
 
 // A parentProcess is the program before, while it can take over again.
 type parentProcess struct {
@@ -27,28 +27,28 @@ type parentProcess struct {
 	link  *os.File // ends when that process does, however it does
 }
 
-// tell fails only where the parent has gone, and there is nobody to be told.
-func (e *parentProcess) tell(word byte) { e.link.Write([]byte{word}) }
+// send fails only where the parent has gone, and there is nobody to be told.
+func (e *parentProcess) send(msg byte) { e.link.Write([]byte{msg}) }
 
 // awaitParent waits until the parent has ended. Its last word, if it has one, is what
 // the hand-over did to clients.
 func (s *Sockets) awaitParent(e *parentProcess) {
 	defer e.link.Close()
 	link := bufio.NewReader(e.link)
-	if first, _ := link.Peek(1); len(first) == 1 && first[0] == saysLetGo {
+	if first, _ := link.Peek(1); len(first) == 1 && first[0] == msgReleased {
 		s.forgetParent()
 	}
-	word, _ := io.ReadAll(link) // an error is an end as well
+	msg, _ := io.ReadAll(link) // an error is an end as well
 	var r Report
-	said := json.Unmarshal(word, &r) == nil
+	reported := json.Unmarshal(msg, &r) == nil
 	if e.child {
-		introduce(e.pid)
+		reannounceMainPID(e.pid)
 	}
 
 	defer s.forgetParent()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if c := &s.last.Counts; said {
+	if c := &s.last.Counts; reported {
 		c.Waited, c.Retired, c.Cut, c.Hijacked = r.Waited, r.Retired, r.Cut, r.Hijacked
 	}
 }
@@ -74,7 +74,7 @@ func (s *Sockets) Confirm() {
 	e := s.parent
 	s.mu.Unlock()
 	if e != nil {
-		e.tell(saysConfirmed)
+		e.send(msgConfirmed)
 	}
 }
 
@@ -83,12 +83,12 @@ func (s *Sockets) releaseParent(ctx context.Context) {
 	s.Confirm()
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	poll(ctx, func() bool { return s.overlapped() == nil })
+	poll(ctx, func() bool { return s.checkNoStandby() == nil })
 	s.forgetParent()
 }
 
-// overlapped says why no restart can begin while the program before can take over again.
-func (s *Sockets) overlapped() error {
+// checkNoStandby says why no restart can begin while the program before can take over again.
+func (s *Sockets) checkNoStandby() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.parent == nil {

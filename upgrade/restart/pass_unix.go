@@ -23,7 +23,7 @@ const maxAliases = 3
 // Programs of earlier versions find a socket by its spelling alone, and close none that is in
 // their way. So they get it once under each spelling that it has had. They do not get one that
 // has displaced another: it would keep them from binding the address that they had before.
-func (s *Sockets) passFiles(l *inheritedState, path string, give func(fd int) (there int, err error)) (names []string, err error) {
+func (s *Sockets) passFiles(l *inheritedState, path string, give func(fd int) (nextFD int, err error)) (names []string, err error) {
 	pass := func(f handoffFile) {
 		var failed error
 		if f.FD, failed = give(f.FD); failed != nil {
@@ -61,7 +61,7 @@ func (s *Sockets) passFiles(l *inheritedState, path string, give func(fd int) (t
 }
 
 // handoff describes h for the next program, which has it as descriptor fd.
-func (h *held) handoff(fd int) handoffFile {
+func (h *heldFile) handoff(fd int) handoffFile {
 	f := handoffFile{FD: fd, key: h.key, File: h.file.id(), Drops: h.dropsBefore()}
 	if h.from == nil || h.managed() {
 		return f

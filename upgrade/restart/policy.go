@@ -49,9 +49,9 @@ func (e *PolicyError) Error() string {
 	return fmt.Sprintf("%s has Restart=%s, and is not started again when the server %s: set Restart=always in the unit", e.Unit, e.Restart, when)
 }
 
-// seePolicy is the Method.Policy of a server that may be started again.
-func seePolicy(ctx context.Context) error {
-	e := seeEvidence()
+// checkPolicy is the Method.Policy of a server that may be started again.
+func checkPolicy(ctx context.Context) error {
+	e := gatherEvidence()
 	if e.unit == "" || !e.invocation {
 		return e.judge()
 	}
@@ -65,7 +65,7 @@ func seePolicy(ctx context.Context) error {
 	if err := judgePolicy(e, props); err != nil {
 		return err
 	}
-	return judgeStartLimit(e, props, supervisor.Starts(ctx, enoughStarts))
+	return judgeStartLimit(e, props, supervisor.Starts(ctx, startsForRollback))
 }
 
 // judgeStartLimit returns a *PolicyError if systemd may give the unit up within so many starts.
@@ -74,7 +74,7 @@ func seePolicy(ctx context.Context) error {
 func judgeStartLimit(e evidence, props map[string]string, starts int) error {
 	burst, _ := strconv.Atoi(props["StartLimitBurst"])
 	interval, pause := props["StartLimitIntervalUSec"], props["RestartUSec"]
-	if burst <= 0 || burst > starts || timeSpan(pause) >= timeSpan(interval)/time.Duration(burst) {
+	if burst <= 0 || burst > starts || parseTimeSpan(pause) >= parseTimeSpan(interval)/time.Duration(burst) {
 		return nil
 	}
 	edit := []string{"sudo", "systemctl", "edit", e.unit}
@@ -87,8 +87,8 @@ func judgeStartLimit(e evidence, props map[string]string, starts int) error {
 			"systemd may give up before a binary that crashes is rolled back.", max(10, starts+1))}
 }
 
-// timeSpan reads a time as systemctl shows it: "1min 30s". A day or more counts as for ever.
-func timeSpan(text string) time.Duration {
+// parseTimeSpan reads a time as systemctl shows it: "1min 30s". A day or more counts as for ever.
+func parseTimeSpan(text string) time.Duration {
 	d, err := time.ParseDuration(strings.NewReplacer("min", "m", " ", "").Replace(cmp.Or(text, "0")))
 	if err != nil {
 		return math.MaxInt64
@@ -100,11 +100,11 @@ func timeSpan(text string) time.Duration {
 // new program ends with.
 func judgePolicy(e evidence, props map[string]string) error {
 	const failure, panics = 1, 2 // 2 is the status of the Go runtime, and of many for bad flags
-	dies := restartsOn(props, failure) && restartsOn(props, panics)
-	if dies && restartsOn(props, 0) {
+	afterCrash := restartsOn(props, failure) && restartsOn(props, panics)
+	if afterCrash && restartsOn(props, 0) {
 		return nil
 	}
-	return &PolicyError{Unit: e.unit, User: e.user, Restart: props["Restart"], CleanOnly: dies}
+	return &PolicyError{Unit: e.unit, User: e.user, Restart: props["Restart"], CleanOnly: afterCrash}
 }
 
 // isMain reports whether the unit ends with this process: it is the main one, or that
@@ -142,8 +142,8 @@ func unitProperties(ctx context.Context, e evidence) (map[string]string, error) 
 	return props, nil
 }
 
-// lists reports whether a property that lists exit statuses has code.
-func lists(props map[string]string, name string, code int) bool {
+// listsExitCode reports whether a property that lists exit statuses has code.
+func listsExitCode(props map[string]string, name string, code int) bool {
 	return slices.Contains(strings.FieldsFunc(props[name], func(r rune) bool {
 		return strings.ContainsRune(" ,[]", r)
 	}), strconv.Itoa(code))
@@ -152,13 +152,13 @@ func lists(props map[string]string, name string, code int) bool {
 // restartsOn tells whether systemd starts the unit again when its main process exits
 // with code: the table of systemd.service(5), Restart=.
 func restartsOn(props map[string]string, code int) bool {
-	if lists(props, "RestartPreventExitStatus", code) {
+	if listsExitCode(props, "RestartPreventExitStatus", code) {
 		return false
 	}
-	if lists(props, "RestartForceExitStatus", code) {
+	if listsExitCode(props, "RestartForceExitStatus", code) {
 		return true
 	}
-	clean := code == 0 || lists(props, "SuccessExitStatus", code)
+	clean := code == 0 || listsExitCode(props, "SuccessExitStatus", code)
 	switch props["Restart"] {
 	case "always":
 		return true
@@ -179,7 +179,7 @@ func judgeUnit(unit string, pid int, props map[string]string, code int) error {
 	if restartsOn(props, code) {
 		return nil
 	}
-	if lists(props, "RestartPreventExitStatus", code) {
+	if listsExitCode(props, "RestartPreventExitStatus", code) {
 		return fmt.Errorf("%s has exit status %d in RestartPreventExitStatus=: use another", unit, code)
 	}
 	return fmt.Errorf("%s has Restart=%s, which does not restart on exit status %d: set Restart=always in the unit, or another exit status here", unit, props["Restart"], code)

@@ -32,8 +32,8 @@ func (h *handOver) retire(ctx context.Context) *retirement {
 	if h.retirement = r; !h.released {
 		r.until = r.until.Add(h.c.Linger)
 	}
-	clients, endClients := h.limit(ctx, r.until, 0)
-	stops, endStops := h.limit(ctx, r.until.Add(h.stopTimeout()), hurriedStop)
+	clients, endClients := h.retirementContext(ctx, r.until, 0)
+	stops, endStops := h.retirementContext(ctx, r.until.Add(h.stopTimeout()), hurriedStop)
 	go func() {
 		defer close(r.done)
 		defer endClients()
@@ -52,16 +52,16 @@ func (h *handOver) awaitRetirement() {
 // hurriedStop is the time that stop functions get after the connections of an unwanted process were closed.
 const hurriedStop = 5 * time.Second
 
-func (h *handOver) stopTimeout() time.Duration { return max(hookBound, h.hooks.StopTimeout) }
+func (h *handOver) stopTimeout() time.Duration { return max(hookTimeout, h.hooks.StopTimeout) }
 
-// limit returns a context with the values of ctx. It ends at the given time. Once this process is unwanted, it ends
+// retirementContext returns a context with the values of ctx. It ends at the given time. Once this process is unwanted, it ends
 // extra after the connections' grace time.
-func (h *handOver) limit(ctx context.Context, at time.Time, extra time.Duration) (context.Context, func()) {
+func (h *handOver) retirementContext(ctx context.Context, at time.Time, extra time.Duration) (context.Context, func()) {
 	late := fmt.Errorf("its time was up (HandOverConfig.Linger is %v)", h.c.Linger)
 	ctx, release := context.WithDeadlineCause(context.WithoutCancel(ctx), at, late)
 	ctx, cancel := context.WithCancelCause(ctx)
-	for reason, grace := range map[context.Context]time.Duration{h.unwanted: h.s.c.DrainBound, h.urgent: h.s.c.Quiet} {
-		context.AfterFunc(reason, func() { time.AfterFunc(grace+extra, func() { cancel(context.Cause(h.unwanted)) }) })
+	for reason, grace := range map[context.Context]time.Duration{h.stopEarly: h.s.c.DrainBound, h.urgent: h.s.c.Quiet} {
+		context.AfterFunc(reason, func() { time.AfterFunc(grace+extra, func() { cancel(context.Cause(h.stopEarly)) }) })
 	}
 	return ctx, func() { cancel(nil); release() }
 }
@@ -72,7 +72,7 @@ func (h *handOver) finishWork(clients, stops context.Context) {
 	if !h.released {
 		if h.hooks.StopServers != nil {
 			// The Shutdown of an http.Server would drop the next request of a busy connection.
-			poll(clients, func() bool { return s.unasked(s.connections()) == 0 || time.Since(h.begun) >= s.c.Quiet })
+			poll(clients, func() bool { return s.countUnasked(s.connections()) == 0 || time.Since(h.begun) >= s.c.Quiet })
 			h.hooks.StopServers(stops)
 		}
 		s.awaitLingering(clients, h.hooks.CloseIdle)
@@ -84,10 +84,10 @@ func (h *handOver) finishWork(clients, stops context.Context) {
 		err = s.runStops(stops)
 	}
 	r.report.Waited = time.Since(h.begun)
-	idle, cut, hosts := s.countConns()
-	r.report.Retired, r.report.Cut, r.report.Hijacked = int(s.retired.Load())+idle, cut, hosts
+	idle, cut, owned := s.countConns()
+	r.report.Retired, r.report.Cut, r.report.Hijacked = int(s.retired.Load())+idle, cut, owned
 	if h.c.Stop != nil {
-		last, cancel := h.limit(stops, time.Now().Add(h.stopTimeout()), 0)
+		last, cancel := h.retirementContext(stops, time.Now().Add(h.stopTimeout()), 0)
 		err = errors.Join(err, s.runStop(last, h.c.Stop))
 		cancel()
 	}
@@ -96,7 +96,7 @@ func (h *handOver) finishWork(clients, stops context.Context) {
 		s.mu.Lock()
 		r.report.Waited = s.drain.waited
 		s.mu.Unlock()
-	} else if n := cut + hosts; n > 0 {
+	} else if n := cut + owned; n > 0 {
 		lost = append(lost, "closed "+humanize.Count(n, "connection", "connections"))
 	}
 	if n := s.meter.OpenJobs(); n > 0 {
@@ -126,11 +126,11 @@ func (h *handOver) standbyWork() linger.Work {
 	return w
 }
 
-// holds is linger.Terms.Holds.
-func (h *handOver) holds() linger.Work {
+// remainingWork is linger.Terms.Holds.
+func (h *handOver) remainingWork() linger.Work {
 	w := linger.Work{
 		Connections: len(h.s.connections()), Jobs: h.s.meter.OpenJobs(), Until: h.retirement.until,
-		InStop: h.retirement.inStop.Load(), Hurried: h.unwanted.Err() != nil,
+		InStop: h.retirement.inStop.Load(), Hurried: h.stopEarly.Err() != nil,
 	}
 	if w.Connections == 0 {
 		w.Until = w.Until.Add(h.stopTimeout())
@@ -147,8 +147,8 @@ func (s *Sockets) awaitLingering(ctx context.Context, closeIdle bool) {
 		none = true
 		for _, t := range s.connections() {
 			switch v, _, _ := t.judge(s.now()); {
-			case closeIdle && v == quiet && t.raw != nil && !unread(t.raw):
-				t.told.Store(true) // counted as retired
+			case closeIdle && v == quiet && t.raw != nil && !hasUnread(t.raw):
+				t.askedToClose.Store(true) // counted as retired
 				t.raw.Close()
 			case !ownStop || t.state.Load() != noState || v == recent && s.now()-t.accepted < int64(s.c.Quiet):
 				none = false // a stop would take a connection that has just arrived for an idle one
@@ -157,10 +157,10 @@ func (s *Sockets) awaitLingering(ctx context.Context, closeIdle bool) {
 		return none
 	})
 	if !ended {
-		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.c.Quiet+lastWord)
+		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.c.Quiet+freezeTimeout)
 		defer cancel()
 		poll(last, func() bool { _, unsettled, _, _ := s.settle(false); return unsettled == 0 })
-		s.closeAll(func(t *track) bool { // or else a server's Shutdown would wait for them
+		s.closeAll(func(t *tracker) bool { // or else a server's Shutdown would wait for them
 			v, _, _ := t.judge(s.now())
 			return t.raw != nil && (v == serving || t.opaque())
 		})

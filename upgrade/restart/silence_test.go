@@ -25,7 +25,7 @@ func (st *stall) wait(t *testing.T) {
 	st.once.Do(func() {
 		close(st.begun)
 		poll(t.Context(), func() bool {
-			return slices.ContainsFunc(st.s.connections(), func(c *track) bool { return c.held() != nil })
+			return slices.ContainsFunc(st.s.connections(), func(c *tracker) bool { return c.currentHold() != nil })
 		})
 	})
 }
@@ -108,7 +108,7 @@ func TestDrainWaitsForUnreadRequest(t *testing.T) {
 	<-st.begun
 	io.WriteString(c, "GET / HTTP/1.1\r\nHost: a\r\n\r\n")
 	defer drained(t, st.s)()
-	if cut := st.s.account().Counts.Cut; cut != 0 {
+	if cut := st.s.restartCost().Counts.Cut; cut != 0 {
 		t.Fatalf("a restart would cut %d requests", cut)
 	}
 	answerOf(t, bufio.NewReader(c))

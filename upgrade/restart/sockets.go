@@ -111,19 +111,19 @@ type Sockets struct {
 	outlivesTerminal bool // the terminal may close when the previous process exits
 	activationLost   bool // the application has taken the sockets of LISTEN_FDS before New
 
-	mu        sync.Mutex
-	received  []*inheritedFile // all that the previous program has passed on, or lent to a watcher
-	lent      []lentSocket     // by this one, for the next restart
-	inherited []*inheritedFile // not asked for yet
-	activated []*inheritedFile // of LISTEN_FDS; their numbers stay open for ever
-	held      []*held          // handed to the host
-	servers   []*http.Server
-	drain     *drain // in effect, nil if none
-	draining  chan struct{}
-	lameBegun chan struct{} // closed from the lame duck of a drain until that is undone
-	ready     bool
-	last      predecessor
-	parent    *parentProcess // the program before while it can take over again, nil if none
+	mu            sync.Mutex
+	received      []*inheritedFile // all that the previous program has passed on, or lent to a watcher
+	lent          []lentSocket     // by this one, for the next restart
+	inherited     []*inheritedFile // not asked for yet
+	activated     []*inheritedFile // of LISTEN_FDS; their numbers stay open for ever
+	held          []*heldFile      // handed to the host
+	servers       []*http.Server
+	drain         *drain // in effect, nil if none
+	draining      chan struct{}
+	lameDuckBegun chan struct{} // closed from the lame duck of a drain until that is undone
+	ready         bool
+	last          predecessor
+	parent        *parentProcess // the program before while it can take over again, nil if none
 
 	restarting bool
 
@@ -131,16 +131,16 @@ type Sockets struct {
 	stops ownStops
 
 	connMu   sync.Mutex
-	conns    map[*track]struct{}
+	conns    map[*tracker]struct{}
 	foreign  sync.Map // net.Conn -> *track, of servers that listen elsewhere
 	hijacked sync.Map // the local net.Addr of a hijacked connection -> *track
 
-	h2c     atomic.Bool   // a server speaks HTTP/2 on hijacked connections
-	lame    atomic.Bool   // answers ask HTTP/1 connections to leave
-	paused  atomic.Bool   // and HTTP/2 connections too
-	watched atomic.Bool   // somebody waits on changed
-	retired atomic.Int64  // connections that left because they were asked to
-	changed chan struct{} // something about a connection has changed
+	h2c       atomic.Bool   // a server speaks HTTP/2 on hijacked connections
+	lameDuck  atomic.Bool   // answers ask HTTP/1 connections to leave
+	paused    atomic.Bool   // and HTTP/2 connections too
+	hasWaiter atomic.Bool   // somebody waits on changed
+	retired   atomic.Int64  // connections that left because they were asked to
+	changed   chan struct{} // something about a connection has changed
 }
 
 // New takes over the sockets that the previous program has passed on, and those of a
@@ -177,13 +177,13 @@ func New(c Config) (*Sockets, error) {
 	}
 	c.Logger = cutoff.Warnings(c.Logger)
 	s := &Sockets{
-		c:         c,
-		epoch:     time.Now(),
-		meter:     traffic.New(),
-		draining:  make(chan struct{}),
-		lameBegun: make(chan struct{}),
-		conns:     make(map[*track]struct{}),
-		changed:   make(chan struct{}, 1),
+		c:             c,
+		epoch:         time.Now(),
+		meter:         traffic.New(),
+		draining:      make(chan struct{}),
+		lameDuckBegun: make(chan struct{}),
+		conns:         make(map[*tracker]struct{}),
+		changed:       make(chan struct{}, 1),
 	}
 	s.start, s.started = startup.Get(), processStart()
 	s.inherit()
@@ -218,7 +218,7 @@ func (s *Sockets) Ready() error {
 	s.ready = true
 	unclaimed := s.inherited
 	s.inherited = nil
-	s.last.end()
+	s.last.endPause()
 	ignored, cut := s.last.Ignored, s.last.Counts.Cut
 	gates, parent := s.gatesLocked(), s.parent
 	s.mu.Unlock()
@@ -240,7 +240,7 @@ func (s *Sockets) Ready() error {
 	}
 	s.logDrops()
 	if parent != nil {
-		parent.tell(saysReady)
+		parent.send(msgReady)
 		return nil
 	}
 	if _, err := sdNotify(notifyReady); err != nil {
@@ -285,7 +285,7 @@ func (s *Sockets) now() int64 { return int64(time.Since(s.epoch)) + 1 }
 
 // notify wakes the drain that waits for connections, if there is one.
 func (s *Sockets) notify() {
-	if !s.watched.Load() {
+	if !s.hasWaiter.Load() {
 		return
 	}
 	select {

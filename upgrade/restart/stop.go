@@ -65,18 +65,18 @@ func (s *Sockets) AttachStop(stops ...func(context.Context) error) (stop func(co
 
 func (s *Sockets) runStops(ctx context.Context) error {
 	s.stops.once.Do(func() {
-		s.watched.Store(s.stops.linger == nil)
-		defer s.watched.Store(false)
+		s.hasWaiter.Store(s.stops.linger == nil)
+		defer s.hasWaiter.Store(false)
 		if !isClosed(s.Draining()) {
 			_ = s.pause(ctx, s.gates()) // if it fails, accepting ends when the stops close the listeners
-			s.announce()
+			s.announcePause()
 		}
 		begun, closed := s.now(), s.long.closed.Load()
 		for _, stop := range s.stops.all() {
 			s.stops.err = errors.Join(s.stops.err, s.runStop(ctx, stop))
 		}
-		if !s.awaitClients(ctx, begun, nil, (*track).opaque) {
-			s.closeAll((*track).opaque)
+		if !s.awaitClients(ctx, begun, nil, (*tracker).opaque) {
+			s.closeAll((*tracker).opaque)
 		}
 		if n := s.long.closed.Load() - closed; n > 0 && s.c.CloseAfter == 0 && s.stops.linger == nil {
 			s.c.Logger.Warn("restart: connections were still open after their server stopped, "+
@@ -89,7 +89,7 @@ func (s *Sockets) runStops(ctx context.Context) error {
 // runStop calls stop, and waits for the connections of the listeners that are closed. Those of the other
 // listeners belong to a later stop, unless they are hijacked: nothing tells which stop ends these.
 func (s *Sockets) runStop(ctx context.Context, stop func(context.Context) error) error {
-	orphaned := func(t *track) bool { return t.opaque() && isClosed(t.gate.closed) }
+	orphaned := func(t *tracker) bool { return t.opaque() && isClosed(t.gate.closed) }
 	var err error
 	begun, returned := s.now(), make(chan struct{})
 	go func() {
@@ -98,7 +98,7 @@ func (s *Sockets) runStop(ctx context.Context, stop func(context.Context) error)
 		err = stop(ctx)
 	}()
 	if !s.awaitClients(ctx, begun, returned, orphaned) {
-		s.closeAll(func(t *track) bool { return orphaned(t) || t.opaque() && t.state.Load() != noState })
+		s.closeAll(func(t *tracker) bool { return orphaned(t) || t.opaque() && t.state.Load() != noState })
 	}
 	select {
 	case <-returned:
@@ -113,19 +113,19 @@ func (s *Sockets) runStop(ctx context.Context, stop func(context.Context) error)
 
 // awaitClients waits until the connections for which awaited is true have ended, and returned
 // is closed unless it is nil. It reports whether that was within the grace time from begun on.
-func (s *Sockets) awaitClients(ctx context.Context, begun int64, returned <-chan struct{}, awaited func(*track) bool) bool {
+func (s *Sockets) awaitClients(ctx context.Context, begun int64, returned <-chan struct{}, awaited func(*tracker) bool) bool {
 	hasReturned := func() bool { return returned == nil || isClosed(returned) }
 	if linger := s.stops.linger; linger != nil {
 		return poll(linger, func() bool { return hasReturned() && !slices.ContainsFunc(s.connections(), awaited) })
 	}
-	stays := func(t *track) bool {
-		idle := t.reading.Load() && s.now()-max(t.seen.Load(), s.long.notifiedAt.Load()) >= int64(s.c.Quiet)
+	stays := func(t *tracker) bool {
+		idle := t.reading.Load() && s.now()-max(t.silentSince.Load(), s.long.notifiedAt.Load()) >= int64(s.c.Quiet)
 		return awaited(t) && !(idle && s.c.CloseAfter == 0)
 	}
 	end := s.epoch.Add(time.Duration(begun)).Add(s.stopBound(ctx))
 	err := s.await(ctx, end, func() (bool, int64) {
 		done := hasReturned() && !slices.ContainsFunc(s.connections(), stays)
-		return done, s.now() + int64(ageAgain)
+		return done, s.now() + int64(ageScanInterval)
 	})
 	return err == nil
 }
@@ -139,7 +139,7 @@ func (s *Sockets) stopBound(ctx context.Context) time.Duration {
 	return bound
 }
 
-func (s *Sockets) closeAll(overdue func(*track) bool) {
+func (s *Sockets) closeAll(overdue func(*tracker) bool) {
 	for _, t := range s.connections() {
 		if overdue(t) {
 			s.closeOverdue(t)

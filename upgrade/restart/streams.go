@@ -44,7 +44,7 @@ func isDownload(h http.Header) bool {
 // A classifier serves one request if CloseAfter is set, and keeps its kind up to date.
 type classifier struct {
 	next  http.Handler
-	t     *track
+	t     *tracker
 	q     *request
 	asked bool // for events
 
@@ -53,7 +53,7 @@ type classifier struct {
 }
 
 // classify returns the handler and the request to serve in place of next and r.
-func (t *track) classify(
+func (t *tracker) classify(
 	q *request, next http.Handler, w http.ResponseWriter, r *http.Request,
 ) (http.Handler, *http.Request) {
 	c := &classifier{next: next, t: t, q: q, asked: q.kind == eventStream}
@@ -116,7 +116,7 @@ func (c *classifier) Observe(status int, h http.Header, flushed bool) {
 
 // endStreams cancels the contexts of the event streams on t, if CloseAfter is set. Other requests
 // keep theirs: an answer that a handler breaks off would look complete to its client.
-func (t *track) endStreams() {
+func (t *tracker) endStreams() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for q := t.reqs; q != nil; q = q.next {
@@ -127,7 +127,7 @@ func (t *track) endStreams() {
 }
 
 // resetOnClose makes a client of HTTP/1.0 see that its response was cut. An orderly close is how such a response ends.
-func (t *track) resetOnClose() {
+func (t *tracker) resetOnClose() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if c, ok := t.raw.(interface{ SetLinger(int) error }); ok && t.reqs != nil && t.reqs.unframed {

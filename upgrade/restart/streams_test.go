@@ -62,7 +62,7 @@ func TestHowStreamsEnd(t *testing.T) {
 				if _, err := io.ReadAll(resp.Body); (err == nil) != (c.kind == eventStream) {
 					t.Errorf("the response ends with %v", err)
 				}
-				if cut := s.account().Counts.Cut; (cut == 1) != (c.kind == ordinary) {
+				if cut := s.restartCost().Counts.Cut; (cut == 1) != (c.kind == ordinary) {
 					t.Errorf("%d requests are counted as cut", cut)
 				}
 			})

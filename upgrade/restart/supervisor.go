@@ -34,12 +34,12 @@ func (e evidence) judge() error {
 		service := startup.Getenv("RC_SVCNAME")
 		return judgeOpenRC(service, openrcOptions(service))
 	case e.parent == supervisor.Supervisord:
-		p, err := supervisordProgram(e.waits)
+		p, err := supervisordProgram(e.parentPID)
 		if err != nil {
 			return err
 		}
 		return p.judge()
-	case e.first && len(e.hints) == 0:
+	case e.containerMain && len(e.hints) == 0:
 		return &PolicyError{Doubtful: true, Seen: "the container exits with the server, and its restart policy cannot be read from inside",
 			Todo: "Run the container with the restart policy always (docker run --restart always): otherwise the service stays down if the new binary crashes."}
 	case isSupervisor(e.parent) || len(e.hints) > 0:

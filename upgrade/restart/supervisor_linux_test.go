@@ -210,15 +210,15 @@ func TestJudgeOthers(t *testing.T) {
 		{evidence{parent: supervisor.Launchd}, "doubtful"},
 		{evidence{parent: supervisor.Daemon}, "doubtful"},
 		{evidence{parent: "monit"}, "unknown"},
-		{evidence{first: true, hints: []string{"in a pod"}}, "unknown"},
+		{evidence{containerMain: true, hints: []string{"in a pod"}}, "unknown"},
 	} {
 		if got := judgement(tt.e.judge()); got != tt.verdict {
 			t.Errorf("%v: %s, want %s", tt.e, got, tt.verdict)
 		}
-		if alone := tt.e.alone(42); alone != (tt.verdict == "nobody") {
+		if alone := tt.e.isUnsupervised(42); alone != (tt.verdict == "nobody") {
 			t.Errorf("%v: alone: %v", tt.e, alone)
 		}
-		if tt.verdict == "doubtful" && tt.e.follows(42, false) == nil {
+		if tt.verdict == "doubtful" && tt.e.checkHandOver(42, false) == nil {
 			t.Errorf("%v: a hand-over is not refused", tt.e)
 		}
 	}
@@ -229,10 +229,10 @@ func TestJudgeOthers(t *testing.T) {
 
 // Every shell of macOS has the variable of launchd.
 func TestLaunchdVariableAlone(t *testing.T) {
-	want := seeEvidence().String()
+	want := gatherEvidence().String()
 	for _, value := range []string{"0", "application.com.apple.Terminal.1.2", "org.example.sshd"} {
 		t.Setenv("XPC_SERVICE_NAME", value)
-		if got := seeEvidence().String(); got != want {
+		if got := gatherEvidence().String(); got != want {
 			t.Errorf("%s: %s, want %s", value, got, want)
 		}
 	}

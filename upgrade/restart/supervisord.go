@@ -196,15 +196,15 @@ func (c supervisordConfig) restartsOn(code int) bool {
 // for the one from before to be put back.
 func (c supervisordConfig) retriesEnough() bool {
 	n, err := strconv.Atoi(c.settings["startretries"])
-	return err != nil || n >= enoughStarts-1
+	return err != nil || n >= startsForRollback-1
 }
 
 // judge returns a *PolicyError unless supervisord starts the server again whatever a new
 // program ends with.
 func (c supervisordConfig) judge() error {
 	const failure, panics = 1, 2
-	dies := c.restartsOn(failure) && c.restartsOn(panics) && c.retriesEnough()
-	if dies && c.restartsOn(0) {
+	afterCrash := c.restartsOn(failure) && c.restartsOn(panics) && c.retriesEnough()
+	if afterCrash && c.restartsOn(0) {
 		return nil
 	}
 	set := "autorestart=true"
@@ -213,7 +213,7 @@ func (c supervisordConfig) judge() error {
 		set += " and startretries=10"
 		seen += ", and startretries=" + c.settings["startretries"]
 	}
-	return &PolicyError{CleanOnly: dies, Seen: seen,
+	return &PolicyError{CleanOnly: afterCrash, Seen: seen,
 		Todo:    fmt.Sprintf("Set %s in the section [%s] of %s, and have supervisord read it, which restarts the server.", set, c.section, c.file),
 		Command: "sudo supervisorctl update"}
 }

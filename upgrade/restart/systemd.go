@@ -15,17 +15,17 @@ import (
 
 // evidence is what shows of a supervisor from the inside.
 type evidence struct {
-	self       string // this program, for people
-	unit       string // systemd unit of our control group
-	user       bool   // of the user's own manager
-	invocation bool   // systemd started us or a parent of ours
-	notify     bool   // NOTIFY_SOCKET is set
-	parent     string // name of the process that waits for this one
-	waits      int    // its PID
-	first      bool   // a container may end with this process
-	leads      bool   // its terminal closes with this process
-	openRC     string // the service whose init script has started this process
-	hints      []string
+	self          string // this program, for people
+	unit          string // systemd unit of our control group
+	user          bool   // of the user's own manager
+	invocation    bool   // systemd started us or a parent of ours
+	notify        bool   // NOTIFY_SOCKET is set
+	parent        string // name of the process that waits for this one
+	parentPID     int    // its PID
+	containerMain bool   // a container may end with this process
+	ownsTerminal  bool   // its terminal closes with this process
+	openRC        string // the service whose init script has started this process
+	hints         []string
 }
 
 func (e evidence) String() string {
@@ -42,27 +42,27 @@ func (e evidence) String() string {
 	return s
 }
 
-func seeEvidence() evidence { return evidenceOf(supervisor.Detached(os.Getpid())) }
+func gatherEvidence() evidence { return evidenceOf(supervisor.Detached(os.Getpid())) }
 
 // evidenceOf leaves out the variables that a process has only inherited: one that was typed
 // at a prompt, or an orphan. systemd is asked about an orphan, which may be its main process.
-func evidenceOf(typed, orphan bool) evidence {
+func evidenceOf(interactive, orphan bool) evidence {
 	e := evidence{
 		self:       fmt.Sprintf("process %d", os.Getpid()),
 		invocation: startup.Getenv("INVOCATION_ID") != "" || startup.Getenv("NOTIFY_SOCKET") != "",
 		notify:     startup.Getenv("NOTIFY_SOCKET") != "",
 	}
-	e.parent, e.waits, e.first = supervisor.Of(os.Getpid())
-	_, e.leads = supervisor.Terminal(os.Getpid())
-	if !typed {
+	e.parent, e.parentPID, e.containerMain = supervisor.Of(os.Getpid())
+	_, e.ownsTerminal = supervisor.Terminal(os.Getpid())
+	if !interactive {
 		e.openRC = startup.Getenv("RC_SVCNAME")
 	}
-	if supervisor.Restarts(e.parent) || typed {
+	if supervisor.Restarts(e.parent) || interactive {
 		e.invocation, e.notify = false, false // of the unit that the supervisor or the terminal runs in
 	} else if b, err := os.ReadFile("/proc/self/cgroup"); err == nil {
 		e.unit, e.user = unitOf(string(b))
 	}
-	if typed || orphan {
+	if interactive || orphan {
 		return e
 	}
 	for v, what := range map[string]string{
@@ -77,20 +77,20 @@ func evidenceOf(typed, orphan bool) evidence {
 	return e
 }
 
-// follows returns nil unless whoever watches this process would take its end for
+// checkHandOver returns nil unless whoever watches this process would take its end for
 // that of the server, although there is a successor.
-func (e evidence) follows(pid int, trust bool) error {
+func (e evidence) checkHandOver(pid int, trust bool) error {
 	switch {
 	case pid == 1:
-		return inPlace("this is process 1, and its container exits with it: restart by exec in place")
+		return needsExecError("this is process 1, and its container exits with it: restart by exec in place")
 	case e.unit != "" && e.invocation:
 		if e.notify {
 			return nil
 		}
 		return fmt.Errorf("%s was started by systemd as %s without NOTIFY_SOCKET, and systemd cannot be notified of the successor: set Type=notify in the unit: %w", e.self, e.unit, errors.ErrUnsupported)
-	case (isSupervisor(e.parent) || e.first) && !trust:
-		return inPlace(e.parent + ", which supervises this process, would treat its exit as the server's exit: restart by exec in place, or set Trust if it tracks the successor")
-	case e.leads && !trust:
+	case (isSupervisor(e.parent) || e.containerMain) && !trust:
+		return needsExecError(e.parent + ", which supervises this process, would treat its exit as the server's exit: restart by exec in place, or set Trust if it tracks the successor")
+	case e.ownsTerminal && !trust:
 		return fixable{
 			error: fmt.Errorf("%s is the command of its terminal, which would close when it exits, and stop the successor: %w",
 				e.self, errors.ErrUnsupported),
@@ -100,17 +100,17 @@ func (e evidence) follows(pid int, trust bool) error {
 	return nil
 }
 
-// inPlace is why there can be no successor.
-func inPlace(why string) error {
+// needsExecError is why there can be no successor.
+func needsExecError(why string) error {
 	return fixable{
 		error: fmt.Errorf("%s: %w", why, errors.ErrUnsupported),
 		text:  "Restart by exec in place, which keeps the process.",
 	}
 }
 
-// alone reports whether nobody is seen who starts this process again.
-func alone() bool {
-	e := seeEvidence()
+// isUnsupervised reports whether nobody is seen who starts this process again.
+func isUnsupervised() bool {
+	e := gatherEvidence()
 	if e.unit != "" && e.invocation && os.Getppid() != 1 && e.parent != "systemd" {
 		// A shell in a terminal that is a unit of its own, say.
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
@@ -119,10 +119,10 @@ func alone() bool {
 			e.unit = ""
 		}
 	}
-	return e.alone(os.Getpid())
+	return e.isUnsupervised(os.Getpid())
 }
 
-func (e evidence) alone(pid int) bool {
+func (e evidence) isUnsupervised(pid int) bool {
 	return pid != 1 && !(e.unit != "" && e.invocation) && !isSupervisor(e.parent) && len(e.hints) == 0
 }
 

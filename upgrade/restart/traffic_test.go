@@ -77,7 +77,7 @@ func TestDroppedConnections(t *testing.T) {
 		"scanner":                {client: sends("SSH-2.0-scanner\r\n\r\n"), plain: true},
 		"request without a host": {client: sends("GET / HTTP/1.1\r\n\r\n"), plain: true},
 		"silent until the timeout": {
-			client: sends(""), plain: true, server: func(s *http.Server) { s.ReadHeaderTimeout = hasty + hasty/10 },
+			client: sends(""), plain: true, server: func(s *http.Server) { s.ReadHeaderTimeout = minClientTimeout + minClientTimeout/10 },
 		},
 		"timeout without a unit": {client: sends(get), server: noUnit, plain: true, want: either},
 		"that, with TLS":         {client: trusting, server: noUnit, want: either},
@@ -115,7 +115,7 @@ func TestDroppedConnections(t *testing.T) {
 			for <-states != http.StateClosed {
 			}
 			got := s.meter.Take()
-			stalled := got.Dropped == 0 && c.server != nil && time.Since(began) >= hasty // on an overloaded machine
+			stalled := got.Dropped == 0 && c.server != nil && time.Since(began) >= minClientTimeout // on an overloaded machine
 			if got.Dropped != c.want && !stalled || got.Reached || got.Connections != 0 {
 				t.Errorf("%+v", got)
 			}

@@ -20,7 +20,7 @@ func (w *warnings) Warn(msg string, args ...any) { *w = append(*w, fmt.Sprint(ms
 // A variable of the service manager that does not hold is a line in the log, and the
 // server goes on without it.
 func TestWrongVariables(t *testing.T) {
-	for fd := firstFD; passed(fd); fd++ {
+	for fd := firstFD; isInheritedFD(fd); fd++ {
 		syscall.CloseOnExec(fd) // left open by who has started the tests, as make -j does
 	}
 	self, other := strconv.Itoa(os.Getpid()), strconv.Itoa(os.Getpid()+1)

@@ -12,9 +12,9 @@ import (
 	"github.com/leaderlast/leaderlast/internal/startup"
 )
 
-// lasting is how long a child or a lock must stay so that it is worth a warning. Those of a check or a transaction end
+// minLifetime is how long a child or a lock must stay so that it is worth a warning. Those of a check or a transaction end
 // sooner.
-const lasting = 200 * time.Millisecond
+const minLifetime = 200 * time.Millisecond
 
 // warnings is the part of Method.Warnings that an exec and a hand-over have in common.
 func (s *Sockets) warnings(ctx context.Context) (list []error) {
@@ -44,7 +44,7 @@ func (s *Sockets) warnings(ctx context.Context) (list []error) {
 
 // trackingWarnings names the supervisors that may lose track of the server in a hand-over, although Check passes.
 func trackingWarnings(ctx context.Context, trust bool) []error {
-	switch e := seeEvidence(); {
+	switch e := gatherEvidence(); {
 	case e.unit != "" && e.invocation:
 		if props, _ := unitProperties(ctx, e); props["ExitType"] == "cgroup" {
 			return []error{fixable{
@@ -68,7 +68,7 @@ func (s *Sockets) lastingChildren(ctx context.Context) (names []string) {
 		return nil
 	}
 	first := startup.Children()
-	if len(first) == 0 || pauseFor(ctx, lasting) != nil {
+	if len(first) == 0 || sleepContext(ctx, minLifetime) != nil {
 		return nil
 	}
 	for _, c := range startup.Children() {

@@ -5,7 +5,7 @@ package restart
 // restart has cost.
 
 // dropsBefore returns the count of h from before this restart, or nil if there is none.
-func (h *held) dropsBefore() *uint32 {
+func (h *heldFile) dropsBefore() *uint32 {
 	if h.drops != nil || h.Kind != kindPacket {
 		return h.drops
 	}

@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 )
 
-// checkProgram tells whether path can be executed, as far as the file system
+// checkExecutable tells whether path can be executed, as far as the file system
 // says.
-func checkProgram(path string) error {
+func checkExecutable(path string) error {
 	if !filepath.IsAbs(path) {
 		return fmt.Errorf("%q is not an absolute path: %w", path, fs.ErrInvalid)
 	}
