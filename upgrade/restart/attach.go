@@ -15,35 +15,35 @@ import (
 	"github.com/leaderlast/leaderlast/internal/traffic"
 )
 
-// A request is being served. It is an element of a list of its connection.
+// A request describes an HTTP request that is being served. The requests of one connection form a linked list.
 type request struct {
 	next, prev   *request
 	method, path string
 	since        time.Time
 
 	kind     responseKind
-	cancel   context.CancelCauseFunc // of a GET, if CloseAfter is set
+	cancel   context.CancelCauseFunc // cancels a GET if CloseAfter is set; otherwise nil
 	poll     bool                    // a long poll of package httpapi, which ends when a drain begins
 	http1    bool
-	unframed bool // HTTP/1.0 has no chunks
+	unframed bool // the client speaks HTTP/1.0, which has no chunked encoding
 }
 
+// trackerKey is the context key for the tracker of a request's connection.
 type trackerKey struct{}
 
-// Attach lets a restart see the requests of srv. Call it once for each server, before
-// Serve: it wraps Handler and chains ConnState and ConnContext, so these must be set.
+// Attach tracks the requests of srv, so that a restart can wait for them to finish. Call it once for each server,
+// before Serve. It wraps srv.Handler, srv.ConnState and srv.ConnContext, so do not change those fields afterwards.
 //
-// The requests are also counted for canary analysis. Handlers therefore get a wrapper of the
-// ResponseWriter, which has the same methods and Unwrap. Apply middleware before Attach: a
-// request is not counted if its writer has been replaced by one with other methods.
+// The requests are also counted for canary analysis, which compares a new binary's responses with those of the previous
+// one. Handlers therefore get a wrapper of the ResponseWriter, which has the same methods and Unwrap. Apply middleware
+// before Attach: a request is not counted if its writer has been replaced by one with other methods.
 //
-// Never call Shutdown or SetKeepAlivesEnabled on srv before a drain is done, unless the
-// process is really to end: both lose requests.
+// Never call Shutdown or SetKeepAlivesEnabled on srv before a drain is done, unless the process is shutting down: both
+// lose requests.
 //
-// If you wrap a listener on its way to Serve, its connections must have NetConn()
-// net.Conn, as those of package tls do; others count as the host's own. Requests of a
-// server that listens on sockets of its own are waited for too, but nobody can stop new
-// ones.
+// If you wrap the listener before passing it to Serve, its connections must have a method NetConn() net.Conn, as those
+// of package tls do. Otherwise they count as connections of an unattached server. If srv uses a listener that did not
+// come from s, a drain waits for its requests too, but cannot prevent new ones.
 func (s *Sockets) Attach(srv *http.Server) error {
 	if srv == nil {
 		return fmt.Errorf("restart: attach: no server: %w", os.ErrInvalid)
@@ -77,7 +77,7 @@ func (s *Sockets) Attach(srv *http.Server) error {
 	srv.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
 		if conn != nil {
 			if ctx = conn(ctx, c); ctx == nil {
-				return nil // net/http has its own word for that
+				return nil // net/http panics with its own message
 			}
 		}
 		t := trackerOf(c)
@@ -93,7 +93,7 @@ func (s *Sockets) Attach(srv *http.Server) error {
 	return nil
 }
 
-// trackerOf returns the track of the connection that c is or is made of.
+// trackerOf returns the tracker of c or of a connection that c wraps, or nil if there is none.
 func trackerOf(c net.Conn) *tracker {
 	for c != nil {
 		switch w := c.(type) {
@@ -108,6 +108,8 @@ func trackerOf(c net.Conn) *tracker {
 	return nil
 }
 
+// connState is the ConnState hook of an attached server. It updates the state and protocol in the tracker of c. It also
+// counts dropped connections, unless internal is true, which marks one of the library's own servers.
 func (s *Sockets) connState(c net.Conn, st http.ConnState, internal bool) {
 	t := trackerOf(c)
 	if t == nil && reflect.TypeOf(c).Comparable() {
@@ -123,7 +125,7 @@ func (s *Sockets) connState(c net.Conn, st http.ConnState, internal bool) {
 	t.detectH2C(st)
 	if tc, ok := c.(*tls.Conn); ok && (st == http.StateActive || st == http.StateIdle) {
 		if p := t.proto.Load(); p != http1Proto && p != http2Proto {
-			// A connection is active after its handshake only: this does not wait.
+			// ConnectionState does not block here: the handshake is complete in both states.
 			p = http1Proto
 			if tc.ConnectionState().NegotiatedProtocol == "h2" {
 				p = http2Proto
@@ -141,20 +143,19 @@ func (s *Sockets) connState(c net.Conn, st http.ConnState, internal bool) {
 	}
 }
 
+// A handler wraps the Handler of an attached server.
 type handler struct {
 	s    *Sockets
 	next http.Handler
 }
 
-// ServeHTTP lists and counts the request and, in a lame duck, asks the client to leave. The
-// header is set before the handler runs: a response that has begun keeps its connection, and
-// the next one on it carries the header.
+// ServeHTTP registers and counts the request. During a drain it also asks the client to disconnect, with Connection:
+// close. The header is set before the handler runs, so a response that began before the drain keeps its connection, and
+// the next response carries the header.
 //
-// HTTP/2 has no such header; net/http makes it a GOAWAY (golang/go#20977). Should
-// it cease to, the connection would be waited for like any other. What a client
-// sends while the GOAWAY is on its way is lost if its body cannot be sent twice, so
-// there is one only: after accepting has paused, when the client's next
-// connection is the next program's.
+// HTTP/2 has no such header; net/http turns it into a GOAWAY (golang/go#20977). If that changed, the drain would wait
+// for the connection like any other. A request that crosses the GOAWAY is lost if its body cannot be sent twice. So
+// GOAWAY is sent only once, after accepting has paused, when the client's next connection goes to the new binary.
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	t, _ := r.Context().Value(trackerKey{}).(*tracker)
 	next := h.next
@@ -190,7 +191,8 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// awaited is lameduck.Awaited for the request that is being served.
+// awaited implements lameduck.Awaited. It marks the current request as a long poll, and returns a channel that is
+// closed when a drain begins. It returns nil if the lame-duck phase will not wait for this connection.
 func (t *tracker) awaited() <-chan struct{} {
 	t.mu.Lock()
 	if t.reqs != nil {
@@ -205,6 +207,7 @@ func (t *tracker) awaited() <-chan struct{} {
 	return t.s.lameDuckBegun
 }
 
+// addRequest registers q as being served on this connection. major is the request's major HTTP version.
 func (t *tracker) addRequest(q *request, major int) {
 	t.mu.Lock()
 	if q.next = t.reqs; q.next != nil {
@@ -222,6 +225,7 @@ func (t *tracker) addRequest(q *request, major int) {
 	t.seq.Add(1)
 }
 
+// removeRequest unregisters the finished request q, and wakes a waiting drain.
 func (t *tracker) removeRequest(q *request) {
 	t.mu.Lock()
 	if q.prev != nil {

@@ -32,8 +32,7 @@ func TestAttach(t *testing.T) {
 	}
 }
 
-// The host's own hooks are called, and requests on listeners of its own are
-// waited for.
+// The application's own hooks are still called, and a drain waits for requests on its own listeners.
 func TestAttachChains(t *testing.T) {
 	s, err := New(Config{LameDuck: -1, DrainBound: time.Minute, Quiet: 10 * time.Millisecond})
 	if err != nil {

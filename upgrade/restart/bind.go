@@ -14,14 +14,14 @@ import (
 )
 
 const (
-	// releaseTimeout is ample for a watcher to close its copy of a socket that was closed here.
+	// releaseTimeout limits the wait for the watchdog to close its copy of a socket that this process has closed.
 	releaseTimeout    = 5 * time.Second
 	bindRetryInterval = 5 * time.Millisecond
 )
 
-// bind calls open, and again if what was in its way is a leftover of this server: an inherited
-// socket that nobody uses, or the file of a unix socket on which nobody listens. displaced
-// reports that an inherited socket was in the way.
+// bind calls open to bind a new socket. If a leftover of this server occupies the address, bind removes it and retries.
+// A leftover is an unused inherited socket, or the file of a Unix socket without a listener. displaced reports whether
+// an inherited socket occupied the address.
 func bind[T any](ctx context.Context, s *Sockets, open func() (T, error)) (v T, displaced bool, err error) {
 	v, err = open()
 	var op *net.OpError
@@ -73,7 +73,7 @@ func (s *Sockets) closeBlocking(network string, want netip.AddrPort) (found bool
 	return true, nil
 }
 
-// isStaleSocketFile reports whether path is the file of a unix socket on which nobody listens any more.
+// isStaleSocketFile reports whether path is the file of a Unix socket that no longer has a listener.
 func isStaleSocketFile(network, path string) bool {
 	if info, err := os.Lstat(path); err != nil || info.Mode()&fs.ModeSocket == 0 {
 		return false

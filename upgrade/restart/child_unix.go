@@ -18,30 +18,30 @@ import (
 )
 
 const (
-	// killGrace is what a successor that is not wanted any more has to end itself.
+	// killGrace is the time between SIGTERM and SIGKILL when a successor is stopped.
 	killGrace = 5 * time.Second
-	// killTimeout is ample for the kernel to end it.
+	// killTimeout limits the wait for its exit after SIGKILL.
 	killTimeout = 30 * time.Second
 )
 
-// A successor is the next program while this one lives on beside it.
+// A successor is the new process of a hand-over, as seen from the old process.
 type successor struct {
 	process *os.Process
-	sibling *sibling // nil if it is a child of this process
+	sibling *sibling // nil if the successor is a child of this process
 	began   time.Time
 	link    *os.File
 
-	oomScore string // that it has inherited
+	oomScore string // the oom_score_adj that it inherited, restored once it is confirmed
 
-	ready, confirmed chan struct{} // closed when it has said so
-	linkClosed       chan struct{} // closed when it can say nothing any more
-	exited           chan struct{} // closed when it has ended, after
+	ready, confirmed chan struct{} // closed when the successor sends msgReady and msgConfirmed
+	linkClosed       chan struct{} // closed when no more messages can arrive
+	exited           chan struct{} // closed when the successor has exited, after status is set
 	status           syscall.WaitStatus
-	statusKnown      bool // status is
+	statusKnown      bool // status is valid
 }
 
-// spawn starts the program at path, with everything that lives on: as a child of this
-// process, or of the service manager.
+// spawn starts the binary at path as the new process of a hand-over, and passes it the sockets, files and p. The
+// process becomes a child of this process, or of systemd.
 func (s *Sockets) spawn(ctx context.Context, path string, p predecessor) (*successor, error) {
 	dir, err := s.start.WorkDir()
 	if err != nil {
@@ -71,7 +71,7 @@ func (s *Sockets) spawn(ctx context.Context, path string, p predecessor) (*succe
 	}
 	err = retryWhileBusy(ctx, func() (err error) {
 		c.began = time.Now()
-		// Package os would make the sockets block, for both.
+		// os.StartProcess would switch the sockets to blocking mode, in both processes.
 		pid, err = s.start.ForkExec(path, &syscall.ProcAttr{Dir: dir, Env: env, Files: files, Sys: sys})
 		return err
 	})
@@ -86,9 +86,9 @@ func (s *Sockets) spawn(ctx context.Context, path string, p predecessor) (*succe
 	return c, nil
 }
 
-// successorEnvAndFiles returns environment and descriptors of a child: the standard ones, those
-// of the service manager by their numbers, and then the others. done is to be
-// called when it has been started, or not.
+// successorEnvAndFiles returns the environment and the descriptors for the new process of a hand-over. The standard
+// streams come first, then the service manager's sockets with their original numbers, then the other files, and last
+// theirs, the successor's end of the link. The caller must call done after the fork, even if that fails.
 func (s *Sockets) successorEnvAndFiles(path string, p predecessor, theirs int, nonce string) (env []string, files []uintptr, done func(), err error) {
 	var dups []int
 	done = func() {
@@ -102,7 +102,7 @@ func (s *Sockets) successorEnvAndFiles(path string, p predecessor, theirs int, n
 	}
 	for fd := range firstFD {
 		if _, err := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0); err != nil {
-			fd = -1 // closed there as well
+			fd = -1 // keep it closed in the successor too
 		}
 		give(fd)
 	}
@@ -126,23 +126,25 @@ func (s *Sockets) successorEnvAndFiles(path string, p predecessor, theirs int, n
 		return nil, nil, nil, err
 	}
 	l.Link = &link{FD: give(theirs), Nonce: nonce}
-	// Without it whoever asks takes the watchdog for his, as programs of earlier versions do.
+	// Without WATCHDOG_PID, any process assumes that the systemd watchdog applies to it. Binaries built with older
+	// library versions rely on that.
 	return append(startup.Without(environ(), watchdogPID), l.variable()), files, done, nil
 }
 
+// wait waits for the successor to exit, stores its exit status if available, and closes c.exited.
 func (c *successor) wait() {
 	defer close(c.exited)
 	if c.sibling != nil {
 		c.status, c.statusKnown = c.sibling.wait(c.process.Pid)
 		return
 	}
-	// An error means that the host waits for any child, and had this one: then it
-	// has ended as well.
+	// An error means that the application reaps all children and has reaped this one, so it has exited too.
 	if state, _ := c.process.Wait(); state != nil {
 		c.status, c.statusKnown = state.Sys().(syscall.WaitStatus)
 	}
 }
 
+// readMessages reads from the link until it is closed, and closes c.ready and c.confirmed as those messages arrive.
 func (c *successor) readMessages() {
 	defer close(c.linkClosed)
 	ready := sync.OnceFunc(func() { close(c.ready) })
@@ -164,13 +166,13 @@ func (c *successor) readMessages() {
 	}
 }
 
-// terminate ends the successor and waits until it has gone.
+// terminate stops the successor with SIGTERM, or SIGKILL after killGrace, and waits for it to exit.
 func (c *successor) terminate() error {
 	defer func() {
 		c.link.Close()
 		<-c.linkClosed
 	}()
-	c.process.Signal(syscall.SIGTERM) // fails where it has ended
+	c.process.Signal(syscall.SIGTERM) // fails if it has already exited
 	if closedWithin(c.exited, killGrace) {
 		return nil
 	}
@@ -185,7 +187,7 @@ func (c *successor) diedOfHangUp() bool {
 	return isClosed(c.exited) && c.statusKnown && c.status.Signaled() && c.status.Signal() == syscall.SIGHUP
 }
 
-// describeExit says how a successor has ended.
+// describeExit describes how and when the successor exited, for an error message.
 func (c *successor) describeExit() string {
 	how := "exited with an unknown status"
 	switch {

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// A child is no reason to refuse. It is named, unless children are meant to stay.
+// A child process does not fail Check. It causes a warning, unless KeepChildren is set.
 func TestChildIsAWarning(t *testing.T) {
 	self, err := os.Executable()
 	if err != nil {
@@ -40,12 +40,12 @@ func TestChildIsAWarning(t *testing.T) {
 	}
 }
 
-// Children live through any number of execs. The next program reaps them, and none of its own.
+// Children survive any number of execs. The new binary reaps the inherited ones, but not those that it started.
 func TestChildrenAreReaped(t *testing.T) {
 	t.Parallel()
 	p := run(t, serverConfig{}, nil)
 	p.tell("child 600")
-	p.tell("child 0") // nobody waits for it: a zombie, now or soon
+	p.tell("child 0") // never waited for, so it becomes a zombie
 	kids := p.tell("fds").Kids
 	p.restart()
 	p.restart()
@@ -69,7 +69,7 @@ func TestChildrenAreReaped(t *testing.T) {
 	}
 }
 
-// Without upgrade.Probe the next program gets the present environment.
+// Without upgrade.Probe, the new binary gets the current environment.
 func TestPresentEnvironment(t *testing.T) {
 	t.Parallel()
 	p := run(t, serverConfig{}, func(c *exec.Cmd) { c.Env = append(c.Env, "REMOVED=yes") })

@@ -14,22 +14,18 @@ import (
 	"github.com/leaderlast/leaderlast/internal/subprocess"
 )
 
-// commandTimeout is how long a command may take where ctx sets no limit: what
-// systemd gives a service to stop by default.
+// commandTimeout limits a restart command if its context has no deadline. It equals systemd's default stop timeout.
 const commandTimeout = 90 * time.Second
 
-// Command is the Method that has somebody else restart the server, by a command such as
-// "systemctl restart app". The line is split as a shell would do it, but no shell runs
-// it: there are no variables, redirections or pipes.
+// Command returns a [Method] that restarts the server by running an external command, such as "systemctl restart app".
+// The line is split as a shell would split it, but no shell runs it: there are no variables, redirections or pipes.
 //
-// The command runs in a session of its own, without input, and with the environment and
-// working directory of the server. Restart returns nil when it has succeeded. What ends
-// the server is then on its way; with systemctl --no-block it may take a moment. If the
-// command fails, or has not ended when ctx does (90 s if ctx has no deadline), it is
-// killed with its children, and the error has its last output.
+// The command runs in a session of its own, without input, and with the environment and working directory of the
+// server. Restart returns nil when the command has succeeded. The server is then about to be stopped, which may take a
+// moment with systemctl --no-block. If the command is still running when the context ends (after 90 s if it has no
+// deadline), it is killed with its children. The error of a failed or killed command includes its last output.
 //
-// Sockets stay open only if the supervisor holds them, as with Exit. Last always returns
-// the zero Report.
+// Sockets stay open only if the supervisor holds them, as with [Exit]. Last always returns the zero [Report].
 func Command(line string) (Method, error) {
 	args, err := shellquote.Split(line)
 	if err != nil {
@@ -63,7 +59,7 @@ func Command(line string) (Method, error) {
 	}, nil
 }
 
-// checkSudo asks sudo, if the command begins with that, whether it would run the rest.
+// checkSudo returns an error if args is a sudo command that sudo would not permit without a password.
 func checkSudo(ctx context.Context, args []string) error {
 	if filepath.Base(args[0]) != "sudo" {
 		return nil
@@ -83,6 +79,8 @@ func checkSudo(ctx context.Context, args []string) error {
 	return err
 }
 
+// runDetached runs a command in its own session, so that it can outlive this process, and waits for it. It kills the
+// command's process group when ctx ends. The error includes the command's last output.
 func runDetached(ctx context.Context, args []string) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -94,11 +92,10 @@ func runDetached(ctx context.Context, args []string) error {
 	}
 	cmd := exec.Command(args[0], args[1:]...)
 	subprocess.OwnSession(cmd)
-	// Not a pipe: when this process is ended, the command must be able to write
-	// on.
+	// Use a file rather than a pipe: the command must still be able to write after it has stopped this process.
 	out, err := anonymousFile()
 	if err != nil {
-		out = nil // then it is not known what it says
+		out = nil // run it anyway, and discard its output
 	}
 	if out != nil {
 		defer out.Close()
@@ -125,7 +122,7 @@ func runDetached(ctx context.Context, args []string) error {
 	return err
 }
 
-// tail returns the last the command wrote, on one line.
+// tail returns the last KiB of f as a single line, or "" if f is nil or unreadable.
 func tail(f *os.File) string {
 	if f == nil {
 		return ""

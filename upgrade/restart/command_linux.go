@@ -6,8 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// anonymousFile returns a file in memory: the sandbox of a service may have no directory to
-// write to.
+// anonymousFile returns a temporary file in memory, because a sandboxed service may have no writable directory.
 func anonymousFile() (*os.File, error) {
 	fd, err := unix.MemfdCreate("leaderlast-command", unix.MFD_CLOEXEC)
 	if err != nil {

@@ -4,5 +4,5 @@ package restart
 
 import "os"
 
-// anonymousFile returns no file: an open one cannot be removed here.
+// anonymousFile returns nil, because this platform cannot remove an open file.
 func anonymousFile() (*os.File, error) { return nil, nil }

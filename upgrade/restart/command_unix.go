@@ -4,7 +4,7 @@ package restart
 
 import "os"
 
-// anonymousFile returns an open file that has no name any more.
+// anonymousFile returns an open temporary file that is already unlinked.
 func anonymousFile() (*os.File, error) {
 	f, err := os.CreateTemp("", "leaderlast-command-")
 	if err != nil {

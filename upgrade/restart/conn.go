@@ -10,61 +10,59 @@ import (
 	"time"
 )
 
-// What is spoken on a connection, as far as is known.
+// The protocol of a connection, as far as it is known.
 const (
 	unknownProto int32 = iota
-	plainProto         // not TLS, and not HTTP/2 from its first bytes on
-	tlsProto           // TLS, before the handshake has said what for
+	plainProto         // the first bytes were neither TLS nor the HTTP/2 preface
+	tlsProto           // TLS, before the application protocol is negotiated
 	http1Proto
 	http2Proto
 )
 
-// noState stands before the first http.ConnState: no attached server has spoken
-// of the connection.
+// noState is the state of a connection for which no attached server has reported an http.ConnState.
 const noState = -1
 
-// A tracker is what is known of one connection. Whoever changes what a survey
-// reads does it first and adds to seq last: a judgement over an unchanged seq
-// still holds.
+// A tracker holds the state of one client connection. Code that changes a field that judge reads increments seq
+// afterwards, so a verdict remains valid as long as seq is unchanged.
 type tracker struct {
 	s    *Sockets
-	raw  net.Conn // nil if it was accepted by a listener that is not ours
-	gate *gate    // the listener that has accepted raw
+	raw  net.Conn // nil if the connection's listener did not come from Sockets
+	gate *gate    // the listener that accepted raw
 
 	accepted       int64
 	seq            atomic.Uint64
 	state          atomic.Int32 // http.ConnState or noState
 	proto          atomic.Int32
-	silentSince    atomic.Int64 // when the silence of its client began
-	dirty          atomic.Bool  // bytes were read since it was new or idle
+	silentSince    atomic.Int64 // when the client fell silent, as a value of Sockets.now
+	dirty          atomic.Bool  // bytes were read since the connection was last new or idle
 	reading        atomic.Bool  // the server is in Read
-	askedToClose   atomic.Bool  // an answer that asks the client to leave is on its way
-	closeHeaderSet atomic.Bool  // like told, but also if the request itself said Connection: close
-	h2c            atomic.Bool  // it was hijacked to speak HTTP/2
-	hungUp         atomic.Bool  // a read has found that the client is gone
+	askedToClose   atomic.Bool  // a response asks the client to disconnect
+	closeHeaderSet atomic.Bool  // like askedToClose, but also set if the request itself had Connection: close
+	h2c            atomic.Bool  // the connection was hijacked to speak HTTP/2
+	hungUp         atomic.Bool  // a read found that the client has disconnected
 
 	closed chan struct{}
 	once   sync.Once
 
 	mu           sync.Mutex
-	readDeadline time.Time // the read deadline that the server wants
+	readDeadline time.Time // the deadline that the server set, restored after a hold
 	hold         *hold
-	reqs         *request // being served, newest first
+	reqs         *request // the requests being served, newest first
 
 	onClose func() // may be nil
 }
 
-// A hold asks a connection to read nothing more. It succeeds (parked) only if
-// the reader finds that nothing has happened since the connection was judged:
-// then nothing of it is in user space but the server's blocked Read.
+// A hold is a request to freeze a connection, so that nothing more is read from it. The reader sets parked only if seq
+// is unchanged, that is, if nothing has happened since the connection was judged idle. The server's Read then blocks,
+// and new data stays in the kernel.
 type hold struct {
 	seq     uint64
 	parked  atomic.Bool
 	release chan struct{}
 }
 
-// wrapConn returns c so wrapped that it is tracked until it is closed. What the
-// wrapper embeds keeps sendfile and CloseWrite working.
+// wrapConn wraps c so that it is tracked until it is closed. The wrapper embeds the concrete connection type, which
+// keeps sendfile and CloseWrite working.
 func (g *gate) wrapConn(c net.Conn) net.Conn {
 	t := g.s.newTracker(c, g)
 	switch c := c.(type) {
@@ -77,6 +75,7 @@ func (g *gate) wrapConn(c net.Conn) net.Conn {
 	}
 }
 
+// newTracker registers a connection that g has accepted. Both arguments are nil for a listener that is not from s.
 func (s *Sockets) newTracker(raw net.Conn, g *gate) *tracker {
 	t := &tracker{s: s, raw: raw, gate: g, accepted: s.now(), closed: make(chan struct{})}
 	t.state.Store(noState)
@@ -87,6 +86,8 @@ func (s *Sockets) newTracker(raw net.Conn, g *gate) *tracker {
 	return t
 }
 
+// markClosed unregisters a closed connection, updates the counters and wakes a waiting drain. Only the first call has
+// an effect.
 func (t *tracker) markClosed() {
 	t.once.Do(func() {
 		t.mu.Lock()
@@ -123,9 +124,11 @@ func (t *tracker) afterClose(f func()) {
 	f()
 }
 
+// read implements Read for a tracked connection, and notes the client's activity. If freeze interrupts the read and the
+// connection is still idle, read blocks until the connection is thawed or closed.
 func (t *tracker) read(p []byte) (int, error) {
 	if http.ConnState(t.state.Load()) == http.StateNew {
-		t.resetSilence() // the client could not go on while the server did its part of a handshake
+		t.resetSilence() // the client had to wait while the server did its part of a handshake
 	}
 	for {
 		t.reading.Store(true)
@@ -152,7 +155,7 @@ func (t *tracker) read(p []byte) (int, error) {
 		}
 		if t.seq.Load() != h.seq {
 			t.releaseHold(h)
-			t.s.notify() // judge it again
+			t.s.notify() // the drain must judge the connection again
 			continue
 		}
 		h.parked.Store(true)
@@ -165,6 +168,7 @@ func (t *tracker) read(p []byte) (int, error) {
 	}
 }
 
+// noteRead records that the bytes p have arrived from the client.
 func (t *tracker) noteRead(p []byte) {
 	if t.proto.Load() == unknownProto {
 		t.proto.Store(sniffProto(p))
@@ -179,7 +183,7 @@ func (t *tracker) resetSilence() {
 	t.seq.Add(1)
 }
 
-// sniffProto tells from the first bytes of a connection what is spoken on it.
+// sniffProto guesses the protocol of a connection from its first bytes.
 func sniffProto(p []byte) int32 {
 	switch {
 	case p[0] == 0x16: // a TLS handshake record
@@ -190,7 +194,8 @@ func sniffProto(p []byte) int32 {
 	return plainProto
 }
 
-// setReadDeadline remembers what the server wants while the connection is held.
+// setReadDeadline sets the read deadline, and also the write deadline if both is true. While the connection is being
+// frozen, the read deadline is only stored, and releaseHold applies it.
 func (t *tracker) setReadDeadline(d time.Time, both bool) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -207,7 +212,8 @@ func (t *tracker) setReadDeadline(d time.Time, both bool) error {
 	return t.raw.SetReadDeadline(d)
 }
 
-// freeze asks the connection to park if nothing has happened since seq.
+// freeze asks the connection's reader to block until thaw, provided that nothing has happened since t.seq was seq. It
+// interrupts the pending Read with a deadline in the past, and does not wait.
 func (t *tracker) freeze(seq uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -218,7 +224,7 @@ func (t *tracker) freeze(seq uint64) {
 	t.raw.SetReadDeadline(longAgo()) // fails only on a closed connection
 }
 
-// thaw lets a connection read again.
+// thaw undoes freeze, so that the server can read from the connection again.
 func (t *tracker) thaw() {
 	t.mu.Lock()
 	h := t.hold
@@ -228,6 +234,7 @@ func (t *tracker) thaw() {
 	}
 }
 
+// releaseHold restores the server's read deadline and wakes the blocked reader, unless h was already released.
 func (t *tracker) releaseHold(h *hold) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -239,20 +246,20 @@ func (t *tracker) releaseHold(h *hold) {
 	close(h.release)
 }
 
-// currentHold returns the hold in effect, nil if there is none.
+// currentHold returns the pending or successful request to freeze the connection, or nil.
 func (t *tracker) currentHold() *hold {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.hold
 }
 
-// parked reports whether the connection is frozen.
+// parked reports whether the connection is frozen: its reader is blocked until thaw is called.
 func (t *tracker) parked() bool {
 	h := t.currentHold()
 	return h != nil && h.parked.Load()
 }
 
-// setState is told by an attached server.
+// setState stores the state that an attached server has reported, and wakes a waiting drain.
 func (t *tracker) setState(st http.ConnState) {
 	if st == http.StateIdle {
 		t.dirty.Store(false)
@@ -263,6 +270,7 @@ func (t *tracker) setState(st http.ConnState) {
 	t.s.notify()
 }
 
+// tcpConn, unixConn and otherConn pass reads, read deadlines and Close through the connection's tracker.
 type tcpConn struct {
 	*net.TCPConn
 	t *tracker

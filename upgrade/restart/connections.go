@@ -11,27 +11,33 @@ import (
 	"github.com/leaderlast/leaderlast/internal/humanize"
 )
 
-// A Request is one that was being served.
+// A Request describes an HTTP request that was still in flight when a drain timed out. See [BusyError].
 type Request struct {
-	Method, Path string // without query: that may hold secrets
-	Age          time.Duration
+	Method, Path string // the HTTP method and URL path, without the query, which may hold secrets
+	// Age is how long the request had been running.
+	Age time.Duration
 }
 
-// A BusyError is returned by a Drain that has reached DrainBound with requests still in
-// flight. The drain was undone, and nothing was lost.
+// A BusyError is returned by [Sockets.Drain] if requests are still in flight after [Config.DrainBound]. The drain was
+// undone: the server keeps serving, and no request was lost.
 type BusyError struct {
-	Bound    time.Duration
-	Requests []Request // being served, oldest first
-	Half     int       // connections with part of a request received, or an answer half sent
-	Restless int       // connections that have not been silent for Quiet, although nothing is under way
+	// Bound is the time limit that was exceeded, [Config.DrainBound].
+	Bound time.Duration
+	// Requests lists the requests that handlers were still serving, oldest first.
+	Requests []Request
+	// Half counts the connections with a partly received request or a partly sent response.
+	Half int
+	// Restless counts the connections that had no request in flight, but had not been silent for [Config.Quiet].
+	Restless int
 
-	// Unattached are connections of servers that were not given to Attach, and on which a
-	// client speaks all the time: nobody can tell when a request ends there. If CloseAfter
-	// is Never, silent and hijacked ones count too.
+	// Unattached counts the continuously active connections of servers that were not passed to [Sockets.Attach]. The
+	// library cannot see where their requests end. If [Config.CloseAfter] is [Never], silent and hijacked connections
+	// count too.
 	Unattached int
 	peers      string // the addresses of those connections
 }
 
+// Error lists the requests and connections that blocked the drain, with a remedy for each kind.
 func (e *BusyError) Error() string {
 	var parts []string
 	add := func(n int, one, many, rest string) {
@@ -59,33 +65,33 @@ func sortByAge(list []Request) {
 	slices.SortFunc(list, func(a, b Request) int { return cmp.Compare(b.Age, a.Age) })
 }
 
-// A verdict is what a connection is to a drain.
+// A verdict classifies a connection for a drain.
 type verdict int
 
 const (
-	appOwned verdict = iota // hijacked, or of a server that is not attached
+	appOwned verdict = iota // managed by the application: hijacked, or its server is not attached
 	serving                 // a request is in a handler
-	unlisted                // a request of h2c may be in flight: it is waited for, but fails no drain
-	partial                 // part of a request or of an answer is under way
-	recent                  // nothing under way, but not silent for long
+	unlisted                // an h2c request may be in flight: a drain waits for it, but does not fail
+	partial                 // a request is partly received, or a response partly sent
+	recent                  // no request in flight, but recently active
 	quiet                   // silent for long enough to be frozen
 	frozen
 
 	// Only assess returns these.
-	inGrace // it is closed, or left to a stop, at a known time
-	expired // it is to be closed now
+	inGrace // will be closed, or left to a stop function, at a known time
+	expired // must be closed now
 	exempt  // a drain neither waits for it nor closes it
 )
 
 // blocks reports whether a connection fails a drain if it keeps the verdict v.
 func (v verdict) blocks() bool { return v == serving || v == partial || v == recent || v == quiet }
 
-// quietAfterGoAway is how long an HTTP/2 connection that was told to go away must be
-// silent: its client opens no more streams, but must have heard.
+// quietAfterGoAway replaces Config.Quiet for an HTTP/2 connection that was sent GOAWAY. Its client opens no more
+// streams, and only needs time to receive the frame.
 const quietAfterGoAway = 100 * time.Millisecond
 
-// judge returns the verdict on a connection, the seq it holds for, and for
-// recent when it may become quiet.
+// judge classifies the connection by its activity at the time now. It also returns the value of t.seq for which the
+// verdict is valid and, for the verdict recent, the time at which the connection may become quiet.
 func (t *tracker) judge(now int64) (v verdict, seq uint64, at int64) {
 	if h := t.currentHold(); h != nil && h.parked.Load() {
 		return frozen, h.seq, 0
@@ -104,7 +110,7 @@ func (t *tracker) judge(now int64) (v verdict, seq uint64, at int64) {
 	case t.busy():
 		return serving, seq, 0
 	case state == noState:
-		// Between Accept and the server's first word, or nobody's we know.
+		// The server has not reported a state yet, or is not attached.
 		if now-since < silent {
 			return recent, seq, since + silent
 		}
@@ -116,7 +122,7 @@ func (t *tracker) judge(now int64) (v verdict, seq uint64, at int64) {
 	case t.sentGoAway():
 		silent = min(silent, int64(quietAfterGoAway))
 	case t.dirty.Load() && p != http2Proto && p != tlsProto:
-		// In HTTP/2 and in a TLS handshake not every byte is of a request.
+		// In HTTP/2 and in a TLS handshake, not every byte belongs to a request.
 		return partial, seq, 0
 	}
 	if now-since < silent {
@@ -125,10 +131,11 @@ func (t *tracker) judge(now int64) (v verdict, seq uint64, at int64) {
 	return quiet, seq, 0
 }
 
-// sentGoAway reports whether the connection speaks HTTP/2, and was asked to leave. Its server
-// takes no more streams (RFC 9113, 6.8), so what still arrives begins no request.
+// sentGoAway reports whether the connection speaks HTTP/2 and was asked to disconnect. Its server accepts no more
+// streams (RFC 9113, 6.8), so data that still arrives starts no request.
 func (t *tracker) sentGoAway() bool { return t.proto.Load() == http2Proto && t.askedToClose.Load() }
 
+// busy reports whether a handler is serving a request on the connection.
 func (t *tracker) busy() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -140,7 +147,7 @@ func (t *tracker) onlyPolls() bool {
 	return t.appendRequests(nil, func(q *request) bool { return !q.poll }) == nil
 }
 
-// oldestRequestStart returns when the longest-running request began, zero if there is none.
+// oldestRequestStart returns the start time of the longest-running request, or the zero time if there is none.
 func (t *tracker) oldestRequestStart() (since time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -150,7 +157,7 @@ func (t *tracker) oldestRequestStart() (since time.Time) {
 	return since
 }
 
-// appendRequests adds those of t to list for which wanted is true.
+// appendRequests appends to list the connection's in-flight requests for which wanted returns true.
 func (t *tracker) appendRequests(list []Request, wanted func(*request) bool) []Request {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -162,6 +169,7 @@ func (t *tracker) appendRequests(list []Request, wanted func(*request) bool) []R
 	return list
 }
 
+// connections returns a snapshot of all open connections.
 func (s *Sockets) connections() []*tracker {
 	s.connMu.Lock()
 	defer s.connMu.Unlock()
@@ -172,10 +180,9 @@ func (s *Sockets) connections() []*tracker {
 	return list
 }
 
-// settle freezes what may be frozen, and closes what has had its grace time. It reports
-// how many connections have something under way, how many others need more time, how
-// many of the application's there are, and when to look again. Connections of h2c are
-// left out once the drain is overdue.
+// settle makes one pass of a drain over all connections: it freezes idle ones, and closes those whose grace period is
+// over. It returns how many have a request in flight, how many others need more time, and how many the application
+// manages itself. next is the time for the next pass, or 0. If overdue is true, h2c connections are ignored.
 func (s *Sockets) settle(overdue bool) (busy, unsettled, owned int, next int64) {
 	now := s.now()
 	for _, t := range s.connections() {
@@ -204,9 +211,9 @@ func (s *Sockets) settle(overdue bool) (busy, unsettled, owned int, next int64) 
 	return busy, unsettled, owned, next
 }
 
-// countUnasked counts the connections of list that have not been asked to leave and
-// that waiting longer may help: not those that serve one long request, not HTTP/2,
-// which is not asked yet, and not opaque ones that something else will end.
+// countUnasked counts the connections in list that have not yet been sent Connection: close, and for which waiting
+// longer may help. It skips connections with a long-running request, HTTP/2 connections, which are asked later, and
+// opaque connections that will be closed in another way.
 func (s *Sockets) countUnasked(list []*tracker) (n int) {
 	now := s.now()
 	for _, t := range list {
@@ -230,7 +237,8 @@ func (s *Sockets) countUnasked(list []*tracker) (n int) {
 	return n
 }
 
-// countConns counts what a program that ends now leaves behind.
+// countConns counts the connections that would be lost if the process exited now: idle ones, those with a request in
+// flight, and those that the application manages. It includes the long-lived connections that the drain has closed.
 func (s *Sockets) countConns() (idle, cut, owned int) {
 	now := s.now()
 	for _, t := range s.connections() {
@@ -246,8 +254,8 @@ func (s *Sockets) countConns() (idle, cut, owned int) {
 	return idle, cut + int(s.long.cut.Load()), owned + int(s.long.closed.Load())
 }
 
-// closeFrozen closes the frozen connections whose clients have said nothing since:
-// whoever speaks later finds that out, and connects again.
+// closeFrozen closes the frozen connections that have no unread data. Their clients notice, and reconnect for their
+// next request.
 func (s *Sockets) closeFrozen() {
 	for _, t := range s.connections() {
 		if t.parked() && !hasUnread(t.raw) {
@@ -259,8 +267,8 @@ func (s *Sockets) closeFrozen() {
 	}
 }
 
-// thawLate lets the frozen connections read again on which a request has arrived, and reports whether there was one. It
-// closes the other frozen ones then, or their requests could keep a drain going for ever.
+// thawLate resumes reading on frozen connections on which a request has arrived, and reports whether there were any. If
+// so, it closes the other frozen connections, whose requests could otherwise prolong the drain indefinitely.
 func (s *Sockets) thawLate() bool {
 	late := func(t *tracker) bool { return t.parked() && !t.sentGoAway() && hasUnread(t.raw) }
 	if !slices.ContainsFunc(s.connections(), late) {
@@ -276,7 +284,7 @@ func (s *Sockets) thawLate() bool {
 	return true
 }
 
-// busyError names what is in the way.
+// busyError returns an error that describes the requests and connections that block the drain.
 func (s *Sockets) busyError() *BusyError {
 	e := &BusyError{Bound: s.c.DrainBound}
 	now := s.now()

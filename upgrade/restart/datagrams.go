@@ -1,10 +1,9 @@
 package restart
 
-// Datagrams that find the receive buffer full are dropped, and neither side is told. The kernel counts
-// them for each socket. That count is passed on with the socket, so the next program can say what the
-// restart has cost.
+// The kernel silently drops datagrams when the receive buffer is full, and counts them for each socket. That count is
+// passed on with the socket, so that the new binary can log how many were lost during the restart.
 
-// dropsBefore returns the count of h from before this restart, or nil if there is none.
+// dropsBefore returns how many datagrams the kernel had dropped on h before this restart, or nil if that is unknown.
 func (h *heldFile) dropsBefore() *uint32 {
 	if h.drops != nil || h.Kind != kindPacket {
 		return h.drops
@@ -15,7 +14,7 @@ func (h *heldFile) dropsBefore() *uint32 {
 	return nil
 }
 
-// logDrops warns of the datagrams that were dropped since the previous program began to stop.
+// logDrops logs a warning for each socket that has dropped datagrams since the previous binary began to stop.
 func (s *Sockets) logDrops() {
 	s.mu.Lock()
 	lost := map[key]uint32{}

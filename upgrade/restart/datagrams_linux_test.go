@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// The next program logs how many datagrams found the buffer full since the stop began: not those
-// from before, and nothing if an earlier version has not said how many those were.
+// The new binary logs only the datagrams that were dropped since the stop began. It logs nothing if an older library
+// version passed no initial count.
 func TestDropsAreLogged(t *testing.T) {
 	old, addr := newSockets(t, Config{}), ownAddr(t)
 	p, err := old.ListenPacket(t.Context(), "udp", addr)

@@ -13,62 +13,59 @@ import (
 )
 
 const (
-	// pauseTimeout is ample for an accept loop to see its deadline.
+	// pauseTimeout limits the wait for the accept loops to pause.
 	pauseTimeout = 5 * time.Second
-	// minScanInterval is the least time between two looks at all connections if nothing changes.
-	// Else that is lookRest times what the last one took, or a core might do nothing but
-	// look.
+	// minScanInterval is the minimum time between two scans of all connections if nothing changes. After a change, the
+	// interval is scanRestFactor times the duration of the last scan, so that scanning cannot occupy a core.
 	minScanInterval = 2 * time.Millisecond
 	scanRestFactor  = 5
-	// ageScanInterval is when to look again for what changes by time alone.
+	// ageScanInterval is the polling interval for conditions that depend only on time.
 	ageScanInterval = 20 * time.Millisecond
-	// frozenScanInterval is when to look again for requests on frozen connections, which are no event.
+	// frozenScanInterval is the polling interval for requests on frozen connections, which trigger no notification.
 	frozenScanInterval = 100 * time.Millisecond
-	// freezeTimeout is ample for a silent connection to freeze.
+	// freezeTimeout is the time allowed for a silent connection to freeze.
 	freezeTimeout = 250 * time.Millisecond
 )
 
-// A drain is in effect from its beginning until it is undone, or the program
-// ends.
+// A drain holds the timing of the current drain, which lasts until it is undone or the binary is replaced.
 type drain struct {
 	begun  time.Time
-	paused instant       // when accepting ended
+	paused instant       // when accepting paused
 	waited time.Duration // how long the drain took
 }
 
-// Drain waits until no request is in flight, and makes sure that none can arrive. Every
-// socket stays open. It works in three steps:
+// Drain prepares the server for a restart: it waits until no request is in flight, and prevents new ones from starting.
+// Every socket stays open. It works in three steps:
 //
-//  1. The server still accepts. Answers over HTTP/1 ask their connections to leave
-//     (Connection: close), until all that were there have been asked or LameDuck is over.
-//  2. Accepting pauses. New clients wait in the queue of the kernel. Draining is closed,
-//     and HTTP/2 connections are asked to leave too, by GOAWAY.
-//  3. Drain waits for the requests in flight, at most DrainBound. A connection that has
-//     been silent for Quiet is frozen: what its client may still send stays in the
-//     kernel. If a request arrives there during the drain, it is served, and the other
-//     frozen connections are closed.
+//  1. The server still accepts. HTTP/1 responses ask their clients to disconnect (Connection: close), until all
+//     existing connections have been asked or [Config.LameDuck] has passed.
+//  2. Accepting pauses, and new clients wait in the kernel's queue. The [Sockets.Draining] channel is closed, and
+//     HTTP/2 clients are asked to disconnect too, with GOAWAY.
+//  3. Drain waits for the requests in flight, for at most [Config.DrainBound]. A connection that has been silent for
+//     [Config.Quiet] is frozen: anything more that its client sends stays in the kernel. If a request arrives there
+//     during the drain, it is served, and the other frozen connections are closed.
 //
-// Hijacked connections belong to the host. They get Quiet to end, and are then left
-// alone. So are connections of a server that is not attached, once they are silent for as
-// long; if one never is, Drain fails. Config.CloseAfter and AttachStop change both. A
-// connection that becomes idle just before DrainBound gets Quiet beyond it.
+// Hijacked connections belong to the application. Drain waits up to Quiet for them to close, and then ignores them. It
+// also ignores connections of an unattached server once they have been silent for Quiet; if one never is, Drain fails.
+// [Config.CloseAfter] and [Sockets.AttachStop] change both rules. A connection that becomes idle just before DrainBound
+// extends the drain by Quiet.
 //
-// golang.org/x/net/http2/h2c hijacks its connections too. Its requests are waited for until
-// DrainBound, and fail no drain: the restart cuts and counts what is left.
+// golang.org/x/net/http2/h2c hijacks its connections too. Drain waits for its requests until DrainBound, but does not
+// fail because of them: the restart cuts and counts the remaining ones.
 //
-// If requests are still in flight at DrainBound, or if ctx ends, everything is undone and
-// nothing is lost. The error says why: a *BusyError names the requests. With CutRequests
-// they stay, and Drain succeeds. The same holds with the context that upgrade.Config.Drain
-// gets in a rollback, also at its deadline.
+// If requests are still in flight at DrainBound, or if ctx ends, the drain is undone and nothing is lost. In the first
+// case the error is a [*BusyError], which lists the requests. With [Config.CutRequests], Drain succeeds instead and
+// leaves them running. It does the same with the context that upgrade.Config.Drain gets in a rollback, even at that
+// context's deadline.
 //
-// undo makes the server serve on as before, also what has arrived meanwhile. It may be
-// called more than once. To replace the program, call Restart of Exec before undo. A
-// second Drain meanwhile is refused with ErrDraining.
+// undo resumes serving, including the connections and requests that have arrived meanwhile. It may be called more than
+// once. To replace the binary, call Restart of [Sockets.Exec] before undo. Until undo is called, another Drain fails
+// with [ErrDraining].
 func (s *Sockets) Drain(ctx context.Context) (undo func(), err error) {
 	return s.runDrain(ctx, s.stops.attached())
 }
 
-// runDrain is Drain. stopFollows says that the stops of AttachStop come next.
+// runDrain implements Drain. stopFollows is true if the stop functions of AttachStop will run after the drain.
 func (s *Sockets) runDrain(ctx context.Context, stopFollows bool) (undo func(), err error) {
 	d, gates, err := s.beginDrain(stopFollows)
 	if err != nil {
@@ -77,7 +74,7 @@ func (s *Sockets) runDrain(ctx context.Context, stopFollows bool) (undo func(), 
 	undo = sync.OnceFunc(func() { s.undrain(gates) })
 	err = s.drainSteps(ctx, d, gates)
 	if err != nil && cutoff.InRollback(ctx) && !errors.Is(ctx.Err(), context.Canceled) {
-		if err = nil; !s.paused.Load() { // the time was up in the lame duck
+		if err = nil; !s.paused.Load() { // the deadline passed during the lame-duck phase
 			err = s.stopAccepting(context.WithoutCancel(ctx), d, gates)
 		}
 	}
@@ -93,7 +90,8 @@ func (s *Sockets) runDrain(ctx context.Context, stopFollows bool) (undo func(), 
 	return undo, nil
 }
 
-// beginDrain lets one at a time through.
+// beginDrain registers a new drain, and returns it with the listeners to pause. It returns ErrDraining if another drain
+// is in effect.
 func (s *Sockets) beginDrain(stopFollows bool) (*drain, []*gate, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -105,6 +103,8 @@ func (s *Sockets) beginDrain(stopFollows bool) (*drain, []*gate, error) {
 	return s.drain, s.gatesLocked(), nil
 }
 
+// drainSteps performs the three steps of Drain: it asks clients to disconnect, pauses the listeners in gates, and waits
+// for the requests in flight. The caller undoes the drain after an error.
 func (s *Sockets) drainSteps(ctx context.Context, d *drain, gates []*gate) error {
 	s.retired.Store(0)
 	existing := s.connections()
@@ -117,7 +117,8 @@ func (s *Sockets) drainSteps(ctx context.Context, d *drain, gates []*gate) error
 
 	lame := time.Now().Add(max(0, s.c.LameDuck))
 	err := s.await(ctx, lame, func() (bool, int64) {
-		return s.countUnasked(existing) == 0, s.now() + int64(ageScanInterval) // a request that grows old is no event
+		// poll, because the result depends on request ages.
+		return s.countUnasked(existing) == 0, s.now() + int64(ageScanInterval)
 	})
 	if err != nil && !errors.Is(err, errBound) {
 		return err
@@ -129,7 +130,7 @@ func (s *Sockets) drainSteps(ctx context.Context, d *drain, gates []*gate) error
 		return err
 	}
 	bound := time.Now().Add(s.c.DrainBound)
-	ownedDeadline := time.Now().Add(s.c.Quiet) // with what is the host's
+	ownedDeadline := time.Now().Add(s.c.Quiet) // for connections that the application manages
 	overdue, lastScan := false, s.now()
 	settled := func() (bool, int64) {
 		busy, unsettled, owned, next := s.settle(overdue)
@@ -148,7 +149,7 @@ func (s *Sockets) drainSteps(ctx context.Context, d *drain, gates []*gate) error
 	err = s.await(ctx, bound, settled)
 	if overdue = errors.Is(err, errBound); overdue {
 		if busy, _, _, _ := s.settle(overdue); busy == 0 {
-			// Nothing is in flight: what fell idle just now gets its time.
+			// Nothing is in flight, so give the connections that just became idle time to freeze.
 			err = s.await(ctx, time.Now().Add(s.c.Quiet+freezeTimeout), settled)
 		}
 	}
@@ -163,10 +164,10 @@ func (s *Sockets) drainSteps(ctx context.Context, d *drain, gates []*gate) error
 
 var errBound = errors.New("bound")
 
-// await calls done, each time something has changed or the instant it names has
-// come, until it is true, the bound is over (errBound) or ctx ends.
+// await waits until done returns true. It calls done whenever a connection changes, and at the time that done last
+// returned (a value of s.now, or 0 for none). It returns errBound if bound passes first, and another error if ctx ends.
 func (s *Sockets) await(ctx context.Context, bound time.Time, done func() (bool, int64)) error {
-	var rest time.Duration // that is due; a timer for less than a millisecond may take a whole one
+	var rest time.Duration // accumulated sleep time; a timer for less than a millisecond may take a whole one
 	for {
 		begun := time.Now()
 		ok, next := done()
@@ -206,6 +207,7 @@ func poll(ctx context.Context, done func() bool) bool {
 	return true
 }
 
+// sleepContext sleeps for d. It returns an error if ctx ends first.
 func sleepContext(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):
@@ -215,8 +217,8 @@ func sleepContext(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// stopAccepting leaves who connects from now on in the kernel's queue, or to
-// whoever else accepts from it.
+// stopAccepting pauses the listeners in gates and notifies the application. New clients then wait in the kernel's
+// queue, unless another process accepts them.
 func (s *Sockets) stopAccepting(ctx context.Context, d *drain, gates []*gate) error {
 	if err := s.pause(ctx, gates); err != nil {
 		return err
@@ -226,7 +228,8 @@ func (s *Sockets) stopAccepting(ctx context.Context, d *drain, gates []*gate) er
 	return nil
 }
 
-// announcePause tells the application and its clients that accepting has paused.
+// announcePause closes the Draining channel and enables GOAWAY, so that the application and HTTP/2 clients learn that
+// accepting has paused.
 func (s *Sockets) announcePause() {
 	s.long.notifiedAt.Store(s.now())
 	s.meter.SetDraining(true)
@@ -238,6 +241,7 @@ func (s *Sockets) announcePause() {
 	}
 }
 
+// pause stops the listeners in gates from accepting, and waits up to pauseTimeout for that to take effect.
 func (s *Sockets) pause(ctx context.Context, gates []*gate) error {
 	ctx, cancel := context.WithTimeout(ctx, pauseTimeout)
 	defer cancel()
@@ -249,7 +253,7 @@ func (s *Sockets) pause(ctx context.Context, gates []*gate) error {
 	return nil
 }
 
-// undrain undoes whatever of a drain was done.
+// undrain undoes a complete or partial drain: the server reads from its connections and accepts again.
 func (s *Sockets) undrain(gates []*gate) {
 	s.lameDuck.Store(false)
 	s.paused.Store(false)

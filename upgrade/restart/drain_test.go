@@ -79,7 +79,7 @@ func TestDrainNamesWhatIsInFlight(t *testing.T) {
 	half := dial(t, addr)
 	io.WriteString(half, "GET /half")
 	untilCensus(t, s, 0, 2)
-	// The census also counts bytes that the server has not read yet.
+	// countConns also counts bytes that the server has not read yet.
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	poll(ctx, func() bool { return s.busyError().Half == 1 })
@@ -103,8 +103,7 @@ func TestDrainNamesWhatIsInFlight(t *testing.T) {
 	drained(t, s)()
 }
 
-// Of a server that the restart does not know nobody can tell when it is idle, unless its
-// clients are silent. The error says what to do.
+// An unattached server counts as idle only if its clients are silent. The error includes the remedy.
 func TestDrainNamesUnattachedServers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -123,7 +122,7 @@ func TestDrainNamesUnattachedServers(t *testing.T) {
 	})
 }
 
-// untilCensus waits until the server knows of so many connections.
+// untilCensus waits until countConns reports the given numbers.
 func untilCensus(t *testing.T, s *Sockets, idle, cut int) {
 	t.Helper()
 	for end := time.Now().Add(30 * time.Second); time.Now().Before(end); {
@@ -165,7 +164,7 @@ func TestDrainFreezes(t *testing.T) {
 	io.WriteString(fresh, "GET / HTTP/1.1\r\nHost: a\r\n\r\n")
 	queued := dial(t, addr)
 	io.WriteString(queued, "GET / HTTP/1.1\r\nHost: a\r\n\r\n")
-	untilCensus(t, s, 1, 2) // counted as cut: the requests lie in the kernel
+	untilCensus(t, s, 1, 2) // counted as cut: the requests are unread in the kernel
 	if _, err := s.Drain(context.Background()); !errors.Is(err, ErrDraining) {
 		t.Errorf("a second drain: %v, want ErrDraining", err)
 	}
@@ -259,7 +258,7 @@ func TestDrainLeavesHijacked(t *testing.T) {
 	if p := s.restartCost(); p.Counts.Hijacked != 1 || p.Counts.Cut != 0 {
 		t.Errorf("%+v, want 1 hijacked", p.Counts)
 	}
-	io.WriteString(c, "x") // goes on
+	io.WriteString(c, "x") // the connection still works
 	if b, err := r.ReadByte(); b != 'x' || err != nil {
 		t.Errorf("%q, %v", b, err)
 	}
@@ -311,8 +310,7 @@ func TestDrainPipelined(t *testing.T) {
 	}
 }
 
-// Without GOAWAY an HTTP/2 connection under load never falls silent: the drain
-// gives up, and has cost nothing.
+// Without GOAWAY, an HTTP/2 connection under load never falls silent. The drain fails, and no request is lost.
 func TestDrainUndoUnderLoad(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for _, tt := range []struct {

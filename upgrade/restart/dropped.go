@@ -9,14 +9,15 @@ import (
 	"github.com/leaderlast/leaderlast/internal/traffic"
 )
 
-// minClientTimeout is the age below which a server has no reason to close a connection for the silence of its client.
+// minClientTimeout is the shortest plausible timeout for a silent client. A server that closes a new connection sooner
+// has dropped it.
 const minClientTimeout = time.Second
 
-// dropped returns the possible protocols of c if the server has dropped it before its first request; otherwise 0. It is
-// called when c is closed, and before the state of t says so.
+// dropped returns the possible protocols of c if the server closed it before its first request, and 0 otherwise. It
+// must be called when c is closed, before the state of t is updated.
 //
-// A connection is not dropped if its client leaves without sending, is silent until a timeout, or gets an error
-// response from net/http.
+// A connection does not count as dropped if its client disconnects without sending, is silent until a timeout, or gets
+// an error response from net/http.
 func (t *tracker) dropped(c net.Conn) traffic.Protocol {
 	if http.ConnState(t.state.Load()) != http.StateNew && t.proto.Load() != tlsProto {
 		return 0

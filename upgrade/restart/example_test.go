@@ -14,7 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// A server that replaces itself with what lies at its path when it gets SIGHUP.
+// On SIGHUP, this server restarts with the binary that is then at its path.
 func Example() {
 	sockets, err := restart.New(restart.Config{AcceptWhenReady: true})
 	if err != nil {
@@ -47,7 +47,7 @@ func Example() {
 		}
 		undo, err := sockets.Drain(ctx)
 		if err != nil {
-			return err // nothing was lost; it serves on
+			return err // nothing was lost, and the server keeps serving
 		}
 		defer undo()                     // reached only if the exec failed
 		return method.Restart(ctx, path) // after closing stores and workers
@@ -61,8 +61,8 @@ func Example() {
 	// Output:
 }
 
-// A server of gRPC loses no call where it is served through net/http: its *grpc.Server is
-// an http.Handler, and its clients are asked to go on with the next program.
+// A gRPC server loses no call if it is served through net/http: a *grpc.Server is an http.Handler, and its clients are
+// asked to reconnect to the new binary.
 func ExampleSockets_Attach() {
 	sockets, err := restart.New(restart.Config{})
 	if err != nil {
@@ -83,7 +83,7 @@ func ExampleSockets_Attach() {
 	// Output:
 }
 
-// A drain that is undone has cost nobody anything.
+// Undoing a drain loses no request.
 func ExampleSockets_Drain() {
 	sockets, err := restart.New(restart.Config{})
 	if err != nil {
@@ -126,7 +126,7 @@ func ExampleSockets_Drain() {
 	// hello
 }
 
-// A stream ends itself when a restart wants it to.
+// A streaming handler returns when a restart begins.
 func ExampleSockets_Draining() {
 	sockets, err := restart.New(restart.Config{})
 	if err != nil {
@@ -140,7 +140,7 @@ func ExampleSockets_Draining() {
 				fmt.Fprintln(w, e)
 				http.NewResponseController(w).Flush()
 			case <-sockets.Draining():
-				return // the client comes back, to the next program
+				return // the client reconnects to the new binary
 			case <-r.Context().Done():
 				return
 			}
@@ -150,8 +150,7 @@ func ExampleSockets_Draining() {
 	// Output:
 }
 
-// A server with a locked store hands over: the next program opens the store when
-// this one has let it go, and this one opens it again if the next comes to nothing.
+// A server with a locked store closes it before the new process starts, and reopens it if that process fails.
 func ExampleSockets_HandOver() {
 	sockets, err := restart.New(restart.Config{})
 	if err != nil {
@@ -159,23 +158,23 @@ func ExampleSockets_HandOver() {
 	}
 	var closeStore, openStore func(context.Context) error
 	method := sockets.HandOver(restart.HandOverConfig{
-		Until:     restart.UntilReady, // nobody calls Confirm here
+		Until:     restart.UntilReady, // this example never calls Confirm
 		Release:   closeStore,
 		Reacquire: openStore,
 	})
 	restartNow := func(ctx context.Context, path string) {
 		err := method.Restart(ctx, path) // without Drain; returns only if it failed
 		if errors.Is(err, restart.ErrNotReacquired) {
-			log.Fatal(err) // no store, no service: let the supervisor start it over
+			log.Fatal(err) // the store is closed, so let the supervisor restart the server
 		}
-		log.Print(err) // it serves on
+		log.Print(err) // the server keeps serving
 	}
 	_ = restartNow
 	fmt.Println(method.Name, method.Overlaps)
 	// Output: hand-over true
 }
 
-// For a supervisor that starts the server again whenever it ends.
+// Exit suits a supervisor that restarts the server whenever it exits.
 func ExampleExit() {
 	method := restart.Exit(restart.ExitConfig{Code: 3})
 	fmt.Println(method.Name)

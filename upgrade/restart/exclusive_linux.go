@@ -17,7 +17,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/linger"
 )
 
-// socketWarnings names the sockets on which this process listens, and which a successor neither inherits nor can bind.
+// socketWarnings returns a warning if this process listens on sockets that were opened without the library. The new
+// process of a hand-over can neither inherit nor bind them.
 func (s *Sockets) socketWarnings() []error {
 	var names []string
 	for _, fd := range s.unpassedFDs(unix.S_IFSOCK) {
@@ -40,7 +41,7 @@ func (s *Sockets) socketWarnings() []error {
 	}}
 }
 
-// isEphemeralAddr reports whether the kernel seems to have chosen the address of a packet socket, as for a client of QUIC.
+// isEphemeralAddr reports whether the kernel seems to have chosen the address of a packet socket, as for a QUIC client.
 func isEphemeralAddr(addr string) bool {
 	text, _ := os.ReadFile("/proc/sys/net/ipv4/ip_local_port_range")
 	var low, high uint16
@@ -49,8 +50,9 @@ func isEphemeralAddr(addr string) bool {
 	return err == nil && a.Addr().IsUnspecified() && (a.Port() == 0 || low <= a.Port() && a.Port() <= high)
 }
 
-// lockWarnings names the files on which this process holds an exclusive lock that a successor would need. A lock on a
-// part of a file counts only if it lasts, since it may belong to a transaction.
+// lockWarnings returns a warning for each file that this process has locked exclusively, since the new process of a
+// hand-over could not lock it. A lock on part of a file counts only if it persists, since it may belong to a
+// transaction.
 func (s *Sockets) lockWarnings(ctx context.Context) (list []error) {
 	exclusive := regexp.MustCompile(`(?m)^lock:.* WRITE .*$`) // proc_pid_fdinfo(5)
 	lockOf := func(fd int) string {
@@ -76,7 +78,7 @@ func (s *Sockets) lockWarnings(ctx context.Context) (list []error) {
 	return list
 }
 
-// unpassedFDs returns the descriptors of this process whose file has the given type, and is not passed on.
+// unpassedFDs returns the open descriptors of the given file type that a restart does not pass on.
 func (s *Sockets) unpassedFDs(fileType uint32) (fds []int) {
 	passed := s.passedFiles()
 	open, _ := os.ReadDir("/proc/self/fd")
@@ -89,6 +91,7 @@ func (s *Sockets) unpassedFDs(fileType uint32) (fds []int) {
 	return fds
 }
 
+// passedFiles returns the set of sockets and files that a restart passes on.
 func (s *Sockets) passedFiles() map[fileID]bool {
 	passed := map[fileID]bool{}
 	add := func(fd uintptr) {
@@ -108,7 +111,7 @@ func (s *Sockets) passedFiles() map[fileID]bool {
 	return passed
 }
 
-// statOf returns zero values for a descriptor that is closed.
+// statOf returns the identity and mode of the file behind fd, or zero values if fd is closed.
 func statOf(fd int) (id fileID, mode uint32) {
 	var st syscall.Stat_t
 	_ = syscall.Fstat(fd, &st)

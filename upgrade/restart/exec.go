@@ -7,21 +7,19 @@ import (
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 )
 
-// Exec is the Method that replaces the program in place. PID, arguments, working
-// directory, sockets and supervisor stay the same. Once the new program runs, nobody can
-// undo it. Exec works with sockets or without. Call Drain before it: requests that it
-// cuts are counted.
+// Exec returns a [Method] that executes the new binary in the current process. PID, arguments, working directory,
+// sockets and supervisor stay the same. The restart cannot be undone once the new binary runs. Exec works with or
+// without sockets. Call [Sockets.Drain] first: requests that are still in flight are cut, and counted in the [Report].
 //
-// Restart returns only if it has failed. Then everything is as before, and undo of the
-// drain lets the server serve on. The new program gets the arguments and the directory
-// with which this one was started, even if os.Args or the working directory have changed
-// since, and the present environment. If main begins with upgrade.Probe, it also gets the
-// umask of the start, and the variables that were removed since. Interval timers are
-// stopped, such as that of a CPU profile. Children live on. Deferred functions do not run.
+// Restart returns only if it has failed. Nothing has changed then, and the drain's undo function resumes serving. The
+// new binary gets the current environment, and the arguments and directory with which this one was started, even if
+// os.Args or the working directory have changed since. If main begins with upgrade.Probe, it also gets the original
+// umask, and the variables that were removed since the start. Interval timers, such as that of a CPU profile, are
+// stopped. Child processes keep running. Deferred functions do not run.
 //
-// On Linux SIGHUP, SIGUSR1 and SIGUSR2 are ignored until the new program calls
-// signal.Notify: each would kill a program that has no handler yet. SIGTERM and SIGINT
-// end it, as they should. On other systems signals act as on any program that starts.
+// On Linux, SIGHUP, SIGUSR1 and SIGUSR2 are ignored until the new binary calls signal.Notify, because each would kill a
+// process that has no handler yet. SIGTERM and SIGINT stop it as usual. On other systems, signals act as on any
+// starting process.
 func (s *Sockets) Exec() Method {
 	return Method{
 		Name:  "exec",
@@ -30,7 +28,7 @@ func (s *Sockets) Exec() Method {
 			return append(s.warnings(ctx), s.drainWarnings(ctx, s.stops.attached())...)
 		},
 		Restart: s.restartExec,
-		Confirm: s.Confirm, // the program before may have handed over
+		Confirm: s.Confirm, // this process may have been started by a hand-over
 		InPlace: true,
 		Lend:    s.lend,
 		Alone:   isUnsupervised,
@@ -42,7 +40,8 @@ func (s *Sockets) Exec() Method {
 	}
 }
 
-// restartCost is the word to the next program: what the restart costs.
+// restartCost returns the connection counts and drain times of a restart at this moment, to be passed to the new
+// binary.
 func (s *Sockets) restartCost() predecessor {
 	idle, cut, owned := s.countConns()
 	p := predecessor{Counts: Report{
@@ -59,7 +58,8 @@ func (s *Sockets) restartCost() predecessor {
 	return p
 }
 
-// beginRestart lets one restart at a time through.
+// beginRestart marks a restart as in progress until endRestart. It fails with ErrDraining if another one is in
+// progress, or if the old process of a hand-over still stands by. A rollback releases that process first.
 func (s *Sockets) beginRestart(ctx context.Context, method string) error {
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("restart: %s: %w", method, context.Cause(ctx))

@@ -122,7 +122,7 @@ func TestExecFails(t *testing.T) {
 			if h := p.tell("where"); h.Dir != "/" {
 				t.Errorf("the working directory became %s", h.Dir)
 			}
-			p.restart() // and it still can
+			p.restart() // a later restart still works
 			served(t, l, 100)
 			l.end()
 			l.report(t, 5)
@@ -152,7 +152,7 @@ func TestOtherSockets(t *testing.T) {
 	defer udp.Close()
 	for i := range 3 {
 		p.send("restart")
-		io.WriteString(udp, "datagram") // read by whoever is there then
+		io.WriteString(udp, "datagram") // read by whichever binary runs by then
 		h := p.hear()
 		if h.Err != "" {
 			t.Fatal(h.Err)
@@ -165,7 +165,8 @@ func TestOtherSockets(t *testing.T) {
 			udp.SetReadDeadline(time.Now().Add(time.Second))
 			n, err := udp.Read(b)
 			if errors.Is(err, os.ErrDeadlineExceeded) && try < 20 {
-				io.WriteString(udp, "datagram") // the program before had read the last one, and could not answer any more
+				// The previous binary read the last one, but was replaced before it replied.
+				io.WriteString(udp, "datagram")
 				continue
 			}
 			if err != nil || string(b[:n]) != "datagram" {
@@ -189,8 +190,8 @@ func TestOtherSockets(t *testing.T) {
 	}
 }
 
-// A process that was activated finds the sockets again after each exec, by the
-// same numbers, and a program that knows nothing of us would too.
+// A socket-activated process finds its sockets at the same numbers after each exec, as would a binary that does not use
+// this library.
 func TestListenFDs(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

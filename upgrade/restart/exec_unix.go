@@ -22,6 +22,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 )
 
+// checkExec implements Method.Check for Exec.
 func (s *Sockets) checkExec(ctx context.Context, path string) error {
 	if err := s.checkStart(path); err != nil {
 		return fmt.Errorf("restart: exec: %w", err)
@@ -32,7 +33,7 @@ func (s *Sockets) checkExec(ctx context.Context, path string) error {
 	return ctx.Err()
 }
 
-// checkStart tells whether path can be started as this program was.
+// checkStart returns an error if path is not executable, or if the original working directory is no longer usable.
 func (s *Sockets) checkStart(path string) error {
 	if err := checkExecutable(path); err != nil {
 		return err
@@ -56,11 +57,12 @@ func (s *Sockets) checkStart(path string) error {
 	return f
 }
 
-// busyRetries is how often an exec is tried that finds the file open for
-// writing: a child of ours that was forked while the file was written has it
-// until its own exec, a moment later (golang/go#22315).
+// busyRetries limits the retries of an exec that fails with ETXTBSY. A child that was forked while the binary was being
+// written holds it open until its own exec, a moment later (golang/go#22315).
 const busyRetries = 50
 
+// restartExec implements Method.Restart for Exec: it notifies systemd, and executes the binary at path in this process.
+// It returns only on failure.
 func (s *Sockets) restartExec(ctx context.Context, path string) error {
 	if err := s.beginRestart(ctx, "exec"); err != nil {
 		return err
@@ -82,7 +84,7 @@ func (s *Sockets) restartExec(ctx context.Context, path string) error {
 	return fmt.Errorf("restart: exec %s: %w; this process keeps running", path, err)
 }
 
-// retryWhileBusy calls start again while the program is open for writing.
+// retryWhileBusy calls start, and retries while it fails because the binary is open for writing.
 func retryWhileBusy(ctx context.Context, start func() error) error {
 	for try := 0; ; try++ {
 		err := start()
@@ -95,16 +97,16 @@ func retryWhileBusy(ctx context.Context, start func() error) error {
 	}
 }
 
-// reloadingMessage is what the service manager is told when a restart begins.
+// reloadingMessage returns the sd_notify message that announces a restart.
 func reloadingMessage() string {
 	return fmt.Sprintf("%s\nMONOTONIC_USEC=%d", notifyReloading, monotonic()/1000)
 }
 
-// An stopSignals has the signals that ask the server to end while it restarts. One that the host
-// has been notified of, and the next program not, would be lost.
+// stopSignals receives SIGTERM and SIGINT during a restart. A signal that reached the application's handler just before
+// the exec would otherwise be lost, and the new binary would keep running.
 type stopSignals chan os.Signal
 
-// signalGrace is ample for a host to hear of a signal and end its context.
+// signalGrace is the time that the application gets to cancel its context after a signal.
 const signalGrace = 5 * time.Second
 
 func catchStopSignals() stopSignals {
@@ -113,16 +115,16 @@ func catchStopSignals() stopSignals {
 	return e
 }
 
-// err returns an error if ctx has ended by a signal that has come by now. Where nobody heard
-// one, it ends the process, as it would have without this.
+// err checks for a shutdown request just before the exec. It gives the application time to cancel ctx in response to a
+// signal, and returns the cause if it does. Otherwise it raises a caught signal again, which terminates the process.
 func (e stopSignals) err(ctx context.Context) error {
-	// Stop returns when every signal is with those who have asked for it.
+	// signal.Stop returns only after all pending signals have been delivered to their channels.
 	c := make(chan os.Signal, 1)
 	signal.Notify(c, syscall.SIGCONT)
 	signal.Stop(c)
-	// One may have come before this began: whoever heard it is to run, and needs a pause
-	// for that, however long ago it was. Clients wait meanwhile, but the pause cannot come
-	// before the drain: until the host has stopped, a signal must still reach its handler.
+	// A signal may have arrived at any time before catchStopSignals, so always pause to let its receiver run. Clients
+	// wait meanwhile, but the pause cannot precede the drain: until the application has stopped, signals must still
+	// reach its handler.
 	bound := time.Millisecond
 	if len(e) > 0 {
 		bound = signalGrace
@@ -134,7 +136,7 @@ func (e stopSignals) err(ctx context.Context) error {
 	return nil
 }
 
-// release is for a restart that came to nothing.
+// release stops catching signals after a failed restart. It raises a caught signal again, unless ctx has ended.
 func (e stopSignals) release(ctx context.Context) {
 	signal.Stop(e)
 	if ctx.Err() == nil {
@@ -142,7 +144,7 @@ func (e stopSignals) release(ctx context.Context) {
 	}
 }
 
-// reraise sends the process what only e has heard.
+// reraise sends the signal that e has caught, if any, to this process again.
 func (e stopSignals) reraise() {
 	select {
 	case sig := <-e:
@@ -151,13 +153,13 @@ func (e stopSignals) reraise() {
 	}
 }
 
-// execve replaces the program. When it returns everything is as before.
+// execve executes the binary at path in directory dir, and passes it the sockets. It returns only on failure, after
+// restoring signal handlers and descriptor flags.
 func (s *Sockets) execve(ctx context.Context, path, dir string, signals stopSignals) error {
 	p := s.restartCost()
 
-	// No child is forked between here and the exec, so that none inherits what
-	// is passed on: a child that holds a listener keeps clients hanging in its
-	// queue after the server's end.
+	// Block forks until the exec, so that no child inherits the descriptors. A child that held a listener would keep
+	// clients waiting in its queue after the server has exited.
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 
@@ -183,7 +185,7 @@ func (s *Sockets) execve(ctx context.Context, path, dir string, signals stopSign
 	s.mu.Lock()
 	l.Lent = s.lent
 	names, err := s.passFiles(&l, path, func(fd int) (nextFD int, err error) {
-		if slices.Contains(fds, fd) { // each spelling needs a number of its own
+		if slices.Contains(fds, fd) { // each alias of a socket needs its own descriptor
 			if fd, err = unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, firstFD); err != nil {
 				return 0, os.NewSyscallError("dup", err)
 			}

@@ -7,8 +7,7 @@ import (
 	"path/filepath"
 )
 
-// checkExecutable tells whether path can be executed, as far as the file system
-// says.
+// checkExecutable returns an error unless path is the absolute path of a regular file that this user may execute.
 func checkExecutable(path string) error {
 	if !filepath.IsAbs(path) {
 		return fmt.Errorf("%q is not an absolute path: %w", path, fs.ErrInvalid)

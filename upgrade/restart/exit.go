@@ -9,34 +9,31 @@ import (
 	"github.com/leaderlast/leaderlast/internal/supervisor"
 )
 
-// ExitConfig says how the process ends for a supervisor.
+// ExitConfig configures [Exit], which restarts the server by exiting and relying on a supervisor.
 type ExitConfig struct {
 	// Code is the exit status, 0 to 125. The supervisor must start the server again after
 	// it: with Restart=on-failure it must not be 0, for example.
 	Code int
 
-	// Trust: the operator vouches that something starts the server again. Nothing
-	// is looked for then.
+	// Trust skips the detection of a supervisor. Set it if you know that the server is restarted after it exits.
 	Trust bool
 
-	// Sockets of the server, if it has them, live on where a program that is put
-	// back by itself takes the place of this one (Method.Become): nobody sees the
-	// process end then. Restart does not pass them on. They also provide Method.Traffic.
+	// Sockets, if set, stay open during an automatic rollback, which then executes the previous binary in place
+	// ([Method.Become]), so that the supervisor sees no exit. An ordinary Restart does not pass them on. They also
+	// provide the request counts of [Method.Traffic].
 	Sockets *Sockets
 }
 
-// Exit is the Method that ends the process, so that a supervisor starts it again. Restart
-// does not return. Call the host's Stop before it: deferred functions do not run.
+// Exit returns a [Method] that exits the process, so that a supervisor starts it again. Restart does not return. Stop
+// the application first: deferred functions do not run.
 //
-// Check passes only if it sees a supervisor that will start the server again; otherwise
-// it says what it has seen. It asks systemd for Restart= of the unit and what goes with
-// it, and reads the configuration of supervisord. runit, s6, daemontools and OpenRC's
-// supervise-daemon restart a server after any end; they are known by their process.
-// Others (containers, launchd, FreeBSD's daemon) do not show what they do: set Trust.
+// Check passes only if it detects a supervisor that will restart the server; otherwise its error describes what it
+// found. It asks systemd for the unit's Restart= and related settings, and reads the configuration of supervisord.
+// runit, s6, daemontools and OpenRC's supervise-daemon restart a server after any exit, and are recognized by their
+// process. The policy of others (containers, launchd, FreeBSD's daemon) cannot be read: set [ExitConfig.Trust].
 //
-// Sockets stay open only if the supervisor holds them (socket activation). Without that,
-// clients are refused until the new program listens, and connections that wait in the
-// queue are lost. Last always returns the zero Report.
+// Sockets stay open only if the supervisor holds them (socket activation). Otherwise clients are refused until the new
+// binary listens, and connections in the accept queue are lost. Last always returns the zero [Report].
 func Exit(c ExitConfig) Method {
 	m := Method{
 		Name: "exit",
@@ -66,7 +63,7 @@ func Exit(c ExitConfig) Method {
 			if c.Trust {
 				return nil
 			}
-			if checkRestartsOnExit(ctx, c.Code) != nil { // Check has said why
+			if checkRestartsOnExit(ctx, c.Code) != nil { // Check reports the reason
 				return errors.New("restart: exit: the check of this method fails")
 			}
 			return checkPolicy(ctx)
@@ -80,7 +77,8 @@ func Exit(c ExitConfig) Method {
 	return m
 }
 
-// checkRestartsOnExit looks for who would start the process again.
+// checkRestartsOnExit returns an error unless it detects a supervisor that restarts this process after exit status
+// code.
 func checkRestartsOnExit(ctx context.Context, code int) error {
 	e := gatherEvidence()
 	if e.unit != "" && e.invocation {

@@ -10,7 +10,7 @@ import (
 	"syscall"
 )
 
-// Descriptors are not inherited here: every socket is opened afresh.
+// These are stubs for platforms on which descriptors are not inherited, so every socket is opened anew.
 
 func adopt(int) *inheritedFile { return nil }
 

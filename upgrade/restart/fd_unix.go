@@ -12,14 +12,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// isInheritedFD reports whether a descriptor was there when this program began. What it has
-// opened itself, the Go runtime included, is closed on exec.
+// isInheritedFD reports whether fd was already open when this binary started. Descriptors that the binary or the Go
+// runtime opened have close-on-exec set, and inherited ones do not.
 func isInheritedFD(fd int) bool {
 	flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0)
 	return err == nil && flags&unix.FD_CLOEXEC == 0
 }
 
-// adopt takes an inherited descriptor over, nil if there is none of that number.
+// adopt takes ownership of the inherited descriptor fd. It returns nil if fd is closed or a standard stream.
 func adopt(fd int) *inheritedFile {
 	if fd < firstFD {
 		return nil
@@ -27,7 +27,7 @@ func adopt(fd int) *inheritedFile {
 	if _, err := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0); err != nil {
 		return nil
 	}
-	// Before anything is forked: children must not have it.
+	// Children must not inherit the descriptor, so set the flag before anything forks.
 	if setCloseOnExec(fd, true) != nil {
 		return nil
 	}
@@ -36,8 +36,8 @@ func adopt(fd int) *inheritedFile {
 
 func (h *inheritedFile) close() { unix.Close(h.FD) }
 
-// open returns a file of the descriptor, to be closed. A manager's descriptor
-// keeps its number for the next program; what package net gets is a duplicate.
+// open returns the descriptor as a file, which the caller must close. A descriptor from the service manager is
+// duplicated, because it must keep its number for the next binary.
 func (h *inheritedFile) open() (*os.File, error) {
 	fd := h.FD
 	if h.manager {
@@ -49,7 +49,7 @@ func (h *inheritedFile) open() (*os.File, error) {
 	return os.NewFile(uintptr(fd), h.Addr), nil
 }
 
-// dupFile returns a duplicate of f that blocks no more and no less than f.
+// dupFile returns a duplicate of f without changing its blocking mode.
 func dupFile(f *os.File, name string) (*os.File, error) {
 	fd, err := unix.FcntlInt(uintptr(descriptor(f)), unix.F_DUPFD_CLOEXEC, firstFD)
 	if err != nil {
@@ -58,7 +58,7 @@ func dupFile(f *os.File, name string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), name), nil
 }
 
-// spareOf returns a second descriptor of what c has open, or nil if c is closed.
+// spareOf returns a file with a duplicate of c's descriptor, or nil if c is closed.
 func spareOf(c syscall.Conn) (*os.File, error) {
 	fd, err := duplicate(c)
 	if err != nil || fd < 0 {
@@ -67,7 +67,7 @@ func spareOf(c syscall.Conn) (*os.File, error) {
 	return os.NewFile(uintptr(fd), "spare"), nil
 }
 
-// inspect finds out what the descriptor is.
+// inspect asks the kernel for the descriptor's kind, network and bound address, and stores them in h.
 func (h *inheritedFile) inspect() {
 	h.Kind = kindFile
 	sotype, err := unix.GetsockoptInt(h.FD, unix.SOL_SOCKET, unix.SO_TYPE)
@@ -106,8 +106,7 @@ func setCloseOnExec(fd int, on bool) error {
 	return err
 }
 
-// hasUnread reports whether bytes of a connection lie in the kernel that nobody has
-// read.
+// hasUnread reports whether the kernel has received data on c that has not been read yet.
 func hasUnread(c net.Conn) (yes bool) {
 	sc, ok := c.(syscall.Conn)
 	if !ok {
@@ -127,6 +126,7 @@ func hasUnread(c net.Conn) (yes bool) {
 
 func mayExecute(path string) error { return unix.Access(path, unix.X_OK) }
 
+// idOf returns the device and inode number of a file.
 func idOf(info fs.FileInfo) fileID {
 	st := info.Sys().(*syscall.Stat_t)
 	return fileID{uint64(st.Dev), uint64(st.Ino)}

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// Each reason why a server cannot start over comes with what to do about that one.
+// Each reason why an exec cannot work has its own remedy.
 func TestExecSaysWhatToDo(t *testing.T) {
 	self, err := os.Executable()
 	if err != nil {

@@ -9,8 +9,7 @@ import (
 	"time"
 )
 
-// A client that was slow to hear GOAWAY still sends frames, if only its own GOAWAY.
-// They are no request in flight.
+// A client that receives GOAWAY late still sends frames, if only its own GOAWAY. They do not count as a request.
 func TestFramesAfterGoAwayAreNotCut(t *testing.T) {
 	t.Parallel()
 	const ( // RFC 9113, sections 3.4 and 6; the fields of the request are from RFC 7541, appendix A

@@ -6,14 +6,14 @@ import (
 	"reflect"
 )
 
-// Package golang.org/x/net/http2/h2c hijacks each connection, and serves HTTP/2 on it past the
-// handler of Attach. So its requests are neither listed nor counted, and its clients get no GOAWAY. But it goes
-// on reporting to the server's ConnState whether a connection is active or idle. A drain waits
-// for the active ones until DrainBound, and then leaves them to be cut.
+// Package golang.org/x/net/http2/h2c hijacks each connection, and serves HTTP/2 on it, bypassing the handler of Attach.
+// So its requests are neither listed nor counted, and its clients get no GOAWAY. But it keeps reporting to the server's
+// ConnState whether a connection is active or idle. A drain waits for the active ones until DrainBound, and the restart
+// then cuts them.
 
 const h2cPackage = "golang.org/x/net/http2/h2c"
 
-// packageOf returns the import path of the type of h, or of the handler that h says it wraps.
+// packageOf returns the import path of the type of h, or of the handler that its Unwrap method returns.
 func packageOf(h http.Handler) string {
 	if w, ok := h.(interface{ Unwrap() http.Handler }); ok && w.Unwrap() != nil {
 		h = w.Unwrap()
@@ -25,8 +25,8 @@ func packageOf(h http.Handler) string {
 	return t.PkgPath()
 }
 
-// hijackedTrack returns the track of the hijacked connection that c wraps, or nil. The wrapper
-// of h2c does not give it away, but has the same pointer as its local address.
+// hijackedTrack returns the tracker of the hijacked connection that c wraps, or nil. The h2c package's wrapper cannot
+// be unwrapped, but its LocalAddr returns the same pointer as the wrapped connection's.
 func (s *Sockets) hijackedTrack(c net.Conn) *tracker {
 	switch addr := c.LocalAddr().(type) {
 	case *net.TCPAddr, *net.UnixAddr:
@@ -37,7 +37,8 @@ func (s *Sockets) hijackedTrack(c net.Conn) *tracker {
 	return nil
 }
 
-// detectH2C is called before the state of t becomes next.
+// detectH2C marks the connection as served by package h2c if it is hijacked after the HTTP/2 preface, or becomes active
+// or idle after being hijacked. It must be called before the state of t changes to next.
 func (t *tracker) detectH2C(next http.ConnState) {
 	switch was := http.ConnState(t.state.Load()); {
 	case t.raw == nil:

@@ -10,9 +10,8 @@ import (
 	"time"
 )
 
-// likeH2C does with a connection what golang.org/x/net/http2/h2c does, with a byte in place of
-// each frame: "(" opens a stream, and ")" closes it. With reports it tells the
-// server of that through a wrapper of its own, as versions since 2022 do.
+// likeH2C imitates golang.org/x/net/http2/h2c, with a byte in place of each frame: "(" opens a stream, and ")" closes
+// it. If reports is true, it reports each change to ConnState through its own wrapper, as versions since 2022 do.
 func likeH2C(reports bool, seen chan<- byte) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		c, buffered, _ := w.(http.Hijacker).Hijack()
@@ -35,7 +34,7 @@ func TestDrainWaitsForH2C(t *testing.T) {
 	for name, c := range map[string]struct {
 		begins  string
 		reports bool
-		ends    bool // the stream does, during the drain
+		ends    bool // the stream ends during the drain
 	}{
 		"a request that ends":          {preface, true, true},
 		"one that ends, after Upgrade": {upgrade, true, true},
@@ -85,7 +84,7 @@ type wrapper struct{ http.Handler }
 
 func (w wrapper) Unwrap() http.Handler { return w.Handler }
 
-// The handler of h2c is known before any client has come. It is a pointer.
+// The h2c handler, a pointer type, is recognized before any client connects.
 func TestPackageOf(t *testing.T) {
 	for _, h := range []http.Handler{http.NewServeMux(), http.NotFoundHandler(), wrapper{http.NewServeMux()}} {
 		if got := packageOf(h); got != "net/http" {

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Limits of a hand-over where HandOverConfig gives none.
+// Defaults for the time limits in [HandOverConfig].
 const (
 	DefaultReadyTimeout   = time.Minute
 	DefaultConfirmTimeout = time.Hour
@@ -18,65 +18,64 @@ const (
 
 const defaultMaxOld = 5
 
-// Until says how far the successor must be before this process lets go.
+// Until selects how long the old process of a hand-over stands by, ready to take over again if the new process fails.
 type Until int
 
 const (
-	// UntilConfirmed waits for Confirm of the successor.
+	// UntilConfirmed keeps the old process on standby until the new process calls [Sockets.Confirm].
 	UntilConfirmed Until = iota
-	// UntilReady waits for its Ready only.
+	// UntilReady keeps the old process on standby only until the new process calls [Sockets.Ready].
 	UntilReady
 )
 
-// A HandOverConfig says how this process hands over to the next program, its successor.
-// The zero value fits a server of which two can run at the same time.
+// A HandOverConfig configures [Sockets.HandOver], a restart in which a new process, the successor, takes over the
+// sockets while the old process finishes its work. The zero value suits a server of which two instances can run at
+// once.
 type HandOverConfig struct {
-	// Until says when there is no way back any more. New connections go to the successor
-	// from its Ready on. Until it is Confirmed, this process can take them over again.
+	// Until selects when the hand-over becomes final. New connections go to the new process once it calls
+	// [Sockets.Ready]. By default, the old process can still take over again until the new one calls [Sockets.Confirm].
 	Until Until
 
-	// ReadyTimeout is how long the successor may take until Ready. DefaultReadyTimeout if
-	// 0.
+	// ReadyTimeout limits the time from the start of the new process until it calls [Sockets.Ready]. If zero,
+	// [DefaultReadyTimeout] is used.
 	ReadyTimeout time.Duration
 
-	// ConfirmTimeout is how long it may take from there until it is confirmed. It has to
-	// be longer than the limit after which a successor that is not healthy ends itself.
-	// Unlike that limit, it also counts time in which the successor cannot read the record.
-	// DefaultConfirmTimeout if 0.
+	// ConfirmTimeout limits the time between the new process's calls of [Sockets.Ready] and [Sockets.Confirm]. It must
+	// exceed upgrade.Config.ConfirmTimeout, after which an unhealthy new process exits. Unlike that limit, it includes
+	// time in which the new process cannot read the shared upgrade record. If zero, [DefaultConfirmTimeout] is used.
 	ConfirmTimeout time.Duration
 
-	// Linger is how long this process may finish its sessions and jobs after the successor is
-	// confirmed. It may be hours: new clients go to the successor, and further restarts
-	// do not wait. HTTP clients are asked to leave with their next answer. Connections that
-	// are open at the end are closed and counted. Stop functions then have
-	// upgrade.Config.StopTimeout more, and at least a minute. DefaultLinger if 0.
+	// Linger is how long the old process may take to finish its sessions and jobs after the new one is confirmed. It
+	// may be hours: new clients go to the new process, and further restarts do not wait. HTTP clients are asked to
+	// disconnect with their next response. Connections that are still open at the end are closed and counted. Stop
+	// functions then get an additional upgrade.Config.StopTimeout, and at least a minute. If zero, [DefaultLinger] is
+	// used.
 	//
-	// After SIGTERM, in a rollback, and when the engine stops this process, connections have
-	// only Config.DrainBound, and stop functions five seconds more. A SIGTERM under systemd
-	// leaves connections only Config.Quiet, since a restart of the unit waits for this process.
+	// After SIGTERM, in a rollback, and when the upgrade engine stops the old process, connections get only
+	// [Config.DrainBound], and stop functions five seconds more. After a SIGTERM under systemd, connections get only
+	// [Config.Quiet], since a restart of the unit waits for this process.
 	Linger time.Duration
 
 	// MaxOld is how many old processes may finish their work at the same time; 5 if 0. Beyond
 	// that the oldest is stopped. It applies only to restarts by an upgrade.Orchestrator.
 	MaxOld int
 
-	// Release lets go of what two processes cannot have at the same time, such as a
-	// locked store. The server is drained before, and clients wait until the successor is
-	// Ready. If Release fails, it must have let go of nothing. In a rollback it has a
-	// minute; if it fails or hangs there, the engine restarts by exec instead.
-	//
-	// Reacquire is required with it, and takes everything back. It is called within a
-	// minute after the successor has ended.
-	Release   func(ctx context.Context) error
+	// Release, if set, frees resources that two processes cannot hold at once, such as a locked store, before the new
+	// process starts. The server is drained first, and clients wait until the new process is ready. If Release fails,
+	// it must have freed nothing. In a rollback it has a minute; if it fails or hangs there, the upgrade engine
+	// restarts by exec instead.
+	Release func(ctx context.Context) error
+	// Reacquire reopens the resources that Release freed, after the new process has failed and exited. It has a minute.
+	// Release and Reacquire must be set together.
 	Reacquire func(ctx context.Context) error
 
-	// Stop closes stores and ends child processes, just before this process ends. It has
+	// Stop, if set, closes stores and stops child processes just before the old process exits. Its time limit is
 	// upgrade.Config.StopTimeout, and at least a minute.
 	Stop func(ctx context.Context) error
 
-	// Trust: the operator vouches that whoever watches this process, other than
-	// systemd, follows to its successor, by a PID file for instance. It also permits a
-	// hand-over in the command of a terminal, whose successor then survives SIGHUP.
+	// Trust permits a hand-over under a supervisor other than systemd. Set it if the supervisor can track the new
+	// process, for example by a PID file. It also permits a hand-over in a process that is the command of a terminal;
+	// the new process then survives SIGHUP.
 	Trust bool
 }
 
@@ -100,44 +99,40 @@ func (c HandOverConfig) check() error {
 	return nil
 }
 
-// HandOver is the Method that starts the next program, the successor, beside this one.
-// This process ends when the successor serves. Sockets, arguments, directory and
-// environment are passed on as with Exec; the PID is another. The successor is a child of
-// this process, or of the systemd that has started this one. Unix only.
+// HandOver returns a [Method] that starts the new binary in a second process, the successor. This process finishes its
+// work and exits once the successor serves. Sockets, arguments, directory and environment are passed on as with
+// [Sockets.Exec], but the PID changes. The successor is a child of this process, or of the systemd that started it.
+// HandOver works only on Unix.
 //
-// Until the successor calls Ready it accepts nothing, and this process serves on. With
-// Release, clients wait in the queue of the kernel instead. From Ready on new connections
-// go to the successor. When it is confirmed (see Until), this process tells systemd that
-// the successor is the main process, waits for its own clients to leave, calls the stops of
-// AttachStop and then Stop, and exits with status 0. So Restart does not return, and deferred
-// functions do not run. The host must not end the process meanwhile because it has no clients.
+// Until the successor calls [Sockets.Ready], it accepts nothing and this process keeps serving. With
+// [HandOverConfig.Release], clients wait in the kernel's queue instead. After Ready, new connections go to the
+// successor. When it is confirmed (see [Until]), this process notifies systemd of the new main process, waits for its
+// own clients to disconnect, calls the functions of [Sockets.AttachStop] and then [HandOverConfig.Stop], and exits with
+// status 0. So Restart does not return, and deferred functions do not run. Meanwhile the application must not exit
+// merely because it has no clients.
 //
-// If the successor ends, or is not in time, or if ctx ends, the way back is taken:
+// If the successor exits or times out, or if the context ends, the hand-over is aborted:
 //
-//   - the successor is ended (SIGTERM, and SIGKILL a few seconds later);
-//   - this process gets back what it has released, and serves on;
-//   - the error says how the successor ended.
+//   - the successor is stopped (SIGTERM, and SIGKILL a few seconds later);
+//   - this process reacquires what it has released, and keeps serving;
+//   - the error describes how the successor exited.
 //
-// Only the connections that the successor had accepted are lost, unless it drained. If
-// Reacquire fails, the error wraps ErrNotReacquired, and the server stays drained.
-// Clients in the queue then wait for the program that is started next, by Exec for
-// example.
+// Only the connections that the successor had accepted are lost, unless it drained. If Reacquire fails, the error wraps
+// [ErrNotReacquired], and the server stays drained. Clients in the queue then wait for the next binary to be started,
+// by Exec for example.
 //
-// The error is ErrDraining if another restart is under way, or if the previous program
-// can still take over again. If this process is killed, the successor goes on alone, and serves
-// as soon as it is ready.
+// The error wraps [ErrDraining] if another restart is in progress, or if the previous process still stands by. If this
+// process is killed, the successor continues without it, and serves as soon as it is ready.
 //
-// Packet connections and files are open in both processes. What one of them reads from a
-// packet connection the other does not see: stop reading when Draining is closed, and
-// begin after Ready.
+// Packet connections and files are open in both processes, and each datagram reaches only one of them. Start reading
+// after Ready, and stop when [Sockets.Draining] is closed.
 //
-// Whoever watches the process must be able to follow to the next one. So Check refuses if
-// this is process 1 of a container, which would end with it; under systemd without
-// NOTIFY_SOCKET; under others that cannot follow; and if this process is the command of a
-// terminal, which would close with it (see Trust).
+// The supervisor must be able to track the successor. So Check fails if this is process 1 of a container, which would
+// exit with it; under systemd without NOTIFY_SOCKET; under other supervisors; and if this process is the command of a
+// terminal, which would close with it. [HandOverConfig.Trust] overrides the last two.
 //
-// SIGHUP does not stop the successor before its Ready. On Linux, the successor is the first
-// process to be killed if memory runs out, until it is confirmed.
+// SIGHUP does not stop the successor before it calls Ready. On Linux, the successor is the first process to be killed
+// if memory runs out, until it is confirmed.
 func (s *Sockets) HandOver(c HandOverConfig) Method {
 	var confirmTimeout time.Duration
 	if c.Until == UntilConfirmed {

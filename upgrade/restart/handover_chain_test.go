@@ -48,8 +48,7 @@ func TestHandOverOneAtATime(t *testing.T) {
 	}
 }
 
-// Whenever the old program is killed, the successor serves, and what waits in the
-// queue is served too.
+// No matter when the old process is killed, the successor serves, including the clients in the queue.
 func TestHandOverSurvivesKill(t *testing.T) {
 	for _, released := range []bool{false, true} {
 		for _, when := range []string{"before it is ready", "before it is confirmed", "while the last leave"} {
@@ -62,7 +61,7 @@ func TestHandOverSurvivesKill(t *testing.T) {
 				p := run(t, c, nil)
 				p.tell("ready")
 				if when == "while the last leave" {
-					answeredBy(t, dial(t, p.first.Addr)) // stays
+					answeredBy(t, dial(t, p.first.Addr)) // this connection stays open
 				}
 				h := p.handOver()
 				switch when {

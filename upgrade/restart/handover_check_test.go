@@ -61,11 +61,10 @@ func TestHandOverRefuses(t *testing.T) {
 		t.Errorf("Release fails: %v", err)
 	}
 	roundTrip(t, dial(t, addr))
-	s.Confirm() // to nobody
+	s.Confirm() // does nothing without an old process
 }
 
-// The old main process says that there is a new one, and that is all: the new one
-// is not heard before.
+// Only the old main process notifies systemd of the new one, whose own messages would be refused until then.
 func TestHandOverNotify(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "notify")

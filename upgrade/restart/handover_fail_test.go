@@ -18,7 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-// badProgram is one that the kernel cannot execute.
+// badProgram returns the path of a file that the kernel cannot execute.
 func badProgram(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "bad")
@@ -34,7 +34,7 @@ func TestHandOverLeavesNothing(t *testing.T) {
 	}
 	p := run(t, quick(serverConfig{ReadyTimeout: 50 * time.Millisecond}), nil)
 	programs := []string{badProgram(t), script(t, "exit 1"), script(t, "exec sleep 600"), script(t, badVariable+`=leaves exec "$SELF"`)}
-	for _, bad := range programs { // whatever the first of each opens for good
+	for _, bad := range programs { // warm up: the first attempt of each kind may open something permanently
 		p.tell("handover " + bad)
 	}
 	before := p.tell("fds")
@@ -56,7 +56,7 @@ func TestHandOverLeavesNothing(t *testing.T) {
 	}
 }
 
-// A successor that cannot start takes no unix socket away with it.
+// A successor that fails to start does not remove the file of a Unix socket.
 func TestHandOverKeepsFile(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "socket")
@@ -67,14 +67,14 @@ func TestHandOverKeepsFile(t *testing.T) {
 	if !exists(path) {
 		t.Error("the socket of the server is gone")
 	}
-	p.tell("close") // and the server's own end does
+	p.tell("close") // but the server's own Close does
 	if exists(path) {
 		t.Error("the socket outlives the server")
 	}
 }
 
-// When there is no way back any more the queue is the successor's alone: when that
-// has died nobody waits in it for a program that does not accept.
+// Once the hand-over is final, the old process closes its listeners. If the successor dies, clients are refused instead
+// of waiting in the queue.
 func TestHandOverLeavesQueue(t *testing.T) {
 	t.Parallel()
 	p := run(t, quick(serverConfig{Linger: forever}), nil)
@@ -83,7 +83,7 @@ func TestHandOverLeavesQueue(t *testing.T) {
 	p.handOver()
 	p.tell("confirm")
 	p.send("quit")
-	// The first program may not have heard of the confirmation yet.
+	// The old process may not have read the confirmation yet.
 	for end := time.Now().Add(30 * time.Second); time.Now().Before(end); {
 		c, err := net.Dial("tcp", p.first.Addr)
 		if errors.Is(err, syscall.ECONNREFUSED) {
@@ -104,8 +104,7 @@ func TestHandOverLeavesQueue(t *testing.T) {
 	t.Error("clients still wait in the queue")
 }
 
-// A confirmation counts even if this program is so slow that it learns of it together with the
-// successor's end.
+// A confirmation counts even if the old process reads it only after the successor has exited.
 func TestHandOverReadsLate(t *testing.T) {
 	closed, open := make(chan struct{}), make(chan struct{})
 	close(closed)
@@ -128,8 +127,7 @@ func TestHandOverReadsLate(t *testing.T) {
 	}
 }
 
-// With Release, who is idle when the store is let go is sent away at once: what it
-// says while the successor starts would be lost.
+// With Release, idle connections are closed at once, because a request sent while the successor starts would be lost.
 func TestHandOverDismissesIdle(t *testing.T) {
 	t.Parallel()
 	c := quick(serverConfig{Silent: true})
@@ -153,7 +151,7 @@ func TestHandOverDismissesIdle(t *testing.T) {
 	}
 }
 
-// A successor that ignores SIGTERM is ended all the same.
+// A successor that ignores SIGTERM is killed.
 func TestHandOverEndsDeafSuccessor(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
@@ -187,7 +185,7 @@ func TestHandOverUnconfirmed(t *testing.T) {
 	c := quick(serverConfig{ConfirmTimeout: 200 * time.Millisecond})
 	p := run(t, c, nil)
 	h := p.tell("handover")
-	if h.PID != p.first.PID { // the successor, if it came to speak
+	if h.PID != p.first.PID { // a line from the successor, if it got that far
 		h = p.hear()
 	}
 	if h.PID != p.first.PID || !strings.Contains(h.Err, "took longer than 200ms, before it was confirmed") ||
@@ -212,7 +210,7 @@ func TestHandOverCancelled(t *testing.T) {
 		t.Fatal(h.Err)
 	}
 	os.Remove(file)
-	// It may have spoken here before its word that it is ready was read there.
+	// The test may read the successor's output before the old process reads its ready message.
 	why := regexp.MustCompile("before it was (ready|confirmed) the successor .*" + context.Canceled.Error())
 	if h := p.hear(); h.PID != p.first.PID || !why.MatchString(h.Err) {
 		t.Errorf("process %d says %q", h.PID, h.Err)
@@ -222,8 +220,7 @@ func TestHandOverCancelled(t *testing.T) {
 	}
 }
 
-// Without what it released the server serves nobody; the one that is started next
-// does, those who waited included.
+// A server that cannot reacquire its store stays drained. The next binary serves the clients that waited.
 func TestHandOverNotReacquired(t *testing.T) {
 	t.Parallel()
 	c := quick(serverConfig{})

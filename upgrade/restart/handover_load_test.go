@@ -58,8 +58,7 @@ func TestHandOverUnderLoad(t *testing.T) {
 	}
 }
 
-// A successor that is no good costs no client anything, however it ends: only what
-// it had accepted, and did not serve before it died, is lost with it.
+// However a faulty successor fails, the only requests lost are those that it accepted and had not answered.
 func TestHandOverToBadProgram(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	attempts := 2
@@ -110,7 +109,7 @@ func TestHandOverToBadProgram(t *testing.T) {
 					}
 				}
 				p.tell("patience 1m")
-				h := p.handOver() // and a good one is taken
+				h := p.handOver() // a working successor still takes over
 				p.tell("confirm")
 				p.tell("elder")
 				if pid := servedBy(t, p.first.Addr); pid != h.PID {

@@ -20,7 +20,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// quick are limits for tests in which nobody is slow.
+// quick returns c with short limits, for tests without slow clients.
 func quick(c serverConfig) serverConfig {
 	c.LameDuck = 200 * time.Millisecond
 	if c.Linger == 0 {
@@ -29,7 +29,7 @@ func quick(c serverConfig) serverConfig {
 	return c
 }
 
-// handOver lets the server hand over once and returns the successor's first word.
+// handOver lets the server hand over once, and returns the successor's first line.
 func (p *process) handOver() hello {
 	p.t.Helper()
 	h := p.tell("handover")
@@ -39,7 +39,7 @@ func (p *process) handOver() hello {
 	return h
 }
 
-// ended waits for the end of the process that the test has started.
+// ended waits for the process that the test started to exit.
 func (p *process) ended() syscall.WaitStatus {
 	p.t.Helper()
 	st, err := p.cmd.Process.Wait()
@@ -75,7 +75,7 @@ func answeredBy(t *testing.T, c net.Conn) int {
 	return pid
 }
 
-// script writes a program that does what line says; $SELF is this one.
+// script writes a shell script that runs line, in which $SELF is the test binary.
 func script(t *testing.T, line string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "program")
@@ -154,9 +154,8 @@ func TestHandOverKeepsAllButPID(t *testing.T) {
 	}
 }
 
-// Until it is ready the successor accepts nothing; from then on all that is new;
-// who is connected stays with the old program, and can come back to it until the
-// successor is confirmed.
+// The successor accepts nothing until it is ready, and then all new connections. Existing connections stay with the old
+// process, which can take over again until the successor is confirmed.
 func TestHandOverUntilConfirmed(t *testing.T) {
 	t.Parallel()
 	p := run(t, quick(serverConfig{Silent: true}), nil)
@@ -195,8 +194,7 @@ func TestHandOverUntilConfirmed(t *testing.T) {
 	}
 }
 
-// until asks until the process pid answers: the old one may have a few connections
-// of its last instant.
+// until sends requests until process pid answers, since the old process may still accept a few last connections.
 func until(t *testing.T, addr string, pid int) (last int) {
 	t.Helper()
 	for range 1000 {
@@ -207,8 +205,7 @@ func until(t *testing.T, addr string, pid int) (last int) {
 	return last
 }
 
-// What is in flight is answered by who has it; what outlives Linger is cut and
-// counted.
+// The old process answers its requests in flight. Those that outlast Linger are cut and counted.
 func TestHandOverLinger(t *testing.T) {
 	t.Parallel()
 	c := quick(serverConfig{Until: UntilReady})

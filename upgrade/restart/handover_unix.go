@@ -19,13 +19,15 @@ import (
 )
 
 const (
-	// hookTimeout is what Reacquire is given, and the least for stop functions: the restart is decided then,
-	// whatever has become of its context.
+	// hookTimeout is the time limit of Reacquire, and the minimum for stop functions. Both run after the restart's
+	// outcome is decided, so they ignore the end of its context.
 	hookTimeout = time.Minute
-	// sendTimeout is ample for the successor to take the last word.
+	// sendTimeout limits the write of a message to the successor.
 	sendTimeout = time.Second
 )
 
+// checkHandOver implements Method.Check for HandOver. In a rollback it skips the checks that a second process can run,
+// since a rollback can fall back to exec.
 func (s *Sockets) checkHandOver(ctx context.Context, c HandOverConfig, path string) error {
 	err := c.check()
 	if err == nil {
@@ -59,26 +61,28 @@ func (c HandOverConfig) checkOverlap(ctx context.Context) error {
 	return checkNotifySocket()
 }
 
-// A handOver is one under way.
+// A handOver holds the old process's state during a hand-over.
 type handOver struct {
 	s        *Sockets
 	c        HandOverConfig
-	begun    time.Time // the drain, or Ready of the child
-	undo     func()    // of the drain
+	begun    time.Time // when the drain began, or the successor became ready
+	undo     func()    // undoes the drain
 	gates    []*gate
 	child    *successor
 	released bool
 	unshare  func(restore bool) // ends shareFiles
-	drain    *drain             // until accepting has stopped; nil with Release
+	drain    *drain             // set until accepting has stopped; nil with Release
 
 	hooks       linger.Hooks
-	stopEarly   context.Context // done when this process is to stop within a short bound; nil before the successor
+	stopEarly   context.Context // done when this process must stop soon; nil until a successor is started
 	requestStop context.CancelCauseFunc
-	urgent      context.Context // done after a SIGTERM under systemd, which shortens that bound
+	urgent      context.Context // done after a SIGTERM under systemd, which shortens the grace period
 	hurry       context.CancelFunc
-	retirement  *retirement // nil until it has begun
+	retirement  *retirement // nil until retire is called
 }
 
+// restartHandOver implements Method.Restart for HandOver. On success this process finishes its work and exits, so it
+// returns only on failure.
 func (s *Sockets) restartHandOver(ctx context.Context, c HandOverConfig, path string) error {
 	if err := s.beginRestart(ctx, "hand-over"); err != nil {
 		return err
@@ -98,7 +102,7 @@ func (s *Sockets) restartHandOver(ctx context.Context, c HandOverConfig, path st
 	err := h.attempt(ctx, path)
 	if err == nil {
 		h.finishAndExit(ctx)
-		return nil // never
+		return nil // unreachable
 	}
 	if errors.Is(err, cutoff.ErrNeedsExec) {
 		return fmt.Errorf("restart: hand-over to %s: %w: %w", path, ErrNotReacquired, err)
@@ -113,7 +117,8 @@ func (s *Sockets) restartHandOver(ctx context.Context, c HandOverConfig, path st
 	return fmt.Errorf("restart: hand-over to %s: %w", path, err)
 }
 
-// attempt goes as far as there is a way back.
+// attempt performs the reversible part of a hand-over. It drains and calls Release if that is set, starts the
+// successor, stops accepting, and waits for the confirmation if one is required. abort undoes these steps.
 func (h *handOver) attempt(ctx context.Context, path string) (err error) {
 	s, c := h.s, h.c
 	var p predecessor
@@ -155,8 +160,8 @@ func (h *handOver) attempt(ctx context.Context, path string) (err error) {
 	return h.await(ctx, h.child.confirmed, true, c.ConfirmTimeout, "before it was confirmed")
 }
 
-// startSuccessor returns when the successor is ready. It repeats a start that SIGHUP has killed, as log rotation may
-// before the successor has reached main.
+// startSuccessor starts the new process and waits until it is ready. It retries if SIGHUP kills the process, as log
+// rotation may do before the successor has reached main.
 func (h *handOver) startSuccessor(ctx context.Context, path string, p predecessor) (err error) {
 	const maxStarts = 3
 	for start := 1; ; start++ {
@@ -195,8 +200,11 @@ func (h *handOver) release(ctx context.Context) error {
 	return err
 }
 
-// await waits for a word of the successor. The last one counts although it has
-// ended since: others may have acted on it. Then so does any word before it.
+// await waits up to limit for a message from the successor, whose arrival closes msg. It fails if the successor exits
+// or closes the link, or if ctx ends. before names the phase in errors.
+//
+// last is true for the confirmation. A confirmation counts even if the successor has exited since, because others may
+// have acted on it, and the earlier message then counts too.
 func (h *handOver) await(ctx context.Context, msg <-chan struct{}, last bool, limit time.Duration, before string) error {
 	timer := time.NewTimer(limit)
 	defer timer.Stop()
@@ -205,8 +213,8 @@ func (h *handOver) await(ctx context.Context, msg <-chan struct{}, last bool, li
 		stopEarly = nil
 	}
 	select {
-	case <-stopEarly: // it must not serve any more, but stays to start the server again if the successor fails
-		_ = h.stopAccepting(ctx) // if it fails, accepting ends when the stops close the listeners
+	case <-stopEarly: // stop serving, but stay to restart the server if the successor fails
+		_ = h.stopAccepting(ctx) // if this fails, accepting ends when the stop functions close the listeners
 		h.s.keepSockets()
 		h.retire(ctx)
 		return h.await(ctx, msg, last, limit, before)
@@ -214,11 +222,11 @@ func (h *handOver) await(ctx context.Context, msg <-chan struct{}, last bool, li
 		if last || !isClosed(c.exited) {
 			return nil
 		}
-		closedWithin(c.linkClosed, exitTimeout) // the last word may be under way
+		closedWithin(c.linkClosed, exitTimeout) // the confirmation may still be unread
 	case <-c.exited:
-		closedWithin(c.linkClosed, exitTimeout) // what it has said may be under way
+		closedWithin(c.linkClosed, exitTimeout) // its messages may still be unread
 	case <-c.linkClosed:
-		closedWithin(c.exited, exitTimeout) // it is about to end, or has closed what it was to report by
+		closedWithin(c.exited, exitTimeout) // it is about to exit, or has only closed the link
 	case <-timer.C:
 		setting := "ReadyTimeout"
 		if last {
@@ -239,7 +247,8 @@ func (h *handOver) await(ctx context.Context, msg <-chan struct{}, last bool, li
 	return fmt.Errorf("the successor (process %d) closed its link to this process %s, and was stopped", c.process.Pid, before)
 }
 
-// abort returns to where the hand-over began, and err with what could not be undone.
+// abort undoes a hand-over that failed with err: it stops the successor, reacquires resources and resumes serving. It
+// returns err, extended by anything that could not be undone.
 func (h *handOver) abort(ctx context.Context, err error) error {
 	if h.child != nil {
 		if e := h.child.terminate(); e != nil {
@@ -248,7 +257,7 @@ func (h *handOver) abort(ctx context.Context, err error) error {
 	}
 	if h.retirement != nil {
 		h.awaitRetirement()
-		h.s.long.begin(false) // so that the next program does not report the closed connections again
+		h.s.long.begin(false) // so that the next binary does not report the closed connections again
 		h.unshare(true)
 		why := context.Cause(h.stopEarly)
 		return fmt.Errorf("%w; %w: this process has stopped, because %w", err, ErrNotReacquired, why)
@@ -265,31 +274,31 @@ func (h *handOver) abort(ctx context.Context, err error) error {
 	return fmt.Errorf("%w; this process keeps serving", err)
 }
 
-// finishAndExit ends this process once it has finished its work. The successor is on its own from here on.
+// finishAndExit completes a successful hand-over. It makes the successor systemd's main process, closes the listeners,
+// waits for the remaining work, and exits.
 func (h *handOver) finishAndExit(ctx context.Context) {
 	if cutoff.InRollback(ctx) {
 		h.requestStop(errors.New("its version was rolled back"))
 	}
 	h.unshare(false)
 	restoreOOMScore(h.child.process.Pid, h.child.oomScore)
-	// One message: after it the next one would be of a process that is not the
-	// main one any more.
+	// Send everything in one message. systemd would refuse a second one, since this is then no longer the main process.
 	msg := fmt.Sprintf("MAINPID=%d\n%s", h.child.process.Pid, notifyReady)
 	if startup.Getenv(watchdogUsec) != "" {
-		msg += "\n" + notifyWatchdog // the successor has a whole interval from here
+		msg += "\n" + notifyWatchdog // give the successor a full watchdog interval
 	}
 	signals := catchStopSignals()
 	notified, _ := sdNotify(msg)
 	go func() {
 		<-signals
 		h.requestStop(errors.New("it was asked to stop"))
-		if notified { // the server may have crashed, and systemd starts it again only once nothing is left of it
+		if notified { // the server may have crashed, and systemd restarts it only after all its processes exit
 			h.hurry()
 		}
 	}()
-	startup.Unsetenv(notifySocket) // whatever this process says from now on is refused, and logged
+	startup.Unsetenv(notifySocket) // systemd would refuse and log any further message from this process
 	for _, g := range h.gates {
-		g.acceptor.Close() // or clients would wait in vain if the successor ended now
+		g.acceptor.Close() // otherwise clients would hang in the queue if the successor exited now
 	}
 	r := h.retire(ctx)
 	if h.hooks.LetGo != nil {
@@ -303,7 +312,7 @@ func (h *handOver) finishAndExit(ctx context.Context) {
 	os.Exit(0)
 }
 
-// send fails only if the successor has ended, or has replaced its program.
+// send writes msg to the successor. It ignores errors, which occur only if the successor has exited or called exec.
 func (c *successor) send(msg []byte) {
 	c.link.SetWriteDeadline(time.Now().Add(sendTimeout))
 	c.link.Write(msg)

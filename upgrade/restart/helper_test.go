@@ -23,12 +23,12 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 )
 
-// The test binary is its own server: started with roleVariable it is a program
-// that is told by its standard input what to do and answers a line of JSON each.
+// The test binary doubles as the server under test. Started with roleVariable, it reads commands from standard input,
+// and answers each with a line of JSON.
 
 const roleVariable = "RESTART_TEST_SERVER"
 
-// badVariable makes a program one that is no good.
+// badVariable selects a way for the server to fail.
 const badVariable = "RESTART_TEST_BAD"
 
 var rounds = flag.Int("restart.rounds", 3, "restarts per load test")
@@ -56,22 +56,22 @@ type serverConfig struct {
 	LameDuck, DrainBound, Quiet time.Duration
 	Cut, KeepChildren           bool
 	Network                     string // tcp
-	Addr                        string // any port of an address of its own
+	Addr                        string // by default, any port on a loopback address of its own
 	Raw                         bool   // no http.Server: echo each connection
-	OwnStop                     bool   // with Raw: AttachStop has one that closes the listener, and says so
+	OwnStop                     bool   // with Raw: attach a stop function that closes the listener and reports that
 	TLS                         bool
 	H2C                         bool
 	UDP                         string
 	File                        string        // passed on by this name
 	Init                        time.Duration // start-up time
-	Late                        bool          // SIGHUP is asked for only when told "notify"
-	NoGOAWAY                    bool          // as if net/http made no GOAWAY of the header
+	Late                        bool          // handle SIGHUP only after the command "notify"
+	NoGOAWAY                    bool          // act as if net/http did not turn Connection: close into GOAWAY
 	NoSocket                    bool          // serve without any socket of ours
-	Silent                      bool          // nobody says ready, unless told
-	WhenReady                   bool          // clients are accepted then only
-	Peers                       string        // another address, to echo what members say
+	Silent                      bool          // call Ready only on command
+	WhenReady                   bool          // sets AcceptWhenReady
+	Peers                       string        // the address of an echo server on ListenPeers
 
-	// of a hand-over
+	// Settings for a hand-over.
 	Until                        Until
 	ReadyTimeout, ConfirmTimeout time.Duration
 	Linger                       time.Duration
@@ -84,7 +84,7 @@ type hello struct {
 	Args       []string
 	Dir        string
 	Env        []string
-	Left       []string // of our variables, after New
+	Left       []string // the library's variables that are still set after New
 	Addr       string
 	PeersAddr  string
 	UDPAddr    string
@@ -92,7 +92,7 @@ type hello struct {
 	Activated  []Activation
 	Last       Report
 	Err        string
-	Open       string // what countConns says
+	Open       string // the result of countConns
 	FDs        int
 	Goroutines int
 	Kids       []string
@@ -117,7 +117,7 @@ func serve(config string) {
 		os.Exit(1)
 	}
 	s.mu.Lock()
-	parent := s.parent // before Ready, after which it may let go
+	parent := s.parent // read it before Ready, after which it may become nil
 	s.mu.Unlock()
 	h := hello{PID: os.Getpid(), Args: os.Args, Env: env, Last: s.Last(), Activated: s.Activated()}
 	for _, v := range []string{Variable, listenPID, listenFDs, listenNames} {
@@ -198,11 +198,11 @@ func serve(config string) {
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
 	}
 	switch os.Getenv(badVariable) {
-	case "dies": // with whom it serves
+	case "dies": // while it has clients
 		s.Ready()
 		time.Sleep(20 * time.Millisecond)
 		os.Exit(3)
-	case "leaves": // when nobody is served
+	case "leaves": // when no request is in flight
 		s.Ready()
 		time.Sleep(20 * time.Millisecond)
 		if _, err := s.Drain(context.Background()); err != nil {
@@ -224,8 +224,8 @@ func serve(config string) {
 	obey(s, parent, c, st, answer)
 }
 
-// obey reads commands. Each is answered before the next may be sent: what a
-// reader has buffered dies with its program.
+// obey executes commands from standard input. The test must await each answer before it sends the next command, because
+// buffered input is lost in a restart.
 func obey(s *Sockets, parent *parentProcess, c serverConfig, st *store, answer func(any)) {
 	var undo func()
 	self, _ := os.Executable()
@@ -240,7 +240,7 @@ func obey(s *Sockets, parent *parentProcess, c serverConfig, st *store, answer f
 		}
 		var err error
 		switch verb {
-		case "restart": // with this program, or what arg names
+		case "restart": // with this binary, or the one that arg names
 			if arg == "" {
 				arg = self
 			}
@@ -254,7 +254,7 @@ func obey(s *Sockets, parent *parentProcess, c serverConfig, st *store, answer f
 				arg = self
 			}
 			ctx, cancel := context.WithCancel(context.Background())
-			if name, ok := strings.CutPrefix(arg, "until "); ok { // that file is gone
+			if name, ok := strings.CutPrefix(arg, "until "); ok { // until that file is removed
 				name, arg, _ = strings.Cut(name, " ")
 				arg = cmp.Or(arg, self)
 				go func() {
@@ -268,17 +268,17 @@ func obey(s *Sockets, parent *parentProcess, c serverConfig, st *store, answer f
 			cancel()
 		case "close": // the listener
 			s.held[0].gate.Close()
-		case "patience": // with successors, from now on
+		case "patience": // set the time limit for later successors
 			c.ReadyTimeout, err = time.ParseDuration(arg)
-		case "lose": // the store for good, as soon as it is let go
+		case "lose": // make it impossible to reacquire the store
 			st.lost.Store(true)
 		case "confirm":
 			s.Confirm()
-		case "letgo": // wait until it cannot take over again
+		case "letgo": // wait until the old process can no longer take over
 			for s.checkNoStandby() != nil {
 				time.Sleep(time.Millisecond)
 			}
-		case "elder": // wait until it has gone
+		case "elder": // wait until the old process has exited
 			for parent != nil && parent.link.SetWriteDeadline(time.Time{}) == nil { // until the link is closed
 				time.Sleep(time.Millisecond)
 			}
@@ -298,9 +298,9 @@ func obey(s *Sockets, parent *parentProcess, c serverConfig, st *store, answer f
 			continue
 		case "exec": // without a drain
 			err = s.Exec().Restart(context.Background(), self)
-		case "exec or end": // as a host does that ends when it is asked to
+		case "exec or end": // like an application that shuts down on a signal
 			ctx, cancel := signal.NotifyContext(context.Background(), syscall.SIGTERM)
-			_ = s.Exec().Restart(ctx, self) // it is here only if that was asked
+			_ = s.Exec().Restart(ctx, self) // returns only after such a signal
 			<-ctx.Done()
 			cancel()
 			os.Exit(0)
@@ -331,7 +331,7 @@ func obey(s *Sockets, parent *parentProcess, c serverConfig, st *store, answer f
 			signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
 		case "child":
 			err = exec.Command("sleep", arg).Start()
-		case "fork": // children, until told otherwise, that say whether they hold a socket
+		case "fork": // keep forking children that report whether they hold a socket
 			go forkForever()
 		case "exit":
 			err = Exit(ExitConfig{Code: 7, Trust: true}).Restart(context.Background(), self)
@@ -354,5 +354,5 @@ func obey(s *Sockets, parent *parentProcess, c serverConfig, st *store, answer f
 		fmt.Fprintln(os.Stderr, "read commands:", err)
 		os.Exit(1)
 	}
-	os.Exit(0) // the test has gone
+	os.Exit(0) // the test has exited
 }

@@ -20,8 +20,7 @@ const unitVariable = "RESTART_TEST_UNIT"
 
 const unitAddr = "127.0.0.1:8099"
 
-// serveUnit is a server as users write it, that a unit runs: it feeds the watchdog, and
-// ends by itself when it is asked to.
+// serveUnit runs a typical server under systemd: it sends watchdog keep-alives, and shuts down gracefully on request.
 func serveUnit() error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()

@@ -13,9 +13,9 @@ import (
 	"github.com/leaderlast/leaderlast/internal/startup"
 )
 
-// Variable is the environment variable by which a program tells the next one what it
-// passes on. It holds for one process only: the same one after an exec, or the child of a
-// hand-over. New removes it.
+// Variable is the name of the environment variable that describes the inherited sockets to the new binary. Its value is
+// valid for one process only: the same process after an exec, or the new process of a hand-over. [New] removes it from
+// the environment.
 const Variable = "LEADERLAST_SOCKETS"
 
 // Variables of the service manager's protocol, sd_listen_fds(3).
@@ -38,28 +38,30 @@ const (
 
 // An inheritedState is the value of Variable.
 type inheritedState struct {
-	Format  int           `json:"format"`
-	PID     int           `json:"pid"`
-	Started string        `json:"started"`           // of the process, as the kernel counts: exec keeps it, no other process has it
-	Link    *link         `json:"link,omitempty"`    // to the program before, where that lives on; PID is the parent then
-	Elder   int           `json:"elder,omitempty"`   // the program before, where that is not the parent
-	Manager []string      `json:"manager,omitempty"` // names of its sockets, from firstFD on, where the next PID is not known yet
+	Format int `json:"format"`
+	PID    int `json:"pid"`
+	// The process's start time, which exec keeps; it guards against PID reuse.
+	Started string `json:"started"`
+	// The link to the old process of a hand-over; PID is then the parent's.
+	Link  *link `json:"link,omitempty"`
+	Elder int   `json:"elder,omitempty"` // the PID of the old process, if that is not the parent
+	// In a hand-over, the names of the activated sockets, from firstFD on.
+	Manager []string      `json:"manager,omitempty"`
 	Sockets []handoffFile `json:"sockets,omitempty"`
 	Lent    []lentSocket  `json:"lent,omitempty"`
 	predecessor
 }
 
-// A lentSocket is one that the watcher has a copy of, even if the application has closed its
-// own before the exec.
+// A lentSocket describes a socket of which the watchdog has a copy. It stays bound even if the application closed its
+// own descriptor before the exec.
 type lentSocket struct {
-	Asked   string `json:"asked"` // the network of its key
+	Asked   string `json:"asked"` // the network that the application requested
 	Network string `json:"network"`
 	Addr    string `json:"addr"`
 }
 
-// A link is the end of a socket pair by which a child tells its parent, the
-// program before, how far it is. The nonce waits in it to be read: whoever has
-// read it is the child that is meant.
+// A link identifies the successor's end of the socket pair over which it reports its progress to the old process. The
+// old process writes the nonce into the socket, and the intended successor claims the link by reading it.
 type link struct {
 	FD    int    `json:"fd"`
 	Nonce string `json:"nonce"`
@@ -71,29 +73,30 @@ const stateFormat = 1
 type handoffFile struct {
 	FD int `json:"fd"`
 	key
-	Aliases []key   `json:"socket_aliases,omitempty"` // how programs before the last one have spelled it
-	File    fileID  `json:"file,omitzero"`            // of a unix socket
+	Aliases []key   `json:"socket_aliases,omitempty"` // the keys by which earlier binaries requested it
+	File    fileID  `json:"file,omitzero"`            // the file of a Unix socket
 	Drops   *uint32 `json:"drops,omitempty"`          // the kernel's count of dropped datagrams before the restart
 }
 
-// A predecessor is the word of the program that ran before in this process.
+// A predecessor holds the information that the previous binary passes to the new one, apart from descriptors.
 type predecessor struct {
-	Ignored []int   `json:"ignored,omitempty"` // signals that are ignored for the restart's sake
+	Ignored []int   `json:"ignored,omitempty"` // signals that are ignored only because of the restart
 	Counts  Report  `json:"report"`
 	Paused  instant `json:"paused,omitzero"`
 
-	Children []int  `json:"children,omitempty"`  // PIDs that nobody waits for after the exec
-	OOMScore string `json:"oom_score,omitempty"` // that the successor of a hand-over has after its trial
+	Children []int  `json:"children,omitempty"`  // child PIDs that the new binary must reap after the exec
+	OOMScore string `json:"oom_score,omitempty"` // the oom_score_adj to restore after the trial of a hand-over
 
 	known bool
 }
 
-// endPause stops the clock of the pause.
+// endPause fixes Report.Paused at its current value.
 func (p *predecessor) endPause() {
 	p.Counts = p.report()
 	p.Paused = instant{}
 }
 
+// report returns the Report of the last restart. Until endPause is called, its Paused field is measured up to now.
 func (p *predecessor) report() Report {
 	r := p.Counts
 	if p.known && p.Paused != (instant{}) {
@@ -102,20 +105,20 @@ func (p *predecessor) report() Report {
 	return r
 }
 
-// An inheritedFile is an inherited descriptor. It is not an *os.File, which would be
-// closed as garbage, and its number matters to the service manager's protocol.
+// An inheritedFile is an inherited descriptor. It is not an *os.File, which the garbage collector would close, and its
+// number matters to the service manager's protocol.
 type inheritedFile struct {
 	handoffFile
-	network, addr string // that it is bound to; "" if package net does not know them
+	network, addr string // the bound address; empty if package net does not support the socket type
 
-	// of the service manager's only
+	// These fields are set only for sockets from the service manager.
 	manager bool
 	taken   bool
 	name    string
 }
 
-// inherit reads and removes the variables. What holds for another process, or is
-// not as it is said to be, is not touched.
+// inherit takes over the descriptors that the previous binary and the service manager have passed, and removes their
+// environment variables. It ignores descriptors that are meant for another process or do not match their description.
 func (s *Sockets) inherit() {
 	value := startup.Getenv(Variable)
 	startup.Unsetenv(Variable)
@@ -124,7 +127,7 @@ func (s *Sockets) inherit() {
 		s.last = l.predecessor
 		s.last.known = true
 		for _, b := range l.Sockets {
-			inherited := isInheritedFD(b.FD) // else it was closed at the last moment, and the number may be another file's
+			inherited := isInheritedFD(b.FD) // if not, it was closed just before the exec, and its number may be reused
 			if h := adopt(b.FD); h != nil {
 				if h.inspect(); inherited || h.network != "" {
 					h.handoffFile = b
@@ -170,8 +173,8 @@ func (s *Sockets) inherit() {
 	}
 }
 
-// checkWatchdog says so if the watchdog of the service manager is meant for another
-// process: whoever asks whether to feed it is told no.
+// checkWatchdog logs a warning if WATCHDOG_PID names another process, because the application then sends no keep-alives
+// to systemd.
 func (s *Sockets) checkWatchdog() {
 	pid := startup.Getenv(watchdogPID)
 	if startup.Getenv(watchdogUsec) != "" && pid != "" && pid != strconv.Itoa(os.Getpid()) {
@@ -180,7 +183,8 @@ func (s *Sockets) checkWatchdog() {
 	}
 }
 
-// isRecipient reports whether this process is the one that is meant.
+// isRecipient reports whether l was meant for this process. After a hand-over it also claims the link to the old
+// process, and sets s.parent.
 func (s *Sockets) isRecipient(l *inheritedState) bool {
 	if l.Link == nil {
 		return l.PID == os.Getpid() && l.Started == processStart()
@@ -195,8 +199,7 @@ func (s *Sockets) isRecipient(l *inheritedState) bool {
 	return true
 }
 
-// takeOverVariables has the variables by which the service manager names the program
-// before name this process: it is the one that is watched from now on.
+// takeOverVariables sets systemd's PID variables to this process, which replaces the old one as the main process.
 func takeOverVariables() {
 	pid := strconv.Itoa(os.Getpid())
 	if startup.Getenv(watchdogUsec) != "" {
@@ -217,7 +220,7 @@ func (s *Sockets) activate(n int, names []string) {
 		if h == nil {
 			break
 		}
-		h.manager, h.name = true, "unknown" // as sd_listen_fds_with_names has it
+		h.manager, h.name = true, "unknown" // the default name in sd_listen_fds_with_names
 		if i < len(names) && names[i] != "" {
 			h.name = names[i]
 		}
@@ -226,7 +229,7 @@ func (s *Sockets) activate(n int, names []string) {
 	}
 }
 
-// instant is an instant that another program of the same machine can measure from.
+// An instant is a point in time that remains meaningful in another process on the same machine.
 type instant struct {
 	Mono int64 `json:"mono,omitempty"` // monotonic, 0 if the system has no such clock
 	Wall int64 `json:"wall,omitempty"` // Unix nanoseconds

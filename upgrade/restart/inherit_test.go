@@ -20,7 +20,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// sockets of this process; the environment is set for New alone.
+// newWith calls New with the variables in env set only for that call.
 func newWith(t *testing.T, env map[string]string) *Sockets {
 	t.Helper()
 	for k, v := range env {
@@ -38,8 +38,8 @@ func newWith(t *testing.T, env map[string]string) *Sockets {
 	return s
 }
 
-// What was left to another process, or by none of ours, is not touched: the
-// descriptors it names are somebody else's here.
+// Inherited state that is invalid or meant for another process is ignored, since its descriptor numbers belong to other
+// files here.
 func TestForeignLegacy(t *testing.T) {
 	f, err := os.CreateTemp(t.TempDir(), "")
 	if err != nil {
@@ -82,7 +82,7 @@ func TestForeignLegacy(t *testing.T) {
 	}
 }
 
-// inheriting returns Sockets that were left a duplicate of c under k.
+// inheriting returns Sockets that have inherited a duplicate of c under k.
 func inheriting(t *testing.T, c interface{ File() (*os.File, error) }, k key) *Sockets {
 	t.Helper()
 	f, err := c.File()
@@ -130,7 +130,7 @@ func TestListenTakesEachOnce(t *testing.T) {
 	}
 }
 
-// So is a socket of the service manager's.
+// A socket from the service manager is handed out only once.
 func TestListenTakesActivatedOnce(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -176,7 +176,7 @@ func TestReadyClosesUnclaimed(t *testing.T) {
 	}
 	s.inherited = []*inheritedFile{adopt(fd)}
 	f.Close()
-	dial(t, l.Addr().String()) // the queue lives
+	dial(t, l.Addr().String()) // the socket is still open
 	if err := s.Ready(); err != nil {
 		t.Fatal(err)
 	}
@@ -240,8 +240,7 @@ func TestFileFails(t *testing.T) {
 	}
 }
 
-// The service manager is told READY, RELOADING before the exec, and READY again;
-// after a failed exec READY too.
+// The service manager receives READY, then RELOADING before the exec, and READY again, even if the exec fails.
 func TestNotify(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "notify")

@@ -1,10 +1,10 @@
 package restart
 
-// keepSockets is Method.KeepSockets. The application has the plain packet connection, so its
-// Close cannot be intercepted: each socket gets a second descriptor, which is the one that is
-// passed on. Files get none, since closing one may be meant to release a lock.
+// keepSockets implements Method.KeepSockets. It duplicates each socket's descriptor, so that the socket can be passed
+// on even if the application closes it. Intercepting Close would not work, since the application has the plain packet
+// connection. Files are not duplicated, since closing one may be meant to release a lock.
 //
-// Idle connections are closed first. Their next requests would be lost, and now wait in the queue like new ones.
+// Frozen connections are closed first. Their clients then reconnect and wait in the queue, instead of losing a request.
 func (s *Sockets) keepSockets() {
 	s.closeFrozen()
 	s.mu.Lock()

@@ -8,13 +8,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxLent is how many sockets are lent, listeners first. A message carries 253 descriptors at
-// most on Linux (unix(7)), and the link to the watcher has numbers for 128.
+// maxLent limits the sockets that the watchdog gets, listeners first. A message carries at most 253 descriptors on
+// Linux (unix(7)), and the watchdog has descriptor numbers for 128.
 const maxLent = 128
 
-// lend is Method.Lend. A socket of the service manager goes by what the application has
-// asked for: LISTEN_FDS would want it to have a certain number. Files that are no listeners
-// stay with the server: a lock that two hold would keep the next from starting.
+// lend implements Method.Lend: it calls give with duplicates of the sockets for the watchdog process pid.
+//
+// A socket from the service manager is listed under the key that the application requested, since LISTEN_FDS would
+// require a fixed descriptor number. Other files than sockets are not lent: a lock that the watchdog held would keep
+// the next binary from starting.
 func (s *Sockets) lend(pid, first int, give func(variable string, descriptors []int) error) error {
 	l := inheritedState{Format: stateFormat, PID: pid, Started: startOf(pid)}
 	var fds []int

@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// claimLink returns the link to the program before if this process is the child
-// that it started: nil, and nothing is touched, otherwise. A child of that child
-// may have inherited all of it; its parent is another, and lives.
+// claimLink returns the connection to the old process of a hand-over if this process is its successor. Otherwise it
+// returns nil and leaves the descriptor untouched. A child of the successor may have inherited both descriptor and
+// variable; it is recognized by having another parent while the old process still runs.
 func claimLink(l *link, parent int) *parentProcess {
 	b := make([]byte, len(l.Nonce))
 	if l.FD < firstFD || len(b) == 0 {
@@ -39,8 +39,8 @@ func peerClosed(fd int) bool {
 	return err == nil && n == 1 && p[0].Revents&unix.POLLHUP != 0
 }
 
-// openLink returns both ends of a link in which the nonce waits for the child. Only
-// ours has deadlines.
+// openLink creates the socket pair between the old and the new process of a hand-over, and writes nonce into it for the
+// new process to read. Only ours supports deadlines.
 func openLink(nonce string) (ours *os.File, theirs int, err error) {
 	syscall.ForkLock.RLock()
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM, 0)
@@ -63,7 +63,7 @@ func openLink(nonce string) (ours *os.File, theirs int, err error) {
 	return os.NewFile(uintptr(fds[0]), "link to the successor"), fds[1], nil
 }
 
-// duplicate returns another descriptor of what c has open, -1 if it is closed.
+// duplicate returns a duplicate of c's descriptor, or -1 if c is closed.
 func duplicate(c syscall.Conn) (fd int, err error) {
 	rc, err := c.SyscallConn()
 	if err != nil {

@@ -11,20 +11,20 @@ import (
 	"syscall"
 )
 
-// FromManager is a network for Listen, ListenPacket and File. The address is then the
-// name that the service manager has given the socket (FileDescriptorName= of systemd). If
-// several have the same name, each call takes the next one.
+// FromManager is a network name for [Sockets.Listen] and [Sockets.ListenPacket] that selects a socket from the service
+// manager (socket activation). The address is then the socket's name, FileDescriptorName= in systemd, which
+// [Sockets.File] also accepts. If several sockets have the same name, each call takes the next one.
 const FromManager = "fd"
 
-// Kinds of what is passed on.
+// The kinds of descriptors that a restart passes on.
 const (
 	kindListener = "listener"
 	kindPacket   = "packet"
 	kindFile     = "file"
 )
 
-// key is what the host asks by. Several sockets may have the same (port 0, say);
-// they are given out in the order in which they were opened.
+// A key identifies a socket or file by the arguments with which the application requested it. Several sockets may have
+// the same key (with port 0, for example); they are handed out in the order in which they were opened.
 type key struct {
 	Kind    string `json:"kind"`
 	Network string `json:"network,omitempty"`
@@ -38,7 +38,7 @@ func (k key) String() string {
 	return k.Network + " " + k.Addr
 }
 
-// heldFile is a socket or file that the host has.
+// A heldFile is a socket or file that was handed to the application.
 type heldFile struct {
 	key
 	conn syscall.Conn
@@ -48,38 +48,37 @@ type heldFile struct {
 	drops *uint32 // the kernel's count of dropped datagrams when the application began to stop; nil before
 
 	from      *inheritedFile // nil if it was opened anew
-	displaced bool           // it was, after an inherited socket had made way for it
+	displaced bool           // an inherited socket had to be closed to bind this one
 }
 
-// managed reports whether it is passed on by its original number, as the service manager's.
+// managed reports whether h came from the service manager, and so is passed on with its original descriptor number.
 func (h *heldFile) managed() bool { return h.from != nil && h.from.manager }
 
-// Listen returns the listener for this network and address. If the previous program or
-// the service manager has passed one on, it is that one; otherwise it is new. A restart
-// never closes it, and keeps the file of a unix socket. If you close it, it is not passed
-// on any more, unless you do that in the Stop of a restart: see Method.KeepSockets.
+// Listen is like [net.Listen], but the listener stays open across restarts. It returns the matching socket from the
+// previous binary or the service manager if there is one, and otherwise opens a new one. A restart also keeps the file
+// of a Unix socket. If you close the listener, it is no longer passed on, unless you do so while stopping for a
+// restart: see [Method.KeepSockets].
 //
-// An inherited socket is found by what it is bound to, however that is spelled:
-// "localhost:http" finds "127.0.0.1:80", but ":80" does not, nor the other way round. One
-// that nobody has asked for is closed if it keeps the new one from binding, and the clients
-// in its queue are lost. So are those of a unix socket whose file was removed, which is
-// bound anew. You need not remove that file first: Listen does, if nobody listens on it.
+// An inherited socket is matched by its bound address, however that is spelled: "localhost:http" matches
+// "127.0.0.1:80", but ":80" does not, nor the other way round. An unclaimed inherited socket is closed if it keeps the
+// new one from binding, and the clients in its queue are lost. So are those of a Unix socket whose file was removed,
+// which is bound anew. You need not remove a stale socket file: Listen does so if no process listens on it.
 //
-// A socket of the service manager is found by the address that it is bound to, or by its
-// name with the network FromManager. If there is no socket of that name, the error wraps
-// fs.ErrNotExist.
+// A socket from the service manager is matched by its bound address, or by its name with the network [FromManager]. If
+// there is no socket of that name, the error wraps [fs.ErrNotExist].
 func (s *Sockets) Listen(ctx context.Context, network, addr string) (net.Listener, error) {
 	return s.listen(ctx, network, addr, s.c.AcceptWhenReady)
 }
 
-// ListenPeers is Listen for the port on which members of a cluster ask each other. It
-// also accepts before Ready, whatever the Config says, because a member may need the
-// others to become ready. It waits for Ready only if the previous program still accepts
-// from the same socket.
+// ListenPeers is like [Sockets.Listen], for the port on which the members of a cluster communicate. It ignores
+// [Config.AcceptWhenReady] and accepts at once, because a member may need the others to become ready. It waits for
+// [Sockets.Ready] only in a hand-over, while the old process still accepts from the same socket.
 func (s *Sockets) ListenPeers(ctx context.Context, network, addr string) (net.Listener, error) {
 	return s.listen(ctx, network, addr, false)
 }
 
+// listen inherits or opens a listener, wraps it so that it can pause, and registers it for the next restart. If
+// whenReady is true, the listener accepts only after Ready.
 func (s *Sockets) listen(ctx context.Context, network, addr string, whenReady bool) (net.Listener, error) {
 	h := &heldFile{key: key{kindListener, network, addr}}
 	l, err := inheritOrOpen(ctx, s, h, net.FileListener, func() (net.Listener, error) { return s.c.ListenConfig.Listen(ctx, network, addr) })
@@ -100,7 +99,7 @@ func (s *Sockets) listen(ctx context.Context, network, addr string, whenReady bo
 		g.tune = s.tuneConn
 	}
 	if u, ok := l.(*net.UnixListener); ok && (h.file != nil || h.managed()) {
-		u.SetUnlinkOnClose(false) // it would remove whatever has the name by then
+		u.SetUnlinkOnClose(false) // package net would remove the path even if it belonged to another socket by then
 		g.file = h.file
 	}
 	h.conn, h.gate = a, g
@@ -108,10 +107,10 @@ func (s *Sockets) listen(ctx context.Context, network, addr string, whenReady bo
 	return g, nil
 }
 
-// ListenPacket is Listen for packet connections. It returns the plain connection of package
-// net, such as a *net.UDPConn, which no drain pauses. So in Stop end reading, answer what
-// was read, and close it. Datagrams that arrive from then on wait for the next program, as
-// many as the receive buffer of the socket holds.
+// ListenPacket is like [Sockets.Listen], for packet connections. It returns the plain connection of package net, such
+// as a *net.UDPConn, which a drain does not pause. So your Stop function should stop reading, answer the datagrams
+// already read, and close the connection. Later datagrams wait for the new binary, as many as the socket's receive
+// buffer holds.
 func (s *Sockets) ListenPacket(ctx context.Context, network, addr string) (net.PacketConn, error) {
 	h := &heldFile{key: key{kindPacket, network, addr}}
 	p, err := inheritOrOpen(ctx, s, h, net.FilePacketConn, func() (net.PacketConn, error) {
@@ -130,9 +129,9 @@ func (s *Sockets) ListenPacket(ctx context.Context, network, addr string) (net.P
 	return p, nil
 }
 
-// File returns the open file with this name that the previous program has passed on, or
-// else what open returns. It is for descriptors that package net does not know: raw
-// sockets, devices, locks. The caller closes it.
+// File returns a file that stays open across restarts. It returns the file that the previous binary passed on under
+// name, or else calls open. Use it for descriptors that package net does not support, such as raw sockets, devices and
+// locks. The caller closes the file.
 func (s *Sockets) File(name string, open func() (*os.File, error)) (*os.File, error) {
 	h := &heldFile{key: key{Kind: kindFile, Addr: name}}
 	f, err := inheritOrOpen(context.Background(), s, h, func(f *os.File) (*os.File, error) { return dupFile(f, name) }, open)
@@ -144,8 +143,8 @@ func (s *Sockets) File(name string, open func() (*os.File, error)) (*os.File, er
 	return f, nil
 }
 
-// Activated returns the sockets of the service manager, in its order. Use it if the host
-// does not know what to ask for.
+// Activated lists the sockets that the service manager passed to this process (socket activation), in their original
+// order. Use it if the application does not know their names or addresses in advance.
 func (s *Sockets) Activated() []Activation {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -156,36 +155,38 @@ func (s *Sockets) Activated() []Activation {
 	return list
 }
 
-// An Activation is a socket that the service manager has opened.
+// An Activation describes a socket that a service manager such as systemd has opened for this process.
 type Activation struct {
-	Name    string // as the manager calls it
-	Network string // tcp, udp, unix, unixgram, unixpacket; "" if package net does not know it
-	Addr    string // that it is bound to
-	Taken   bool   // Listen, ListenPacket or File has returned it
+	Name    string // the service manager's name for the socket
+	Network string // tcp, udp, unix, unixgram or unixpacket; empty for other socket types
+	Addr    string // the address to which the socket is bound
+	Taken   bool   // whether Listen, ListenPacket or File has already returned the socket
 }
 
+// register adds h to the sockets and files that the next restart passes on.
 func (s *Sockets) register(h *heldFile) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// Forget what the host has closed meanwhile.
+	// Forget the files that the application has closed meanwhile.
 	s.held = slices.DeleteFunc(s.held, func(h *heldFile) bool { return descriptor(h.conn) < 0 })
 	s.held = append(s.held, h)
 	h.keepFile(s.parent != nil)
 	if h.gate != nil {
-		// Two accept from one queue otherwise, and what this one has accepted is
-		// lost if it comes to nothing.
+		// In a hand-over, always wait for Ready. Otherwise both processes would accept from one queue, and this one's
+		// connections would be lost if it failed to start.
 		h.gate.awaitingReady = !s.ready && (h.gate.awaitingReady || s.parent != nil)
 	}
 }
 
-// keepFile says whether the file of a unix listener stays when that is closed. The service
-// manager's always does.
+// keepFile sets whether the file of a Unix listener is kept when the listener is closed. The file of a socket from the
+// service manager is always kept.
 func (h *heldFile) keepFile(on bool) {
 	if h.file != nil {
 		h.file.keep.Store(on || h.managed())
 	}
 }
 
+// gatesLocked returns all listeners. s.mu must be held.
 func (s *Sockets) gatesLocked() (gates []*gate) {
 	for _, h := range s.held {
 		if h.gate != nil {
@@ -195,14 +196,15 @@ func (s *Sockets) gatesLocked() (gates []*gate) {
 	return gates
 }
 
+// gates returns all listeners.
 func (s *Sockets) gates() []*gate {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.gatesLocked()
 }
 
-// shareFiles keeps the files of unix sockets for the time of a hand-over. With restore, unshare
-// makes them this program's alone again.
+// shareFiles protects the files of Unix sockets from removal during a hand-over. Call unshare(true) after a failure, to
+// restore the files and own them again, and unshare(false) to leave them to the successor.
 func (s *Sockets) shareFiles() (unshare func(restore bool)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -221,8 +223,8 @@ func (s *Sockets) shareFiles() (unshare func(restore bool)) {
 	}
 }
 
-// inheritOrOpen returns what convert makes of the inherited socket for h, or else what open returns.
-// It notes in h where that came from.
+// inheritOrOpen returns the inherited descriptor that matches h.key, converted by convert. If there is none, it calls
+// open. It records the origin in h.
 func inheritOrOpen[T any](ctx context.Context, s *Sockets, h *heldFile, convert func(*os.File) (T, error), open func() (T, error)) (v T, err error) {
 	if h.from, err = s.claim(ctx, h.key); err == nil && h.from != nil {
 		var f *os.File
@@ -230,7 +232,7 @@ func inheritOrOpen[T any](ctx context.Context, s *Sockets, h *heldFile, convert 
 			v, err = convert(f)
 			f.Close()
 			if err != nil && !h.managed() {
-				h.from, err = nil, nil // it is not what it was said to be: a fresh one will do
+				h.from, err = nil, nil // the descriptor does not match its description, so open a new one
 			}
 		}
 	}
@@ -244,11 +246,11 @@ func inheritOrOpen[T any](ctx context.Context, s *Sockets, h *heldFile, convert 
 	return v, err
 }
 
-// claim returns the inherited file for k, nil if there is none.
+// claim returns the inherited file that matches k and marks it as taken. It returns nil if there is none.
 func (s *Sockets) claim(ctx context.Context, k key) (*inheritedFile, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, spelled := range []bool{true, false} { // sockets may share an address: then in their order
+	for _, spelled := range []bool{true, false} { // prefer the same spelling, since sockets may share an address
 		for i, h := range s.inherited {
 			if h.sameSpelling(k) == spelled && h.matches(ctx, k) {
 				s.inherited = slices.Delete(s.inherited, i, i+1)
@@ -268,8 +270,7 @@ func (s *Sockets) claim(ctx context.Context, k key) (*inheritedFile, error) {
 	return nil, nil
 }
 
-// tuneConn does to an accepted connection what a listener of ListenConfig does;
-// an inherited one has forgotten.
+// tuneConn applies the keep-alive settings of Config.ListenConfig to c, which an inherited listener does not do.
 func (s *Sockets) tuneConn(c net.Conn) {
 	t, ok := c.(*net.TCPConn)
 	if !ok {
@@ -285,9 +286,8 @@ func (s *Sockets) tuneConn(c net.Conn) {
 	}
 }
 
-// descriptor returns the number of c's descriptor, -1 if it is closed. The
-// number is good while c is open. (*os.File).Fd is never asked: it makes the
-// descriptor block, for this process and for whoever shares it.
+// descriptor returns the number of c's descriptor, or -1 if c is closed. The number is valid while c is open. It avoids
+// (*os.File).Fd, which switches the descriptor to blocking mode for every process that shares it.
 func descriptor(c syscall.Conn) int {
 	n := -1
 	if rc, err := c.SyscallConn(); err == nil {

@@ -12,45 +12,43 @@ import (
 	"github.com/leaderlast/leaderlast/internal/sched"
 )
 
-// acceptor is what a gate needs of the listeners of package net.
+// An acceptor is a listener with deadlines, as those of package net are.
 type acceptor interface {
 	net.Listener
 	SetDeadline(time.Time) error
 }
 
-// A gate is a listener that can pause: Accept blocks, nothing leaves the
-// kernel's queue, and whoever connects meanwhile waits there. The server's
-// accept loop notices nothing, neither an error nor an end.
+// A gate is a listener that can pause. During a pause, Accept blocks without an error, and new connections wait in the
+// kernel's queue.
 //
-// A past deadline makes a blocked Accept return, and keeps a later one from
-// asking the kernel at all. That is how the gate pauses: such a deadline error is
-// not for the server. One that the server has set itself is, also in a pause: it
-// is how a server stops accepting without closing the socket.
+// The gate pauses by setting a deadline in the past, which interrupts a blocked Accept of the underlying listener, and
+// it hides the resulting error from the server. A deadline that the server sets still works, even during a pause,
+// because servers use it to stop accepting without closing the socket.
 type gate struct {
 	acceptor
 	s    *Sockets
-	tune func(net.Conn) // what a fresh listener would have done to the connection
-	file *socketFile    // that Close removes, or nil
+	tune func(net.Conn) // applies keep-alive settings; nil unless the listener is inherited
+	file *socketFile    // the socket file that Close removes, or nil
 
 	mu            sync.Mutex
 	paused        bool
-	awaitingReady bool          // until open: the host is not ready
-	deadline      time.Time     // the server's own
-	accepting     int           // goroutines that may take from the queue
-	change        chan struct{} // closed and replaced when one of them changes
+	awaitingReady bool          // Accept blocks until open is called
+	deadline      time.Time     // the deadline that the server has set
+	accepting     int           // the number of goroutines in the underlying Accept
+	change        chan struct{} // closed and replaced when a field above changes
 	closed        chan struct{}
 	once          sync.Once
-	opened        time.Time // when those who had waited could come in, the last time
+	opened        time.Time // when accepting last began or resumed
 }
 
-// burstDuration is ample for the first of those who have waited to be answered.
+// burstDuration is how long accepted connections take priority over new ones after a pause: see inBurst.
 const burstDuration = 50 * time.Millisecond
 
 func newGate(s *Sockets, a acceptor) *gate {
 	return &gate{acceptor: a, s: s, change: make(chan struct{}), closed: make(chan struct{})}
 }
 
-// Accept returns the next connection, watched.
+// Accept waits until the listener is not paused, and returns the next connection, wrapped for tracking.
 func (g *gate) Accept() (net.Conn, error) {
 	if g.inBurst() {
 		sched.Yield()
@@ -64,8 +62,7 @@ func (g *gate) Accept() (net.Conn, error) {
 			if g.tune != nil {
 				g.tune(c)
 			}
-			// Known before it leaves: there is no instant at which it is
-			// neither in the queue nor counted.
+			// Register the connection before leave, so that a drain cannot miss it.
 			c = g.wrapConn(c)
 		}
 		g.leave()
@@ -76,6 +73,8 @@ func (g *gate) Accept() (net.Conn, error) {
 	}
 }
 
+// enter blocks until the listener may accept, and counts the caller as accepting until it calls leave. It fails if the
+// listener is closed or the server's deadline passes.
 func (g *gate) enter() error {
 	for {
 		g.mu.Lock()
@@ -100,7 +99,7 @@ func (g *gate) enter() error {
 	}
 }
 
-// SetDeadline is that of the listeners of package net, also in a pause.
+// SetDeadline sets the deadline for Accept, which also applies during a pause.
 func (g *gate) SetDeadline(t time.Time) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -112,12 +111,14 @@ func (g *gate) SetDeadline(t time.Time) error {
 	return g.acceptor.SetDeadline(t)
 }
 
+// expired reports whether the deadline that the server set has passed.
 func (g *gate) expired() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return !g.deadline.IsZero() && !time.Now().Before(g.deadline)
 }
 
+// leave undoes enter after the underlying Accept has returned.
 func (g *gate) leave() {
 	g.mu.Lock()
 	g.accepting--
@@ -125,13 +126,13 @@ func (g *gate) leave() {
 	g.mu.Unlock()
 }
 
+// wakeLocked wakes all goroutines that wait for a change of g's state. g.mu must be held.
 func (g *gate) wakeLocked() {
 	close(g.change)
 	g.change = make(chan struct{})
 }
 
-// pause returns once nothing can leave the queue any more. If it fails, the gate
-// is open again.
+// pause stops accepting, and waits until no goroutine is in the underlying Accept. If it fails, accepting resumes.
 func (g *gate) pause(ctx context.Context) error {
 	g.mu.Lock()
 	g.paused = true
@@ -157,7 +158,7 @@ func (g *gate) pause(ctx context.Context) error {
 	return err
 }
 
-// resume undoes pause.
+// resume lets a paused listener accept again.
 func (g *gate) resume() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -184,7 +185,7 @@ func (g *gate) AcceptMeanwhile() (end func()) {
 	}
 }
 
-// open lets a gate accept that was shut until the host was ready.
+// open starts accepting on a listener that was waiting for Sockets.Ready.
 func (g *gate) open() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -193,9 +194,8 @@ func (g *gate) open() {
 	g.wakeLocked()
 }
 
-// inBurst reports whether those who have waited come in, all at once. Then whoever is
-// being served goes before the next one. So the first ones have their answers before the
-// cores have gone through the TLS handshakes of all.
+// inBurst reports whether accepting has just resumed, so that the queued clients arrive all at once. Accept then yields
+// to the connections being served, so that the first responses do not wait for every client's TLS handshake.
 func (g *gate) inBurst() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -205,7 +205,7 @@ func (g *gate) inBurst() bool {
 // Close closes the listening socket. It is not passed on any more, unless keepSockets came first.
 func (g *gate) Close() (err error) {
 	err = net.ErrClosed
-	g.once.Do(func() { // whoever accepts closes as well then, and is not to come first
+	g.once.Do(func() { // a woken accept loop also calls Close, and must not overtake this call
 		close(g.closed)
 		g.file.remove()
 		if err = g.acceptor.Close(); errors.Is(err, net.ErrClosed) {
@@ -215,5 +215,5 @@ func (g *gate) Close() (err error) {
 	return err
 }
 
-// longAgo is a deadline that has passed on any clock.
+// longAgo returns a deadline that has passed on any clock.
 func longAgo() time.Time { return time.Unix(1, 0) }

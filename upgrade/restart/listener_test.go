@@ -28,8 +28,7 @@ func openGate(t *testing.T) *gate {
 	return l.(*gate)
 }
 
-// Whoever closes a listener that waits for the host to be ready hears of no error, though
-// the server that is to accept there notices it, and closes as well.
+// Closing a listener that waits for Ready succeeds, although the woken accept loop closes it too.
 func TestGateClosesOnce(t *testing.T) {
 	for range 1000 {
 		g := openGate(t)
@@ -48,7 +47,7 @@ func TestGateClosesOnce(t *testing.T) {
 	}
 }
 
-// What connects during a pause waits, and is served by whoever resumes.
+// A client that connects during a pause waits, and is served when accepting resumes.
 func TestGatePauses(t *testing.T) {
 	g := openGate(t)
 	accepted := make(chan net.Conn)
@@ -89,8 +88,8 @@ func TestGatePauses(t *testing.T) {
 	}
 }
 
-// A server's own deadline ends its Accept, in a pause too, and the socket serves
-// on: for another Accept, and for whoever connected meanwhile.
+// A server's own deadline interrupts Accept, even during a pause. The socket stays usable, and keeps its queued
+// clients.
 func TestGateDeadline(t *testing.T) {
 	g := openGate(t)
 	for _, paused := range []bool{false, true} {
@@ -127,7 +126,7 @@ func TestGateDeadline(t *testing.T) {
 	}
 }
 
-// Nobody accepting is paused too, and a pause that cannot be had opens again.
+// A listener can pause while no Accept is running, and resumes if pausing fails.
 func TestGatePauseFails(t *testing.T) {
 	g := openGate(t)
 	if err := g.pause(context.Background()); err != nil {
@@ -135,7 +134,7 @@ func TestGatePauseFails(t *testing.T) {
 	}
 	g.resume()
 	g.mu.Lock()
-	g.accepting++ // somebody who never comes back
+	g.accepting++ // an Accept that never returns
 	g.mu.Unlock()
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
@@ -148,7 +147,7 @@ func TestGatePauseFails(t *testing.T) {
 	}
 }
 
-// A connection keeps what net/http and hosts look for in it.
+// A wrapped connection keeps the optional methods that net/http and applications look for.
 func TestConnKeepsItsNature(t *testing.T) {
 	g := openGate(t)
 	dial(t, g.Addr().String())
@@ -212,7 +211,7 @@ func BenchmarkServe(b *testing.B) {
 	})
 }
 
-// A connection that something happened on after it was judged is not frozen.
+// A connection is not frozen if it was active after it was judged idle.
 func TestFreezeComesTooLate(t *testing.T) {
 	g := openGate(t)
 	client := dial(t, g.Addr().String())
@@ -238,7 +237,7 @@ func TestFreezeComesTooLate(t *testing.T) {
 	if tr.currentHold() != nil {
 		t.Error("still held")
 	}
-	// Nothing has happened since: now it parks, until it is let go.
+	// Without new activity, the reader blocks until the connection is thawed.
 	tr.freeze(tr.seq.Load())
 	read := make(chan error, 1)
 	go func() {
@@ -260,13 +259,13 @@ func TestFreezeComesTooLate(t *testing.T) {
 	}
 }
 
-// When clients crowd in, one that has spoken again is heard before all the others are
-// accepted: its handshake does not wait for theirs.
+// In the burst after a pause, an accepted client's data is read before all other clients are accepted, so its handshake
+// does not wait for theirs.
 func TestCrowdWaitsForWhoIsBeingServed(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // no core is free to poll the network
 	const crowd = 20
 	g := openGate(t)
-	g.opened = time.Now().Add(time.Hour) // crowded, however slow the machine is
+	g.opened = time.Now().Add(time.Hour) // stay in the burst, however slow the machine is
 	kept := func(c net.Conn, err error) net.Conn {
 		t.Helper()
 		if err != nil {

@@ -22,7 +22,7 @@ import (
 // A load is many clients that check every answer.
 type load struct {
 	requests, failures atomic.Int64
-	worst              atomic.Int64 // longest request less what its handler takes
+	worst              atomic.Int64 // the longest latency, excluding time in the handler
 
 	mu     sync.Mutex
 	causes map[string]int
@@ -56,8 +56,8 @@ type loadConfig struct {
 	tls      bool
 	proto    int  // 1 or 2
 	noResend bool // POST bodies that the client cannot send twice
-	raw      bool // clients that never repeat anything
-	fresh    bool // none but clients that connect for each request
+	raw      bool // clients that never retry
+	fresh    bool // only clients that connect for each request
 }
 
 func startLoad(c loadConfig) *load {
@@ -189,8 +189,7 @@ func plainError(err error) error {
 	return fmt.Errorf("%s", b.String())
 }
 
-// A rawClient keeps one connection and repeats nothing: it opens another only
-// where the server said that it would close.
+// A rawClient keeps one connection and never retries. It reconnects only after Connection: close.
 type rawClient struct {
 	c    loadConfig
 	conn net.Conn
@@ -250,7 +249,7 @@ func TestRestartUnderLoad(t *testing.T) {
 		name   string
 		server serverConfig
 		load   loadConfig
-		may    bool // fail, where the client cannot send again
+		may    bool // requests may fail, because the client cannot resend them
 	}{
 		{"HTTP/1.1", serverConfig{}, loadConfig{proto: 1, raw: true, noResend: true}, false},
 		{"HTTP/1.1 slow start", serverConfig{Init: 300 * time.Millisecond}, loadConfig{proto: 1, raw: true, noResend: true}, false},

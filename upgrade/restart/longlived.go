@@ -14,38 +14,41 @@ import (
 	"github.com/leaderlast/leaderlast/internal/humanize"
 )
 
-// Never is a value for Config.CloseAfter: a restart waits until the clients have left.
+// Never is a value for [Config.CloseAfter] with which a drain closes no long-lived connection. It waits for the clients
+// to disconnect, and fails if they do not.
 const Never time.Duration = -1
 
-// longLived is what a drain knows of connections that do not end by themselves.
+// longLived holds a drain's state for long-lived connections, such as WebSockets and streams.
 type longLived struct {
 	notifiedAt atomic.Int64 // when Draining was closed
-	leftToStop atomic.Bool  // the stops of AttachStop follow this drain, and end opaque connections
+	leftToStop atomic.Bool  // the functions of AttachStop run after this drain, and close opaque connections
 
-	// What the restart has closed since the drain began.
+	// These fields count the connections that the restart has closed since the drain began.
 	closed atomic.Int64 // opaque connections and streams
 	cut    atomic.Int64 // connections with other requests
 }
 
+// begin resets l for a new drain.
 func (l *longLived) begin(leftToStop bool) {
 	l.leftToStop.Store(leftToStop)
 	l.closed.Store(0)
 	l.cut.Store(0)
 }
 
-// opaque reports whether nothing tells where the requests on t begin and end: it is hijacked, or
-// its server is not attached.
+// opaque reports whether the library cannot see where the connection's requests begin and end, because the connection
+// is hijacked or its server is not attached.
 func (t *tracker) opaque() bool {
 	state := t.state.Load()
 	return t.raw != nil && !t.h2c.Load() && (state == noState || http.ConnState(state) == http.StateHijacked)
 }
 
-// assess is judge with the policy for long-lived connections applied. A drain, its error and the warnings before it all
-// go by its verdict. leftToStop says that the stops of AttachStop follow the drain.
+// assess classifies a connection as judge does, and then applies the policy for long-lived connections. A drain, its
+// error and the warnings before it all use this verdict. leftToStop is true if the functions of AttachStop run after
+// the drain.
 func (s *Sockets) assess(t *tracker, now int64, leftToStop bool) (v verdict, seq uint64, at int64) {
 	v, seq, at = t.judge(now)
 	switch end, closes := s.graceEnd(t, v, leftToStop); {
-	case t.raw == nil && (v == quiet || v == recent): // not ours to hold, and nothing under way on it
+	case t.raw == nil && (v == quiet || v == recent): // idle, and cannot be frozen because the listener is not ours
 		return exempt, seq, 0
 	case t.opaque() && s.c.CloseAfter < 0:
 		return serving, seq, 0 // it fails the drain, as a request does
@@ -53,7 +56,7 @@ func (s *Sockets) assess(t *tracker, now int64, leftToStop bool) (v verdict, seq
 		return inGrace, seq, end
 	case closes:
 		return expired, seq, 0
-	case end > 0: // a stop will end it
+	case end > 0: // a stop function will close it
 		return exempt, seq, 0
 	}
 	return v, seq, at
@@ -83,7 +86,7 @@ func (s *Sockets) graceEnd(t *tracker, v verdict, leftToStop bool) (end int64, c
 	return end, true
 }
 
-// newestOrdinary returns when the last request began that is no stream, zero if there is none.
+// newestOrdinary returns the start time of the newest request that is not a stream, or the zero time if there is none.
 func (t *tracker) newestOrdinary() time.Time {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -102,14 +105,14 @@ func (s *Sockets) closeOverdue(t *tracker) {
 	} else {
 		s.long.cut.Add(1)
 	}
-	t.askedToClose.Store(false) // it has not left by itself
+	t.askedToClose.Store(false) // do not count it as retired
 	t.resetOnClose()
 	t.raw.Close()
 	t.markClosed()
 }
 
-// drainWarnings names the connections that would fail a drain now. stopFollows says that the stops
-// of AttachStop would follow it.
+// drainWarnings returns warnings about the connections and requests that would make a drain fail now. stopFollows is
+// true if the functions of AttachStop would run after the drain.
 func (s *Sockets) drainWarnings(ctx context.Context, stopFollows bool) (list []error) {
 	if s.c.CutRequests {
 		return nil
@@ -147,7 +150,7 @@ func (s *Sockets) lastingConnections(ctx context.Context, stopFollows bool) []*t
 	return slices.DeleteFunc(list, harmless)
 }
 
-// lastingRequests returns those that a drain would wait for, if they are event streams or have lasted DrainBound.
+// lastingRequests returns the requests that are likely to block a drain: streams, and requests older than DrainBound.
 func (s *Sockets) lastingRequests(stopFollows bool) (list []Request) {
 	for _, t := range s.connections() {
 		if v, _, _ := s.assess(t, s.now(), stopFollows); v.blocks() && !t.opaque() {
@@ -160,7 +163,7 @@ func (s *Sockets) lastingRequests(stopFollows bool) (list []Request) {
 	return list
 }
 
-// describePeers says who is connected where, for the oldest connections of list.
+// describePeers formats the remote and local addresses of the oldest connections in list. It sorts list.
 func describePeers(list []*tracker) string {
 	slices.SortFunc(list, func(a, b *tracker) int { return cmp.Compare(a.accepted, b.accepted) })
 	return joinFirst(list, func(t *tracker) string {
@@ -171,7 +174,7 @@ func describePeers(list []*tracker) string {
 	})
 }
 
-// joinFirst names the first elements of list, and counts the others.
+// joinFirst joins the names of the first five elements of list with commas, followed by the number of remaining ones.
 func joinFirst[T any](list []T, name func(T) string) string {
 	const most = 5
 	var names []string

@@ -149,8 +149,8 @@ func wantClosed(t *testing.T, c net.Conn) {
 	}
 }
 
-// Busy, silent and hijacked connections are served for their grace time, and then closed. Who
-// connects again meanwhile is not refused.
+// Busy, silent and hijacked connections are served for their grace period, and then closed. A client that reconnects
+// meanwhile is not refused.
 func TestCloseAfter(t *testing.T) {
 	t.Parallel()
 	const grace = 300 * time.Millisecond
@@ -177,8 +177,7 @@ func TestCloseAfter(t *testing.T) {
 	}
 }
 
-// A drain waits neither for the grace time once all have left, nor for connections to be asked that
-// cannot be.
+// A drain ends early once all clients have disconnected. Its lame-duck phase does not wait for opaque connections.
 func TestCloseAfterEndsEarly(t *testing.T) {
 	t.Parallel()
 	s := newSockets(t, Config{LameDuck: forever, CloseAfter: forever, DrainBound: forever, Quiet: forever})
@@ -188,7 +187,7 @@ func TestCloseAfterEndsEarly(t *testing.T) {
 	drained(t, s)()
 }
 
-// An event stream is told by its context, and ends cleanly.
+// An event stream is cancelled through its context, and ends cleanly.
 func TestEventStreamIsTold(t *testing.T) {
 	t.Parallel()
 	s, addr := local(t, Config{LameDuck: -1, CloseAfter: forever, DrainBound: forever, Quiet: forever}, streams)
@@ -199,7 +198,7 @@ func TestEventStreamIsTold(t *testing.T) {
 	}
 }
 
-// An event stream that ignores its context gets the grace time alone.
+// An event stream that ignores its context is closed after the grace period.
 func TestDeafEventStreamIsClosed(t *testing.T) {
 	t.Parallel()
 	c := Config{LameDuck: -1, CloseAfter: time.Millisecond, DrainBound: forever}
@@ -235,7 +234,7 @@ func TestOrdinaryRequestHasDrainBound(t *testing.T) {
 	}
 }
 
-// With Never a silent or hijacked connection fails the drain, whatever stops there are, and stays.
+// With Never, a silent or hijacked connection fails the drain and stays open, even with stop functions.
 func TestNever(t *testing.T) {
 	t.Parallel()
 	s, addr := local(t, Config{LameDuck: -1, CloseAfter: Never, DrainBound: 50 * time.Millisecond, Quiet: time.Millisecond}, hijacks)
@@ -334,8 +333,8 @@ func TestWarningsForetellTheDrain(t *testing.T) {
 	}
 }
 
-// Each method that drains warns, and none of the library's own long polls.
-// It is not parallel, because a hand-over also warns of the files that other tests have locked.
+// Each method that drains warns of long requests, except for the library's own long polls. The test is not parallel,
+// because a hand-over also warns of the files that other tests have locked.
 func TestWhichMethodsWarn(t *testing.T) {
 	s, addr := local(t, Config{KeepChildren: true}, func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Accept") == "poll" {

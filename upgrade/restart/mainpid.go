@@ -13,11 +13,11 @@ import (
 	"github.com/leaderlast/leaderlast/internal/startup"
 )
 
-// systemd waits for the main process of a unit, at a stop for instance, and sees its
-// death, only if that was its own child when it was told of it.
+// systemd notices the exit of a unit's main process, and waits for it at a stop, only if the process was systemd's own
+// child when MAINPID= named it.
 
-// nextParent returns the process that a successor is to be a child of: systemd where
-// this one is its child, and tells it of the successor; else this one.
+// nextParent returns the PID that will be the parent of a hand-over's new process. That is systemd, with other set to
+// true, if it is this process's parent and accepts notifications. Otherwise it is this process.
 func nextParent() (pid int, other bool) {
 	if runtime.GOOS == "linux" && gatherEvidence().parentIsSystemd(os.Getppid()) {
 		return os.Getppid(), true
@@ -30,7 +30,7 @@ func (e evidence) parentIsSystemd(parent int) bool {
 	return e.notify && e.unit != "" && (parent == 1 || e.parent == "systemd")
 }
 
-// checkNotifySocket returns an error if nobody can be told of the successor.
+// checkNotifySocket returns an error if systemd's NOTIFY_SOCKET is unreachable.
 func checkNotifySocket() error {
 	c, err := dialManager()
 	if err != nil {
@@ -39,11 +39,11 @@ func checkNotifySocket() error {
 	return c.Close()
 }
 
-// reannounceMainPID has systemd look once more at its main process, this one, which was a child
-// of the program before when it was told of it: so does a program of an earlier
-// version. That one is ending. Two messages are needed, as one that names the process
-// that is known changes nothing, and the second has to come from the process that the
-// first has named.
+// reannounceMainPID makes systemd recognize this process as its own child once the parent, oldPID, has exited. This is
+// needed after a hand-over from older library versions, which start the successor as their own child.
+//
+// systemd ignores a MAINPID= message that names the current main process. So this process names a helper shell as the
+// main process, and the helper then names this process again.
 func reannounceMainPID(oldPID int) {
 	if startup.Getenv(notifySocket) == "" {
 		return
@@ -62,7 +62,7 @@ func reannounceMainPID(oldPID int) {
 	if props, err := unitProperties(ctx, e); err == nil && props["MainPID"] != strconv.Itoa(os.Getpid()) {
 		return
 	}
-	// Run by root systemd-notify speaks for its parent, the shell; by others for itself.
+	// As root, systemd-notify sends on behalf of its parent, the shell. Otherwise it sends with its own PID.
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c",
 		`command -v systemd-notify && read _ && systemd-notify "MAINPID=$0"; exec systemd-notify "MAINPID=$0"`, strconv.Itoa(os.Getpid()))
 	in, err := cmd.StdinPipe()
@@ -83,8 +83,8 @@ func reannounceMainPID(oldPID int) {
 	}
 }
 
-// exitTimeout is ample for a process to end that has closed everything.
+// exitTimeout limits the wait for a process to exit after it has closed its descriptors.
 const exitTimeout = time.Second
 
-// reannounceTimeout is ample for systemd to answer.
+// reannounceTimeout limits the exchange with systemd in reannounceMainPID.
 const reannounceTimeout = 10 * time.Second

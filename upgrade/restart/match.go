@@ -12,19 +12,19 @@ import (
 	"time"
 )
 
-// lookupTimeout is how long a host name may take to resolve while clients wait. After that the
-// name is taken to mean what it meant for the previous program.
+// lookupTimeout limits the resolution of a host name while clients wait. After a timeout, the name is assumed to have
+// the same address as it had for the previous binary.
 const lookupTimeout = time.Second
 
-// sameSpelling reports whether the previous program has asked for h with the words of k. JSON has
-// replaced the bytes in them that are not UTF-8, as the conversion to runes does.
+// sameSpelling reports whether the previous binary requested h with exactly the key k. JSON has replaced invalid UTF-8
+// in the stored key, and the conversion to runes does the same to k.
 func (h *inheritedFile) sameSpelling(k key) bool {
 	k.Addr = string([]rune(k.Addr))
 	return h.key == k
 }
 
-// matches reports whether h is the socket that a fresh bind for k would be. Where the socket itself
-// cannot tell (port 0, a name, a failed lookup), the spelling decides.
+// matches reports whether h is bound to the address that a new socket for k would get. If the address does not decide
+// that (port 0, a file name, a failed lookup), it compares the spelling of the keys.
 func (h *inheritedFile) matches(ctx context.Context, k key) bool {
 	switch {
 	case k.Kind == kindFile, k.Network == FromManager, h.network == "":
@@ -54,11 +54,11 @@ func (h *inheritedFile) matches(ctx context.Context, k key) bool {
 			return h.sameSpelling(k)
 		}
 	}
-	if !h.sameSpelling(k) { // of several addresses, package net binds the first one of IPv4
+	if !h.sameSpelling(k) { // given several addresses, package net binds the first IPv4 address
 		ips = ips[max(0, slices.IndexFunc(ips, func(ip net.IP) bool { return ip.To4() != nil })):][:1]
 	}
 	return slices.ContainsFunc(ips, func(ip net.IP) bool {
-		if ip.IsUnspecified() { // the network alone says for which families
+		if ip.IsUnspecified() { // for a wildcard, the network determines the address families
 			return have.Addr().IsUnspecified() && h.Network == k.Network
 		}
 		return ip.Equal(have.Addr().AsSlice())
@@ -74,12 +74,12 @@ func (h *inheritedFile) isAtPath(k key) bool {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return false
-	case err != nil: // the server may have dropped the right to look
+	case err != nil: // the server may have dropped the necessary privileges
 		return h.sameSpelling(k)
 	case h.File != (fileID{}):
 		return h.File == idOf(info)
 	}
-	// An earlier version has not said which file it is.
+	// Older library versions do not pass the file's identity.
 	bound, err := os.Stat(h.addr)
 	return info.Mode()&fs.ModeSocket != 0 && (h.sameSpelling(k) || err == nil && os.SameFile(info, bound))
 }
@@ -108,7 +108,7 @@ func covers(wide netip.Addr, network string, addr netip.Addr) bool {
 	return wide.IsUnspecified() && (dualStack || wide.Is4() == addr.Is4())
 }
 
-// matchesActivated reports whether a socket of the service manager is what k asks for.
+// matchesActivated reports whether h, a socket from the service manager, has the name or address that k requests.
 func (h *inheritedFile) matchesActivated(ctx context.Context, k key) bool {
 	if k.Kind == kindFile || k.Network == FromManager {
 		return h.name == k.Addr && (k.Kind == kindFile || h.Kind == k.Kind)

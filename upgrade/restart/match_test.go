@@ -17,7 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/proctest"
 )
 
-// boundTo is a listener that was asked for as "network address", and is bound to addr.
+// boundTo returns an inherited listener that was requested as "network address", and is bound to addr.
 func boundTo(asked, addr string) *inheritedFile {
 	h := &inheritedFile{addr: addr}
 	h.Kind = kindListener
@@ -39,7 +39,7 @@ func TestIs(t *testing.T) {
 		{"tcp :80", "[::]:80", "tcp [::]:80", true},
 		{"tcp [fe80::1%a]:80", "[fe80::1]:80", "tcp [fe80::1%a]:80", true},
 
-		{"tcp :80", "[::]:80", "tcp 127.0.0.1:80", false}, // a wildcard stands in for nothing narrower
+		{"tcp :80", "[::]:80", "tcp 127.0.0.1:80", false}, // a wildcard does not match a narrower address
 		{"tcp :80", "[::]:80", "tcp4 :80", false},
 		{"tcp :80", "[::]:80", "tcp6 :80", false},
 		{"tcp4 :80", "0.0.0.0:80", "tcp :80", false},
@@ -49,7 +49,7 @@ func TestIs(t *testing.T) {
 		{"tcp 127.0.0.1:80", "127.0.0.1:80", "tcp 127.0.0.1:0", false},
 		{"tcp 127.0.0.1:80", "127.0.0.1:80", "udp 127.0.0.1:80", false},
 		{"tcp [::1]:80", "[::1]:80", "tcp localhost:80", false},
-		{"tcp localhost:80", "127.0.0.9:80", "tcp localhost:80", false}, // the name has moved
+		{"tcp localhost:80", "127.0.0.9:80", "tcp localhost:80", false}, // the name now resolves to another address
 		{"tcp [fe80::1%a]:80", "[fe80::1]:80", "tcp [fe80::1%b]:80", false},
 	} {
 		if got := boundTo(c.before, c.bound).matches(t.Context(), boundTo(c.now, "").key); got != c.want {
@@ -108,7 +108,7 @@ func isFreeWithout(l net.Listener, k key) bool {
 	return err == nil
 }
 
-// receive gives s the socket of l, as a previous program does, and closes l.
+// receive makes s inherit the socket of l, and closes l.
 func receive(t *testing.T, s *Sockets, l net.Listener, k key) *inheritedFile {
 	t.Helper()
 	fd, err := duplicate(l.(syscall.Conn))
@@ -127,7 +127,7 @@ func receive(t *testing.T, s *Sockets, l net.Listener, k key) *inheritedFile {
 	return h
 }
 
-// Of the sockets that nobody has asked for, only the one that is in the way is closed.
+// Only the unclaimed socket that blocks the address is closed.
 func TestBindClosesWhatBlocks(t *testing.T) {
 	s := newWith(t, nil)
 	wide, err := net.Listen("tcp", ":0")
@@ -146,7 +146,7 @@ func TestBindClosesWhatBlocks(t *testing.T) {
 	if len(s.inherited) != 1 || s.inherited[0] != stays {
 		t.Errorf("left are %v", s.inherited)
 	}
-	// One that is in use is in the way, as ever.
+	// A socket that is in use still blocks its address.
 	used, err := s.Listen(t.Context(), "tcp", other.Addr().String())
 	if err != nil {
 		t.Fatal(err)
@@ -201,7 +201,7 @@ func TestUnixSocketByItsFile(t *testing.T) {
 	}
 }
 
-// Listen removes nothing but a socket on which nobody listens, and Close nothing but its own.
+// Listen removes only a stale socket file, and Close only its own.
 func TestSocketFilesOfOthers(t *testing.T) {
 	s, path := newWith(t, nil), filepath.Join(shortDir(t), "socket")
 	first, err := s.Listen(t.Context(), "unix", path)
@@ -234,7 +234,7 @@ func TestHandOverRestoresFile(t *testing.T) {
 	}
 }
 
-// shortDir is a temporary directory whose path leaves room for the name of a socket.
+// shortDir returns a temporary directory whose path is short enough for a Unix socket address.
 func shortDir(t *testing.T) string {
 	dir, err := os.MkdirTemp("", "")
 	if err != nil {

@@ -8,100 +8,105 @@ import (
 	"github.com/leaderlast/leaderlast/internal/traffic"
 )
 
-// ErrNotReacquired is wrapped by the error of a Restart after which this process cannot
-// serve on: it has released something for the next program, and could not get it back.
+// ErrNotReacquired is wrapped by the error of [Method.Restart] if this process can no longer serve: it released
+// resources for the new process, and could not reacquire them when the restart failed.
 var ErrNotReacquired = errors.New("resources released for the new process could not be reacquired")
 
-// A Method is a way to start the server again, with the program that is then at its path.
+// A Method is a way to restart the server with the binary at a given path. [Sockets.Exec], [Sockets.HandOver], [Exit]
+// and [Command] return the built-in methods.
 type Method struct {
-	Name string // "exec", "hand-over", "exit", "command"; for people
+	// Name identifies the method in messages: "exec", "hand-over", "exit" or "command".
+	Name string
 
-	// Check returns nil if Restart is expected to work for the program at path. Otherwise
-	// the error says why not, and what to do. Check changes nothing. If the error has a
-	// method Fix() (text, command string), the prerequisites of an upgrade show that.
+	// Check returns nil if Restart is expected to work for the binary at path. Otherwise the error explains the problem
+	// and its remedy. Check changes nothing. If the error has a method Fix() (text, command string), the checks before
+	// an upgrade show its results as the remedy.
 	Check func(ctx context.Context, path string) error
 
-	// Warnings returns what a restart would do that the operator should know of before,
-	// though it is no reason to refuse: a child process that may run twice, for example.
-	// Each may have a method Fix, as the error of Check. Nil: there is never anything.
+	// Warnings returns side effects of a restart that the operator should know about but that do not prevent it, such
+	// as a child process that may run twice. Each may have a Fix method, like the error of Check. Warnings may be nil.
 	Warnings func(ctx context.Context) []error
 
-	// Restart starts the server again. It does not return if the process is replaced or
-	// ended by it. If somebody else ends the process, it returns nil as soon as that is
-	// certain. After an error the process goes on as before, unless the error wraps
-	// ErrNotReacquired.
+	// Restart restarts the server with the binary at path. It does not return if it replaces or exits the process. If
+	// another process will stop this one, it returns nil as soon as that is certain. After an error the process
+	// continues as before, unless the error wraps [ErrNotReacquired].
 	Restart func(ctx context.Context, path string) error
 
-	// Overlaps says that this process serves on while the next program starts. Restart
-	// then lets the clients finish itself: do not drain before it, and close no store.
+	// Overlaps is true if this process keeps serving while the new one starts. Restart then lets clients finish, so do
+	// not drain or close stores before calling it.
 	Overlaps bool
 
-	// Confirm tells the previous program that this one is confirmed, if that still waits
-	// to take over again. Nil if nobody ever waits.
+	// Confirm notifies the old process of a hand-over, if it still stands by, that this process has been accepted. It
+	// is nil if the method never leaves a process on standby.
 	Confirm func()
 
-	// InPlace says that Restart turns this process into the next program, by exec. PID,
-	// environment and open descriptors stay. Nothing of the previous program is left that
-	// could watch the next one.
+	// InPlace is true if Restart executes the new binary in this process. PID, environment and open descriptors stay
+	// the same, and no old process remains that could monitor the new binary.
 	InPlace bool
 
-	// Become turns this process into the program at path, as an InPlace Method does,
-	// whatever Restart does. It is used when a program is put back: the bad program does
-	// not live long enough to hand over, and it is better if no supervisor sees it end.
-	// It returns as Restart does. Nil if the Method is InPlace, or has no sockets to pass
+	// Become executes the binary at path in this process, regardless of how Restart works. A local rollback uses it,
+	// because the failing binary may not live long enough for a hand-over, and the supervisor should not see it exit.
+	// Like Restart, it returns only on failure. It is nil if InPlace is true, or if the method has no sockets to pass
 	// on.
 	Become func(ctx context.Context, path string) error
 
-	// KeepSockets is called right before the application stops for a restart. From then on
-	// its listeners and packet connections are passed on even if it closes them, and the
-	// idle connections of a drain are closed. Nothing undoes that. Nil if the Method has no
-	// sockets to pass on.
+	// KeepSockets is called right before the application stops for a restart. From then on, listeners and packet
+	// connections are passed on even if the application closes them. It also closes the connections that the drain
+	// found idle. It cannot be undone. It is nil if the method has no sockets to pass on.
 	KeepSockets func()
 
-	// NextParent is the process that will be the parent of the next program while this
-	// one lives on beside it. Nil: this one.
+	// NextParent returns the PID of the process that will be the parent of the new process in a hand-over. If
+	// NextParent is nil, the parent is this process.
 	NextParent func() int
 
-	// Lend gives copies of the listeners and packet connections to process pid, a watcher,
-	// which may have to start this program again. When that process replaces itself by exec,
-	// it must have the copies as the descriptors from first on, and variable in its
-	// environment. Then the program that it starts finds them as after Restart. What give
-	// gets is valid until it returns. Nil: there is nothing to lend.
+	// Lend shares the listeners and packet connections with the watchdog, the helper process pid that restarts the
+	// server after a crash. It calls give with an environment entry and duplicated descriptors, which are valid until
+	// give returns. When the watchdog executes the server, it must have the descriptors at consecutive numbers starting
+	// at first, and variable in its environment. The server then inherits the sockets as after Restart. Lend is nil if
+	// there are no sockets to share.
 	Lend func(pid, first int, give func(variable string, descriptors []int) error) error
 
-	// Alone reports whether nobody starts the server again if the next program dies. Nil:
-	// somebody does.
+	// Alone reports whether the server is unsupervised, so that nothing would restart it if the new binary crashed. If
+	// Alone is nil, a supervisor is assumed.
 	Alone func() bool
 
-	// Policy returns nil if the server is started again however the next program ends, as
-	// far as can be seen. It returns a *PolicyError if it is not, and any other error if
-	// that cannot be told, if no supervisor is seen, or if Check refuses. Nil: nobody can
-	// tell.
+	// Policy checks the supervisor's restart policy. It returns nil if the server appears to be restarted after any
+	// kind of exit, and a [*PolicyError] if it is not. It returns another error if the policy cannot be determined, if
+	// no supervisor is detected, or if Check fails. If Policy is nil, the policy is unknown.
 	Policy func(ctx context.Context) error
 
-	// Last returns what the restart that began this process did to its clients. It is the
-	// zero Report if there was none, or if the Method cannot know.
+	// Last reports how the restart that started this binary affected clients. It returns the zero Report if there was
+	// no restart, or if the method cannot know.
 	Last func() Report
 
-	// Traffic has the request counts of the servers that are attached to a Sockets, for canary analysis. Exec and
-	// HandOver set it, as does Exit with ExitConfig.Sockets; copy it from Exec into any other Method.
+	// Traffic holds the request counts by which canary analysis compares a new binary with the previous one. Exec and
+	// HandOver set it, as does Exit with [ExitConfig.Sockets]; copy it from [Sockets.Exec] into any other Method.
 	Traffic *traffic.Meter
 
-	// ConfirmTimeout is how long this process waits for Confirm of the next one; 0 if it does not wait.
+	// ConfirmTimeout is how long the old process waits for the new one to call Confirm, or 0 if it does not wait.
 	ConfirmTimeout time.Duration
 }
 
-// A Report counts what a restart did to clients.
+// A Report describes how a restart affected clients.
 type Report struct {
-	Waited   time.Duration // from the beginning of the drain until nothing was in flight
-	Paused   time.Duration // from the last accept of the old process to Ready of the new one; 0 if one of them always accepted
-	Retired  int           // connections that were asked to leave, or were idle at the bound, and ended without a request in flight
-	Cut      int           // connections that were closed with a request, or a part of one, in flight
-	Hijacked int           // connections that belong to the host and were left to it, or closed after their grace time
-	Passed   int           // sockets that went on
+	// Waited is the time from the start of the drain until no request was in flight.
+	Waited time.Duration
+	// Paused is how long new clients had to wait: from when the old binary stopped accepting until the new one called
+	// [Sockets.Ready]. It is 0 if one of them was always accepting.
+	Paused time.Duration
+	// Retired counts the connections that closed without a request in flight, because they were idle or their clients
+	// were asked to disconnect.
+	Retired int
+	// Cut counts the connections that were closed with a complete or partial request in flight.
+	Cut int
+	// Hijacked counts the connections that the application manages itself, such as WebSockets, and that were still open
+	// at the restart or were closed after their grace period.
+	Hijacked int
+	// Passed counts the sockets and files that were passed to the new binary.
+	Passed int
 }
 
-// A fixable error knows what the operator can do about it. The prerequisites ask for that.
+// A fixable is an error with a remedy for the operator, which the checks before an upgrade display.
 type fixable struct {
 	error
 	text, command string

@@ -161,7 +161,7 @@ func TestCommandIsBounded(t *testing.T) {
 	}
 }
 
-// The command outlives the server that it ends.
+// The command outlives the server that it stops.
 func TestCommandEndsServer(t *testing.T) {
 	t.Parallel()
 	done := filepath.Join(t.TempDir(), "done")
@@ -180,8 +180,7 @@ func TestCommandEndsServer(t *testing.T) {
 	}
 }
 
-// A process that would end for a supervisor becomes another program by itself, with
-// its sockets, where it has named them.
+// With ExitConfig.Sockets, Become executes another binary in place and keeps the sockets.
 func TestExitBecomes(t *testing.T) {
 	t.Parallel()
 	if Exit(ExitConfig{}).Become != nil {

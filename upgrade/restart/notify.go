@@ -15,9 +15,8 @@ const (
 	notifyWatchdog  = "WATCHDOG=1"
 )
 
-// sdNotify sends state to the service manager. sent is false if there is none, or after an
-// error. It works also if the application has removed the variable, as many do once they have
-// said that they are ready.
+// sdNotify sends state to the service manager. sent is false if there is none, or after an error. It works even if the
+// application has unset NOTIFY_SOCKET, as many do after reporting readiness.
 func sdNotify(state string) (sent bool, err error) {
 	if startup.Getenv(notifySocket) == "" {
 		return false, nil

@@ -32,8 +32,8 @@ func ownPort(t *testing.T) string {
 	return ""
 }
 
-// A program of an earlier version that is put back can listen, whatever this one has made of
-// its address. It gets the very socket that it had, unless that had to make way.
+// After a rollback, a binary built with an older library version can listen, however this one changed the address. It
+// gets its original socket, unless that was closed to free the address.
 func TestSocketGoesBackToEarlier(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	self, err := os.Executable()
@@ -43,7 +43,7 @@ func TestSocketGoesBackToEarlier(t *testing.T) {
 	committest.Each(t, func(t *testing.T, commit string) {
 		earlier := committest.BuildWith(t, t.TempDir(), commit, "testdata/listener/listener.go")
 		for _, c := range []struct {
-			first, now, then string // hosts: of the earlier program, of this one, of the earlier one again
+			first, now, then string // the listen host before the upgrade, after it, and after the rollback
 			same             bool
 		}{
 			{"localhost", "127.0.0.1", "localhost", true}, // this version spells it otherwise

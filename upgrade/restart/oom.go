@@ -15,14 +15,17 @@ const maxOOMScore = "1000"
 
 func oomScorePath(pid int) string { return "/proc/" + strconv.Itoa(pid) + "/oom_score_adj" }
 
+// oomScore returns the oom_score_adj of process pid, or "" if it cannot be read.
 func oomScore(pid int) string {
 	text, _ := os.ReadFile(oomScorePath(pid))
 	return strings.TrimSpace(string(text))
 }
 
+// raiseOOMScore makes process pid the first victim of the kernel's out-of-memory killer.
 func raiseOOMScore(pid int) { _ = os.WriteFile(oomScorePath(pid), []byte(maxOOMScore), 0) }
 
-// restoreOOMScore gives score to process pid, and to the descendants that have inherited the raised one.
+// restoreOOMScore undoes raiseOOMScore: it sets the oom_score_adj of process pid to score, and does the same for the
+// descendants that have inherited the raised value.
 func restoreOOMScore(pid int, score string) {
 	if score == "" || oomScore(pid) != maxOOMScore {
 		return

@@ -11,7 +11,7 @@ import (
 	"github.com/kballard/go-shellquote"
 )
 
-// openrcOptions is what supervise-daemon notes of a service for itself, by name.
+// openrcOptions returns a function that reads the numeric options that OpenRC's supervise-daemon stores for service.
 func openrcOptions(service string) func(name string) (int, error) {
 	return func(name string) (int, error) {
 		if service == "" {
@@ -25,12 +25,12 @@ func openrcOptions(service string) func(name string) (int, error) {
 	}
 }
 
-// startsForRollback is how many a release that is no good takes at most where nothing else is
-// said: with the last one the program from before is back.
+// startsForRollback is the number of starts that a crashing release needs by default to be rolled back. The last of
+// them restores the previous binary.
 const startsForRollback = 4
 
-// judgeOpenRC returns a *PolicyError if supervise-daemon will give the service up: after
-// so many starts in a period, or in all where none is set.
+// judgeOpenRC returns a *PolicyError if supervise-daemon may stop restarting the service before a crashing release is
+// rolled back. respawn_max limits the restarts per respawn_period, or in total if no period is set.
 func judgeOpenRC(service string, option func(name string) (int, error)) error {
 	limit, err := option("respawn_max")
 	if err != nil {

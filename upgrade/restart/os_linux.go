@@ -18,7 +18,7 @@ func processStart() string { return procstat.Read("/proc/self").StartTime }
 // that names the process.
 func startOf(pid int) string { return procstat.Of(pid).StartTime }
 
-// monotonic is in nanoseconds, on a clock that all programs of the machine share.
+// monotonic returns the machine-wide monotonic clock in nanoseconds, or 0 after an error.
 func monotonic() int64 {
 	var ts unix.Timespec
 	if unix.ClockGettime(unix.CLOCK_MONOTONIC, &ts) != nil {
@@ -27,25 +27,26 @@ func monotonic() int64 {
 	return ts.Nano()
 }
 
+// noExec reports whether path is on a file system that is mounted noexec.
 func noExec(path string) bool {
 	var st unix.Statfs_t
 	return unix.Statfs(path, &st) == nil && st.Flags&unix.ST_NOEXEC != 0
 }
 
-// controlSignals are the signals that ask a server for something other than its end,
-// and whose default is its end.
+// controlSignals returns the signals that servers use for requests such as a reload, but that kill a process without a
+// handler.
 func controlSignals() []syscall.Signal {
 	return []syscall.Signal{syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2}
 }
 
-// sigaction has room for the kernel's structure on every architecture.
+// sigaction is large enough for the kernel's struct sigaction on every architecture.
 type sigaction [16]uintptr
 
-// ignoreSignals makes the passing signals ignored in the kernel's eyes, which
-// exec keeps, and tells which were not before. The ending ones end the process from here
-// on: who has asked for them is about to be gone. Package os/signal cannot do it: its
-// Ignore forgets what the host has asked to be notified of, and there would be
-// no way back when the exec fails.
+// ignoreSignals prepares signal handling for an exec. It makes the kernel ignore the control signals, which exec
+// preserves, and returns those that were not ignored before. It resets SIGTERM and SIGINT to terminate the process,
+// since their handlers are about to disappear. restore undoes both.
+//
+// signal.Ignore cannot be used: it discards the application's signal.Notify calls, which a failed exec must restore.
 func ignoreSignals() (ignored []int, restore func()) {
 	if !canSetActions() {
 		return nil, func() {}
@@ -74,8 +75,8 @@ func ignoreSignals() (ignored []int, restore func()) {
 	}
 }
 
-// restoreIgnored gives signals that are still ignored, because the host has not
-// asked for them by now, their default meaning back: children inherit it.
+// restoreIgnored restores the default action of the given signals, unless the application has installed a handler by
+// now. Otherwise child processes would inherit them as ignored.
 func restoreIgnored(ignored []int) {
 	if !canSetActions() {
 		return
@@ -89,12 +90,12 @@ func restoreIgnored(ignored []int) {
 
 const sigIgnore = 1
 
-// canSetActions is false where the handler is not the first word of the kernel's
-// structure.
+// canSetActions reports whether the handler is the first word of the kernel's struct sigaction, as this file assumes.
 func canSetActions() bool { return !strings.HasPrefix(runtime.GOARCH, "mips") }
 
+// setAction calls rt_sigaction(2) directly, bypassing the Go runtime. act and old may be nil.
 func setAction(sig syscall.Signal, act, old *sigaction) error {
-	const setSize = 8 // of the kernel's signal set
+	const setSize = 8 // the size of the kernel's signal set, in bytes
 	_, _, errno := unix.RawSyscall6(unix.SYS_RT_SIGACTION, uintptr(sig),
 		uintptr(unsafe.Pointer(act)), uintptr(unsafe.Pointer(old)), setSize, 0, 0)
 	if errno != 0 {
@@ -103,8 +104,8 @@ func setAction(sig syscall.Signal, act, old *sigaction) error {
 	return nil
 }
 
-// dropCount returns how many datagrams the kernel has dropped for a socket since it was opened. The
-// count wraps around. Linux tells it from 4.12 on.
+// dropCount returns how many datagrams the kernel has dropped for a socket since it was opened. The count wraps around.
+// It requires Linux 4.12.
 func dropCount(c syscall.Conn) (n uint32, ok bool) {
 	raw, err := c.SyscallConn()
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// What this process needs Linux for. A PID alone names the process here, the wall
-// clock measures the pause, and signals act as on any program that starts.
+// These are stubs for features that need Linux. On other systems only the PID identifies a process, the wall clock
+// measures the pause, and signals act as on any starting process.
 
 func processStart() string { return "" }
 

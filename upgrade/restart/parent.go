@@ -10,35 +10,35 @@ import (
 	"time"
 )
 
-// What a successor says over its link, a byte each.
+// The one-byte messages that a successor sends to the old process.
 const (
 	msgReady     = 'R'
 	msgConfirmed = 'C'
 )
 
-// msgReleased is the parent's answer: it will not take over again. Its Report follows as JSON when it exits.
-// Earlier versions parse both together, so the byte is white space.
+// msgReleased is the old process's reply that it will not take over again. Its Report follows as JSON when it exits.
+// Older library versions parse both together, so the byte is white space.
 const msgReleased = '\n'
 
-// A parentProcess is the program before, while it can take over again.
+// A parentProcess is the old process of a hand-over, as seen from the new one, while it can still take over again.
 type parentProcess struct {
 	pid   int
 	child bool     // this process is its child
-	link  *os.File // ends when that process does, however it does
+	link  *os.File // reaches EOF when the old process exits for any reason
 }
 
-// send fails only where the parent has gone, and there is nobody to be told.
+// send writes msg to the old process. It ignores errors, which occur only if that process has exited.
 func (e *parentProcess) send(msg byte) { e.link.Write([]byte{msg}) }
 
-// awaitParent waits until the parent has ended. Its last word, if it has one, is what
-// the hand-over did to clients.
+// awaitParent reads from the old process of a hand-over until it exits, and stores its final Report if it sends one. It
+// calls forgetParent as soon as that process no longer stands by.
 func (s *Sockets) awaitParent(e *parentProcess) {
 	defer e.link.Close()
 	link := bufio.NewReader(e.link)
 	if first, _ := link.Peek(1); len(first) == 1 && first[0] == msgReleased {
 		s.forgetParent()
 	}
-	msg, _ := io.ReadAll(link) // an error is an end as well
+	msg, _ := io.ReadAll(link) // an error also means that the process has exited
 	var r Report
 	reported := json.Unmarshal(msg, &r) == nil
 	if e.child {
@@ -53,7 +53,8 @@ func (s *Sockets) awaitParent(e *parentProcess) {
 	}
 }
 
-// forgetParent makes the sockets this process's alone.
+// forgetParent records that the old process of a hand-over will not take over again. This process gets its normal OOM
+// score back, and becomes the sole owner of the socket files.
 func (s *Sockets) forgetParent() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -67,8 +68,8 @@ func (s *Sockets) forgetParent() {
 	}
 }
 
-// Confirm tells the previous program that it may end, if it has handed over and waits
-// until this one is confirmed. Otherwise it does nothing. It may be called again.
+// Confirm makes a hand-over final. The new process calls it to notify the old process, which stands by, that it may
+// finish its work and exit. Confirm does nothing if no process stands by, and may be called more than once.
 func (s *Sockets) Confirm() {
 	s.mu.Lock()
 	e := s.parent
@@ -78,7 +79,8 @@ func (s *Sockets) Confirm() {
 	}
 }
 
-// releaseParent keeps a rollback from waiting for the previous process. One of an earlier version does not answer.
+// releaseParent ends the standby of the old process, so that a rollback can restart this one. It waits at most a second
+// for the reply, which older library versions do not send.
 func (s *Sockets) releaseParent(ctx context.Context) {
 	s.Confirm()
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
@@ -87,7 +89,8 @@ func (s *Sockets) releaseParent(ctx context.Context) {
 	s.forgetParent()
 }
 
-// checkNoStandby says why no restart can begin while the program before can take over again.
+// checkNoStandby returns an error that wraps ErrDraining while the old process of a hand-over can still take over
+// again.
 func (s *Sockets) checkNoStandby() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

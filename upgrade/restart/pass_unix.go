@@ -16,13 +16,13 @@ import (
 // maxAliases is how many earlier spellings of a socket are remembered.
 const maxAliases = 3
 
-// passFiles lists in l what the program at path inherits, and returns the names of the service
-// manager's sockets, which come first. give passes a descriptor on, and returns the number
-// that it has in that program. mu is held.
+// passFiles lists in l the descriptors that the binary at path will inherit, and returns the names of the service
+// manager's sockets, which come first. give passes one descriptor on, and returns its number in the new binary. s.mu
+// must be held.
 //
-// Programs of earlier versions find a socket by its spelling alone, and close none that is in
-// their way. So they get it once under each spelling that it has had. They do not get one that
-// has displaced another: it would keep them from binding the address that they had before.
+// Older library versions match a socket only by the spelling of its address, and do not close an inherited socket that
+// blocks a bind. So they get each socket once for every spelling that it has had. They do not get a socket that has
+// displaced another, since it would keep them from binding their former address.
 func (s *Sockets) passFiles(l *inheritedState, path string, give func(fd int) (nextFD int, err error)) (names []string, err error) {
 	pass := func(f handoffFile) {
 		var failed error
@@ -60,7 +60,7 @@ func (s *Sockets) passFiles(l *inheritedState, path string, give func(fd int) (n
 	return names, err
 }
 
-// handoff describes h for the next program, which has it as descriptor fd.
+// handoff returns the description of h for the new binary, which inherits it as descriptor fd.
 func (h *heldFile) handoff(fd int) handoffFile {
 	f := handoffFile{FD: fd, key: h.key, File: h.file.id(), Drops: h.dropsBefore()}
 	if h.from == nil || h.managed() {
@@ -74,13 +74,13 @@ func (h *heldFile) handoff(fd int) handoffFile {
 	return f
 }
 
-// variable is the entry of the environment that carries l.
+// variable encodes l as an environment entry for the new binary.
 func (l *inheritedState) variable() string {
 	value, _ := json.Marshal(l) // it has only numbers and strings
 	return Variable + "=" + string(value)
 }
 
-// environ is the environment of the next program, without what is said to one process only.
+// environ returns the environment for the new binary, without the variables that describe this process's sockets.
 func environ() []string {
 	return startup.Without(startup.Environ(), Variable, listenPID, listenPIDFDID, listenFDs, listenNames)
 }

@@ -18,26 +18,28 @@ import (
 	"github.com/leaderlast/leaderlast/internal/supervisor"
 )
 
-// A PolicyError says that the service manager does not always start the server again
-// after it has ended. Then a new program that is no good may stay down, and the previous
-// one is put back only at a later start.
+// A PolicyError reports that the supervisor does not restart the server after every exit. A failing new binary may then
+// stay down, and is rolled back only at a later start.
 type PolicyError struct {
-	Unit    string // the service
-	User    bool   // of the user's own manager
-	Restart string // its Restart=
+	Unit    string // the name of the systemd unit
+	User    bool   // whether the unit belongs to a user's service manager (systemctl --user)
+	Restart string // the value of the unit's Restart= setting
 
-	// CleanOnly says that the server is not started again after status 0, but is after a
-	// crash. If it is false, the server is not started after a crash either.
+	// CleanOnly is true if the server is restarted after a crash, but not after exit status 0. If it is false, the
+	// server is not restarted after a crash either.
 	CleanOnly bool
 
-	// Of anything but systemd's Restart=: what the service manager does, what the operator is to
-	// do, in a sentence, and the command for that if there is one. Unit, User and Restart are zero.
+	// Seen, Todo and Command describe any problem other than systemd's Restart= setting; Unit, User and Restart are
+	// then zero. Seen is the supervisor's observed configuration, Todo is a sentence with the remedy, and Command is
+	// the shell command for that remedy, if there is one.
 	Seen, Todo, Command string
 
-	// Doubtful: it starts the server again for now, or may do so unseen.
+	// Doubtful is true if the problem is not certain: the supervisor restarts the server for now, or its policy cannot
+	// be read.
 	Doubtful bool
 }
 
+// Error describes the restart policy and how to correct it.
 func (e *PolicyError) Error() string {
 	if e.Seen != "" {
 		return e.Seen + ": " + strings.ToLower(e.Todo[:1]) + strings.TrimSuffix(e.Todo[1:], ".")
@@ -49,7 +51,7 @@ func (e *PolicyError) Error() string {
 	return fmt.Sprintf("%s has Restart=%s, and is not started again when the server %s: set Restart=always in the unit", e.Unit, e.Restart, when)
 }
 
-// checkPolicy is the Method.Policy of a server that may be started again.
+// checkPolicy implements Method.Policy: it detects the supervisor, and returns nil if that always restarts the server.
 func checkPolicy(ctx context.Context) error {
 	e := gatherEvidence()
 	if e.unit == "" || !e.invocation {
@@ -68,9 +70,9 @@ func checkPolicy(ctx context.Context) error {
 	return judgeStartLimit(e, props, supervisor.Starts(ctx, startsForRollback))
 }
 
-// judgeStartLimit returns a *PolicyError if systemd may give the unit up within so many starts.
-// The start of the running program counts too, if it was recent. It is only doubtful, since
-// a program that crashes late spreads its starts over more than the interval.
+// judgeStartLimit returns a *PolicyError if the unit's start rate limit may permit fewer than starts restarts. The
+// start of the running binary counts too, if it was recent. The error is marked Doubtful, since a binary that crashes
+// late spreads its starts over more than the interval.
 func judgeStartLimit(e evidence, props map[string]string, starts int) error {
 	burst, _ := strconv.Atoi(props["StartLimitBurst"])
 	interval, pause := props["StartLimitIntervalUSec"], props["RestartUSec"]
@@ -87,7 +89,7 @@ func judgeStartLimit(e evidence, props map[string]string, starts int) error {
 			"systemd may give up before a binary that crashes is rolled back.", max(10, starts+1))}
 }
 
-// parseTimeSpan reads a time as systemctl shows it: "1min 30s". A day or more counts as for ever.
+// parseTimeSpan parses a duration as systemctl prints it, such as "1min 30s". A day or more counts as infinite.
 func parseTimeSpan(text string) time.Duration {
 	d, err := time.ParseDuration(strings.NewReplacer("min", "m", " ", "").Replace(cmp.Or(text, "0")))
 	if err != nil {
@@ -96,10 +98,9 @@ func parseTimeSpan(text string) time.Duration {
 	return d
 }
 
-// judgePolicy returns a *PolicyError unless systemd starts the unit again whatever a
-// new program ends with.
+// judgePolicy returns a *PolicyError unless systemd restarts the unit after both a crash and a clean exit.
 func judgePolicy(e evidence, props map[string]string) error {
-	const failure, panics = 1, 2 // 2 is the status of the Go runtime, and of many for bad flags
+	const failure, panics = 1, 2 // 2 is the exit status after a Go panic, and often after bad flags
 	afterCrash := restartsOn(props, failure) && restartsOn(props, panics)
 	if afterCrash && restartsOn(props, 0) {
 		return nil
@@ -107,14 +108,13 @@ func judgePolicy(e evidence, props map[string]string) error {
 	return &PolicyError{Unit: e.unit, User: e.user, Restart: props["Restart"], CleanOnly: afterCrash}
 }
 
-// isMain reports whether the unit ends with this process: it is the main one, or that
-// is a script which waits for it.
+// isMain reports whether the unit's main process is this process or its parent, such as a wrapper script.
 func isMain(props map[string]string) bool {
 	main := props["MainPID"]
 	return main == strconv.Itoa(os.Getpid()) || main == strconv.Itoa(os.Getppid())
 }
 
-// unitProperties asks systemd about the unit.
+// unitProperties runs systemctl show, and returns the properties of e.unit that concern restarts.
 func unitProperties(ctx context.Context, e evidence) (map[string]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
@@ -142,15 +142,15 @@ func unitProperties(ctx context.Context, e evidence) (map[string]string, error) 
 	return props, nil
 }
 
-// listsExitCode reports whether a property that lists exit statuses has code.
+// listsExitCode reports whether the unit property name, a list of exit statuses, contains code.
 func listsExitCode(props map[string]string, name string, code int) bool {
 	return slices.Contains(strings.FieldsFunc(props[name], func(r rune) bool {
 		return strings.ContainsRune(" ,[]", r)
 	}), strconv.Itoa(code))
 }
 
-// restartsOn tells whether systemd starts the unit again when its main process exits
-// with code: the table of systemd.service(5), Restart=.
+// restartsOn reports whether systemd restarts the unit when its main process exits with code. See the table for
+// Restart= in systemd.service(5).
 func restartsOn(props map[string]string, code int) bool {
 	if listsExitCode(props, "RestartPreventExitStatus", code) {
 		return false

@@ -7,7 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// What systemd does after each end that a bad release may come to.
+// systemd's Restart= setting is checked against each way in which a faulty release can exit.
 func TestJudgePolicy(t *testing.T) {
 	e := evidence{unit: "app.service"}
 	never := func(policy string) *PolicyError { return &PolicyError{Unit: e.unit, Restart: policy} }
@@ -34,7 +34,7 @@ func TestJudgePolicy(t *testing.T) {
 	}
 }
 
-// systemd must not give up before the previous program is back. That it may is a warning.
+// A start limit that systemd may reach before the rollback causes a warning.
 func TestJudgeStartLimit(t *testing.T) {
 	for _, tt := range []struct {
 		name, burst, interval, pause string

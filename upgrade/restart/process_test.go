@@ -102,7 +102,7 @@ func run(t *testing.T, c serverConfig, change func(*exec.Cmd)) *process {
 	return p
 }
 
-// wait returns how the server ended.
+// wait waits for the server to exit.
 func (p *process) wait() *os.ProcessState {
 	if p.cmd.ProcessState == nil {
 		p.cmd.Wait()
@@ -130,14 +130,14 @@ func (p *process) hear() hello {
 	return h
 }
 
-// tell sends a command and returns what the server, or the one after it, says.
+// tell sends a command, and returns the reply of the server or its successor.
 func (p *process) tell(command string) hello {
 	p.t.Helper()
 	p.send(command)
 	return p.hear()
 }
 
-// restart replaces the program once and requires that it worked.
+// restart restarts the server once, and fails the test if that does not work.
 func (p *process) restart() hello {
 	p.t.Helper()
 	h := p.tell("restart")

@@ -10,15 +10,15 @@ import (
 	"testing"
 )
 
-// Who connects before Ready is not accepted: another exec loses nobody, and the
-// program that is ready answers. Members are answered at any time.
+// Clients are not accepted before Ready, so they survive further execs until a binary is ready. Peers are always
+// served.
 func TestAcceptWhenReady(t *testing.T) {
 	t.Parallel()
 	p := run(t, serverConfig{WhenReady: true, Silent: true, Peers: "127.0.0.1:0"}, nil)
 	at := p.first
 	asked := func() {
 		t.Helper()
-		for range 20 { // ample for another accept loop of that process
+		for range 20 { // enough time for the process's other accept loop to run
 			c := dial(t, at.PeersAddr)
 			io.WriteString(c, "vote?")
 			if _, err := io.ReadFull(c, make([]byte, 5)); err != nil {
@@ -27,7 +27,7 @@ func TestAcceptWhenReady(t *testing.T) {
 			c.Close()
 		}
 	}
-	for _, programs := range []int{3, 2} { // the last of them is ready; the first life has none before it
+	for _, programs := range []int{3, 2} { // only the last binary of each series becomes ready
 		var early []net.Conn
 		for range programs - 1 {
 			early = append(early, dial(t, at.Addr))
@@ -47,8 +47,7 @@ func TestAcceptWhenReady(t *testing.T) {
 	}
 }
 
-// What the host opens after Ready accepts at once, and a server that ends before
-// it is ready is not held up.
+// A listener opened after Ready accepts at once, and a server can shut down before it is ready.
 func TestAcceptWhenReadyEnds(t *testing.T) {
 	s, err := New(Config{AcceptWhenReady: true})
 	if err != nil {

@@ -23,7 +23,8 @@ type retirement struct {
 	inStop atomic.Bool
 }
 
-// retire begins the retirement, unless it has begun.
+// retire starts to finish the old process's remaining work in the background, within Linger. Later calls return the
+// same retirement.
 func (h *handOver) retire(ctx context.Context) *retirement {
 	if h.retirement != nil {
 		return h.retirement
@@ -43,19 +44,20 @@ func (h *handOver) retire(ctx context.Context) *retirement {
 	return r
 }
 
+// awaitRetirement waits until the old process has finished its work, and reports any unfinished work to the engine.
 func (h *handOver) awaitRetirement() {
 	if <-h.retirement.done; h.hooks.End != nil {
 		h.hooks.End(h.retirement.cut)
 	}
 }
 
-// hurriedStop is the time that stop functions get after the connections of an unwanted process were closed.
+// hurriedStop is the extra time that stop functions get, after connections are closed, if a process is stopped early.
 const hurriedStop = 5 * time.Second
 
 func (h *handOver) stopTimeout() time.Duration { return max(hookTimeout, h.hooks.StopTimeout) }
 
-// retirementContext returns a context with the values of ctx. It ends at the given time. Once this process is unwanted, it ends
-// extra after the connections' grace time.
+// retirementContext returns a context with the values of ctx and the deadline at. If this process is asked to stop
+// early, the context ends sooner: after the connections' grace period plus extra.
 func (h *handOver) retirementContext(ctx context.Context, at time.Time, extra time.Duration) (context.Context, func()) {
 	late := fmt.Errorf("its time was up (HandOverConfig.Linger is %v)", h.c.Linger)
 	ctx, release := context.WithDeadlineCause(context.WithoutCancel(ctx), at, late)
@@ -66,7 +68,8 @@ func (h *handOver) retirementContext(ctx context.Context, at time.Time, extra ti
 	return ctx, func() { cancel(nil); release() }
 }
 
-// finishWork waits for connections and stop functions. The contexts clients and stops limit those waits.
+// finishWork waits for the old process's connections to close, and runs its stop functions. The contexts clients and
+// stops limit those two waits. It stores the counts and a description of unfinished work in h.retirement.
 func (h *handOver) finishWork(clients, stops context.Context) {
 	s, r := h.s, h.retirement
 	if !h.released {
@@ -115,7 +118,8 @@ func (h *handOver) finishWork(clients, stops context.Context) {
 	}
 }
 
-// standbyWork is what this process would lose if it were killed during the trial. Idle connections do not count.
+// standbyWork counts the jobs and connections that would be lost if the old process were killed while it stands by.
+// Idle connections do not count.
 func (h *handOver) standbyWork() linger.Work {
 	w := linger.Work{Jobs: h.s.meter.OpenJobs()}
 	for _, t := range h.s.connections() {
@@ -126,7 +130,7 @@ func (h *handOver) standbyWork() linger.Work {
 	return w
 }
 
-// remainingWork is linger.Terms.Holds.
+// remainingWork returns the old process's open connections and jobs, and its deadline, for linger.Terms.Holds.
 func (h *handOver) remainingWork() linger.Work {
 	w := linger.Work{
 		Connections: len(h.s.connections()), Jobs: h.s.meter.OpenJobs(), Until: h.retirement.until,
@@ -151,7 +155,7 @@ func (s *Sockets) awaitLingering(ctx context.Context, closeIdle bool) {
 				t.askedToClose.Store(true) // counted as retired
 				t.raw.Close()
 			case !ownStop || t.state.Load() != noState || v == recent && s.now()-t.accepted < int64(s.c.Quiet):
-				none = false // a stop would take a connection that has just arrived for an idle one
+				none = false // a stop function would mistake a new connection for an idle one
 			}
 		}
 		return none

@@ -11,16 +11,16 @@ import (
 
 // A sibling is a process that this one has started as a child of its own parent.
 type sibling struct {
-	fd int // that stands for it; -1 if the kernel has none
+	fd int // its pidfd, or -1 if the kernel does not support that
 }
 
-// newSibling returns one, and what it is to be started with.
+// newSibling returns a sibling and the attributes with which to fork it. The fork fills in the sibling's pidfd.
 func newSibling() (*sibling, *syscall.SysProcAttr) {
 	b := &sibling{fd: -1}
 	return b, &syscall.SysProcAttr{Cloneflags: unix.CLONE_PARENT, PidFD: &b.fd}
 }
 
-// wait returns when it has ended, and how as far as that shows: the parent is told.
+// wait waits for the sibling to exit, and returns its status if available. Only the parent could call wait(2).
 func (b *sibling) wait(pid int) (status syscall.WaitStatus, known bool) {
 	if b.fd < 0 { // a kernel before 5.2
 		for began := startOf(pid); began != "" && startOf(pid) == began; {
@@ -30,7 +30,7 @@ func (b *sibling) wait(pid int) (status syscall.WaitStatus, known bool) {
 	}
 	defer unix.Close(b.fd)
 	pidfd.Await(b.fd)
-	for range 20 { // for a moment it is neither to be seen dead nor gone
+	for range 20 { // the status is briefly unavailable while the process is being reaped
 		if fate := pidfd.Fate(pid, b.fd); fate != pidfd.Unknown {
 			return syscall.WaitStatus(fate), true
 		}

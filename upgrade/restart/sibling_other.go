@@ -4,7 +4,7 @@ package restart
 
 import "syscall"
 
-// A sibling there is on Linux alone.
+// sibling is a stub: only Linux can start a process as a child of the caller's parent.
 type sibling struct{}
 
 func newSibling() (*sibling, *syscall.SysProcAttr) { return nil, nil }

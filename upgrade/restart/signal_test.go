@@ -42,7 +42,7 @@ func TestSignalsWhileStarting(t *testing.T) {
 	t.Logf("%d signals of each kind survived", <-ended)
 }
 
-// A server that is asked to end does, also in the middle of an exec.
+// A server that is asked to stop exits, even in the middle of an exec.
 func TestEndWhileRestarting(t *testing.T) {
 	t.Parallel()
 	if runtime.GOOS != "linux" {
@@ -61,7 +61,7 @@ func TestEndWhileRestarting(t *testing.T) {
 	}
 }
 
-// The protection ends with Ready: who does not ask for SIGHUP dies of it again.
+// After Ready, SIGHUP again kills a server that has no handler for it.
 func TestSignalAfterReady(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		skip(t, "needs Linux")

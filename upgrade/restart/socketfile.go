@@ -12,11 +12,10 @@ import (
 type socketFile struct {
 	path string // absolute, and without links in its directory
 	info fs.FileInfo
-	keep atomic.Bool // closing the listener leaves the file: another program listens there too
+	keep atomic.Bool // do not remove the file on Close, because another process or binary uses the socket
 }
 
-// A fileID tells the next program which file that is. Nothing else gets its inode number as
-// long as the socket is open.
+// A fileID identifies a socket file to the next binary. The inode number is not reused while the socket is open.
 type fileID struct {
 	Device uint64 `json:"device"`
 	Inode  uint64 `json:"inode"`
@@ -55,19 +54,18 @@ func (f *socketFile) isAt(path string) bool {
 	return err == nil && os.SameFile(info, f.info)
 }
 
-// remove removes the file, unless it is to be kept or the path is another socket's by now.
+// remove deletes the socket file, unless f.keep is set or the path now belongs to another socket.
 func (f *socketFile) remove() {
 	if f != nil && !f.keep.Load() && f.isAt(f.path) {
 		os.Remove(f.path)
 	}
 }
 
-// reserve gives the file a second name for the time of a hand-over, in which the successor may
-// remove the path or bind it anew. release removes that name; with restore it becomes the
-// first one again.
+// reserve makes a hard link to the socket file for the duration of a hand-over, in which the successor may remove the
+// path or bind it anew. release removes the link; if restore is true, it moves the link back to the original path.
 func (f *socketFile) reserve() (release func(restore bool)) {
 	spare := filepath.Join(filepath.Dir(f.path), "."+filepath.Base(f.path)+".hand-over")
-	os.Remove(spare) // of a process that was killed
+	os.Remove(spare) // may be left over from a process that was killed
 	linked := f.isAt(f.path) && os.Link(f.path, spare) == nil
 	return func(restore bool) {
 		if linked && restore {

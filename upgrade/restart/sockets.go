@@ -17,113 +17,107 @@ import (
 	"github.com/leaderlast/leaderlast/internal/traffic"
 )
 
-// Limits of a drain where Config gives none.
+// Defaults for the drain's time limits in [Config].
 const (
 	DefaultLameDuck   = 5 * time.Second
 	DefaultDrainBound = 10 * time.Second
 	DefaultQuiet      = time.Second
 )
 
-// ErrDraining is wrapped by the error of a Drain while another one is running or not
-// undone, and by that of a restart while another one has begun. It is also the cause with
-// which the context of an event stream ends: see Config.CloseAfter.
+// ErrDraining reports that a restart is already in progress. [Sockets.Drain] wraps it if another drain is running or
+// has not been undone, and [Method.Restart] if another restart has begun. It is also the cause with which a drain
+// cancels the context of an event stream: see [Config.CloseAfter].
 var ErrDraining = errors.New("a restart is already in progress")
 
-// A Config says how long a restart may make clients wait, and what it may cost them. The
-// zero value is ready for use.
+// A Config sets how long a restart may make clients wait, and which connections it may close. The zero value is ready
+// for use.
 type Config struct {
-	// LameDuck is how long a drain goes on accepting while it asks connections to leave
-	// with their next answer. It ends early when all have been asked. DefaultLameDuck if
-	// 0. If it is negative, there is no such time.
+	// LameDuck limits the first phase of a drain, in which the server still accepts connections, but each response asks
+	// its client to disconnect. The phase ends early when all clients have been asked. If zero, [DefaultLameDuck] is
+	// used. A negative value skips the phase.
 	LameDuck time.Duration
 
-	// DrainBound is how long requests in flight may take once accepting has paused. New
-	// clients wait for that long at most. DefaultDrainBound if 0.
+	// DrainBound is how long a drain waits for requests in flight once accepting has paused, and so limits how long it
+	// keeps new clients waiting. If zero, [DefaultDrainBound] is used.
 	DrainBound time.Duration
 
-	// Quiet is how long a connection must have been silent before it counts as idle.
-	// DefaultQuiet if 0. If a client speaks in the very round trip in which its idle
-	// connection is closed, that request is lost. A longer Quiet makes this rarer, and
-	// the pause longer.
+	// Quiet is how long a connection must have been silent before a drain considers it idle. If zero, [DefaultQuiet] is
+	// used. A request that a client sends just as its idle connection is closed is lost. A longer Quiet makes this
+	// rarer, but makes new clients wait longer.
 	Quiet time.Duration
 
-	// CutRequests lets a drain succeed although requests are still in flight at
-	// DrainBound. They go on until the program is replaced; then they are cut and
-	// counted. Without it the drain is undone, and its error names them. A rollback
-	// always cuts them.
+	// CutRequests lets a drain succeed although requests are still in flight after DrainBound. They continue until the
+	// binary is replaced, and are then aborted and counted in [Report.Cut]. By default the drain is undone instead, and
+	// its error lists them. A rollback always cuts them.
 	CutRequests bool
 
-	// CloseAfter is the policy for connections that do not end by themselves: those of a
-	// protocol of your own, WebSockets, streams. A stream is a GET with Accept: text/event-stream,
-	// or a flushed response of a streaming content type, such as application/x-ndjson.
+	// CloseAfter sets how a restart treats long-lived connections: custom protocols, WebSockets and streams. A stream
+	// is a GET with Accept: text/event-stream, or a flushed response of a streaming content type, such as
+	// application/x-ndjson.
 	//
-	//   - If it is positive, the server is told, and they are closed after that time:
-	//     Draining is closed, the context of each event stream ends, and the stops of
-	//     AttachStop are called. Any other request is closed only once it has also lasted
-	//     DrainBound. New clients wait meanwhile, so it must not exceed DrainBound.
-	//   - With Never, a drain waits for their end, and fails at DrainBound. That of a
-	//     rollback succeeds then, and the restart closes them.
-	//   - If it is 0, a drain waits for requests, and for connections on which the client
-	//     speaks unless there are stops of AttachStop. Silent and hijacked ones end with the
-	//     restart.
+	//   - If it is positive, they are closed that long after the application is notified. To notify it,
+	//     [Sockets.Draining] is closed, the context of each event stream is cancelled, and the functions of
+	//     [Sockets.AttachStop] are called. Any other request is closed only once it has also lasted DrainBound. New
+	//     clients wait meanwhile, so CloseAfter must not exceed DrainBound.
+	//   - With [Never], a drain waits for them to close, and fails after DrainBound. In a rollback the drain succeeds
+	//     anyway, and the restart closes them.
+	//   - If it is 0, a drain waits for requests, and also for active connections unless AttachStop is used. Silent and
+	//     hijacked connections are closed by the restart.
 	//
-	// In a hand-over without Release nobody waits, so connections get its Linger instead.
+	// In a hand-over without Release, new clients do not wait, so [HandOverConfig.Linger] applies instead.
 	CloseAfter time.Duration
 
-	// KeepChildren says that the children of this process are meant to outlive a restart, so
-	// that Method.Warnings does not name them. A restart never ends a child. After an exec
-	// the next program reaps those that it has inherited when they end, on Linux and macOS.
+	// KeepChildren declares that this process's children are meant to outlive a restart, so that [Method.Warnings] does
+	// not list them. A restart never stops a child. After an exec on Linux or macOS, the new binary reaps inherited
+	// children when they exit.
 	KeepChildren bool
 
-	// AcceptWhenReady keeps the listeners of Listen from accepting before the host has
-	// called Ready, however this process was started. Earlier clients wait in the queue
-	// of the kernel. If this program fails before that, the program that is put back in
-	// its place answers them.
+	// AcceptWhenReady keeps the listeners of [Sockets.Listen] from accepting until the application calls
+	// [Sockets.Ready], however this process was started. Earlier clients wait in the kernel's queue. If this binary
+	// fails before Ready and is rolled back, the previous binary serves them.
 	//
-	// Set it in every host that calls Ready, unless the host asks its own port before
-	// that. Without it a listener accepts as soon as it is served. Members of a cluster
-	// ask each other on a port of ListenPeers, which waits for nothing.
+	// Set it in every application that calls Ready, unless the application connects to its own port before that.
+	// Without it, a listener accepts as soon as it is served. It does not apply to [Sockets.ListenPeers], the port for
+	// other members of a cluster.
 	AcceptWhenReady bool
 
-	// Logger is told of variables of the service manager that do not hold, such as a
-	// NOTIFY_SOCKET that nobody listens on: the server goes on without it. It is also told
-	// of requests that the last restart has cut, and on Linux of datagrams that it has lost.
-	// slog's default if nil; an hclog.Logger will do.
+	// Logger receives warnings about invalid service manager variables, such as an unreachable NOTIFY_SOCKET, which the
+	// server then ignores. It also receives warnings about requests that the last restart cut and, on Linux, datagrams
+	// that it lost. If nil, [slog.Default] is used. An hclog.Logger also works.
 	Logger interface {
 		Warn(msg string, args ...any)
 	}
 
-	// ListenConfig opens fresh listening sockets and packet connections.
+	// ListenConfig is used to open the listeners and packet connections that are not inherited.
 	ListenConfig net.ListenConfig
 }
 
-// Sockets are the listening sockets, packet connections and files that stay open when the
-// program is replaced, and the traffic on them. A process has one Sockets, which New
-// makes. All methods may be called concurrently.
+// Sockets manages the listeners, packet connections and files that stay open when the binary is replaced, and tracks
+// their traffic. Create one per process with [New]. All methods may be called concurrently.
 type Sockets struct {
 	c     Config
 	start startup.Start
-	epoch time.Time // zero of the instants kept in atomics
+	epoch time.Time // the origin of the times that now returns
 	meter *traffic.Meter
 
-	started string // processStart, which takes a descriptor: a rollback may have none
+	started string // the process's start time, read early because a rollback may have no free descriptor
 
 	outlivesTerminal bool // the terminal may close when the previous process exits
 	activationLost   bool // the application has taken the sockets of LISTEN_FDS before New
 
 	mu            sync.Mutex
-	received      []*inheritedFile // all that the previous program has passed on, or lent to a watcher
-	lent          []lentSocket     // by this one, for the next restart
-	inherited     []*inheritedFile // not asked for yet
-	activated     []*inheritedFile // of LISTEN_FDS; their numbers stay open for ever
-	held          []*heldFile      // handed to the host
+	received      []*inheritedFile // all that the previous binary passed on, or lent to the watchdog
+	lent          []lentSocket     // the sockets that this binary has lent to the watchdog
+	inherited     []*inheritedFile // inherited, and not yet requested by the application
+	activated     []*inheritedFile // from LISTEN_FDS; these descriptors are never closed
+	held          []*heldFile      // handed to the application
 	servers       []*http.Server
-	drain         *drain // in effect, nil if none
+	drain         *drain // the current drain, or nil
 	draining      chan struct{}
-	lameDuckBegun chan struct{} // closed from the lame duck of a drain until that is undone
+	lameDuckBegun chan struct{} // closed when a drain begins, and replaced when it is undone
 	ready         bool
 	last          predecessor
-	parent        *parentProcess // the program before while it can take over again, nil if none
+	parent        *parentProcess // the old process of a hand-over while it stands by, or nil
 
 	restarting bool
 
@@ -132,26 +126,26 @@ type Sockets struct {
 
 	connMu   sync.Mutex
 	conns    map[*tracker]struct{}
-	foreign  sync.Map // net.Conn -> *track, of servers that listen elsewhere
-	hijacked sync.Map // the local net.Addr of a hijacked connection -> *track
+	foreign  sync.Map // net.Conn -> *tracker, for attached servers with their own listeners
+	hijacked sync.Map // the local net.Addr of a hijacked connection -> *tracker
 
 	h2c       atomic.Bool   // a server speaks HTTP/2 on hijacked connections
-	lameDuck  atomic.Bool   // answers ask HTTP/1 connections to leave
-	paused    atomic.Bool   // and HTTP/2 connections too
-	hasWaiter atomic.Bool   // somebody waits on changed
-	retired   atomic.Int64  // connections that left because they were asked to
-	changed   chan struct{} // something about a connection has changed
+	lameDuck  atomic.Bool   // responses ask HTTP/1 clients to disconnect
+	paused    atomic.Bool   // accepting has paused, so HTTP/2 clients are asked too
+	hasWaiter atomic.Bool   // a goroutine waits on changed
+	retired   atomic.Int64  // counts connections that closed after being asked to
+	changed   chan struct{} // signals that the state of a connection has changed
 }
 
-// New takes over the sockets that the previous program has passed on, and those of a
-// service manager (LISTEN_FDS). Call it before anything starts child processes or changes
-// the working directory: it removes the variables that name the sockets from the
-// environment, and notes arguments and directory for the next program, unless
-// upgrade.Probe has. Sockets that were meant for another process, such as the parent, are
-// left alone.
+// New returns the Sockets of this process. It takes over the sockets that the previous binary or a service manager
+// (LISTEN_FDS) has passed on, and ignores those meant for another process, such as the parent.
 //
-// A socket that is not what it should be is dropped, and opened anew when somebody asks
-// for it. So New fails only if the configuration is wrong.
+// Call it before anything starts child processes or changes the working directory. It removes the variables that
+// describe the sockets from the environment, and saves the arguments and directory for the next restart, unless
+// upgrade.Probe has done so.
+//
+// An inherited socket that does not match its description is dropped, and opened anew on request. So New fails only if
+// the configuration is invalid.
 func New(c Config) (*Sockets, error) {
 	if c.DrainBound < 0 || c.Quiet < 0 {
 		return nil, fmt.Errorf("restart: new: negative DrainBound or Quiet: %w", os.ErrInvalid)
@@ -196,19 +190,18 @@ func New(c Config) (*Sockets, error) {
 	return s, nil
 }
 
-// Ready says that this program serves. With Config.AcceptWhenReady accepting begins now.
-// Ready also
+// Ready declares that the server has finished starting. With [Config.AcceptWhenReady], the listeners begin to accept
+// now. Ready also
 //
-//   - closes inherited sockets that nobody has asked for, and reports a lost TCP or UDP port to
-//     canary analysis;
-//   - stops the clock of Report.Paused;
-//   - gives SIGHUP its default meaning back, if it is ignored only because of the
-//     restart. So if the host wants to ignore SIGHUP, it does that after Ready;
-//   - tells a service manager that listens on NOTIFY_SOCKET. After a hand-over the
-//     previous program does that, when this one has told it.
+//   - closes inherited sockets that the application has not requested, and reports a lost TCP or UDP port to canary
+//     analysis;
+//   - ends the measurement of [Report.Paused];
+//   - restores the default action of SIGHUP if it is ignored only because of the restart. An application that wants to
+//     ignore SIGHUP must therefore do so after Ready;
+//   - notifies a service manager that listens on NOTIFY_SOCKET. In a hand-over it notifies the old process instead,
+//     which notifies the service manager.
 //
-// Calling it again does nothing. The error is always nil: if the service manager cannot
-// be told, that is logged.
+// Calling it again does nothing. The error is always nil: a failure to notify the service manager is only logged.
 func (s *Sockets) Ready() error {
 	s.mu.Lock()
 	if s.ready {
@@ -250,21 +243,20 @@ func (s *Sockets) Ready() error {
 	return nil
 }
 
-// Last returns what the restart that began this process did to clients, or the zero
-// Report if it began in another way. Until Ready, Paused still grows. After a hand-over
-// the other figures are there once the previous program has ended, and never if it was
-// killed.
+// Last reports how the restart that started this binary affected clients. It returns the zero Report if the process was
+// started in another way. Paused keeps growing until [Sockets.Ready] is called. After a hand-over, the other figures
+// are available once the old process has exited, and never if it was killed.
 func (s *Sockets) Last() Report {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.last.report()
 }
 
-// Draining returns a channel that is closed once a drain has paused accepting. End
-// streams and long polls then: their clients come back, and the next program serves them.
-// It is not closed earlier, because clients would come back to this program at once.
+// Draining returns a channel that is closed once a drain has paused accepting. End streams and long polls then: their
+// clients reconnect, and the new binary serves them. It is not closed earlier, because clients would reconnect to this
+// binary at once.
 //
-// If the drain is undone, there is a new channel. So call Draining each time.
+// Undoing a drain replaces the channel, so call Draining each time instead of storing the result.
 func (s *Sockets) Draining() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -280,7 +272,7 @@ func (s *Sockets) Draining() <-chan struct{} {
 // counted separately.
 func (s *Sockets) Request(name string) (done func(error)) { return s.meter.Request(name) }
 
-// now is the time since epoch, at least 1: 0 stands for "never" in atomics.
+// now returns the nanoseconds since s.epoch. The result is at least 1, so that 0 can mean "never".
 func (s *Sockets) now() int64 { return int64(time.Since(s.epoch)) + 1 }
 
 // notify wakes the drain that waits for connections, if there is one.

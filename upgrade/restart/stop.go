@@ -10,52 +10,53 @@ import (
 	"time"
 )
 
-// stopGrace is ample for a stop to return once its context has ended.
+// stopGrace is how long a stop function may take to return after its context has ended.
 const stopGrace = time.Second
 
-// ownStops are the graceful stops of AttachStop.
+// ownStops holds the stop functions registered with AttachStop, and the result of running them.
 type ownStops struct {
 	mu   sync.Mutex
 	list []func(context.Context) error
 
-	// linger is set in the old process of a hand-over. Its connections have time until that is done, idle ones too.
+	// linger is set in the old process of a hand-over. All connections, even idle ones, may stay until it is done.
 	linger context.Context
 
 	once sync.Once
 	err  error
 }
 
+// all returns a copy of the registered stop functions.
 func (o *ownStops) all() []func(context.Context) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return slices.Clone(o.list)
 }
 
+// attached reports whether any stop function is registered.
 func (o *ownStops) attached() bool { return len(o.all()) > 0 }
 
-// AttachStop is Attach for servers that have a graceful stop of their own, such as a gRPC or a
-// DNS server. Give what it returns to upgrade.Config.Stop. Package daemon does both for you.
+// AttachStop registers the graceful stop functions of servers that do not use net/http, such as gRPC or DNS servers. It
+// returns a function that runs them, for use as upgrade.Config.Stop. Package daemon does both for you.
 //
-// Such a stop cannot be undone. So Drain only pauses accepting for these servers, and leaves
-// their connections and hijacked ones alone, unless CloseAfter is Never. The function that is
-// returned ends them:
+// A graceful stop cannot be undone. So [Sockets.Drain] only pauses accepting for these servers, and ignores their
+// connections and hijacked ones, unless [Config.CloseAfter] is [Never]. The returned function closes them:
 //
-//  1. It pauses accepting and closes Draining, if no drain has.
-//  2. It calls the stops in their order, each when the one before has returned and the
-//     connections of the listeners that are closed by then have ended.
-//  3. It waits for the connections that are left.
+//  1. It pauses accepting and closes [Sockets.Draining], unless a drain has done so.
+//  2. It calls the stop functions in order. After each, it waits for the connections of the listeners that are closed
+//     by then.
+//  3. It waits for the remaining connections.
 //
-// Each of these waits lasts CloseAfter at most, or DrainBound if that is not positive, and takes no
-// more than half of the time that the context has left. Then the connections are closed, so a stop
-// that waits for a stream returns too, provided that it has closed its listener first. If CloseAfter
-// is 0, only the stop itself waits for an idle connection: one on which the server reads, and the
-// client has been silent for Quiet.
+// Each wait lasts at most CloseAfter, or DrainBound if CloseAfter is not positive, and at most half of the context's
+// remaining time. Then the connections are closed, so a stop function that waits for a stream returns too, provided
+// that it has closed its listener first. If CloseAfter is 0, only the stop function itself waits for an idle
+// connection: one on which the server reads, and the client has been silent for Quiet.
 //
-// A stop that has not returned a second after the end of the context is left behind, with an
-// error. The stops run once: later calls return the same result.
+// A stop function that has not returned a second after the context ends is abandoned, with an error. The functions run
+// once: later calls return the same result.
 //
-// A hand-over runs them when the successor is confirmed and the clients of attached HTTP servers have left. Until
-// then both programs read datagrams. Without Release, all connections then have until the end of Linger.
+// A hand-over runs them when the new process is confirmed and the clients of attached HTTP servers have disconnected.
+// Until then both processes read datagrams. Without [HandOverConfig.Release], all connections may then stay until the
+// end of [HandOverConfig.Linger].
 func (s *Sockets) AttachStop(stops ...func(context.Context) error) (stop func(context.Context) error) {
 	s.stops.mu.Lock()
 	defer s.stops.mu.Unlock()
@@ -63,12 +64,14 @@ func (s *Sockets) AttachStop(stops ...func(context.Context) error) (stop func(co
 	return s.runStops
 }
 
+// runStops is the function that AttachStop returns. On its first call it pauses accepting, runs the stop functions in
+// order, and closes the connections that outlast their grace period.
 func (s *Sockets) runStops(ctx context.Context) error {
 	s.stops.once.Do(func() {
 		s.hasWaiter.Store(s.stops.linger == nil)
 		defer s.hasWaiter.Store(false)
 		if !isClosed(s.Draining()) {
-			_ = s.pause(ctx, s.gates()) // if it fails, accepting ends when the stops close the listeners
+			_ = s.pause(ctx, s.gates()) // if this fails, accepting ends when the stop functions close the listeners
 			s.announcePause()
 		}
 		begun, closed := s.now(), s.long.closed.Load()
@@ -86,8 +89,9 @@ func (s *Sockets) runStops(ctx context.Context) error {
 	return s.stops.err
 }
 
-// runStop calls stop, and waits for the connections of the listeners that are closed. Those of the other
-// listeners belong to a later stop, unless they are hijacked: nothing tells which stop ends these.
+// runStop calls one stop function, and waits for it and for the connections of closed listeners. After the grace period
+// it closes those connections, and also hijacked ones, which cannot be attributed to a stop function. Other connections
+// are left to later stop functions.
 func (s *Sockets) runStop(ctx context.Context, stop func(context.Context) error) error {
 	orphaned := func(t *tracker) bool { return t.opaque() && isClosed(t.gate.closed) }
 	var err error
@@ -130,15 +134,16 @@ func (s *Sockets) awaitClients(ctx context.Context, begun int64, returned <-chan
 	return err == nil
 }
 
-// stopBound is the grace time of the connections of one stop.
+// stopBound returns the grace period for the connections of one stop function.
 func (s *Sockets) stopBound(ctx context.Context) time.Duration {
 	bound := cmp.Or(max(s.c.CloseAfter, 0), s.c.DrainBound)
 	if deadline, ok := ctx.Deadline(); ok {
-		return min(bound, time.Until(deadline)/2) // the next stops need time too
+		return min(bound, time.Until(deadline)/2) // later stop functions need time too
 	}
 	return bound
 }
 
+// closeAll closes and counts the connections for which overdue returns true.
 func (s *Sockets) closeAll(overdue func(*tracker) bool) {
 	for _, t := range s.connections() {
 		if overdue(t) {

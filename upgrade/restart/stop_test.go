@@ -31,8 +31,8 @@ func waitsFor(l net.Listener, ended <-chan struct{}) func(context.Context) error
 	}
 }
 
-// A drain that a stop follows ends no connection, and so can be undone. It leaves one that has
-// just come the time for its first request.
+// A drain before stop functions closes no connection, and so can be undone. It gives a new connection time for its
+// first request.
 func TestDrainBeforeAStop(t *testing.T) {
 	t.Parallel()
 	const quiet = 200 * time.Millisecond
@@ -53,8 +53,8 @@ func TestDrainBeforeAStop(t *testing.T) {
 	}
 }
 
-// Each stop comes when the connections of the one before have ended. Those of a later server stay
-// until its own stop, and the stops run once.
+// Each stop function runs once, after the previous server's connections have closed. A later server's connections stay
+// open until its own stop.
 func TestStopsOneAfterTheOther(t *testing.T) {
 	t.Parallel()
 	const closeAfter = time.Second // each stop has to close its listener within that time
@@ -83,8 +83,8 @@ func TestStopsOneAfterTheOther(t *testing.T) {
 	wantClosed(t, last)
 }
 
-// Whatever the policy, a stop that waits for a stream is freed in time for the next stop.
-// Without a policy the log says what to set.
+// With any CloseAfter, a stop function that waits for a stream is unblocked in time for the next one. Without
+// CloseAfter, the log recommends setting it.
 func TestStopThatWaitsForAStream(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
@@ -175,8 +175,8 @@ func TestHandOverCallsTheStop(t *testing.T) {
 	}
 }
 
-// After KeepSockets, Close leaves sockets and the file of a unix socket for the next program and the
-// watcher. It still closes files, and before KeepSockets it closes everything.
+// After KeepSockets, Close leaves sockets and Unix socket files for the new binary and the watchdog. It still closes
+// files, and before KeepSockets it closes everything.
 func TestKeepSockets(t *testing.T) {
 	for _, keep := range []bool{false, true} {
 		s, path := newSockets(t, Config{}), filepath.Join(shortDir(t), "socket")

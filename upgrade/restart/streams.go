@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// A responseKind says how a drain with CloseAfter ends a request.
+// A responseKind determines how a drain with CloseAfter ends a request.
 type responseKind int8
 
 const (
@@ -28,7 +28,8 @@ func mediaType(h http.Header) string {
 	return strings.ToLower(strings.TrimSpace(name))
 }
 
-// isStreamingType leaves out gRPC, whose unary calls are flushed too.
+// isStreamingType reports whether name is the media type of a stream. It excludes gRPC, whose unary calls are flushed
+// too.
 func isStreamingType(name string) bool {
 	return slices.Contains([]string{
 		eventStreamType, "application/x-ndjson", "application/ndjson", "application/jsonl", "application/json-seq",
@@ -36,7 +37,7 @@ func isStreamingType(name string) bool {
 	}, name)
 }
 
-// isDownload reports whether a response is known to have an end, which its client needs.
+// isDownload reports whether the headers describe a finite response, which the client needs in full.
 func isDownload(h http.Header) bool {
 	return h.Get("Content-Length") != "" || strings.HasPrefix(strings.ToLower(h.Get("Content-Disposition")), "attachment")
 }
@@ -46,13 +47,14 @@ type classifier struct {
 	next  http.Handler
 	t     *tracker
 	q     *request
-	asked bool // for events
+	asked bool // the client asked for server-sent events
 
 	status int
 	events bool // the response has begun as an event stream
 }
 
-// classify returns the handler and the request to serve in place of next and r.
+// classify wraps next in a classifier, which detects streaming responses. For a GET it also returns a copy of r with a
+// context that a drain can cancel.
 func (t *tracker) classify(
 	q *request, next http.Handler, w http.ResponseWriter, r *http.Request,
 ) (http.Handler, *http.Request) {
@@ -75,8 +77,8 @@ func (q *request) askToReconnect(h http.Header) {
 	}
 }
 
-// ServeHTTP aborts a response that a drain has cancelled before it was known not to be an event stream. Otherwise its
-// client would take a part for the whole.
+// ServeHTTP calls the wrapped handler. If a drain cancelled the request as an event stream and the response turns out
+// to be something else, it aborts the response, so that the client does not mistake a part for the whole.
 func (c *classifier) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if c.q.cancel != nil {
 		defer c.q.cancel(nil)
@@ -89,7 +91,8 @@ func (c *classifier) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Observe implements traffic.Observer.
+// Observe implements traffic.Observer. It classifies the response as ordinary, a stream or an event stream, by its
+// headers and whether it was flushed.
 func (c *classifier) Observe(status int, h http.Header, flushed bool) {
 	kind, name := ordinary, mediaType(h)
 	if name == "" && c.asked && flushed {
@@ -114,8 +117,8 @@ func (c *classifier) Observe(status int, h http.Header, flushed bool) {
 	c.t.s.notify()
 }
 
-// endStreams cancels the contexts of the event streams on t, if CloseAfter is set. Other requests
-// keep theirs: an answer that a handler breaks off would look complete to its client.
+// endStreams cancels the contexts of the event streams on t, if CloseAfter is set. Other requests are not cancelled,
+// because a truncated response would look complete to its client.
 func (t *tracker) endStreams() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -126,7 +129,8 @@ func (t *tracker) endStreams() {
 	}
 }
 
-// resetOnClose makes a client of HTTP/1.0 see that its response was cut. An orderly close is how such a response ends.
+// resetOnClose makes Close send a TCP reset if an HTTP/1.0 request is in flight. Its client would take an orderly close
+// for the normal end of the response.
 func (t *tracker) resetOnClose() {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -9,16 +9,16 @@ import (
 
 func isSupervisor(name string) bool { return supervisor.Restarts(name) || supervisor.IsInit(name) }
 
-// unsupervised is the error of a Policy that sees nobody who starts the server again. It is
-// no *PolicyError: a watcher may stand by, or a supervisor that cannot be seen.
+// unsupervised is the error of Method.Policy if no supervisor is detected. It is not a *PolicyError, because the
+// watchdog or an undetectable supervisor may still restart the server.
 type unsupervised struct{ seen string }
 
 func (u unsupervised) Error() string { return "no supervisor was detected: " + u.seen }
 
-// Unsupervised lets the prerequisites of an upgrade tell this error from others.
+// Unsupervised is a marker method, by which the checks before an upgrade recognize this error.
 func (unsupervised) Unsupervised() {}
 
-// judge is seePolicy of a server that systemd has not started.
+// judge checks the restart policy of a supervisor other than systemd. Its results are those of Method.Policy.
 func (e evidence) judge() error {
 	switch {
 	case supervisor.Always(e.parent):

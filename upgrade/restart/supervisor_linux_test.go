@@ -15,7 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/supervisor"
 )
 
-// What supervise-daemon does after many starts.
+// The respawn limit of supervise-daemon must allow enough starts for a rollback.
 func TestJudgeOpenRC(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
@@ -60,7 +60,7 @@ func judgement(err error) string {
 	return "no"
 }
 
-// What supervisord does after each end that a bad release may come to.
+// The settings of supervisord are checked against each way in which a faulty release can exit.
 func TestJudgeSupervisord(t *testing.T) {
 	for _, tt := range []struct{ name, settings, verdict string }{
 		{"always", "autorestart=true", "fine"},
@@ -85,7 +85,7 @@ func TestJudgeSupervisord(t *testing.T) {
 	}
 }
 
-// configOf reads what supervisord reads, from a file that its own includes.
+// configOf parses text as a file that supervisord's main configuration includes.
 func configOf(t *testing.T, text string) supervisordConfig {
 	t.Helper()
 	dir := t.TempDir()
@@ -105,7 +105,7 @@ func configOf(t *testing.T, text string) supervisordConfig {
 	return c
 }
 
-// The file is where the command line of supervisord says.
+// The configuration file is found from the command line of supervisord.
 func TestSupervisordFiles(t *testing.T) {
 	for line, want := range map[string]string{
 		"python3 /usr/bin/supervisord -n -c /etc/s.conf":     "/etc/s.conf",
@@ -123,7 +123,7 @@ func TestSupervisordFiles(t *testing.T) {
 	}
 }
 
-// The configuration is read as supervisord reads it. Where it is installed, it is asked too.
+// The configuration is parsed as supervisord parses it. If supervisord is installed, the results are compared.
 func TestReadSupervisord(t *testing.T) {
 	t.Setenv("AGAIN", "false")
 	t.Setenv("MORE", "more")
@@ -199,7 +199,7 @@ for main, group, process in zip(*[iter(sys.argv[1:])] * 3):
 	}
 }
 
-// A Policy returns nil only where the server is seen to be started again.
+// Policy returns nil only if it can verify that the server is restarted.
 func TestJudgeOthers(t *testing.T) {
 	for _, tt := range []struct {
 		e       evidence
@@ -227,7 +227,7 @@ func TestJudgeOthers(t *testing.T) {
 	}
 }
 
-// Every shell of macOS has the variable of launchd.
+// The variable of launchd is no evidence of supervision, since every shell on macOS has it.
 func TestLaunchdVariableAlone(t *testing.T) {
 	want := gatherEvidence().String()
 	for _, value := range []string{"0", "application.com.apple.Terminal.1.2", "org.example.sshd"} {
@@ -238,7 +238,7 @@ func TestLaunchdVariableAlone(t *testing.T) {
 	}
 }
 
-// The variables of a supervisor that watches an sshd say nothing of what is started through that.
+// A server started over SSH inherits the variables of sshd's supervisor, but is not supervised.
 func TestInheritedVariables(t *testing.T) {
 	for _, name := range []string{"SUPERVISOR_ENABLED", "KUBERNETES_SERVICE_HOST", "INVOCATION_ID"} {
 		t.Setenv(name, "1")

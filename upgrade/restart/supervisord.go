@@ -13,15 +13,15 @@ import (
 	"github.com/leaderlast/leaderlast/internal/startup"
 )
 
-// A supervisordConfig is the part of supervisord's configuration that is about this server.
-// supervisord tells nobody what it does after an end.
+// A supervisordConfig is one section of supervisord's configuration. The files must be parsed, because supervisord does
+// not report its restart policy.
 type supervisordConfig struct {
 	section  string
-	file     string // that has it
+	file     string // the file that contains the section
 	settings map[string]string
 }
 
-// supervisordProgram reads what the supervisord that is process pid was told of this server.
+// supervisordProgram returns this server's [program] section from the configuration of the supervisord process pid.
 func supervisordProgram(pid int) (supervisordConfig, error) {
 	line, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/cmdline")
 	var err error
@@ -41,7 +41,8 @@ func supervisordProgram(pid int) (supervisordConfig, error) {
 	return supervisordConfig{}, fmt.Errorf("the configuration of supervisord was not found: %w", err)
 }
 
-// readSupervisord looks for the program in the file main and those that it includes.
+// readSupervisord returns the [program] section for a process of group, with defaults applied. It searches the file
+// main and the files that it includes.
 func readSupervisord(main, group, process string) (supervisordConfig, error) {
 	all := iniSections{}
 	if err := all.read(main); err != nil {
@@ -56,7 +57,7 @@ func readSupervisord(main, group, process string) (supervisordConfig, error) {
 		for _, file := range files {
 			// Python's wildcards match no hidden file.
 			if filepath.Base(file)[0] != '.' || filepath.Base(pattern)[0] == '.' {
-				all.read(file) // those of other programs may be for root alone
+				all.read(file) // ignore errors: the files of other services may be readable only by root
 			}
 		}
 	}
@@ -80,8 +81,8 @@ func readSupervisord(main, group, process string) (supervisordConfig, error) {
 		"no readable supervisord configuration has the program %s: make sure that its autorestart is true", process)
 }
 
-// programOf picks the program of a process from those of its group. One with several processes
-// usually calls them by its own name and a number.
+// programOf returns the entry of programs, a supervisord group's comma-separated list, to which process belongs. A
+// program with several processes usually names them with its own name and a number.
 func programOf(process, programs string) (found string) {
 	for name := range strings.SplitSeq(programs, ",") {
 		name = strings.TrimSpace(name)
@@ -107,17 +108,17 @@ func expandINI(value string) string {
 	return value
 }
 
-// supervisordFiles are those that may be its configuration, by its command line, in the order
-// in which it tries them.
+// supervisordFiles returns the configuration files that a supervisord with the command line args tries, in order.
 func supervisordFiles(args []string) (files []string) {
 	for i, arg := range args {
 		var file string
 		var given bool
 		if long, ok := strings.CutPrefix(arg, "--"); ok {
 			long, file, _ = strings.Cut(long, "=")
-			given = len(long) > 1 && strings.HasPrefix("configuration", long) // it may be cut short
+			given = len(long) > 1 && strings.HasPrefix("configuration", long) // options may be abbreviated
 		} else if strings.HasPrefix(arg, "-") {
-			file, given = strings.CutPrefix(strings.TrimLeft(arg, "-nstk"), "c") // flags may stand before it: -nc
+			// Short flags may be combined, as in -nc.
+			file, given = strings.CutPrefix(strings.TrimLeft(arg, "-nstk"), "c")
 		}
 		switch {
 		case given && file != "":
@@ -180,7 +181,7 @@ func withoutComment(line string) string {
 	return line
 }
 
-// restartsOn tells whether supervisord starts the program again when it exits with code.
+// restartsOn reports whether supervisord restarts the server when it exits with code.
 func (c supervisordConfig) restartsOn(code int) bool {
 	switch strings.ToLower(c.settings["autorestart"]) {
 	case "true", "yes", "on", "1":
@@ -192,15 +193,13 @@ func (c supervisordConfig) restartsOn(code int) bool {
 	return !slices.ContainsFunc(expected, func(s string) bool { return strings.TrimSpace(s) == strconv.Itoa(code) })
 }
 
-// retriesEnough reports whether it starts a program that ends within a second often enough
-// for the one from before to be put back.
+// retriesEnough reports whether startretries allows enough starts to roll back a binary that exits within a second.
 func (c supervisordConfig) retriesEnough() bool {
 	n, err := strconv.Atoi(c.settings["startretries"])
 	return err != nil || n >= startsForRollback-1
 }
 
-// judge returns a *PolicyError unless supervisord starts the server again whatever a new
-// program ends with.
+// judge returns a *PolicyError unless supervisord restarts the server after both a crash and a clean exit.
 func (c supervisordConfig) judge() error {
 	const failure, panics = 1, 2
 	afterCrash := c.restartsOn(failure) && c.restartsOn(panics) && c.retriesEnough()

@@ -13,17 +13,17 @@ import (
 	"github.com/leaderlast/leaderlast/internal/supervisor"
 )
 
-// evidence is what shows of a supervisor from the inside.
+// evidence holds what this process can observe about its supervisor.
 type evidence struct {
-	self          string // this program, for people
-	unit          string // systemd unit of our control group
-	user          bool   // of the user's own manager
-	invocation    bool   // systemd started us or a parent of ours
+	self          string // this process's name in messages
+	unit          string // the systemd unit of this process's control group
+	user          bool   // the unit belongs to a user's service manager
+	invocation    bool   // systemd started this process or an ancestor
 	notify        bool   // NOTIFY_SOCKET is set
 	parent        string // name of the process that waits for this one
-	parentPID     int    // its PID
-	containerMain bool   // a container may end with this process
-	ownsTerminal  bool   // its terminal closes with this process
+	parentPID     int    // the PID of that process
+	containerMain bool   // a container may exit with this process
+	ownsTerminal  bool   // the terminal closes when this process exits
 	openRC        string // the service whose init script has started this process
 	hints         []string
 }
@@ -42,10 +42,12 @@ func (e evidence) String() string {
 	return s
 }
 
+// gatherEvidence inspects the environment, parent and control group of this process for signs of a supervisor.
 func gatherEvidence() evidence { return evidenceOf(supervisor.Detached(os.Getpid())) }
 
-// evidenceOf leaves out the variables that a process has only inherited: one that was typed
-// at a prompt, or an orphan. systemd is asked about an orphan, which may be its main process.
+// evidenceOf implements gatherEvidence. It ignores supervisor variables that were merely inherited, by a process
+// started from a shell prompt (interactive) or by an orphan. An orphan keeps its systemd unit, whose main process it
+// may be.
 func evidenceOf(interactive, orphan bool) evidence {
 	e := evidence{
 		self:       fmt.Sprintf("process %d", os.Getpid()),
@@ -58,7 +60,7 @@ func evidenceOf(interactive, orphan bool) evidence {
 		e.openRC = startup.Getenv("RC_SVCNAME")
 	}
 	if supervisor.Restarts(e.parent) || interactive {
-		e.invocation, e.notify = false, false // of the unit that the supervisor or the terminal runs in
+		e.invocation, e.notify = false, false // these describe the unit in which the supervisor or terminal runs
 	} else if b, err := os.ReadFile("/proc/self/cgroup"); err == nil {
 		e.unit, e.user = unitOf(string(b))
 	}
@@ -77,8 +79,8 @@ func evidenceOf(interactive, orphan bool) evidence {
 	return e
 }
 
-// checkHandOver returns nil unless whoever watches this process would take its end for
-// that of the server, although there is a successor.
+// checkHandOver returns an error if a supervisor, container or terminal would treat the exit of process pid after a
+// hand-over as the exit of the server. trust is HandOverConfig.Trust.
 func (e evidence) checkHandOver(pid int, trust bool) error {
 	switch {
 	case pid == 1:
@@ -100,7 +102,7 @@ func (e evidence) checkHandOver(pid int, trust bool) error {
 	return nil
 }
 
-// needsExecError is why there can be no successor.
+// needsExecError returns an error that explains why a hand-over is impossible, and recommends a restart by exec.
 func needsExecError(why string) error {
 	return fixable{
 		error: fmt.Errorf("%s: %w", why, errors.ErrUnsupported),
@@ -108,11 +110,11 @@ func needsExecError(why string) error {
 	}
 }
 
-// isUnsupervised reports whether nobody is seen who starts this process again.
+// isUnsupervised reports whether no supervisor is detected that would restart this process.
 func isUnsupervised() bool {
 	e := gatherEvidence()
 	if e.unit != "" && e.invocation && os.Getppid() != 1 && e.parent != "systemd" {
-		// A shell in a terminal that is a unit of its own, say.
+		// The unit may be unrelated to the server, such as that of the terminal in which it was started.
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 		defer cancel()
 		if props, err := unitProperties(ctx, e); err == nil && !isMain(props) {
@@ -122,6 +124,7 @@ func isUnsupervised() bool {
 	return e.isUnsupervised(os.Getpid())
 }
 
+// isUnsupervised reports whether e shows no sign of a supervisor for process pid.
 func (e evidence) isUnsupervised(pid int) bool {
 	return pid != 1 && !(e.unit != "" && e.invocation) && !isSupervisor(e.parent) && len(e.hints) == 0
 }

@@ -23,10 +23,10 @@ import (
 type unit struct {
 	t   *testing.T
 	m   *systemdtest.Machine
-	dir string // of the program
+	dir string // the directory of the binary
 }
 
-// startUnit runs the test binary by the unit of the page for a hand-over.
+// startUnit runs the test binary with the hand-over unit from docs/systemd.md.
 func startUnit(t *testing.T) *unit {
 	t.Helper()
 	self, err := os.Executable()
@@ -36,7 +36,7 @@ func startUnit(t *testing.T) *unit {
 	return startUnitOf(t, self, "kvd")
 }
 
-// startUnitOf runs a program that does what serveUnit does, as a user.
+// startUnitOf runs the binary at path, which must behave like serveUnit, as the given user.
 func startUnitOf(t *testing.T, path, user string) *unit {
 	t.Helper()
 	if testing.Short() {
@@ -49,7 +49,7 @@ func startUnitOf(t *testing.T, path, user string) *unit {
 	}
 	text := systemdtest.Unit(t, "../../docs/systemd.md", "kvd-handover.service")
 	text = strings.Replace(text, "User=kvd", "User="+user, 1)
-	// The watchdog must not expire: the programs of earlier versions do not feed it.
+	// The watchdog must not expire: the servers built with older library versions send no keep-alives.
 	start := "ExecStart=/opt/kvd/kvd\nEnvironment=" + unitVariable + "=yes\nWatchdogSec=1h"
 	text = regexp.MustCompile(`(?m)^ExecStart=.*$`).ReplaceAllString(text, start)
 	for name, b := range map[string][]byte{"kvd": program, "app.service": []byte(text)} {
@@ -83,7 +83,7 @@ func (u *unit) until(what string, done func() bool) {
 	}
 }
 
-// dial returns a connection to whoever serves, which stays open.
+// dial returns a connection to the process that currently serves, and leaves it open.
 func (u *unit) dial() net.Conn {
 	u.t.Helper()
 	c, err := u.m.Dial(u.t.Context(), "tcp", unitAddr)
@@ -95,7 +95,7 @@ func (u *unit) dial() net.Conn {
 	return c
 }
 
-// ask makes a request, and returns who has answered it.
+// ask makes a request, and returns the status and the PID of the process that answered.
 func (u *unit) ask(c net.Conn, path string) (status int, pid string) {
 	u.t.Helper()
 	fmt.Fprintf(c, "GET %s HTTP/1.1\r\nHost: a\r\n\r\n", path)
@@ -107,7 +107,7 @@ func (u *unit) ask(c net.Conn, path string) (status int, pid string) {
 	return resp.StatusCode, string(b)
 }
 
-// begin makes a request that a handler is at, and waits for five bytes.
+// begin starts a request whose handler then waits for five more bytes.
 func (u *unit) begin() (net.Conn, *bufio.Reader) {
 	u.t.Helper()
 	c := u.dial()
@@ -119,11 +119,11 @@ func (u *unit) begin() (net.Conn, *bufio.Reader) {
 	return c, answer
 }
 
-// handOver returns when systemd knows another main process, and its PID.
+// handOver triggers a hand-over, waits until systemd has a new main process, and returns its PID.
 func (u *unit) handOver() string {
 	u.t.Helper()
 	before := u.property("MainPID")
-	u.until("a hand-over begins", func() bool { // not while the program before is there
+	u.until("a hand-over begins", func() bool { // refused while the previous process stands by
 		c := u.dial()
 		defer c.Close()
 		status, _ := u.ask(c, "/upgrade")
@@ -133,19 +133,19 @@ func (u *unit) handOver() string {
 	return u.property("MainPID")
 }
 
-// After a hand-over a unit is what it was before: systemd's own child is watched, is
-// started again when it dies, whoever still has clients, and is waited for at a stop.
+// After a hand-over, the main process is again systemd's own child. systemd monitors it, restarts it after a crash even
+// if old processes have clients, and waits for it at a stop.
 func TestSystemdHandOver(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	u := startUnit(t)
 	first := u.property("MainPID")
-	u.begin() // and never ends
+	u.begin() // this request never ends
 	second := u.handOver()
 	if parent := u.m.Must("ps -o ppid= -p " + second); strings.TrimSpace(parent) != "1" {
 		t.Errorf("the main process is a child of %s", parent)
 	}
-	for range 3 { // fed by the new one: the old one is not heard any more
+	for range 3 { // the keep-alives come from the new process, since systemd ignores the old one
 		was := u.property("WatchdogTimestampMonotonic")
 		u.until("the watchdog is fed", func() bool { return u.property("WatchdogTimestampMonotonic") != was })
 	}
@@ -165,8 +165,7 @@ func TestSystemdHandOver(t *testing.T) {
 	u.stopsGracefully()
 }
 
-// stopsGracefully stops the unit while the main process is at a request, which it still
-// answers.
+// stopsGracefully stops the unit during a request, and checks that the main process still answers it.
 func (u *unit) stopsGracefully() {
 	t := u.t
 	t.Helper()
@@ -198,7 +197,7 @@ func (u *unit) stopsGracefully() {
 	}
 }
 
-// Every way to restart works in the sandbox of the page's units, and says so before.
+// Every restart method passes its check and works in the sandbox of the documented units.
 func TestSystemdSandbox(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
@@ -224,9 +223,8 @@ func TestSystemdSandbox(t *testing.T) {
 	}
 }
 
-// Programs of the released commits hand over to this one, and this one to them as to any
-// other. The oldest starts it as a child of its own, which systemd does not wait for; once
-// that has ended this one is systemd's.
+// Hand-overs work from and to older library versions. The oldest starts its successor as its own child, which systemd
+// does not wait for; systemd adopts the successor once the old process has exited.
 func TestSystemdHandOverFromEarlier(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
@@ -259,8 +257,8 @@ func testSystemdHandOverFromEarlier(t *testing.T, commit string) {
 	}
 }
 
-// toAndFro hands over to a program of this version and back to the earlier one, twice.
-// fromEarlier has the earlier one hand over.
+// toAndFro hands over to the current library version and back to the older one, twice. fromEarlier performs the older
+// version's hand-over.
 func (u *unit) toAndFro(earlier, now string, fromEarlier func()) {
 	u.t.Helper()
 	u.install(now)
@@ -273,8 +271,7 @@ func (u *unit) toAndFro(earlier, now string, fromEarlier func()) {
 	u.stopsGracefully()
 }
 
-// reparented has a program hand over, and expects the next one to be systemd's own child
-// from the start.
+// reparented triggers a hand-over, and expects the successor to be systemd's own child from the start.
 func (u *unit) reparented() {
 	u.t.Helper()
 	main := u.handOver()
@@ -283,8 +280,8 @@ func (u *unit) reparented() {
 	}
 }
 
-// adopted has a program of the oldest commit hand over, and returns once systemd knows
-// that the next one is its own child. For a moment the main process is another one then.
+// adopted triggers a hand-over from the oldest library version, and waits until systemd knows the successor as its own
+// child. A helper is briefly the main process in between.
 func (u *unit) adopted() {
 	u.t.Helper()
 	lingers, _ := u.begin()
@@ -295,15 +292,14 @@ func (u *unit) adopted() {
 	u.until("systemd has another look", func() bool { return !u.foreign(main) && u.property("MainPID") == main })
 }
 
-// foreign reports whether systemd has said last that main, its main process, is none of
-// its children.
+// foreign reports whether systemd last logged that its main process, main, is not its child.
 func (u *unit) foreign(main string) bool {
 	log := u.m.Must("journalctl --no-pager -o cat -u app")
 	i := strings.LastIndex(log, "Supervising process ")
 	return i >= 0 && strings.HasPrefix(log[i:], "Supervising process "+main+" which is not our child")
 }
 
-// install puts another program at the path.
+// install replaces the unit's binary with the one at path.
 func (u *unit) install(path string) {
 	u.t.Helper()
 	program, err := os.ReadFile(path)

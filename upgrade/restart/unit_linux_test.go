@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// The units of the page are what systemd takes without a word.
+// systemd accepts the units in docs/systemd.md without a warning.
 func TestUnitsOfThePage(t *testing.T) {
 	if _, err := exec.LookPath("systemd-analyze"); err != nil {
 		skip(t, "needs systemd-analyze")

@@ -17,17 +17,16 @@ type warnings []string
 
 func (w *warnings) Warn(msg string, args ...any) { *w = append(*w, fmt.Sprint(msg, args)) }
 
-// A variable of the service manager that does not hold is a line in the log, and the
-// server goes on without it.
+// An invalid service manager variable is logged and then ignored.
 func TestWrongVariables(t *testing.T) {
 	for fd := firstFD; isInheritedFD(fd); fd++ {
-		syscall.CloseOnExec(fd) // left open by who has started the tests, as make -j does
+		syscall.CloseOnExec(fd) // left open by the parent of the tests, such as make -j
 	}
 	self, other := strconv.Itoa(os.Getpid()), strconv.Itoa(os.Getpid()+1)
 	for _, tt := range []struct {
 		name string
 		env  map[string]string
-		want string // in the one line; "" for none
+		want string // a part of the single log line; "" for no line
 	}{
 		{"none", nil, ""},
 		{"nobody listens", map[string]string{"NOTIFY_SOCKET": filepath.Join(t.TempDir(), "notify")}, "cannot notify"},

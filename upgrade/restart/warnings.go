@@ -12,11 +12,11 @@ import (
 	"github.com/leaderlast/leaderlast/internal/startup"
 )
 
-// minLifetime is how long a child or a lock must stay so that it is worth a warning. Those of a check or a transaction end
-// sooner.
+// minLifetime is how long a child or a lock must persist to cause a warning. Those of a health check or a transaction
+// end sooner.
 const minLifetime = 200 * time.Millisecond
 
-// warnings is the part of Method.Warnings that an exec and a hand-over have in common.
+// warnings returns the Method.Warnings that apply to both exec and hand-over.
 func (s *Sockets) warnings(ctx context.Context) (list []error) {
 	if names := s.lastingChildren(ctx); len(names) > 0 {
 		list = append(list, fixable{
@@ -42,7 +42,7 @@ func (s *Sockets) warnings(ctx context.Context) (list []error) {
 	return list
 }
 
-// trackingWarnings names the supervisors that may lose track of the server in a hand-over, although Check passes.
+// trackingWarnings warns of supervisors that may lose track of the server in a hand-over, although Check passes.
 func trackingWarnings(ctx context.Context, trust bool) []error {
 	switch e := gatherEvidence(); {
 	case e.unit != "" && e.invocation:
@@ -62,7 +62,8 @@ func trackingWarnings(ctx context.Context, trust bool) []error {
 	return nil
 }
 
-// lastingChildren names the children of the application that last.
+// lastingChildren returns the names of the child processes that are still running after minLifetime. It returns nil if
+// KeepChildren is set.
 func (s *Sockets) lastingChildren(ctx context.Context) (names []string) {
 	if s.c.KeepChildren {
 		return nil

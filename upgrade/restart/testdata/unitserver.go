@@ -1,4 +1,4 @@
-// Command unitserver is serveUnit of the tests for a program of an earlier version.
+// Command unitserver is the tests' serveUnit, to be built with older library versions.
 package main
 
 import (

@@ -1,5 +1,5 @@
-// Command listener is a program of an earlier version that listens on RESTART_TEST_BEFORE. It
-// prints the inodes of its sockets as the field Open, and becomes the program that it is told.
+// Command listener is built with older library versions, and listens on RESTART_TEST_BEFORE. It prints the inodes of
+// its sockets as the field Open, and executes another binary on command.
 package main
 
 import (
