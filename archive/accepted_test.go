@@ -19,7 +19,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-// A published release is signed, and somebody unpacks it and packs it again.
+// published is a signed release that the tests unpack and repack.
 type published struct {
 	policy  archive.Policy
 	release archive.Release
@@ -89,7 +89,7 @@ func (p published) check(t testing.TB, b []byte) (archive.Release, map[string]st
 		}
 		contents[f.Name] = string(b)
 	}
-	r.Archive, r.Size = "", 0 // of the container
+	r.Archive, r.Size = "", 0 // these depend on the container
 	return r, contents, nil
 }
 
@@ -106,7 +106,7 @@ func (p published) compare(t testing.TB, r archive.Release, contents map[string]
 	}
 }
 
-// within returns the files as they are called from outside their folder.
+// within returns the files with folder prepended to their names.
 func (p published) within(folder string) []archivertest.File {
 	files := slices.Clone(p.files)
 	for i := range files {
@@ -115,8 +115,7 @@ func (p published) within(folder string) []archivertest.File {
 	return files
 }
 
-// Whatever is done to an archive of people on its way, what is accepted of it is the
-// release that was published.
+// However an archive is repacked or damaged, it is either refused or yields exactly the published release.
 func TestAcceptedIsTheSame(t *testing.T) {
 	p := publish(t)
 	tools := slices.Sorted(maps.Keys(archivertest.Tools))
@@ -176,8 +175,7 @@ func damage(r *rand.Rand, b []byte) []byte {
 	return b
 }
 
-// However a text of people was saved, typed and pasted on its way: it says what it said,
-// or it is refused.
+// However a text file is saved, typed or pasted, it either keeps its meaning or is refused.
 func TestAcceptedTextsSayTheSame(t *testing.T) {
 	key, h := newKey(t), goodHead(t)
 	secret, err := key.Text("")
@@ -212,8 +210,7 @@ func TestAcceptedTextsSayTheSame(t *testing.T) {
 	}
 }
 
-// handled returns what hands, editors and systems make of a text, and whether there is
-// something inside a line that nobody typed there.
+// mangleText changes text as editors and copying may. inside reports whether a character was inserted within a line.
 func handled(t *testing.T, r *rand.Rand, text string) (saved string, inside bool) {
 	unseen := []string{" ", "\t", "\u00a0", "\u200b", "\u3000", "\ufeff"}
 	var lines []string

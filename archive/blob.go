@@ -10,14 +10,13 @@ import (
 	"github.com/spf13/afero"
 )
 
-// A blobReader reads a blob and, as long as it is read from the start without a
-// gap, compares it at the end.
+// A blobReader reads a stored blob. If it is read sequentially from the start, it verifies the digest at EOF.
 type blobReader struct {
 	mu     sync.Mutex // ReadAt of afero's memory files moves their offset
 	f      afero.File
 	want   Digest
 	hash   hash.Hash
-	pos    int64 // of the next Read
+	pos    int64 // the offset of the next Read
 	hashed int64 // bytes from the start that hash has seen
 }
 
@@ -58,8 +57,8 @@ func (b *blobReader) ReadAt(p []byte, off int64) (int, error) {
 	return b.f.ReadAt(p, off)
 }
 
-// Blocks returns the file that holds the blob, nil if it is not one of the operating
-// system: whoever copies the blob may share its blocks, and compares the digest then.
+// Blocks returns the operating system file that holds the blob, or nil if there is none. A caller can use it to clone
+// the file's blocks instead of copying them, and must then verify the digest.
 func (b *blobReader) Blocks() syscall.Conn {
 	f, _ := b.f.(*os.File)
 	if f == nil {

@@ -8,30 +8,28 @@ import (
 	"slices"
 )
 
-// A Head is the part of an archive that leads to everything else. It is enough to judge a
-// release before its files are sent.
+// A Head holds the metadata of an archive: its checksums, signatures, manifest and file sizes. It is enough for
+// [Policy.CheckHead] to check a release before its files are transferred.
 type Head struct {
-	Sums       []byte            `json:"sums"`       // sha256sums, byte for byte
-	Signatures map[string][]byte `json:"signatures"` // name to content of *.minisig
-	Manifest   []byte            `json:"manifest"`   // manifest.json, nil if there is none
-	Sizes      map[string]int64  `json:"sizes"`      // of all other files, and manifest.json, bytes
-	Size       int64             `json:"size"`       // of the archive, bytes
+	Sums       []byte            `json:"sums"`       // the exact content of the file sha256sums
+	Signatures map[string][]byte `json:"signatures"` // the content of each *.minisig file, by name
+	Manifest   []byte            `json:"manifest"`   // the content of manifest.json, or nil if there is none
+	Sizes      map[string]int64  `json:"sizes"`      // bytes per file, except for sha256sums and its signatures
+	Size       int64             `json:"size"`       // the size of the whole archive in bytes
 }
 
-// Verified is a release that was checked against a Policy, and the store that
-// holds its files. Only Check makes one that is not zero.
+// Verified is a release that has passed [Check], together with the store that holds its files. Only Check can create a
+// non-zero Verified.
 type Verified struct {
 	release Release
 	store   Opener
 }
 
-// readHeadLimit bounds what ReadHead lets come out of an archive, for whoever
-// has no Policy yet.
+// readHeadLimit limits the unpacked size of an archive that is read without a Policy.
 const readHeadLimit = 64 << 30
 
-// ReadHead scans the structure of the archive that r holds, zip or gzip-tar by
-// content, and returns its head. Nothing but the head is unpacked. An archive
-// that is refused gives an *Error.
+// ReadHead validates the structure of the archive in r, and returns its metadata without storing any files. It detects
+// the format, zip or gzip-compressed tar, from the content. If the archive is refused, the error is an [*Error].
 func ReadHead(r io.ReaderAt, size int64) (Head, error) {
 	c, err := scan(r, size, readHeadLimit)
 	if err != nil {
@@ -40,6 +38,7 @@ func ReadHead(r io.ReaderAt, size int64) (Head, error) {
 	return headOf(c, size)
 }
 
+// headOf builds the Head of a scanned archive of the given size. It refuses an archive without sha256sums.
 func headOf(c container, size int64) (Head, error) {
 	h := Head{Signatures: make(map[string][]byte), Sizes: make(map[string]int64), Size: size}
 	for _, e := range c.files() {
@@ -63,13 +62,14 @@ func headOf(c container, size int64) (Head, error) {
 	return h, nil
 }
 
-// Check reads the archive d in s, and applies p. Then it unpacks into s sha256sums and
-// every file that s does not have yet. A file of the right size counts as there: its
-// bytes are compared whenever it is read. Check may be repeated. The error is an *Error
-// if the archive is refused, and wraps fs.ErrNotExist if it is missing.
+// Check verifies the archive with digest d in s against the policy p, and unpacks it into s. The error is an [*Error]
+// if the archive is refused, and wraps [fs.ErrNotExist] if it is missing. Check may be repeated.
 //
-// After an error the files that this call has unpacked are deleted again. So do not run
-// two calls at the same time for releases that share files. The archive itself stays.
+// It stores sha256sums and every file that s does not have yet. A stored blob of the right size counts as present,
+// since its content is verified whenever it is read.
+//
+// After an error, the files that this call has unpacked are deleted, so do not run concurrent calls for releases that
+// share files. The archive itself stays in the store.
 func Check(ctx context.Context, s Store, d Digest, p Policy) (Verified, error) {
 	release, err := check(ctx, s, d, p)
 	if err == nil {
@@ -81,6 +81,8 @@ func Check(ctx context.Context, s Store, d Digest, p Policy) (Verified, error) {
 	return Verified{}, fmt.Errorf("archive: check %s: %w", d, err)
 }
 
+// check implements Check: it scans the archive, applies the policy, unpacks the files, and checks each platform's
+// binary.
 func check(ctx context.Context, s Store, d Digest, p Policy) (Release, error) {
 	p, err := p.complete()
 	if err != nil {
@@ -119,18 +121,18 @@ func check(ctx context.Context, s Store, d Digest, p Policy) (Release, error) {
 	return release, nil
 }
 
-// Release returns what was checked. The caller owns it.
+// Release returns the description of the verified release. The caller may modify the result.
 func (v Verified) Release() Release {
 	r := v.release
 	r.Files, r.SignedBy = slices.Clone(r.Files), slices.Clone(r.SignedBy)
 	return r
 }
 
-// IsZero reports whether v was not made by Check.
+// IsZero reports whether v is the zero value, rather than the result of a successful [Check].
 func (v Verified) IsZero() bool { return v.store == nil }
 
-// Open returns the content of the file called name in the archive. Its bytes are compared
-// with the signed digest, as Opener.Open says.
+// Open returns the content and size of the named file of the release. The content is verified against the signed digest
+// as it is read: see [Opener].
 func (v Verified) Open(ctx context.Context, name string) (io.ReadSeekCloser, int64, error) {
 	if v.IsZero() {
 		return nil, 0, fmt.Errorf("archive: open %s: the release was not checked: %w", quoteName(name), fs.ErrInvalid)

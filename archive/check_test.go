@@ -60,7 +60,7 @@ func TestCheckFaults(t *testing.T) {
 					break
 				}
 				if err == nil && op == archivetest.Read {
-					continue // of a blob that was only opened to see that it is there
+					continue // the blob was only opened to check that it exists
 				}
 				if !errors.Is(err, fail) {
 					t.Errorf("%s: %s %d fails: %v", format, op, nth, err)
@@ -73,7 +73,7 @@ func TestCheckFaults(t *testing.T) {
 	}
 }
 
-// What was in the store before is neither written again nor taken away.
+// Blobs that were already in the store are neither rewritten nor deleted.
 func TestCheckKeeps(t *testing.T) {
 	memory := &archivetest.Memory{}
 	p := staged(t, memory, archivetest.Spec{Files: map[string][]byte{"LICENSE": []byte("free"), "COPY": []byte("free")}})
@@ -85,7 +85,7 @@ func TestCheckKeeps(t *testing.T) {
 	_, err := archive.Check(t.Context(), memory, p.Digest, bad)
 	wantReason(t, err, archive.NoPlatform)
 	s := archivetest.NewFaulty(memory)
-	for i, want := range []int{3, 3} { // sums, manifest, program; then nothing more
+	for i, want := range []int{3, 3} { // sums, manifest, binary; then nothing more
 		v, err := archive.Check(t.Context(), s, p.Digest, p.Policy)
 		if err != nil {
 			t.Fatal(err)
@@ -110,7 +110,7 @@ func TestCheckKeeps(t *testing.T) {
 	}
 }
 
-// A blob of the wrong size does not count as there.
+// A stored blob of the wrong size is replaced.
 func TestCheckRepairs(t *testing.T) {
 	root := t.TempDir()
 	d := newDir(t, afero.NewOsFs(), root)
@@ -235,7 +235,7 @@ func TestCheckMachine(t *testing.T) {
 	}
 }
 
-// A store whose readers cannot ReadAt serves as well.
+// Check also works with a store whose readers lack ReadAt.
 func TestCheckSeekOnly(t *testing.T) {
 	memory := &archivetest.Memory{}
 	p := staged(t, memory, archivetest.Spec{Files: map[string][]byte{"LICENSE": []byte("free")}})

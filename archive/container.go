@@ -7,13 +7,14 @@ import (
 	"io"
 )
 
-// Names with a meaning, and how much of each is read into memory.
+// SumsName and ManifestName are the names of an archive's checksum file and manifest.
 const (
 	SumsName     = "sha256sums"
 	ManifestName = "manifest.json"
 
 	signatureSuffix = ".minisig"
 
+	// These limit the metadata that is read into memory.
 	maxSums       = 64 << 10
 	maxManifest   = 64 << 10
 	maxSignature  = 4 << 10
@@ -26,29 +27,26 @@ type entry struct {
 	size int64
 	exec bool // any execute bit is set
 
-	stray bool // left by a desktop under a name that is none: nobody is shown it
+	stray bool // an artifact of a desktop or archiver, which is hidden from callers
 }
 
-// A visit is handed each file of an archive once. Not reading r to the end
-// leaves the rest of the file unchecked.
+// A visit function is called once for each file of an archive. Content that it does not read from r is not verified.
 type visit func(e entry, r io.Reader) error
 
-// A container is the structure of an archive. That it exists means that the
-// structure was accepted.
+// A container is a zip or tar archive whose structure has been validated.
 type container interface {
 	// files returns the regular files in the order of the archive.
 	files() []entry
 
-	// head returns the content of the files that headLimit names.
+	// head returns the content of the metadata files, by name: see headLimit.
 	head() map[string][]byte
 
-	// walk hands every file that want accepts to do, read from r, which holds
-	// the same bytes as those that were scanned, in the order of the archive.
+	// walk calls do for every file that want accepts, in archive order. r must hold the bytes that were scanned.
 	walk(r io.ReaderAt, want func(entry) bool, do visit) error
 }
 
-// scan reads the structure of the archive in r, of which no more than unpacked
-// bytes may come out.
+// scan detects the format of the archive in r, and validates its structure. unpacked limits the total size of its
+// files. If all files are in one enclosing folder, their names are returned relative to it.
 func scan(r io.ReaderAt, size, unpacked int64) (container, error) {
 	if size < 0 {
 		return nil, fmt.Errorf("archive: scan: negative size %d", size)
@@ -66,7 +64,7 @@ func scan(r io.ReaderAt, size, unpacked int64) (container, error) {
 	}
 	c, err := format(r, size, unpacked, folder{})
 	found := c
-	if e, ok := asError(err); ok && e.Reason == BadName { // that of the folder, perhaps
+	if e, ok := asError(err); ok && e.Reason == BadName { // the bad name may be only the enclosing folder's
 		found, _ = format(r, size, unpacked, folder{loose: true})
 	}
 	if found != nil {
@@ -77,8 +75,7 @@ func scan(r io.ReaderAt, size, unpacked int64) (container, error) {
 	return c, err
 }
 
-// readFull reads exactly len(p) bytes at off; the end of r before that means
-// that r is shorter than was said.
+// readFull reads exactly len(p) bytes at off. If r ends earlier, the error wraps io.ErrUnexpectedEOF.
 func readFull(r io.ReaderAt, p []byte, off int64) error {
 	n, err := r.ReadAt(p, off)
 	if n == len(p) {
@@ -90,7 +87,7 @@ func readFull(r io.ReaderAt, p []byte, off int64) error {
 	return fmt.Errorf("archive: read at %d: %w", off, err)
 }
 
-// headLimit says whether name belongs to the head, and how long it may be.
+// headLimit reports whether name is a metadata file that belongs in a Head, and returns its maximum size.
 func headLimit(name string) (limit int64, ok bool) {
 	switch {
 	case name == SumsName:
@@ -103,7 +100,7 @@ func headLimit(name string) (limit int64, ok bool) {
 	return 0, false
 }
 
-// readHead reads a file of the head, if e is one, into head.
+// readHead adds the content of e to head if e is a metadata file. It enforces the limits on their size and number.
 func readHead(head map[string][]byte, e entry, r io.Reader) error {
 	limit, ok := headLimit(e.name)
 	if !ok {
@@ -131,12 +128,13 @@ func readHead(head map[string][]byte, e entry, r io.Reader) error {
 	return nil
 }
 
-// A total adds up what files declare, against a limit.
+// A total counts the entries of an archive and their declared sizes, to enforce limits.
 type total struct {
 	limit, sum int64
 	entries    int
 }
 
+// addEntry counts one entry, and refuses the archive if it has more than MaxEntries.
 func (t *total) entry() *Error {
 	if t.entries++; t.entries > MaxEntries {
 		return refuse(TooManyFiles, "", fmt.Sprintf("it has more than %d entries", MaxEntries))
@@ -144,6 +142,7 @@ func (t *total) entry() *Error {
 	return nil
 }
 
+// addFile adds the size of e, and refuses the archive if that exceeds the limit.
 func (t *total) file(e entry) *Error {
 	if e.size > t.limit-t.sum {
 		return tooLarge(LimitUnpacked, e.name, fmt.Sprintf("this file of %d bytes takes the unpacked size over the limit of %d", e.size, t.limit))

@@ -12,9 +12,8 @@ import (
 
 const digestPrefix = "sha256:"
 
-// ParseDigest returns s as a Digest if it has the right form. Otherwise the error wraps
-// fs.ErrInvalid. Pass everything from outside (URLs, headers) through it before you use
-// it as a name.
+// ParseDigest returns s as a Digest if it is well-formed. Otherwise the error wraps [fs.ErrInvalid]. Use it to validate
+// untrusted input, such as URLs and headers.
 func ParseDigest(s string) (Digest, error) {
 	if d := Digest(s); d.Valid() {
 		return d, nil
@@ -32,7 +31,7 @@ func digestOfSum(sum []byte) Digest {
 	return Digest(digestPrefix + hex.EncodeToString(sum))
 }
 
-// Valid reports whether d has the form of a digest. The zero Digest has not.
+// Valid reports whether d is "sha256:" followed by 64 lower-case hexadecimal digits. The zero Digest is not valid.
 func (d Digest) Valid() bool {
 	s, ok := strings.CutPrefix(string(d), digestPrefix)
 	return ok && isHex64(s)
@@ -59,10 +58,9 @@ func isHex64(s string) bool {
 	return true
 }
 
-// Verify returns a reader of r that compares the bytes with d. If they do not match, it
-// returns an error that wraps ErrDigest in place of io.EOF. Use it in a Store, and
-// publish nothing after a read error; use it in a client that fetches an archive from
-// another member.
+// Verify returns a reader that reads from r and checks the content against d. On a mismatch, it returns an error that
+// wraps [ErrDigest] in place of io.EOF. Use it to implement a [Store], which must discard the blob after any read
+// error, or to download an archive from another server.
 func Verify(r io.Reader, d Digest) io.Reader {
 	return &verifyReader{r: r, want: d, hash: sha256.New()}
 }
@@ -84,6 +82,7 @@ func (v *verifyReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// compare returns an error that wraps ErrDigest unless the digests are equal.
 func compare(want, got Digest) error {
 	if want == got {
 		return nil

@@ -16,33 +16,30 @@ import (
 	"github.com/spf13/afero"
 )
 
-// A Dir is a Store in a directory. Several processes may use one directory.
+// A Dir is a [Store] that keeps blobs as files in a directory. Several processes may share the directory.
 //
-//	sha256/ab/ab12…   a blob, its name the digits of its digest, mode 0600; 0700 once an upgrade has probed it
+//	sha256/ab/ab12…   a blob, named by its digest; mode 0600, or 0700 once an upgrade has probed it
 //	tmp/put-…         a blob that is being written
 //
-// Blobs get their name by a rename once they are complete and flushed. So a crash leaves
-// only files in tmp, which the next NewDir removes. Names in an archive never become
-// paths here.
+// A blob is renamed into place once it is complete and synced. So a crash leaves only files in tmp, which the next
+// [NewDir] removes. File names from an archive are never used as paths.
 //
-// The file system decides how durable a blob is after Put. The memory file system of
-// afero forgets everything. One that cannot flush a directory may lose a name if the
-// machine crashes.
+// Durability after Put depends on the file system. afero's in-memory file system has none, and one that cannot sync a
+// directory may lose a blob if the machine crashes.
 type Dir struct {
 	fsys afero.Fs
 	path string
-	mu   sync.Mutex // while names change: not every afero.Fs stands two renames at once
+	mu   sync.Mutex // serializes renames and removals, which not every afero.Fs supports concurrently
 }
 
 var _ Store = (*Dir)(nil)
 
-// OpenDir is NewDir on the file system of the operating system.
+// OpenDir opens or creates a store in the directory path. It is [NewDir] for the operating system's file system.
 func OpenDir(path string) (*Dir, error) { return NewDir(afero.NewOsFs(), path) }
 
-// NewDir returns the store in the directory path of fsys. If the directory does not
-// exist, it is made, open only to its owner. A directory in which everybody may rename
-// files is refused. Files that interrupted writers have left are removed; if that fails,
-// the store works all the same.
+// NewDir opens the store in the directory path of fsys. If the directory does not exist, it is created with mode 0700.
+// A world-writable directory without the sticky bit is refused. NewDir also removes the temporary files of interrupted
+// writers, and ignores errors in doing so.
 func NewDir(fsys afero.Fs, path string) (*Dir, error) {
 	d := &Dir{fsys: fsys, path: path}
 	if path == "" {
@@ -63,7 +60,7 @@ func NewDir(fsys afero.Fs, path string) (*Dir, error) {
 	if m := info.Mode(); runtime.GOOS != "windows" && m.Perm()&0o002 != 0 && m&fs.ModeSticky == 0 {
 		return nil, fmt.Errorf("archive: make store: %s is world-writable; run chmod o-w on it: %w", path, fs.ErrPermission)
 	}
-	_ = d.Sweep(context.Background()) // the next one tries again
+	_ = d.Sweep(context.Background()) // the next NewDir tries again
 	return d, nil
 }
 
@@ -82,15 +79,15 @@ func (d *Dir) LocalPath() string {
 func (d *Dir) blobs() string { return filepath.Join(d.path, "sha256") }
 func (d *Dir) tmp() string   { return filepath.Join(d.path, "tmp") }
 
-// blob returns the place of a valid digest, and of the directory it is in.
+// blobPath returns the directory and the full path of a blob. digest must be valid.
 func (d *Dir) blob(digest Digest) (dir, name string) {
 	hex := digest.Hex()
 	dir = filepath.Join(d.blobs(), hex[:2])
 	return dir, filepath.Join(dir, hex)
 }
 
-// Open implements Opener. The reader is also an io.ReaderAt, but ReadAt does not verify
-// what it returns.
+// Open returns a reader for a blob, and its size, as [Opener] describes. The reader is also an io.ReaderAt, but ReadAt
+// does not verify the content.
 func (d *Dir) Open(ctx context.Context, digest Digest) (r io.ReadSeekCloser, size int64, err error) {
 	if ctx.Err() != nil {
 		return nil, 0, fmt.Errorf("archive: open %s: %w", digest, context.Cause(ctx))
@@ -114,13 +111,13 @@ func (d *Dir) Open(ctx context.Context, digest Digest) (r io.ReadSeekCloser, siz
 	return &blobReader{f: f, want: digest, hash: sha256.New()}, info.Size(), nil
 }
 
-// Delete implements Store.
+// Delete removes the file of a blob. It succeeds if the blob does not exist.
 func (d *Dir) Delete(ctx context.Context, digest Digest) error {
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("archive: delete %s: %w", digest, context.Cause(ctx))
 	}
 	if !digest.Valid() {
-		return nil // names nothing
+		return nil // no such blob can exist
 	}
 	_, name := d.blob(digest)
 	d.mu.Lock()
@@ -131,7 +128,7 @@ func (d *Dir) Delete(ctx context.Context, digest Digest) error {
 	return nil
 }
 
-// List implements Store. A blob that comes or goes meanwhile may be missed.
+// List yields the digest and size of every blob. It may miss a blob that is added or removed concurrently.
 func (d *Dir) List(ctx context.Context) iter.Seq2[Info, error] {
 	return func(yield func(Info, error) bool) {
 		fans, err := d.names(d.blobs())
@@ -152,7 +149,7 @@ func (d *Dir) List(ctx context.Context) iter.Seq2[Info, error] {
 				}
 				digest := Digest(digestPrefix + name)
 				if !digest.Valid() || !strings.HasPrefix(name, fan) || len(fan) != 2 {
-					continue // not ours
+					continue // not a blob
 				}
 				info, err := d.fsys.Stat(filepath.Join(d.blobs(), fan, name))
 				if errors.Is(err, fs.ErrNotExist) {
@@ -170,7 +167,7 @@ func (d *Dir) List(ctx context.Context) iter.Seq2[Info, error] {
 	}
 }
 
-// names lists a directory that may not be there, or be something else.
+// names returns the names of the entries in dir, or nil if dir is missing or not a directory.
 func (d *Dir) names(dir string) ([]string, error) {
 	f, err := d.fsys.Open(dir)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -43,7 +43,7 @@ func TestDir(t *testing.T) {
 
 func TestDirModes(t *testing.T) {
 	if runtime.GOOS == "windows" {
-		return // has no modes
+		return // Windows has no file modes
 	}
 	root := filepath.Join(t.TempDir(), "store")
 	d := newDir(t, afero.NewOsFs(), root)
@@ -88,8 +88,7 @@ func TestDirModes(t *testing.T) {
 	}
 }
 
-// A blob whose bytes have rotted is noticed by whoever reads it through, and
-// mended by the next Put.
+// A corrupt blob is detected when it is read to the end, and repaired by the next Put.
 func TestDirRot(t *testing.T) {
 	root := t.TempDir()
 	d := newDir(t, afero.NewOsFs(), root)
@@ -108,7 +107,7 @@ func TestDirRot(t *testing.T) {
 		if _, err := io.ReadAll(r); !errors.Is(err, archive.ErrDigest) {
 			t.Errorf("reading %d bytes of rot: %v", len(rot), err)
 		}
-		// From the start again, also after having been elsewhere.
+		// Seeking back to the start restarts the verification.
 		r.Seek(3, io.SeekStart)
 		r.Seek(0, io.SeekStart)
 		if _, err := io.ReadAll(r); !errors.Is(err, archive.ErrDigest) {
@@ -129,7 +128,7 @@ func TestDirRot(t *testing.T) {
 	}
 }
 
-// faultFs fails calls on files, and leaves what they did undone.
+// faultFs is a file system whose calls can be made to fail.
 type faultFs struct {
 	afero.Fs
 	fail func(op, name string) error
@@ -227,13 +226,13 @@ func TestDirPutFaults(t *testing.T) {
 				break
 			}
 			if at == "close" && err == nil {
-				continue // of a directory
+				continue // the call was on a directory
 			}
 			if !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "disk is full") {
 				t.Errorf("call %d, %s: %v", nth, at, err)
 			}
 			if !crash {
-				// A blob whose name cannot be taken away again is all that may be left.
+				// A blob may remain only if removing it failed too.
 				if n := len(tree(t, root)); n != 0 && at != "remove" {
 					t.Errorf("call %d, %s: %v is left", nth, at, tree(t, root))
 				}
@@ -295,7 +294,7 @@ func tree(t *testing.T, root string) (files []string) {
 	return files
 }
 
-// aged makes everything in tmp look as if nobody had touched it for a day.
+// aged makes every file in tmp look a day old.
 func aged(t *testing.T, root string) {
 	for _, path := range tree(t, filepath.Join(root, "tmp")) {
 		if err := os.Chtimes(path, time.Now().Add(-24*time.Hour), time.Now().Add(-24*time.Hour)); err != nil {
@@ -328,7 +327,7 @@ func TestDirSweep(t *testing.T) {
 			put := make(chan error)
 			go func() { _, err := d.Put(t.Context(), "", r); put <- err }()
 			w.Write([]byte("being written")) // it was created by now
-			want := 4                        // with that of the Put
+			want := 4                        // including the file of the running Put
 			if fsys.Name() != "OsFs" {
 				want = 5
 			}
@@ -352,7 +351,7 @@ func TestDirSweep(t *testing.T) {
 	}
 }
 
-// What lies about in the directory is not a blob.
+// Unrelated files in the directory are not blobs.
 func TestDirForeignFiles(t *testing.T) {
 	root := t.TempDir()
 	d := newDir(t, afero.NewOsFs(), root)
@@ -405,7 +404,7 @@ func TestParseDigest(t *testing.T) {
 	}
 }
 
-// Only a store on the file system of this machine has a disk to look at.
+// Only a store on the operating system's file system has a local path.
 func TestLocalPath(t *testing.T) {
 	real, err := archive.OpenDir(t.TempDir())
 	if err != nil {

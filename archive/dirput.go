@@ -25,17 +25,16 @@ import (
 
 const (
 	tempPrefix = "put-"
-	// Where files cannot be locked, a temporary one that nobody has written to
-	// for so long has no writer: an upload that is idle is given up far earlier.
+	// staleAfter is the age at which an unmodified temporary file counts as abandoned, if files cannot be locked. An
+	// idle upload times out far earlier.
 	staleAfter = time.Hour
 
 	createTries = 10
 )
 
-// Put implements Store. The content is written once and hashed at the same time; only a
-// buffer of it is held in memory. ctx is checked between reads. If a Read blocks, the
-// owner of r has to end it. If the disk is full, the error wraps syscall.ENOSPC, and the
-// space that was used is free again.
+// Put stores the content of r as a blob, as [Store] describes. It hashes the content while it writes it, and holds only
+// a buffer in memory. ctx is checked between reads, so the caller must interrupt a Read that blocks. If the disk is
+// full, the error wraps syscall.ENOSPC, and the partial file is removed.
 func (d *Dir) Put(ctx context.Context, want Digest, r io.Reader) (Digest, error) {
 	if want != "" && !want.Valid() {
 		return "", fmt.Errorf("archive: put %.80q: not a digest: %w: %w", string(want), fs.ErrInvalid, ErrDigest)
@@ -57,6 +56,7 @@ func (d *Dir) Put(ctx context.Context, want Digest, r io.Reader) (Digest, error)
 	return "", fmt.Errorf("archive: put %s: %w", what, err)
 }
 
+// put copies r to a temporary file, verifies and syncs it, and renames it into place.
 func (d *Dir) put(ctx context.Context, want Digest, r io.Reader) (got Digest, err error) {
 	if ctx.Err() != nil {
 		return "", context.Cause(ctx)
@@ -73,7 +73,7 @@ func (d *Dir) put(ctx context.Context, want Digest, r io.Reader) (got Digest, er
 		}
 	}()
 	var w durable.SyncWriter = f
-	if onDisk, ok := f.(*os.File); ok { // others may not bear a Sync during a Write
+	if onDisk, ok := f.(*os.File); ok { // other files may not support Sync during a Write
 		behind := durable.NewWriteBehind(onDisk)
 		defer behind.Wait()
 		w = behind
@@ -88,8 +88,7 @@ func (d *Dir) put(ctx context.Context, want Digest, r io.Reader) (got Digest, er
 			return "", err
 		}
 	}
-	// An error of Sync is said once and then forgotten by the kernel: the file
-	// is thrown away, never synced again.
+	// The kernel reports a write-back error only once, so discard the file instead of retrying Sync.
 	if err := w.Sync(); err != nil {
 		return "", err
 	}
@@ -103,13 +102,13 @@ func (d *Dir) put(ctx context.Context, want Digest, r io.Reader) (got Digest, er
 	}
 	published = true
 	if locked {
-		f.Close() // held until the name was safe from a Sweep; Sync has said all
+		f.Close() // kept open so that its lock held off Sweep; Sync has reported any write error
 	}
 	return got, nil
 }
 
-// create makes a temporary file and locks it, so that it is known whether its
-// writer is alive. A Sweep may come between the two and take the file away.
+// create creates a temporary file and locks it, which shows Sweep that its writer is alive. It retries if a Sweep
+// removes the file before it is locked. locked is false if the file system has no locks.
 func (d *Dir) create() (f afero.File, temp string, locked bool, err error) {
 	for try := 0; ; try++ {
 		var random [16]byte
@@ -117,7 +116,7 @@ func (d *Dir) create() (f afero.File, temp string, locked bool, err error) {
 		temp = filepath.Join(d.tmp(), tempPrefix+hex.EncodeToString(random[:]))
 		f, err = d.fsys.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 		if try == 0 && errors.Is(err, fs.ErrNotExist) {
-			_ = d.fsys.Mkdir(d.tmp(), 0o700) // cleaners of old files remove empty directories
+			_ = d.fsys.Mkdir(d.tmp(), 0o700) // a cleaner of old files may have removed the empty directory
 			continue
 		}
 		if err != nil {
@@ -137,8 +136,8 @@ func (d *Dir) create() (f afero.File, temp string, locked bool, err error) {
 	}
 }
 
-// publish gives a complete file its name. If that fails the name is not there,
-// unless the blob had been there before.
+// publish renames the complete file temp to its final path, and syncs the directories. After a failure, the blob exists
+// only if it existed before.
 func (d *Dir) publish(temp string, digest Digest) error {
 	dir, name := d.blob(digest)
 	d.mu.Lock()
@@ -156,7 +155,7 @@ func (d *Dir) publish(temp string, digest Digest) error {
 	}
 	err = d.syncDir(dir)
 	if err == nil {
-		// Somebody else may have made dir a moment ago without having synced.
+		// Another process may have just created dir without syncing its parent.
 		err = d.syncDir(d.blobs())
 	}
 	if err != nil && missing != nil {
@@ -168,10 +167,10 @@ func (d *Dir) publish(temp string, digest Digest) error {
 func (d *Dir) remove(temp string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.fsys.Remove(temp) // Sweep comes later if this fails
+	d.fsys.Remove(temp) // if this fails, a later Sweep removes it
 }
 
-// syncDir flushes the names in dir, where the system can do that.
+// syncDir syncs the directory dir. It succeeds on systems that do not support that.
 func (d *Dir) syncDir(dir string) error {
 	f, err := d.fsys.Open(dir)
 	if err != nil {
@@ -214,13 +213,13 @@ func (d *Dir) Sweep(ctx context.Context) error {
 	return nil
 }
 
-// removeStale removes a temporary file unless somebody writes to it.
+// removeStale removes a temporary file unless its writer still seems to be alive.
 func (d *Dir) removeStale(path string, info fs.FileInfo) error {
 	f, err := d.fsys.Open(path)
 	if err != nil {
 		return err
 	}
-	defer f.Close() // the lock goes after the name
+	defer f.Close() // hold the lock until the file is removed
 	ok, held := lock(f)
 	if held || !ok && time.Since(info.ModTime()) < staleAfter {
 		return nil
@@ -235,8 +234,8 @@ const (
 	copyBuffer  = 256 << 10
 )
 
-// copyHashing copies r to w and returns the SHA-256 of it, hashing one buffer
-// while the next is read and written: each costs about as much as the other.
+// copyHashing copies r to w and returns the content's SHA-256. It hashes one buffer while it reads and writes the next,
+// because hashing takes about as long as the I/O.
 func copyHashing(ctx context.Context, w io.Writer, r io.Reader) ([]byte, error) {
 	type chunk struct {
 		b    []byte

@@ -1,7 +1,6 @@
-// Package archive is about what gets installed: it packs, signs and checks release
-// archives, and stores them under the digest of their content.
+// Package archive packs, signs and verifies release archives, and stores them under the digest of their content.
 //
-// A server stores what it is sent, and checks it:
+// A server stores an uploaded archive, and then verifies it:
 //
 //	store, err := archive.OpenDir("/var/lib/app/archives")
 //	digest, err := store.Put(ctx, "", upload)
@@ -9,34 +8,30 @@
 //		Product: "app", Program: "appd", Platforms: platforms, Keys: keys,
 //	})
 //
-// [Check] returns a [Verified], and nothing else can make one. Whatever installs
-// programs takes a Verified, so it can never get files that nobody has checked. [Pack]
-// and [Sign] make what Check accepts; the same input gives the same bytes. The example of
-// the package goes all the way from files to a checked release.
+// Only [Check] can create a [Verified]. Code that installs binaries requires one, so it never gets unverified files.
+// [Pack] and [Sign] create the archives that Check accepts, and their output is reproducible. The package example shows
+// every step from files to a verified release.
 //
 // To keep archives elsewhere, implement [Store] and test it with package archivetest.
 //
-// # What is in an archive
+// # Archive format
 //
-// An archive is a zip or a gzip-compressed tar. Its content tells which:
+// An archive is a zip or a gzip-compressed tar file. The format is detected from the content. It holds:
 //
-//	sha256sums                           a line for every other file, as sha256sum writes them
-//	sha256sums.minisig                   minisign signature over exactly those bytes
-//	sha256sums.<KEY ID>.minisig          the same by further keys
-//	manifest.json                        product, version, counter, expiry: see Manifest; may be missing
-//	bin/<os>/<arch>/<name>               programs of the plain build
-//	bin/<os>/<arch>/<variant>/<name>     programs of a variant
-//	anything else                        carried along, never installed
+//	sha256sums                           the digest of every other file, as sha256sum writes it
+//	sha256sums.minisig                   the minisign signature of sha256sums
+//	sha256sums.<KEY ID>.minisig          signatures by further keys
+//	manifest.json                        product, version, counter and expiry (optional): see Manifest
+//	bin/<os>/<arch>/<name>               binaries of the default build
+//	bin/<os>/<arch>/<variant>/<name>     binaries of a build variant
+//	anything else                        included, but never installed
 //
-// The files may lie in a folder. Files that desktops and archivers add are ignored,
-// although sha256sums does not list them. So a release is still the same if people have
-// unpacked it and packed it again.
+// The files may be in an enclosing folder. Files that desktops and archivers add are ignored, although sha256sums does
+// not list them. A release therefore stays valid if it is unpacked and repacked.
 //
-// # Why the rules are strict
+// # Strict parsing
 //
-// A signature covers sha256sums, and sha256sums has the digest of every other file,
-// manifest.json too. Nothing else in an archive is believed. If two programs read the
-// same bytes differently, a signed archive can be abused. So there is only one way to be
-// an acceptable archive. Every other archive is refused with an [Error], whose Reason
-// programs can test.
+// A signature covers sha256sums, which has the digest of every other file, including manifest.json. Nothing else in an
+// archive is trusted. A signed archive could be abused if two tools read its bytes differently, so only an unambiguous
+// subset of each format is accepted. Any other archive is refused with an [Error], whose Reason callers can test.
 package archive

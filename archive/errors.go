@@ -7,77 +7,78 @@ import (
 	"github.com/leaderlast/leaderlast/internal/reasons"
 )
 
-// Reasons why an archive, a policy or an input of Pack and Sign is refused.
-// They are for programs; they are never renamed, and their meaning never
-// changes. A caller must be prepared for ones it does not know.
+// These are the values of [Error.Reason]: why an archive, a policy, or an input of [Pack] or [Sign] was refused. They
+// are never renamed, and their meaning never changes. New ones may be added.
 const (
-	// The container.
-	NotAnArchive  = reasons.NotAnArchive  // neither zip nor gzip-tar; Detail names what it is
-	Truncated     = reasons.Truncated     // ends early
-	Malformed     = reasons.Malformed     // contradicts itself or the format
-	HiddenData    = reasons.HiddenData    // bytes before, between or after the files that no listing shows
-	Overlap       = reasons.Overlap       // two entries share bytes
-	Unsupported   = reasons.Unsupported   // a feature of the format that no release needs
-	Encrypted     = reasons.Encrypted     // an entry is encrypted
-	Corrupt       = reasons.Corrupt       // does not decompress to what its headers declare
-	TooLarge      = reasons.TooLarge      // more bytes than allowed: archive, file or all files
-	TooManyFiles  = reasons.TooManyFiles  // more than MaxEntries
-	BadName       = reasons.BadName       // a name that is not safe everywhere
-	DuplicateName = reasons.DuplicateName // two entries of one name, case aside, or a file that is also a directory
-	SpecialFile   = reasons.SpecialFile   // a link, device, pipe or socket
-	SetuidRefused = reasons.SetuidRefused // setuid, setgid or sticky
-	BadLayout     = reasons.BadLayout     // a file under bin/ that is not bin/<os>/<arch>[/<variant>]/<name>
+	// Problems with the zip or tar structure.
+	NotAnArchive = reasons.NotAnArchive // the file is neither zip nor gzip-tar; Detail names its type
+	Truncated    = reasons.Truncated    // the archive ends early
+	Malformed    = reasons.Malformed    // the archive is inconsistent or violates its format
+	HiddenData   = reasons.HiddenData   // the archive has bytes that belong to no listed file
+	Overlap      = reasons.Overlap      // two entries of the archive share bytes
+	Unsupported  = reasons.Unsupported  // the archive uses an unsupported feature of its format
+	Encrypted    = reasons.Encrypted    // an entry is encrypted
+	Corrupt      = reasons.Corrupt      // the data does not decompress to what its headers declare
+	TooLarge     = reasons.TooLarge     // the archive, a file or the unpacked total exceeds a size limit
+	TooManyFiles = reasons.TooManyFiles // the archive has more than MaxEntries entries, or too many signatures
+	BadName      = reasons.BadName      // a file name is not safe on every platform
+	// Two entries have the same name, ignoring case, or a file is also a directory.
+	DuplicateName = reasons.DuplicateName
+	SpecialFile   = reasons.SpecialFile   // an entry is a link, device, pipe or socket
+	SetuidRefused = reasons.SetuidRefused // an entry has the setuid, setgid or sticky bit
+	BadLayout     = reasons.BadLayout     // a file under bin/ is not named bin/<os>/<arch>[/<variant>]/<name>
 
-	// What the archive says of itself.
-	NoSums         = reasons.NoSums         // there is no sha256sums
-	BadSums        = reasons.BadSums        // sha256sums is not what sha256sum writes
-	FileMissing    = reasons.FileMissing    // listed, but not in the archive
-	FileNotListed  = reasons.FileNotListed  // in the archive, but not listed
-	DigestMismatch = reasons.DigestMismatch // content is not what sha256sums says
-	NoManifest     = reasons.NoManifest     // there is no manifest.json; given by earlier versions only
-	BadManifest    = reasons.BadManifest    // manifest.json is not acceptable
+	// Problems with the checksums or the manifest.
+	NoSums         = reasons.NoSums         // the archive has no file sha256sums
+	BadSums        = reasons.BadSums        // sha256sums is not in the format that sha256sum writes
+	FileMissing    = reasons.FileMissing    // a file is listed in sha256sums, but not in the archive
+	FileNotListed  = reasons.FileNotListed  // a file is in the archive, but not listed in sha256sums
+	DigestMismatch = reasons.DigestMismatch // a file does not match its digest in sha256sums
+	NoManifest     = reasons.NoManifest     // manifest.json is missing; only older library versions report this
+	BadManifest    = reasons.BadManifest    // manifest.json is invalid
 
-	// Trust.
+	// Problems with signatures and validity.
 	NoKeys         = reasons.NoKeys         // the policy names no key, and unsigned archives are not allowed
-	Unsigned       = reasons.Unsigned       // no signature
-	UnknownKey     = reasons.UnknownKey     // signatures by other keys only
-	BadSignature   = reasons.BadSignature   // forged in a known key's name, or not of the accepted form
-	ThresholdUnmet = reasons.ThresholdUnmet // signed by too few of the known keys
-	RolledBack     = reasons.RolledBack     // counter below the floor
-	Expired        = reasons.Expired        // past its expiry
-	NotYetValid    = reasons.NotYetValid    // made in the future: a clock is wrong
-	WrongProduct   = reasons.WrongProduct   // of another product
+	Unsigned       = reasons.Unsigned       // the archive has no signature
+	UnknownKey     = reasons.UnknownKey     // the archive is signed only by untrusted keys
+	BadSignature   = reasons.BadSignature   // a signature is malformed, or claims a trusted key but does not verify
+	ThresholdUnmet = reasons.ThresholdUnmet // too few of the trusted keys have signed
+	RolledBack     = reasons.RolledBack     // the release is a downgrade: its counter is below Policy.Floor
+	Expired        = reasons.Expired        // the release is past its expiry time
+	NotYetValid    = reasons.NotYetValid    // the release was created in the future, so a clock is wrong
+	WrongProduct   = reasons.WrongProduct   // the release belongs to another product
 
-	// What it is for.
-	NoPlatform   = reasons.NoPlatform   // nothing for a platform that has to be served
-	NoProgram    = reasons.NoProgram    // files for the platform, but not the program
-	WrongMachine = reasons.WrongMachine // the program does not run on its platform
+	// Problems with the binaries.
+	NoPlatform   = reasons.NoPlatform   // the archive has no files for a required platform
+	NoProgram    = reasons.NoProgram    // the archive has files for the platform, but not the server binary
+	WrongMachine = reasons.WrongMachine // the binary is not an executable for its platform
 
-	// The caller.
-	BadPolicy = reasons.BadPolicy // the policy contradicts itself or says too little
-	BadInput  = reasons.BadInput  // what Pack or Sign was given cannot be packed or signed
-	BadKey    = reasons.BadKey    // not a minisign key, or the password is wrong
+	// Mistakes of the caller.
+	BadPolicy = reasons.BadPolicy // the Policy is inconsistent or incomplete
+	BadInput  = reasons.BadInput  // the input of Pack or Sign is invalid
+	BadKey    = reasons.BadKey    // a key is not a valid minisign key, or its password is wrong
 )
 
-// An Error says why an archive was refused. Other errors while reading an archive, such
-// as an I/O error of the Store, are not of this type.
+// An Error explains why an archive was refused. Other failures, such as an I/O error of the [Store], do not have this
+// type.
 type Error struct {
-	Reason string // one of the constants above
-	Name   string // of the file in the archive it is about; "" for the whole
-	Detail string // what is wrong, one clause, safe to print
-	Err    error  // cause, may be nil
+	Reason string // a stable code for the refusal, such as Unsigned or Expired
+	Name   string // the affected file in the archive; empty if the whole archive is affected
+	Detail string // describes the problem in one clause that is safe to print
+	Err    error  // the underlying error, or nil
 
-	// Limit is what to raise where an archive is TooLarge: LimitSize, LimitUnpacked, or
-	// the name that a caller of this package gives it. "" if that cannot be raised.
+	// Limit names the setting to raise if Reason is [TooLarge]: [LimitSize], [LimitUnpacked], or a name that a caller
+	// of this package has substituted. It is empty if the limit is fixed.
 	Limit string
 }
 
-// Limits of a Policy, by the names of its fields.
+// These are the values of [Error.Limit]. Each is the name of the [Policy] field whose size limit was exceeded.
 const (
 	LimitSize     = "MaxSize"
 	LimitUnpacked = "MaxUnpacked"
 )
 
+// Error returns the affected file, the problem and its remedy.
 func (e *Error) Error() string {
 	var b strings.Builder
 	b.WriteString("archive: ")
@@ -94,9 +95,10 @@ func (e *Error) Error() string {
 	return b.String()
 }
 
+// Unwrap returns the underlying error, which may be nil.
 func (e *Error) Unwrap() error { return e.Err }
 
-// Remedy says what to do next, in one clause.
+// Remedy returns one clause of advice on how to fix the problem, or "" for an unknown Reason.
 func (e *Error) Remedy() string {
 	switch e.Reason {
 	case NotAnArchive:
@@ -150,18 +152,18 @@ func (e *Error) Remedy() string {
 	return ""
 }
 
-// refuse makes an Error; name is "" for the whole archive.
+// refuse returns an Error about the file name, or about the whole archive if name is empty.
 func refuse(reason, name, detail string) *Error {
 	return &Error{Reason: reason, Name: name, Detail: detail}
 }
 
-// tooLarge makes an Error for what is above a limit of the Policy.
+// tooLarge returns a TooLarge Error for the named limit of the Policy.
 func tooLarge(limit, name, detail string) *Error {
 	return &Error{Reason: TooLarge, Name: name, Detail: detail, Limit: limit}
 }
 
-// quoteName returns name as it may be printed: what an archive says may forge
-// lines or drive a terminal.
+// quoteName shortens and quotes a file name as needed for printing. A name from an archive could otherwise forge log
+// lines or control a terminal.
 func quoteName(name string) string {
 	const most = 120
 	plain := name != ""

@@ -13,12 +13,12 @@ import (
 	"github.com/spf13/afero"
 )
 
-// A release goes from its files to programs that may be installed.
+// This example packs, signs, stores and verifies a release.
 func Example() {
 	ctx := context.Background()
 	linux := archive.Platform{OS: "linux", Arch: "amd64"}
 
-	// Its maker packs and signs it.
+	// The publisher packs and signs the release.
 	key, err := archive.GenerateKey()
 	if err != nil {
 		fmt.Println(err)
@@ -45,7 +45,7 @@ func Example() {
 		return
 	}
 
-	// A server stores what it is sent, and checks it.
+	// A server stores the uploaded archive, and verifies it.
 	store, err := archive.NewDir(afero.NewMemMapFs(), "/var/lib/example/upgrade")
 	if err != nil {
 		fmt.Println(err)
@@ -70,7 +70,7 @@ func Example() {
 	// Output: 2.0.0 bin/linux/amd64/server
 }
 
-// A refusal has a Reason for programs, and a Remedy for people.
+// An Error has a Reason for code to test, and a Remedy to show to the operator.
 func ExampleError() {
 	page := "<!DOCTYPE html><title>Please log in</title>"
 	_, err := archive.ReadHead(bytes.NewReader([]byte(page)), int64(len(page)))

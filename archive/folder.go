@@ -9,18 +9,17 @@ import (
 	"github.com/leaderlast/leaderlast/internal/litter"
 )
 
-// People pack a release with what is at hand: from outside its folder, and with a desktop
-// that adds files of its own. It is the same release, since sha256sums says what that is.
+// A repacked release often has an enclosing folder, and extra files that a desktop has added. It is still the same
+// release, because sha256sums defines the content.
 
-// A folder says how the names of an archive are read. The zero folder takes them as they
-// are.
+// A folder describes the enclosing folder to strip from the names in an archive. The zero folder strips nothing.
 type folder struct {
-	top   string // all of the archive lies in it; with a slash behind it, or ""
-	loose bool   // any name will do: this scan looks for the folder alone
+	top   string // the folder's name with a trailing slash, or ""
+	loose bool   // accept any name, because this scan only looks for the folder
 }
 
-// folderOf returns the folder that a whole archive lies in, and the zero one if sha256sums
-// is at the top, nowhere, or beside other things.
+// folderOf returns the folder that encloses all files of an archive. It returns the zero folder if sha256sums is at the
+// top level or missing, or if there are files outside its folder.
 func folderOf(files []entry) folder {
 	top := ""
 	for _, e := range files {
@@ -43,8 +42,8 @@ func folderOf(files []entry) folder {
 	return folder{top: top}
 }
 
-// pathless reports whether a name that is only taken off, or passed over, leads nowhere
-// else for any reader. It may well be "kvd 1.2.0 (2)".
+// isSafePath reports whether name is a printable relative path that cannot escape the archive on any system. It is
+// laxer than checkName, for names that are only stripped or ignored, such as "kvd 1.2.0 (2)".
 func pathless(name string) bool {
 	for part := range strings.SplitSeq(strings.TrimSuffix(name, "/"), "/") {
 		if part == "" || part == "." || part == ".." ||
@@ -55,15 +54,15 @@ func pathless(name string) bool {
 	return true
 }
 
-// inside returns the name of an entry in the folder; "" is the folder itself. What lies
-// elsewhere was left by a desktop, or is a directory on the way there: it is passed over.
+// relativeName returns name relative to the enclosing folder, or "" for the folder itself. elsewhere is true for an
+// entry outside the folder that can be ignored: a desktop's file, or a parent directory.
 func (f folder) inside(name string) (inner string, elsewhere bool) {
 	name = strings.TrimPrefix(name, "./")
 	inner, ok := strings.CutPrefix(name, f.top)
 	return inner, !ok && pathless(name)
 }
 
-// check is checkName, unless any name will do.
+// check validates name with checkName, unless f.loose is set.
 func (f folder) check(name string) error {
 	if err := checkName(name); err != nil && !f.loose {
 		return err
@@ -71,7 +70,7 @@ func (f folder) check(name string) error {
 	return nil
 }
 
-// add notes a name that may be there once, unless any name will do.
+// add adds name to names and refuses a duplicate, unless f.loose is set.
 func (f folder) add(names *nameSet, name string, dir bool) error {
 	if f.loose {
 		return nil
@@ -82,20 +81,20 @@ func (f folder) add(names *nameSet, name string, dir bool) error {
 	return nil
 }
 
-// stray reports whether an entry is passed over whose name no release can have: what
-// macOS keeps of a folder itself, and the picture that a folder was given.
+// isDesktopArtifact reports whether name is the metadata or icon that macOS stores for a folder. Such entries are
+// ignored, although their names are invalid in a release.
 func stray(name string) bool {
 	dir, base := path.Split(name)
 	return slices.Contains([]string{"._.", "Icon\r", "._Icon\r"}, base) &&
 		(dir == "" || checkName(strings.TrimSuffix(dir, "/")) == nil)
 }
 
-// dropLitter takes files out of a head that tools have added to the archive. What
-// sha256sums lists belongs to the release, whatever its name.
+// dropLitter removes from h the files that desktops and archivers have added. It keeps every file that sha256sums
+// lists, whatever its name.
 func (h *Head) dropLitter() {
 	sums, err := parseSums(h.Sums)
 	if err != nil {
-		return // said by whoever checks the head
+		return // CheckHead reports this error
 	}
 	listed := make(map[string]bool)
 	for _, s := range sums {

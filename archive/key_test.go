@@ -124,7 +124,7 @@ func TestMinisignKeys(t *testing.T) {
 		mustRun(t, dir, "", minisign, "-Vm", "sha256sums", "-P", ours.Public().String())
 	}
 
-	// What minisign signs, Check accepts; its legacy form not.
+	// Check accepts signatures made by minisign, except in its legacy form.
 	k := parse("plain.key", "")
 	sums := sumsOf(map[string]string{program: server, "manifest.json": `{"product":"server","version":"1"}`})
 	for flag, reason := range map[string]string{"-H": "", "-l": archive.BadSignature} {

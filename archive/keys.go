@@ -11,17 +11,16 @@ import (
 	"github.com/leaderlast/leaderlast/internal/plaintext"
 )
 
-// A PublicKey checks signatures; in the text form of minisign. PublicKeys can
-// be compared with ==.
+// A PublicKey is a minisign public key, which verifies the signatures of releases. PublicKeys can be compared with ==.
 type PublicKey struct {
 	id   string
-	line string // base64, as parsed once
+	line string // the key in base64, already validated
 }
 
 // ID returns the key id, 16 upper-case hexadecimal digits.
 func (k PublicKey) ID() string { return k.id }
 
-// IsZero reports whether k is no key.
+// IsZero reports whether k is the zero value, which holds no key.
 func (k PublicKey) IsZero() bool { return k.line == "" }
 
 // String returns the one line that ParsePublicKey and `minisign -P` read.
@@ -38,8 +37,8 @@ func (k PublicKey) key() (minisign.PublicKey, error) {
 	return key, err
 }
 
-// ParsePublicKey reads a minisign public key: the content of its file, however an
-// editor has saved it, or the one line of it.
+// ParsePublicKey parses a minisign public key. text is either the content of a key file, in any common encoding and
+// with any line endings, or only its base64 line.
 func ParsePublicKey(text string) (PublicKey, error) {
 	line := keyLine(text)
 	k := PublicKey{line: line}
@@ -59,8 +58,8 @@ func ParsePublicKey(text string) (PublicKey, error) {
 	return publicKey(key), nil
 }
 
-// ReadPublicKey reads a key that a setting names: by its text (RW...), or by the file it
-// lies in.
+// ReadPublicKey returns the public key for a setting that holds either the key's text (RW...) or the path of a key
+// file.
 func ReadPublicKey(textOrFile string) (PublicKey, error) {
 	if key, err := ParsePublicKey(textOrFile); err == nil {
 		return key, nil
@@ -77,6 +76,7 @@ func ReadPublicKey(textOrFile string) (PublicKey, error) {
 	return key, err
 }
 
+// countKeys returns the number of words in text that are valid public keys.
 func countKeys(text string) (n int) {
 	for word := range strings.FieldsSeq(text) {
 		var key minisign.PublicKey
@@ -91,7 +91,8 @@ func publicKey(key minisign.PublicKey) PublicKey {
 	return PublicKey{id: formatKeyID(key.ID()), line: key.String()}
 }
 
-// notAKey adds to what is wrong with a text what its owner may not see there.
+// withTextFault appends to the error text detail any problem of text that is hard to see, such as an invisible
+// character.
 func notAKey(detail, text string) string {
 	if fault := plaintext.Fault([]byte(text)); fault != "" {
 		return detail + "; the text " + fault
@@ -99,7 +100,7 @@ func notAKey(detail, text string) string {
 	return detail
 }
 
-// keyLine takes comment lines off, and the quotes that a setting was copied with.
+// keyLine extracts the base64 part of a key, by removing comment lines and surrounding quotes.
 func keyLine(text string) string {
 	var lines []string
 	for _, line := range plaintext.Lines([]byte(text)) {
@@ -112,7 +113,7 @@ func keyLine(text string) string {
 
 func formatKeyID(id uint64) string { return fmt.Sprintf("%016X", id) }
 
-// A PrivateKey makes signatures. The zero PrivateKey makes none.
+// A PrivateKey is a minisign secret key, which signs releases. The zero PrivateKey cannot sign.
 type PrivateKey struct {
 	key minisign.PrivateKey
 	set bool
@@ -122,7 +123,7 @@ type PrivateKey struct {
 // encrypted and the password is missing or wrong.
 var ErrPassword = errors.New("wrong or missing password")
 
-// GenerateKey makes a key from the random source of the system.
+// GenerateKey generates a signing key from the system's random source.
 func GenerateKey() (PrivateKey, error) {
 	_, key, err := minisign.GenerateKey(nil)
 	if err != nil {
@@ -131,9 +132,8 @@ func GenerateKey() (PrivateKey, error) {
 	return PrivateKey{key: key, set: true}, nil
 }
 
-// ParsePrivateKey reads a minisign secret key file. The password is "" for a
-// key that is not encrypted. Decrypting one takes a gigabyte of memory and some
-// seconds: that is its protection.
+// ParsePrivateKey parses the content of a minisign secret key file. The password must be empty if the key is not
+// encrypted. Decryption deliberately takes a gigabyte of memory and several seconds, to slow down guessing.
 func ParsePrivateKey(text, password string) (PrivateKey, error) {
 	b := []byte(keyLine(text))
 	if !minisign.IsEncrypted(b) {
@@ -156,8 +156,8 @@ func ParsePrivateKey(text, password string) (PrivateKey, error) {
 	return checkPrivate(key)
 }
 
-// checkPrivate refuses a key whose halves do not belong together: it would make
-// signatures that nobody accepts.
+// checkPrivate wraps key in a PrivateKey. It refuses a key whose public and private parts do not match, since its
+// signatures would never verify.
 func checkPrivate(key minisign.PrivateKey) (PrivateKey, error) {
 	k := PrivateKey{key: key, set: true}
 	pub, err := k.Public().key()
@@ -168,10 +168,10 @@ func checkPrivate(key minisign.PrivateKey) (PrivateKey, error) {
 	return k, nil
 }
 
-// IsZero reports whether k is no key.
+// IsZero reports whether k is the zero value, which holds no key.
 func (k PrivateKey) IsZero() bool { return !k.set }
 
-// Public returns the key that checks what k signs.
+// Public returns the public key that verifies the signatures of k.
 func (k PrivateKey) Public() PublicKey {
 	if !k.set {
 		return PublicKey{}
@@ -179,7 +179,7 @@ func (k PrivateKey) Public() PublicKey {
 	return publicKey(k.key.Public().(minisign.PublicKey))
 }
 
-// ID returns the key id, that of Public.
+// ID returns the key ID, which is the same as that of the public key.
 func (k PrivateKey) ID() string { return k.Public().ID() }
 
 // Text returns the content of a secret key file, encrypted unless password is
@@ -201,8 +201,8 @@ func (k PrivateKey) Text(password string) (string, error) {
 	return strings.TrimRight(string(b), "\n") + "\n", nil
 }
 
-// String does not show the key.
+// String returns a description with the key ID, without revealing the secret.
 func (k PrivateKey) String() string { return "private key " + k.ID() }
 
-// GoString does not show the key either.
+// GoString is like [PrivateKey.String], so that the %#v format does not reveal the secret.
 func (k PrivateKey) GoString() string { return k.String() }

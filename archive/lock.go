@@ -9,9 +9,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/durable"
 )
 
-// lock marks f as being written, until it is closed or its process dies. It
-// reports whether the mark could be set: another process has it if held is true,
-// and the file system knows no such marks otherwise.
+// lock tries to take an exclusive lock on f, which lasts until f is closed or the process dies. ok reports success, and
+// held that the file is already locked. Both are false if locking is unavailable.
 func lock(f afero.File) (ok, held bool) {
 	file, real := f.(*os.File)
 	if !real {

@@ -8,13 +8,12 @@ import (
 	"slices"
 )
 
-// machineBytes is how much of a program is looked at: more than any linker puts
-// before the headers that say what it runs on.
+// machineBytes is how much of a binary is inspected. Every linker puts the platform headers within this range.
 const machineBytes = 4 << 10
 
-// CheckProgram refuses a program that does not run on p, with the Reason WrongMachine. It
-// looks at the first bytes. name is the name of the file in the archive. Check calls it
-// for every program.
+// CheckProgram checks that the binary in r was built for platform p, by reading its header. If not, it returns an
+// [*Error] with the reason [WrongMachine]. name is the file's name in the archive, for that error. [Check] calls it for
+// the server binary of each required platform.
 func CheckProgram(r io.Reader, name string, p Platform) error {
 	b, err := io.ReadAll(io.LimitReader(r, machineBytes))
 	if err != nil {
@@ -26,13 +25,10 @@ func CheckProgram(r io.Reader, name string, p Platform) error {
 	return nil
 }
 
-// checkProgram looks at the first bytes of a program, as the store has it, for
-// whether it can run on p. It is a guard against a release packed wrongly, not
-// against a hostile one: that is what signatures are for.
+// checkStoredBinary applies CheckProgram to the stored file f. This guards against packing mistakes; signatures guard
+// against attacks.
 //
-// On Unix a script is accepted, whatever its interpreter. What is asked of an
-// operating system or architecture that is not listed here is only as much as
-// is known.
+// On Unix, any script is accepted. The checks for an unknown operating system or architecture are skipped.
 func checkProgram(ctx context.Context, s Opener, p Platform, f File) error {
 	r, _, err := s.Open(ctx, f.Digest)
 	if err != nil {
@@ -42,8 +38,7 @@ func checkProgram(ctx context.Context, s Opener, p Platform, f File) error {
 	return CheckProgram(r, f.Name, p)
 }
 
-// runsOn returns "" if b is the start of a program for p, and otherwise what it
-// is instead.
+// platformMismatch returns "" if b is the start of an executable for p. Otherwise it describes what b is instead.
 func runsOn(b []byte, p Platform) string {
 	if len(b) == 0 {
 		return "is empty"
@@ -72,7 +67,7 @@ func runsOn(b []byte, p Platform) string {
 	return ""
 }
 
-// elfProgram reads the ELF header (System V ABI, chapter 4).
+// inspectELF reports whether b starts an ELF executable, and whether that was built for arch (System V ABI, chapter 4).
 func elfProgram(b []byte, arch string) (program, machine bool) {
 	const class32, class64, little, big = 1, 2, 1, 2
 	if len(b) < 20 || string(b[:4]) != "\x7fELF" {
@@ -112,7 +107,7 @@ func elfProgram(b []byte, arch string) (program, machine bool) {
 	return true, true
 }
 
-// machoProgram reads the Mach-O header, or the list of them in a universal file
+// inspectMachO reports whether b starts a Mach-O or universal executable, and whether that supports arch
 // (mach-o/loader.h, mach-o/fat.h).
 func machoProgram(b []byte, arch string) (program, machine bool) {
 	const executable = 2
@@ -135,7 +130,7 @@ func machoProgram(b []byte, arch string) (program, machine bool) {
 		return false, false
 	case le.Uint32(b) == 0xfeedfacf || le.Uint32(b) == 0xfeedface:
 		return le.Uint32(b[12:]) == executable, !known || le.Uint32(b[4:]) == want
-	case be.Uint32(b) == 0xcafebabe: // also Java's; there the count is a version, and larger
+	case be.Uint32(b) == 0xcafebabe: // Java class files share this magic, but have a larger number next
 		n := int(be.Uint32(b[4:]))
 		if n == 0 || n > 30 || len(b) < 8+20*n {
 			return false, false
@@ -149,7 +144,7 @@ func machoProgram(b []byte, arch string) (program, machine bool) {
 	return false, false
 }
 
-// peProgram reads the COFF header (Microsoft PE format).
+// inspectPE reports whether b starts a Windows executable, and whether that was built for arch (Microsoft PE format).
 func peProgram(b []byte, arch string) (program, machine bool) {
 	const executable, library = 0x0002, 0x2000
 	if len(b) < 0x40 || string(b[:2]) != "MZ" {

@@ -16,8 +16,8 @@ import (
 // maxCounter is the largest integer that every JSON reader keeps exactly.
 const maxCounter = 1 << 53
 
-// parseManifest reads manifest.json, as an editor may have saved it: one object, with
-// the keys of Manifest spelled exactly so, each at most once, and no other.
+// parseManifest parses and validates manifest.json, in any common text encoding. It must be a single object with only
+// the keys of Manifest, each spelled exactly and used at most once.
 func parseManifest(b []byte) (Manifest, error) {
 	var m Manifest
 	bad := func(err error) (Manifest, error) {
@@ -47,8 +47,8 @@ func parseManifest(b []byte) (Manifest, error) {
 	return m, nil
 }
 
-// checkKeys is stricter than encoding/json, which takes the last of two equal
-// keys, and "Product" for "product".
+// checkKeys refuses unknown or repeated keys in a manifest, and values of the wrong type. encoding/json would take the
+// last of two equal keys, and accept "Product" for "product".
 func checkKeys(b []byte) error {
 	d := json.NewDecoder(bytes.NewReader(b))
 	if t, err := d.Token(); err != nil {
@@ -89,7 +89,8 @@ func checkKeys(b []byte) error {
 	return nil
 }
 
-// checkSyntax says where the text stops being JSON, and what people write there.
+// checkSyntax returns an error with a line number if b is not valid JSON. It names common mistakes, such as comments
+// and trailing commas.
 func checkSyntax(b []byte) error {
 	var syntax *json.SyntaxError
 	err := json.Unmarshal(b, new(json.RawMessage))
@@ -136,7 +137,8 @@ func runeAt(b []byte, i int64) rune {
 	return r
 }
 
-// checkValue says how a value is written, where encoding/json would name types of Go.
+// checkValue checks the type of one manifest value. Its error shows the expected form, where that of encoding/json
+// would name Go types.
 func checkValue(key, value string) error {
 	switch key {
 	case "counter":
@@ -156,6 +158,7 @@ func checkValue(key, value string) error {
 	return nil
 }
 
+// check validates the values of the manifest's fields.
 func (m Manifest) check() error {
 	if err := checkWord("product", m.Product); err != nil {
 		return err
@@ -172,7 +175,7 @@ func (m Manifest) check() error {
 	return nil
 }
 
-// checkWord keeps what is shown to operators and written to logs on one line.
+// checkWord requires s to be 1 to 128 printable ASCII characters without spaces, so that it is safe to show and log.
 func checkWord(what, s string) error {
 	if s == "" {
 		return fmt.Errorf("%s is missing", what)
@@ -188,7 +191,7 @@ func checkWord(what, s string) error {
 	return nil
 }
 
-// formatManifest writes what parseManifest reads; the same for the same m.
+// formatManifest validates m and encodes it as manifest.json. The output is deterministic.
 func formatManifest(m Manifest) ([]byte, error) {
 	if err := m.check(); err != nil {
 		return nil, &Error{Reason: BadInput, Name: ManifestName, Detail: "cannot be made", Err: err}

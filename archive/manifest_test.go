@@ -36,7 +36,7 @@ func TestManifestAsSaved(t *testing.T) {
 	}
 }
 
-// What people write in place of JSON is named, and where it stands.
+// Errors name common JSON mistakes and their line.
 func TestManifestFaults(t *testing.T) {
 	h := goodHead(t)
 	good := "{\"product\": \"server\",\n\"version\": \"1.2.0\",\n\"counter\": 7\n}\n"

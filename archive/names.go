@@ -5,21 +5,25 @@ import (
 	"strings"
 )
 
-// Limits of names and counts. They are far above what a release needs, and
-// bound what a hostile archive can make its reader do.
+// Limits on the entries of an archive. They are far above what a release needs, and bound the work that a hostile
+// archive can cause.
 const (
-	MaxEntries   = 256 // files and directories in an archive
+	// MaxEntries is the maximum number of files and directories in an archive.
+	MaxEntries = 256
+	// MaxNameBytes is the maximum length of an entry's path.
 	MaxNameBytes = 240
+	// MaxNameDepth is the maximum number of components in an entry's path.
 	MaxNameDepth = 8
 )
 
+// nameByte reports whether c is allowed in the name of an entry.
 func nameByte(c byte) bool {
 	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' ||
 		c == '.' || c == '_' || c == '+' || c == '-' || c == '/'
 }
 
-// checkName refuses a slash-separated name, without trailing slash, that is not
-// harmless on every system that may read the archive.
+// checkName returns an error unless name is safe on every system that may read the archive. name is slash-separated,
+// without a trailing slash.
 func checkName(name string) *Error {
 	bad := func(format string, args ...any) *Error {
 		return refuse(BadName, name, "the name "+fmt.Sprintf(format, args...))
@@ -57,6 +61,7 @@ func checkName(name string) *Error {
 	return nil
 }
 
+// byteName describes a forbidden byte for an error message.
 func byteName(c byte) string {
 	switch c {
 	case ' ':
@@ -76,12 +81,13 @@ func reservedOnWindows(part string) bool {
 	return len(stem) == 4 && (stem[:3] == "com" || stem[:3] == "lpt") && '0' <= stem[3] && stem[3] <= '9'
 }
 
-// A nameSet refuses names that some file system would take for one another.
+// A nameSet detects names that would collide on some file system.
 type nameSet struct {
 	kind map[string]byte // by lower-case name: 'f' file, 'd' directory entry, 'p' implied by a longer name
 }
 
-// add takes a name that checkName accepted.
+// add records a name that checkName has accepted. It refuses the name if, ignoring case, it repeats another or makes a
+// path both a file and a directory.
 func (s *nameSet) add(name string, dir bool) *Error {
 	if s.kind == nil {
 		s.kind = make(map[string]byte)

@@ -14,41 +14,40 @@ import (
 	"strings"
 )
 
-// A Format is a container that archives come in.
+// A Format is the container format of a release archive.
 type Format string
 
-// Formats.
+// The container formats that [Pack] can write: zip, and gzip-compressed tar.
 const (
 	Zip     Format = "zip"
 	TarGzip Format = "tar.gz"
 )
 
-// A PackConfig says what goes into an archive.
+// A PackConfig describes the archive that [Pack] writes.
 type PackConfig struct {
-	Manifest Manifest   // Product and Version are required; times are cut to seconds
-	Files    []PackFile // in any order; at least one under bin/
-	Format   Format     // Zip if ""
-	Stored   bool       // do not compress: larger to send, faster to stage
+	Manifest Manifest   // the release's metadata; Product and Version are required, and times are truncated to seconds
+	Files    []PackFile // the files to include, in any order; at least one must be under bin/
+	Format   Format     // the container format; Zip if empty
+	Stored   bool       // disables compression, which makes the archive larger but faster to unpack
 }
 
-// A PackFile is one file to pack.
+// A PackFile is one input file of [Pack].
 type PackFile struct {
-	Name       string                        // in the archive
-	Path       string                        // of the file to read, unless Open is set
-	Open       func() (io.ReadCloser, error) // called twice, and has to give the same bytes
-	Executable bool                          // mode 0755 also outside bin/
+	Name       string                        // the file's path in the archive
+	Path       string                        // the local file to read, unless Open is set
+	Open       func() (io.ReadCloser, error) // opens the content; called twice, and must yield the same bytes
+	Executable bool                          // gives the file mode 0755, which files under bin/ always get
 }
 
-// maxPacked keeps archives in what zip holds without zip64.
+// maxPacked keeps an archive small enough for zip without zip64.
 const maxPacked = 4<<30 - 64<<20
 
-// Pack writes an unsigned archive to w. The same input gives the same bytes, as long as
-// the same release of Go compresses them: times, owners and the order of files do not
-// matter. The files are read twice, and only a buffer is held in memory.
+// Pack writes an unsigned release archive to w, and returns its description. The output is reproducible with the same
+// Go version: file times, owners and order do not affect it. Each file is read twice, and only a buffer is held in
+// memory.
 //
-// If something cannot be packed, the error is an *Error with the Reason BadInput, or with
-// the Reason for which Check would refuse the archive. w may have been written to by
-// then.
+// For invalid input, the error is an [*Error] with the reason [BadInput], or with the reason for which [Check] would
+// refuse the archive. Some output may already have been written to w.
 func Pack(w io.Writer, c PackConfig) (Release, error) {
 	manifest, err := formatManifest(c.Manifest)
 	if err != nil {
@@ -106,6 +105,7 @@ func Pack(w io.Writer, c PackConfig) (Release, error) {
 	return r, nil
 }
 
+// checkPackFiles validates the number and names of the files to pack, and requires at least one binary.
 func checkPackFiles(files []PackFile) error {
 	if len(files)+2 > MaxEntries { // with sha256sums and manifest.json
 		return refuse(TooManyFiles, "", fmt.Sprintf("there are more than %d files to pack", MaxEntries-2))
@@ -136,10 +136,9 @@ func checkPackFiles(files []PackFile) error {
 	return nil
 }
 
-// FilesIn returns the regular files of fsys. That is a directory with the layout of the
-// archive: bin/<os>/<arch>/<name>, and anything that goes with it. Files that an earlier
-// Pack and Sign have made are left out: sha256sums, its signatures and manifest.json.
-// Links and other special files are refused by name.
+// FilesIn lists the regular files of fsys as input for [Pack]. fsys must have the layout of an archive:
+// bin/<os>/<arch>/<name>, plus any other files. FilesIn omits the files that Pack and [Sign] generate: sha256sums, its
+// signatures and manifest.json. A link or other special file causes an error that names it.
 func FilesIn(fsys fs.FS) ([]PackFile, error) {
 	var files []PackFile
 	err := fs.WalkDir(fsys, ".", func(name string, d fs.DirEntry, err error) error {
@@ -169,7 +168,7 @@ func FilesIn(fsys fs.FS) ([]PackFile, error) {
 	return files, nil
 }
 
-// A packMember is a file whose content was read once.
+// A packMember is a file to pack, with the size and checksums from a first read.
 type packMember struct {
 	name   string
 	digest Digest
@@ -179,6 +178,7 @@ type packMember struct {
 	open   func() (io.ReadCloser, error)
 }
 
+// member reads f once to compute its size and checksums.
 func (f PackFile) member() (packMember, error) {
 	m := packMember{name: f.Name, exec: f.Executable || strings.HasPrefix(f.Name, "bin/"), open: f.Open}
 	if m.open == nil {
@@ -198,6 +198,7 @@ func (f PackFile) member() (packMember, error) {
 	return m, nil
 }
 
+// contentMember returns a packMember for a generated file with the content b.
 func contentMember(name string, b []byte) packMember {
 	return packMember{
 		name: name, digest: DigestOf(b), crc: crc32.ChecksumIEEE(b), size: int64(len(b)),
@@ -205,7 +206,7 @@ func contentMember(name string, b []byte) packMember {
 	}
 }
 
-// copyTo writes the content to w, which must still be what was read first.
+// copyTo writes the file's content to w. It fails if the content has changed since the first read.
 func (m packMember) copyTo(w io.Writer) error {
 	r, err := m.open()
 	if err != nil {
@@ -239,7 +240,7 @@ func (m packMember) mode() fs.FileMode {
 type onlyReader struct{ io.Reader }
 type onlyWriter struct{ io.Writer }
 
-// A countingHash writes to w, and knows what and how much.
+// A countingHash writes to w, and tracks the hash and length of the output.
 type countingHash struct {
 	w    io.Writer
 	hash hash.Hash

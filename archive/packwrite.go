@@ -9,14 +9,13 @@ import (
 	"time"
 )
 
-// dosEpoch is 1980-01-01 in the form of a zip header: the earliest that can be
-// said, and the same for all.
+// dosEpoch is 1980-01-01, the earliest date that a zip header can hold. All entries get it, for reproducibility.
 const dosEpoch = 1<<5 | 1
 
 // writeBuffer gathers headers and small files into larger writes.
 const writeBuffer = 128 << 10
 
-// packZip writes members in their order.
+// packZip writes members to w as a zip archive, in order. stored disables compression.
 func packZip(w io.Writer, members []packMember, stored bool) error {
 	buf := bufio.NewWriterSize(w, writeBuffer)
 	z := zip.NewWriter(buf)
@@ -48,7 +47,7 @@ func packZip(w io.Writer, members []packMember, stored bool) error {
 	return buf.Flush()
 }
 
-// packTar writes members in their order.
+// packTar writes members to w as a gzip-compressed tar archive, in order. stored disables compression.
 func packTar(w io.Writer, members []packMember, stored bool) error {
 	t, err := newTarWriter(w, stored)
 	if err != nil {
@@ -65,8 +64,7 @@ func packTar(w io.Writer, members []packMember, stored bool) error {
 	return t.close()
 }
 
-// A tarWriter writes gzip-compressed tar in the one way that packing and
-// signing share.
+// A tarWriter writes a reproducible gzip-compressed tar archive, for both Pack and Sign.
 type tarWriter struct {
 	tar *tar.Writer
 	zip *gzip.Writer
@@ -79,20 +77,21 @@ func newTarWriter(w io.Writer, stored bool) (*tarWriter, error) {
 		level = gzip.NoCompression
 	}
 	buf := bufio.NewWriterSize(w, writeBuffer)
-	z, err := gzip.NewWriterLevel(buf, level) // its header says nothing of time and name
+	z, err := gzip.NewWriterLevel(buf, level) // its header has no time or name
 	if err != nil {
 		return nil, err
 	}
 	return &tarWriter{tar.NewWriter(z), z, buf}, nil
 }
 
+// header starts the next file, with a fixed time and owner.
 func (t *tarWriter) header(name string, size int64, exec bool) error {
 	h := &tar.Header{
 		Typeflag: tar.TypeReg, Name: name, Size: size,
 		Mode: int64(packMember{exec: exec}.mode()), ModTime: time.Unix(0, 0), Format: tar.FormatUSTAR,
 	}
 	err := t.tar.WriteHeader(h)
-	if err != nil { // the name is one that ustar cannot split
+	if err != nil { // the name does not fit a ustar header
 		h.Format = tar.FormatPAX
 		err = t.tar.WriteHeader(h)
 	}

@@ -8,47 +8,63 @@ import (
 	"time"
 )
 
-// Limits of a Policy that sets none.
+// Defaults for [Policy.MaxSize] and [Policy.MaxUnpacked], in bytes.
 const (
 	DefaultMaxSize     = 512 << 20
 	DefaultMaxUnpacked = 1 << 30
 )
 
-// clockSkew is how far in the future a release may have been made before that
-// is taken for a wrong clock.
+// clockSkew is how far in the future a release's creation time may be before the release is refused.
 const clockSkew = 24 * time.Hour
 
-// A Policy says which archives are accepted. The zero Policy accepts none.
+// A Policy defines which release archives [Check] accepts. The zero Policy accepts none.
 type Policy struct {
-	Product       string      // the manifest must name it
-	Program       string      // base name of the server: bin/<platform>/<Program> must be there
-	Names         []string    // further names that Program may have there, looked for in this order
-	Platforms     []Platform  // each must be served, by its variant or the plain build
-	Keys          []PublicKey // that may sign
-	Threshold     int         // distinct keys that must have signed; 1 if zero, negative is refused
-	AllowUnsigned bool        // accept archives that no key signed
-	Floor         uint64      // counters below it are refused; 0 refuses none
-	MaxSize       int64       // bytes of the archive; 512 MiB if zero
-	MaxUnpacked   int64       // bytes of all files; 1 GiB if zero
-	Now           time.Time   // for expiry; time.Now() if zero
-	AnyTime       bool        // leave expiry to a later Admit: the release is held, and not installed yet
+	// Product is the product name that the manifest must have.
+	Product string
+	// Program is the base name of the server binary. The archive must contain bin/<platform>/<Program>.
+	Program string
+	// Names lists alternative base names of the server binary, which are tried in order after Program.
+	Names []string
+	// Platforms lists the platforms for which the archive must have a binary, of the same variant or the default build.
+	Platforms []Platform
+	// Keys lists the public keys that are trusted to sign releases.
+	Keys []PublicKey
+	// Threshold is the number of distinct trusted keys that must have signed. Zero means 1, and a negative value is an
+	// error.
+	Threshold int
+	// AllowUnsigned accepts archives that lack the required signatures.
+	AllowUnsigned bool
+	// Floor is the lowest release counter ([Manifest.Counter]) that is accepted, to prevent downgrades. Zero accepts
+	// all.
+	Floor uint64
+	// MaxSize limits the size of the archive in bytes. Zero means 512 MiB.
+	MaxSize int64
+	// MaxUnpacked limits the total size of the unpacked files in bytes. Zero means 1 GiB.
+	MaxUnpacked int64
+	// Now is the time against which expiry is checked. Zero means the current time.
+	Now time.Time
+	// AnyTime skips the checks of the creation and expiry times. Use it for a release that is only stored for now, and
+	// call [Policy.Admit] without it before installing.
+	AnyTime bool
 
-	// Room reports whether the store has space for what it still lacks. Check calls it
-	// once a release is accepted, before it unpacks anything. If Room returns an error,
-	// nothing is written, and the error of Check wraps it. If it is nil, the space is not
-	// checked.
+	// Room, if set, checks that the store has enough free space for the files to unpack. [Check] calls it after
+	// accepting a release and before unpacking anything. If Room returns an error, nothing is written, and the error of
+	// Check wraps it.
 	Room func(context.Context, Unpacking) error
 }
 
-// Unpacking says how much of a release has to be unpacked into a store.
+// Unpacking describes the data that [Check] is about to add to a store, so that [Policy.Room] can check the free space.
 type Unpacking struct {
+	// Release is the release that is about to be unpacked.
 	Release Release
-	Bytes   int64 // of the files that the store lacks
-	Files   int
+	// Bytes is the total size of the files that the store does not have yet.
+	Bytes int64
+	// Files is the number of files that the store does not have yet.
+	Files int
 }
 
-// complete fills in what is left open, and refuses a policy that could accept
-// more than its author meant.
+// complete returns p with its defaults filled in. It refuses an incomplete or inconsistent policy, which might accept
+// more than intended.
 func (p Policy) complete() (Policy, error) {
 	bad := func(detail string) (Policy, error) {
 		return Policy{}, refuse(BadPolicy, "", "the policy "+detail)
@@ -90,7 +106,7 @@ func (p Policy) complete() (Policy, error) {
 	return p, nil
 }
 
-// names are those that the program may have in an archive.
+// names returns the base names that the server binary may have in an archive, in order of preference.
 func (p Policy) names() []string { return append([]string{p.Program}, p.Names...) }
 
 func (p Policy) checkSize(size int64) error {
@@ -100,9 +116,8 @@ func (p Policy) checkSize(size int64) error {
 	return nil
 }
 
-// CheckHead applies p to h: signature, manifest, counter, expiry, platforms and declared
-// sizes. h may come from anywhere: only what p can verify is believed. A refusal is an
-// *Error.
+// CheckHead checks an archive's metadata against p, without needing its files: signatures, manifest, counter, expiry,
+// platforms and declared sizes. h may come from an untrusted source. A refusal is an [*Error].
 func (p Policy) CheckHead(h Head) (Release, error) {
 	p, err := p.complete()
 	if err != nil {
@@ -139,6 +154,8 @@ func (p Policy) CheckHead(h Head) (Release, error) {
 	return r, nil
 }
 
+// checkSigned verifies the signatures in h, and returns the IDs of the trusted keys that have signed. unsigned is true
+// if there are too few, but p allows that.
 func (p Policy) checkSigned(h Head) (signed []string, unsigned bool, err error) {
 	if len(h.Signatures) > maxSignatures {
 		return nil, false, refuse(TooManyFiles, "", fmt.Sprintf("there are more than %d signatures", maxSignatures))
@@ -150,7 +167,7 @@ func (p Policy) checkSigned(h Head) (signed []string, unsigned bool, err error) 
 	case len(signed) >= p.Threshold:
 		return signed, false, nil
 	case p.AllowUnsigned:
-		// Refusing it would protect nobody: the signatures can be taken away.
+		// Refusing it would add no security, since anyone can remove the signatures.
 		return signed, true, nil
 	case len(h.Signatures) == 0:
 		return nil, false, refuse(Unsigned, "", "it is not signed")
@@ -168,7 +185,8 @@ func (p Policy) keyIDs() string {
 	return strings.Join(ids, ", ")
 }
 
-// files joins what is listed with what is there.
+// files matches the lines of sha256sums with the sizes of the archive's files, and returns the sorted files and their
+// total size. It refuses missing and unlisted files, and a total above MaxUnpacked.
 func (p Policy) files(sums []sum, sizes map[string]int64) (files []File, unpacked int64, err error) {
 	for _, s := range sums {
 		size, ok := sizes[s.name]
@@ -198,6 +216,8 @@ func (p Policy) files(sums []sum, sizes map[string]int64) (files []File, unpacke
 	return nil, 0, refuse(FileNotListed, slices.Min(missing), "is in the archive, but not listed in "+SumsName)
 }
 
+// manifest verifies and parses the manifest in h, and checks it against p. An archive without one gets a Manifest that
+// has only the product.
 func (p Policy) manifest(sums []sum, h Head) (Manifest, error) {
 	i := slices.IndexFunc(sums, func(s sum) bool { return s.name == ManifestName })
 	if i < 0 {
@@ -214,8 +234,8 @@ func (p Policy) manifest(sums []sum, h Head) (Manifest, error) {
 	return m, p.admit(m)
 }
 
-// Admit checks again what may have changed since a release was checked: whether it has
-// expired, and whether its counter is below the Floor. A refusal is an *Error.
+// Admit checks whether a previously verified release may still be installed. It repeats the checks whose result may
+// have changed: expiry, and the counter against [Policy.Floor]. A refusal is an [*Error].
 func (p Policy) Admit(r Release) error {
 	p, err := p.complete()
 	if err != nil {
@@ -224,6 +244,7 @@ func (p Policy) Admit(r Release) error {
 	return p.admit(r.Manifest)
 }
 
+// admit checks the product, counter and validity period of m against p.
 func (p Policy) admit(m Manifest) error {
 	switch {
 	case m.Product != p.Product:
@@ -240,7 +261,7 @@ func (p Policy) admit(m Manifest) error {
 	return nil
 }
 
-// rolledBack refuses a release whose counter is below floor, or that has none.
+// downgradeError returns the error for a release whose counter is missing or below floor.
 func rolledBack(m Manifest, floor uint64) *Error {
 	no := fmt.Sprintf("releases with a counter below %d are no longer accepted here", floor)
 	switch {

@@ -61,7 +61,7 @@ func (h *signedHead) setManifest(t testing.TB, manifest string) {
 	h.resign(t, strings.Join(lines, ""))
 }
 
-// foreign returns the key as the library of minisign has it.
+// foreign converts k to the minisign library's type.
 func foreign(t testing.TB, k archive.PrivateKey) minisign.PrivateKey {
 	t.Helper()
 	text, err := k.Text("")
@@ -119,7 +119,7 @@ func TestPolicy(t *testing.T) {
 		}, archive.BadSignature},
 		{"legacy algorithm", func(h *signedHead) { h.Signatures[minisig] = minisign.Sign(foreign(t, h.key), h.Sums) }, archive.BadSignature},
 		{"legacy algorithm of an unknown key", func(h *signedHead) { h.Signatures[minisig] = minisign.Sign(foreign(t, newKey(t)), h.Sums) }, archive.UnknownKey},
-		// The signature of the hash, said to be one of the bytes themselves.
+		// A signature of the hash that claims to use the legacy algorithm.
 		{"hashed, said to be legacy", func(h *signedHead) {
 			var s minisign.Signature
 			if err := s.UnmarshalText(h.Signatures[minisig]); err != nil {
@@ -232,7 +232,7 @@ func TestPolicy(t *testing.T) {
 	}
 }
 
-// What editors and other tools make of sha256sums is refused, and named.
+// A sha256sums that an editor or another tool has changed is refused, and the error names the change.
 func TestSums(t *testing.T) {
 	hex := archive.DigestOf([]byte("free")).Hex()
 	h := goodHead(t)
@@ -283,7 +283,7 @@ func reversedLines(s string) string {
 	return strings.Join(lines, "")
 }
 
-// AllowUnsigned accepts what lacks signatures or a manifest, and says so.
+// AllowUnsigned accepts archives without signatures or a manifest, and marks them as unsigned.
 func TestAllowUnsigned(t *testing.T) {
 	h := goodHead(t)
 	h.policy.AllowUnsigned = true
@@ -327,7 +327,7 @@ func TestAllowUnsigned(t *testing.T) {
 	}
 }
 
-// What was checked once is asked again for what has changed since, and for that alone.
+// Admit repeats only the checks whose result can change after verification.
 func TestAdmit(t *testing.T) {
 	now := time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC)
 	p := archivetest.Pack(t, archivetest.Spec{Counter: 5, Expires: now})

@@ -10,11 +10,11 @@ import (
 	"time"
 )
 
-// A Platform is what a program was built for.
+// A Platform is the target for which a binary was built.
 type Platform struct {
-	OS      string `json:"os"`                // GOOS
-	Arch    string `json:"arch"`              // GOARCH
-	Variant string `json:"variant,omitempty"` // free: "musl", "v7"; "" is the plain build
+	OS      string `json:"os"`                // the operating system, as in GOOS
+	Arch    string `json:"arch"`              // the architecture, as in GOARCH
+	Variant string `json:"variant,omitempty"` // a free-form build variant, such as "musl"; empty for the default build
 }
 
 // String returns os/arch or os/arch/variant, as in the names of an archive.
@@ -26,39 +26,56 @@ func (p Platform) String() string {
 	return s
 }
 
-// A Manifest is what the maker of a release says of it, in manifest.json. It is
-// listed in sha256sums, so that a signature over those covers it.
+// A Manifest is the metadata of a release, stored in manifest.json. That file is listed in sha256sums, so the signature
+// covers it.
 type Manifest struct {
-	Product string    `json:"product"`
-	Version string    `json:"version"`
-	Counter uint64    `json:"counter"`          // grows with every release, whatever its version; 0 if it has none
-	Created time.Time `json:"created,omitzero"` // UTC
-	Expires time.Time `json:"expires,omitzero"` // UTC; zero: never
+	// Product is the name of the software. A server accepts only releases of its own product.
+	Product string `json:"product"`
+	// Version is the version that the release's binaries report.
+	Version string `json:"version"`
+	// Counter increases with every release, regardless of its version, to prevent downgrades. It is 0 if unset.
+	Counter uint64 `json:"counter"`
+	// Created is when the release was made, in UTC.
+	Created time.Time `json:"created,omitzero"`
+	// Expires is the time from which the release is refused, in UTC. Zero means never.
+	Expires time.Time `json:"expires,omitzero"`
 }
 
-// A File is one file that a release installs or carries along.
+// A File describes one file of a release.
 type File struct {
-	Name     string   `json:"name"` // in the archive, without "./"
-	Digest   Digest   `json:"digest"`
-	Size     int64    `json:"size"`     // bytes
-	Platform Platform `json:"platform"` // zero unless the file lies under bin/
+	// Name is the file's path in the archive, without a leading "./".
+	Name string `json:"name"`
+	// Digest is the digest of the file's content, as listed in sha256sums.
+	Digest Digest `json:"digest"`
+	// Size is the unpacked size in bytes.
+	Size int64 `json:"size"`
+	// Platform is the platform that the file's path names. It is zero unless the file is under bin/.
+	Platform Platform `json:"platform"`
 }
 
-// A Release is what is known of a checked archive. It is plain data, and proves
-// nothing by itself; a Verified does.
+// A Release describes the content of a release archive. It is plain data: unlike a [Verified], it does not prove that
+// the archive was checked.
 type Release struct {
+	// Manifest holds the release's product, version, counter and expiry.
 	Manifest Manifest `json:"manifest"`
-	Sums     Digest   `json:"sums"`    // of sha256sums: names the release, whatever it is packed in
-	Archive  Digest   `json:"archive"` // of the archive; "" where only the head was seen
-	Size     int64    `json:"size"`    // of the archive, bytes
-	Unpacked int64    `json:"unpacked"`
-	Files    []File   `json:"files"`
-	SignedBy []string `json:"signed_by"` // key ids, upper-case hex
-	Unsigned bool     `json:"unsigned"`  // accepted without a signature
+	// Sums is the digest of the file sha256sums. It identifies the release even if the archive is repacked.
+	Sums Digest `json:"sums"`
+	// Archive is the digest of the archive file. It is empty if only the metadata was checked.
+	Archive Digest `json:"archive"`
+	// Size is the size of the archive in bytes.
+	Size int64 `json:"size"`
+	// Unpacked is the total size of the release's files in bytes.
+	Unpacked int64 `json:"unpacked"`
+	// Files lists the files in sha256sums, sorted by name.
+	Files []File `json:"files"`
+	// SignedBy lists the IDs of the trusted keys that have signed the release, in upper-case hexadecimal.
+	SignedBy []string `json:"signed_by"`
+	// Unsigned is true if the release was accepted without the required signatures.
+	Unsigned bool `json:"unsigned"`
 }
 
-// For returns the files for p by base name: those of its variant, and those of
-// the plain build that the variant lacks. It is empty if there are none.
+// For returns the release's files for platform p, by base name. The files of p's variant take precedence over those of
+// the default build. The map is empty if there are none.
 func (r Release) For(p Platform) map[string]File {
 	plain := p
 	plain.Variant = ""
@@ -73,7 +90,7 @@ func (r Release) For(p Platform) map[string]File {
 	return files
 }
 
-// Program returns the file for p by the first of these base names that there is one for.
+// Program looks up a binary for platform p. It tries the given base names in order, and reports whether one was found.
 func (r Release) Program(p Platform, names ...string) (File, bool) {
 	files := r.For(p)
 	for _, name := range names {
@@ -84,7 +101,7 @@ func (r Release) Program(p Platform, names ...string) (File, bool) {
 	return File{}, false
 }
 
-// Platforms returns what the release has files for, sorted by their names.
+// Platforms returns the platforms for which the release has files, sorted by name.
 func (r Release) Platforms() []Platform {
 	var all []Platform
 	for _, f := range r.Files {
@@ -96,8 +113,8 @@ func (r Release) Platforms() []Platform {
 	return all
 }
 
-// Blobs returns the digests of everything a member has to hold, each once: the
-// archive, sha256sums and the files.
+// Blobs returns the digests of all blobs that a [Store] holds for this release, without duplicates: the archive,
+// sha256sums and the files.
 func (r Release) Blobs() []Digest {
 	var all []Digest
 	add := func(d Digest) {
@@ -113,7 +130,7 @@ func (r Release) Blobs() []Digest {
 	return all
 }
 
-// platformOf returns what the file called name is for; zero outside bin/.
+// platformOf returns the platform that a path under bin/ names, or the zero Platform for other paths.
 func platformOf(name string) (Platform, error) {
 	parts := strings.Split(name, "/")
 	switch {
@@ -127,7 +144,7 @@ func platformOf(name string) (Platform, error) {
 	return Platform{}, refuse(BadLayout, name, "is not bin/<os>/<arch>/<name> or bin/<os>/<arch>/<variant>/<name>")
 }
 
-// serves says what p lacks to run the program of one of these names.
+// checkHasBinary returns an error unless the release has a binary for p with one of the given names.
 func (r Release) serves(p Platform, names []string) error {
 	files := r.For(p)
 	if len(files) == 0 {

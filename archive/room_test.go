@@ -10,8 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/archive/archivetest"
 )
 
-// Room is asked for what the store lacks, each file once, and before the first of
-// them is written; nobody is asked when all is there.
+// Policy.Room is called before anything is written, and counts each missing file once. It is not called if no file is
+// missing.
 func TestRoomIsAskedFirst(t *testing.T) {
 	files := map[string][]byte{"LICENSE": bytes.Repeat([]byte("free "), 1000), "COPY": bytes.Repeat([]byte("free "), 1000)}
 	for _, format := range []archive.Format{archive.Zip, archive.TarGzip} {

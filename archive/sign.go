@@ -11,13 +11,12 @@ import (
 	"slices"
 )
 
-// Sign copies the archive in src to dst, and adds a signature of key. If key has signed
-// it before, that signature is replaced. The first key signs in sha256sums.minisig,
-// further ones in sha256sums.<KEY ID>.minisig. minisign shows the trusted comment; if it
-// is "", it names the release. The same input gives the same bytes.
+// Sign copies the archive in src to dst, and adds a signature made with key, replacing any earlier one by that key. The
+// first signature is stored as sha256sums.minisig, further ones as sha256sums.<KEY ID>.minisig. trustedComment is the
+// signed comment that minisign shows; if empty, it names the release. The output is reproducible.
 //
-// Sign first reads and compares the whole archive. If Check would refuse it under any
-// policy, the error is an *Error, and nothing is written to dst.
+// Sign first verifies the whole archive. If [Check] would refuse it regardless of policy, the error is an [*Error], and
+// nothing is written to dst.
 func Sign(dst io.Writer, src io.ReaderAt, size int64, key PrivateKey, trustedComment string) error {
 	if key.IsZero() {
 		return refuse(BadKey, "", "there is no key to sign with")
@@ -46,7 +45,7 @@ func Sign(dst io.Writer, src io.ReaderAt, size int64, key PrivateKey, trustedCom
 		return refuse(TooManyFiles, "", fmt.Sprintf("no signature can be added: the archive has %d entries", MaxEntries))
 	}
 	signature := entryContent{name, key.sign(h.Sums, trustedComment)}
-	// A new one stands behind what it belongs to.
+	// Insert a new signature after the existing ones, or after sha256sums.
 	behind := SumsName
 	for _, e := range files {
 		if isSignatureName(e.name) {
@@ -65,8 +64,7 @@ func Sign(dst io.Writer, src io.ReaderAt, size int64, key PrivateKey, trustedCom
 	return err
 }
 
-// nameOf is how a signature names the release whose manifest m is; that is zero if it has
-// none.
+// defaultComment returns the trusted comment that names a release in its signature. m is zero if there is no manifest.
 func nameOf(m Manifest, h Head) string {
 	switch {
 	case m.Version == "":
@@ -82,6 +80,7 @@ type entryContent struct {
 	b    []byte
 }
 
+// plainText reports whether s is valid UTF-8 without ASCII control characters.
 func plainText(s string) bool {
 	for _, r := range s {
 		if r < ' ' || r == 0x7f || r == 0xfffd {
@@ -136,8 +135,8 @@ func verifyContent(c container, src io.ReaderAt, h Head) (Manifest, error) {
 	return parseManifest(h.Manifest)
 }
 
-// copyWith copies the archive byte for byte, but for the one entry: what was
-// compressed stays as it is.
+// copyWith copies the archive to dst without recompressing it, and includes the file add. That file replaces the entry
+// of the same name, or else follows the entry named after.
 func (z *zipContainer) copyWith(dst io.Writer, src io.ReaderAt, add entryContent, behind string) error {
 	le := binary.LittleEndian
 	buf := bufio.NewWriterSize(dst, writeBuffer)
@@ -181,10 +180,10 @@ func (z *zipContainer) copyWith(dst io.Writer, src io.ReaderAt, add entryContent
 	return buf.Flush()
 }
 
-// zipRecords makes both records of a stored file.
+// zipRecords returns the central directory record and the local entry, including content, of an uncompressed file.
 func zipRecords(c entryContent) (central, local []byte) {
 	le := binary.LittleEndian
-	common := make([]byte, 26) // what both have, from the version needed to the length of extra fields
+	common := make([]byte, 26) // the fields that both share, from "version needed" to "extra field length"
 	le.PutUint16(common, 10)
 	le.PutUint16(common[8:], dosEpoch)
 	le.PutUint32(common[10:], crc32.ChecksumIEEE(c.b))
@@ -204,8 +203,8 @@ func zipRecords(c entryContent) (central, local []byte) {
 	return central, local
 }
 
-// copyWith writes the archive anew, files in their order, with modes, times and
-// owners as Pack gives them.
+// copyWith rewrites the archive to dst, with the modes, times and owners that Pack uses, and includes the file add.
+// That file replaces the entry of the same name, or else follows the entry named after.
 func (t *tarContainer) copyWith(dst io.Writer, src io.ReaderAt, add entryContent, behind string) error {
 	var content int64
 	for _, e := range t.entries {

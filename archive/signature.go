@@ -41,9 +41,8 @@ func signatureNameID(name string) (id string, ok bool) {
 
 func signatureName(id string) string { return SumsName + "." + id + signatureSuffix }
 
-// parseSignature reads the four lines of a minisign signature, which minisign ends as
-// the system does that it runs on. Whether its algorithm is acceptable is judged later:
-// first comes whose it is.
+// parseSignature parses the four lines of a minisign signature, with LF or CRLF line endings. It does not check the
+// algorithm, which matters only if the key turns out to be trusted.
 func parseSignature(name string, b []byte) (minisign.Signature, error) {
 	var s minisign.Signature
 	bad := func(detail string, err error) (minisign.Signature, error) {
@@ -68,10 +67,8 @@ func parseSignature(name string, b []byte) (minisign.Signature, error) {
 	return s, nil
 }
 
-// verifySignatures returns the ids, sorted, of the keys that have signed sums,
-// and of those in signatures that are not among keys. A signature in the name of
-// a known key that this key did not make is an error, however many others are
-// good.
+// verifySignatures returns the sorted IDs of the keys in keys that have signed sums, and of the other keys that the
+// signatures name. An invalid signature for a trusted key is an error, however many others are valid.
 func verifySignatures(sums []byte, signatures map[string][]byte, keys []PublicKey) (signed, unknown []string, err error) {
 	by, strangers := make(map[string]bool), make(map[string]bool)
 	for _, name := range slices.Sorted(maps.Keys(signatures)) {
@@ -89,9 +86,8 @@ func verifySignatures(sums []byte, signatures map[string][]byte, keys []PublicKe
 			strangers[id] = true
 			continue
 		}
-		// The older algorithm signs the bytes themselves. A library that hashes
-		// first and does not look could take a signature of 64 bytes for one of
-		// a hash; so only one of the two is ever accepted.
+		// The legacy algorithm signs the message itself rather than its hash. A careless verifier could take the
+		// signature of a 64-byte message for that of a hash, so only the hashed algorithm is accepted.
 		if s.Algorithm != minisign.HashEdDSA {
 			return nil, nil, refuse(BadSignature, name, "uses the legacy algorithm; sign with minisign 0.10 or newer, or with the sign command")
 		}
@@ -115,7 +111,7 @@ func verifySignatures(sums []byte, signatures map[string][]byte, keys []PublicKe
 	return slices.Sorted(maps.Keys(by)), slices.Sorted(maps.Keys(strangers)), nil
 }
 
-// prehashed returns a Reader that has read b, which is what minisign signs.
+// prehashed returns a minisign.Reader that has hashed b, and is ready to sign or verify.
 func prehashed(b []byte) *minisign.Reader {
 	r := minisign.NewReader(bytes.NewReader(b))
 	var p [4 << 10]byte

@@ -5,11 +5,10 @@ import (
 	"strings"
 )
 
-// sniffBytes is how much of the start sniff wants to see: a tar says what it is
-// at byte 257.
+// sniffBytes is the number of bytes that sniff needs. The magic of a tar file is at byte 257.
 const sniffBytes = 512
 
-// sniff names what b is the start of, for an operator who sent the wrong file.
+// sniff describes the type of the file that starts with b, for an operator who sent the wrong file.
 func sniff(b []byte) string {
 	if len(b) == 0 {
 		return "an empty file"

@@ -7,9 +7,9 @@ import (
 	"syscall"
 )
 
-// noSpace reports whether err says that the disk is used up.
+// noSpace reports whether err means that the disk is full.
 func noSpace(err error) bool {
-	const handleDiskFull, diskFull = 39, 112 // of Windows
+	const handleDiskFull, diskFull = 39, 112 // Windows error codes
 	var code syscall.Errno
 	if errors.As(err, &code) && (code == handleDiskFull || code == diskFull) {
 		return true

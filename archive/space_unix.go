@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// noSpace reports whether err says that the disk, or the quota, is used up.
+// noSpace reports whether err means that the disk is full or the quota is exceeded.
 func noSpace(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }

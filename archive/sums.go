@@ -14,11 +14,9 @@ type sum struct {
 	digest Digest
 }
 
-// parseSums reads sha256sums: lines of 64 lower-case hexadecimal digits, two
-// spaces or a space and an asterisk, and a name, each ended by a line feed. A
-// leading "./" of a name, as `find . -type f` gives, is taken off once. Nothing else
-// is accepted, whatever saved it: these bytes are what is signed, and who checks a
-// release by hand, with sha256sum and minisign, has to see the same.
+// parseSums parses sha256sums. Each line has 64 lower-case hexadecimal digits, two spaces or a space and an asterisk, a
+// name, and a line feed. One leading "./", as `find . -type f` prints it, is removed from each name. No other variation
+// is accepted: these bytes are signed, and a manual check with sha256sum and minisign must give the same result.
 func parseSums(b []byte) ([]sum, error) {
 	bad := func(line int, what string) error {
 		return refuse(BadSums, SumsName, fmt.Sprintf("line %d %s", line, what))
@@ -64,7 +62,7 @@ func parseSums(b []byte) ([]sum, error) {
 	return sums, nil
 }
 
-// notASum says what stands in a line that sha256sum does not write.
+// describeBadLine explains how a line differs from the output of sha256sum, for an error message.
 func notASum(line string) string {
 	const want = "; sha256sum writes the digest, two spaces and the name"
 	digest, rest, _ := strings.Cut(line, " ")

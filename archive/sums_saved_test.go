@@ -8,8 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/texttest"
 )
 
-// What is signed stays as it was written. Whoever has saved it anew is told what that
-// did, before it is signed and after.
+// If an editor has saved sha256sums again, before or after signing, the error names the change.
 func TestSumsAsSaved(t *testing.T) {
 	h := goodHead(t)
 	good := string(h.Sums)

@@ -27,7 +27,7 @@ func releaseTar(t testing.TB, more ...archivertest.TarEntry) []byte {
 	return archivertest.Tar(t, append(all, more...)...)
 }
 
-// patched changes one header block, the one of name, and mends its checksum.
+// patched changes the header block of the entry name, and fixes its checksum.
 func patched(b []byte, name string, change func(h []byte)) []byte {
 	b = bytes.Clone(b)
 	for at := 0; at+512 <= len(b); at += 512 {
@@ -144,7 +144,7 @@ func manyTar(n int) (entries []archivertest.TarEntry) {
 	return entries
 }
 
-// Whoever sends the wrong file is told what it is.
+// The error for a file that is not an archive names its type.
 func TestNotAnArchive(t *testing.T) {
 	for start, says := range map[string]string{
 		"\n<!DOCTYPE html><html>": "HTML",

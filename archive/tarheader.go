@@ -17,7 +17,7 @@ type tarHeader struct {
 	link bool // names a link target
 }
 
-// header reads a header block, and nil for the two zero blocks of the end.
+// header reads the next header block. It returns nil at the two zero blocks that end the archive.
 func (s *tarStream) header() (*tarHeader, error) {
 	b := make([]byte, tarBlock)
 	if err := s.full(b); err != nil {
@@ -83,7 +83,7 @@ func tarChecksum(b []byte) int64 {
 	return sum
 }
 
-// tarString reads a field that a zero byte ends unless it is full.
+// tarString parses a zero-padded string field of a tar header, and refuses data in the padding.
 func tarString(b []byte) (string, error) {
 	s, rest, _ := bytes.Cut(b, []byte{0})
 	if !allZero(rest) {
@@ -92,8 +92,8 @@ func tarString(b []byte) (string, error) {
 	return string(s), nil
 }
 
-// tarNumber reads an octal field. The other form, of GNU tar, is for numbers
-// that no release has.
+// tarNumber parses an octal field of a tar header. It refuses GNU tar's binary form, which only numbers too large for a
+// release need.
 func tarNumber(b []byte) (int64, error) {
 	s := strings.Trim(string(b), " \x00")
 	if s == "" {
@@ -106,8 +106,8 @@ func tarNumber(b []byte) (int64, error) {
 	return int64(n), nil
 }
 
-// paxPath reads the records of a pax header and returns the path, if one is
-// there. Of other records only those without influence on content are accepted.
+// paxPath parses the records of a pax header, and returns the path, or "" if there is none. It refuses other records
+// that could affect a file's content.
 func paxPath(b []byte) (path string, err error) {
 	seen := make(map[string]bool)
 	for len(b) > 0 {
@@ -136,9 +136,9 @@ func paxPath(b []byte) (path string, err error) {
 	return path, nil
 }
 
-// harmless reports whether a pax record says nothing of the name or the bytes of a file:
-// its times and owner, and what libarchive keeps of a file of macOS, Windows or SELinux.
-// Capabilities are no such thing: who unpacks the archive may give them to the file.
+// isHarmlessPaxKey reports whether a pax record affects neither the name nor the content of a file. That covers times,
+// owners, and libarchive's metadata for macOS, Windows and SELinux. File capabilities are not harmless, since a tool
+// that unpacks the archive may apply them.
 func harmless(key string) bool {
 	switch key {
 	case "mtime", "atime", "ctime", "uid", "gid", "uname", "gname", "comment",

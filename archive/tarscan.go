@@ -13,20 +13,19 @@ import (
 	"github.com/leaderlast/leaderlast/internal/sched"
 )
 
-// The tar profile: what GNU tar (its own format, ustar, pax) and archive/tar
-// write for regular files and directories, and libarchive with what macOS and Windows
-// keep of them. One gzip member, with nothing behind
-// it; no data in paddings; an end marker, and only zeros after that.
+// The accepted subset of tar is what GNU tar (its own format, ustar, pax), archive/tar and libarchive write for regular
+// files and directories, including metadata from macOS and Windows. There must be one gzip member with nothing after
+// it, no data in padding, and an end marker followed only by zeros.
 const (
 	tarBlock      = 512
-	tarMaxPadding = 1 << 20 // zeros behind the end marker: tar fills up its last record
+	tarMaxPadding = 1 << 20 // zeros after the end marker, with which tar fills its last record
 	tarMaxLong    = 8 << 10 // bytes of a GNU long name
 	tarMaxPax     = 64 << 10
 )
 
-// A tarContainer is read from the start each time: there is no index.
+// A tarContainer is a scanned tar archive. It has no index, so each walk reads it from the start.
 type tarContainer struct {
-	in             folder // that all of it lies in
+	in             folder // the enclosing folder
 	size, unpacked int64
 	entries        []entry
 	heads          map[string][]byte
@@ -35,6 +34,7 @@ type tarContainer struct {
 func (t *tarContainer) files() []entry          { return t.entries }
 func (t *tarContainer) head() map[string][]byte { return t.heads }
 
+// scanTar validates a gzip-compressed tar archive, lists its files, and reads its metadata files into memory.
 func scanTar(r io.ReaderAt, size, unpacked int64, in folder) (container, error) {
 	t := &tarContainer{in: in, size: size, unpacked: unpacked, heads: make(map[string][]byte)}
 	err := t.each(r, func(e entry, r io.Reader) error {
@@ -100,7 +100,7 @@ func (t *tarContainer) each(r io.ReaderAt, do visit) error {
 	return nil
 }
 
-// gunzip gives the faults of the compression their names.
+// gunzip is a gzip reader that converts its errors with gzipError.
 type gunzip struct{ z *gzip.Reader }
 
 func (g *gunzip) Read(p []byte) (int, error) {
@@ -108,6 +108,7 @@ func (g *gunzip) Read(p []byte) (int, error) {
 	return n, gzipError(err)
 }
 
+// gzipError converts a decompression error to an *Error, and returns other errors unchanged.
 func gzipError(err error) error {
 	var corrupt flate.CorruptInputError
 	switch {
@@ -121,7 +122,7 @@ func gzipError(err error) error {
 	return err
 }
 
-// tarContent yields the bytes of one file, and knows that they must all come.
+// tarContent reads the content of one file, and fails if the archive ends before the file does.
 type tarContent struct{ l *io.LimitedReader }
 
 func (c *tarContent) Read(p []byte) (int, error) {
@@ -132,7 +133,7 @@ func (c *tarContent) Read(p []byte) (int, error) {
 	if err == io.EOF && c.l.N > 0 {
 		err = refuse(Truncated, "", "the tar archive ends inside a file")
 	} else if err == io.EOF {
-		err = nil // said at the next call
+		err = nil // the next call returns io.EOF
 	}
 	return n, err
 }
@@ -145,9 +146,9 @@ type tarStream struct {
 	sum   total
 }
 
-// next returns the next file or directory, and io.EOF behind the end marker.
+// next returns the next file or directory, or io.EOF at the end marker.
 func (s *tarStream) next() (e entry, dir bool, err error) {
-	extended, long := false, "" // an extension header came before, with this name for the next
+	extended, long := false, "" // whether an extension header preceded this one, and the name that it gave
 	for {
 		h, err := s.header()
 		if err != nil {
@@ -170,10 +171,10 @@ func (s *tarStream) next() (e entry, dir bool, err error) {
 			if long, err = s.extension(h); err != nil {
 				return e, false, err
 			}
-			s.sum.entries-- // belongs to the next
+			s.sum.entries-- // an extension header is part of the next entry
 			extended = true
 		case 'g':
-			// `git archive` writes the commit so. What holds for all files may not name one.
+			// `git archive` stores the commit in a global header. Such a header must not set a name.
 			name, err := s.extension(h)
 			if err != nil {
 				return e, false, err
@@ -212,6 +213,7 @@ func (s *tarStream) next() (e entry, dir bool, err error) {
 	}
 }
 
+// checkEntry validates the name, mode and type of an entry, and adds its size to the total.
 func (s *tarStream) accept(e entry, dir bool, h *tarHeader) error {
 	if err := s.in.check(e.name); err != nil && !e.stray {
 		return err
@@ -259,6 +261,7 @@ func (s *tarStream) extension(h *tarHeader) (string, error) {
 	return paxPath(b)
 }
 
+// readFull fills b, or returns a Truncated error if the archive ends first.
 func (s *tarStream) full(b []byte) error {
 	_, err := io.ReadFull(s.r, b)
 	if err == io.EOF || err == io.ErrUnexpectedEOF {
@@ -267,7 +270,7 @@ func (s *tarStream) full(b []byte) error {
 	return err
 }
 
-// zeros reads n bytes of padding, fewer than a block.
+// readPadding reads n bytes of padding, less than a block, and requires them to be zero.
 func (s *tarStream) zeros(name string, n int64) error {
 	b := make([]byte, n)
 	if err := s.full(b); err != nil {
@@ -279,8 +282,7 @@ func (s *tarStream) zeros(name string, n int64) error {
 	return nil
 }
 
-// tail reads what is behind the end marker, to the end of the gzip data, whose
-// checksum is compared there.
+// readTrailer requires that only zeros follow the end marker. Reading to the end also verifies the gzip checksum.
 func (s *tarStream) tail() error {
 	b := make([]byte, 32<<10)
 	for n := 0; ; {

@@ -11,7 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 )
 
-// run runs a program in dir and returns what it printed.
+// run runs a command in dir and returns its output.
 func run(t testing.TB, dir, stdin, name string, args ...string) (string, error) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), name, args...)
@@ -40,7 +40,7 @@ func writeFile(t testing.TB, path string, b []byte) {
 	}
 }
 
-// wantReason checks that err is a refusal with the reason, and says something.
+// wantReason checks that err is a refusal with the given reason and an explanation.
 func wantReason(t testing.TB, err error, reason string) {
 	t.Helper()
 	var e *archive.Error

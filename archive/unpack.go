@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	unpackWorkers = 4                // at most; each holds about a megabyte
-	undoTime      = 30 * time.Second // for deleting again, whatever became of ctx
+	unpackWorkers = 4                // the maximum number of workers; each holds about a megabyte
+	undoTime      = 30 * time.Second // limits the cleanup after a failure, even if the context has ended
 )
 
 // An unpacker puts the files of one release into a store.
@@ -27,10 +27,10 @@ type unpacker struct {
 	release   Release
 
 	mu  sync.Mutex
-	put []Digest // by this call, and not there before
+	put []Digest // the blobs that this unpacker has added to the store
 }
 
-// unpack stores sums and every file that the store lacks, if room permits it.
+// unpack stores sums and every file that the store lacks. It first calls checkSpace, if that is not nil.
 func (u *unpacker) unpack(ctx context.Context, sums []byte, room func(context.Context, Unpacking) error) error {
 	need := Unpacking{Release: u.release}
 	lacks := make(map[Digest]File)
@@ -62,8 +62,8 @@ func (u *unpacker) unpack(ctx context.Context, sums []byte, room func(context.Co
 	return u.run(ctx, u.batches(lacks))
 }
 
-// batches divides the work. A zip is read at any place, so each file is a batch
-// of its own, the large ones first; a tar has to be read in one go.
+// batches divides the missing files into units of work. A zip allows random access, so each file is its own batch,
+// largest first. A tar must be read sequentially, as one batch.
 func (u *unpacker) batches(lacks map[Digest]File) []map[string]File {
 	var files []File
 	for _, f := range lacks {
@@ -114,7 +114,7 @@ func (u *unpacker) run(ctx context.Context, batches []map[string]File) error {
 	for range workers {
 		err := <-errs
 		if e, ok := asError(err); ok {
-			first = e // says more than that others were cancelled for it
+			first = e // prefer the refusal to the cancellations that it caused
 		} else if first == nil {
 			first = err
 		}
@@ -122,6 +122,7 @@ func (u *unpacker) run(ctx context.Context, batches []map[string]File) error {
 	return first
 }
 
+// work opens the archive, and unpacks batches from queue into the store until the queue is empty or one fails.
 func (u *unpacker) work(ctx context.Context, queue <-chan map[string]File) error {
 	src, _, err := openAt(ctx, u.store, u.archive)
 	if err != nil {
@@ -138,7 +139,7 @@ func (u *unpacker) work(ctx context.Context, queue <-chan map[string]File) error
 	return nil
 }
 
-// has reports whether the store holds d in full.
+// has reports whether the store holds the blob d with the expected size.
 func (u *unpacker) has(ctx context.Context, d Digest, size int64) (bool, error) {
 	r, have, err := u.store.Open(ctx, d)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -150,7 +151,7 @@ func (u *unpacker) has(ctx context.Context, d Digest, size int64) (bool, error) 
 	return have == size, r.Close()
 }
 
-// putOne puts one blob.
+// putOne stores the file name under digest d, and remembers it for undo.
 func (u *unpacker) putOne(ctx context.Context, d Digest, r io.Reader, name string) error {
 	_, err := u.store.Put(ctx, d, r)
 	if err == nil {
@@ -168,7 +169,7 @@ func (u *unpacker) putOne(ctx context.Context, d Digest, r io.Reader, name strin
 	return fmt.Errorf("unpack %s: %w", quoteName(name), err)
 }
 
-// undo deletes what was put, and returns why.
+// undo deletes the blobs that u has stored. It returns the original error why, joined with any errors from deleting.
 func (u *unpacker) undo(ctx context.Context, why error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTime)
 	defer cancel()
@@ -180,17 +181,17 @@ func (u *unpacker) undo(ctx context.Context, why error) error {
 	return why
 }
 
-// An atReader is an open blob that can be read at any place.
+// An atReader adapts an open blob to io.ReaderAt.
 type atReader struct {
 	ctx context.Context
 	io.Closer
 
 	mu sync.Mutex
 	rs io.ReadSeeker
-	at io.ReaderAt // rs, if it can do that by itself
+	at io.ReaderAt // rs, if that implements io.ReaderAt
 }
 
-// openAt opens the blob d for reading at any place, until ctx is done.
+// openAt opens the blob d for random access. Reads fail once ctx is done.
 func openAt(ctx context.Context, s Opener, d Digest) (*atReader, int64, error) {
 	r, size, err := s.Open(ctx, d)
 	if err != nil {

@@ -22,7 +22,7 @@ func TestPutLetsTheHostAnswer(t *testing.T) {
 	}
 }
 
-// Also if no single file takes long.
+// Reading a tar yields to the application even if no single file takes long.
 func TestTarLetsTheHostAnswer(t *testing.T) {
 	var packed bytes.Buffer
 	z := gzip.NewWriter(&packed)

@@ -12,12 +12,11 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/archivertest"
 )
 
-// server is the program that the generated archives hold.
+// server is the binary in the generated archives.
 var server = archivetestProgram()
 
-// releaseZip makes an unsigned archive that differs from a good one by files:
-// those of a listed name take the place of the honest entry, further ones come
-// behind.
+// releaseZip returns a valid unsigned archive, modified by files: each replaces the entry of the same name, or is
+// appended.
 func releaseZip(files []archivertest.ZipFile, end archivertest.ZipEnd) []byte {
 	good := []archivertest.ZipFile{
 		{Name: "sha256sums", Content: sumsOf(map[string]string{"bin/linux/amd64/server": server})},

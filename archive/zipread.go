@@ -10,8 +10,7 @@ import (
 	"io"
 )
 
-// tile checks that the local entries fill the archive up to the directory, each
-// byte belonging to exactly one.
+// checkContiguous checks that the local entries fill the archive up to the offset directory, without gaps or overlaps.
 func (z *zipContainer) tile(r io.ReaderAt, directory int64) error {
 	var at int64
 	for i := range z.entries {
@@ -38,8 +37,8 @@ func (z *zipContainer) tile(r io.ReaderAt, directory int64) error {
 	return nil
 }
 
-// readLocal compares the local header and data descriptor with the record of
-// the directory, and finds the data.
+// readLocal compares the local header and data descriptor with the central directory's record, and sets e.data and
+// e.end. The entry must end by the offset limit.
 func (e *zipEntry) readLocal(r io.ReaderAt, limit int64) error {
 	le := binary.LittleEndian
 	var h [zipLocalLen]byte
@@ -77,8 +76,7 @@ func (e *zipEntry) readLocal(r io.ReaderAt, limit int64) error {
 	}
 	crc, packed, size := le.Uint32(h[14:]), int64(le.Uint32(h[18:])), int64(le.Uint32(h[22:]))
 	follows := e.flags&zipFlagDescriptor != 0
-	// Where a descriptor follows, 0 stands for what is not known yet. Info-ZIP and
-	// libarchive know the size of a file, and say it, also into a pipe.
+	// If a descriptor follows, 0 means unknown. Info-ZIP and libarchive still write the size, even to a pipe.
 	same := func(local, central int64) bool { return local == central || follows && local == 0 }
 	if !same(int64(crc), int64(e.crc)) || !same(packed, e.packed) || !same(size, e.size) {
 		return refuse(Malformed, e.name, "its header and the directory give different sizes or checksums")
@@ -127,6 +125,7 @@ func (e *zipEntry) open(r io.ReaderAt) io.Reader {
 	return c
 }
 
+// A zipContent reads one zip entry, and verifies its size and checksum.
 type zipContent struct {
 	e    *zipEntry
 	raw  *io.SectionReader
@@ -154,7 +153,8 @@ func (c *zipContent) Read(p []byte) (int, error) {
 	return n, c.fail
 }
 
-// finish judges the whole entry once its data has ended with err.
+// finish is called when reading ends with err. It returns io.EOF if the entry is complete and intact, and otherwise the
+// reason why not.
 func (c *zipContent) finish(err error) error {
 	name := c.e.name
 	if err != io.EOF {

@@ -10,13 +10,10 @@ import (
 	"strings"
 )
 
-// The zip profile: what archive/zip, Info-ZIP and Python all read the same way, however
-// a desktop, an archiver or a library has written it.
-// One disk, no zip64, no comments but a commit. The local entries tile the file from its
-// first byte to the central directory, which ends where the end record begins,
-// which is the last thing in the file; so there is nothing that one reader sees
-// and another does not. Local and central headers say the same.
-// Layouts are those of PKWARE's APPNOTE.TXT 6.3, sections 4.3.7 to 4.3.16.
+// The accepted subset of zip is what archive/zip, Info-ZIP and Python all read identically: one disk, no zip64, and no
+// comment except a Git commit. The local entries, the central directory and the end record must fill the file without
+// gaps, so that no reader sees data that another misses. Local and central headers must agree. The layouts are those of
+// PKWARE's APPNOTE.TXT 6.3, sections 4.3.7 to 4.3.16.
 const (
 	zipLocalSig   = 0x04034b50
 	zipCentralSig = 0x02014b50
@@ -30,14 +27,13 @@ const (
 
 	zipStored   = 0
 	zipDeflated = 8
-	zipNothing  = 2 // bytes that deflate makes of nothing; jar writes directories so
+	zipNothing  = 2 // the size of an empty deflate stream, which jar writes for directories
 
 	zipFlagEncrypted  = 0x1
 	zipFlagDescriptor = 0x8
 	zipFlagsAllowed   = 0x2 | 0x4 | zipFlagDescriptor | 0x800 // compression hints, UTF-8 names
 
-	// The directory of the most and longest entries the profile allows, with
-	// room for their extra fields.
+	// zipMaxDirectory fits the maximum number of entries with the longest names, plus their extra fields.
 	zipMaxDirectory = MaxEntries * (zipCentralLen + MaxNameBytes + 256)
 	// Deflate cannot expand further than this.
 	zipMaxRatio = 1032
@@ -49,18 +45,18 @@ type zipEntry struct {
 	entry
 	raw     string // the name, as both headers have it
 	dir     bool
-	central []byte // the record
+	central []byte // the raw central directory record
 	flags   uint16
 	method  uint16
 	crc     uint32
 	packed  int64 // bytes of the data as stored
 	local   int64 // offset of the local header
 	data    int64 // offset of the data
-	end     int64 // offset behind the data and its descriptor
+	end     int64 // offset after the data and its descriptor
 }
 
 type zipContainer struct {
-	in      folder     // that all of it lies in
+	in      folder     // the enclosing folder
 	entries []zipEntry // in the order of the local entries
 	heads   map[string][]byte
 }
@@ -77,6 +73,7 @@ func (z *zipContainer) files() []entry {
 	return files
 }
 
+// scanZip validates a zip archive, lists its entries, and reads its metadata files into memory.
 func scanZip(r io.ReaderAt, size, unpacked int64, in folder) (container, error) {
 	dirAt, directory, count, err := zipDirectory(r, size)
 	if err != nil {
@@ -115,7 +112,7 @@ func scanZip(r io.ReaderAt, size, unpacked int64, in folder) (container, error) 
 	return z, nil
 }
 
-// zipDirectory finds the central directory through the end record.
+// zipDirectory reads the central directory, and returns its offset, its content and the number of entries.
 func zipDirectory(r io.ReaderAt, size int64) (at int64, directory []byte, count int, err error) {
 	if size < zipEndLen {
 		return 0, nil, 0, refuse(Truncated, "", fmt.Sprintf("the zip archive ends after %d bytes", size))
@@ -125,7 +122,7 @@ func zipDirectory(r io.ReaderAt, size int64) (at int64, directory []byte, count 
 		return 0, nil, 0, err
 	}
 	le := binary.LittleEndian
-	size -= int64(le.Uint16(end[20:])) // of the comment
+	size -= int64(le.Uint16(end[20:])) // exclude the comment
 	if le.Uint16(end[4:]) != 0 || le.Uint16(end[6:]) != 0 {
 		return 0, nil, 0, refuse(Unsupported, "", "the zip archive is split over several files")
 	}
@@ -154,9 +151,8 @@ func zipDirectory(r io.ReaderAt, size int64) (at int64, directory []byte, count 
 	return offset, directory, all, nil
 }
 
-// zipEndRecord returns the end record. It is the last thing in the archive but for the
-// commit that `git archive` writes there: in another comment some reader may find another
-// end, and so another directory.
+// zipEndRecord returns the end of central directory record. Only the commit ID that `git archive` writes may follow it.
+// Any other comment could hide a second end record, which would lead some readers to another directory.
 func zipEndRecord(r io.ReaderAt, size int64) ([]byte, error) {
 	for _, comment := range []int{0, 40, 64} {
 		end := make([]byte, zipEndLen+comment)
@@ -174,7 +170,7 @@ func zipEndRecord(r io.ReaderAt, size int64) ([]byte, error) {
 	return nil, zipNoEnd(r, size)
 }
 
-// zipNoEnd says why there is no end record at the very end.
+// missingZipEndError diagnoses why an archive does not finish with an end record.
 func zipNoEnd(r io.ReaderAt, size int64) error {
 	tail := make([]byte, min(size, zipEndLen+0xffff))
 	if err := readFull(r, tail, size-int64(len(tail))); err != nil {
@@ -190,7 +186,7 @@ func zipNoEnd(r io.ReaderAt, size int64) error {
 	return refuse(HiddenData, "", "there are bytes after the end of the zip archive")
 }
 
-// zipCentral takes the first record off a central directory.
+// parseZipCentral parses and validates the first central directory record in b, and returns the remaining bytes.
 func zipCentral(b []byte, in folder) (e zipEntry, rest []byte, err error) {
 	le := binary.LittleEndian
 	if len(b) < zipCentralLen || le.Uint32(b) != zipCentralSig {
@@ -211,18 +207,18 @@ func zipCentral(b []byte, in folder) (e zipEntry, rest []byte, err error) {
 	}
 	e.raw, e.size = name, int64(le.Uint32(b[24:]))
 	if le.Uint16(b[4:])>>8 == 0 && !strings.Contains(name, "/") {
-		// Windows PowerShell 5 separates names so. It is read as Info-ZIP does: only
-		// where the archive says that it is from there, and no name has both.
+		// Windows PowerShell 5 separates names with backslashes. Like Info-ZIP, convert them only if the entry was
+		// created on Windows and its name has no slash.
 		name = strings.ReplaceAll(name, `\`, "/")
 	}
 	e.name, e.stray = in.inside(name)
-	e.stray = e.stray || e.name == "" && name != "" || stray(e.name) // the folder itself, for one
+	e.stray = e.stray || e.name == "" && name != "" || stray(e.name) // an empty name is the enclosing folder itself
 	e.name, e.dir = strings.CutSuffix(e.name, "/")
 	e.dir = e.dir || e.name == "" && e.stray
 	if err := in.check(e.name); err != nil && !e.stray {
 		return e, nil, err
 	}
-	mode := attributes >> 16 // also of creators that are not Unix: whoever reads them, nothing odd is in there
+	mode := attributes >> 16 // checked even if the creator is not Unix, since some readers apply it
 	e.exec = mode&modeExec != 0
 	if err := e.check(le.Uint16(b[6:]), le.Uint16(b[34:]), mode, attributes&0x10 != 0, commentLen); err != nil {
 		return e, nil, err
@@ -233,6 +229,8 @@ func zipCentral(b []byte, in folder) (e zipEntry, rest []byte, err error) {
 	return e, b[length:], nil
 }
 
+// check refuses an entry that uses unsupported zip features, is a special file, or has inconsistent sizes. need is the
+// zip version needed to extract it.
 func (e *zipEntry) check(need, disk uint16, mode uint32, dosDir bool, commentLen int) error {
 	kind := mode & modeType
 	switch {
@@ -264,9 +262,8 @@ func (e *zipEntry) check(need, disk uint16, mode uint32, dosDir bool, commentLen
 	return nil
 }
 
-// zipExtra accepts the extra fields that carry times and owners, and the empty one by
-// which jar says that it was there. Every other one could give an entry another name,
-// size or key.
+// checkZipExtra validates an entry's extra fields. It accepts those with times, owners and permissions, and the empty
+// marker of jar. Any other could give the entry another name, size or key.
 func zipExtra(name string, extra []byte) error {
 	for len(extra) > 0 {
 		if len(extra) < 4 {
@@ -278,8 +275,8 @@ func zipExtra(name string, extra []byte) error {
 		}
 		switch id {
 		case 0x5455, 0x7875, 0x000a: // Unix times, Unix owner, NTFS times
-		case 0x5855, 0x7855: // the same of earlier forms; the Finder writes the first
-		case 0x4453: // who may do what on Windows
+		case 0x5855, 0x7855: // older forms of the same; the Finder writes the first
+		case 0x4453: // Windows security descriptor
 		case 0xcafe:
 			if n != 0 {
 				return refuse(Malformed, name, "has data in the extra field of jar")

@@ -165,8 +165,7 @@ var clauses = []clause{
 					errs <- err
 				}()
 			}
-			// A store that takes one at a time makes the others wait, as it may;
-			// then they are not all in a Read at once.
+			// A store may serialize its Puts. The writers then never all reach Read, so limit the wait.
 			patience := time.After(time.Second)
 			var ended []error
 			for waiting := writers; waiting > 0; waiting-- {

@@ -1,4 +1,4 @@
-// Package archivetest tests implementations of archive.Store, and gives tests
-// of other packages what they need of archives: a Store in memory, one that
-// fails on request, and releases that really were packed, signed and checked.
+// Package archivetest tests implementations of [archive.Store] with [TestStore]. It also provides fixtures for other
+// tests: an in-memory store ([Memory]), a store with injected faults ([Faulty]), and real releases that are packed,
+// signed and verified ([Release]).
 package archivetest

@@ -14,7 +14,7 @@ func ExampleTestStore() {
 	}
 }
 
-// A test that needs a release that was really checked makes one.
+// Release gives a test a real, verified release.
 func ExampleRelease() {
 	_ = func(t *testing.T) {
 		release := archivetest.Release(t, archivetest.Spec{Version: "2.0.0"})

@@ -10,10 +10,10 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 )
 
-// An Op is a kind of call to a Store.
+// An Op identifies the operation of an [archive.Store] into which a [Fault] is injected.
 type Op string
 
-// Ops. A read is not one call of Read but all of one reader.
+// The store operations that a [Fault] can fail. Read stands for all reads from one reader that Open returned.
 const (
 	Put    Op = "put"
 	Open   Op = "open"
@@ -22,23 +22,24 @@ const (
 	List   Op = "list"
 )
 
-// A Fault makes one call fail.
+// A Fault describes an error that a [Faulty] store injects.
 type Fault struct {
-	Op  Op
-	Nth int   // of the calls of this Op, counted from 1; 0 for all of them
-	Err error // what the call returns
+	// Op is the operation that fails.
+	Op Op
+	// Nth selects which call of Op fails, counted from 1. If it is 0, all calls fail.
+	Nth int
+	// Err is the error that the failing call wraps.
+	Err error
 
-	// After is how many bytes a Put takes from its reader, and a Read yields,
-	// before it fails.
+	// After is the number of bytes that a Put consumes, or a Read yields, before it fails.
 	After int64
 
-	// Done makes the call before it reports Err, as if only the answer had been
-	// lost. Of a Read it means nothing.
+	// Done makes a Put or Delete take effect before it returns Err, as if only the reply had been lost. Other
+	// operations ignore it.
 	Done bool
 }
 
-// Faulty is a Store whose calls fail as told, and otherwise are those of the
-// Store it wraps. It is safe for concurrent use if that is.
+// Faulty wraps an [archive.Store] and makes selected calls fail. It is safe for concurrent use if the wrapped store is.
 type Faulty struct {
 	store  archive.Store
 	faults []Fault
@@ -49,21 +50,20 @@ type Faulty struct {
 
 var _ archive.Store = (*Faulty)(nil)
 
-// NewFaulty returns s with faults.
+// NewFaulty returns a store that passes calls on to s, except that it injects the given faults.
 func NewFaulty(s archive.Store, faults ...Fault) *Faulty {
 	return &Faulty{store: s, faults: faults, calls: make(map[Op]int)}
 }
 
-// Calls returns how many calls of op there were, failed ones included. Failing
-// the first, the second and so on until a run has fewer calls visits every
-// place where a caller can meet an error.
+// Calls returns the number of calls of op so far, including failed ones. To cover every error path, a test can fail the
+// first call, then the second, and so on, until Calls is less than [Fault.Nth].
 func (f *Faulty) Calls(op Op) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.calls[op]
 }
 
-// next counts a call, and returns the fault it has to have.
+// next counts a call of op, and returns the fault to inject into it, if any.
 func (f *Faulty) next(op Op) (Fault, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -76,7 +76,7 @@ func (f *Faulty) next(op Op) (Fault, bool) {
 	return Fault{}, false
 }
 
-// Put implements archive.Store.
+// Put stores a blob in the wrapped store, unless a [Fault] makes this call fail.
 func (f *Faulty) Put(ctx context.Context, want archive.Digest, r io.Reader) (archive.Digest, error) {
 	fault, fails := f.next(Put)
 	switch {
@@ -94,7 +94,7 @@ func (f *Faulty) Put(ctx context.Context, want archive.Digest, r io.Reader) (arc
 	return "", fmt.Errorf("archivetest: put %s: %w", want, fault.Err)
 }
 
-// Open implements archive.Store.
+// Open opens a blob in the wrapped store. A [Fault] can make this call fail, or the reads from its result.
 func (f *Faulty) Open(ctx context.Context, d archive.Digest) (io.ReadSeekCloser, int64, error) {
 	if fault, fails := f.next(Open); fails {
 		return nil, 0, fmt.Errorf("archivetest: open %s: %w", d, fault.Err)
@@ -109,7 +109,7 @@ func (f *Faulty) Open(ctx context.Context, d archive.Digest) (io.ReadSeekCloser,
 	return r, size, nil
 }
 
-// A faultyReader counts the bytes it yields, wherever they are from.
+// A faultyReader fails after it has yielded a number of bytes, regardless of seeks.
 type faultyReader struct {
 	io.ReadSeekCloser
 	left int64
@@ -125,7 +125,7 @@ func (r *faultyReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Delete implements archive.Store.
+// Delete removes a blob from the wrapped store, unless a [Fault] makes this call fail.
 func (f *Faulty) Delete(ctx context.Context, d archive.Digest) error {
 	fault, fails := f.next(Delete)
 	if !fails || fault.Done {
@@ -136,7 +136,7 @@ func (f *Faulty) Delete(ctx context.Context, d archive.Digest) error {
 	return fmt.Errorf("archivetest: delete %s: %w", d, fault.Err)
 }
 
-// List implements archive.Store.
+// List yields the blobs of the wrapped store, unless a [Fault] makes this call fail.
 func (f *Faulty) List(ctx context.Context) iter.Seq2[archive.Info, error] {
 	if fault, fails := f.next(List); fails {
 		return func(yield func(archive.Info, error) bool) {

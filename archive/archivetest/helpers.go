@@ -10,7 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 )
 
-// blob returns n bytes that begin with seed and are unlike those of others.
+// blob returns n deterministic bytes that differ for each seed.
 func blob(seed string, n int) []byte {
 	b := make([]byte, 0, n+64)
 	for d := archive.DigestOf([]byte(seed)); len(b) < n; d = archive.DigestOf([]byte(d)) {
@@ -19,6 +19,7 @@ func blob(seed string, n int) []byte {
 	return b[:n]
 }
 
+// put stores b in s, and checks the digest that Put returns.
 func put(ctx context.Context, s archive.Store, b []byte) error {
 	d, err := s.Put(ctx, archive.DigestOf(b), bytes.NewReader(b))
 	if err == nil && d != archive.DigestOf(b) {
@@ -27,7 +28,7 @@ func put(ctx context.Context, s archive.Store, b []byte) error {
 	return err
 }
 
-// has reads the blob, and says what is wrong with it.
+// checkHas returns an error unless b can be read back from s under its digest.
 func has(ctx context.Context, s archive.Store, b []byte) error {
 	r, _, err := s.Open(ctx, archive.DigestOf(b))
 	if err != nil {
@@ -37,6 +38,7 @@ func has(ctx context.Context, s archive.Store, b []byte) error {
 	return sameBytes(r, b)
 }
 
+// sameBytes reads r to the end, and returns an error unless it yields want.
 func sameBytes(r io.Reader, want []byte) error {
 	got, err := io.ReadAll(r)
 	if err != nil {
@@ -48,7 +50,7 @@ func sameBytes(r io.Reader, want []byte) error {
 	return nil
 }
 
-// hasNothing checks that the store is empty, and that none of names is in it.
+// checkEmpty returns an error if s lists any blob, or can open one of names.
 func hasNothing(ctx context.Context, s archive.Store, names ...archive.Digest) error {
 	for _, d := range names {
 		if r, _, err := s.Open(ctx, d); err == nil {
@@ -66,6 +68,7 @@ func hasNothing(ctx context.Context, s archive.Store, names ...archive.Digest) e
 	return nil
 }
 
+// list returns the sizes of all blobs in s, or an error if one is listed twice.
 func list(ctx context.Context, s archive.Store) (map[archive.Digest]int64, error) {
 	all := make(map[archive.Digest]int64)
 	for info, err := range s.List(ctx) {
@@ -82,16 +85,16 @@ func list(ctx context.Context, s archive.Store) (map[archive.Digest]int64, error
 
 var errBreak = errors.New("archivetest: the reader breaks here")
 
-// breaking yields b and then errBreak.
+// failingReader returns a reader that yields b and then errBreak.
 func breaking(b []byte) io.Reader {
 	return io.MultiReader(bytes.NewReader(b), &cancelling{fail: errBreak})
 }
 
-// cancelling cancels at the first Read, and goes on to yield zeros.
+// A cancellingReader calls cancel when it is read, and keeps yielding zeros until left is used up.
 type cancelling struct {
 	cancel func()
 	left   int64
-	fail   error // instead of io.EOF
+	fail   error // if set, returned instead of io.EOF
 }
 
 func (c *cancelling) Read(p []byte) (int, error) {
@@ -110,7 +113,7 @@ func (c *cancelling) Read(p []byte) (int, error) {
 	return int(n), nil
 }
 
-// meeting holds its first Read until all others have come.
+// A barrierReader reports its first Read on in, and blocks it until all is closed, so that several Puts overlap.
 type meeting struct {
 	io.Reader
 	in  chan<- struct{}

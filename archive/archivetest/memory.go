@@ -12,8 +12,8 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 )
 
-// Memory is an archive.Store in memory, and the smallest correct one: read it
-// before writing another. The zero Memory is empty and ready.
+// Memory is an in-memory [archive.Store]. As a minimal correct implementation, it is also a model for writing your own.
+// The zero Memory is empty and ready for use.
 type Memory struct {
 	mu    sync.Mutex
 	blobs map[archive.Digest][]byte
@@ -21,7 +21,7 @@ type Memory struct {
 
 var _ archive.Store = (*Memory)(nil)
 
-// Put implements archive.Store.
+// Put reads r into memory and returns its digest, which must equal want if that is set. It implements [archive.Store].
 func (m *Memory) Put(ctx context.Context, want archive.Digest, r io.Reader) (archive.Digest, error) {
 	b, err := readAll(ctx, r)
 	if err != nil {
@@ -59,7 +59,7 @@ func readAll(ctx context.Context, r io.Reader) ([]byte, error) {
 	}
 }
 
-// Open implements archive.Store. Bytes are compared by Put, and do not rot here.
+// Open returns a reader for the blob d, and its size. It does not verify the content again, since Put has done so.
 func (m *Memory) Open(ctx context.Context, d archive.Digest) (io.ReadSeekCloser, int64, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -74,7 +74,7 @@ type readSeekCloser struct{ *bytes.Reader }
 
 func (readSeekCloser) Close() error { return nil }
 
-// Delete implements archive.Store.
+// Delete removes the blob d, if it exists. It implements [archive.Store].
 func (m *Memory) Delete(ctx context.Context, d archive.Digest) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -82,7 +82,7 @@ func (m *Memory) Delete(ctx context.Context, d archive.Digest) error {
 	return nil
 }
 
-// List implements archive.Store.
+// List yields the digest and size of every stored blob. It implements [archive.Store].
 func (m *Memory) List(ctx context.Context) iter.Seq2[archive.Info, error] {
 	return func(yield func(archive.Info, error) bool) {
 		m.mu.Lock()

@@ -13,34 +13,37 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 )
 
-// A Spec describes a release to make. The zero Spec is a small signed one of
-// the product "server" for the platform of the test.
+// A Spec describes a test release for [Release] or [Pack]. The zero Spec describes a small signed release of the
+// product "server" for the current platform.
 type Spec struct {
-	Product   string             // "server" if ""
-	Version   string             // "1.0.0" if ""
-	Counter   uint64             // 1 if 0
-	Expires   time.Time          // never if zero
-	Program   string             // base name; "server" if ""
-	Platforms []archive.Platform // the one of the test if empty
-	Files     map[string][]byte  // by name: further files, or other content
-	Format    archive.Format     // archive.Zip if ""
-	Stored    bool
-	Unsigned  bool
-	Key       archive.PrivateKey // a new one if zero
-	Store     archive.Store      // a new Memory if nil
+	Product   string             // the product name in the manifest; "server" if empty
+	Version   string             // the version in the manifest; "1.0.0" if empty
+	Counter   uint64             // the release counter, which prevents downgrades; 1 if zero
+	Expires   time.Time          // when the release expires; never if zero
+	Program   string             // the base name of the server binary; "server" if empty
+	Platforms []archive.Platform // the platforms that get a binary; the current one if empty
+	Files     map[string][]byte  // additional files by name, which may replace the generated binaries
+	Format    archive.Format     // the container format; archive.Zip if empty
+	// Stored disables compression.
+	Stored bool
+	// Unsigned leaves the archive without a signature.
+	Unsigned bool
+	Key      archive.PrivateKey // the signing key; a new one is generated if zero
+	Store    archive.Store      // the store for the release; a new Memory if nil
 }
 
-// A Packed release was packed, signed, put into a Store and checked.
+// Packed is a test release, as made by [Release] or [Pack]. Only Release stores the archive and sets Verified.
 type Packed struct {
 	archive.Verified
-	Bytes  []byte         // the archive
-	Digest archive.Digest // of Bytes
-	Store  archive.Store  // holds the archive and what was unpacked from it
-	Policy archive.Policy // that accepts it
-	Key    archive.PrivateKey
+	Bytes  []byte         // the content of the archive
+	Digest archive.Digest // the digest of the archive
+	Store  archive.Store  // after Release, holds the archive and its unpacked files
+	Policy archive.Policy // a policy that accepts the archive
+	// Key is the key that signed the archive.
+	Key archive.PrivateKey
 }
 
-// Release makes the release that spec describes, or ends the test.
+// Release packs, signs, stores and verifies the release that spec describes. It calls t.Fatal on any error.
 func Release(t testing.TB, spec Spec) Packed {
 	t.Helper()
 	p := Pack(t, spec)
@@ -55,8 +58,7 @@ func Release(t testing.TB, spec Spec) Packed {
 	return p
 }
 
-// Pack makes the archive that spec describes, and leaves putting it into the
-// Store and checking it to the caller.
+// Pack packs and signs the archive that spec describes. Unlike [Release], it neither stores nor verifies it.
 func Pack(t testing.TB, spec Spec) Packed {
 	t.Helper()
 	spec = spec.complete(t)
@@ -89,6 +91,7 @@ func Pack(t testing.TB, spec Spec) Packed {
 	return packed
 }
 
+// withDefaults fills in the unset fields of s, and adds a fake binary for each platform.
 func (s Spec) complete(t testing.TB) Spec {
 	t.Helper()
 	if s.Product == "" {
@@ -125,8 +128,8 @@ func (s Spec) complete(t testing.TB) Spec {
 	return s
 }
 
-// Program returns what passes for a program of p as far as Check looks, unlike
-// that of another p or text. It cannot be run.
+// Program returns a fake binary whose header [archive.Check] accepts for platform p. Its content differs for each p and
+// text. It cannot be executed.
 func Program(p archive.Platform, text string) []byte {
 	le, be := binary.LittleEndian, binary.BigEndian
 	b := make([]byte, 128)

@@ -7,14 +7,12 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 )
 
-// TestStore tests that a Store keeps its contract. newStore returns an empty
-// one, and is called once for each clause; it registers what has to be cleaned
-// up with t.
+// TestStore tests that an implementation of [archive.Store] meets the interface's contract. It calls newStore once for
+// each subtest; newStore must return an empty store, and register any cleanup with t.
 //
-// What no test can provoke from outside is up to the author of the Store: that
-// a blob survives the crash of the machine, that a rotten one is noticed while
-// it is read and repaired by Put, and that others can be stored while r of one
-// Put is slow.
+// Some requirements cannot be tested through the interface, so test them yourself: that a blob survives a machine
+// crash, that a corrupt blob is detected on reading and repaired by Put, and that a slow reader in one Put does not
+// block other Puts.
 func TestStore(t *testing.T, newStore func(t *testing.T) archive.Store) {
 	for _, c := range clauses {
 		t.Run(c.name, func(t *testing.T) {
@@ -25,8 +23,8 @@ func TestStore(t *testing.T, newStore func(t *testing.T) archive.Store) {
 	}
 }
 
-// A clause is one sentence of the contract, and a check that a Store breaking
-// only this one does not pass. A check relies on as little else as it can.
+// A clause is one requirement of the Store contract, with a check that fails if it is violated. Each check relies on
+// the other requirements as little as possible.
 type clause struct {
 	name  string
 	says  string

@@ -66,7 +66,7 @@ func (r reader) Read(p []byte) (int, error)                { return r.read(p) }
 func (r reader) Seek(off int64, whence int) (int64, error) { return r.seek(off, whence) }
 func (r reader) Close() error                              { return nil }
 
-// brokenStores returns, for each clause, a store that breaks it alone.
+// brokenStores returns, for each clause, a store that violates only that clause.
 func brokenStores() map[string]func() archive.Store {
 	return map[string]func() archive.Store{
 		"RoundTrip": func() archive.Store {
