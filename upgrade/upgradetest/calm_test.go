@@ -6,7 +6,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-// Without trouble every run finishes at once.
+// Without faults, every run finishes promptly.
 func TestSimulationCalm(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for _, n := range []int{1, 2, 3, 5} {

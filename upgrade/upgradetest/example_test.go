@@ -10,8 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradetest"
 )
 
-// newTarget returns a Target for a Replacer of one's own, such as one that asks
-// a privileged helper. See the test of this package for a whole one.
+// newTarget stands for a function that returns a Target for your own Replacer, such as one that uses a privileged
+// helper. This package's tests have a complete one.
 func newTarget(t *testing.T) upgradetest.Target { return upgradetest.Target{} }
 
 // The test of an implementation is one line.
@@ -20,9 +20,8 @@ func ExampleTestReplacer() {
 	// Output:
 }
 
-// The test of a server's own store, members and hooks: many seeds, each of them
-// an upgrade of a whole cluster while things go wrong. What fails is repeated by
-// its seed.
+// To test your own store, membership and hooks, simulate many seeds. Each upgrades a whole cluster under faults, and a
+// failure can be reproduced from its seed.
 func ExampleSimulate() {
 	_ = func(t *testing.T) {
 		for seed := uint64(1); seed <= 20; seed++ {
@@ -30,7 +29,7 @@ func ExampleSimulate() {
 				Seed: seed,
 				Cluster: func(members []string) upgradetest.Cluster {
 					c := upgradetest.NewFake(members)
-					shared := trackingtest.NewMemory() // a store of one's own
+					shared := trackingtest.NewMemory() // stands for your own store
 					c.Record = func(member string) tracking.Store { return shared.Handle() }
 					return c
 				},

@@ -14,28 +14,28 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// What must hold in a simulated fleet, by the numbers of the search in package decide:
+// The invariants of a simulated fleet, numbered as in the state search of package decide:
 //
-//	F1  nobody restarts for a turn while another member is in the trial of its own, or without a permission
+//	F1  no member restarts for a turn without a permission, or while another is on trial in its own turn
 //	F2  a permission to restart leaves MinAvailable members that send heartbeats and are not on trial
-//	F3  nobody else gets a turn, and the run does not finish, while a member owes the trial of its turn; a rollback
-//	    continues past a member that is lost
-//	F4  a run fails only by a member in its turn, because too few serve, or for what the backend has lost
+//	F3  while a member has not completed the trial of its turn, no other gets a turn and the run does not finish;
+//	    a rollback continues past a member that is lost
+//	F4  a run fails only because of a member in its turn, because too few serve, or because the backend lost commits
 //	F5  at most MaxCatchingUp members have a slot, and no member that serves catches up without one
-//	F6  nobody gets a slot while a run works
-//	F7  nobody gets a turn, a permission or a slot while the fleet is halted, or from a member that knows of lost commits
-//	F8  a finished run sets the target, which is no bad release
-//	F9  in the end each living member runs the target, or says truly why not; and nothing is left over
-//	F10 nobody gets a turn into a binary that is too old for the shared data
+//	F6  no slot is granted while a run is in progress
+//	F7  no turn, permission or slot is granted while the fleet is halted, or by a member that knows of lost commits
+//	F8  a finished run sets the target, which is not a faulty release
+//	F9  in the end each live member runs the target or correctly reports why not, and nothing is left over
+//	F10 no member gets a turn to install a binary that is too old for the shared data
 //	F11 no swap lowers that limit
 
-// watch is what the checks remember.
+// watch holds the history that the checks need.
 type watch struct {
-	losses int       // of commits
-	lostAt time.Time // the last time
+	losses int       // how often the backend has lost commits
+	lostAt time.Time // the time of the last loss
 }
 
-// rewind notes that the record is back at run. Who has restarted since is not known to it.
+// rewind notes that the record has reverted to run, and so knows nothing of later restarts.
 func (f *fleetSim) rewind(run tracking.Run) {
 	f.run, f.lostAt = run, time.Now()
 	f.losses++
@@ -51,7 +51,7 @@ func (f *fleetSim) unsure() bool {
 	return f.losses > 0 && time.Since(f.lostAt) < 2*fleetEvict+fleetTrial
 }
 
-// swapped judges a swap of the run by p.
+// swapped checks a write of the run by p.
 func (f *fleetSim) swapped(p *fleetProcess, value []byte) {
 	now, err := tracking.DecodeRun(value)
 	if err != nil {
@@ -90,7 +90,7 @@ func (f *fleetSim) swapped(p *fleetProcess, value []byte) {
 	}
 }
 
-// checkWaves takes the place of F1 and F3, but for the end of a run.
+// checkWaves replaces F1 and F3 for a run with waves, except at its end.
 func (f *fleetSim) checkWaves(p *fleetProcess, old, now tracking.Run) {
 	if err := f.waves.swapped(old, now, p.views); err != nil {
 		f.violate("%w", err)
@@ -163,7 +163,7 @@ func (f *fleetSim) checkSlots(old, now tracking.Run) {
 	}
 }
 
-// checkRestart judges that s ends its process for another program.
+// checkRestart checks that s may restart with another binary.
 func (f *fleetSim) checkRestart(s *server) {
 	switch t := f.run.Turn(s.id); {
 	case t != nil && t.State == tracking.Restarting:
@@ -184,7 +184,7 @@ func (f *fleetSim) checkRestart(s *server) {
 	}
 }
 
-// checkEnd judges a change of the status.
+// checkEnd checks a change of the run's status.
 func (f *fleetSim) checkEnd(old, now tracking.Run) {
 	switch now.Status {
 	case tracking.Finished:
@@ -222,7 +222,8 @@ func (f *fleetSim) mayFail(old, now tracking.Run) bool {
 	return t != nil && (inTrial(*t) || t.State == tracking.TurnFailed)
 }
 
-// settled returns what still has to happen once nothing goes wrong any more; nil if nothing.
+// settled returns nil if the fleet has reached its final state after the faults, or else an error that names what is
+// missing.
 func (f *fleetSim) settled() error {
 	r, living := f.run, f.those(func(s *server) bool { return !s.gone })
 	if r.Status == tracking.Working || r.Status == tracking.Staging || r.Fleet.Halted != "" {
@@ -248,7 +249,7 @@ func (f *fleetSim) settled() error {
 func (f *fleetSim) onTarget(s *server) error {
 	state, runs := f.run.Fleet, s.proc.version
 	to := cmp.Or(state.Target.Version, versions[0])
-	if runs == to || runs > to && f.losses > 0 { // the run that has brought it may be lost
+	if runs == to || runs > to && f.losses > 0 { // the run that installed it may have been lost
 		return nil
 	}
 	value, _, err := f.backend.Handle().Record().Load(f.t.Context(), tracking.MemberKey(s.id))

@@ -23,21 +23,21 @@ const goBack, commit, migrate = "back", "commit", "migrate"
 // supply is the verb that uploads the archive of a target which the fleet lacks.
 const supply = "supply"
 
-// A fleetOperator works through goals. It repeats a good release until that is installed, and gives a bad one up.
+// A fleetOperator works through goals. It retries a good release until that is installed, and abandons a faulty one.
 type fleetOperator struct {
 	goals      []string
 	archives   map[string][]byte
 	key        archive.PrivateKey
-	pauseAfter int       // of each start
-	before     string    // the run on record when the first of goals was taken up
+	pauseAfter int       // PauseAfter for each start
+	before     string    // the recorded run when work on the current goal began
 	busy       bool      // a request is under way
-	rests      time.Time // until then
+	rests      time.Time // the operator waits until then
 }
 
 func (f *fleetSim) planWork() {
 	one, two := versions[1], versions[2]
 	f.goals = draw(f, []string{one}, []string{one, goBack}, []string{one, two}, []string{one, two, goBack}, []string{one, goBack, two})
-	if f.seed%3 == 0 { // drawn apart, so that the rest of a seed stays the same
+	if f.seed%3 == 0 { // not drawn from rng, so that the seed's other choices stay the same
 		rng := rand.New(rand.NewPCG(f.seed, 1))
 		f.goals = slices.Insert(f.goals, 1+rng.IntN(len(f.goals)), []string{commit, migrate}[rng.IntN(2)])
 	}
@@ -54,12 +54,12 @@ func (f *fleetSim) planWork() {
 	}
 }
 
-// nextGoal is taken up at once, or after late members have had time to catch up.
+// nextGoal moves on to the next goal, at once or after late members have had time to catch up.
 func (f *fleetSim) nextGoal() {
 	f.goals, f.before, f.rests = f.goals[1:], f.run.ID, time.Now().Add(draw(f, 0, 5*time.Second, time.Minute))
 }
 
-// operate has some member asked for what comes next, if anything does.
+// operate sends the operator's next command, if any, to some member.
 func (f *fleetSim) operate() {
 	up := f.those((*server).answers)
 	if f.busy || len(up) == 0 || time.Now().Before(f.rests) {
@@ -139,7 +139,7 @@ func (f *fleetSim) wanted() string {
 }
 
 func (p *fleetProcess) request(ctx context.Context, verb string, archive []byte) (err error) {
-	again := []string{"failed-before"} // a good program that was frozen on trial was put back
+	again := []string{"failed-before"} // a good binary may have been rolled back because it was frozen on trial
 	switch verb {
 	case "stage", supply:
 		_, err = p.Stage(ctx, bytes.NewReader(archive), upgrade.StageOptions{By: "jane", Size: -1, Skip: again})

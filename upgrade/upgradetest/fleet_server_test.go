@@ -20,23 +20,23 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// A server is one member of a simulated fleet: what outlives its processes.
+// A server holds the state of one member of a simulated fleet that outlives its processes.
 type server struct {
 	f        *fleetSim
 	id, path string
 	blobs    archivetest.Memory
-	rng      *rand.Rand // for how long things take here
+	rng      *rand.Rand // chooses this server's delays
 
 	proc    *fleetProcess // nil while it is down
-	gone    bool          // for good, or about to be
-	trial   bool          // from its restart until its program is confirmed or put back
-	spoiled bool          // the program of its next or present trial never gets ready
+	gone    bool          // permanently removed, or about to be
+	trial   bool          // true from its restart until its binary is confirmed or rolled back
+	spoiled bool          // the binary of its next or current trial never becomes ready
 	owes    string        // the run in whose turn it has restarted, until it is accepted
-	ran     []string      // versions
-	putBack []string      // versions
+	ran     []string      // the versions that it has run
+	putBack []string      // the versions that it has rolled back
 }
 
-// A fleetProcess is one life of a server.
+// A fleetProcess is a server's process, from one start until it dies.
 type fleetProcess struct {
 	*upgrade.Orchestrator
 	s       *server
@@ -53,11 +53,11 @@ type fleetProcess struct {
 	cutOff  bool
 	thawed  chan struct{} // nil unless it is frozen
 	drained int
-	views   [][]cluster.Member // the last that it was given
+	views   [][]cluster.Member // the latest member lists that it has read
 	knows   uint64             // the latest revision of the run that it has written
 }
 
-// add starts one more server, with the oldest program.
+// add starts one more server, with the oldest version.
 func (f *fleetSim) add() {
 	n := len(f.servers) + 1
 	s := &server{f: f, id: fmt.Sprintf("s%02d", n), rng: rand.New(rand.NewPCG(f.seed, uint64(n)))}
@@ -70,12 +70,12 @@ func (f *fleetSim) add() {
 	s.boot()
 }
 
-// takes draws how long something takes on s.
+// takes returns a random duration for an operation on s.
 func (s *server) takes(most time.Duration) time.Duration {
 	return 1 + time.Duration(s.rng.Int64N(int64(most)))
 }
 
-// boot starts the program at the path.
+// boot starts the installed binary.
 func (s *server) boot() {
 	f := s.f
 	p := &fleetProcess{s: s, version: versionAt(s.path), handle: f.backend.Handle(), died: make(chan struct{}), ended: make(chan struct{})}
@@ -150,7 +150,7 @@ func (p *fleetProcess) config() upgrade.Config {
 	return c
 }
 
-// die ends the process without a word to the backend.
+// die kills the process without notifying the backend.
 func (p *fleetProcess) die() {
 	if !p.dead {
 		p.dead, p.s.proc = true, nil
@@ -160,7 +160,7 @@ func (p *fleetProcess) die() {
 	}
 }
 
-// comesBack ends the process, and starts the next one after d.
+// restartAfter kills the process, and starts the next one after d.
 func (p *fleetProcess) comesBack(d time.Duration) {
 	s, f := p.s, p.s.f
 	p.die()
@@ -178,11 +178,12 @@ func (p *fleetProcess) restarts() {
 	if !p.dead {
 		p.s.f.checkRestart(p.s)
 		p.s.trial = true
-		p.comesBack(p.s.takes(2 * fleetSilence)) // some are missed, and some look healthy all the while
+		// Some restarts miss their heartbeats, and others look healthy throughout.
+		p.comesBack(p.s.takes(2 * fleetSilence))
 	}
 }
 
-// startsOver is the process becoming the program that it has put back.
+// restartAfterRollback simulates the exec of the previous binary after a local rollback.
 func (p *fleetProcess) startsOver() {
 	if !p.dead {
 		p.s.wentBack(p.version)
@@ -204,7 +205,7 @@ func (p *fleetProcess) confirms() {
 	s.f.log.add(s.id, "confirms %s", p.version)
 }
 
-// answers reports whether s has a process that can reach the backend, if that is there.
+// answers reports whether s has a process that can reach the backend, provided that the backend is up.
 func (s *server) answers() bool { return !s.gone && s.proc != nil && !s.proc.cutOff }
 
 // hasRun reports whether version has ever run on s.

@@ -15,12 +15,12 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/fleettest"
 )
 
-// The simulation of a fleet: real Orchestrators with real files over a fleettest.Memory, in a bubble. An operator works
-// through upgrades and rollbacks while servers are added, scaled in, killed and frozen, and the backend goes away or
-// loses commits. fleet_check_test.go has what must hold.
+// The fleet simulation runs real Orchestrators with real files over a fleettest.Memory, in a synctest bubble. An
+// operator performs upgrades and rollbacks while servers are added, scaled in, killed and frozen, and the backend
+// becomes unreachable or loses commits. fleet_check_test.go has the invariants.
 //
-// The seed chooses all that, and how long each call of the backend takes. Goroutines that are ready at the same instant
-// run in the order of the Go runtime, so a seed usually repeats its events, but not always.
+// The seed chooses these events, and the duration of each backend call. The Go runtime orders goroutines that are ready
+// at the same instant, so a seed usually repeats its events, but not always.
 
 // The times of a simulated fleet.
 const (
@@ -49,12 +49,12 @@ type fleetSim struct {
 	over      bool
 
 	servers []*server
-	size    int // of the fleet at first
+	size    int // the initial number of servers
 	needed  minimum
 	waves   *waveJudge    // nil if runs go one at a time
 	bad     string        // the version that never gets ready; "" if all are good
-	slowest time.Duration // call of the backend
-	run     tracking.Run  // on record
+	slowest time.Duration // the maximum duration of a backend call
+	run     tracking.Run  // the run in the record
 
 	weather
 	fleetOperator
@@ -99,7 +99,7 @@ func (f *fleetSim) locked(do func()) {
 	do()
 }
 
-// after has do called after d with the mutex held, unless the simulation is over by then.
+// after schedules do to be called after d with the mutex held, unless the simulation is over by then.
 func (f *fleetSim) after(d time.Duration, do func()) {
 	time.AfterFunc(d, func() {
 		f.locked(func() {
@@ -144,7 +144,7 @@ func (f *fleetSim) begin(adjust []func(*fleetSim)) {
 	}
 }
 
-// play lets things go wrong until the operator is done, then waits until all is quiet, and judges the end.
+// play injects faults until the operator is done, waits for the fleet to settle, and checks the final state.
 func (f *fleetSim) play() {
 	for done := false; !done; {
 		var pause time.Duration

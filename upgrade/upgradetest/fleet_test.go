@@ -17,14 +17,13 @@ import (
 
 var fleetSeeds = flag.String("upgradetest.fleet", "", "simulate the fleets of these seeds: one, or a range such as 100-200")
 
-// rareInFleets is what some of the seeds of the proof tier must show.
+// rareInFleets lists rare events that at least one seed of the proof tier must produce.
 var rareInFleets = []string{
 	"a member is passed over", "catches up", "goes back by itself", "all slots are taken",
 	"failed: PutBack", "failed: Vanished", "finished: rollback", "the fleet is halted", "done: commit", "done: migrate",
 }
 
-// The first seeds, or those that are asked for. In the proof tier they are more, and go on until all that is rare
-// was seen.
+// The test runs the first seeds, or the requested ones. The proof tier runs more, until all rare events have occurred.
 func TestFleetSimulation(t *testing.T) {
 	first, least, most := uint64(1), uint64(10), uint64(0)
 	switch {
@@ -72,14 +71,14 @@ func seedRange(t *testing.T, text string) (first, last uint64) {
 	return first, max(first, last)
 }
 
-// The simulation has to find hosts that are put together wrongly within a few seeds, and to say what they break.
+// The simulation must detect misconfigured applications within a few seeds, and name the violated invariant.
 func TestBrokenFleetsAreFound(t *testing.T) {
 	if testing.Short() || raceEnabled {
 		t.Skip("takes several simulations")
 	}
 	for _, tc := range []struct {
 		name, want string
-		seed       uint64 // one that has found it, and is tried first
+		seed       uint64 // a seed known to detect it, which is tried first
 		configure  func(*upgrade.Config)
 	}{
 		{"nobody has to serve", "F2", 1, func(c *upgrade.Config) { c.MinAvailable = "0" }},

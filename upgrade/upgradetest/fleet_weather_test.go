@@ -7,17 +7,17 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// weather is what goes wrong in a simulated fleet.
+// fleetFaults holds the state of fault injection in a simulated fleet.
 type weather struct {
-	mishaps  int // that are still to come
-	troubles int // that have begun, and will end by themselves
+	mishaps  int // faults still to inject
+	troubles int // temporary faults in effect
 	away     bool
 }
 
-// blow may let something go wrong. It is called at each change of the run, and every few seconds.
+// injectFault may inject a random fault. It is called at each change of the run, and every few seconds.
 func (f *fleetSim) blow() {
 	if there := f.those(func(s *server) bool { return !s.gone }); len(there) <= max(2, f.needed.of(len(there))) && f.rng.IntN(20) == 0 {
-		f.add() // the platform replaces what is lost, but is in no hurry
+		f.add() // the platform eventually replaces lost servers
 	}
 	if f.mishaps == 0 || len(f.goals) == 0 || f.rng.IntN(16) > 0 {
 		return
@@ -39,14 +39,15 @@ func (f *fleetSim) blow() {
 		}
 	case kind < 10:
 		f.freeze(s, kind == 9)
-	case kind < 12 || f.waves != nil: // its judge counts, and cannot forget commits
+	case kind < 12 || f.waves != nil: // the counts of a waveJudge cannot handle lost commits
 		f.outage(func() {})
 	default:
 		f.failOver()
 	}
 }
 
-// victim is the member whose turn it is, the coordinator, or any; nil if that one has its trouble already.
+// victim picks the member in its turn, the coordinator, or a random one. It returns nil if that one already has a
+// fault.
 func (f *fleetSim) victim() *server {
 	s := draw(f, f.servers...)
 	switch n := f.rng.IntN(4); {
@@ -61,12 +62,12 @@ func (f *fleetSim) victim() *server {
 	return s
 }
 
-// lasts draws how long a trouble lasts: less than a silence, less than an eviction, or longer.
+// lasts returns a random duration for a fault: below the heartbeat timeout, below the eviction time, or longer.
 func (f *fleetSim) lasts() time.Duration {
 	return f.between(time.Second, draw(f, fleetSilence, fleetEvict, 2*fleetEvict))
 }
 
-// until has end called when a trouble that begins now is over.
+// until counts a fault as active for d, and then calls end.
 func (f *fleetSim) until(d time.Duration, end func()) {
 	f.troubles++
 	f.after(d, func() {
@@ -75,7 +76,7 @@ func (f *fleetSim) until(d time.Duration, end func()) {
 	})
 }
 
-// scaleIn is SIGTERM.
+// scaleIn removes a server gracefully, as SIGTERM does.
 func (f *fleetSim) scaleIn(s *server) {
 	p := s.proc
 	if p == nil {
@@ -120,7 +121,7 @@ func (f *fleetSim) freeze(s *server, onlyCutOff bool) {
 	})
 }
 
-// outage takes the backend away for a while, and calls meanwhile.
+// outage makes the backend unreachable for a while, and calls meanwhile during that time.
 func (f *fleetSim) outage(meanwhile func()) {
 	if f.away {
 		return

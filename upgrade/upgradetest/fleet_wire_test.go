@@ -24,7 +24,8 @@ func (w wire) Join(ctx context.Context, id cluster.MemberID, keys []string) clus
 	return wiredMembers{w.Fleet.Join(ctx, id, keys), w.p}
 }
 
-// travel is the way of a call to the backend. It reports nothing: the backend refuses a ctx that is done, and a dead process.
+// travel simulates the latency of a backend call. It returns no error, because the backend itself refuses a finished
+// ctx and a dead process.
 func (p *fleetProcess) travel(ctx context.Context) {
 	var d time.Duration
 	p.s.f.locked(func() { d = p.s.takes(p.s.f.slowest) })
@@ -75,7 +76,7 @@ type wiredMembers struct {
 	p *fleetProcess
 }
 
-// viewsKept is more than the goroutines of a process ask for between a look of its loop and the swap that follows.
+// viewsKept exceeds the number of member lists that a process reads between its loop's observation and the next swap.
 const viewsKept = 8
 
 func (m wiredMembers) Members(ctx context.Context) ([]cluster.Member, error) {

@@ -22,17 +22,18 @@ type Rehearsal struct {
 	// Revision is the Git revision of the old version, such as "v1.4.0". The new version is the working tree.
 	// Both builds get a throw-away key in place of each public key in the old version's source.
 	Revision string
-	Package  string // the main package; "." if empty
+	Package  string // the main package to build; "." if empty
 
 	// BuildFlags are added to go build. The default -ldflags is "-X main.version={version}", where {version} is
 	// 1.0.0 for the old version and 1.1.0 for the new one.
 	BuildFlags []string
 
-	// Old and New are the paths of finished binaries, which must read {key} from Args, Env or Files.
-	// If their keys are compiled in, New must be a signed archive instead.
+	// Old and New are the paths of prebuilt binaries of the two versions, as an alternative to Revision. They must read
+	// their public key from the placeholder {key} in Args, Env or Files. If their keys are compiled in, New must be a
+	// signed archive instead.
 	Old, New string
 
-	Args  []string          // of the server
+	Args  []string          // the server's command-line arguments
 	Env   []string          // KEY=value, for the server and its upgrade commands; only PATH is inherited
 	Files map[string]string // contents by name, written to the working directory before the first start
 
@@ -61,14 +62,14 @@ type Rehearsal struct {
 	Members int
 }
 
-// A Step is a completed step of a rehearsal.
+// A Step describes a completed step of a rehearsal, and the server that [Rehearsal.Check] should verify after it.
 type Step struct {
 	// Name is "start", "upgrade", "restart", "rollback" or "second upgrade". Before "upgrade", a cluster also has
 	// "old leader" and "new leader", in which the versions are mixed.
 	Name string
 
-	Addr   string // of the server or member to check
-	Dir    string // its working directory
+	Addr   string // the address of the server or cluster member to check
+	Dir    string // the working directory of the server to check
 	Leader string // the address of the leader; Addr for a standalone server
 }
 
@@ -77,10 +78,10 @@ const (
 	seriesLength = 50 // requests in a row that each member must serve while the versions are mixed
 
 	commandTimeout = 3 * time.Minute  // above the default ConfirmTimeout, so that the server reports a hung release
-	callTimeout    = 30 * time.Second // of a start, and of one call of Request or Check
+	callTimeout    = 30 * time.Second // limits a start, and one call of Request or Check
 	settleTimeout  = time.Minute      // until all members of a cluster are healthy
-	attemptTimeout = 10 * time.Second // of one call of Request, if other members can be tried
-	mixedTraffic   = 2 * time.Second  // of requests to a new leader while all members are up
+	attemptTimeout = 10 * time.Second // limits one call of Request, if other members can be tried
+	mixedTraffic   = 2 * time.Second  // how long a new leader gets requests while all members are up
 	pollInterval   = 250 * time.Millisecond
 )
 
@@ -163,16 +164,17 @@ type rehearser struct {
 	deployment deployment
 	members    []*member
 	server     *member  // the first member, which takes the commands and holds the builds
-	unknown    []string // what looks like a placeholder in the settings, but is none
+	unknown    []string // unrecognized placeholders in the settings
 	joining    bool     // the other members join the first one, instead of knowing their peers
 	keys       keyring
 	release    string     // the archive of the new version
-	identity   api.Answer // of the new version; zero if its archive is the author's
+	identity   api.Answer // the new binary's product and version; zero if the user supplied an archive
 	signers    []string   // IDs of the keys with which the old version has verified that archive
-	summary    string     // of the traffic in the current step
-	tempFiles  int        // created so far
+	summary    string     // describes the traffic of the current step
+	tempFiles  int        // the number of files that tempFile has created
 }
 
+// step runs and verifies one step of the rehearsal, and logs its duration. On failure it ends the test with advice.
 func (h *rehearser) step(name, advice string, run func() error, verify func(step string) error) {
 	s := h.server
 	s.Helper()
@@ -194,6 +196,7 @@ func (h *rehearser) step(name, advice string, run func() error, verify func(step
 
 var errCheck = errors.New("Rehearsal.Check")
 
+// check calls the user's Check function for member m, with a timeout.
 func (h *rehearser) check(step string, m, leader *member) error {
 	ctx, cancel := context.WithTimeout(m.Context(), callTimeout)
 	defer cancel()
@@ -203,6 +206,7 @@ func (h *rehearser) check(step string, m, leader *member) error {
 	return nil
 }
 
+// request calls the user's Request function for member m, with a timeout.
 func (h *rehearser) request(ctx context.Context, m *member, timeout time.Duration) error {
 	request := func(ctx context.Context) error { return h.Request(ctx, m.Addr) }
 	if err := cutoff.Call(ctx, timeout, request); err != nil {
@@ -211,6 +215,7 @@ func (h *rehearser) request(ctx context.Context, m *member, timeout time.Duratio
 	return nil
 }
 
+// restart stops all members, and then starts them again.
 func (h *rehearser) restart() error {
 	for _, m := range h.members {
 		m.stop()
@@ -218,7 +223,8 @@ func (h *rehearser) restart() error {
 	return h.deployment.start()
 }
 
-// noteUpgrade reads the status after an upgrade. With the feed turned off, the server only warns of a lost feed address.
+// noteUpgrade records which keys signed the installed release. It returns an error if the new version has lost its feed
+// address, of which the server only warns while the feed is turned off.
 func (h *rehearser) noteUpgrade(status api.Status) error {
 	if status.Run != nil {
 		h.signers = status.Run.SignedBy
@@ -231,6 +237,7 @@ func (h *rehearser) noteUpgrade(status api.Status) error {
 	return nil
 }
 
+// underTraffic runs action while it calls request in a loop. It fails if the action or any request fails.
 func (h *rehearser) underTraffic(request, action func() error) error {
 	stop := h.server.StartTraffic(request)
 	err := action()

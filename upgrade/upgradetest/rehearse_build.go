@@ -90,7 +90,7 @@ func (h *rehearser) pathsInFlags(directives []string) (paths []string) {
 	env, err := h.tool("", "go", "env", "GOFLAGS", "CGO_CPPFLAGS", "CGO_CFLAGS", "CGO_CXXFLAGS", "CGO_LDFLAGS")
 	h.server.Must(err)
 	flags := strings.Join(slices.Concat(directives, h.BuildFlags, []string{env}), " ")
-	flags = regexp.MustCompile(`-X[ =]\S+`).ReplaceAllString(flags, "") // the build reads no value of a variable
+	flags = regexp.MustCompile(`-X[ =]\S+`).ReplaceAllString(flags, "") // -X values are not files that the build reads
 	for _, match := range regexp.MustCompile(pathInFlags).FindAllStringSubmatch(flags, -1) {
 		paths = append(paths, match[1])
 	}
@@ -110,6 +110,7 @@ func (h *rehearser) verifyKeys(binary string) error {
 	return err
 }
 
+// goTool runs "go verb" on the server's main package, with the build flags for the given version.
 func (h *rehearser) goTool(dir, verb, version string, flags ...string) (string, error) {
 	args := slices.Concat([]string{verb, "-buildvcs=false", "-ldflags=-w -X main.version={version}"}, h.BuildFlags,
 		flags, []string{cmp.Or(h.Package, ".")})
@@ -133,6 +134,7 @@ func (h *rehearser) tool(dir, name string, args ...string) (string, error) {
 	return string(out), nil
 }
 
+// tempFile writes text to a file called name in a new temporary directory, and returns its path.
 func (h *rehearser) tempFile(name, text string) string {
 	h.tempFiles++
 	path := filepath.Join(h.server.Root, "files", strconv.Itoa(h.tempFiles), name)

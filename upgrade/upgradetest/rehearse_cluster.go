@@ -17,8 +17,8 @@ import (
 // A clustered is the deployment of a cluster or fleet. It uses only what an operator has: commands and signals.
 type clustered struct {
 	*rehearser
-	status     api.Status    // the latest one that was not stale
-	oldDigest  string        // of the old binary
+	status     api.Status    // the latest status that was not stale
+	oldDigest  string        // the digest of the old binary
 	unreliable map[bool]bool // whether the old version fails requests, as the leader (true) and as a follower
 	mixed      bool          // the first upgrade has begun, and has not been resumed
 	undone     string        // the run that the rehearsal itself rolls back
@@ -64,6 +64,7 @@ func (c *clustered) sendSeries(m *member) error {
 	return nil
 }
 
+// startStopped starts every member that is not running, and waits until the cluster is healthy.
 func (c *clustered) startStopped() error {
 	var started []*member
 	for _, m := range c.members {
@@ -86,6 +87,7 @@ func (c *clustered) startStopped() error {
 	return c.settle()
 }
 
+// upgrade installs the new version under traffic, or resumes the paused first upgrade.
 func (c *clustered) upgrade() error {
 	commands := [][]string{{"stage", "--yes", c.release}, {"start", "--yes"}}
 	if c.mixed {
@@ -105,7 +107,7 @@ func (c *clustered) rollBack() error {
 	return c.expectOldMembers(c.Members)
 }
 
-// run gives commands, and waits until the run is done and the members are healthy.
+// run executes upgrade commands on the first member, and waits until done returns true and all members are healthy.
 func (c *clustered) run(done func() bool, commands ...[]string) error {
 	for _, args := range commands {
 		if _, err := c.server.command(append(args, "--timeout", commandTimeout.String())...); err != nil {
@@ -134,7 +136,7 @@ func (c *clustered) expectOldMembers(want int) error {
 	return nil
 }
 
-// serving runs an action under the traffic of a client that sends each request to another member.
+// serving runs action under traffic. The client sends its requests to the members in turn, and retries on failure.
 func (c *clustered) serving(action func() error) error {
 	ctx, cancel := context.WithCancel(c.server.Context())
 	defer cancel()

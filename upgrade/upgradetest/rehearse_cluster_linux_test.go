@@ -20,7 +20,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-// An authorsTest collects what Rehearse tells its caller.
+// An authorsTest captures the output of Rehearse.
 type authorsTest struct {
 	testing.TB
 	output strings.Builder

@@ -15,7 +15,7 @@ import (
 type member struct {
 	*servertest.Server
 	name      string   // the value of {member}
-	id        string   // in the status, once it has started; the application need not use the name
+	id        string   // its ID in the status, once it has started; it may differ from name
 	args, env []string // with the placeholders replaced
 	running   bool     // it was started, and not stopped
 }
@@ -35,7 +35,8 @@ func (m *member) stop() {
 	m.running = false
 }
 
-// exited reports whether the server has ended by itself. A process is invisible for a moment during exec.
+// exited reports whether the server has exited unexpectedly. It polls, since a process is briefly invisible during
+// exec.
 func (m *member) exited() bool {
 	return m.running && !servertest.Poll(2*time.Second, func() bool { return len(m.Processes()) > 0 })
 }
@@ -45,7 +46,7 @@ func (m *member) awaitStart(timeout time.Duration, ready func() error) (err erro
 	servertest.Poll(timeout, func() bool {
 		var status api.Status
 		status, err = m.status()
-		if path := status.ProgramPath; path != "" && path != m.Tool { // an earlier library reports none
+		if path := status.ProgramPath; path != "" && path != m.Tool { // older library versions report no path
 			err = fmt.Errorf("the upgrade commands reach another server, %s; use an upgrade directory in {dir}", path)
 			return true
 		}
@@ -69,7 +70,7 @@ func (m *member) status() (status api.Status, err error) {
 	if err != nil {
 		return status, err
 	}
-	// It begins at the first brace, because the application may log before New.
+	// Skip to the first brace, because the application may log before it calls New.
 	if err := json.NewDecoder(strings.NewReader(out[max(0, strings.Index(out, "{\n")):])).Decode(&status); err != nil {
 		return status, fmt.Errorf("read the output of \"upgrade status\": %w:\n%s", err, out)
 	}

@@ -99,7 +99,8 @@ func (c *clustered) restartLeader(leader *member) error {
 	return c.settle()
 }
 
-// explain names the fault of the release, by the version and the role in which it has shown, and adds the status.
+// explain returns advice for a failed step, followed by the cluster's status. It infers the release's likely fault from
+// the version and role of the member that failed.
 func (c *clustered) explain(step string, err error, advice string) string {
 	var failed memberError
 	switch errors.As(err, &failed); {

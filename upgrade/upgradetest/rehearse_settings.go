@@ -102,6 +102,7 @@ func (h *rehearser) expandLists(m *member, text string) string {
 	return text
 }
 
+// list expands one {peers:text} or {join:text} placeholder for member m. kind is "peers" or "join".
 func (h *rehearser) list(m *member, kind, text string) string {
 	listed := h.members
 	if kind == "join" {
@@ -114,7 +115,7 @@ func (h *rehearser) list(m *member, kind, text string) string {
 	return strings.Join(items, ",")
 }
 
-// values replaces the simple placeholders of m.
+// values returns a replacer for the simple placeholders of m, such as {addr}.
 func (h *rehearser) values(m *member) *strings.Replacer {
 	host, port, _ := net.SplitHostPort(m.Addr)
 	pairs := []string{"{addr}", m.Addr, "{host}", host, "{port}", port, "{dir}", m.Dir}

@@ -28,7 +28,7 @@ func (s standalone) upgrade() error {
 
 func (s standalone) rollBack() error { return s.watch("rollback", "--yes", "--watch") }
 
-// watch runs a command that waits for the end of its run.
+// watch runs, under traffic, an upgrade command that blocks until its upgrade or rollback ends.
 func (s standalone) watch(args ...string) error {
 	return s.underTraffic(s.send, func() error {
 		_, err := s.server.command(append(args, "--timeout", commandTimeout.String())...)

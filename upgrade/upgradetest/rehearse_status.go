@@ -41,7 +41,8 @@ func (c *clustered) await(timeout time.Duration, pending func() error) error {
 	}
 }
 
-// failure returns an error that waiting cannot resolve.
+// failure returns an error if the cluster has failed permanently: a member has exited, crashed or is damaged, or the
+// run has failed or is rolled back unexpectedly.
 func (c *clustered) failure() error {
 	for _, m := range c.members {
 		if crashed := m.Crashed(); m.exited() {
@@ -90,7 +91,7 @@ func (c *clustered) settle() error {
 	})
 }
 
-// complete returns the condition that the cluster has n members and a leader.
+// complete returns a condition for await, which passes once the cluster has n members and a leader.
 func (c *clustered) complete(n int) func() error {
 	return func() error {
 		if got := len(c.status.Members); got != n {
@@ -106,7 +107,7 @@ func (c *clustered) complete(n int) func() error {
 
 func leads(row api.StatusMember) bool { return row.Role == "leader" || row.Role == "single" }
 
-// row returns what the status says about m, which is zero if m is missing.
+// row returns the entry for m in the latest status, or the zero value if there is none.
 func (c *clustered) row(m *member) api.StatusMember {
 	if i := slices.IndexFunc(c.status.Members, func(row api.StatusMember) bool { return row.ID == m.id }); i >= 0 {
 		return c.status.Members[i]
@@ -114,12 +115,13 @@ func (c *clustered) row(m *member) api.StatusMember {
 	return api.StatusMember{}
 }
 
+// isNew reports whether m runs the new version, according to the latest status.
 func (c *clustered) isNew(m *member) bool {
 	digest := c.row(m).Program
 	return digest != "" && digest != c.oldDigest
 }
 
-// leader returns nil if no member leads, which cannot be the case after settle.
+// leader returns the leader in the latest status. It returns nil if there is none, which cannot happen after settle.
 func (c *clustered) leader() *member {
 	if i := slices.IndexFunc(c.members, func(m *member) bool { return leads(c.row(m)) }); i >= 0 {
 		return c.members[i]

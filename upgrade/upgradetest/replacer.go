@@ -11,37 +11,39 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// A Target is a Replacer, and what the suite has to know of the place where it
-// installs. Programs are named by short texts. The program "one" is installed.
+// A Target is the fixture for [TestReplacer]: the [upgrade.Replacer] under test, and functions that inspect the
+// location where it installs binaries. The suite identifies binaries by the names "one", "two" and "three". Initially,
+// "one" must be installed.
 type Target struct {
+	// Replacer is the implementation under test.
 	Replacer upgrade.Replacer
 
-	// Again returns a Replacer of the same place as a later process makes it:
-	// one that shares nothing with the first but what lies there.
+	// Again returns a new Replacer for the same location, as a restarted process would create it. It must share no
+	// state with the first one except the files.
 	Again func() upgrade.Replacer
 
-	// Installed returns which program starting the server would start now, or an
-	// error if it is absent or not whole. It is called while others are.
+	// Installed returns the name of the binary that starting the server would run now, or an error if that binary is
+	// missing or incomplete. It is called concurrently with the Replacer's methods.
 	Installed func() (string, error)
 
-	// Attributes describes what the installed program has beside its content:
-	// mode, owner, capabilities. They should not be the default ones.
+	// Attributes describes the installed binary's mode, owner and capabilities. Use non-default attributes, so that the
+	// suite notices if they are lost.
 	Attributes func() (string, error)
 
-	// Left names what lies there beside the installed and the previous program.
+	// Left lists leftover files: everything in the location except the installed and the previous binary.
 	Left func() ([]string, error)
 
-	// Release returns a checked release of a program. Damaged returns one whose
-	// bytes cannot be read to the end any more.
+	// Release returns a verified release that contains the named binary.
 	Release func(program string) archive.Verified
+	// Damaged is like Release, but reading the binary from the returned release must fail before its end.
 	Damaged func(program string) archive.Verified
 }
 
-// TestReplacer tests that a Replacer keeps its contract. newTarget is called
-// once for each clause; it registers what has to be cleaned up with t.
+// TestReplacer tests that an implementation of [upgrade.Replacer] meets the interface's contract. It calls newTarget
+// once for each subtest; newTarget must register any cleanup with t.
 //
-// What no test can provoke from outside is up to the author: that the crash of
-// the machine at any moment leaves the old program or the new one.
+// One requirement cannot be tested through the interface, so test it yourself: a machine crash at any moment must leave
+// either the old or the new binary installed.
 func TestReplacer(t *testing.T, newTarget func(t *testing.T) Target) {
 	for _, c := range clauses {
 		t.Run(c.name, func(t *testing.T) {
@@ -52,8 +54,8 @@ func TestReplacer(t *testing.T, newTarget func(t *testing.T) Target) {
 	}
 }
 
-// A clause is one sentence of the contract, and a check that a Replacer breaking
-// only this one does not pass. A check relies on as little else as it can.
+// A clause is one requirement of the Replacer contract, with a check that fails if it is violated. Each check relies on
+// the other requirements as little as possible.
 type clause struct {
 	name  string
 	says  string

@@ -10,7 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 )
 
-// backClauses are about the way back on purpose, and giving it up.
+// rollbackClauses cover requested rollbacks (PrepareBack) and deleting the previous binary (Forget).
 var backClauses = []clause{
 	{"WentBack", "PrepareBack and Commit put the previous program in place", func(ctx context.Context, x Target) error {
 		if err := x.upgrade(ctx, "two"); err != nil {

@@ -65,7 +65,7 @@ var swapClauses = []clause{
 	}},
 	{"FailedPrepareLeavesNothing", "when Prepare fails, nothing of what it made is left", func(ctx context.Context, x Target) error {
 		if _, err := x.Replacer.Prepare(ctx, x.Damaged("two")); err == nil {
-			return nil // another clause's
+			return nil // DamagedIsRefused reports this
 		}
 		return x.clean("a Prepare that failed")
 	}},
@@ -216,10 +216,10 @@ var swapClauses = []clause{
 	{"NeverAbsent", "at every instant the path holds the old program or the new one, complete", neverAbsent},
 }
 
-// swaps is how often the program is replaced while it is watched. The watcher
-// has looked at least once in each.
+// swaps is how often neverAbsent replaces the binary. Its observer checks at least once per replacement.
 const swaps = 20
 
+// neverAbsent replaces the binary repeatedly, while a goroutine checks that a complete binary is always installed.
 func neverAbsent(ctx context.Context, x Target) error {
 	looked := make(chan struct{})
 	stop := make(chan struct{})

@@ -16,24 +16,24 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// simple keeps the contract but for crashes, and but for its bug.
+// simple is a Replacer that meets the contract, except for crash safety and one selectable bug.
 type simple struct {
 	path  string
 	bug   string
 	looks *atomic.Int64
 
-	// What a process remembers, for bugs that rely on it.
+	// In-memory state, for the bugs that rely on it.
 	prepared  int // since the last Commit or Discard
 	committed bool
 	discarded bool
-	back      bool // what is prepared is the previous program
-	backs     int  // how often that was prepared
+	back      bool // the prepared binary is the previous one
+	backs     int  // how often the previous binary was prepared
 	oldest    []byte
 	early     []byte // what was installed before a Prepare that renamed
 	late      []byte // what a Commit is still to rename
 }
 
-// bugs are what can be wrong, and the clause that notices.
+// bugs maps each bug to the clause that detects it.
 var bugs = map[string]string{
 	"does not rename":                          "Replaced",
 	"renames too early":                        "PrepareChangesNothing",
@@ -164,7 +164,7 @@ func (s *simple) write(path string, content []byte, mode fs.FileMode) error {
 	return errors.Join(os.WriteFile(temp, content, 0o600), os.Chmod(temp, mode), os.Rename(temp, path))
 }
 
-// keep makes a copy of what is installed the previous program.
+// keep saves a copy of the installed binary as the previous one.
 func (s *simple) keep() error {
 	now, err := os.ReadFile(s.path)
 	if err != nil {
@@ -230,7 +230,7 @@ func (s *simple) Commit(ctx context.Context) error {
 			return err
 		}
 		defer os.Remove(s.path + ".old")
-		// Whoever watches gets the time to look.
+		// Give a concurrent observer time to notice.
 		for seen, i := s.looks.Load(), 0; i < 1e5 && s.looks.Load() < seen+2; i++ {
 			runtime.Gosched()
 		}

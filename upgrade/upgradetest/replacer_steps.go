@@ -14,6 +14,7 @@ func (x Target) prepare(ctx context.Context, program string) error {
 	return nil
 }
 
+// upgrade installs the named binary, with Prepare and Commit.
 func (x Target) upgrade(ctx context.Context, program string) error {
 	if err := x.prepare(ctx, program); err != nil {
 		return err
@@ -24,7 +25,7 @@ func (x Target) upgrade(ctx context.Context, program string) error {
 	return nil
 }
 
-// goBack puts the previous program in place as a turn does.
+// rollBack installs the previous binary as a requested rollback does, with PrepareBack and Commit.
 func (x Target) goBack(ctx context.Context) error {
 	if _, err := x.Replacer.PrepareBack(ctx); err != nil {
 		return fmt.Errorf("preparing the way back: %w", err)
@@ -35,7 +36,7 @@ func (x Target) goBack(ctx context.Context) error {
 	return nil
 }
 
-// is returns nil if program is installed.
+// checkInstalled returns an error unless the named binary is installed. after names the preceding step in that error.
 func (x Target) is(program, after string) error {
 	got, err := x.Installed()
 	if err != nil {
@@ -47,7 +48,7 @@ func (x Target) is(program, after string) error {
 	return nil
 }
 
-// has returns nil if the installed program has the attributes want.
+// checkAttributes returns an error unless the installed binary has the attributes want.
 func (x Target) has(want, after string) error {
 	got, err := x.Attributes()
 	if err == nil && got != want {
@@ -56,7 +57,7 @@ func (x Target) has(want, after string) error {
 	return err
 }
 
-// clean returns nil if nothing is left that should not be.
+// checkNoLeftovers returns an error if there are files other than the installed and the previous binary.
 func (x Target) clean(after string) error {
 	left, err := x.Left()
 	if err == nil && len(left) > 0 {
@@ -65,6 +66,7 @@ func (x Target) clean(after string) error {
 	return err
 }
 
+// wantNotExist returns an error unless err, the result of the named call, wraps fs.ErrNotExist.
 func absent(call string, err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

@@ -19,7 +19,7 @@ import (
 
 var platform = archive.Platform{OS: runtime.GOOS, Arch: runtime.GOARCH}
 
-// programs are what may be installed, by name.
+// testBinaries returns the contents of the binaries to install, by name.
 func programs() map[string]string {
 	p := make(map[string]string)
 	for _, name := range []string{"one", "two", "three"} {
@@ -28,7 +28,7 @@ func programs() map[string]string {
 	return p
 }
 
-// releases are checked once, and then installed by many.
+// releases are verified once, and shared by many tests.
 type releases struct{ good, damaged map[string]archive.Verified }
 
 func newReleases(t *testing.T) releases {
@@ -51,8 +51,8 @@ func newReleases(t *testing.T) releases {
 	return r
 }
 
-// newPlace returns a Target of a directory of its own. replacer makes the
-// Replacer of the program at a path; looks counts calls of Installed.
+// newPlace returns a Target in a new directory. replacer creates the Replacer for the binary at a path; looks counts
+// calls of Installed.
 func newPlace(t *testing.T, r releases, looks *atomic.Int64, replacer func(path string) upgrade.Replacer) Target {
 	t.Helper()
 	dir := t.TempDir()

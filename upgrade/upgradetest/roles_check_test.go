@@ -8,14 +8,14 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// What must hold for a release with a defect in one role, besides the invariants of Simulate:
+// The invariants for a release with a defect in one role, in addition to those of Simulate:
 //
-//	R1  Clients are served again without an operator: within defect.outage if nothing else goes wrong, and otherwise
+//	R1  Clients are served again without an operator: within defect.outage if there is no other fault, and otherwise
 //	    within recovery of the last fault.
-//	R2  No upgrade finishes with a release that has a defect, within the limits that escapes names. One that fails as
-//	    the leader is followed by a rollback that nobody asks for, and in the end all members run the previous version.
+//	R2  No upgrade finishes with a release that has a defect, except as escapes allows. One that fails as the leader
+//	    is followed by an automatic rollback, and in the end all members run the previous version.
 //	R3  No voter restarts in an upgrade while another one has stopped applying the log.
-//	R4  Once nothing else goes wrong, a good release finishes, and so does a rollback.
+//	R4  Once other faults have ended, a good release finishes, and so does a rollback.
 
 const (
 	recovery   = 3 * time.Minute
@@ -26,11 +26,11 @@ type roleChecks struct {
 	servedAt  time.Time // when a request succeeded last
 	swappedAt time.Time // when the run changed last
 
-	crashes     map[*machine]int // by the defect, in this run
+	crashes     map[*machine]int // crashes that the defect has caused in this run
 	hadBaseline bool             // a journal has had the traffic of the old leader in this run
 }
 
-// checkServed holds R1.
+// checkServed checks R1.
 func (r *roleSim) checkServed(served bool) {
 	w, limit := r.w, r.outage
 	if r.electAt != "" { // the member's own trial comes first
@@ -44,7 +44,7 @@ func (r *roleSim) checkServed(served bool) {
 	}
 }
 
-// swapped holds R2 and R3 when the run changes.
+// swapped checks R2 and R3 when the run changes.
 func (r *roleSim) swapped(p *process, now tracking.Run) {
 	w, old := r.w, r.w.run
 	defer func() { r.swappedAt = time.Now() }()
@@ -102,7 +102,7 @@ func (r *roleSim) escapes() bool {
 	return false
 }
 
-// wanted is what the operator does next, in place of world.wanted. It holds R4, and the end of R2.
+// wanted returns the operator's next command, in place of world.nextCommand. It checks R4, and the end of R2.
 func (r *roleSim) wanted(run tracking.Run) string {
 	w := r.w
 	back, undisturbed := run.Kind == tracking.KindRollback, r.undisturbed(run)

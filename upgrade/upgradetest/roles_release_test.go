@@ -15,11 +15,11 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// A defect is what is wrong with versions[1] in one role. In the other role that release works.
+// A defect is a bug of versions[1] that shows in one role. In the other role that release works.
 type defect struct {
 	name     string
 	asLeader bool
-	outage   time.Duration // of the clients at most, if nothing else goes wrong
+	outage   time.Duration // the longest permitted outage, if there is no other fault
 	outcome  string        // key of world.seen
 }
 
@@ -54,8 +54,8 @@ type roleSim struct {
 	electAt tracking.State
 	elected string // the member that is elected at that state
 
-	meters map[string]*traffic.Meter // of the last process, by member
-	hung   map[*process]time.Time    // since when; only a restart ends that
+	meters map[string]*traffic.Meter // the meter of each member's latest process
+	hung   map[*process]time.Time    // when each process began to hang; only a restart ends that
 	doomed map[*process]bool         // its crash is scheduled
 
 	roleChecks
@@ -164,7 +164,7 @@ func (r *roleSim) request() {
 	r.w.later(250*time.Millisecond, "requests", r.request)
 	p := r.leader()
 	served := p != nil && !r.hangs(p) && (r.defect != failingLeader || p.version != versions[1])
-	if p != nil && !r.hangs(p) { // the clients of a leader that hangs have given up, so that only Sync shows it
+	if p != nil && !r.hangs(p) { // a hung leader gets no requests, so only Sync reveals the hang
 		for range 5 {
 			if done := r.meters[p.m.name].Request("write"); served {
 				done(nil)

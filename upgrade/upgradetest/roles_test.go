@@ -12,7 +12,7 @@ import (
 
 var roleSeeds = flag.String("upgradetest.roles", "", "simulate the defects of these seeds, such as 7 or 100-200")
 
-// Each defect once without other faults, in the times that are promised.
+// Without other faults, each defect is handled within its promised time.
 func TestRoleSimulationCalm(t *testing.T) {
 	for _, d := range defects {
 		t.Run(d.name, func(t *testing.T) {
@@ -53,7 +53,7 @@ func TestElectionDuringATurn(t *testing.T) {
 	}
 }
 
-// Each defect under random faults, or the seeds that are asked for. roles_check_test.go has what must hold.
+// The test runs each defect under random faults, or the requested seeds. roles_check_test.go has the invariants.
 func TestRoleSimulation(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	n := uint64(len(defects))

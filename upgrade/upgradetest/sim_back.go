@@ -6,15 +6,15 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// ranOnAll notes that all members run version.
+// ranOnAll appends version to the history of versions that ran on all members, unless it is already the latest.
 func (w *world) ranOnAll(version string) {
 	if i := len(w.ran) - 1; i < 0 || w.ran[i] != version {
 		w.ran = append(w.ran, version)
 	}
 }
 
-// checkStart notes what a run that begins finds everywhere: the one before may have been
-// cancelled when the last member had its program.
+// noteRunStart records the version that all members run when a run begins. It may not be recorded yet, if the previous
+// run was cancelled just after the last member installed it.
 func (w *world) checkStart(old, now tracking.Run) {
 	begins := now.Status == tracking.Working && (old.ID != now.ID || old.Status != now.Status)
 	if all := w.machines[w.order[0]].installed(); begins && w.allRun(all) {
@@ -22,8 +22,8 @@ func (w *world) checkStart(old, now tracking.Run) {
 	}
 }
 
-// checkBack judges the target of a rollback that begins: the last version that ran on all
-// members before what runs now.
+// checkRollbackTarget checks that a new rollback targets the last version that ran on all members before the current
+// one.
 func (w *world) checkBack(now tracking.Run) {
 	if all := w.machines[w.order[0]].installed(); w.allRun(all) {
 		w.ranOnAll(all)
@@ -44,30 +44,31 @@ func (w *world) checkBack(now tracking.Run) {
 	w.violate("18: run %s goes back to %s, and nothing else has run on all members", now.ID, now.Archive.Version)
 }
 
-// lackOnlyNewcomers reports whether the members that do not run version never had it: they
-// came with the one before, which the others are to go back to.
+// lackOnlyNewcomers reports whether every member without version has never had it installed, as is the case for members
+// that joined with an older version.
 func (w *world) lackOnlyNewcomers(version string) bool {
 	return !slices.ContainsFunc(w.belonging(), func(m *machine) bool {
 		return m.installed() != version && slices.Contains(m.had, version)
 	})
 }
 
-// checkWish judges the target of a rollback that is to follow the run now, which works: the
-// last version that ran on all members before.
+// checkPendingRollback checks a rollback that is requested while the upgrade now is in progress. Its target must be the
+// last version that ran on all members before that upgrade.
 func (w *world) checkWish(now tracking.Run) {
 	if all := w.machines[w.order[0]].installed(); w.allRun(all) && all != now.Archive.Version {
 		w.ranOnAll(all)
 	}
 	last := w.ran[len(w.ran)-1]
 	if n := len(w.ran); n > 1 && last == now.Archive.Version && !slices.Contains(now.Ran, last) {
-		last = w.ran[n-2] // all have it, but no run has finished with it: one may be on trial yet
+		// All have the new version, but no run has finished with it, so a member may still be on trial.
+		last = w.ran[n-2]
 	}
 	if now.Back.To != last {
 		w.violate("18: run %s is to be followed by a rollback to %s, and %s ran on all members last: %v", now.ID, now.Back.To, last, w.ran)
 	}
 }
 
-// checkGoesBack judges the run that follows one which was cancelled for it.
+// checkFollowingRollback checks that now is the rollback for which the run old was cancelled.
 func (w *world) checkGoesBack(old, now tracking.Run) {
 	if now.ID != old.Back.Run || now.Kind != tracking.KindRollback || now.Archive.Version != old.Back.To {
 		w.violate("20: run %s was cancelled to go back to %s with %s, and %s %s to %s follows", old.ID, old.Back.To, old.Back.Run, now.Kind, now.ID, now.Archive.Version)
@@ -81,7 +82,9 @@ func (w *world) checkGoesBack(old, now tracking.Run) {
 	}
 }
 
-// checkPlaced judges what p has put in place, and remembers what that displaced.
+// checkInstalled checks the binary that p has just installed, and adds its version to the machine's history. A
+// requested rollback must install a version that ran there before, and a local one must keep the binary that it
+// replaces.
 func (w *world) checkPlaced(p *process) {
 	m := p.m
 	is := m.installed()
@@ -97,7 +100,7 @@ func (w *world) checkPlaced(p *process) {
 	m.had = append(m.had, is)
 }
 
-// checkForgets judges whether p may remove the program that it keeps.
+// checkForgets checks that p deletes its previous binary only after an operator's commit, and not during its turn.
 func (w *world) checkForgets(p *process) {
 	switch {
 	case p.own.run.Committed.IsZero():
@@ -107,7 +110,8 @@ func (w *world) checkForgets(p *process) {
 	}
 }
 
-// checkCommitted judges a swap that gives the way back up.
+// checkCommitted checks a write that marks a run as committed. That may happen only once, and only while the run is
+// finished or has no status.
 func (w *world) checkCommitted(old, now tracking.Run) {
 	if old.ID != now.ID || old.Committed.Equal(now.Committed) {
 		return

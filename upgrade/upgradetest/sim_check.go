@@ -18,14 +18,14 @@ import (
 
 var hostPlatform = archive.Platform{OS: runtime.GOOS, Arch: runtime.GOARCH}
 
-// A record is what has been committed, as the simulation saw it.
+// A record mirrors the shared upgrade record, with the history that the invariant checks need.
 type record struct {
 	run      tracking.Run
 	rawRun   []byte
 	plan     tracking.Plan
-	asked    map[string]time.Time // when a process, by boot, asked for its restart last
-	granted  map[string]bool      // processes, by boot, that may restart or might have
-	commits  map[string]int       // by member, run and attempt
+	asked    map[string]time.Time // by boot ID, when each process last requested its restart
+	granted  map[string]bool      // the boot IDs of processes that were ever permitted to restart
+	commits  map[string]int       // counts Commit calls by member, run and attempt
 	finished bool                 // the driver's run has finished
 	ran      []string             // versions that ran on all members, the latest last
 }
@@ -36,13 +36,13 @@ func newRecord() record {
 
 const restartLease = 30 * time.Second // the default of upgrade.Config
 
-// issued judges a call at the moment when a process makes it.
+// checkCall checks that a process is entitled to the call o, at the moment when it makes the call.
 func (w *world) issued(o *op) {
 	p, m := o.p, o.p.m
 	w.checkClients(o)
 	switch o.what {
 	case "prepare":
-		// The restart failed, or this program is no good: the one from before goes back.
+		// This is a local rollback, after a failed restart or because the binary is unhealthy.
 		if o.key == "back" && (m.ownDown || m.journalSays("returning")) {
 			p.returns = true
 			break
@@ -52,7 +52,7 @@ func (w *world) issued(o *op) {
 		}
 	case "stop":
 		if m.journalSays("returning") {
-			break // it leaves by itself, and takes nobody's turn
+			break // a local rollback needs no turn
 		}
 		asked, ok := w.asked[p.boot]
 		switch {
@@ -87,7 +87,7 @@ func (w *world) issued(o *op) {
 	}
 }
 
-// did judges what came of a call.
+// checkResult checks the machine's files after the call o has ended with err, and counts and logs the call.
 func (w *world) did(o *op, v verdict, err error) {
 	m := o.p.m
 	switch o.what {
@@ -113,25 +113,26 @@ func (w *world) did(o *op, v verdict, err error) {
 	w.checkFiles(m)
 }
 
+// checkFiles checks that m has a complete binary installed.
 func (w *world) checkFiles(m *machine) {
 	if m.installed() == "" {
 		w.violate("5: the program of %s is not complete", m.name)
 	}
 }
 
-// leads reports whether the process believes that it leads: by its last look, or by the last
-// one of its own part, which goes on with that while a request looks again.
+// leads reports whether the process believes that it is the leader. It consults both its latest member list and that of
+// its control loop, which may still act on an older list than an API request has seen.
 func (p *process) leads() bool {
 	self := func(m cluster.Member) bool { return m.Leader && string(m.ID) == p.m.name }
 	return slices.ContainsFunc(p.members, self) || slices.ContainsFunc(p.own.members, self)
 }
 
-// canHandOver reports whether the process may have somebody to hand leadership
-// over to.
+// canTransferLeadership reports whether the process sees another voter, and has not found transfers to be unsupported.
 func (p *process) canHandOver() bool {
 	return !p.fixed && slices.ContainsFunc(p.members, func(m cluster.Member) bool { return m.Voter && string(m.ID) != p.m.name })
 }
 
+// sawMembers records the member list that p has read, and checks that it has at most one leader.
 func (w *world) sawMembers(ctx context.Context, p *process, all []cluster.Member) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -150,6 +151,7 @@ func (w *world) sawMembers(ctx context.Context, p *process, all []cluster.Member
 	}
 }
 
+// loaded records the run that p has read from the store, so that later checks know what p acted on.
 func (w *world) loaded(ctx context.Context, p *process, key string, value []byte) {
 	if key != tracking.KeyRun {
 		return
@@ -169,6 +171,7 @@ func (w *world) loaded(ctx context.Context, p *process, key string, value []byte
 	}
 }
 
+// sawRun remembers the process's own turn in r, the latest run that it has read or written.
 func (p *process) sawRun(r tracking.Run) {
 	p.turn, p.turnRun = nil, r.ID
 	if t := r.Turn(p.m.name); t != nil {
@@ -177,7 +180,8 @@ func (p *process) sawRun(r tracking.Run) {
 	}
 }
 
-// swapped judges a swap that was carried out.
+// swapped is called after p's compare-and-swap on the record. If that succeeded, it checks the new value against the
+// invariants, and updates the simulation's copy.
 func (w *world) swapped(p *process, key string, value []byte, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -212,13 +216,13 @@ func (w *world) swapped(p *process, key string, value []byte, err error) {
 			return
 		}
 		w.log.add(p.name, "plan %s for run %s", plan.ID, plan.Run)
-		same := plan // but for members that an operator gives up meanwhile
+		same := plan // the plan may change only in the members that an operator excludes
 		same.Forgotten = w.plan.Forgotten
 		if w.run.Status == tracking.Working && w.plan.Run == w.run.ID && !reflect.DeepEqual(same, w.plan) {
 			w.violate("12: %s replaces the plan %s of run %s, which works, by %s", p.name, w.plan.ID, w.run.ID, plan.ID)
 		}
 		w.plan = plan
-	case tracking.KeyHistory: // by whoever coordinates, or begins another run
+	case tracking.KeyHistory: // written by the coordinator, or by a member that starts another run
 	default:
 		if key != tracking.MemberKey(p.m.name) {
 			w.violate("10: %s writes %s", p.name, key)
@@ -226,14 +230,15 @@ func (w *world) swapped(p *process, key string, value []byte, err error) {
 	}
 }
 
-// allRun reports whether every member runs version, and would again.
+// allRun reports whether every member has version installed, and no running process has another version.
 func (w *world) allRun(version string) bool {
 	return !slices.ContainsFunc(w.belonging(), func(m *machine) bool {
 		return m.installed() != version || m.proc != nil && m.proc.version != version
 	})
 }
 
-// checkEnd judges what is left when all was removed.
+// checkEnd checks the final state of the simulation: every member serves, none is on trial, and no files are left over.
+// It always returns true.
 func (w *world) checkEnd() bool {
 	for _, m := range w.belonging() {
 		if left := m.left(); len(left) > 0 {

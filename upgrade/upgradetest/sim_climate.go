@@ -6,27 +6,27 @@ import (
 	"time"
 )
 
-// A climate says how much goes wrong, and of what kinds.
+// A faultProfile sets the kinds and rates of faults in one simulation.
 type climate struct {
 	memberTimeout time.Duration
-	left          int     // faults still to come
-	rate          float64 // of a fault at a call that matters
-	lossy         float64 // of a reply of the record being lost
-	late          float64 // of a call being late
+	left          int     // the number of faults still to inject
+	rate          float64 // the probability of a fault at a call, before op.weight
+	lossy         float64 // the probability that a call to the record or a peer is lost
+	late          float64 // the probability that a call is delayed
 	kinds         []fault
-	handover      string // what becomes of a wish to hand leadership over
-	drained       string // what comes to a process just when its clients have left
-	abandons      bool   // runs are cancelled while a program is on trial
+	handover      string // how leadership transfers misbehave: "refused", "elsewhere", "ignored" or ""
+	drained       string // the event to inject right after a drain: "cancel", "lead" or ""
+	abandons      bool   // runs are cancelled while a binary is on trial
 }
 
-// A fault is one thing that goes wrong, or that somebody does.
+// A fault is a failure or an operator's action that the simulation can inject.
 type fault struct {
 	name string
 	do   func(w *world)
 }
 
-// newClimate draws a climate. Most seeds have few kinds of trouble, so that each
-// meets the others' absence too.
+// newFaultProfile chooses a random faultProfile. Each seed enables only some kinds of faults, so that every kind is
+// also tested without the others.
 func (w *world) newClimate() climate {
 	c := climate{memberTimeout: pick(w, []time.Duration{2 * time.Minute, 3 * time.Minute, 5 * time.Minute})}
 	if w.sim.Calm {
@@ -47,8 +47,8 @@ func (w *world) newClimate() climate {
 	return c
 }
 
-// disturb has something happen to p, whose clients have just left: the moment
-// between that and the restart is too short to be met by chance.
+// disturb may cancel the run, or make p the leader, right after p has drained. Random faults would rarely hit the short
+// time between drain and restart.
 func (w *world) disturb(p *process) {
 	if w.calm || w.drained == "" || p.dead || !w.chance(0.4) {
 		return
@@ -65,15 +65,15 @@ func (w *world) disturb(p *process) {
 	w.seen["disturbed when its clients had left: "+w.drained]++
 }
 
-// weight is how likely something goes wrong at a call, against the others: the
-// few that replace programs count for more than the many that look.
+// weight returns the relative probability of a fault at this call. The rare calls that replace binaries weigh more than
+// the frequent reads.
 func (o *op) weight() float64 {
 	switch o.what {
 	case "load", "wait", "members", "sync", "open", "peer":
 		return 0.02
 	case "put", "delete", "discard":
 		return 0.3
-	case "woken": // the rest of a wait
+	case "woken": // the second half of a wait
 		return 0
 	case "prepare", "drain", "stop", "commit", "exec", "transfer", "restore":
 		return 5
@@ -81,7 +81,7 @@ func (o *op) weight() float64 {
 	return 1.5
 }
 
-// lateness is for how long an op is held up.
+// lateness returns a random delay for the call o, usually 0.
 func (w *world) lateness(o *op) time.Duration {
 	p := w.late
 	if o.p.m.slow {
@@ -93,8 +93,7 @@ func (w *world) lateness(o *op) time.Duration {
 	return w.between(time.Millisecond, pick(w, []time.Duration{100 * time.Millisecond, 2 * time.Second, 40 * time.Second}))
 }
 
-// fate decides what becomes of an op, and lets other things go wrong just
-// before it.
+// chooseVerdict decides whether the call o succeeds, fails or kills its process. It may inject another fault first.
 func (w *world) fate(o *op) verdict {
 	onRecord := o.what == "load" || o.what == "swap" || o.what == "wait"
 	if onRecord && w.cluster.Elect != nil && !w.quorate(o.p) {
@@ -120,7 +119,8 @@ func (w *world) fate(o *op) verdict {
 	return pass
 }
 
-// hand is what a call of TransferLeadership comes to.
+// simulateTransfer handles p's call of TransferLeadership. Depending on the fault profile, it refuses the transfer,
+// ignores it, elects a member other than to, or calls transfer.
 func (w *world) hand(p *process, to string, transfer func() error) error {
 	w.mu.Lock()
 	how := w.handover
@@ -145,8 +145,8 @@ func (w *world) hand(p *process, to string, transfer func() error) error {
 	return transfer()
 }
 
-// quorate reports whether the record of the default cluster can be used: a
-// leader that can be reached, by a process that is not cut off.
+// quorate reports whether p can use the simulated record, which requires a running leader, and that neither p nor the
+// leader is partitioned.
 func (w *world) quorate(p *process) bool {
 	if p.m.apart && len(w.alive()) > 0 {
 		return false
@@ -155,7 +155,8 @@ func (w *world) quorate(p *process) bool {
 	return leader != "" && w.machines[leader].proc != nil && !w.machines[leader].apart
 }
 
-// superviseLocked has the supervisor of m start it over, or not.
+// superviseLocked acts as the supervisor of m: it schedules a start after a random delay, which is occasionally very
+// long.
 func (w *world) superviseLocked(m *machine) {
 	after := w.between(5*time.Millisecond, 3*time.Second)
 	if !w.calm && w.chance(0.1) {
@@ -165,13 +166,14 @@ func (w *world) superviseLocked(m *machine) {
 	w.later(after, "boot", func() { w.bootDown(m) })
 }
 
+// bootIfDown starts the server of m, unless it is running or removed, or the simulation has failed.
 func (w *world) bootDown(m *machine) {
 	if m.proc == nil && !m.removed && w.violation == nil {
 		m.boot()
 	}
 }
 
-// electSoon lets an election happen after a while without a leader.
+// electSoon schedules an election, which has an effect only if there is no reachable leader by then.
 func (w *world) electSoon() {
 	if w.cluster.Elect == nil {
 		return
@@ -185,7 +187,7 @@ func (w *world) electSoon() {
 	})
 }
 
-// leader is who leads now, as the handle of any member tells.
+// leader returns the name of the current leader according to the first member that answers, or "" if there is none.
 func (w *world) leader() string {
 	for _, name := range w.order {
 		if m := w.machines[name]; m.removed {
@@ -218,7 +220,7 @@ func (w *world) alive() []*machine {
 	return all
 }
 
-// belonging returns the machines that belong to the cluster.
+// currentMembers returns the machines that have not been removed from the cluster.
 func (w *world) belonging() []*machine {
 	var all []*machine
 	for _, name := range w.order {

@@ -7,8 +7,8 @@ import (
 	"github.com/leaderlast/leaderlast/tracking/trackingtest"
 )
 
-// NewFake returns a Cluster in memory: a record that all share, and members
-// that all see the same.
+// NewFake returns an in-memory [Cluster] with the named members, for [Simulate]. All members share one upgrade record,
+// and see the same membership.
 func NewFake(members []string) Cluster {
 	record := trackingtest.NewMemory()
 	var ids []cluster.MemberID

@@ -7,8 +7,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// faults are all that goes wrong besides calls that fail and processes that die
-// at them.
+// faults lists the events that the simulation injects, in addition to failed calls and kills during calls.
 var faults = []fault{
 	{"a machine dies", func(w *world) {
 		if m, ok := w.anyAlive(); ok {
@@ -65,7 +64,7 @@ var faults = []fault{
 			})
 		}
 	}},
-	// Best in its turn: who was not ready before that gets no new program.
+	// Prefer a member that is restarting, since one that was not ready before its turn gets no new binary.
 	{"a server is never ready", func(w *world) {
 		m, ok := w.restarted()
 		if !ok {
@@ -121,6 +120,7 @@ var faults = []fault{
 	}},
 }
 
+// anyAlive returns a random machine whose server is running.
 func (w *world) anyAlive() (*machine, bool) {
 	all := w.alive()
 	if len(all) == 0 {
@@ -129,6 +129,7 @@ func (w *world) anyAlive() (*machine, bool) {
 	return pick(w, all), true
 }
 
+// anyMachine returns a random member of the cluster, running or not.
 func (w *world) anyMachine() (*machine, bool) {
 	all := w.belonging()
 	if len(all) == 0 {
@@ -137,7 +138,7 @@ func (w *world) anyMachine() (*machine, bool) {
 	return pick(w, all), true
 }
 
-// restarted is the machine in the turn that has come to its restart, if there is one.
+// restarted returns a machine that is restarting or rejoining in its turn, if there is one.
 func (w *world) restarted() (*machine, bool) {
 	for _, t := range w.run.Turns {
 		if t.State == tracking.Restarting || t.State == tracking.Rejoining {
@@ -148,7 +149,8 @@ func (w *world) restarted() (*machine, bool) {
 	return nil, false
 }
 
-// mend ends all that goes wrong.
+// endFaults stops injecting faults, heals partitions and delays, and starts the machines that are down. Machines that
+// are never ready stay so until unstick.
 func (w *world) mend() {
 	w.calm = true
 	w.log.add("", "from here on nothing goes wrong")
@@ -166,8 +168,7 @@ func (w *world) mend() {
 	}
 }
 
-// unstick gives a member that was never ready another chance, after a run has
-// failed because of it.
+// unstick lets all machines become ready again. It is called after a run has failed.
 func (w *world) unstick() {
 	for _, name := range w.order {
 		m := w.machines[name]

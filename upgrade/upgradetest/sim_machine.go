@@ -21,10 +21,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// versions of the program, oldest first.
+// versions lists the versions of the simulated server, oldest first.
 var versions = []string{"1.0.0", "1.1.0", "1.2.0"}
 
-// script is a program that answers a probe as version of kvd.
+// script returns the simulated binary: a shell script that answers a probe as the given version of kvd.
 func script(version string) string {
 	features := ""
 	if knowsWaves(version) {
@@ -39,39 +39,39 @@ echo %s
 `, version, runtime.GOOS, runtime.GOARCH, features, version)
 }
 
-// knowsWaves is false for the last version, which stands for a program built with an earlier release of this library.
+// knowsWaves reports whether a version supports upgrades in waves. The last one does not: it stands for a binary built
+// with an older library version.
 func knowsWaves(version string) bool { return version != versions[2] }
 
-// A machine is one member's: what outlives its processes. Everything is guarded
-// by the world's mutex.
+// A machine holds the state of one member that outlives its processes. All fields are guarded by the world's mutex.
 type machine struct {
 	w     *world
 	name  string
-	path  string // of the program
+	path  string // the path of the binary
 	blobs *archivetest.Memory
 
 	proc    *process // nil while down
 	boots   int
-	removed bool // from the cluster, for good
+	removed bool // permanently removed from the cluster
 	slow    bool
-	apart   bool // cannot be reached, though it runs
-	unready bool // its ready hook says no
-	stuck   bool // and goes on saying so until a run has failed
-	ownDown bool // left by its own hand, and was not started since
+	apart   bool // running, but unreachable
+	unready bool // its Ready hook fails
+	stuck   bool // its Ready hook keeps failing until a run has failed
+	ownDown bool // it stopped itself for a restart, and has not started since
 
 	trial    trial
-	wentBack time.Time // when the program from before was put back last
+	wentBack time.Time // the time of its last local rollback
 
-	was string   // installed before the last call of Commit
-	had []string // versions that were installed
+	was string   // the version installed before the last call of Commit
+	had []string // all versions that were installed here
 }
 
-// A process is one life of a machine's server.
+// A process is a machine's server from one start until it dies.
 type process struct {
 	*upgrade.Orchestrator
 	m       *machine
-	name    string // m2#3
-	boot    string // id that it knows itself by
+	name    string // the machine and the number of the start, such as m2#3
+	boot    string // the boot ID
 	version string
 	digest  string
 	ctx     context.Context
@@ -80,24 +80,25 @@ type process struct {
 	gone    chan struct{} // closed when it is dead
 	dead    bool
 	ended   chan struct{} // closed when Run has returned
-	err     error         // of Run
+	err     error         // the result of Run
 
-	members []cluster.Member // as it saw them last
-	own     own              // what it acts by
-	turn    *tracking.Turn   // its own, as it saw it last
-	turnRun string           // the run of that
-	fixed   bool             // it was told that leadership cannot be handed over
+	members []cluster.Member // the member list that it last read
+	own     own              // the state that its control loop acts on
+	turn    *tracking.Turn   // its own turn, as last seen
+	turnRun string           // the ID of that turn's run
+	fixed   bool             // its last leadership transfer returned ErrUnsupported
 	serves  bool
 	drained int
-	returns bool // its restart failed, and it puts its own program back in place
+	returns bool // it is rolling back locally
 
-	readyAt    time.Time     // since when it was ready without a break
-	longest    time.Duration // that it was ready before
+	readyAt    time.Time     // the start of its current period of readiness, or zero
+	longest    time.Duration // its longest earlier period of readiness
 	everSynced bool
 }
 
 var errKilled = errors.New("killed")
 
+// newMachine adds a machine with the oldest version installed, without starting it.
 func (w *world) newMachine(name string) *machine {
 	dir := filepath.Join(w.dir, name)
 	m := &machine{w: w, name: name, path: filepath.Join(dir, "kvd"), blobs: &archivetest.Memory{}, had: versions[:1:1]}
@@ -113,17 +114,17 @@ func (w *world) newMachine(name string) *machine {
 	return m
 }
 
-// installed is the version that starting the server would start, "" if what
-// lies there is none of them, complete and executable.
+// installed returns the version of the installed binary, or "" if that is missing, incomplete or not executable.
 func (m *machine) installed() string {
 	return versionAt(m.path)
 }
 
-// kept is the version of the program that is kept to go back to, "" if none is.
+// previousVersion returns the version of the binary that is kept for a rollback, or "" if there is none.
 func (m *machine) kept() string {
 	return versionAt(filepath.Join(filepath.Dir(m.path), ".kvd.previous"))
 }
 
+// versionAt returns the version of the simulated binary at path, or "" if there is no complete, executable one.
 func versionAt(path string) string {
 	b, err := os.ReadFile(path)
 	if info, e := os.Stat(path); err != nil || e != nil || info.Mode()&0o111 == 0 {
@@ -137,8 +138,7 @@ func versionAt(path string) string {
 	return ""
 }
 
-// left names what lies beside the program and should not once nothing is in
-// flight.
+// leftovers lists the files, open journal phases and blobs that should not remain after the final cleanup.
 func (m *machine) left() []string {
 	entries, err := os.ReadDir(filepath.Dir(m.path))
 	if err != nil {
@@ -163,22 +163,21 @@ func (m *machine) left() []string {
 	return left
 }
 
-// journalSays reports whether the journal of the machine is at that phase.
+// journalInPhase reports whether the machine's upgrade journal is in the given phase.
 func (m *machine) journalSays(phase string) bool { return m.journalHas(`"phase":"` + phase + `"`) }
 
-// journalHas reports whether text stands in the journal of the machine.
+// journalHas reports whether the machine's upgrade journal contains text.
 func (m *machine) journalHas(text string) bool {
 	b, err := os.ReadFile(filepath.Join(filepath.Dir(m.path), ".kvd.upgrade.json"))
 	return err == nil && strings.Contains(string(b), text)
 }
 
-// justWentBack reports whether the machine has put its program back, and nobody may have
-// heard of that yet.
+// justRolledBack reports whether the machine is rolling back locally, or did so too recently for others to know.
 func (m *machine) justWentBack() bool {
 	return m.journalSays("returning") || !m.wentBack.IsZero() && time.Since(m.wentBack) < 3*time.Second
 }
 
-// boot starts the program at the path. The world's mutex is held.
+// boot starts a simulated process of the installed binary, with a real Orchestrator. The world's mutex must be held.
 func (m *machine) boot() {
 	w := m.w
 	version := m.installed()
@@ -251,7 +250,7 @@ func (m *machine) boot() {
 		defer w.mu.Unlock()
 		switch {
 		case p.dead:
-		case p.err != nil && m.ownDown: // it could not be restarted: the host ends
+		case p.err != nil && m.ownDown: // the restart failed, so the application exits
 			p.die(p.err.Error())
 			w.superviseLocked(m)
 		default:
@@ -266,10 +265,10 @@ func (m *machine) boot() {
 	})
 }
 
-// errStartsOver is what the start of the program that was put back returns here.
+// errRolledBack is returned by the simulated exec of the previous binary, where a real exec would not return.
 var errStartsOver = errors.New("starts over as the program from before")
 
-// startsOver is the process becoming the program that it has put back.
+// restartAfterRollback simulates the exec after a local rollback: it kills p and boots the restored binary.
 func (p *process) startsOver() {
 	w := p.m.w
 	w.mu.Lock()
@@ -286,7 +285,7 @@ func (p *process) startsOver() {
 	p.m.boot()
 }
 
-// answers tells the cluster whether the member can be reached.
+// updateReachability notifies the simulated cluster of whether m is reachable, and schedules an election.
 func (m *machine) answers() {
 	if m.w.cluster.Answers != nil && !m.removed {
 		m.w.cluster.Answers(m.name, m.proc != nil && m.proc.serves && !m.apart)
@@ -294,8 +293,7 @@ func (m *machine) answers() {
 	m.w.electSoon()
 }
 
-// die ends the process at once: none of its calls returns any more. The world's
-// mutex is held.
+// die kills the simulated process at once, and drops its pending calls. The world's mutex must be held.
 func (p *process) die(why string) {
 	if p.dead {
 		return

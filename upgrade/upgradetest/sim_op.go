@@ -9,24 +9,24 @@ import (
 	"time"
 )
 
-// An op is a call of a process that waits to be carried out.
+// An op is a call from a simulated process that waits for the simulation loop to schedule it.
 type op struct {
 	what, key string
-	soft      bool // the process may go on for a moment after it has died here
+	soft      bool // if the process dies, return an error instead of ending the goroutine
 
 	p         *process
-	who       string // of the calls of one process: which operator's, or which peer's
-	by        string // the function that its goroutine began with
+	who       string // the operator or peer request that caused the call; empty for the process itself
+	by        string // the entry function of the calling goroutine
 	seq       int
 	notBefore time.Time
-	weighed   bool // whether it is to be late was decided
+	weighed   bool // notBefore has been set
 	grant     chan verdict
 }
 
-// caller is the key of the context value that becomes the who of an op.
+// caller is the context key for op.who.
 type caller struct{}
 
-// A verdict is what becomes of an op.
+// A verdict is the outcome that the simulation chooses for an op.
 type verdict int
 
 const (
@@ -34,14 +34,15 @@ const (
 	failBefore         // it is not carried out, and reports an error
 	failAfter          // it is carried out, and reports an error
 	killBefore         // the process dies instead
-	killAfter          // the process dies before it hears the reply
+	killAfter          // it is carried out, but the process dies before the reply
 )
 
 func (v verdict) String() string {
 	return [...]string{"", " is lost", " is carried out, the reply is lost", " never happens", " is carried out"}[v]
 }
 
-// do carries out call for the process when the loop lets it, as the loop has it.
+// do queues o, and blocks until the simulation loop schedules it. Depending on the loop's verdict, it then runs call,
+// returns an injected error, or kills the process.
 func (p *process) do(ctx context.Context, o op, call func() error) error {
 	w := p.m.w
 	o.p, o.grant = p, make(chan verdict, 1)
@@ -106,21 +107,20 @@ func (o *op) String() string {
 	return o.what + " " + o.key
 }
 
-// begunBy names the function that the calling goroutine began with. Two goroutines
-// of a process that make the same call at the same time differ in nothing else.
+// goroutineEntry returns the name of the function in which the calling goroutine started. It gives a deterministic
+// order to otherwise identical calls from two goroutines of one process.
 func begunBy() string {
 	var stack [128]uintptr
 	n := runtime.Callers(2, stack[:])
 	if n < 2 || n == len(stack) {
 		return ""
 	}
-	f, _ := runtime.CallersFrames(stack[n-2 : n-1]).Next() // the last one is of the runtime
+	f, _ := runtime.CallersFrames(stack[n-2 : n-1]).Next() // the last frame belongs to the runtime
 	return f.Function
 }
 
-// exit ends the calling goroutine of a process that is dead: nothing that it
-// would do after the call happens. Deferred functions run, as they let go of
-// what only lived in that process.
+// exit ends the calling goroutine of a dead process, so that the code after the call o never runs. Deferred functions
+// still run, since they only release that process's resources. For a soft op, it returns an error instead.
 func (p *process) exit(o *op) error {
 	if o.soft {
 		return errKilled
@@ -129,7 +129,7 @@ func (p *process) exit(o *op) error {
 	return nil
 }
 
-// dropOps forgets what a process that died was waiting for.
+// dropOps discards the pending calls of the dead process p.
 func (w *world) dropOps(p *process) {
 	w.ops = slices.DeleteFunc(w.ops, func(o *op) bool { return o.p == p })
 }

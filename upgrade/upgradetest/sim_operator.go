@@ -17,27 +17,27 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// A driver is the operator who wants the upgrade done, and what becomes of it.
+// A driver holds the state of the simulated operator, who works towards completing the upgrade.
 type driver struct {
 	archives  map[string]packed // by version
-	target    int               // index of the version that is wanted
-	calls     sync.WaitGroup    // of operators
+	target    int               // the index in versions of the version to install
+	calls     sync.WaitGroup    // operator and peer requests in flight
 	asks      int
-	busy      int // calls of the driver in flight
-	rollbacks int // calls in flight that ask for one
+	busy      int // the number of the driver's requests in flight
+	rollbacks int // the number of rollback requests in flight
 	nextDrive time.Time
 	idle      int
-	outage    bool // the operator allows it
+	outage    bool // the operator sets AllowOutage
 	staging   string
 	stagingAt time.Time
 
 	calm     bool
-	calmAt   time.Time // since when nothing goes wrong
-	deadline time.Time // of what is to come next
+	calmAt   time.Time // when fault injection ended
+	deadline time.Time // the time by which the next progress is due
 	expect   string    // the run that has to finish now
-	wiped    time.Time // when everything was removed at last
-	wentBack bool      // since nothing goes wrong
-	backNow  bool      // likewise, in the middle of an upgrade
+	wiped    time.Time // when the final unstage took effect
+	wentBack bool      // the operator has rolled back a finished upgrade since calmAt
+	backNow  bool      // the operator has rolled back a running upgrade since calmAt
 }
 
 type packed struct {
@@ -45,6 +45,7 @@ type packed struct {
 	blobs []archive.Digest // the archive and what is unpacked from it
 }
 
+// packAll packs an archive for every version but the first, and makes the second version the target.
 func (w *world) packAll() {
 	w.archives, w.target = map[string]packed{}, 1
 	for i, v := range versions[1:] {
@@ -56,7 +57,7 @@ func (w *world) packAll() {
 	}
 }
 
-// operate has somebody ask a member for something.
+// operate sends the operator command what to a random running member.
 func (w *world) operate(what string) {
 	m, ok := w.anyAlive()
 	if !ok {
@@ -65,10 +66,10 @@ func (w *world) operate(what string) {
 	w.ask(m.proc, what, func() {})
 }
 
-// ask calls the API of a process. It does not wait.
+// ask runs the operator command what on p in the background, and afterwards calls then with the mutex held.
 func (w *world) ask(p *process, what string, then func()) {
 	if what == "pause" {
-		// Somebody resumes it in the end.
+		// Every pause is resumed eventually.
 		defer w.later(w.between(time.Second, 5*time.Minute), "resume", func() { w.operate("resume") })
 	}
 	w.log.add(p.name, "is asked to %s %s", what, versions[w.target])
@@ -81,13 +82,13 @@ func (w *world) ask(p *process, what string, then func()) {
 			gone = append(gone, m.name)
 		}
 	}
-	// A good program that was killed at each start was put back: try it again.
+	// Permit retrying a good release that was rolled back because it was killed at each start.
 	again := []string{"failed-before"}
 	back := strings.HasPrefix(what, "rollback")
 	if back {
 		w.rollbacks++
 	}
-	if w.calm && w.stuck() || w.badOnTrial() { // a server that is never ready: the release may be the cure
+	if w.calm && w.stuck() || w.badOnTrial() { // a server is never ready, and the release may fix that
 		again = append(again, "server-ready")
 	}
 	w.calls.Go(func() {
@@ -102,7 +103,7 @@ func (w *world) ask(p *process, what string, then func()) {
 			var no *upgrade.Refusal
 			if errors.As(err, &no) &&
 				(no.Reason == reasons.TwoVoters || no.Reason == reasons.QuorumAtRisk && w.voters() < 3) {
-				w.outage = true // it has been told what will happen, and wants it
+				w.outage = true // the operator accepts the outage after this warning
 			}
 			w.log.add(p.name, "%s: %v", what, err)
 			w.seen[what]++
@@ -139,11 +140,11 @@ func (w *world) ask(p *process, what string, then func()) {
 	})
 }
 
-// horizon is for how long things go wrong at most.
+// horizon is the maximum duration of fault injection.
 const horizon = 30 * time.Minute
 
-// drive does what an operator does who wants the upgrade done. It returns true
-// when all is over.
+// drive performs the simulated operator's next action, if one is due. It also ends fault injection, and checks that
+// runs then end in time. It reports whether the simulation is complete.
 func (w *world) drive(now time.Time) (done bool) {
 	if now.Before(w.nextDrive) {
 		return false
@@ -182,7 +183,7 @@ func (w *world) drive(now time.Time) (done bool) {
 	return false
 }
 
-// wanted is what the operator does next.
+// nextCommand returns the simulated operator's next command for the state of run, or "" to wait.
 func (w *world) wanted(run tracking.Run) string {
 	if w.calm && w.expect != "" && run.ID == w.expect && run.Status == tracking.Failed && !w.stuck() &&
 		run.Reason != reasons.Cancelled && !noWayBack(run) {
@@ -198,7 +199,7 @@ func (w *world) wanted(run tracking.Run) string {
 		}
 		return "stage"
 	case tracking.Staging:
-		// Who took it in may be gone, and nobody else have it.
+		// The member that received the upload may have died before any other fetched it.
 		if run.ID != w.staging {
 			w.staging, w.stagingAt = run.ID, time.Now()
 		}
@@ -217,7 +218,7 @@ func (w *world) wanted(run tracking.Run) string {
 			return "resume"
 		case w.calm && run.Waiting != nil && run.Waiting.Reason == reasons.QuorumAtRisk && w.voters() < 3 &&
 			!w.plan.Rules.AllowOutage:
-			w.outage = true // two voters or one were left in the middle of the run: it would wait for more
+			w.outage = true // fewer than three voters remain, so the run would wait for more
 			return "unstage"
 		}
 		if run.Kind != tracking.KindRollback && run.Wish == tracking.Go && (!w.calm || !w.backNow) && w.chance(0.03) {
@@ -225,7 +226,7 @@ func (w *world) wanted(run tracking.Run) string {
 			return "rollback now"
 		}
 		if w.calm && w.expect != run.ID && run.Started.After(w.calmAt) {
-			// It has to end by itself; and it has to finish, unless somebody is stuck.
+			// The run must now end without help, and succeed unless a member is never ready.
 			w.expect, w.deadline = run.ID, time.Now().Add(w.longest())
 			if !w.stuck() {
 				w.deadline = time.Now().Add(time.Duration(len(w.order)+1) * 3 * time.Minute)
@@ -249,7 +250,7 @@ func (w *world) wanted(run tracking.Run) string {
 			}
 			return ""
 		}
-		// Who joined after the end is not there yet: once more, for it alone.
+		// A member that joined after the run still has the old version, and needs another run.
 		if run.Kind != tracking.KindRollback && w.archiveOf(run) == versions[w.target] && w.allRun(versions[w.target]) {
 			if !w.wentBack && run.Committed.IsZero() && w.chance(0.4) {
 				w.wentBack = true
@@ -266,14 +267,14 @@ func (w *world) wanted(run tracking.Run) string {
 	return ""
 }
 
-// noWayBack reports whether run is a rollback that some member has no program
-// for: it came with the new one, or its program was put back.
+// lacksRollbackTarget reports whether run is a rollback that failed because a member has no suitable previous binary.
+// That member joined with the new version, or has already rolled back locally.
 func noWayBack(run tracking.Run) bool {
 	return run.Kind == tracking.KindRollback &&
 		(run.Reason == reasons.NoPrevious || run.Reason == reasons.PreviousIsRunning)
 }
 
-// voters counts them, as some member sees them.
+// voters returns the number of voters, as the first running member sees them.
 func (w *world) voters() (n int) {
 	for _, m := range w.alive() {
 		if m.removed {
@@ -296,11 +297,12 @@ func (w *world) stuck() bool {
 	return slices.ContainsFunc(w.belonging(), func(m *machine) bool { return m.stuck })
 }
 
-// longest is for how long a run may last with nothing else going wrong.
+// maxRunTime returns how long a run may last once no more faults are injected.
 func (w *world) longest() time.Duration {
 	return 10*time.Minute + time.Duration(len(w.order)+1)*(w.memberTimeout+3*time.Minute)
 }
 
+// describeWaiting describes the active turns of r, and what r waits for.
 func waits(r tracking.Run) string {
 	s := "turns"
 	for _, t := range r.Turns {

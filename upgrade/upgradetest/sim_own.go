@@ -8,15 +8,15 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// own is what a process itself has looked at last: not what a request that it
-// serves meanwhile has seen, by which it does not act yet.
+// A loopView is the state that a process's control loop last read. It excludes reads by concurrent API requests, on
+// which the loop does not act.
 type own struct {
 	run     tracking.Run
 	members []cluster.Member
 }
 
-// mayKeepOut reports whether the clients of p may be kept out while it rests: it
-// has asked for its restart, and nothing is known to be in the way of that.
+// mayStayDrained reports whether p may keep its clients waiting while it is idle. That is allowed only if it has
+// requested its restart, and does not know of a refusal.
 func (p *process) mayKeepOut() bool {
 	t := p.own.run.Turn(p.m.name)
 	if t == nil || p.own.run.Status != tracking.Working || t.OldBoot != p.boot {
@@ -26,13 +26,13 @@ func (p *process) mayKeepOut() bool {
 	case tracking.Prepared:
 		w := cmp.Or(t.Waiting, p.own.run.Waiting)
 		return w == nil || w.Gate != "B" || w.Member != p.m.name
-	case tracking.Restarting, tracking.TurnFailed: // its host may be stopped
+	case tracking.Restarting, tracking.TurnFailed: // the application may already be stopped
 		return true
 	}
 	return false
 }
 
-// checkClients judges at a call of p whether its clients are kept out for nothing.
+// checkClients checks, at the call o, that the process does not stay drained needlessly.
 func (w *world) checkClients(o *op) {
 	p := o.p
 	if p.drained == 0 {
@@ -48,8 +48,8 @@ func (w *world) checkClients(o *op) {
 	}
 }
 
-// checkNoted judges whether the record tells who came and who left since the plan
-// was frozen, when p grants a turn or finishes the run.
+// checkMembershipRecorded checks that the run lists every member that has joined or left since its plan was fixed. It
+// is called when p grants a turn or finishes the run.
 func (w *world) checkNoted(p *process, now tracking.Run) {
 	known := slices.Concat(w.plan.Members, now.Joined)
 	var is []string

@@ -18,7 +18,7 @@ type network struct{ p *process }
 
 var errReset = errors.New("connection reset")
 
-// RoundTrip implements http.RoundTripper.
+// RoundTrip delivers r to the handler of the addressed member. It fails if that member is down or partitioned.
 func (n network) RoundTrip(r *http.Request) (resp *http.Response, err error) {
 	p, w := n.p, n.p.m.w
 	o := op{what: "peer", key: r.Method + " " + r.URL.Host + r.URL.Path[strings.LastIndex(r.URL.Path, "peer"):], soft: true}
@@ -41,7 +41,8 @@ func (n network) RoundTrip(r *http.Request) (resp *http.Response, err error) {
 	return resp, nil
 }
 
-// serve answers r, which another process sent, in the name of the process, if that lives so long.
+// serve handles the request r from the process named from. It returns a connection reset if p dies meanwhile, and may
+// truncate the response as a fault.
 func (p *process) serve(from string, r *http.Request) (*http.Response, error) {
 	asker, _ := r.Context().Value(caller{}).(string)
 	ctx, cancel := context.WithCancel(context.WithValue(r.Context(), caller{}, "peer "+from+asker))
@@ -71,12 +72,12 @@ func (p *process) serve(from string, r *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-// broken is where a body breaks off.
+// A resetReader fails every Read with a connection reset.
 type broken struct{}
 
 func (broken) Read([]byte) (int, error) { return 0, errReset }
 
-// cuts draws whether a body breaks off in the middle.
+// truncatesBody decides at random whether to cut off a response body.
 func (w *world) cuts() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

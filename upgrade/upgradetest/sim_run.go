@@ -11,7 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// arrows are where a status may go.
+// statusTransitions lists the statuses that may follow each status of a run.
 var arrows = map[tracking.Status][]tracking.Status{
 	tracking.None:     {tracking.Staging, tracking.Working},
 	tracking.Staging:  {tracking.Staged, tracking.Failed, tracking.None},
@@ -21,7 +21,7 @@ var arrows = map[tracking.Status][]tracking.Status{
 	tracking.Failed:   {tracking.None, tracking.Staging, tracking.Working},
 }
 
-// checkSwap judges one step of the run, made by p.
+// checkSwap checks that p's change of the run from old to now is a legal transition.
 func (w *world) checkSwap(p *process, old, now tracking.Run) {
 	same := old.ID == now.ID
 	if now.Rev != old.Rev+1 {
@@ -34,7 +34,8 @@ func (w *world) checkSwap(p *process, old, now tracking.Run) {
 		w.violate("10: %s, which does not lead, lets %q coordinate", p.name, now.Boot)
 	}
 	untouched := !same && old.GoesBack() && now.Phase == "untouched" && now.Status == tracking.Finished
-	back := !same && now.Kind == tracking.KindRollback && now.Status == tracking.Working // also in place of what is staging
+	// A rollback may also replace a staging run.
+	back := !same && now.Kind == tracking.KindRollback && now.Status == tracking.Working
 	if old.Status != now.Status && !slices.Contains(arrows[old.Status], now.Status) && !untouched && !back {
 		w.violate("11: status goes from %q to %q", old.Status, now.Status)
 	}
@@ -89,6 +90,7 @@ func (w *world) checkSwap(p *process, old, now tracking.Run) {
 	}
 }
 
+// checkTranscript checks that a run's event log only grows, and gets a line for every change of status.
 func (w *world) checkTranscript(old, now tracking.Run) {
 	if old.ID != now.ID {
 		return
@@ -110,14 +112,14 @@ func (w *world) checkTranscript(old, now tracking.Run) {
 	}
 }
 
-// leftOpen reports whether a final state does not claim to know what member runs now.
+// versionUnknown reports whether a run's final state text marks the version of member as unknown or outdated.
 func leftOpen(state, member string) bool {
 	_, is, _ := strings.Cut(state, member+" ")
 	is, _, _ = strings.Cut(is, ", ")
 	return strings.HasPrefix(is, "?") || strings.Contains(is, "(last known")
 }
 
-// checkEnded judges the end of a run.
+// checkEnded checks a run that has just finished or failed: its reported result must match the machines' real versions.
 func (w *world) checkEnded(p *process, now tracking.Run) {
 	switch now.Status {
 	case tracking.Finished:
@@ -157,7 +159,7 @@ func (w *world) checkEnded(p *process, now tracking.Run) {
 	}
 }
 
-// inRun returns the members that a run is about, as p sees the cluster.
+// inRun returns the members that p sees, except those that an operator has excluded from the run.
 func (w *world) inRun(p *process) []string {
 	var all []string
 	for _, m := range p.members {
@@ -168,7 +170,7 @@ func (w *world) inRun(p *process) []string {
 	return all
 }
 
-// checkGrant judges gate A.
+// checkGrant checks that p was allowed to grant the new turn t (the admission gate), and that the leader goes last.
 func (w *world) checkGrant(p *process, old, now tracking.Run, t tracking.Turn) {
 	switch {
 	case t.State != tracking.Granted:
@@ -196,8 +198,8 @@ func (w *world) checkGrant(p *process, old, now tracking.Run, t tracking.Turn) {
 	}
 }
 
-// spare judges whether p, which lets member go, saw that the cluster can do
-// without it.
+// checkSafeToStop checks that, in p's view, the cluster stays available without member. gate names the gate that p has
+// let the member pass.
 func (w *world) spare(gate string, p *process, member string) {
 	if len(p.members) == 1 {
 		return
@@ -216,7 +218,7 @@ func (w *world) spare(gate string, p *process, member string) {
 	}
 }
 
-// checkDropped judges the end of a turn.
+// checkDropped checks that p was allowed to remove the turn t from the run.
 func (w *world) checkDropped(p *process, old, now tracking.Run, t tracking.Turn) {
 	coordinator, own := p.boot == old.Boot, p.m.name == t.Member
 	ok := false
@@ -240,7 +242,7 @@ func (w *world) checkDropped(p *process, old, now tracking.Run, t tracking.Turn)
 	}
 }
 
-// describe says what a swap of the run changes.
+// describe summarizes a change of the run for the event log.
 func describe(old, now tracking.Run) string {
 	s := ""
 	if old.ID != now.ID || old.Status != now.Status || old.Wish != now.Wish {

@@ -7,15 +7,14 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// A trial is what the simulation knows of the program of a machine that is not confirmed.
+// A trial tracks a machine's new binary until it is confirmed or rolled back.
 type trial struct {
-	on  bool // from its first start until it is confirmed, or another program starts
-	bad bool // it never gets ready
+	on  bool // true from its first start until it is confirmed, or another binary starts
+	bad bool // the binary never becomes ready
 }
 
-// beginTrial notes whether the process p, which starts, is on trial. In some climates its
-// program is no good, and an operator cancels the run and begins the next one: that is too
-// rare to be met by chance.
+// beginTrial records whether the starting process p is on trial. In some fault profiles it also has an operator cancel
+// the run during the trial, usually of a binary that never becomes ready. Random faults would rarely produce that case.
 func (w *world) beginTrial(p *process, onTrial bool) {
 	m := p.m
 	first := onTrial && !m.trial.on
@@ -29,12 +28,12 @@ func (w *world) beginTrial(p *process, onTrial bool) {
 	w.later(w.between(time.Second, 8*time.Second), "cancel", func() { w.operate("unstage") })
 }
 
-// badOnTrial reports whether a member is on trial with a program that never gets ready.
+// badOnTrial reports whether a member is on trial with a binary that never becomes ready.
 func (w *world) badOnTrial() bool {
 	return slices.ContainsFunc(w.belonging(), func(m *machine) bool { return m.trial.bad })
 }
 
-// confirms judges p when it says that its program is the one to start from now on.
+// checkConfirm is called when p confirms its new binary. It checks that the trial was passed, or ended legitimately.
 func (w *world) confirms(p *process) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -44,13 +43,13 @@ func (w *world) confirms(p *process) {
 	}
 	t := p.own.run.Turn(m.name)
 	switch {
-	case t != nil && t.State == tracking.Accepted: // judged by checkAccepted
+	case t != nil && t.State == tracking.Accepted: // checked by checkAccepted
 	case p.wasReady() >= w.plan.Rules.MinHealthy-time.Second:
 		w.seen["a trial is passed without a turn"]++
 	case p.own.run.Kind == tracking.KindRollback || w.rollbacks > 0:
 		w.seen["a rollback ends a trial"]++
 	case !m.journalHas(`"guard":`), m.journalHas(`"no_way_back":true`), !m.journalHas(`"was_ready":true`):
-		// It cannot be put back, or the previous program was not ready either.
+		// A rollback is impossible, or the previous binary was not ready either.
 	default:
 		w.violate("21: %s confirms %s, which was ready for %v, when run %s is %q",
 			p.name, p.version, p.wasReady(), p.own.run.ID, p.own.run.Status)
@@ -58,7 +57,8 @@ func (w *world) confirms(p *process) {
 	m.trial = trial{}
 }
 
-// checkNoTrial judges the grant of a turn to member: who is on trial may restart at any moment.
+// checkNoTrial checks that member gets no turn while any member is on trial outside a turn, since that one may restart
+// at any moment.
 func (w *world) checkNoTrial(p *process, member string) {
 	for _, name := range w.inRun(p) {
 		if m := w.machines[name]; m.trial.on && !m.removed && w.run.Turn(name) == nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// checkTurn judges one step of a turn.
+// checkTurn checks that p was allowed to change a member's turn from the state was to the state is.
 func (w *world) checkTurn(p *process, old, now tracking.Run, was, is tracking.Turn) {
 	coordinator, own := p.boot == old.Boot, p.m.name == is.Member
 	ok := false
@@ -60,7 +60,7 @@ func (w *world) checkTurn(p *process, old, now tracking.Run, was, is tracking.Tu
 	}
 }
 
-// checkAccepted judges whether the process of a turn has earned it.
+// checkAccepted checks that the accepted process of turn t runs the new binary, has synced, and was ready long enough.
 func (w *world) checkAccepted(t tracking.Turn) {
 	w.seen["accepted"]++
 	for _, p := range w.procs {
@@ -80,13 +80,13 @@ func (w *world) checkAccepted(t tracking.Turn) {
 	w.violate("7: %s is accepted with a process that there never was: %q", t.Member, t.NewBoot)
 }
 
-// goesOnUnready reports whether the run is also for servers that were not ready before: the
-// new program need not be, either.
+// acceptsUnready reports whether the current run may accept a member that is not ready, because it is a rollback or the
+// operator has skipped that check.
 func (w *world) goesOnUnready() bool {
 	return w.run.Kind == tracking.KindRollback || slices.Contains(w.run.Overrides, "server-ready")
 }
 
-// wasReady is for how long the process was ready at most without a break.
+// longestReady returns the longest uninterrupted time for which the process has been ready.
 func (p *process) wasReady() time.Duration {
 	if p.readyAt.IsZero() {
 		return p.longest
@@ -94,7 +94,7 @@ func (p *process) wasReady() time.Duration {
 	return max(p.longest, time.Since(p.readyAt))
 }
 
-// smooth reports whether what a process says reaches the others soon.
+// networkReliable reports whether this simulation has had no delays, losses, partitions or injected leaderless periods.
 func (w *world) smooth() bool {
 	return w.late == 0 && w.lossy == 0 && w.seen["a machine is slow"] == 0 && w.seen["a machine is cut off"] == 0 &&
 		w.seen["nobody leads for a while"] == 0

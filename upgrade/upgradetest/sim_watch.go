@@ -7,10 +7,10 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// The invariants of the watch over accepted members. The simulation's kills count as crashes, so a good release may
-// lose a member, or fail as the leader.
+// These checks cover members that fail after they were accepted. The simulation's kills count as crashes, so even a
+// good release may be rolled back on a member, or fail as the leader.
 
-// checkLateFailure judges a turn that begins as failed: its member was accepted before.
+// checkLateFailure checks a turn that is created as failed, which records the failure of an already accepted member.
 func (w *world) checkLateFailure(p *process, old, now tracking.Run, t tracking.Turn) {
 	w.seen["an accepted member fails: "+t.Reason]++
 	switch m := w.machines[t.Member]; {
@@ -25,7 +25,8 @@ func (w *world) checkLateFailure(p *process, old, now tracking.Run, t tracking.T
 	}
 }
 
-// unheardOf reports whether member has rolled back by itself during the upgrade r, and the coordinator may not know.
+// rollbackUnreported reports whether member has rolled back locally during the upgrade r, and the coordinator may not
+// know that yet.
 func (w *world) unheardOf(r tracking.Run, member string) bool {
 	m := w.machines[member]
 	late := m.justWentBack() || m.proc == nil || !w.smooth()

@@ -19,7 +19,7 @@ func TestKillsAfterAcceptance(t *testing.T) {
 			kills++
 		}
 		w.wish = func(r tracking.Run) string {
-			if r.Status == tracking.Working && kills < startLimit { // nobody cancels the first run
+			if r.Status == tracking.Working && kills < startLimit { // keep the operator from cancelling the first run
 				return ""
 			}
 			return w.wanted(r)

@@ -15,20 +15,20 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// A world is one simulation. Its loop is the only goroutine that decides
-// anything, and decides only while all others rest.
+// A world holds the state of one simulation. Its loop makes all scheduling decisions, and does so only while all other
+// goroutines are blocked.
 type world struct {
 	t       *testing.T
 	sim     Sim
 	dir     string
 	cluster Cluster
 	log     *eventLog
-	seen    map[string]int // what has happened, how often
+	seen    map[string]int // counts events by name
 
 	mu       sync.Mutex // never held while waiting
 	rng      *rand.Rand
 	machines map[string]*machine
-	order    []string // of their names
+	order    []string // the machines' names, in order of creation
 	procs    []*process
 	ops      []*op
 	opSeq    int
@@ -36,14 +36,14 @@ type world struct {
 	arrived  chan struct{}
 	steps    int
 
-	breath     time.Time // when the latest short time began
-	breathless int       // steps since then
+	breath     time.Time // the start of the current stepWindow
+	breathless int       // the number of steps since windowStart
 
-	trace hash.Hash64 // of what was carried out, in order
+	trace hash.Hash64 // a hash of all scheduled calls, in order
 
-	onSwap func(p *process, now tracking.Run) // sees each swap of the run; may be nil
-	onStep func()                             // acts before each step; may be nil
-	wish   func(tracking.Run) string          // what the operator does next
+	onSwap func(p *process, now tracking.Run) // called for each write of the run; may be nil
+	onStep func()                             // called before each step; may be nil
+	wish   func(tracking.Run) string          // chooses the operator's next command
 
 	climate
 	driver
@@ -51,13 +51,14 @@ type world struct {
 	violation error
 }
 
-// An event is something that happens at a time.
+// An event is an action that is scheduled for a simulated time.
 type event struct {
 	at   time.Time
 	what string
 	do   func()
 }
 
+// newWorld sets up the simulation that s describes, and boots its machines.
 func newWorld(t *testing.T, s Sim) *world {
 	w := &world{
 		t: t, sim: s, dir: t.TempDir(), log: &eventLog{begin: time.Now()}, seen: map[string]int{},
@@ -87,20 +88,23 @@ func newWorld(t *testing.T, s Sim) *world {
 	return w
 }
 
-// between draws a duration.
+// between returns a random duration in [a, b).
 func (w *world) between(a, b time.Duration) time.Duration {
 	return a + time.Duration(w.rng.Int64N(int64(b-a)))
 }
 
+// chance returns true with probability p.
 func (w *world) chance(p float64) bool { return w.rng.Float64() < p }
 
+// pick returns a random element of a non-empty slice.
 func pick[T any](w *world, of []T) T { return of[w.rng.IntN(len(of))] }
 
-// later has do called after d, with the mutex held.
+// later schedules do to be called after d, with the mutex held.
 func (w *world) later(d time.Duration, what string, do func()) {
 	w.events = append(w.events, event{time.Now().Add(d), what, do})
 }
 
+// violate records the violation of an invariant, which ends the simulation. Only the first one is kept.
 func (w *world) violate(format string, args ...any) {
 	if w.violation == nil {
 		w.violation = fmt.Errorf("invariant "+format, args...)
@@ -108,14 +112,14 @@ func (w *world) violate(format string, args ...any) {
 	}
 }
 
-// stepsDone is how many steps there were.
+// stepsDone returns the number of simulation steps so far.
 func (w *world) stepsDone() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.steps
 }
 
-// play is the loop. It returns what is wrong.
+// play runs the simulation loop to its end, and returns the first violation of an invariant, if any.
 func (w *world) play() error {
 	for {
 		synctest.Wait()
@@ -129,9 +133,8 @@ func (w *world) play() error {
 		case done:
 			return nil
 		case wait == 0:
-			// No two calls return at the same instant: timers that a process sets
-			// after each of them would be due at the same one, and then the machine
-			// would say which is first.
+			// Advance the clock, so that no two calls return at the same instant. Timers set after them would otherwise
+			// fire together, in an order that the seed does not determine.
 			time.Sleep(time.Nanosecond)
 			continue
 		}
@@ -144,15 +147,15 @@ func (w *world) play() error {
 	}
 }
 
-// Limits of the steps of a simulation, and of those in a short time: somebody is
-// going round in circles then.
+// Limits on the number of steps, in total and per stepWindow. Exceeding one indicates a livelock.
 const (
 	maxSteps  = 300_000
 	maxBreath = 15_000
 	breath    = time.Second
 )
 
-// step does one thing. It returns for how long there is nothing to do.
+// step runs one due event, or schedules one pending call. If nothing is due, it returns how long to wait. done reports
+// whether the simulation is complete.
 func (w *world) step() (wait time.Duration, done bool) {
 	now := time.Now()
 	if w.steps++; now.Sub(w.breath) > breath {
@@ -173,7 +176,7 @@ func (w *world) step() (wait time.Duration, done bool) {
 	if done = w.drive(now); done || w.violation != nil {
 		return 0, done
 	}
-	// In an order that does not depend on which goroutine was faster.
+	// Sort the calls, so that their order does not depend on which goroutine was faster.
 	slices.SortFunc(w.ops, func(a, b *op) int {
 		return cmp.Or(cmp.Compare(a.p.m.name, b.p.m.name), cmp.Compare(a.p.m.boots, b.p.m.boots),
 			cmp.Compare(a.who, b.who), cmp.Compare(a.by, b.by), cmp.Compare(a.what, b.what), cmp.Compare(a.key, b.key),
@@ -219,11 +222,11 @@ func (w *world) dueEvent(now time.Time) int {
 	return best
 }
 
-// grant lets an op go on, as the climate has it.
+// grant chooses the outcome of the pending call o, and unblocks its caller or kills the process.
 func (w *world) grant(o *op) {
 	v := w.fate(o)
 	if o.p.dead {
-		return // the weather has killed it
+		return // an injected fault has killed it
 	}
 	w.ops = slices.DeleteFunc(w.ops, func(x *op) bool { return x == o })
 	fmt.Fprintln(w.trace, o.p.name, o, v, time.Since(w.log.begin))
@@ -239,7 +242,7 @@ func (w *world) grant(o *op) {
 	o.grant <- v
 }
 
-// end ends every process and waits for them.
+// end kills all simulated processes, and waits for their goroutines.
 func (w *world) end() {
 	w.mu.Lock()
 	for _, p := range w.procs {

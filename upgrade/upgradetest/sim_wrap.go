@@ -15,7 +15,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// wrap puts the simulation between the Orchestrator and everything it calls.
+// wrap replaces the backends and hooks in c with wrappers, so that the simulation can schedule, check and fail the
+// Orchestrator's calls.
 func (p *process) wrap(c *upgrade.Config) {
 	w := p.m.w
 	c.Tracking = store{p, c.Tracking}
@@ -36,7 +37,7 @@ func (p *process) wrap(c *upgrade.Config) {
 		p.drained++
 		w.disturb(p)
 		w.mu.Unlock()
-		return func() { // called while the Orchestrator is busy: it does not wait
+		return func() { // not scheduled as an op, because the Orchestrator must not block here
 			w.mu.Lock()
 			p.drained--
 			w.mu.Unlock()
@@ -84,7 +85,7 @@ func (p *process) wrap(c *upgrade.Config) {
 	}
 }
 
-// A store is the record as one process reaches it.
+// A store routes one process's calls to the shared record through the simulation.
 type store struct {
 	p *process
 	s tracking.Store
@@ -117,7 +118,7 @@ func (s store) Swap(ctx context.Context, key string, old tracking.Revision, valu
 }
 
 func (s store) Wait(ctx context.Context, since tracking.Revision) (keys []string, now tracking.Revision, err error) {
-	var begun, ended int // steps
+	var begun, ended int // step counts before and after the wait
 	err = s.p.do(ctx, op{what: "wait", soft: true}, func() (err error) {
 		begun = s.p.m.w.stepsDone()
 		keys, now, err = s.s.Wait(ctx, since)
@@ -125,8 +126,8 @@ func (s store) Wait(ctx context.Context, since tracking.Revision) (keys []string
 		return err
 	})
 	if err == nil && ended != begun {
-		// One change wakes all that wait. They go on one at a time, as a process
-		// in which two of them met would take the one or the other way by chance.
+		// One change wakes all waiters. Resume them one at a time, or a race between two of them in one process would
+		// make the simulation nondeterministic.
 		err = s.p.do(ctx, op{what: "woken", soft: true}, func() error { return nil })
 	}
 	if err != nil {
@@ -135,7 +136,7 @@ func (s store) Wait(ctx context.Context, since tracking.Revision) (keys []string
 	return keys, now, nil
 }
 
-// A membership is the cluster as one process sees it.
+// A membership routes one process's calls to the cluster through the simulation.
 type membership struct {
 	p *process
 	c cluster.Membership
@@ -165,7 +166,7 @@ func (m membership) Sync(ctx context.Context) error {
 	return err
 }
 
-// notReady ends the time for which the process was ready.
+// notReady ends the process's current period of readiness.
 func (p *process) notReady() {
 	p.longest, p.readyAt = p.wasReady(), time.Time{}
 }
@@ -176,7 +177,7 @@ func (m membership) TransferLeadership(ctx context.Context, to cluster.MemberID)
 	})
 }
 
-// blobs are the archives of one machine.
+// blobs routes one process's calls to its archive store through the simulation.
 type blobs struct {
 	p *process
 	s archive.Store
@@ -202,7 +203,7 @@ func (b blobs) Delete(ctx context.Context, d archive.Digest) error {
 	return b.p.do(ctx, op{what: "delete", key: string(d)}, func() error { return b.s.Delete(ctx, d) })
 }
 
-// List is in order, so that a seed repeats what is done with it.
+// List yields the blobs sorted by digest, to keep the simulation deterministic.
 func (b blobs) List(ctx context.Context) iter.Seq2[archive.Info, error] {
 	return func(yield func(archive.Info, error) bool) {
 		var all []archive.Info
@@ -224,15 +225,15 @@ func (b blobs) List(ctx context.Context) iter.Seq2[archive.Info, error] {
 
 func short(d archive.Digest) string { return string(d[:min(len(d), 15)]) }
 
-// A replacer is the files of one machine as one process changes them.
+// A replacer routes one process's calls to its upgrade.Replacer through the simulation.
 type replacer struct {
 	p *process
 	r upgrade.Replacer
 }
 
 func (r replacer) Prepare(ctx context.Context, v archive.Verified) (prepared upgrade.Prepared, err error) {
-	// Its caller holds what other calls of the process wait for; so a process
-	// that dies here comes back with an error, after which nothing is done.
+	// The op is soft, because other goroutines of the process wait for the caller. A process that dies here gets an
+	// error, and does nothing after that.
 	err = r.p.do(ctx, op{what: "prepare", soft: true}, func() (err error) {
 		prepared, err = r.r.Prepare(ctx, v)
 		return err

@@ -11,101 +11,102 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// A Sim is a cluster of simulated machines that is upgraded while things go
-// wrong. Every machine has a directory with a program, a journal and an archive
-// store that outlive its processes; every process runs the Orchestrator that is
-// shipped. What goes wrong, and when, is drawn from Seed. The zero Sim is ready.
+// A Sim configures [Simulate], which upgrades a cluster of simulated machines while it injects random faults. Each
+// machine has a binary, a journal and an archive store that outlive its processes, and each process runs a real
+// [upgrade.Orchestrator]. The zero Sim is ready for use.
 type Sim struct {
-	// Seed chooses all that happens: members, faults, what operators do, and in
-	// which order the members' calls are carried out.
+	// Seed determines all random choices of the simulation: members, faults, operator commands, and the order of the
+	// members' calls.
 	Seed uint64
 
-	// Members is the number of machines at first; drawn from Seed if zero.
+	// Members is the initial number of machines. If zero, it is chosen at random from Seed.
 	Members int
 
-	// Calm leaves everything out that goes wrong.
+	// Calm disables fault injection.
 	Calm bool
 
-	// Cluster makes what the members share; NewFake if nil. It is called once,
-	// inside the bubble.
+	// Cluster creates the backends that the named members share. If nil, [NewFake] is used. It is called once, inside
+	// the testing/synctest bubble.
 	Cluster func(members []string) Cluster
 
-	// Configure changes the configuration of a process before it starts. What it
-	// sets is then wrapped, so that calls can be watched and fail. Not all fields
-	// can be changed: Started is read only.
+	// Configure, if set, can change a member's configuration before each start of its process. The simulation then
+	// wraps the backends and hooks, to observe their calls and inject faults. Configure must not change c.Started.
 	Configure func(member string, c *upgrade.Config)
 }
 
-// A Cluster is what the members share, and how the simulation acts on it. It
-// must be made for use in a testing/synctest bubble: it waits on channels and
-// timers only. Functions that are nil stand for what never happens there.
+// A Cluster provides the shared backends for [Simulate], and the functions with which the simulation manipulates them.
+// It must work in a testing/synctest bubble, so it may block only on channels and timers. Record and Membership are
+// required. If another function is nil, its event never happens.
 type Cluster struct {
-	// Record and Membership open the handles of a process of member. They are
-	// called at each of its starts.
-	Record     func(member string) tracking.Store
+	// Record returns a member's handle to the shared upgrade state. It is called at each start of that member.
+	Record func(member string) tracking.Store
+	// Membership returns a member's view of the cluster. It is called at each start of that member, and to find the
+	// leader.
 	Membership func(member string) cluster.Membership
 
-	// Answers says that a member can be reached by the others from now on, or
-	// cannot. A process that starts can be; one that has ended cannot.
+	// Answers sets whether the other members can reach member. The simulation calls it when a process starts or dies,
+	// and around network partitions.
 	Answers func(member string, yes bool)
 
-	// Elect has the members elect a leader if they have none that answers.
+	// Elect elects a leader if the cluster has no reachable one.
 	Elect func()
 
-	// Lead moves leadership to a member as if by an election; "" is nobody.
+	// Lead makes member the leader, as if by an election. An empty name leaves the cluster without a leader.
 	Lead func(member string)
 
-	// Add makes member one of the cluster, a voter or not, and Remove removes it.
-	Add    func(member string, voter bool)
+	// Add adds member to the cluster, as a voter or a non-voter.
+	Add func(member string, voter bool)
+	// Remove removes member from the cluster.
 	Remove func(member string)
 }
 
-// Simulate runs one simulation, in a bubble of its own. The test fails if one
-// of these does not hold, with the seed and the last events:
+// Simulate upgrades a simulated cluster under random faults, in its own testing/synctest bubble. Use it to test custom
+// backends and hooks. If an invariant is violated, the test fails with the seed and the last events.
 //
-//   - one member at most is down by its own hand, or, if Configure sets waves,
-//     several, but never two that hold a quorum;
-//   - a restart begins only while its permission is fresh, was given by the
-//     coordinator while a quorum was left without the member, and, unless the
-//     member is alone or leadership cannot be handed over, while another leads;
-//   - files change only under a committed claim, once for each attempt, and the
-//     path of the program always holds a complete program, the old or the new;
-//   - the leader is granted its turn last;
-//   - a member is accepted only if its new process runs the target, has synced
-//     and was ready without a break for MinHealthy;
-//   - the end of a run confirms no program: one that is still on trial stays only
-//     if it was ready for MinHealthy, and no turn is granted until it is confirmed
-//     or put back;
-//   - an accepted member fails a run only if it has lost the new program, or that
-//     has failed as the leader; kills count as crashes, so a good one may do both;
-//   - states follow their arrows and only who may moves them, final ones stay,
-//     the transcript only grows, the plan of a run stays;
-//   - finished means that every member runs the target, but for one that has rolled
-//     back by itself and could not report that yet;
-//   - a rollback goes to the last version that ran on all members before what runs;
-//     failed says who and why; a cancellation says truly which member runs what;
-//   - who joins or leaves in the middle of a run is named in its transcript before
-//     anybody else gets a turn;
-//   - clients are kept out only between Drain and the restart: not while a member
-//     hands leadership over, has its restart refused, or has given its turn back;
-//   - a program that is kept to go back to is removed once somebody has committed,
-//     in no turn, and then everywhere;
-//   - nothing is removed that a turn in flight needs; afterwards nothing is left
-//     on any machine, no client kept out and no journal open;
-//   - once nothing goes wrong any more, every run ends within its limits, and one
-//     started then finishes without reaching any.
+// # Invariants
 //
-// The members' calls on the record, the membership, the archives, the files and
-// the host are carried out one at a time, each when every process rests, in an
-// order drawn from the seed; crashes, lost replies and delays happen at these
-// points. So a seed repeats the same events as long as the code that runs makes
-// the same calls; names drawn by the code itself (of runs and processes) differ.
-// Where a process has a choice of its own, a select of which several cases are
-// ready for instance, the Go runtime draws, and not the seed: the same seed may
-// then go another way.
-// A Cluster with goroutines of its own is repeated as far as it repeats itself.
-// Code between two calls is never interrupted: what happens inside of a call, to
-// the files of a Replacer for instance, is for the suites of the contracts.
+// A run is one upgrade or rollback of the cluster, and a turn is one member's part of it.
+//
+//   - At most one member is down for a restart. If Configure enables waves, several may be, but never two that count
+//     towards a quorum.
+//   - A restart begins only with a recent permission, which the coordinator gave while a quorum remained without that
+//     member. Another member must be the leader, unless the server is standalone or leadership cannot be transferred.
+//   - Files change only after the member's claim of its turn is recorded, and once per attempt. The binary's path
+//     always holds a complete binary, old or new.
+//   - The leader gets its turn last.
+//   - A member is accepted only if its new process runs the target, has synced, and was continuously ready for
+//     MinHealthy.
+//   - The end of a run confirms no binary. A binary that is still on trial stays only if it was ready for MinHealthy,
+//     and no turn is granted until it is confirmed or rolled back.
+//   - An accepted member fails a run only if it no longer has the new binary, or that binary has failed as the leader.
+//     Kills count as crashes, so either may happen to a good release.
+//   - States change only by legal transitions, made by the member that is entitled to them. Final states and a run's
+//     plan never change, and its transcript only grows.
+//   - When a run has finished, every member runs the target, except one that has rolled back locally and could not
+//     report that yet.
+//   - A rollback targets the last version that ran on all members before the current one.
+//   - A failed run names the member and the reason. A cancelled run correctly reports each member's version.
+//   - A member that joins or leaves during a run appears in the transcript before another turn is granted.
+//   - Clients wait only between Drain and the restart: not while a member transfers leadership, is refused its restart,
+//     or has returned its turn.
+//   - Previous binaries are deleted only after a commit, never during a turn, and then on all members.
+//   - Nothing that an active turn needs is deleted. In the end, no machine has leftover files, waiting clients or an
+//     open journal.
+//   - Once faults stop, every run ends within its time limits, and a run started afterwards finishes without reaching
+//     any.
+//
+// # Determinism
+//
+// The members' calls to the record, the membership, the archives, the files and the application run one at a time,
+// while all processes are blocked, in an order chosen by the seed. Crashes, lost replies and delays happen at these
+// calls. A seed therefore repeats the same events as long as the code makes the same calls, although the random IDs of
+// runs and processes differ.
+//
+// The seed does not control the Go runtime's choices, as in a select with several ready cases, so the same seed may
+// occasionally take another path. Nor does it control the goroutines of a custom Cluster.
+//
+// Code between two calls is never interrupted. Failures inside a call are left to the contract tests, such as
+// [TestReplacer].
 func Simulate(t *testing.T, s Sim) {
 	t.Helper()
 	if out := s.run(t); out.err != nil {
@@ -113,17 +114,18 @@ func Simulate(t *testing.T, s Sim) {
 	}
 }
 
-// An outcome is what a simulation came to.
+// An outcome is the result of one simulation.
 type outcome struct {
 	err   error
 	log   string // last events
 	steps int
-	took  time.Duration // simulated
+	took  time.Duration // in simulated time
 	seen  map[string]int
-	trace uint64 // of what was carried out, in order
+	trace uint64 // a hash of all scheduled calls, in order
 }
 
-// run is Simulate. The functions in adjust change the world before its first step.
+// run runs the simulation in a subtest, and returns its outcome. The functions in adjust change the world before its
+// first step.
 func (s Sim) run(t *testing.T, adjust ...func(*world)) (out outcome) {
 	t.Helper()
 	ok := t.Run(fmt.Sprintf("seed=%d", s.Seed), func(t *testing.T) {

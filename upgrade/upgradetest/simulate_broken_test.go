@@ -16,14 +16,13 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// Each of these is something that does not keep its contract, or a host that is
-// put together wrongly. The simulation has to find it within a few seeds, and to
-// say what it breaks.
+// Each case is a backend that violates its contract, or a misconfigured application. The simulation must detect it
+// within a few seeds, and name the violated invariant.
 func TestSimulationFindsBugs(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for _, tc := range []struct {
 		name string
-		sim  Sim    // its seed is one that has found it, and is tried first
+		sim  Sim    // its seed is known to detect the bug, and is tried first
 		want string // part of the violation
 	}{
 		{"a store that forgets to compare", Sim{Seed: 15, Members: 3, Configure: func(_ string, c *upgrade.Config) {
@@ -56,7 +55,7 @@ func TestSimulationFindsBugs(t *testing.T) {
 		{"a time to be well that is longer than a member has", Sim{Members: 3, Configure: func(_ string, c *upgrade.Config) {
 			c.MinHealthy = time.Hour
 		}}, "L2"},
-		// Calm, since nobody may cancel the restart: a server that is not ready is started no more.
+		// Calm keeps the restart from being cancelled, since no new run starts on a server that is not ready.
 		{"a Ready that says yes to the first process alone", Sim{Members: 1, Calm: true, Configure: func(_ string, c *upgrade.Config) {
 			if version := c.Started.Identity.Version; version != versions[0] {
 				c.Ready = func(context.Context) error { return errors.New("this release does not work") }
@@ -83,7 +82,7 @@ func TestSimulationFindsBugs(t *testing.T) {
 	}
 }
 
-// careless replaces whatever is there.
+// ignoresRevision overwrites a value without comparing its revision.
 type careless struct{ tracking.Store }
 
 func (s careless) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
@@ -108,7 +107,7 @@ func (m allLead) Members(ctx context.Context) ([]cluster.Member, error) {
 	return all, err
 }
 
-// truncates writes over the program instead of renaming.
+// truncates overwrites the binary instead of renaming.
 type truncates struct {
 	upgrade.Replacer
 	program upgrade.Program
@@ -126,12 +125,12 @@ type lazy struct{ upgrade.Replacer }
 
 func (lazy) Commit(context.Context) error { return nil }
 
-// mindful forgets nothing.
+// neverForgets never deletes the previous binary.
 type mindful struct{ upgrade.Replacer }
 
 func (mindful) Forget(context.Context) error { return nil }
 
-// still says that it has prepared the way back, and stays where it is.
+// neverRollsBack claims to prepare a rollback, but keeps the current binary.
 type still struct{ upgrade.Replacer }
 
 func (r still) PrepareBack(ctx context.Context) (upgrade.Prepared, error) {

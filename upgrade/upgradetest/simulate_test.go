@@ -16,14 +16,13 @@ var (
 	fromFlag = flag.Uint64("upgradetest.from", 0, "the first of the fresh seeds; the clock chooses if 0")
 )
 
-// rare is what few seeds have, and some of those that are tried here must.
+// rare lists events that few seeds produce. Each must occur in at least one seed of the proof tier.
 var rare = []string{
 	"program is put back", "gone back", "gone back now", "committed",
 	"program is put back without a turn", "a trial is passed without a turn", "a run waits for a trial",
 }
 
-// The first seeds, or the one that is asked for. In the proof tier they are more, and
-// go on until all that is rare was seen.
+// The test runs the first seeds, or the requested one. The proof tier runs more, until all rare events have occurred.
 func TestSimulation(t *testing.T) {
 	seen := map[string]int{}
 	if *seedFlag != 0 {

@@ -11,40 +11,40 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// What must hold in a run with waves, by the numbers of the search in package decide:
+// The invariants of a run with waves, numbered as in the state search of package decide:
 //
-//	W1  a wave has at most its size, and begins when the one before has ended
+//	W1  a wave has at most its size, and begins when the previous one has ended
 //	W2  the second wave begins only after an accepted canary
-//	W3  a member that holds a quorum is granted its turn alone. That no two restart at once is among the invariants of Simulate
+//	W3  a member that counts towards a quorum is granted its turn alone; Simulate checks that no two restart at once
 //	W4  the leader gets its turn alone
-//	W5  at most MaxDown members are down, and MinAvailable serve: at a grant without all that have a turn, at a permission
-//	    without all that have one
+//	W5  at most MaxDown members are down, and MinAvailable serve; a grant counts all members with a turn as down,
+//	    and a permission to restart counts all members with such a permission
 //	W6  no two zones have turns at once
-//	W7  past the budget of failures nobody gets a turn or a permission, and the run fails once all trials have ended;
-//	    within it the run goes on, without those that have failed
-//	W8  several turns are granted only if the running and the target programs know waves
+//	W7  beyond the failure budget no turn or permission is granted, and the run fails once all trials have ended;
+//	    within the budget the run continues without the failed members
+//	W8  several turns are granted only if the running and the target binaries support waves
 //	W10 no more turns are in flight than PauseAfter
 
-// A waveJudge sees each swap of the run. It counts for itself, and takes only the number of the wave from the record.
+// A waveJudge checks each write of the run. It keeps its own counts, and takes only the wave's number from the record.
 type waveJudge struct {
 	waveCase
 	seen     map[string]int
-	restarts int    // that were permitted, in all runs
+	restarts int    // the number of permitted restarts, in all runs
 	moved    string // the member that has changed its zone
 	tally
 }
 
-// A tally is what has happened in one run.
+// A tally holds the counts of one run.
 type tally struct {
 	run      string
 	wave     int
 	ended    int // turns of this wave that were accepted or have failed
 	accepted int
 	failed   []string
-	spent    bool // the budget
+	spent    bool // the failure budget is exhausted
 }
 
-// swapped judges a swap by a process that has decided on one of views.
+// swapped checks a write by a process that based its decision on one of views.
 func (j *waveJudge) swapped(old, now tracking.Run, views [][]cluster.Member) error {
 	if j.run != now.ID {
 		j.tally = tally{run: now.ID}
@@ -77,7 +77,7 @@ func (j *waveJudge) swapped(old, now tracking.Run, views [][]cluster.Member) err
 	return cmp.Or(err, j.checkView(now, granted, permitted, views[len(views)-1]))
 }
 
-// members returns those of the turns for which ok reports true.
+// members returns the members of the turns for which ok reports true.
 func members(turns []tracking.Turn, ok func(tracking.Turn) bool) (ids []string) {
 	for _, t := range turns {
 		if ok(t) {
@@ -156,7 +156,7 @@ func (j *waveJudge) checkWave(old, now tracking.Run, granted []string) error {
 	return nil
 }
 
-// checkView judges grants and permissions by what the coordinator knew of the members.
+// checkView checks grants and permissions against the coordinator's view of the members.
 func (j *waveJudge) checkView(now tracking.Run, granted, permitted []string, view []cluster.Member) error {
 	var down []string
 	for _, m := range view {
@@ -202,7 +202,7 @@ func (j *waveJudge) checkEnd(old, now tracking.Run) error {
 	return nil
 }
 
-// spoiled returns the members that a swap permits to restart, and whose new program is never going to be ready.
+// faultyMembers returns the members that a swap permits to restart, and whose new binary will never be ready.
 func (j *waveJudge) spoiled(old, now tracking.Run) (ids []string) {
 	for _, id := range entering(old, now, tracking.Restarting) {
 		if j.restarts++; len(j.ill) > 0 && j.ill[0] == j.restarts {

@@ -17,19 +17,19 @@ import (
 
 var waveSeeds = flag.String("upgradetest.waves", "", "simulate the waves of these seeds: one, or a range such as 100-200")
 
-// A waveCase is a fleet or a cluster whose runs go in waves. The seed chooses what goes wrong besides.
+// A waveCase is a fleet or a cluster that upgrades in waves. The seed chooses additional faults.
 type waveCase struct {
 	name    string
 	members int
-	voters  int              // of a cluster; 0 in a fleet
+	voters  int              // the number of voters in a cluster; 0 in a fleet
 	serving int              // MinAvailable; with it the voters of a cluster hold no quorum
-	rollout tracking.Rollout // without shares
+	rollout tracking.Rollout // absolute numbers only
 
 	pauseAfter int    // in a fleet
-	ill        []int  // the restarts, from 1, after which the new program never gets ready
-	released   string // the member that does not say that it knows waves
-	goal       string // of the first upgrade of a fleet, if not versions[1]
-	strikes    string // at the first grant of several turns: promotion, outage or move
+	ill        []int  // the restarts, from 1, after which the new binary never becomes ready
+	released   string // the member that does not report support for waves
+	goal       string // the target of a fleet's first upgrade, if not versions[1]
+	strikes    string // the fault at the first grant of several turns: promotion, outage or move
 }
 
 const (
@@ -38,7 +38,7 @@ const (
 	move      = "the last of them crashes, and comes back in another zone"
 )
 
-// waveCases take turns, by the seed. Each presses against some of the limits.
+// waveCases are selected by the seed in rotation. Each tests some of the limits.
 var waveCases = []waveCase{
 	{name: "max-down", members: 6, serving: 1, rollout: tracking.Rollout{Waves: "1,9", MaxDown: "3"}, ill: []int{2, 3}, strikes: outage},
 	{name: "non-voters", members: 6, voters: 3, rollout: tracking.Rollout{Waves: "1,9", MaxFailures: 1}, ill: []int{2}},
@@ -53,7 +53,7 @@ var waveCases = []waveCase{
 	{name: "no quorum", members: 4, voters: 4, serving: 2, rollout: tracking.Rollout{Waves: "3"}},
 }
 
-// Each case once, or the seeds that are asked for. waves_check_test.go has what must hold.
+// The test runs each case once, or the requested seeds. waves_check_test.go has the invariants.
 func TestWaveSimulation(t *testing.T) {
 	first, last := uint64(0), uint64(len(waveCases)-1)
 	switch {
@@ -119,13 +119,13 @@ func (j *waveJudge) inCluster(t *testing.T, seed uint64) outcome {
 			}
 			j.strikeCluster(w, now)
 			if len(j.ill) > 0 && now.Status == tracking.Working {
-				w.idle = 0 // the calm has to wait
+				w.idle = 0 // postpone the end of fault injection
 			}
 		}
 	})
 }
 
-// strike reports, once, that it is time for what.
+// strike reports whether to inject the fault what now. It returns true only once.
 func (j *waveJudge) strike(what string, now tracking.Run) bool {
 	if j.strikes != what || len(now.Turns) < 2 {
 		return false
@@ -181,7 +181,7 @@ func (j *waveJudge) zoneOf(member string) string {
 	return fmt.Sprint("zone-", member[len(member)-1]%2)
 }
 
-// withMinimum makes a cluster one whose voters serve by themselves.
+// withMinimum simulates a cluster whose voters can serve without a quorum.
 type withMinimum struct {
 	cluster.Membership
 	serving int
@@ -195,11 +195,11 @@ func (m withMinimum) Members(ctx context.Context) ([]cluster.Member, error) {
 	return all, err
 }
 
-// withoutFeatures has a member write the report of a released program. It still leads as this one does, and by
-// its own report knows waves then: the search in package decide has released leaders.
+// withoutFeatures makes a member write the report of an older library version. As the leader it still runs the current
+// code and supports waves; the state search in package decide covers older leaders.
 type withoutFeatures struct {
 	tracking.Store
-	report string // key
+	report string // the key of the member's report
 }
 
 func (s withoutFeatures) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
