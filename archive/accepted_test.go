@@ -35,7 +35,7 @@ func publish(t testing.TB) published {
 	}
 	_, err := archive.Pack(&plain, archive.PackConfig{Manifest: archive.Manifest{Product: "server",
 		Version: "1.2.0", Counter: 7}, Files: []archive.PackFile{
-		{Name: program, Open: open(server)}, {Name: "bin/linux/amd64/tool", Open: open("#!/bin/sh\n")},
+		{Name: serverPath, Open: open(server)}, {Name: "bin/linux/amd64/tool", Open: open("#!/bin/sh\n")},
 		{Name: "LICENSE", Open: open("free")}, {Name: "empty", Open: open("")}, {Name: "site/.DS_Store",
 			Open: open("listed, so it belongs to the release")},
 	}})
@@ -183,7 +183,7 @@ func TestAcceptedTextsSayTheSame(t *testing.T) {
 		t.Fatal(err)
 	}
 	const manifest = "{\n  \"product\": \"server\",\n  \"version\": \"1.2.0\",\n  \"counter\": 7\n}\n"
-	says := map[string]func(string) (bool, error){
+	sameMeaning := map[string]func(string) (bool, error){
 		key.Public().Text(): func(text string) (bool, error) {
 			got, err := archive.ParsePublicKey(text)
 			return got == key.Public(), err
@@ -198,12 +198,12 @@ func TestAcceptedTextsSayTheSame(t *testing.T) {
 			return got.Manifest == archive.Manifest{Product: "server", Version: "1.2.0", Counter: 7}, err
 		},
 	}
-	texts := slices.Sorted(maps.Keys(says))
+	texts := slices.Sorted(maps.Keys(sameMeaning))
 	for seed := range uint64(5000) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		good := texts[r.IntN(len(texts))]
-		text, inside := handled(t, r, good)
-		same, err := says[good](text)
+		text, inside := mangleText(t, r, good)
+		same, err := sameMeaning[good](text)
 		if err == nil && !same || err != nil && !inside {
 			t.Fatalf("seed %d: %q became %q: the same %v, %v", seed, good, text, same, err)
 		}
@@ -211,7 +211,7 @@ func TestAcceptedTextsSayTheSame(t *testing.T) {
 }
 
 // mangleText changes text as editors and copying may. inside reports whether a character was inserted within a line.
-func handled(t *testing.T, r *rand.Rand, text string) (saved string, inside bool) {
+func mangleText(t *testing.T, r *rand.Rand, text string) (saved string, inside bool) {
 	unseen := []string{" ", "\t", "\u00a0", "\u200b", "\u3000", "\ufeff"}
 	var lines []string
 	for line := range strings.Lines(text) {

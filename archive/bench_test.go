@@ -75,7 +75,7 @@ func benchArchive(b *testing.B, file string) archive.Policy {
 	}
 	key := newKey(b)
 	packed, _ := pack(b, archive.PackConfig{Stored: true, Manifest: archive.Manifest{Product: "server", Version: "1"},
-		Files: []archive.PackFile{{Name: program, Open: open(main)}, {Name: "bin/linux/amd64/client", Open: open(client)}}})
+		Files: []archive.PackFile{{Name: serverPath, Open: open(main)}, {Name: "bin/linux/amd64/client", Open: open(client)}}})
 	writeFile(b, file, sign(b, packed, key, ""))
 	return archive.Policy{Product: "server", Program: "server", Platforms: []archive.Platform{linuxAMD64}, Keys: []archive.PublicKey{key.Public()}}
 }

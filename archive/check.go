@@ -113,7 +113,7 @@ func check(ctx context.Context, s Store, d Digest, p Policy) (Release, error) {
 	err = u.unpack(ctx, h.Sums, p.Room)
 	for i := 0; err == nil && i < len(p.Platforms); i++ {
 		file, _ := release.Program(p.Platforms[i], p.names()...) // CheckHead has found it
-		err = checkProgram(ctx, s, p.Platforms[i], file)
+		err = checkStoredBinary(ctx, s, p.Platforms[i], file)
 	}
 	if err != nil {
 		return Release{}, u.undo(ctx, err)

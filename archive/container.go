@@ -27,7 +27,7 @@ type entry struct {
 	size int64
 	exec bool // any execute bit is set
 
-	stray bool // an artifact of a desktop or archiver, which is hidden from callers
+	ignored bool // an artifact of a desktop or archiver, which is hidden from callers
 }
 
 // A visit function is called once for each file of an archive. Content that it does not read from r is not verified.
@@ -135,7 +135,7 @@ type total struct {
 }
 
 // addEntry counts one entry, and refuses the archive if it has more than MaxEntries.
-func (t *total) entry() *Error {
+func (t *total) addEntry() *Error {
 	if t.entries++; t.entries > MaxEntries {
 		return refuse(TooManyFiles, "", fmt.Sprintf("it has more than %d entries", MaxEntries))
 	}
@@ -143,7 +143,7 @@ func (t *total) entry() *Error {
 }
 
 // addFile adds the size of e, and refuses the archive if that exceeds the limit.
-func (t *total) file(e entry) *Error {
+func (t *total) addFile(e entry) *Error {
 	if e.size > t.limit-t.sum {
 		return tooLarge(LimitUnpacked, e.name, fmt.Sprintf("this file of %d bytes takes the unpacked size over the limit of %d", e.size, t.limit))
 	}

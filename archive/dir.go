@@ -80,7 +80,7 @@ func (d *Dir) blobs() string { return filepath.Join(d.path, "sha256") }
 func (d *Dir) tmp() string   { return filepath.Join(d.path, "tmp") }
 
 // blobPath returns the directory and the full path of a blob. digest must be valid.
-func (d *Dir) blob(digest Digest) (dir, name string) {
+func (d *Dir) blobPath(digest Digest) (dir, name string) {
 	hex := digest.Hex()
 	dir = filepath.Join(d.blobs(), hex[:2])
 	return dir, filepath.Join(dir, hex)
@@ -95,7 +95,7 @@ func (d *Dir) Open(ctx context.Context, digest Digest) (r io.ReadSeekCloser, siz
 	if !digest.Valid() {
 		return nil, 0, fmt.Errorf("archive: open %.80q: not a digest: %w", string(digest), fs.ErrNotExist)
 	}
-	_, name := d.blob(digest)
+	_, name := d.blobPath(digest)
 	f, err := d.fsys.Open(name)
 	if err != nil {
 		return nil, 0, fmt.Errorf("archive: open %s: %w", digest, err)
@@ -119,7 +119,7 @@ func (d *Dir) Delete(ctx context.Context, digest Digest) error {
 	if !digest.Valid() {
 		return nil // no such blob can exist
 	}
-	_, name := d.blob(digest)
+	_, name := d.blobPath(digest)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if err := d.fsys.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -131,13 +131,13 @@ func (d *Dir) Delete(ctx context.Context, digest Digest) error {
 // List yields the digest and size of every blob. It may miss a blob that is added or removed concurrently.
 func (d *Dir) List(ctx context.Context) iter.Seq2[Info, error] {
 	return func(yield func(Info, error) bool) {
-		fans, err := d.names(d.blobs())
+		shards, err := d.names(d.blobs())
 		if err != nil {
 			yield(Info{}, fmt.Errorf("archive: list: %w", err))
 			return
 		}
-		for _, fan := range fans {
-			names, err := d.names(filepath.Join(d.blobs(), fan))
+		for _, shard := range shards {
+			names, err := d.names(filepath.Join(d.blobs(), shard))
 			if err != nil {
 				yield(Info{}, fmt.Errorf("archive: list: %w", err))
 				return
@@ -148,10 +148,10 @@ func (d *Dir) List(ctx context.Context) iter.Seq2[Info, error] {
 					return
 				}
 				digest := Digest(digestPrefix + name)
-				if !digest.Valid() || !strings.HasPrefix(name, fan) || len(fan) != 2 {
+				if !digest.Valid() || !strings.HasPrefix(name, shard) || len(shard) != 2 {
 					continue // not a blob
 				}
-				info, err := d.fsys.Stat(filepath.Join(d.blobs(), fan, name))
+				info, err := d.fsys.Stat(filepath.Join(d.blobs(), shard, name))
 				if errors.Is(err, fs.ErrNotExist) {
 					continue
 				}

@@ -139,7 +139,7 @@ func (d *Dir) create() (f afero.File, temp string, locked bool, err error) {
 // publish renames the complete file temp to its final path, and syncs the directories. After a failure, the blob exists
 // only if it existed before.
 func (d *Dir) publish(temp string, digest Digest) error {
-	dir, name := d.blob(digest)
+	dir, name := d.blobPath(digest)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	err := d.fsys.Mkdir(dir, 0o700)

@@ -12,7 +12,7 @@ import (
 
 var linuxAMD64 = archive.Platform{OS: "linux", Arch: "amd64"}
 
-func archivetestProgram() string {
+func fakeBinary() string {
 	return string(archivetest.Program(linuxAMD64, "a server to be upgraded"))
 }
 

@@ -36,7 +36,7 @@ func folderOf(files []entry) folder {
 			return folder{}
 		}
 	}
-	if !pathless(top) {
+	if !isSafePath(top) {
 		return folder{}
 	}
 	return folder{top: top}
@@ -44,7 +44,7 @@ func folderOf(files []entry) folder {
 
 // isSafePath reports whether name is a printable relative path that cannot escape the archive on any system. It is
 // laxer than checkName, for names that are only stripped or ignored, such as "kvd 1.2.0 (2)".
-func pathless(name string) bool {
+func isSafePath(name string) bool {
 	for part := range strings.SplitSeq(strings.TrimSuffix(name, "/"), "/") {
 		if part == "" || part == "." || part == ".." ||
 			strings.ContainsFunc(part, func(r rune) bool { return r == '\\' || r == ':' || !unicode.IsPrint(r) }) {
@@ -56,10 +56,10 @@ func pathless(name string) bool {
 
 // relativeName returns name relative to the enclosing folder, or "" for the folder itself. elsewhere is true for an
 // entry outside the folder that can be ignored: a desktop's file, or a parent directory.
-func (f folder) inside(name string) (inner string, elsewhere bool) {
+func (f folder) relativeName(name string) (inner string, elsewhere bool) {
 	name = strings.TrimPrefix(name, "./")
 	inner, ok := strings.CutPrefix(name, f.top)
-	return inner, !ok && pathless(name)
+	return inner, !ok && isSafePath(name)
 }
 
 // check validates name with checkName, unless f.loose is set.
@@ -83,7 +83,7 @@ func (f folder) add(names *nameSet, name string, dir bool) error {
 
 // isDesktopArtifact reports whether name is the metadata or icon that macOS stores for a folder. Such entries are
 // ignored, although their names are invalid in a release.
-func stray(name string) bool {
+func isDesktopArtifact(name string) bool {
 	dir, base := path.Split(name)
 	return slices.Contains([]string{"._.", "Icon\r", "._Icon\r"}, base) &&
 		(dir == "" || checkName(strings.TrimSuffix(dir, "/")) == nil)

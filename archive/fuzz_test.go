@@ -14,7 +14,7 @@ import (
 // FuzzScan looks for archives that crash the reader, and for zip archives that
 // it accepts and archive/zip reads differently.
 func FuzzScan(f *testing.F) {
-	good := releaseZip([]archivertest.ZipFile{{Name: program, Content: server, Deflate: true, Flags: 8}}, archivertest.ZipEnd{})
+	good := releaseZip([]archivertest.ZipFile{{Name: serverPath, Content: server, Deflate: true, Flags: 8}}, archivertest.ZipEnd{})
 	f.Add(good)
 	f.Add(releaseZip(nil, archivertest.ZipEnd{}))
 	f.Add(overlapKernel())

@@ -58,8 +58,8 @@ func TestReadPublicKey(t *testing.T) {
 		}
 	}
 	writeFile(t, file, []byte("no key\n"))
-	for given, says := range map[string]string{file: file, file + "x": "no such file"} {
-		if _, err := archive.ReadPublicKey(given); err == nil || !strings.Contains(err.Error(), says) {
+	for given, wantText := range map[string]string{file: file, file + "x": "no such file"} {
+		if _, err := archive.ReadPublicKey(given); err == nil || !strings.Contains(err.Error(), wantText) {
 			t.Errorf("%s: %v", given, err)
 		}
 	}

@@ -126,12 +126,12 @@ func TestMinisignKeys(t *testing.T) {
 
 	// Check accepts signatures made by minisign, except in its legacy form.
 	k := parse("plain.key", "")
-	sums := sumsOf(map[string]string{program: server, "manifest.json": `{"product":"server","version":"1"}`})
+	sums := sumsOf(map[string]string{serverPath: server, "manifest.json": `{"product":"server","version":"1"}`})
 	for flag, reason := range map[string]string{"-H": "", "-l": archive.BadSignature} {
 		writeFile(t, filepath.Join(dir, "sha256sums"), []byte(sums))
 		mustRun(t, dir, "", minisign, "-S", flag, "-m", "sha256sums", "-s", "plain.key")
 		signed := archivertest.Zip([]archivertest.ZipFile{{Name: "sha256sums", Content: sums}, {Name: "sha256sums.minisig", Content: read("sha256sums.minisig")},
-			{Name: "manifest.json", Content: `{"product":"server","version":"1"}`}, {Name: program, Content: server}}, archivertest.ZipEnd{})
+			{Name: "manifest.json", Content: `{"product":"server","version":"1"}`}, {Name: serverPath, Content: server}}, archivertest.ZipEnd{})
 		_, err := checkBytes(t, signed, archive.Policy{Keys: []archive.PublicKey{k.Public()}})
 		wantReason(t, err, reason)
 	}

@@ -49,11 +49,11 @@ func ParsePublicKey(text string) (PublicKey, error) {
 		return PublicKey{}, refuse(BadKey, "", "there is more than one public key in it; give each a file of its own")
 	}
 	if strings.ContainsAny(line, "\r\n") || line == "" {
-		return PublicKey{}, refuse(BadKey, "", notAKey("a public key is one line of base64, optionally preceded by a comment line", text))
+		return PublicKey{}, refuse(BadKey, "", withTextFault("a public key is one line of base64, optionally preceded by a comment line", text))
 	}
 	key, err := k.key()
 	if err != nil {
-		return PublicKey{}, &Error{Reason: BadKey, Detail: notAKey("this is not a minisign public key", text), Err: err}
+		return PublicKey{}, &Error{Reason: BadKey, Detail: withTextFault("this is not a minisign public key", text), Err: err}
 	}
 	return publicKey(key), nil
 }
@@ -93,7 +93,7 @@ func publicKey(key minisign.PublicKey) PublicKey {
 
 // withTextFault appends to the error text detail any problem of text that is hard to see, such as an invisible
 // character.
-func notAKey(detail, text string) string {
+func withTextFault(detail, text string) string {
 	if fault := plaintext.Fault([]byte(text)); fault != "" {
 		return detail + "; the text " + fault
 	}
@@ -142,7 +142,7 @@ func ParsePrivateKey(text, password string) (PrivateKey, error) {
 		}
 		var key minisign.PrivateKey
 		if err := key.UnmarshalText(b); err != nil {
-			return PrivateKey{}, &Error{Reason: BadKey, Detail: notAKey("this is not a minisign secret key", text), Err: err}
+			return PrivateKey{}, &Error{Reason: BadKey, Detail: withTextFault("this is not a minisign secret key", text), Err: err}
 		}
 		return checkPrivate(key)
 	}

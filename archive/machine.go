@@ -19,7 +19,7 @@ func CheckProgram(r io.Reader, name string, p Platform) error {
 	if err != nil {
 		return err
 	}
-	if what := runsOn(b, p); what != "" {
+	if what := platformMismatch(b, p); what != "" {
 		return refuse(WrongMachine, name, what+", which does not run on "+p.String())
 	}
 	return nil
@@ -29,7 +29,7 @@ func CheckProgram(r io.Reader, name string, p Platform) error {
 // against attacks.
 //
 // On Unix, any script is accepted. The checks for an unknown operating system or architecture are skipped.
-func checkProgram(ctx context.Context, s Opener, p Platform, f File) error {
+func checkStoredBinary(ctx context.Context, s Opener, p Platform, f File) error {
 	r, _, err := s.Open(ctx, f.Digest)
 	if err != nil {
 		return err
@@ -39,36 +39,36 @@ func checkProgram(ctx context.Context, s Opener, p Platform, f File) error {
 }
 
 // platformMismatch returns "" if b is the start of an executable for p. Otherwise it describes what b is instead.
-func runsOn(b []byte, p Platform) string {
+func platformMismatch(b []byte, p Platform) string {
 	if len(b) == 0 {
 		return "is empty"
 	}
-	var is func(b []byte, arch string) (program, machine bool)
+	var inspect func(b []byte, arch string) (isExecutable, archMatches bool)
 	switch p.OS {
 	case "linux", "android", "freebsd", "netbsd", "openbsd", "dragonfly", "solaris", "illumos":
-		is = elfProgram
+		inspect = inspectELF
 	case "darwin", "ios":
-		is = machoProgram
+		inspect = inspectMachO
 	case "windows":
-		is = peProgram
+		inspect = inspectPE
 	default:
 		return ""
 	}
 	if p.OS != "windows" && bytes.HasPrefix(b, []byte("#!")) {
 		return ""
 	}
-	program, machine := is(b, p.Arch)
+	isExecutable, archMatches := inspect(b, p.Arch)
 	switch {
-	case !program:
+	case !isExecutable:
 		return "is " + sniff(b)
-	case !machine:
+	case !archMatches:
 		return "is built for another machine"
 	}
 	return ""
 }
 
 // inspectELF reports whether b starts an ELF executable, and whether that was built for arch (System V ABI, chapter 4).
-func elfProgram(b []byte, arch string) (program, machine bool) {
+func inspectELF(b []byte, arch string) (isExecutable, archMatches bool) {
 	const class32, class64, little, big = 1, 2, 1, 2
 	if len(b) < 20 || string(b[:4]) != "\x7fELF" {
 		return false, false
@@ -109,7 +109,7 @@ func elfProgram(b []byte, arch string) (program, machine bool) {
 
 // inspectMachO reports whether b starts a Mach-O or universal executable, and whether that supports arch
 // (mach-o/loader.h, mach-o/fat.h).
-func machoProgram(b []byte, arch string) (program, machine bool) {
+func inspectMachO(b []byte, arch string) (isExecutable, archMatches bool) {
 	const executable = 2
 	want, known := uint32(0), true
 	switch arch {
@@ -145,7 +145,7 @@ func machoProgram(b []byte, arch string) (program, machine bool) {
 }
 
 // inspectPE reports whether b starts a Windows executable, and whether that was built for arch (Microsoft PE format).
-func peProgram(b []byte, arch string) (program, machine bool) {
+func inspectPE(b []byte, arch string) (isExecutable, archMatches bool) {
 	const executable, library = 0x0002, 0x2000
 	if len(b) < 0x40 || string(b[:2]) != "MZ" {
 		return false, false

@@ -22,16 +22,16 @@ func TestManifestAsSaved(t *testing.T) {
 			t.Errorf("%s: %+v, %v", name, r.Manifest, err)
 		}
 	}
-	says := map[string]string{"a comment line": "line 1: there is a comment", "a spreadsheet": "quotes around every line",
+	wantText := map[string]string{"a comment line": "line 1: there is a comment", "a spreadsheet": "quotes around every line",
 		"a fence of Markdown": "line 1: there is a Markdown code fence",
 		"non-breaking spaces": "line 2: there is a non-breaking space", "a word processor": "save it as plain text",
 		"a page from a browser": "a web page"}
 	for name, saved := range texttest.Marred(text) {
 		h.setManifest(t, saved)
 		r, err := h.policy.CheckHead(h.Head)
-		if says[name] == "" && (err != nil || r.Manifest != want) ||
-			says[name] != "" && (err == nil || !strings.Contains(err.Error(), says[name])) {
-			t.Errorf("%s: want %q, have %+v, %v", name, says[name], r.Manifest, err)
+		if wantText[name] == "" && (err != nil || r.Manifest != want) ||
+			wantText[name] != "" && (err == nil || !strings.Contains(err.Error(), wantText[name])) {
+			t.Errorf("%s: want %q, have %+v, %v", name, wantText[name], r.Manifest, err)
 		}
 	}
 }
@@ -40,7 +40,7 @@ func TestManifestAsSaved(t *testing.T) {
 func TestManifestFaults(t *testing.T) {
 	h := goodHead(t)
 	good := "{\"product\": \"server\",\n\"version\": \"1.2.0\",\n\"counter\": 7\n}\n"
-	for was, c := range map[string]struct{ now, says string }{
+	for was, c := range map[string]struct{ now, wantText string }{
 		`: 7`:           {`: "7"`, `the counter is "7"; it must be a number without quotes`},
 		"7\n":           {"7,\n", "line 4: there is a comma after the last value"},
 		"\"counter\"":   {"// the number\n\"counter\"", "line 3: there is a comment"},
@@ -55,8 +55,8 @@ func TestManifestFaults(t *testing.T) {
 		h.setManifest(t, strings.Replace(good, was, c.now, 1))
 		_, err := h.policy.CheckHead(h.Head)
 		wantReason(t, err, archive.BadManifest)
-		if err != nil && !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s: want a word of %q: %v", c.now, c.says, err)
+		if err != nil && !strings.Contains(err.Error(), c.wantText) {
+			t.Errorf("%s: want a word of %q: %v", c.now, c.wantText, err)
 		}
 	}
 }

@@ -113,7 +113,7 @@ func checkPackFiles(files []PackFile) error {
 	names := nameSet{}
 	names.add(SumsName, false)
 	names.add(ManifestName, false)
-	programs := false
+	hasBinary := false
 	for _, f := range files {
 		if err := checkName(f.Name); err != nil {
 			return err
@@ -128,9 +128,9 @@ func checkPackFiles(files []PackFile) error {
 		if err != nil {
 			return err
 		}
-		programs = programs || platform != Platform{}
+		hasBinary = hasBinary || platform != Platform{}
 	}
-	if !programs {
+	if !hasBinary {
 		return refuse(BadInput, "", "there is no binary, no file named bin/<os>/<arch>/<name>")
 	}
 	return nil

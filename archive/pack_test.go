@@ -188,11 +188,11 @@ func TestPackRefuses(t *testing.T) {
 		})
 	}
 	if _, err := archive.Pack(io.Discard, archive.PackConfig{Manifest: archive.Manifest{Product: "p", Version: "1"},
-		Files: []archive.PackFile{{Name: program, Path: filepath.Join(t.TempDir(), "none")}}}); !errors.Is(err, os.ErrNotExist) {
+		Files: []archive.PackFile{{Name: serverPath, Path: filepath.Join(t.TempDir(), "none")}}}); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("a file that is not there: %v", err)
 	}
 	dir := t.TempDir()
-	writeFile(t, filepath.Join(dir, program), []byte(server))
+	writeFile(t, filepath.Join(dir, serverPath), []byte(server))
 	if err := os.Symlink("server", filepath.Join(dir, "bin/linux/amd64/link")); err == nil {
 		_, err := archive.FilesIn(os.DirFS(dir))
 		wantReason(t, err, archive.SpecialFile)
@@ -212,9 +212,9 @@ func changing(contents ...string) archive.PackFile {
 func TestSignRefuses(t *testing.T) {
 	key := newKey(t)
 	manifest := `{"product":"server","version":"1"}`
-	files := map[string]string{program: server, "manifest.json": manifest}
+	files := map[string]string{serverPath: server, "manifest.json": manifest}
 	archiveOf := func(sums string, changed string) []byte {
-		return archivertest.Zip([]archivertest.ZipFile{{Name: "sha256sums", Content: sums}, {Name: "manifest.json", Content: manifest}, {Name: program, Content: changed}}, archivertest.ZipEnd{})
+		return archivertest.Zip([]archivertest.ZipFile{{Name: "sha256sums", Content: sums}, {Name: "manifest.json", Content: manifest}, {Name: serverPath, Content: changed}}, archivertest.ZipEnd{})
 	}
 	for name, c := range map[string]struct {
 		b      []byte
@@ -226,7 +226,7 @@ func TestSignRefuses(t *testing.T) {
 		"no archive":    {[]byte("x"), key, archive.NotAnArchive},
 		"other content": {archiveOf(sumsOf(files), server+"!"), key, archive.DigestMismatch},
 		"no manifest":   {releaseZip(nil, archivertest.ZipEnd{}), key, ""},
-		"not listed":    {archiveOf(sumsOf(map[string]string{program: server}), server), key, archive.FileNotListed},
+		"not listed":    {archiveOf(sumsOf(map[string]string{serverPath: server}), server), key, archive.FileNotListed},
 		"in tar":        {archivertest.Gzip(archivertest.Tar(t, archivertest.TarEntry{Content: "x\n"}, archivertest.TarEntry{Content: server})), key, archive.BadName},
 	} {
 		t.Run(name, func(t *testing.T) {

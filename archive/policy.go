@@ -147,7 +147,7 @@ func (p Policy) CheckHead(h Head) (Release, error) {
 		return Release{}, err
 	}
 	for _, platform := range p.Platforms {
-		if err := r.serves(platform, p.names()); err != nil {
+		if err := r.checkHasBinary(platform, p.names()); err != nil {
 			return Release{}, err
 		}
 	}
@@ -250,7 +250,7 @@ func (p Policy) admit(m Manifest) error {
 	case m.Product != p.Product:
 		return refuse(WrongProduct, "", fmt.Sprintf("it is a release of %q, not of %q", m.Product, p.Product))
 	case m.Counter < p.Floor:
-		return rolledBack(m, p.Floor)
+		return downgradeError(m, p.Floor)
 	case p.AnyTime:
 		return nil
 	case !m.Expires.IsZero() && !p.Now.Before(m.Expires):
@@ -262,7 +262,7 @@ func (p Policy) admit(m Manifest) error {
 }
 
 // downgradeError returns the error for a release whose counter is missing or below floor.
-func rolledBack(m Manifest, floor uint64) *Error {
+func downgradeError(m Manifest, floor uint64) *Error {
 	no := fmt.Sprintf("releases with a counter below %d are no longer accepted here", floor)
 	switch {
 	case m.Version == "":

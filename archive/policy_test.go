@@ -238,7 +238,7 @@ func TestSums(t *testing.T) {
 	h := goodHead(t)
 	good := string(h.Sums)
 	for _, c := range []struct {
-		name, sums, reason, says string
+		name, sums, reason, wantText string
 	}{
 		{"good", good, "", ""},
 		{"leading dot", strings.ReplaceAll(good, "  ", "  ./"), "", ""},
@@ -270,8 +270,8 @@ func TestSums(t *testing.T) {
 			h.resign(t, c.sums)
 			_, err := h.policy.CheckHead(h.Head)
 			wantReason(t, err, c.reason)
-			if err != nil && !strings.Contains(err.Error(), c.says) {
-				t.Errorf("want a word of %q: %v", c.says, err)
+			if err != nil && !strings.Contains(err.Error(), c.wantText) {
+				t.Errorf("want a word of %q: %v", c.wantText, err)
 			}
 		})
 	}
@@ -366,7 +366,7 @@ func TestHeadJSON(t *testing.T) {
 	if _, err := h.policy.CheckHead(back); err != nil {
 		t.Error(err)
 	}
-	if want := []string{"LICENSE", program, "manifest.json"}; !slices.Equal(slices.Sorted(maps.Keys(back.Sizes)), want) {
+	if want := []string{"LICENSE", serverPath, "manifest.json"}; !slices.Equal(slices.Sorted(maps.Keys(back.Sizes)), want) {
 		t.Errorf("sizes %v", back.Sizes)
 	}
 }

@@ -145,7 +145,7 @@ func platformOf(name string) (Platform, error) {
 }
 
 // checkHasBinary returns an error unless the release has a binary for p with one of the given names.
-func (r Release) serves(p Platform, names []string) error {
+func (r Release) checkHasBinary(p Platform, names []string) error {
 	files := r.For(p)
 	if len(files) == 0 {
 		var have []string

@@ -37,7 +37,7 @@ func Sign(dst io.Writer, src io.ReaderAt, size int64, key PrivateKey, trustedCom
 		return err
 	}
 	if trustedComment == "" {
-		trustedComment = nameOf(m, h)
+		trustedComment = defaultComment(m, h)
 	}
 	name, replaces := placeSignature(h, key.ID())
 	files := c.files()
@@ -46,17 +46,17 @@ func Sign(dst io.Writer, src io.ReaderAt, size int64, key PrivateKey, trustedCom
 	}
 	signature := entryContent{name, key.sign(h.Sums, trustedComment)}
 	// Insert a new signature after the existing ones, or after sha256sums.
-	behind := SumsName
+	after := SumsName
 	for _, e := range files {
 		if isSignatureName(e.name) {
-			behind = e.name
+			after = e.name
 		}
 	}
 	switch c := c.(type) {
 	case *zipContainer:
-		err = c.copyWith(dst, src, signature, behind)
+		err = c.copyWith(dst, src, signature, after)
 	case *tarContainer:
-		err = c.copyWith(dst, src, signature, behind)
+		err = c.copyWith(dst, src, signature, after)
 	}
 	if _, ok := asError(err); err != nil && !ok {
 		return fmt.Errorf("archive: sign: %w", err)
@@ -65,7 +65,7 @@ func Sign(dst io.Writer, src io.ReaderAt, size int64, key PrivateKey, trustedCom
 }
 
 // defaultComment returns the trusted comment that names a release in its signature. m is zero if there is no manifest.
-func nameOf(m Manifest, h Head) string {
+func defaultComment(m Manifest, h Head) string {
 	switch {
 	case m.Version == "":
 		return "release " + string(DigestOf(h.Sums))
@@ -137,7 +137,7 @@ func verifyContent(c container, src io.ReaderAt, h Head) (Manifest, error) {
 
 // copyWith copies the archive to dst without recompressing it, and includes the file add. That file replaces the entry
 // of the same name, or else follows the entry named after.
-func (z *zipContainer) copyWith(dst io.Writer, src io.ReaderAt, add entryContent, behind string) error {
+func (z *zipContainer) copyWith(dst io.Writer, src io.ReaderAt, add entryContent, after string) error {
 	le := binary.LittleEndian
 	buf := bufio.NewWriterSize(dst, writeBuffer)
 	var at int64
@@ -161,7 +161,7 @@ func (z *zipContainer) copyWith(dst io.Writer, src io.ReaderAt, add entryContent
 				return err
 			}
 		}
-		if e.name == add.name || !replaced && e.name == behind {
+		if e.name == add.name || !replaced && e.name == after {
 			record, local := zipRecords(entryContent{z.in.top + add.name, add.b})
 			if err := write(record, onlyReader{bytes.NewReader(local)}); err != nil {
 				return err
@@ -205,7 +205,7 @@ func zipRecords(c entryContent) (central, local []byte) {
 
 // copyWith rewrites the archive to dst, with the modes, times and owners that Pack uses, and includes the file add.
 // That file replaces the entry of the same name, or else follows the entry named after.
-func (t *tarContainer) copyWith(dst io.Writer, src io.ReaderAt, add entryContent, behind string) error {
+func (t *tarContainer) copyWith(dst io.Writer, src io.ReaderAt, add entryContent, after string) error {
 	var content int64
 	for _, e := range t.entries {
 		content += e.size
@@ -228,7 +228,7 @@ func (t *tarContainer) copyWith(dst io.Writer, src io.ReaderAt, add entryContent
 				return err
 			}
 		}
-		if e.name == add.name || !replaced && e.name == behind {
+		if e.name == add.name || !replaced && e.name == after {
 			return write(add.name, int64(len(add.b)), false, onlyReader{bytes.NewReader(add.b)})
 		}
 		return nil

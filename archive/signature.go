@@ -70,7 +70,7 @@ func parseSignature(name string, b []byte) (minisign.Signature, error) {
 // verifySignatures returns the sorted IDs of the keys in keys that have signed sums, and of the other keys that the
 // signatures name. An invalid signature for a trusted key is an error, however many others are valid.
 func verifySignatures(sums []byte, signatures map[string][]byte, keys []PublicKey) (signed, unknown []string, err error) {
-	by, strangers := make(map[string]bool), make(map[string]bool)
+	by, untrusted := make(map[string]bool), make(map[string]bool)
 	for _, name := range slices.Sorted(maps.Keys(signatures)) {
 		if !isSignatureName(name) {
 			return nil, nil, refuse(BadSignature, name, "is not the name of a signature")
@@ -83,7 +83,7 @@ func verifySignatures(sums []byte, signatures map[string][]byte, keys []PublicKe
 		id := formatKeyID(s.KeyID)
 		i := slices.IndexFunc(keys, func(k PublicKey) bool { return k.id == id })
 		if i < 0 {
-			strangers[id] = true
+			untrusted[id] = true
 			continue
 		}
 		// The legacy algorithm signs the message itself rather than its hash. A careless verifier could take the
@@ -108,7 +108,7 @@ func verifySignatures(sums []byte, signatures map[string][]byte, keys []PublicKe
 		}
 		by[id] = true
 	}
-	return slices.Sorted(maps.Keys(by)), slices.Sorted(maps.Keys(strangers)), nil
+	return slices.Sorted(maps.Keys(by)), slices.Sorted(maps.Keys(untrusted)), nil
 }
 
 // prehashed returns a minisign.Reader that has hashed b, and is ready to sign or verify.

@@ -36,10 +36,10 @@ func parseSums(b []byte) ([]sum, error) {
 	for i, text := range bytes.Split(b[:len(b)-1], []byte{'\n'}) {
 		line := string(text)
 		if len(line) < 67 || line[64] != ' ' || line[65] != ' ' && line[65] != '*' {
-			return nil, bad(i+1, notASum(line))
+			return nil, bad(i+1, describeBadLine(line))
 		}
 		if !isHex64(line[:64]) {
-			return nil, bad(i+1, notHex(line[:64]))
+			return nil, bad(i+1, describeBadDigest(line[:64]))
 		}
 		name := strings.TrimPrefix(line[66:], "./")
 		if name != plaintext.Trim(name) {
@@ -63,7 +63,7 @@ func parseSums(b []byte) ([]sum, error) {
 }
 
 // describeBadLine explains how a line differs from the output of sha256sum, for an error message.
-func notASum(line string) string {
+func describeBadLine(line string) string {
 	const want = "; sha256sum writes the digest, two spaces and the name"
 	digest, rest, _ := strings.Cut(line, " ")
 	switch {
@@ -89,7 +89,7 @@ func notASum(line string) string {
 	return "is not a digest, two spaces and a name"
 }
 
-func notHex(digest string) string {
+func describeBadDigest(digest string) string {
 	if isHex64(strings.ToLower(digest)) {
 		return "has its digest in capitals, as PowerShell writes it; sha256sum writes lower case"
 	}

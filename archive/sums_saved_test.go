@@ -12,7 +12,7 @@ import (
 func TestSumsAsSaved(t *testing.T) {
 	h := goodHead(t)
 	good := string(h.Sums)
-	says := map[string]string{
+	wantText := map[string]string{
 		"as it is": "", "no last line": "has no line end after its last line", "blank lines": "line 1 is blank",
 		"Windows": "Windows line ends", "old Mac": "line ends of old Macs", "the end mark of DOS": "Windows line ends",
 		"Notepad": "a byte-order mark", "PowerShell": "is in UTF-16", "UTF-16, big end first": "is in UTF-16",
@@ -31,7 +31,7 @@ func TestSumsAsSaved(t *testing.T) {
 	}
 	for _, forms := range []map[string]string{texttest.Saved(t, good), texttest.Marred(good)} {
 		for name, saved := range forms {
-			want, known := says[name]
+			want, known := wantText[name]
 			if !known {
 				t.Errorf("%s: nobody has said what becomes of it", name)
 			}

@@ -14,7 +14,7 @@ import (
 
 // releaseTar is a good release with further entries that are listed if regular.
 func releaseTar(t testing.TB, more ...archivertest.TarEntry) []byte {
-	files := map[string]string{program: server}
+	files := map[string]string{serverPath: server}
 	for _, e := range more {
 		if e.Typeflag == 0 {
 			files[strings.TrimPrefix(e.Name, "./")] = e.Content
@@ -22,7 +22,7 @@ func releaseTar(t testing.TB, more ...archivertest.TarEntry) []byte {
 	}
 	all := []archivertest.TarEntry{
 		{Header: tar.Header{Name: "sha256sums"}, Content: sumsOf(files)},
-		{Header: tar.Header{Name: program}, Content: server},
+		{Header: tar.Header{Name: serverPath}, Content: server},
 	}
 	return archivertest.Tar(t, append(all, more...)...)
 }
@@ -54,7 +54,7 @@ func TestTarCases(t *testing.T) {
 		return archivertest.Gzip(releaseTar(t, archivertest.TarEntry{Header: h, Content: ""}))
 	}
 	named := func(name string) []byte { return file(tar.Header{Name: name}) }
-	patch := func(change func(h []byte)) []byte { return archivertest.Gzip(patched(good, program, change)) }
+	patch := func(change func(h []byte)) []byte { return archivertest.Gzip(patched(good, serverPath, change)) }
 	long := "assets/" + strings.Repeat("l", 120) + "/" + strings.Repeat("m", 100)
 	end := len(good) - 1024
 	badSum := bytes.Clone(good)
@@ -67,9 +67,9 @@ func TestTarCases(t *testing.T) {
 		{"good", archivertest.Gzip(good), ""},
 		{"GNU format", archivertest.Gzip(archivertest.Tar(t,
 			archivertest.TarEntry{Header: tar.Header{Name: "./", Typeflag: tar.TypeDir, Format: tar.FormatGNU}, Content: ""},
-			archivertest.TarEntry{Header: tar.Header{Name: "./sha256sums", Format: tar.FormatGNU}, Content: sumsOf(map[string]string{program: server, long: "x"})},
+			archivertest.TarEntry{Header: tar.Header{Name: "./sha256sums", Format: tar.FormatGNU}, Content: sumsOf(map[string]string{serverPath: server, long: "x"})},
 			archivertest.TarEntry{Header: tar.Header{Name: "./" + long, Format: tar.FormatGNU}, Content: "x"},
-			archivertest.TarEntry{Header: tar.Header{Name: "./" + program, Format: tar.FormatGNU}, Content: server})), ""},
+			archivertest.TarEntry{Header: tar.Header{Name: "./" + serverPath, Format: tar.FormatGNU}, Content: server})), ""},
 		{"pax path", archivertest.Gzip(releaseTar(t, archivertest.TarEntry{Header: tar.Header{Name: long, Format: tar.FormatPAX}, Content: "x"})), ""},
 		{"directories", archivertest.Gzip(releaseTar(t, archivertest.TarEntry{Header: tar.Header{Name: "assets/", Typeflag: tar.TypeDir}, Content: ""})), ""},
 		{"record padding", archivertest.Gzip(append(bytes.Clone(good), make([]byte, 9216)...)), ""},
@@ -81,7 +81,7 @@ func TestTarCases(t *testing.T) {
 		{"case twin", named("SHA256SUMS"), archive.DuplicateName},
 		{"file and directory", archivertest.Gzip(releaseTar(t, archivertest.TarEntry{Header: tar.Header{Name: "a"}}, archivertest.TarEntry{Header: tar.Header{Name: "a/b"}})), archive.DuplicateName},
 		{"symlink", file(tar.Header{Name: "l", Typeflag: tar.TypeSymlink, Linkname: "/etc"}), archive.SpecialFile},
-		{"hard link", file(tar.Header{Name: "l", Typeflag: tar.TypeLink, Linkname: program}), archive.SpecialFile},
+		{"hard link", file(tar.Header{Name: "l", Typeflag: tar.TypeLink, Linkname: serverPath}), archive.SpecialFile},
 		{"device", file(tar.Header{Name: "l", Typeflag: tar.TypeChar}), archive.SpecialFile},
 		{"fifo", file(tar.Header{Name: "l", Typeflag: tar.TypeFifo}), archive.SpecialFile},
 		{"contiguous", file(tar.Header{Name: "l", Typeflag: tar.TypeCont}), archive.SpecialFile},
@@ -117,10 +117,10 @@ func TestTarCases(t *testing.T) {
 		{"empty tar", archivertest.Gzip(archivertest.Tar(t)), archive.NoSums},
 		{"bomb", archivertest.Gzip(releaseTar(t, archivertest.TarEntry{Header: tar.Header{Name: "z"}, Content: strings.Repeat("\x00", 3<<20)})), archive.TooLarge},
 		{"257 entries", archivertest.Gzip(releaseTar(t, manyTar(255)...)), archive.TooManyFiles},
-		{"not listed", archivertest.Gzip(archivertest.Tar(t, archivertest.TarEntry{Header: tar.Header{Name: "sha256sums"}, Content: sumsOf(map[string]string{program: server})},
-			archivertest.TarEntry{Header: tar.Header{Name: program}, Content: server}, archivertest.TarEntry{Header: tar.Header{Name: "x"}, Content: "x"})), archive.FileNotListed},
-		{"other content", archivertest.Gzip(archivertest.Tar(t, archivertest.TarEntry{Header: tar.Header{Name: "sha256sums"}, Content: sumsOf(map[string]string{program: "other"})},
-			archivertest.TarEntry{Header: tar.Header{Name: program}, Content: server})), archive.DigestMismatch},
+		{"not listed", archivertest.Gzip(archivertest.Tar(t, archivertest.TarEntry{Header: tar.Header{Name: "sha256sums"}, Content: sumsOf(map[string]string{serverPath: server})},
+			archivertest.TarEntry{Header: tar.Header{Name: serverPath}, Content: server}, archivertest.TarEntry{Header: tar.Header{Name: "x"}, Content: "x"})), archive.FileNotListed},
+		{"other content", archivertest.Gzip(archivertest.Tar(t, archivertest.TarEntry{Header: tar.Header{Name: "sha256sums"}, Content: sumsOf(map[string]string{serverPath: "other"})},
+			archivertest.TarEntry{Header: tar.Header{Name: serverPath}, Content: server})), archive.DigestMismatch},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			left, err := checkBytes(t, c.b, archive.Policy{MaxUnpacked: 2 << 20})
@@ -146,7 +146,7 @@ func manyTar(n int) (entries []archivertest.TarEntry) {
 
 // The error for a file that is not an archive names its type.
 func TestNotAnArchive(t *testing.T) {
-	for start, says := range map[string]string{
+	for start, wantText := range map[string]string{
 		"\n<!DOCTYPE html><html>": "HTML",
 		"<html><body>502":         "HTML",
 		`{"error":"no"}`:          "JSON",
@@ -167,8 +167,8 @@ func TestNotAnArchive(t *testing.T) {
 	} {
 		_, err := archive.ReadHead(strings.NewReader(start), int64(len(start)))
 		wantReason(t, err, archive.NotAnArchive)
-		if err == nil || !strings.Contains(err.Error(), says) {
-			t.Errorf("%.20q: want a word of %q, have %v", start, says, err)
+		if err == nil || !strings.Contains(err.Error(), wantText) {
+			t.Errorf("%.20q: want a word of %q, have %v", start, wantText, err)
 		}
 	}
 }
@@ -176,7 +176,7 @@ func TestNotAnArchive(t *testing.T) {
 // An upload that was cut off anywhere is refused, and nothing of it is left.
 func TestTruncated(t *testing.T) {
 	for name, whole := range map[string][]byte{
-		"zip": releaseZip([]archivertest.ZipFile{{Name: program, Content: server, Deflate: true, Flags: 8}}, archivertest.ZipEnd{}),
+		"zip": releaseZip([]archivertest.ZipFile{{Name: serverPath, Content: server, Deflate: true, Flags: 8}}, archivertest.ZipEnd{}),
 		"tar": archivertest.Gzip(releaseTar(t)),
 	} {
 		for i := range 64 {

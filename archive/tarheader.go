@@ -20,11 +20,11 @@ type tarHeader struct {
 // header reads the next header block. It returns nil at the two zero blocks that end the archive.
 func (s *tarStream) header() (*tarHeader, error) {
 	b := make([]byte, tarBlock)
-	if err := s.full(b); err != nil {
+	if err := s.readFull(b); err != nil {
 		return nil, err
 	}
 	if allZero(b) {
-		if err := s.full(b); err != nil {
+		if err := s.readFull(b); err != nil {
 			return nil, err
 		}
 		if !allZero(b) {
@@ -123,7 +123,7 @@ func paxPath(b []byte) (path string, err error) {
 		seen[key] = true
 		b = b[n:]
 		switch {
-		case harmless(key):
+		case isHarmlessPaxKey(key):
 		case key == "path":
 			if value == "" {
 				return "", refuse(Malformed, "", "a pax header has an empty path")
@@ -139,7 +139,7 @@ func paxPath(b []byte) (path string, err error) {
 // isHarmlessPaxKey reports whether a pax record affects neither the name nor the content of a file. That covers times,
 // owners, and libarchive's metadata for macOS, Windows and SELinux. File capabilities are not harmless, since a tool
 // that unpacks the archive may apply them.
-func harmless(key string) bool {
+func isHarmlessPaxKey(key string) bool {
 	switch key {
 	case "mtime", "atime", "ctime", "uid", "gid", "uname", "gname", "comment",
 		"LIBARCHIVE.creationtime", "SCHILY.dev", "SCHILY.ino", "SCHILY.nlink", "SCHILY.fflags", "RHT.security.selinux":

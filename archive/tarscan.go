@@ -77,7 +77,7 @@ func (t *tarContainer) each(r io.ReaderAt, do visit) error {
 			continue
 		}
 		content := &io.LimitedReader{R: s.r, N: e.size}
-		if !e.stray {
+		if !e.ignored {
 			if err := do(e, &tarContent{content}); err != nil {
 				return err
 			}
@@ -85,11 +85,11 @@ func (t *tarContainer) each(r io.ReaderAt, do visit) error {
 		if _, err := io.Copy(io.Discard, &tarContent{content}); err != nil {
 			return err
 		}
-		if err := s.zeros(e.name, -e.size&(tarBlock-1)); err != nil {
+		if err := s.readPadding(e.name, -e.size&(tarBlock-1)); err != nil {
 			return err
 		}
 	}
-	if err := s.tail(); err != nil {
+	if err := s.readTrailer(); err != nil {
 		return err
 	}
 	if _, err := buf.ReadByte(); err == nil {
@@ -160,7 +160,7 @@ func (s *tarStream) next() (e entry, dir bool, err error) {
 		if h == nil {
 			return e, false, io.EOF
 		}
-		if err := s.sum.entry(); err != nil {
+		if err := s.sum.addEntry(); err != nil {
 			return e, false, err
 		}
 		switch h.kind {
@@ -192,7 +192,7 @@ func (s *tarStream) next() (e entry, dir bool, err error) {
 			if dir {
 				name = strings.TrimSuffix(name, "/") + "/"
 			}
-			name, elsewhere := s.in.inside(name)
+			name, elsewhere := s.in.relativeName(name)
 			if dir {
 				name = strings.TrimSuffix(name, "/")
 			}
@@ -203,8 +203,8 @@ func (s *tarStream) next() (e entry, dir bool, err error) {
 				extended, long = false, ""
 				continue
 			}
-			e = entry{name: name, size: h.size, exec: h.mode&modeExec != 0, stray: elsewhere || stray(name)}
-			return e, dir, s.accept(e, dir, h)
+			e = entry{name: name, size: h.size, exec: h.mode&modeExec != 0, ignored: elsewhere || isDesktopArtifact(name)}
+			return e, dir, s.checkEntry(e, dir, h)
 		case '1', '2', '3', '4', '6', '7', 'K':
 			return e, false, refuse(SpecialFile, h.name, "is a link, device or pipe")
 		default:
@@ -214,8 +214,8 @@ func (s *tarStream) next() (e entry, dir bool, err error) {
 }
 
 // checkEntry validates the name, mode and type of an entry, and adds its size to the total.
-func (s *tarStream) accept(e entry, dir bool, h *tarHeader) error {
-	if err := s.in.check(e.name); err != nil && !e.stray {
+func (s *tarStream) checkEntry(e entry, dir bool, h *tarHeader) error {
+	if err := s.in.check(e.name); err != nil && !e.ignored {
 		return err
 	}
 	if err := checkModeBits(e.name, h.mode); err != nil {
@@ -227,12 +227,12 @@ func (s *tarStream) accept(e entry, dir bool, h *tarHeader) error {
 	case h.link:
 		return refuse(Malformed, e.name, "is a file with a link target")
 	}
-	if !e.stray {
+	if !e.ignored {
 		if err := s.in.add(&s.names, e.name, dir); err != nil {
 			return err
 		}
 	}
-	if err := s.sum.file(e); err != nil {
+	if err := s.sum.addFile(e); err != nil {
 		return err
 	}
 	return nil
@@ -245,10 +245,10 @@ func (s *tarStream) extension(h *tarHeader) (string, error) {
 		return "", refuse(Malformed, "", fmt.Sprintf("an extension header has %d bytes", h.size))
 	}
 	b := make([]byte, h.size)
-	if err := s.full(b); err != nil {
+	if err := s.readFull(b); err != nil {
 		return "", err
 	}
-	if err := s.zeros("", -h.size&(tarBlock-1)); err != nil {
+	if err := s.readPadding("", -h.size&(tarBlock-1)); err != nil {
 		return "", err
 	}
 	if h.kind == 'L' {
@@ -262,7 +262,7 @@ func (s *tarStream) extension(h *tarHeader) (string, error) {
 }
 
 // readFull fills b, or returns a Truncated error if the archive ends first.
-func (s *tarStream) full(b []byte) error {
+func (s *tarStream) readFull(b []byte) error {
 	_, err := io.ReadFull(s.r, b)
 	if err == io.EOF || err == io.ErrUnexpectedEOF {
 		return refuse(Truncated, "", "the tar archive has no end: it was cut off")
@@ -271,9 +271,9 @@ func (s *tarStream) full(b []byte) error {
 }
 
 // readPadding reads n bytes of padding, less than a block, and requires them to be zero.
-func (s *tarStream) zeros(name string, n int64) error {
+func (s *tarStream) readPadding(name string, n int64) error {
 	b := make([]byte, n)
-	if err := s.full(b); err != nil {
+	if err := s.readFull(b); err != nil {
 		return err
 	}
 	if !allZero(b) {
@@ -283,7 +283,7 @@ func (s *tarStream) zeros(name string, n int64) error {
 }
 
 // readTrailer requires that only zeros follow the end marker. Reading to the end also verifies the gzip checksum.
-func (s *tarStream) tail() error {
+func (s *tarStream) readTrailer() error {
 	b := make([]byte, 32<<10)
 	for n := 0; ; {
 		m, err := s.r.Read(b)

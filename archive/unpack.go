@@ -31,42 +31,42 @@ type unpacker struct {
 }
 
 // unpack stores sums and every file that the store lacks. It first calls checkSpace, if that is not nil.
-func (u *unpacker) unpack(ctx context.Context, sums []byte, room func(context.Context, Unpacking) error) error {
+func (u *unpacker) unpack(ctx context.Context, sums []byte, checkSpace func(context.Context, Unpacking) error) error {
 	need := Unpacking{Release: u.release}
-	lacks := make(map[Digest]File)
+	missing := make(map[Digest]File)
 	for _, f := range append([]File{{Name: SumsName, Digest: u.release.Sums, Size: int64(len(sums))}}, u.release.Files...) {
-		if _, dup := lacks[f.Digest]; dup {
+		if _, dup := missing[f.Digest]; dup {
 			continue
 		}
-		there, err := u.has(ctx, f.Digest, f.Size)
+		stored, err := u.has(ctx, f.Digest, f.Size)
 		if err != nil {
 			return err
 		}
-		if !there {
-			lacks[f.Digest] = f
+		if !stored {
+			missing[f.Digest] = f
 			need.Bytes += f.Size
 			need.Files++
 		}
 	}
-	if room != nil && need.Files > 0 {
-		if err := room(ctx, need); err != nil {
+	if checkSpace != nil && need.Files > 0 {
+		if err := checkSpace(ctx, need); err != nil {
 			return err
 		}
 	}
-	if _, lacking := lacks[u.release.Sums]; lacking {
+	if _, lacking := missing[u.release.Sums]; lacking {
 		if err := u.putOne(ctx, u.release.Sums, bytes.NewReader(sums), SumsName); err != nil {
 			return err
 		}
-		delete(lacks, u.release.Sums)
+		delete(missing, u.release.Sums)
 	}
-	return u.run(ctx, u.batches(lacks))
+	return u.run(ctx, u.batches(missing))
 }
 
 // batches divides the missing files into units of work. A zip allows random access, so each file is its own batch,
 // largest first. A tar must be read sequentially, as one batch.
-func (u *unpacker) batches(lacks map[Digest]File) []map[string]File {
+func (u *unpacker) batches(missing map[Digest]File) []map[string]File {
 	var files []File
-	for _, f := range lacks {
+	for _, f := range missing {
 		files = append(files, f)
 	}
 	if len(files) == 0 {

@@ -35,9 +35,9 @@ func TestTarLetsTheHostAnswer(t *testing.T) {
 	if err := errors.Join(w.Close(), z.Close()); err != nil {
 		t.Fatal(err)
 	}
-	host, c := schedtest.NewHost(t), tarContainer{size: int64(packed.Len()), unpacked: 1 << 20}
+	app, c := schedtest.NewHost(t), tarContainer{size: int64(packed.Len()), unpacked: 1 << 20}
 	err := c.each(bytes.NewReader(packed.Bytes()), func(entry, io.Reader) error {
-		host.Step()
+		app.Step()
 		return nil
 	})
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 )
 
 // server is the binary in the generated archives.
-var server = archivetestProgram()
+var server = fakeBinary()
 
 // releaseZip returns a valid unsigned archive, modified by files: each replaces the entry of the same name, or is
 // appended.
@@ -39,17 +39,17 @@ func releaseZip(files []archivertest.ZipFile, end archivertest.ZipEnd) []byte {
 	return archivertest.Zip(all, end)
 }
 
-const program = "bin/linux/amd64/server"
+const serverPath = "bin/linux/amd64/server"
 
 // withFile has one further file, which sha256sums lists if it can.
 func withFile(f archivertest.ZipFile) []byte {
-	return releaseZip([]archivertest.ZipFile{{Name: "sha256sums", Content: sumsOf(map[string]string{program: server, f.Name: f.Content})}, f}, archivertest.ZipEnd{})
+	return releaseZip([]archivertest.ZipFile{{Name: "sha256sums", Content: sumsOf(map[string]string{serverPath: server, f.Name: f.Content})}, f}, archivertest.ZipEnd{})
 }
 
 func TestZipCases(t *testing.T) {
 	mode := func(m uint32) *uint32 { return archivertest.Ptr(m << 16) }
 	prog := func(f archivertest.ZipFile) []byte {
-		f.Name, f.Content = program, server
+		f.Name, f.Content = serverPath, server
 		return releaseZip([]archivertest.ZipFile{f}, archivertest.ZipEnd{})
 	}
 	two := func(a, b archivertest.ZipFile) []byte {
@@ -160,7 +160,7 @@ func TestZipCases(t *testing.T) {
 		{"54 descriptor, deflated", prog(archivertest.ZipFile{Flags: 8, Deflate: true}), ""},
 		{"55 descriptor CRC", prog(archivertest.ZipFile{Flags: 8, Descriptor: archivertest.Descriptor(crc+1, size, size)}), archive.Malformed},
 		{"56 no descriptor", prog(archivertest.ZipFile{Flags: 8, Descriptor: []byte{}}), archive.Overlap},
-		{"56 no descriptor, more behind", two(archivertest.ZipFile{Name: program, Content: server, Flags: 8, Descriptor: []byte{}}, archivertest.ZipFile{Name: "z", Content: strings.Repeat("z", 99)}), archive.Malformed},
+		{"56 no descriptor, more behind", two(archivertest.ZipFile{Name: serverPath, Content: server, Flags: 8, Descriptor: []byte{}}, archivertest.ZipFile{Name: "z", Content: strings.Repeat("z", 99)}), archive.Malformed},
 		{"57 descriptor size", prog(archivertest.ZipFile{Flags: 8, Descriptor: archivertest.Descriptor(crc, size, size+1)}), archive.Malformed},
 		{"58 full overlap", two(archivertest.ZipFile{Name: "a"}, archivertest.ZipFile{Name: "b", NoLocal: true, Offset: archivertest.Ptr(uint32(0))}), archive.Overlap},
 		{"59 listed twice", releaseZip([]archivertest.ZipFile{{Name: "a"}, {Name: "a", NoLocal: true}}, archivertest.ZipEnd{}), archive.DuplicateName},
@@ -191,11 +191,11 @@ func TestZipCases(t *testing.T) {
 		{"74 truncated tail", good[:len(good)-5], archive.Truncated},
 		{"74 head cut off", good[5:], archive.NotAnArchive},
 		{"76 nested archive", withFile(archivertest.ZipFile{Name: "inner.zip", Content: string(good)}), ""},
-		{"77 no sha256sums", archivertest.Zip([]archivertest.ZipFile{{Name: program, Content: server}}, archivertest.ZipEnd{}), archive.NoSums},
-		{"77 sha256sums below", archivertest.Zip([]archivertest.ZipFile{{Name: "x/sha256sums"}, {Name: program, Content: server}}, archivertest.ZipEnd{}), archive.NoSums},
+		{"77 no sha256sums", archivertest.Zip([]archivertest.ZipFile{{Name: serverPath, Content: server}}, archivertest.ZipEnd{}), archive.NoSums},
+		{"77 sha256sums below", archivertest.Zip([]archivertest.ZipFile{{Name: "x/sha256sums"}, {Name: serverPath, Content: server}}, archivertest.ZipEnd{}), archive.NoSums},
 		{"78 not listed", releaseZip([]archivertest.ZipFile{{Name: "x"}}, archivertest.ZipEnd{}), archive.FileNotListed},
-		{"78 not there", releaseZip([]archivertest.ZipFile{{Name: "sha256sums", Content: sumsOf(map[string]string{program: server, "x": ""})}}, archivertest.ZipEnd{}), archive.FileMissing},
-		{"78 other content", releaseZip([]archivertest.ZipFile{{Name: "sha256sums", Content: sumsOf(map[string]string{program: "other"})}}, archivertest.ZipEnd{}), archive.DigestMismatch},
+		{"78 not there", releaseZip([]archivertest.ZipFile{{Name: "sha256sums", Content: sumsOf(map[string]string{serverPath: server, "x": ""})}}, archivertest.ZipEnd{}), archive.FileMissing},
+		{"78 other content", releaseZip([]archivertest.ZipFile{{Name: "sha256sums", Content: sumsOf(map[string]string{serverPath: "other"})}}, archivertest.ZipEnd{}), archive.DigestMismatch},
 		{"79 sums too large", releaseZip([]archivertest.ZipFile{{Name: "sha256sums", Content: strings.Repeat("a", 64<<10+1)}}, archivertest.ZipEnd{}), archive.TooLarge},
 	} {
 		t.Run(c.name, func(t *testing.T) {

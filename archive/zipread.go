@@ -11,7 +11,7 @@ import (
 )
 
 // checkContiguous checks that the local entries fill the archive up to the offset directory, without gaps or overlaps.
-func (z *zipContainer) tile(r io.ReaderAt, directory int64) error {
+func (z *zipContainer) checkContiguous(r io.ReaderAt, directory int64) error {
 	var at int64
 	for i := range z.entries {
 		e := &z.entries[i]
@@ -71,7 +71,7 @@ func (e *zipEntry) readLocal(r io.ReaderAt, limit int64) error {
 	if string(b[:nameLen]) != e.raw {
 		return refuse(Malformed, e.name, "its header gives it the name "+quoteName(string(b[:nameLen])))
 	}
-	if err := zipExtra(e.name, b[nameLen:]); err != nil {
+	if err := checkZipExtra(e.name, b[nameLen:]); err != nil {
 		return err
 	}
 	crc, packed, size := le.Uint32(h[14:]), int64(le.Uint32(h[18:])), int64(le.Uint32(h[22:]))
@@ -97,7 +97,7 @@ func (e *zipEntry) readLocal(r io.ReaderAt, limit int64) error {
 func (z *zipContainer) walk(r io.ReaderAt, want func(entry) bool, do visit) error {
 	for i := range z.entries {
 		e := &z.entries[i]
-		if e.dir || e.stray || !want(e.entry) {
+		if e.dir || e.ignored || !want(e.entry) {
 			continue
 		}
 		if err := do(e.entry, e.open(r)); err != nil {

@@ -25,9 +25,9 @@ const (
 	zipEndLen     = 22
 	zipDescLen    = 16
 
-	zipStored   = 0
-	zipDeflated = 8
-	zipNothing  = 2 // the size of an empty deflate stream, which jar writes for directories
+	zipStored          = 0
+	zipDeflated        = 8
+	zipEmptyDeflateLen = 2 // the size of an empty deflate stream, which jar writes for directories
 
 	zipFlagEncrypted  = 0x1
 	zipFlagDescriptor = 0x8
@@ -66,7 +66,7 @@ func (z *zipContainer) head() map[string][]byte { return z.heads }
 func (z *zipContainer) files() []entry {
 	var files []entry
 	for _, e := range z.entries {
-		if !e.dir && !e.stray {
+		if !e.dir && !e.ignored {
 			files = append(files, e.entry)
 		}
 	}
@@ -82,17 +82,17 @@ func scanZip(r io.ReaderAt, size, unpacked int64, in folder) (container, error) 
 	z := &zipContainer{in: in, heads: make(map[string][]byte)}
 	names, sum := nameSet{}, total{limit: unpacked}
 	for range count {
-		e, rest, err := zipCentral(directory, in)
+		e, rest, err := parseZipCentral(directory, in)
 		if err != nil {
 			return nil, err
 		}
 		directory = rest
-		if !e.stray {
+		if !e.ignored {
 			if err := in.add(&names, e.name, e.dir); err != nil {
 				return nil, err
 			}
 		}
-		if err := sum.file(e.entry); err != nil {
+		if err := sum.addFile(e.entry); err != nil {
 			return nil, err
 		}
 		z.entries = append(z.entries, e)
@@ -101,7 +101,7 @@ func scanZip(r io.ReaderAt, size, unpacked int64, in folder) (container, error) 
 		return nil, refuse(Malformed, "", "its directory has more entries than it declares")
 	}
 	slices.SortStableFunc(z.entries, func(a, b zipEntry) int { return cmp.Compare(a.local, b.local) })
-	if err := z.tile(r, dirAt); err != nil {
+	if err := z.checkContiguous(r, dirAt); err != nil {
 		return nil, err
 	}
 	err = z.walk(r, func(e entry) bool { _, ok := headLimit(e.name); return ok },
@@ -167,11 +167,11 @@ func zipEndRecord(r io.ReaderAt, size int64) ([]byte, error) {
 			return end[:zipEndLen], nil
 		}
 	}
-	return nil, zipNoEnd(r, size)
+	return nil, missingZipEndError(r, size)
 }
 
 // missingZipEndError diagnoses why an archive does not finish with an end record.
-func zipNoEnd(r io.ReaderAt, size int64) error {
+func missingZipEndError(r io.ReaderAt, size int64) error {
 	tail := make([]byte, min(size, zipEndLen+0xffff))
 	if err := readFull(r, tail, size-int64(len(tail))); err != nil {
 		return err
@@ -187,7 +187,7 @@ func zipNoEnd(r io.ReaderAt, size int64) error {
 }
 
 // parseZipCentral parses and validates the first central directory record in b, and returns the remaining bytes.
-func zipCentral(b []byte, in folder) (e zipEntry, rest []byte, err error) {
+func parseZipCentral(b []byte, in folder) (e zipEntry, rest []byte, err error) {
 	le := binary.LittleEndian
 	if len(b) < zipCentralLen || le.Uint32(b) != zipCentralSig {
 		return e, nil, refuse(Malformed, "", "its directory has fewer entries than it declares, or is damaged")
@@ -211,11 +211,11 @@ func zipCentral(b []byte, in folder) (e zipEntry, rest []byte, err error) {
 		// created on Windows and its name has no slash.
 		name = strings.ReplaceAll(name, `\`, "/")
 	}
-	e.name, e.stray = in.inside(name)
-	e.stray = e.stray || e.name == "" && name != "" || stray(e.name) // an empty name is the enclosing folder itself
+	e.name, e.ignored = in.relativeName(name)
+	e.ignored = e.ignored || e.name == "" && name != "" || isDesktopArtifact(e.name) // an empty name is the enclosing folder itself
 	e.name, e.dir = strings.CutSuffix(e.name, "/")
-	e.dir = e.dir || e.name == "" && e.stray
-	if err := in.check(e.name); err != nil && !e.stray {
+	e.dir = e.dir || e.name == "" && e.ignored
+	if err := in.check(e.name); err != nil && !e.ignored {
 		return e, nil, err
 	}
 	mode := attributes >> 16 // checked even if the creator is not Unix, since some readers apply it
@@ -223,7 +223,7 @@ func zipCentral(b []byte, in folder) (e zipEntry, rest []byte, err error) {
 	if err := e.check(le.Uint16(b[6:]), le.Uint16(b[34:]), mode, attributes&0x10 != 0, commentLen); err != nil {
 		return e, nil, err
 	}
-	if err := zipExtra(e.name, extra); err != nil {
+	if err := checkZipExtra(e.name, extra); err != nil {
 		return e, nil, err
 	}
 	return e, b[length:], nil
@@ -249,7 +249,7 @@ func (e *zipEntry) check(need, disk uint16, mode uint32, dosDir bool, commentLen
 	case kind != 0 && kind != modeFile && kind != modeDir,
 		kind == modeDir && !e.dir, kind == modeFile && e.dir, dosDir && !e.dir:
 		return refuse(SpecialFile, e.name, "is not a regular file or directory, or is both by its name and its mode")
-	case e.dir && (e.size != 0 || e.crc != 0 || e.packed != 0 && (e.method != zipDeflated || e.packed > zipNothing)):
+	case e.dir && (e.size != 0 || e.crc != 0 || e.packed != 0 && (e.method != zipDeflated || e.packed > zipEmptyDeflateLen)):
 		return refuse(SpecialFile, e.name, "is a directory with content")
 	case e.method == zipStored && e.packed != e.size:
 		return refuse(Malformed, e.name, "is stored, but has two sizes")
@@ -264,7 +264,7 @@ func (e *zipEntry) check(need, disk uint16, mode uint32, dosDir bool, commentLen
 
 // checkZipExtra validates an entry's extra fields. It accepts those with times, owners and permissions, and the empty
 // marker of jar. Any other could give the entry another name, size or key.
-func zipExtra(name string, extra []byte) error {
+func checkZipExtra(name string, extra []byte) error {
 	for len(extra) > 0 {
 		if len(extra) < 4 {
 			return refuse(Malformed, name, "has an extra field that is cut off")

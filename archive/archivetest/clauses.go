@@ -41,14 +41,14 @@ var clauses = []clause{
 			if d != archive.DigestOf(b) {
 				return fmt.Errorf("Put without a digest returns %q", d)
 			}
-			return has(ctx, s, b)
+			return checkHas(ctx, s, b)
 		}},
 	{"Empty", "a blob of no bytes is a blob",
 		func(ctx context.Context, s archive.Store) error {
 			if err := put(ctx, s, nil); err != nil {
 				return err
 			}
-			return has(ctx, s, nil)
+			return checkHas(ctx, s, nil)
 		}},
 	{"Large", "Put stores what it reads from r to the end",
 		func(ctx context.Context, s archive.Store) error {
@@ -56,7 +56,7 @@ var clauses = []clause{
 			if err := put(ctx, s, b); err != nil {
 				return err
 			}
-			return has(ctx, s, b)
+			return checkHas(ctx, s, b)
 		}},
 	{"DataWithEOF", "r may return bytes together with io.EOF, as io.Reader permits",
 		func(ctx context.Context, s archive.Store) error {
@@ -64,7 +64,7 @@ var clauses = []clause{
 			if _, err := s.Put(ctx, archive.DigestOf(b), iotest.DataErrReader(bytes.NewReader(b))); err != nil {
 				return err
 			}
-			return has(ctx, s, b)
+			return checkHas(ctx, s, b)
 		}},
 	{"Missing", "if there is no such blob, the error wraps fs.ErrNotExist",
 		func(ctx context.Context, s archive.Store) error {
@@ -101,12 +101,12 @@ var clauses = []clause{
 			if _, err := s.Put(ctx, want, bytes.NewReader(b)); err == nil {
 				return errors.New("Put of other bytes succeeds")
 			}
-			return hasNothing(ctx, s, want, archive.DigestOf(b))
+			return checkEmpty(ctx, s, want, archive.DigestOf(b))
 		}},
 	{"ReadError", "when Put returns an error, it wraps that of r",
 		func(ctx context.Context, s archive.Store) error {
 			b := blob("read error", 1000)
-			if _, err := s.Put(ctx, archive.DigestOf(b), breaking(b[:500])); !errors.Is(err, errBreak) {
+			if _, err := s.Put(ctx, archive.DigestOf(b), failingReader(b[:500])); !errors.Is(err, errBreak) {
 				return fmt.Errorf("Put returns %v when r fails with %v", err, errBreak)
 			}
 			return nil
@@ -115,21 +115,21 @@ var clauses = []clause{
 		func(ctx context.Context, s archive.Store) error {
 			b := blob("read error leaves nothing", 1000)
 			for _, want := range []archive.Digest{"", archive.DigestOf(b), archive.DigestOf(b[:500])} {
-				if _, err := s.Put(ctx, want, breaking(b[:500])); err == nil {
+				if _, err := s.Put(ctx, want, failingReader(b[:500])); err == nil {
 					return errors.New("Put succeeds though r fails")
 				}
 			}
-			return hasNothing(ctx, s, archive.DigestOf(b), archive.DigestOf(b[:500]))
+			return checkEmpty(ctx, s, archive.DigestOf(b), archive.DigestOf(b[:500]))
 		}},
 	{"Cancelled", "implementations must return promptly once ctx is done",
 		func(ctx context.Context, s archive.Store) error {
 			ctx, cancel := context.WithCancel(ctx)
 			defer cancel()
-			r := &cancelling{cancel: cancel, left: 64 << 20}
+			r := &cancellingReader{cancel: cancel, left: 64 << 20}
 			if _, err := s.Put(ctx, "", r); err == nil || r.left == 0 {
 				return fmt.Errorf("Put goes on reading after ctx is done, and returns %v", err)
 			}
-			return hasNothing(context.WithoutCancel(ctx), s)
+			return checkEmpty(context.WithoutCancel(ctx), s)
 		}},
 	{"FailedPutKeeps", "a Put that fails takes nothing away that was there before",
 		func(ctx context.Context, s archive.Store) error {
@@ -137,10 +137,10 @@ var clauses = []clause{
 			if err := put(ctx, s, b); err != nil {
 				return err
 			}
-			if _, err := s.Put(ctx, archive.DigestOf(b), breaking(b[:500])); err == nil {
+			if _, err := s.Put(ctx, archive.DigestOf(b), failingReader(b[:500])); err == nil {
 				return errors.New("Put succeeds though r fails")
 			}
-			return has(ctx, s, b)
+			return checkHas(ctx, s, b)
 		}},
 	{"PutTwice", "storing a blob that is already there succeeds",
 		func(ctx context.Context, s archive.Store) error {
@@ -150,7 +150,7 @@ var clauses = []clause{
 					return err
 				}
 			}
-			return has(ctx, s, b)
+			return checkHas(ctx, s, b)
 		}},
 	{"PutConcurrently", "implementations must be safe for concurrent use",
 		func(ctx context.Context, s archive.Store) error {
@@ -161,19 +161,19 @@ var clauses = []clause{
 			all := make(chan struct{})
 			for range writers {
 				go func() {
-					_, err := s.Put(ctx, archive.DigestOf(b), &meeting{bytes.NewReader(b), in, all})
+					_, err := s.Put(ctx, archive.DigestOf(b), &barrierReader{bytes.NewReader(b), in, all})
 					errs <- err
 				}()
 			}
 			// A store may serialize its Puts. The writers then never all reach Read, so limit the wait.
-			patience := time.After(time.Second)
+			timeout := time.After(time.Second)
 			var ended []error
 			for waiting := writers; waiting > 0; waiting-- {
 				select {
 				case <-in:
 				case err := <-errs:
 					ended = append(ended, err)
-				case <-patience:
+				case <-timeout:
 					waiting = 0
 				}
 			}
@@ -184,7 +184,7 @@ var clauses = []clause{
 			if err := errors.Join(ended...); err != nil {
 				return fmt.Errorf("%d Puts of one blob at once: %w", writers, err)
 			}
-			return has(ctx, s, b)
+			return checkHas(ctx, s, b)
 		}},
 	{"Delete", "Delete removes the blob named d",
 		func(ctx context.Context, s archive.Store) error {
@@ -195,7 +195,7 @@ var clauses = []clause{
 			if err := s.Delete(ctx, archive.DigestOf(b)); err != nil {
 				return err
 			}
-			return hasNothing(ctx, s, archive.DigestOf(b))
+			return checkEmpty(ctx, s, archive.DigestOf(b))
 		}},
 	{"DeleteTwice", "deleting a blob that is not there succeeds",
 		func(ctx context.Context, s archive.Store) error {
@@ -256,7 +256,7 @@ var clauses = []clause{
 			if _, err := io.ReadFull(r, make([]byte, 10)); err != nil {
 				return err
 			}
-			if err := has(ctx, s, b); err != nil {
+			if err := checkHas(ctx, s, b); err != nil {
 				return err
 			}
 			return sameBytes(r, b[10:])

@@ -29,7 +29,7 @@ func put(ctx context.Context, s archive.Store, b []byte) error {
 }
 
 // checkHas returns an error unless b can be read back from s under its digest.
-func has(ctx context.Context, s archive.Store, b []byte) error {
+func checkHas(ctx context.Context, s archive.Store, b []byte) error {
 	r, _, err := s.Open(ctx, archive.DigestOf(b))
 	if err != nil {
 		return err
@@ -51,7 +51,7 @@ func sameBytes(r io.Reader, want []byte) error {
 }
 
 // checkEmpty returns an error if s lists any blob, or can open one of names.
-func hasNothing(ctx context.Context, s archive.Store, names ...archive.Digest) error {
+func checkEmpty(ctx context.Context, s archive.Store, names ...archive.Digest) error {
 	for _, d := range names {
 		if r, _, err := s.Open(ctx, d); err == nil {
 			r.Close()
@@ -86,18 +86,18 @@ func list(ctx context.Context, s archive.Store) (map[archive.Digest]int64, error
 var errBreak = errors.New("archivetest: the reader breaks here")
 
 // failingReader returns a reader that yields b and then errBreak.
-func breaking(b []byte) io.Reader {
-	return io.MultiReader(bytes.NewReader(b), &cancelling{fail: errBreak})
+func failingReader(b []byte) io.Reader {
+	return io.MultiReader(bytes.NewReader(b), &cancellingReader{fail: errBreak})
 }
 
 // A cancellingReader calls cancel when it is read, and keeps yielding zeros until left is used up.
-type cancelling struct {
+type cancellingReader struct {
 	cancel func()
 	left   int64
 	fail   error // if set, returned instead of io.EOF
 }
 
-func (c *cancelling) Read(p []byte) (int, error) {
+func (c *cancellingReader) Read(p []byte) (int, error) {
 	if c.cancel != nil {
 		c.cancel()
 	}
@@ -114,13 +114,13 @@ func (c *cancelling) Read(p []byte) (int, error) {
 }
 
 // A barrierReader reports its first Read on in, and blocks it until all is closed, so that several Puts overlap.
-type meeting struct {
+type barrierReader struct {
 	io.Reader
 	in  chan<- struct{}
 	all <-chan struct{}
 }
 
-func (m *meeting) Read(p []byte) (int, error) {
+func (m *barrierReader) Read(p []byte) (int, error) {
 	if m.in != nil {
 		m.in <- struct{}{}
 		m.in = nil

@@ -61,7 +61,7 @@ func Release(t testing.TB, spec Spec) Packed {
 // Pack packs and signs the archive that spec describes. Unlike [Release], it neither stores nor verifies it.
 func Pack(t testing.TB, spec Spec) Packed {
 	t.Helper()
-	spec = spec.complete(t)
+	spec = spec.withDefaults(t)
 	var b bytes.Buffer
 	config := archive.PackConfig{
 		Manifest: archive.Manifest{Product: spec.Product, Version: spec.Version, Counter: spec.Counter, Expires: spec.Expires},
@@ -92,7 +92,7 @@ func Pack(t testing.TB, spec Spec) Packed {
 }
 
 // withDefaults fills in the unset fields of s, and adds a fake binary for each platform.
-func (s Spec) complete(t testing.TB) Spec {
+func (s Spec) withDefaults(t testing.TB) Spec {
 	t.Helper()
 	if s.Product == "" {
 		s.Product = "server"

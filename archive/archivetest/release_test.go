@@ -69,7 +69,7 @@ func TestFaulty(t *testing.T) {
 	if _, err := f.Put(ctx, d, bytes.NewReader(b)); !errors.Is(err, fail) {
 		t.Errorf("Put: %v", err)
 	}
-	if err := has(ctx, m, b); err != nil {
+	if err := checkHas(ctx, m, b); err != nil {
 		t.Errorf("after a lost answer: %v", err)
 	}
 
@@ -85,7 +85,7 @@ func TestFaulty(t *testing.T) {
 	if got, err := io.ReadAll(opened); !errors.Is(err, fail) || len(got) != 600 {
 		t.Errorf("Read: %d bytes, %v", len(got), err)
 	}
-	if err := has(ctx, f, b); err != nil {
+	if err := checkHas(ctx, f, b); err != nil {
 		t.Errorf("the second reader: %v", err)
 	}
 	if _, err := list(ctx, f); !errors.Is(err, fail) {
@@ -94,13 +94,13 @@ func TestFaulty(t *testing.T) {
 	if err := f.Delete(ctx, d); !errors.Is(err, fail) {
 		t.Errorf("Delete: %v", err)
 	}
-	if err := has(ctx, m, b); err != nil {
+	if err := checkHas(ctx, m, b); err != nil {
 		t.Errorf("a failed Delete deletes: %v", err)
 	}
 	if err := f.Delete(ctx, d); !errors.Is(err, fail) {
 		t.Errorf("Delete: %v", err)
 	}
-	if err := hasNothing(ctx, f, d); err != nil {
+	if err := checkEmpty(ctx, f, d); err != nil {
 		t.Errorf("a Delete whose answer is lost: %v", err)
 	}
 }

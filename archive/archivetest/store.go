@@ -17,7 +17,7 @@ func TestStore(t *testing.T, newStore func(t *testing.T) archive.Store) {
 	for _, c := range clauses {
 		t.Run(c.name, func(t *testing.T) {
 			if err := c.check(t.Context(), newStore(t)); err != nil {
-				t.Errorf("%s\nthe contract says: %s", err, c.says)
+				t.Errorf("%s\nthe contract says: %s", err, c.contract)
 			}
 		})
 	}
@@ -26,7 +26,7 @@ func TestStore(t *testing.T, newStore func(t *testing.T) archive.Store) {
 // A clause is one requirement of the Store contract, with a check that fails if it is violated. Each check relies on
 // the other requirements as little as possible.
 type clause struct {
-	name  string
-	says  string
-	check func(ctx context.Context, s archive.Store) error
+	name     string
+	contract string
+	check    func(ctx context.Context, s archive.Store) error
 }

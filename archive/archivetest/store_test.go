@@ -180,7 +180,7 @@ func brokenStores() map[string]func() archive.Store {
 		},
 		"PutTwice": func() archive.Store {
 			return &broken{put: func(m *Memory, ctx context.Context, want archive.Digest, r io.Reader) (archive.Digest, error) {
-				_, concurrent := r.(*meeting) // or PutConcurrently would notice too
+				_, concurrent := r.(*barrierReader) // or PutConcurrently would notice too
 				if _, _, err := m.Open(ctx, want); err == nil && !concurrent {
 					return "", fs.ErrExist
 				}

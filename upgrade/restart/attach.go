@@ -118,7 +118,7 @@ func (s *Sockets) connState(c net.Conn, st http.ConnState, internal bool) {
 		}
 	}
 	if t == nil {
-		if t = s.hijackedTrack(c); t == nil {
+		if t = s.hijackedTracker(c); t == nil {
 			return
 		}
 	}

@@ -44,13 +44,13 @@ func TestChildIsAWarning(t *testing.T) {
 func TestChildrenAreReaped(t *testing.T) {
 	t.Parallel()
 	p := run(t, serverConfig{}, nil)
-	p.tell("child 600")
-	p.tell("child 0") // never waited for, so it becomes a zombie
-	kids := p.tell("fds").Kids
+	p.command("child 600")
+	p.command("child 0") // never waited for, so it becomes a zombie
+	kids := p.command("fds").Kids
 	p.restart()
 	p.restart()
-	p.tell("child 0")
-	own := slices.DeleteFunc(p.tell("fds").Kids, func(pid string) bool { return slices.Contains(kids, pid) })
+	p.command("child 0")
+	own := slices.DeleteFunc(p.command("fds").Kids, func(pid string) bool { return slices.Contains(kids, pid) })
 	lives := 0
 	for _, pid := range kids {
 		if line, _ := os.ReadFile("/proc/" + pid + "/cmdline"); strings.Contains(string(line), "600") {
@@ -62,9 +62,9 @@ func TestChildrenAreReaped(t *testing.T) {
 	if lives != 1 || len(own) != 1 {
 		t.Fatalf("%d of %v live, and its own are %v", lives, kids, own)
 	}
-	for end := time.Now().Add(time.Minute); !slices.Equal(p.tell("fds").Kids, own); time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(time.Minute); !slices.Equal(p.command("fds").Kids, own); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("its children are %v, want %v", p.tell("fds").Kids, own)
+			t.Fatalf("its children are %v, want %v", p.command("fds").Kids, own)
 		}
 	}
 }
@@ -73,8 +73,8 @@ func TestChildrenAreReaped(t *testing.T) {
 func TestPresentEnvironment(t *testing.T) {
 	t.Parallel()
 	p := run(t, serverConfig{}, func(c *exec.Cmd) { c.Env = append(c.Env, "REMOVED=yes") })
-	p.tell("unsetenv REMOVED")
-	p.tell("setenv ADDED=yes")
+	p.command("unsetenv REMOVED")
+	p.command("setenv ADDED=yes")
 	if env := p.restart().Env; slices.Contains(env, "REMOVED=yes") || !slices.Contains(env, "ADDED=yes") {
 		t.Error(env)
 	}

@@ -78,7 +78,7 @@ func TestDrainNamesWhatIsInFlight(t *testing.T) {
 	<-entered
 	half := dial(t, addr)
 	io.WriteString(half, "GET /half")
-	untilCensus(t, s, 0, 2)
+	awaitConnCounts(t, s, 0, 2)
 	// countConns also counts bytes that the server has not read yet.
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
@@ -122,8 +122,8 @@ func TestDrainNamesUnattachedServers(t *testing.T) {
 	})
 }
 
-// untilCensus waits until countConns reports the given numbers.
-func untilCensus(t *testing.T, s *Sockets, idle, cut int) {
+// awaitConnCounts waits until countConns reports the given numbers.
+func awaitConnCounts(t *testing.T, s *Sockets, idle, cut int) {
 	t.Helper()
 	for end := time.Now().Add(30 * time.Second); time.Now().Before(end); {
 		if i, c, _ := s.countConns(); i == idle && c == cut {
@@ -157,14 +157,14 @@ func TestDrainFreezes(t *testing.T) {
 	s, addr := local(t, Config{LameDuck: -1, Quiet: 20 * time.Millisecond}, func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, "ok") })
 	idle, fresh, silent := dial(t, addr), dial(t, addr), dial(t, addr)
 	roundTrip(t, idle)
-	untilCensus(t, s, 3, 0)
+	awaitConnCounts(t, s, 3, 0)
 	undo := drained(t, s)
 	// Nothing of this reaches a handler before undo.
 	io.WriteString(idle, "GET / HTTP/1.1\r\nHost: a\r\n\r\n")
 	io.WriteString(fresh, "GET / HTTP/1.1\r\nHost: a\r\n\r\n")
 	queued := dial(t, addr)
 	io.WriteString(queued, "GET / HTTP/1.1\r\nHost: a\r\n\r\n")
-	untilCensus(t, s, 1, 2) // counted as cut: the requests are unread in the kernel
+	awaitConnCounts(t, s, 1, 2) // counted as cut: the requests are unread in the kernel
 	if _, err := s.Drain(context.Background()); !errors.Is(err, ErrDraining) {
 		t.Errorf("a second drain: %v, want ErrDraining", err)
 	}
@@ -329,10 +329,10 @@ func TestDrainUndoUnderLoad(t *testing.T) {
 			tt.load.addr = p.first.Addr
 			l := startLoad(tt.load)
 			for range 20 {
-				h := p.tell("drain")
+				h := p.command("drain")
 				switch {
 				case h.Err == "":
-					p.tell("undo")
+					p.command("undo")
 				case !tt.server.NoGOAWAY:
 					t.Fatal(h.Err)
 				}

@@ -32,8 +32,8 @@ func TestExecKeepsProcess(t *testing.T) {
 		t.Errorf("report of a restart that was not: %s", diff)
 	}
 	for i := range 3 {
-		p.tell("chdir /")
-		p.tell("args")
+		p.command("chdir /")
+		p.command("args")
 		h := p.restart()
 		if h.PID != p.first.PID || h.Dir != p.first.Dir || h.Addr != p.first.Addr {
 			t.Errorf("restart %d: process %d in %s on %s, want %d in %s on %s", i, h.PID, h.Dir, h.Addr, p.first.PID, p.first.Dir, p.first.Addr)
@@ -80,10 +80,10 @@ func TestExecWithoutDrain(t *testing.T) {
 	io.WriteString(half, "GET /?ms=5000 HT")
 	idle := dial(t, p.first.Addr)
 	roundTrip(t, idle)
-	for p.tell("look").Open != "cut 2 idle 1" { // until the server has seen all three
+	for p.command("look").Open != "cut 2 idle 1" { // until the server has seen all three
 		time.Sleep(5 * time.Millisecond)
 	}
-	h := p.tell("exec")
+	h := p.command("exec")
 	if h.Err != "" || h.Last.Cut != 2 || h.Last.Retired != 1 {
 		t.Errorf("%q %+v, want 2 cut and 1 retired", h.Err, h.Last)
 	}
@@ -95,7 +95,7 @@ func TestExecWithoutDrain(t *testing.T) {
 
 func TestExecFails(t *testing.T) {
 	t.Parallel()
-	bad := badProgram(t)
+	bad := invalidBinary(t)
 	for _, tt := range []struct {
 		name   string
 		server serverConfig
@@ -108,18 +108,18 @@ func TestExecFails(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			tt.server.Quiet = loadQuiet
 			p := run(t, tt.server, nil)
-			p.tell("chdir /")
+			p.command("chdir /")
 			tt.load.addr = p.first.Addr
 			l := startLoad(tt.load)
 			for range 5 {
 				served(t, l, 100)
-				h := p.tell("restart " + bad)
+				h := p.command("restart " + bad)
 				if !strings.Contains(h.Err, "exec format error") {
 					t.Fatalf("error %q, want that of execve", h.Err)
 				}
 			}
 			served(t, l, 100)
-			if h := p.tell("where"); h.Dir != "/" {
+			if h := p.command("where"); h.Dir != "/" {
 				t.Errorf("the working directory became %s", h.Dir)
 			}
 			p.restart() // a later restart still works
@@ -153,7 +153,7 @@ func TestOtherSockets(t *testing.T) {
 	for i := range 3 {
 		p.send("restart")
 		io.WriteString(udp, "datagram") // read by whichever binary runs by then
-		h := p.hear()
+		h := p.readReply()
 		if h.Err != "" {
 			t.Fatal(h.Err)
 		}
@@ -260,13 +260,13 @@ func TestChildrenHoldNoSocket(t *testing.T) {
 	if _, err := os.Stat("/proc/self/fd"); err != nil {
 		skip(t, "needs /proc")
 	}
-	bad := badProgram(t)
+	bad := invalidBinary(t)
 	p := run(t, serverConfig{KeepChildren: true}, nil)
 	for range 4 {
-		p.tell("fork")
+		p.command("fork")
 	}
 	for range 200 {
-		if h := p.tell("restart " + bad); !strings.Contains(h.Err, "exec format error") {
+		if h := p.command("restart " + bad); !strings.Contains(h.Err, "exec format error") {
 			t.Fatal(h.Err)
 		}
 	}
@@ -295,7 +295,7 @@ func TestExecCheck(t *testing.T) {
 		filepath.Join(dir, "missing"): "no such file",
 		"relative":                    "not an absolute path",
 	} {
-		if h := p.tell("check " + path); want == "" && h.Err != "" || !strings.Contains(h.Err, want) {
+		if h := p.command("check " + path); want == "" && h.Err != "" || !strings.Contains(h.Err, want) {
 			t.Errorf("%s: %q, want %q", path, h.Err, want)
 		}
 	}

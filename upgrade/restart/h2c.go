@@ -25,9 +25,9 @@ func packageOf(h http.Handler) string {
 	return t.PkgPath()
 }
 
-// hijackedTrack returns the tracker of the hijacked connection that c wraps, or nil. The h2c package's wrapper cannot
+// hijackedTracker returns the tracker of the hijacked connection that c wraps, or nil. The h2c package's wrapper cannot
 // be unwrapped, but its LocalAddr returns the same pointer as the wrapped connection's.
-func (s *Sockets) hijackedTrack(c net.Conn) *tracker {
+func (s *Sockets) hijackedTracker(c net.Conn) *tracker {
 	switch addr := c.LocalAddr().(type) {
 	case *net.TCPAddr, *net.UnixAddr:
 		if t, ok := s.hijacked.Load(addr); ok {

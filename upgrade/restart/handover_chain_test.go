@@ -29,17 +29,17 @@ func TestHandOverOneAtATime(t *testing.T) {
 	refused := func(when string) {
 		t.Helper()
 		for _, command := range []string{"handover", "restart"} {
-			if h := p.tell(command); h.PID != second.PID || !strings.Contains(h.Err, ErrDraining.Error()) || !strings.Contains(h.Err, strconv.Itoa(p.first.PID)) {
+			if h := p.command(command); h.PID != second.PID || !strings.Contains(h.Err, ErrDraining.Error()) || !strings.Contains(h.Err, strconv.Itoa(p.first.PID)) {
 				t.Errorf("%s, %s: process %d says %q, want it refused for process %d", command, when, h.PID, h.Err, p.first.PID)
 			}
 		}
 	}
 	refused("not confirmed")
-	p.tell("confirm")
-	p.tell("letgo")
+	p.command("confirm")
+	p.command("letgo")
 	third := p.handOver()
-	p.tell("confirm")
-	p.tell("elder")
+	p.command("confirm")
+	p.command("elder")
 	if pid := answeredBy(t, kept); pid != p.first.PID {
 		t.Errorf("served by %d, want the first, %d", pid, p.first.PID)
 	}
@@ -59,25 +59,25 @@ func TestHandOverSurvivesKill(t *testing.T) {
 					c.Store = filepath.Join(t.TempDir(), "store")
 				}
 				p := run(t, c, nil)
-				p.tell("ready")
+				p.command("ready")
 				if when == "while the last leave" {
 					answeredBy(t, dial(t, p.first.Addr)) // this connection stays open
 				}
 				h := p.handOver()
 				switch when {
 				case "before it is confirmed":
-					p.tell("ready")
+					p.command("ready")
 				case "while the last leave":
-					p.tell("ready")
-					p.tell("confirm")
+					p.command("ready")
+					p.command("confirm")
 				}
 				p.cmd.Process.Kill()
-				p.ended()
+				p.awaitExit()
 				waits := dial(t, p.first.Addr)
 				io.WriteString(waits, "GET /pid HTTP/1.1\r\nHost: a\r\n\r\n")
-				p.tell("elder")
+				p.command("elder")
 				if when == "before it is ready" {
-					p.tell("ready")
+					p.command("ready")
 				}
 				if resp := answerOf(t, bufio.NewReader(waits)); resp.StatusCode != 200 {
 					t.Error(resp.Status)
@@ -87,9 +87,9 @@ func TestHandOverSurvivesKill(t *testing.T) {
 					t.Errorf("served by %d, want %d", pid, h.PID)
 				}
 				next := p.handOver() // and it can do it again
-				p.tell("ready")
-				p.tell("confirm")
-				p.tell("elder")
+				p.command("ready")
+				p.command("confirm")
+				p.command("elder")
 				if pid := servedBy(t, p.first.Addr); pid != next.PID {
 					t.Errorf("served by %d, want %d", pid, next.PID)
 				}
@@ -123,7 +123,7 @@ func TestHandOverListenFDs(t *testing.T) {
 	want := []Activation{{Name: "web", Network: "tcp", Addr: l.Addr().String()}}
 	for i := range 2 {
 		h := p.handOver()
-		p.tell("elder")
+		p.command("elder")
 		if diff := cmp.Diff(want, h.Activated); diff != "" || h.Last.Passed != 1 || h.Left != nil {
 			t.Errorf("hand-over %d: passed %d, left %v, %s", i, h.Last.Passed, h.Left, diff)
 		}

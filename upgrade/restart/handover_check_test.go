@@ -94,10 +94,10 @@ func TestHandOverNotify(t *testing.T) {
 		}
 	}
 	p := run(t, quick(serverConfig{}), func(c *exec.Cmd) { c.Env = append(c.Env, "NOTIFY_SOCKET="+path) })
-	p.tell("handover " + script(t, "exit 1"))
+	p.command("handover " + script(t, "exit 1"))
 	h := p.handOver()
-	p.tell("confirm")
-	p.tell("elder")
+	p.command("confirm")
+	p.command("elder")
 	p.restart()
 	hear(7)
 	want := []string{
@@ -164,11 +164,11 @@ func TestClaimLink(t *testing.T) {
 
 func TestWatchedBy(t *testing.T) {
 	for _, tt := range []struct {
-		name           string
-		e              evidence
-		pid            int
-		trust          bool
-		follows, alone bool
+		name                      string
+		e                         evidence
+		pid                       int
+		trust                     bool
+		canHandOver, unsupervised bool
 	}{
 		{"a shell", evidence{parent: "bash"}, 42, false, true, true},
 		{"process 1", evidence{}, 1, true, false, false},
@@ -184,10 +184,10 @@ func TestWatchedBy(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			err := tt.e.checkHandOver(tt.pid, tt.trust)
-			if (err == nil) != tt.follows || err != nil && !errors.Is(err, errors.ErrUnsupported) {
+			if (err == nil) != tt.canHandOver || err != nil && !errors.Is(err, errors.ErrUnsupported) {
 				t.Errorf("follows: %v", err)
 			}
-			if got := tt.e.isUnsupervised(tt.pid); got != tt.alone {
+			if got := tt.e.isUnsupervised(tt.pid); got != tt.unsupervised {
 				t.Errorf("alone: %v", got)
 			}
 		})

@@ -18,11 +18,11 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-// badProgram returns the path of a file that the kernel cannot execute.
-func badProgram(t *testing.T) string {
+// invalidBinary returns the path of a file that the kernel cannot execute.
+func invalidBinary(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "bad")
-	writeProgram(t, path, "\x7fELF nonsense")
+	writeExecutable(t, path, "\x7fELF nonsense")
 	return path
 }
 
@@ -33,23 +33,23 @@ func TestHandOverLeavesNothing(t *testing.T) {
 		skip(t, "needs /proc")
 	}
 	p := run(t, quick(serverConfig{ReadyTimeout: 50 * time.Millisecond}), nil)
-	programs := []string{badProgram(t), script(t, "exit 1"), script(t, "exec sleep 600"), script(t, badVariable+`=leaves exec "$SELF"`)}
-	for _, bad := range programs { // warm up: the first attempt of each kind may open something permanently
-		p.tell("handover " + bad)
+	binaries := []string{invalidBinary(t), script(t, "exit 1"), script(t, "exec sleep 600"), script(t, badVariable+`=leaves exec "$SELF"`)}
+	for _, bad := range binaries { // warm up: the first attempt of each kind may open something permanently
+		p.command("handover " + bad)
 	}
-	before := p.tell("fds")
+	before := p.command("fds")
 	for i := range 20 {
-		if h := p.tell("handover " + programs[i%len(programs)]); h.Err == "" {
+		if h := p.command("handover " + binaries[i%len(binaries)]); h.Err == "" {
 			t.Fatal("no error")
 		}
 	}
-	after := p.tell("fds")
+	after := p.command("fds")
 	for range 1000 { // the last goroutine may be about to return
 		if after.Goroutines <= before.Goroutines {
 			break
 		}
 		time.Sleep(time.Millisecond)
-		after = p.tell("fds")
+		after = p.command("fds")
 	}
 	if after.FDs != before.FDs || after.Goroutines > before.Goroutines || len(after.Kids) > 0 {
 		t.Errorf("after 20 failed hand-overs %d descriptors, %d goroutines, children %v; before %d and %d", after.FDs, after.Goroutines, after.Kids, before.FDs, before.Goroutines)
@@ -61,13 +61,13 @@ func TestHandOverKeepsFile(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "socket")
 	p := run(t, quick(serverConfig{Raw: true, Network: "unix", Addr: path}), nil)
-	if h := p.tell("handover " + script(t, badVariable+`=closes exec "$SELF"`)); !strings.Contains(h.Err, "exited with status 3") {
+	if h := p.command("handover " + script(t, badVariable+`=closes exec "$SELF"`)); !strings.Contains(h.Err, "exited with status 3") {
 		t.Fatal(h.Err)
 	}
 	if !exists(path) {
 		t.Error("the socket of the server is gone")
 	}
-	p.tell("close") // but the server's own Close does
+	p.command("close") // but the server's own Close does
 	if exists(path) {
 		t.Error("the socket outlives the server")
 	}
@@ -81,7 +81,7 @@ func TestHandOverLeavesQueue(t *testing.T) {
 	kept := dial(t, p.first.Addr)
 	answeredBy(t, kept)
 	p.handOver()
-	p.tell("confirm")
+	p.command("confirm")
 	p.send("quit")
 	// The old process may not have read the confirmation yet.
 	for end := time.Now().Add(30 * time.Second); time.Now().Before(end); {
@@ -133,20 +133,20 @@ func TestHandOverDismissesIdle(t *testing.T) {
 	c := quick(serverConfig{Silent: true})
 	c.Store = filepath.Join(t.TempDir(), "store")
 	p := run(t, c, nil)
-	p.tell("ready")
+	p.command("ready")
 	idle := dial(t, p.first.Addr)
 	answeredBy(t, idle)
 	h := p.handOver()
 	if n, err := idle.Read(make([]byte, 1)); n != 0 || !errors.Is(err, io.EOF) {
 		t.Errorf("before the successor is ready an idle connection reads %d, %v, want its end", n, err)
 	}
-	p.tell("ready")
-	p.tell("confirm")
-	p.tell("elder")
+	p.command("ready")
+	p.command("confirm")
+	p.command("elder")
 	if pid := servedBy(t, p.first.Addr); pid != h.PID {
 		t.Errorf("served by %d, want %d", pid, h.PID)
 	}
-	if r := p.tell("report").Last; r.Retired != 1 || r.Cut != 0 || r.Paused <= 0 || r.Waited <= 0 {
+	if r := p.command("report").Last; r.Retired != 1 || r.Cut != 0 || r.Paused <= 0 || r.Waited <= 0 {
 		t.Errorf("report %+v, want one retired, and a pause", r)
 	}
 }
@@ -161,11 +161,11 @@ func TestHandOverEndsDeafSuccessor(t *testing.T) {
 		t.Fatal(err)
 	}
 	began := time.Now()
-	h := p.tell("handover until " + hears + " " + script(t, `trap "" TERM; rm `+hears+`; while :; do sleep 0.1; done`))
+	h := p.command("handover until " + hears + " " + script(t, `trap "" TERM; rm `+hears+`; while :; do sleep 0.1; done`))
 	if !strings.Contains(h.Err, "before it was ready the successor") || time.Since(began) < killGrace {
 		t.Errorf("%q after %v", h.Err, time.Since(began))
 	}
-	if h := p.tell("fds"); len(h.Kids) > 0 {
+	if h := p.command("fds"); len(h.Kids) > 0 {
 		t.Errorf("left: %v", h.Kids)
 	}
 }
@@ -173,7 +173,7 @@ func TestHandOverEndsDeafSuccessor(t *testing.T) {
 func TestHandOverUnready(t *testing.T) {
 	t.Parallel()
 	p := run(t, quick(serverConfig{ReadyTimeout: 50 * time.Millisecond}), nil)
-	h := p.tell("handover " + script(t, "exec sleep 600"))
+	h := p.command("handover " + script(t, "exec sleep 600"))
 	if !strings.Contains(h.Err, "took longer than 50ms, before it was ready") ||
 		!strings.Contains(h.Err, "raise HandOverConfig.ReadyTimeout") {
 		t.Errorf("%q", h.Err)
@@ -184,9 +184,9 @@ func TestHandOverUnconfirmed(t *testing.T) {
 	t.Parallel()
 	c := quick(serverConfig{ConfirmTimeout: 200 * time.Millisecond})
 	p := run(t, c, nil)
-	h := p.tell("handover")
+	h := p.command("handover")
 	if h.PID != p.first.PID { // a line from the successor, if it got that far
-		h = p.hear()
+		h = p.readReply()
 	}
 	if h.PID != p.first.PID || !strings.Contains(h.Err, "took longer than 200ms, before it was confirmed") ||
 		!strings.Contains(h.Err, "raise HandOverConfig.ConfirmTimeout") {
@@ -206,13 +206,13 @@ func TestHandOverCancelled(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if h := p.tell("handover until " + file); h.PID == p.first.PID {
+	if h := p.command("handover until " + file); h.PID == p.first.PID {
 		t.Fatal(h.Err)
 	}
 	os.Remove(file)
 	// The test may read the successor's output before the old process reads its ready message.
 	why := regexp.MustCompile("before it was (ready|confirmed) the successor .*" + context.Canceled.Error())
-	if h := p.hear(); h.PID != p.first.PID || !why.MatchString(h.Err) {
+	if h := p.readReply(); h.PID != p.first.PID || !why.MatchString(h.Err) {
 		t.Errorf("process %d says %q", h.PID, h.Err)
 	}
 	if pid := servedBy(t, p.first.Addr); pid != p.first.PID {
@@ -226,13 +226,13 @@ func TestHandOverNotReacquired(t *testing.T) {
 	c := quick(serverConfig{})
 	c.Store = filepath.Join(t.TempDir(), "store")
 	p := run(t, c, nil)
-	p.tell("lose")
-	h := p.tell("handover " + script(t, "exit 3"))
+	p.command("lose")
+	h := p.command("handover " + script(t, "exit 3"))
 	if !strings.Contains(h.Err, "exited with status 3") || !strings.Contains(h.Err, ErrNotReacquired.Error()) || !strings.Contains(h.Err, "permission denied") {
 		t.Errorf("error %q", h.Err)
 	}
 	waits := dial(t, p.first.Addr)
-	if h := p.tell("become hand-over"); h.PID != p.first.PID || h.Err != "" {
+	if h := p.command("become hand-over"); h.PID != p.first.PID || h.Err != "" {
 		t.Fatalf("%+v", h)
 	}
 	if pid := answeredBy(t, waits); pid != p.first.PID {

@@ -39,9 +39,9 @@ func TestHandOverUnderLoad(t *testing.T) {
 				served(t, l, 200)
 				h := p.handOver()
 				served(t, l, 100)
-				p.tell("confirm")
-				p.tell("elder")
-				r := p.tell("report").Last
+				p.command("confirm")
+				p.command("elder")
+				r := p.command("report").Last
 				if h.PID == last || r.Cut != 0 || r.Passed != 1 || (r.Paused > 0) != tt.released {
 					t.Errorf("process %d after %d, report %+v, want another, nothing cut, and a pause: %v", h.PID, last, r, tt.released)
 				}
@@ -66,10 +66,10 @@ func TestHandOverToBadProgram(t *testing.T) {
 		attempts = 20
 	}
 	for _, bad := range []struct {
-		name, program string
-		ready         time.Duration // 300 ms if it hangs
-		want          string
-		loses         bool
+		name, script string
+		ready        time.Duration // 300 ms if it hangs
+		want         string
+		loses        bool
 	}{
 		{"exits at once", "exit 3", 0, "exited with status 3", false},
 		{"is killed", "kill -9 $$", 0, "was killed by a signal (killed)", false},
@@ -83,9 +83,9 @@ func TestHandOverToBadProgram(t *testing.T) {
 		for name, released := range map[string]bool{"": false, ", released": true} {
 			t.Run(bad.name+name, func(t *testing.T) {
 				t.Parallel()
-				program := script(t, bad.program)
-				if bad.program == "" {
-					program = badProgram(t)
+				binary := script(t, bad.script)
+				if bad.script == "" {
+					binary = invalidBinary(t)
 				}
 				c := quick(serverConfig{ReadyTimeout: 20 * time.Second, Quiet: loadQuiet})
 				if bad.ready > 0 {
@@ -98,7 +98,7 @@ func TestHandOverToBadProgram(t *testing.T) {
 				l := startLoad(loadConfig{addr: p.first.Addr, proto: 1, fresh: true, noResend: true})
 				for range attempts {
 					served(t, l, 20)
-					if h := p.tell("handover " + program); h.PID != p.first.PID || !strings.Contains(h.Err, bad.want) || !strings.Contains(h.Err, "this process keeps serving") {
+					if h := p.command("handover " + binary); h.PID != p.first.PID || !strings.Contains(h.Err, bad.want) || !strings.Contains(h.Err, "this process keeps serving") {
 						t.Fatalf("process %d says %q, want process %d and %q", h.PID, h.Err, p.first.PID, bad.want)
 					}
 				}
@@ -108,10 +108,10 @@ func TestHandOverToBadProgram(t *testing.T) {
 						t.Errorf("served by %d, want %d", pid, p.first.PID)
 					}
 				}
-				p.tell("patience 1m")
+				p.command("patience 1m")
 				h := p.handOver() // a working successor still takes over
-				p.tell("confirm")
-				p.tell("elder")
+				p.command("confirm")
+				p.command("elder")
 				if pid := servedBy(t, p.first.Addr); pid != h.PID {
 					t.Errorf("served by %d, want %d", pid, h.PID)
 				}

@@ -32,15 +32,15 @@ func quick(c serverConfig) serverConfig {
 // handOver lets the server hand over once, and returns the successor's first line.
 func (p *process) handOver() hello {
 	p.t.Helper()
-	h := p.tell("handover")
+	h := p.command("handover")
 	if h.Err != "" {
 		p.t.Fatalf("hand-over: %s", h.Err)
 	}
 	return h
 }
 
-// ended waits for the process that the test started to exit.
-func (p *process) ended() syscall.WaitStatus {
+// awaitExit waits for the process that the test started to exit.
+func (p *process) awaitExit() syscall.WaitStatus {
 	p.t.Helper()
 	st, err := p.cmd.Process.Wait()
 	if err != nil {
@@ -79,13 +79,13 @@ func answeredBy(t *testing.T, c net.Conn) int {
 func script(t *testing.T, line string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "program")
-	writeProgram(t, path, "#!/bin/sh\nSELF=$RESTART_TEST_SELF\n"+line+"\n")
+	writeExecutable(t, path, "#!/bin/sh\nSELF=$RESTART_TEST_SELF\n"+line+"\n")
 	return path
 }
 
-// writeProgram writes a file that can be executed at once: a child that another test
+// writeExecutable writes a file that can be executed at once: a child that another test
 // forks meanwhile would hold it open for writing ("text file busy").
-func writeProgram(t *testing.T, path, text string) {
+func writeExecutable(t *testing.T, path, text string) {
 	t.Helper()
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
@@ -111,12 +111,12 @@ func TestHandOverKeepsAllButPID(t *testing.T) {
 	}
 	last := p.first
 	for i := range 3 {
-		p.tell("chdir /")
-		p.tell("args")
+		p.command("chdir /")
+		p.command("args")
 		h := p.handOver()
-		p.tell("elder")
+		p.command("elder")
 		if i == 0 {
-			if ws := p.ended(); ws.ExitStatus() != 0 || ws.Signaled() {
+			if ws := p.awaitExit(); ws.ExitStatus() != 0 || ws.Signaled() {
 				t.Errorf("the first program ended with %v, want exit status 0", ws)
 			}
 		}
@@ -145,7 +145,7 @@ func TestHandOverKeepsAllButPID(t *testing.T) {
 		c.Close()
 		last = h
 	}
-	p.tell("close")
+	p.command("close")
 	if exists(path) {
 		t.Error("the last program does not remove its socket")
 	}
@@ -159,7 +159,7 @@ func TestHandOverKeepsAllButPID(t *testing.T) {
 func TestHandOverUntilConfirmed(t *testing.T) {
 	t.Parallel()
 	p := run(t, quick(serverConfig{Silent: true}), nil)
-	p.tell("ready")
+	p.command("ready")
 	old := p.first.PID
 	kept := dial(t, p.first.Addr)
 	if pid := answeredBy(t, kept); pid != old {
@@ -171,7 +171,7 @@ func TestHandOverUntilConfirmed(t *testing.T) {
 			t.Errorf("before Ready served by %d, want %d", pid, old)
 		}
 	}
-	p.tell("ready")
+	p.command("ready")
 	for range 20 {
 		if pid := until(t, p.first.Addr, h.PID); pid != h.PID {
 			t.Errorf("after Ready served by %d, want %d", pid, h.PID)
@@ -183,12 +183,12 @@ func TestHandOverUntilConfirmed(t *testing.T) {
 	if err := p.cmd.Process.Signal(syscall.Signal(0)); err != nil {
 		t.Error("the old program does not wait for the confirmation:", err)
 	}
-	p.tell("confirm")
-	p.tell("elder")
-	if ws := p.ended(); ws.ExitStatus() != 0 {
+	p.command("confirm")
+	p.command("elder")
+	if ws := p.awaitExit(); ws.ExitStatus() != 0 {
 		t.Errorf("ended with %v", ws)
 	}
-	r := p.tell("report").Last
+	r := p.command("report").Last
 	if r.Retired < 1 || r.Cut != 0 || r.Paused != 0 || r.Waited <= 0 {
 		t.Errorf("report %+v, want one retired, and no pause", r)
 	}
@@ -215,15 +215,15 @@ func TestHandOverLinger(t *testing.T) {
 	io.WriteString(long, "GET /?ms=60000 HTTP/1.1\r\nHost: a\r\n\r\n")
 	io.WriteString(short, "GET /?ms=200 HTTP/1.1\r\nHost: a\r\n\r\n")
 	answeredBy(t, idle)
-	for seen := ""; seen != "cut 2 idle 1" && seen != "cut 1 idle 2"; seen = p.tell("look").Open { // short may be over
+	for seen := ""; seen != "cut 2 idle 1" && seen != "cut 1 idle 2"; seen = p.command("look").Open { // short may be over
 		time.Sleep(time.Millisecond)
 	}
 	p.handOver()
 	if resp := answerOf(t, bufio.NewReader(short)); resp.StatusCode != 200 {
 		t.Error(resp.Status)
 	}
-	p.tell("elder")
-	r := p.tell("report").Last
+	p.command("elder")
+	r := p.command("report").Last
 	if r.Cut != 1 || r.Retired < 1 || r.Waited < c.Linger {
 		t.Errorf("report %+v, want one cut, the idle one retired, waited for at least %v", r, c.Linger)
 	}

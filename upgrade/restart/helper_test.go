@@ -221,12 +221,12 @@ func serve(config string) {
 		h.Last = s.Last()
 	}
 	answer(h)
-	obey(s, parent, c, st, answer)
+	runCommands(s, parent, c, st, answer)
 }
 
-// obey executes commands from standard input. The test must await each answer before it sends the next command, because
+// runCommands executes commands from standard input. The test must await each answer before it sends the next command, because
 // buffered input is lost in a restart.
-func obey(s *Sockets, parent *parentProcess, c serverConfig, st *store, answer func(any)) {
+func runCommands(s *Sockets, parent *parentProcess, c serverConfig, st *store, answer func(any)) {
 	var undo func()
 	self, _ := os.Executable()
 	if p := os.Getenv("RESTART_TEST_SELF"); p != "" {

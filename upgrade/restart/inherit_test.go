@@ -267,7 +267,7 @@ func TestNotify(t *testing.T) {
 	}
 	p := run(t, serverConfig{}, func(c *exec.Cmd) { c.Env = append(c.Env, "NOTIFY_SOCKET="+path) })
 	hear(1)
-	p.tell("restart " + badProgram(t))
+	p.command("restart " + invalidBinary(t))
 	hear(2)
 	p.restart()
 	hear(2)
@@ -280,12 +280,12 @@ func TestPausedEnds(t *testing.T) {
 	t.Parallel()
 	p := run(t, serverConfig{Silent: true}, nil)
 	h := p.restart()
-	again := p.tell("still")
+	again := p.command("still")
 	if again.Last.Paused <= h.Last.Paused {
 		t.Errorf("before Ready the pause is %v, then %v; want it growing", h.Last.Paused, again.Last.Paused)
 	}
-	ready := p.tell("ready")
-	if again = p.tell("and on"); again.Last.Paused != ready.Last.Paused {
+	ready := p.command("ready")
+	if again = p.command("and on"); again.Last.Paused != ready.Last.Paused {
 		t.Errorf("after Ready the pause went from %v to %v", ready.Last.Paused, again.Last.Paused)
 	}
 }

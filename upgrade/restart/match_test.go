@@ -225,7 +225,7 @@ func TestHandOverRestoresFile(t *testing.T) {
 	path := filepath.Join(shortDir(t), "socket")
 	p := run(t, quick(serverConfig{Raw: true, Network: "unix", Addr: path}), nil)
 	bad := script(t, "rm "+path+"; "+badVariable+`=closes exec "$SELF"`)
-	if h := p.tell("handover " + bad); !strings.Contains(h.Err, "exited with status 3") {
+	if h := p.command("handover " + bad); !strings.Contains(h.Err, "exited with status 3") {
 		t.Fatal(h.Err)
 	}
 	wantEcho(t, path)

@@ -143,14 +143,14 @@ func TestCommand(t *testing.T) {
 }
 
 func TestCommandIsBounded(t *testing.T) {
-	said := filepath.Join(t.TempDir(), "said")
-	m, err := Command("sh -c 'echo busy; touch " + said + "; sleep 60; true'")
+	marker := filepath.Join(t.TempDir(), "said")
+	m, err := Command("sh -c 'echo busy; touch " + marker + "; sleep 60; true'")
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancelCause(context.Background())
 	go func() {
-		for !exists(said) {
+		for !exists(marker) {
 			time.Sleep(time.Millisecond)
 		}
 		cancel(context.DeadlineExceeded)
@@ -187,9 +187,9 @@ func TestExitBecomes(t *testing.T) {
 		t.Error("a server without sockets passes some on")
 	}
 	p := run(t, quick(serverConfig{}), nil)
-	p.tell("drain")
+	p.command("drain")
 	waits := dial(t, p.first.Addr)
-	if h := p.tell("become exit"); h.PID != p.first.PID || h.Err != "" {
+	if h := p.command("become exit"); h.PID != p.first.PID || h.Err != "" {
 		t.Fatalf("%+v", h)
 	}
 	if pid := answeredBy(t, waits); pid != p.first.PID {

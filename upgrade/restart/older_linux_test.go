@@ -55,11 +55,11 @@ func TestSocketGoesBackToEarlier(t *testing.T) {
 			p := run(t, serverConfig{Addr: c.now + ":" + port}, func(cmd *exec.Cmd) {
 				cmd.Path, cmd.Env = earlier, append(cmd.Env, "RESTART_TEST_BEFORE="+c.first+":"+port)
 			})
-			if h := p.tell(self); h.Err != "" {
+			if h := p.command(self); h.Err != "" {
 				t.Fatalf("%+v: %s", c, h.Err)
 			}
-			p.tell("setenv RESTART_TEST_BEFORE=" + c.then + ":" + port)
-			if back := p.tell("restart " + earlier); back.Addr != p.first.Addr || (back.Open == p.first.Open) != c.same {
+			p.command("setenv RESTART_TEST_BEFORE=" + c.then + ":" + port)
+			if back := p.command("restart " + earlier); back.Addr != p.first.Addr || (back.Open == p.first.Open) != c.same {
 				t.Errorf("%+v: it had %s at %s, and has %s at %s", c, p.first.Open, p.first.Addr, back.Open, back.Addr)
 			}
 		}

@@ -95,7 +95,7 @@ func run(t *testing.T, c serverConfig, change func(*exec.Cmd)) *process {
 			t.Logf("server: %s", s)
 		}
 	})
-	p.first = p.hear()
+	p.first = p.readReply()
 	if p.first.Err != "" {
 		t.Fatalf("server: %s", p.first.Err)
 	}
@@ -117,7 +117,7 @@ func (p *process) send(command string) {
 	}
 }
 
-func (p *process) hear() hello {
+func (p *process) readReply() hello {
 	p.t.Helper()
 	line, err := p.out.ReadBytes('\n')
 	if err != nil {
@@ -130,17 +130,17 @@ func (p *process) hear() hello {
 	return h
 }
 
-// tell sends a command, and returns the reply of the server or its successor.
-func (p *process) tell(command string) hello {
+// command sends a command, and returns the reply of the server or its successor.
+func (p *process) command(command string) hello {
 	p.t.Helper()
 	p.send(command)
-	return p.hear()
+	return p.readReply()
 }
 
 // restart restarts the server once, and fails the test if that does not work.
 func (p *process) restart() hello {
 	p.t.Helper()
-	h := p.tell("restart")
+	h := p.command("restart")
 	if h.Err != "" {
 		p.t.Fatalf("restart: %s", h.Err)
 	}

@@ -27,21 +27,21 @@ func TestAcceptWhenReady(t *testing.T) {
 			c.Close()
 		}
 	}
-	for _, programs := range []int{3, 2} { // only the last binary of each series becomes ready
+	for _, binaries := range []int{3, 2} { // only the last binary of each series becomes ready
 		var early []net.Conn
-		for range programs - 1 {
+		for range binaries - 1 {
 			early = append(early, dial(t, at.Addr))
 			asked()
-			if at = p.tell("exec"); at.Err != "" {
+			if at = p.command("exec"); at.Err != "" {
 				t.Fatal(at.Err)
 			}
 		}
 		asked()
-		p.tell("ready")
+		p.command("ready")
 		for _, c := range append(early, dial(t, at.Addr)) {
 			roundTrip(t, c)
 		}
-		if at = p.tell("exec"); at.Err != "" {
+		if at = p.command("exec"); at.Err != "" {
 			t.Fatal(at.Err)
 		}
 	}

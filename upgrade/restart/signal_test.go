@@ -74,16 +74,16 @@ func TestSignalAfterReady(t *testing.T) {
 	for _, asked := range []bool{true, false} {
 		t.Run(fmt.Sprintf("asked=%v", asked), func(t *testing.T) {
 			p := run(t, serverConfig{Late: true, Silent: true}, nil)
-			p.tell("ready")
+			p.command("ready")
 			p.restart()
 			p.cmd.Process.Signal(syscall.SIGHUP) // ignored
 			if asked {
-				p.tell("notify")
+				p.command("notify")
 			}
-			p.tell("ready")
+			p.command("ready")
 			p.cmd.Process.Signal(syscall.SIGHUP)
 			if asked {
-				p.tell("still there?")
+				p.command("still there?")
 				return
 			}
 			if _, err := p.out.ReadByte(); err == nil {

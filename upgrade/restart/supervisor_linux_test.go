@@ -215,8 +215,8 @@ func TestJudgeOthers(t *testing.T) {
 		if got := judgement(tt.e.judge()); got != tt.verdict {
 			t.Errorf("%v: %s, want %s", tt.e, got, tt.verdict)
 		}
-		if alone := tt.e.isUnsupervised(42); alone != (tt.verdict == "nobody") {
-			t.Errorf("%v: alone: %v", tt.e, alone)
+		if got := tt.e.isUnsupervised(42); got != (tt.verdict == "nobody") {
+			t.Errorf("%v: alone: %v", tt.e, got)
 		}
 		if tt.verdict == "doubtful" && tt.e.checkHandOver(42, false) == nil {
 			t.Errorf("%v: a hand-over is not refused", tt.e)

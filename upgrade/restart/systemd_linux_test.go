@@ -43,7 +43,7 @@ func startUnitOf(t *testing.T, path, user string) *unit {
 		t.Skip("boots a systemd")
 	}
 	dir := t.TempDir()
-	program, err := os.ReadFile(path)
+	binary, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +52,7 @@ func startUnitOf(t *testing.T, path, user string) *unit {
 	// The watchdog must not expire: the servers built with older library versions send no keep-alives.
 	start := "ExecStart=/opt/kvd/kvd\nEnvironment=" + unitVariable + "=yes\nWatchdogSec=1h"
 	text = regexp.MustCompile(`(?m)^ExecStart=.*$`).ReplaceAllString(text, start)
-	for name, b := range map[string][]byte{"kvd": program, "app.service": []byte(text)} {
+	for name, b := range map[string][]byte{"kvd": binary, "app.service": []byte(text)} {
 		if err := os.WriteFile(filepath.Join(dir, name), b, 0o755); err != nil {
 			t.Fatal(err)
 		}
@@ -205,8 +205,8 @@ func TestSystemdSandbox(t *testing.T) {
 	if out, err := u.m.Run("systemctl show --value --property=ProtectSystem app"); err != nil || out != "strict" {
 		t.Fatalf("no sandbox: %s, %v", out, err)
 	}
-	if _, said := u.ask(u.dial(), "/check"); said != "" {
-		t.Error(said)
+	if _, reply := u.ask(u.dial(), "/check"); reply != "" {
+		t.Error(reply)
 	}
 	before := u.property("MainPID")
 	u.ask(u.dial(), "/command")
@@ -214,12 +214,12 @@ func TestSystemdSandbox(t *testing.T) {
 		main := u.property("MainPID")
 		return main != before && main != "0" && u.property("ActiveState") == "active"
 	})
-	if _, said := u.ask(u.dial(), "/warnings"); said != "[]" {
-		t.Error(said)
+	if _, reply := u.ask(u.dial(), "/warnings"); reply != "[]" {
+		t.Error(reply)
 	}
 	u.m.Must("sed -i '/^Type=/a ExitType=cgroup' /run/systemd/system/app.service && systemctl daemon-reload")
-	if _, said := u.ask(u.dial(), "/warnings"); !strings.Contains(said, "app.service has ExitType=cgroup") {
-		t.Error(said)
+	if _, reply := u.ask(u.dial(), "/warnings"); !strings.Contains(reply, "app.service has ExitType=cgroup") {
+		t.Error(reply)
 	}
 }
 
@@ -252,14 +252,14 @@ func testSystemdHandOverFromEarlier(t *testing.T, commit string) {
 			if commit == committest.First {
 				fromEarlier = u.adopted
 			}
-			u.toAndFro(earlier, self, fromEarlier)
+			u.handOverBothWays(earlier, self, fromEarlier)
 		})
 	}
 }
 
-// toAndFro hands over to the current library version and back to the older one, twice. fromEarlier performs the older
+// handOverBothWays hands over to the current library version and back to the older one, twice. fromEarlier performs the older
 // version's hand-over.
-func (u *unit) toAndFro(earlier, now string, fromEarlier func()) {
+func (u *unit) handOverBothWays(earlier, now string, fromEarlier func()) {
 	u.t.Helper()
 	u.install(now)
 	fromEarlier()
@@ -302,12 +302,12 @@ func (u *unit) foreign(main string) bool {
 // install replaces the unit's binary with the one at path.
 func (u *unit) install(path string) {
 	u.t.Helper()
-	program, err := os.ReadFile(path)
+	binary, err := os.ReadFile(path)
 	if err != nil {
 		u.t.Fatal(err)
 	}
 	next := filepath.Join(u.dir, "next")
-	if err := errors.Join(os.WriteFile(next, program, 0o755), os.Rename(next, filepath.Join(u.dir, "kvd"))); err != nil {
+	if err := errors.Join(os.WriteFile(next, binary, 0o755), os.Rename(next, filepath.Join(u.dir, "kvd"))); err != nil {
 		u.t.Fatal(err)
 	}
 }

@@ -25,12 +25,12 @@ func TestUnitsOfThePage(t *testing.T) {
 		b, _, _ = strings.Cut(b, "```")
 		name, unit, _ := strings.Cut(b, "\n")
 		t.Run(name, func(t *testing.T) {
-			const program = "ExecStart=/opt/kvd/kvd "
-			if !strings.Contains(unit, program) {
-				t.Errorf("no %q", program)
+			const execStart = "ExecStart=/opt/kvd/kvd "
+			if !strings.Contains(unit, execStart) {
+				t.Errorf("no %q", execStart)
 			}
 			path := filepath.Join(t.TempDir(), name)
-			unit = strings.Replace(unit, program, "ExecStart=/bin/true ", 1) // it has to exist
+			unit = strings.Replace(unit, execStart, "ExecStart=/bin/true ", 1) // it has to exist
 			if err := os.WriteFile(path, []byte(unit), 0o644); err != nil {
 				t.Fatal(err)
 			}

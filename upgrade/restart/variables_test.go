@@ -40,16 +40,16 @@ func TestWrongVariables(t *testing.T) {
 			for k, v := range tt.env {
 				t.Setenv(k, v)
 			}
-			var said warnings
-			s, err := New(Config{Logger: &said})
+			var logged warnings
+			s, err := New(Config{Logger: &logged})
 			if err != nil {
 				t.Fatal(err)
 			}
 			if err := s.Ready(); err != nil {
 				t.Error(err)
 			}
-			if tt.want == "" && len(said) > 0 || tt.want != "" && (len(said) != 1 || !strings.Contains(said[0], tt.want)) {
-				t.Errorf("said %q, want %q", said, tt.want)
+			if tt.want == "" && len(logged) > 0 || tt.want != "" && (len(logged) != 1 || !strings.Contains(logged[0], tt.want)) {
+				t.Errorf("said %q, want %q", logged, tt.want)
 			}
 			if len(s.activated) > 0 {
 				t.Errorf("took over what this program has opened itself: %+v", s.Activated())

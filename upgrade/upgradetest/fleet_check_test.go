@@ -95,8 +95,8 @@ func (f *fleetSim) checkWaves(p *fleetProcess, old, now tracking.Run) {
 	if err := f.waves.swapped(old, now, p.views); err != nil {
 		f.violate("%w", err)
 	}
-	for _, id := range f.waves.spoiled(old, now) {
-		f.server(id).spoiled = true
+	for _, id := range f.waves.faultyMembers(old, now) {
+		f.server(id).faulty = true
 	}
 	f.waves.strikeFleet(f, p, now)
 	for _, id := range f.waves.failed {
@@ -133,7 +133,7 @@ func (f *fleetSim) checkTurns(p *fleetProcess, old, now tracking.Run) {
 
 // owing returns the server that has restarted in run, and was not accepted; nil if there is none.
 func (f *fleetSim) owing(run tracking.Run) *server {
-	return cmp.Or(f.those(func(s *server) bool { return s.owes == run.ID })...)
+	return cmp.Or(f.serversWhere(func(s *server) bool { return s.owes == run.ID })...)
 }
 
 // spares reports whether enough members of view serve beside id. One with a bad or outdated release is always spared.
@@ -225,7 +225,7 @@ func (f *fleetSim) mayFail(old, now tracking.Run) bool {
 // settled returns nil if the fleet has reached its final state after the faults, or else an error that names what is
 // missing.
 func (f *fleetSim) settled() error {
-	r, living := f.run, f.those(func(s *server) bool { return !s.gone })
+	r, living := f.run, f.serversWhere(func(s *server) bool { return !s.gone })
 	if r.Status == tracking.Working || r.Status == tracking.Staging || r.Fleet.Halted != "" {
 		return fmt.Errorf("F9: run %s is %q, halted: %q", r.ID, r.Status, r.Fleet.Halted)
 	}
@@ -261,8 +261,8 @@ func (f *fleetSim) onTarget(s *server) error {
 		return err
 	}
 	why := report.Presence.Behind
-	if why == "" || !slices.Contains(s.putBack, to) && (runs < to || s.hasRun(to) || state.Target.Digest != "" && f.losses == 0) {
-		return fmt.Errorf("F9: %s runs %s and not %s, and says %q; it has run %v, and put back %v", s.id, runs, to, why, s.ran, s.putBack)
+	if why == "" || !slices.Contains(s.rolledBack, to) && (runs < to || s.hasRun(to) || state.Target.Digest != "" && f.losses == 0) {
+		return fmt.Errorf("F9: %s runs %s and not %s, and says %q; it has run %v, and put back %v", s.id, runs, to, why, s.ran, s.rolledBack)
 	}
 	f.seen["a member says why it is behind"]++
 	return nil

@@ -18,7 +18,7 @@ import (
 
 // These are the goals of a rollback, a commit, and a call of NoWayBack by a member that runs the target. Any other
 // is the version to upgrade to.
-const goBack, commit, migrate = "back", "commit", "migrate"
+const rollback, commit, migrate = "back", "commit", "migrate"
 
 // supply is the verb that uploads the archive of a target which the fleet lacks.
 const supply = "supply"
@@ -36,7 +36,7 @@ type fleetOperator struct {
 
 func (f *fleetSim) planWork() {
 	one, two := versions[1], versions[2]
-	f.goals = draw(f, []string{one}, []string{one, goBack}, []string{one, two}, []string{one, two, goBack}, []string{one, goBack, two})
+	f.goals = draw(f, []string{one}, []string{one, rollback}, []string{one, two}, []string{one, two, rollback}, []string{one, rollback, two})
 	if f.seed%3 == 0 { // not drawn from rng, so that the seed's other choices stay the same
 		rng := rand.New(rand.NewPCG(f.seed, 1))
 		f.goals = slices.Insert(f.goals, 1+rng.IntN(len(f.goals)), []string{commit, migrate}[rng.IntN(2)])
@@ -49,7 +49,7 @@ func (f *fleetSim) planWork() {
 	for i, v := range versions[1:] {
 		f.archives[v] = archivetest.Pack(f.t, archivetest.Spec{
 			Product: "kvd", Program: "kvd", Version: v, Counter: uint64(i + 1), Key: f.key,
-			Files: map[string][]byte{"bin/" + hostPlatform.String() + "/kvd": []byte(script(v))},
+			Files: map[string][]byte{"bin/" + localPlatform.String() + "/kvd": []byte(script(v))},
 		}).Bytes
 	}
 }
@@ -61,7 +61,7 @@ func (f *fleetSim) nextGoal() {
 
 // operate sends the operator's next command, if any, to some member.
 func (f *fleetSim) operate() {
-	up := f.those((*server).answers)
+	up := f.serversWhere((*server).answers)
 	if f.busy || len(up) == 0 || time.Now().Before(f.rests) {
 		return
 	}
@@ -92,7 +92,7 @@ func (f *fleetSim) operate() {
 			}
 			var no *upgrade.Refusal
 			final := []string{reasons.NoPrevious, reasons.PreviousIsRunning, reasons.Committed, reasons.DataNotReadable}
-			if verb == commit || verb == migrate || goal == goBack && errors.As(err, &no) && slices.Contains(final, no.Reason) {
+			if verb == commit || verb == migrate || goal == rollback && errors.As(err, &no) && slices.Contains(final, no.Reason) {
 				if f.goals = f.goals[1:]; err == nil {
 					f.seen["done: "+verb]++
 				}
@@ -119,7 +119,7 @@ func (f *fleetSim) wanted() string {
 		return ""
 	}
 	goal, back := f.goals[0], r.Kind == tracking.KindRollback
-	ours := r.ID != f.before && r.Status != tracking.None && (goal == goBack && back || !back && r.Archive.Version == goal)
+	ours := r.ID != f.before && r.Status != tracking.None && (goal == rollback && back || !back && r.Archive.Version == goal)
 	switch {
 	case goal == commit, goal == migrate:
 		return goal
@@ -132,7 +132,7 @@ func (f *fleetSim) wanted() string {
 		return "retry"
 	case ours, r.Status == tracking.Staged:
 		return "unstage"
-	case goal == goBack:
+	case goal == rollback:
 		return "rollback"
 	}
 	return "stage"

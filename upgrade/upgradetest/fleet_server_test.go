@@ -27,27 +27,27 @@ type server struct {
 	blobs    archivetest.Memory
 	rng      *rand.Rand // chooses this server's delays
 
-	proc    *fleetProcess // nil while it is down
-	gone    bool          // permanently removed, or about to be
-	trial   bool          // true from its restart until its binary is confirmed or rolled back
-	spoiled bool          // the binary of its next or current trial never becomes ready
-	owes    string        // the run in whose turn it has restarted, until it is accepted
-	ran     []string      // the versions that it has run
-	putBack []string      // the versions that it has rolled back
+	proc       *fleetProcess // nil while it is down
+	gone       bool          // permanently removed, or about to be
+	trial      bool          // true from its restart until its binary is confirmed or rolled back
+	faulty     bool          // the binary of its next or current trial never becomes ready
+	owes       string        // the run in whose turn it has restarted, until it is accepted
+	ran        []string      // the versions that it has run
+	rolledBack []string      // the versions that it has rolled back
 }
 
 // A fleetProcess is a server's process, from one start until it dies.
 type fleetProcess struct {
 	*upgrade.Orchestrator
-	s       *server
-	version string
-	ill     bool // it never gets ready
-	started *upgrade.Started
-	handle  *fleettest.Handle
-	ctx     context.Context
-	cancel  context.CancelFunc
-	died    chan struct{}
-	ended   chan struct{} // Run has returned
+	s         *server
+	version   string
+	unhealthy bool // it never gets ready
+	started   *upgrade.Started
+	handle    *fleettest.Handle
+	ctx       context.Context
+	cancel    context.CancelFunc
+	died      chan struct{}
+	ended     chan struct{} // Run has returned
 
 	dead    bool
 	cutOff  bool
@@ -79,20 +79,20 @@ func (s *server) takes(most time.Duration) time.Duration {
 func (s *server) boot() {
 	f := s.f
 	p := &fleetProcess{s: s, version: versionAt(s.path), handle: f.backend.Handle(), died: make(chan struct{}), ended: make(chan struct{})}
-	p.ill = p.version == f.bad || s.trial && s.spoiled
+	p.unhealthy = p.version == f.bad || s.trial && s.faulty
 	var err error
 	booting := true
 	p.started, err = upgrade.BootAt(s.path, upgrade.Identity{Product: "kvd", Version: p.version}, upgrade.Process{
 		Gone: p.died,
 		Start: func(string) error {
 			if !booting {
-				f.locked(p.startsOver)
+				f.locked(p.restartAfterRollback)
 			}
-			return errStartsOver
+			return errRolledBack
 		},
 	})
-	if booting = false; errors.Is(err, errStartsOver) {
-		s.wentBack(p.version)
+	if booting = false; errors.Is(err, errRolledBack) {
+		s.noteRollback(p.version)
 		s.boot()
 		return
 	}
@@ -125,7 +125,7 @@ func (p *fleetProcess) config() upgrade.Config {
 		Fleet: wire{p.handle, p}, MemberID: cluster.MemberID(s.id), MinAvailable: f.needed.setting,
 		MemberTimeout: fleetTurn, ConfirmTimeout: fleetTrial, MinHealthy: 4 * time.Second,
 		Ready: func(context.Context) error {
-			if p.ill {
+			if p.unhealthy {
 				return errors.New("answers 500")
 			}
 			return nil
@@ -161,7 +161,7 @@ func (p *fleetProcess) die() {
 }
 
 // restartAfter kills the process, and starts the next one after d.
-func (p *fleetProcess) comesBack(d time.Duration) {
+func (p *fleetProcess) restartAfter(d time.Duration) {
 	s, f := p.s, p.s.f
 	p.die()
 	f.all.Go(func() {
@@ -179,20 +179,20 @@ func (p *fleetProcess) restarts() {
 		p.s.f.checkRestart(p.s)
 		p.s.trial = true
 		// Some restarts miss their heartbeats, and others look healthy throughout.
-		p.comesBack(p.s.takes(2 * fleetSilence))
+		p.restartAfter(p.s.takes(2 * fleetSilence))
 	}
 }
 
 // restartAfterRollback simulates the exec of the previous binary after a local rollback.
-func (p *fleetProcess) startsOver() {
+func (p *fleetProcess) restartAfterRollback() {
 	if !p.dead {
-		p.s.wentBack(p.version)
-		p.comesBack(p.s.takes(time.Second))
+		p.s.noteRollback(p.version)
+		p.restartAfter(p.s.takes(time.Second))
 	}
 }
 
-func (s *server) wentBack(from string) {
-	s.trial, s.spoiled, s.putBack = false, false, append(s.putBack, from)
+func (s *server) noteRollback(from string) {
+	s.trial, s.faulty, s.rolledBack = false, false, append(s.rolledBack, from)
 	s.f.note(s.id, "puts a program back")
 }
 

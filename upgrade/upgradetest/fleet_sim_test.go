@@ -56,7 +56,7 @@ type fleetSim struct {
 	slowest time.Duration // the maximum duration of a backend call
 	run     tracking.Run  // the run in the record
 
-	weather
+	fleetFaults
 	fleetOperator
 	watch
 }
@@ -133,7 +133,7 @@ func (f *fleetSim) begin(adjust []func(*fleetSim)) {
 	f.bad = draw(f, "", "", "", versions[1], versions[2])
 	f.slowest = draw(f, 2*time.Millisecond, 20*time.Millisecond, 150*time.Millisecond)
 	f.planWork()
-	f.mishaps = 3 + f.rng.IntN(8)
+	f.faultsLeft = 3 + f.rng.IntN(8)
 	f.size = 3 + f.rng.IntN(3)
 	for _, change := range adjust {
 		change(f)
@@ -149,12 +149,12 @@ func (f *fleetSim) play() {
 	for done := false; !done; {
 		var pause time.Duration
 		f.locked(func() {
-			f.blow()
+			f.injectFault()
 			f.operate()
 			if time.Since(f.log.begin) > fleetHorizon {
 				f.violate("the operator is not done with %q after %v: run %s is %q", f.goals, fleetHorizon, f.run.ID, f.run.Status)
 			}
-			pause, done = f.between(time.Second, 4*time.Second), f.violation != nil || len(f.goals) == 0 && f.troubles == 0
+			pause, done = f.between(time.Second, 4*time.Second), f.violation != nil || len(f.goals) == 0 && f.activeFaults == 0
 		})
 		select {
 		case <-f.moved:
@@ -194,8 +194,8 @@ func (f *fleetSim) end() {
 	}
 }
 
-// those returns the servers for which ok reports true.
-func (f *fleetSim) those(ok func(*server) bool) []*server {
+// serversWhere returns the servers for which ok reports true.
+func (f *fleetSim) serversWhere(ok func(*server) bool) []*server {
 	return slices.DeleteFunc(slices.Clone(f.servers), func(s *server) bool { return !ok(s) })
 }
 

@@ -48,7 +48,7 @@ func TestFleetSimulation(t *testing.T) {
 			}
 		})
 	}
-	told(t, seen)
+	logCounts(t, seen)
 	if most > 0 && slices.ContainsFunc(rareInFleets, missing) {
 		t.Errorf("%d seeds do not show all of %q", most, rareInFleets)
 	}

@@ -34,9 +34,9 @@ type Target struct {
 	Left func() ([]string, error)
 
 	// Release returns a verified release that contains the named binary.
-	Release func(program string) archive.Verified
+	Release func(binary string) archive.Verified
 	// Damaged is like Release, but reading the binary from the returned release must fail before its end.
-	Damaged func(program string) archive.Verified
+	Damaged func(binary string) archive.Verified
 }
 
 // TestReplacer tests that an implementation of [upgrade.Replacer] meets the interface's contract. It calls newTarget
@@ -48,7 +48,7 @@ func TestReplacer(t *testing.T, newTarget func(t *testing.T) Target) {
 	for _, c := range clauses {
 		t.Run(c.name, func(t *testing.T) {
 			if err := c.check(t.Context(), newTarget(t)); err != nil {
-				t.Errorf("%v\nthe contract says: %s", err, c.says)
+				t.Errorf("%v\nthe contract says: %s", err, c.contract)
 			}
 		})
 	}
@@ -57,7 +57,7 @@ func TestReplacer(t *testing.T, newTarget func(t *testing.T) Target) {
 // A clause is one requirement of the Replacer contract, with a check that fails if it is violated. Each check relies on
 // the other requirements as little as possible.
 type clause struct {
-	name  string
-	says  string
-	check func(ctx context.Context, x Target) error
+	name     string
+	contract string
+	check    func(ctx context.Context, x Target) error
 }

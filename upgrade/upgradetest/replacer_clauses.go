@@ -12,20 +12,20 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 )
 
-var clauses = slices.Concat(swapClauses, backClauses)
+var clauses = slices.Concat(swapClauses, rollbackClauses)
 
 var swapClauses = []clause{
 	{"Replaced", "Commit puts what was prepared in place", func(ctx context.Context, x Target) error {
 		if err := x.upgrade(ctx, "two"); err != nil {
 			return err
 		}
-		return x.is("two", "Commit")
+		return x.checkInstalled("two", "Commit")
 	}},
 	{"PrepareChangesNothing", "Prepare does everything but the rename", func(ctx context.Context, x Target) error {
 		if err := x.prepare(ctx, "two"); err != nil {
 			return err
 		}
-		return x.is("one", "Prepare")
+		return x.checkInstalled("one", "Prepare")
 	}},
 	{"PreparedIsTrue", "Prepared names the digest of the new program, and where it lies: an executable file", func(ctx context.Context, x Target) error {
 		p, err := x.Replacer.Prepare(ctx, x.Release("two"))
@@ -45,13 +45,13 @@ var swapClauses = []clause{
 		return nil
 	}},
 	{"CommitNothing", "if nothing is prepared the error of Commit wraps fs.ErrNotExist", func(ctx context.Context, x Target) error {
-		return absent("Commit", x.Replacer.Commit(ctx))
+		return wantNotExist("Commit", x.Replacer.Commit(ctx))
 	}},
 	{"CommitOnce", "after Commit nothing is prepared", func(ctx context.Context, x Target) error {
 		if err := x.upgrade(ctx, "two"); err != nil {
 			return err
 		}
-		return absent("second Commit", x.Replacer.Commit(ctx))
+		return wantNotExist("second Commit", x.Replacer.Commit(ctx))
 	}},
 	{"DamagedIsRefused", "Prepare compares the program it makes", func(ctx context.Context, x Target) error {
 		if _, err := x.Replacer.Prepare(ctx, x.Damaged("two")); err == nil {
@@ -61,13 +61,13 @@ var swapClauses = []clause{
 	}},
 	{"FailedPrepareInstallsNothing", "the path always holds the old program or the new one, complete", func(ctx context.Context, x Target) error {
 		_, _ = x.Replacer.Prepare(ctx, x.Damaged("two"))
-		return x.is("one", "a Prepare that failed")
+		return x.checkInstalled("one", "a Prepare that failed")
 	}},
 	{"FailedPrepareLeavesNothing", "when Prepare fails, nothing of what it made is left", func(ctx context.Context, x Target) error {
 		if _, err := x.Replacer.Prepare(ctx, x.Damaged("two")); err == nil {
 			return nil // DamagedIsRefused reports this
 		}
-		return x.clean("a Prepare that failed")
+		return x.checkNoLeftovers("a Prepare that failed")
 	}},
 	{"ZeroRelease", "nothing but a checked release is installed", func(ctx context.Context, x Target) error {
 		if _, err := x.Replacer.Prepare(ctx, archive.Verified{}); err == nil {
@@ -84,15 +84,15 @@ var swapClauses = []clause{
 		return nil
 	}},
 	{"PrepareAgain", "Prepare may be repeated, with the same release or another", func(ctx context.Context, x Target) error {
-		for _, program := range []string{"two", "two", "three"} {
-			if err := x.prepare(ctx, program); err != nil {
+		for _, binary := range []string{"two", "two", "three"} {
+			if err := x.prepare(ctx, binary); err != nil {
 				return err
 			}
 		}
 		if err := x.Replacer.Commit(ctx); err != nil {
 			return err
 		}
-		return x.is("three", "the last of three Prepares")
+		return x.checkInstalled("three", "the last of three Prepares")
 	}},
 	{"DiscardForgets", "Discard forgets what Prepare made", func(ctx context.Context, x Target) error {
 		if err := x.prepare(ctx, "two"); err != nil {
@@ -101,7 +101,7 @@ var swapClauses = []clause{
 		if err := x.Replacer.Discard(ctx); err != nil {
 			return err
 		}
-		return absent("Commit after Discard", x.Replacer.Commit(ctx))
+		return wantNotExist("Commit after Discard", x.Replacer.Commit(ctx))
 	}},
 	{"DiscardNothing", "it is no error if nothing is prepared", func(ctx context.Context, x Target) error {
 		return x.Replacer.Discard(ctx)
@@ -119,21 +119,21 @@ var swapClauses = []clause{
 		if err := x.Replacer.Restore(ctx); err != nil {
 			return err
 		}
-		return x.is("one", "Discard and Restore")
+		return x.checkInstalled("one", "Discard and Restore")
 	}},
 	{"Restored", "Restore puts the previous program back: the one displaced last", func(ctx context.Context, x Target) error {
-		for _, program := range []string{"two", "three"} {
-			if err := x.upgrade(ctx, program); err != nil {
+		for _, binary := range []string{"two", "three"} {
+			if err := x.upgrade(ctx, binary); err != nil {
 				return err
 			}
 		}
 		if err := x.Replacer.Restore(ctx); err != nil {
 			return err
 		}
-		return x.is("two", "Restore")
+		return x.checkInstalled("two", "Restore")
 	}},
 	{"RestoreNothing", "if no previous program is kept the error wraps fs.ErrNotExist", func(ctx context.Context, x Target) error {
-		return absent("Restore", x.Replacer.Restore(ctx))
+		return wantNotExist("Restore", x.Replacer.Restore(ctx))
 	}},
 	{"RestoreTwice", "Restore can be repeated", func(ctx context.Context, x Target) error {
 		if err := x.upgrade(ctx, "two"); err != nil {
@@ -144,18 +144,18 @@ var swapClauses = []clause{
 				return err
 			}
 		}
-		return x.is("one", "two Restores")
+		return x.checkInstalled("one", "two Restores")
 	}},
 	{"ReplacedByItself", "replacing a program by itself keeps what was kept before", func(ctx context.Context, x Target) error {
-		for _, program := range []string{"two", "two"} {
-			if err := x.upgrade(ctx, program); err != nil {
+		for _, binary := range []string{"two", "two"} {
+			if err := x.upgrade(ctx, binary); err != nil {
 				return err
 			}
 		}
 		if err := x.Replacer.Restore(ctx); err != nil {
 			return err
 		}
-		return x.is("one", "Restore")
+		return x.checkInstalled("one", "Restore")
 	}},
 	{"LaterProcessCommits", "Commit may follow a Prepare of an earlier process", func(ctx context.Context, x Target) error {
 		if err := x.prepare(ctx, "two"); err != nil {
@@ -164,7 +164,7 @@ var swapClauses = []clause{
 		if err := x.Again().Commit(ctx); err != nil {
 			return err
 		}
-		return x.is("two", "Commit by a later process")
+		return x.checkInstalled("two", "Commit by a later process")
 	}},
 	{"LaterProcessDiscards", "Discard may follow a Prepare of an earlier process", func(ctx context.Context, x Target) error {
 		if err := x.prepare(ctx, "two"); err != nil {
@@ -173,7 +173,7 @@ var swapClauses = []clause{
 		if err := x.Again().Discard(ctx); err != nil {
 			return err
 		}
-		return x.clean("Discard by a later process")
+		return x.checkNoLeftovers("Discard by a later process")
 	}},
 	{"LaterProcessRestores", "Restore may follow a Commit of an earlier process", func(ctx context.Context, x Target) error {
 		if err := x.upgrade(ctx, "two"); err != nil {
@@ -182,7 +182,7 @@ var swapClauses = []clause{
 		if err := x.Again().Restore(ctx); err != nil {
 			return err
 		}
-		return x.is("one", "Restore by a later process")
+		return x.checkInstalled("one", "Restore by a later process")
 	}},
 	{"KeepsAttributes", "the new program has mode, owner and capabilities of the one before", func(ctx context.Context, x Target) error {
 		before, err := x.Attributes()
@@ -192,7 +192,7 @@ var swapClauses = []clause{
 		if err := x.upgrade(ctx, "two"); err != nil {
 			return err
 		}
-		return x.has(before, "Commit")
+		return x.checkAttributes(before, "Commit")
 	}},
 	{"RestoresAttributes", "the previous program comes back as it was", func(ctx context.Context, x Target) error {
 		if err := x.upgrade(ctx, "two"); err != nil {
@@ -205,13 +205,13 @@ var swapClauses = []clause{
 		if err := x.Replacer.Restore(ctx); err != nil {
 			return err
 		}
-		return x.has(before, "Restore")
+		return x.checkAttributes(before, "Restore")
 	}},
 	{"CommitLeavesNothing", "after Commit only the program and the previous one are there", func(ctx context.Context, x Target) error {
 		if err := x.upgrade(ctx, "two"); err != nil {
 			return err
 		}
-		return x.clean("Commit")
+		return x.checkNoLeftovers("Commit")
 	}},
 	{"NeverAbsent", "at every instant the path holds the old program or the new one, complete", neverAbsent},
 }

@@ -7,26 +7,26 @@ import (
 	"io/fs"
 )
 
-func (x Target) prepare(ctx context.Context, program string) error {
-	if _, err := x.Replacer.Prepare(ctx, x.Release(program)); err != nil {
-		return fmt.Errorf("preparing %q: %w", program, err)
+func (x Target) prepare(ctx context.Context, binary string) error {
+	if _, err := x.Replacer.Prepare(ctx, x.Release(binary)); err != nil {
+		return fmt.Errorf("preparing %q: %w", binary, err)
 	}
 	return nil
 }
 
 // upgrade installs the named binary, with Prepare and Commit.
-func (x Target) upgrade(ctx context.Context, program string) error {
-	if err := x.prepare(ctx, program); err != nil {
+func (x Target) upgrade(ctx context.Context, binary string) error {
+	if err := x.prepare(ctx, binary); err != nil {
 		return err
 	}
 	if err := x.Replacer.Commit(ctx); err != nil {
-		return fmt.Errorf("commit of %q: %w", program, err)
+		return fmt.Errorf("commit of %q: %w", binary, err)
 	}
 	return nil
 }
 
 // rollBack installs the previous binary as a requested rollback does, with PrepareBack and Commit.
-func (x Target) goBack(ctx context.Context) error {
+func (x Target) rollBack(ctx context.Context) error {
 	if _, err := x.Replacer.PrepareBack(ctx); err != nil {
 		return fmt.Errorf("preparing the way back: %w", err)
 	}
@@ -37,19 +37,19 @@ func (x Target) goBack(ctx context.Context) error {
 }
 
 // checkInstalled returns an error unless the named binary is installed. after names the preceding step in that error.
-func (x Target) is(program, after string) error {
+func (x Target) checkInstalled(binary, after string) error {
 	got, err := x.Installed()
 	if err != nil {
 		return fmt.Errorf("after %s: %w", after, err)
 	}
-	if got != program {
-		return fmt.Errorf("after %s program %q is installed instead of %q", after, got, program)
+	if got != binary {
+		return fmt.Errorf("after %s program %q is installed instead of %q", after, got, binary)
 	}
 	return nil
 }
 
 // checkAttributes returns an error unless the installed binary has the attributes want.
-func (x Target) has(want, after string) error {
+func (x Target) checkAttributes(want, after string) error {
 	got, err := x.Attributes()
 	if err == nil && got != want {
 		err = fmt.Errorf("after %s the program has %s instead of %s", after, got, want)
@@ -58,7 +58,7 @@ func (x Target) has(want, after string) error {
 }
 
 // checkNoLeftovers returns an error if there are files other than the installed and the previous binary.
-func (x Target) clean(after string) error {
+func (x Target) checkNoLeftovers(after string) error {
 	left, err := x.Left()
 	if err == nil && len(left) > 0 {
 		err = fmt.Errorf("after %s there is left: %q", after, left)
@@ -67,7 +67,7 @@ func (x Target) clean(after string) error {
 }
 
 // wantNotExist returns an error unless err, the result of the named call, wraps fs.ErrNotExist.
-func absent(call string, err error) error {
+func wantNotExist(call string, err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

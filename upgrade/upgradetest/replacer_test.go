@@ -20,7 +20,7 @@ import (
 var platform = archive.Platform{OS: runtime.GOOS, Arch: runtime.GOARCH}
 
 // testBinaries returns the contents of the binaries to install, by name.
-func programs() map[string]string {
+func testBinaries() map[string]string {
 	p := make(map[string]string)
 	for _, name := range []string{"one", "two", "three"} {
 		p[name] = string(archivetest.Program(platform, name))
@@ -34,7 +34,7 @@ type releases struct{ good, damaged map[string]archive.Verified }
 func newReleases(t *testing.T) releases {
 	t.Helper()
 	r := releases{make(map[string]archive.Verified), make(map[string]archive.Verified)}
-	for name, content := range programs() {
+	for name, content := range testBinaries() {
 		release := func(store archive.Store) archive.Verified {
 			return archivetest.Release(t, archivetest.Spec{Unsigned: true, Store: store, Files: map[string][]byte{
 				"bin/" + platform.String() + "/server": []byte(content),
@@ -57,7 +57,7 @@ func newPlace(t *testing.T, r releases, looks *atomic.Int64, replacer func(path 
 	t.Helper()
 	dir := t.TempDir()
 	path := filepath.Join(dir, "server")
-	known := programs()
+	known := testBinaries()
 	if err := os.WriteFile(path, []byte(known["one"]), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -97,8 +97,8 @@ func newPlace(t *testing.T, r releases, looks *atomic.Int64, replacer func(path 
 			}
 			return left, err
 		},
-		Release: func(program string) archive.Verified { return r.good[program] },
-		Damaged: func(program string) archive.Verified { return r.damaged[program] },
+		Release: func(binary string) archive.Verified { return r.good[binary] },
+		Damaged: func(binary string) archive.Verified { return r.damaged[binary] },
 	}
 }
 
@@ -151,15 +151,15 @@ func TestClauses(t *testing.T) {
 func TestClausesAreSaid(t *testing.T) {
 	names := make(map[string]bool)
 	for _, c := range clauses {
-		if names[c.name] || c.says == "" || strings.HasSuffix(c.says, ".") {
-			t.Errorf("clause %q: %q", c.name, c.says)
+		if names[c.name] || c.contract == "" || strings.HasSuffix(c.contract, ".") {
+			t.Errorf("clause %q: %q", c.name, c.contract)
 		}
 		names[c.name] = true
 	}
 }
 
 func TestAbsent(t *testing.T) {
-	if absent("x", fmt.Errorf("y: %w", fs.ErrNotExist)) != nil || absent("x", nil) == nil || absent("x", errors.New("other")) == nil {
+	if wantNotExist("x", fmt.Errorf("y: %w", fs.ErrNotExist)) != nil || wantNotExist("x", nil) == nil || wantNotExist("x", errors.New("other")) == nil {
 		t.Error("absent is wrong")
 	}
 }

@@ -40,7 +40,7 @@ func (r *roleSim) checkServed(served bool) {
 	case served:
 		r.servedAt = time.Now()
 	case w.sim.Calm && out > limit, w.calm && min(out, time.Since(w.calmAt)) > recovery:
-		w.violate("R1: no request has succeeded for %v: run %s is %q: %s", out, w.run.ID, w.run.Status, waits(w.run))
+		w.violate("R1: no request has succeeded for %v: run %s is %q: %s", out, w.run.ID, w.run.Status, describeWaiting(w.run))
 	}
 }
 
@@ -54,7 +54,7 @@ func (r *roleSim) swapped(p *process, now tracking.Run) {
 	if now.Kind == tracking.KindRollback {
 		return
 	}
-	for _, m := range w.belonging() {
+	for _, m := range w.currentMembers() {
 		r.hadBaseline = r.hadBaseline || m.journalHas(`"baseline":`) && m.journalHas(`"old_leader":{"run":"`+now.ID)
 	}
 	accepts := func(l tracking.Line) bool { return l.Seq > old.Lines && l.Type == "leader.accepted" }
@@ -95,7 +95,7 @@ func (r *roleSim) undisturbed(run tracking.Run) bool {
 func (r *roleSim) escapes() bool {
 	switch r.defect {
 	case crashingFollower: // a member that leads does not crash
-		return !slices.ContainsFunc(r.w.belonging(), func(m *machine) bool { return r.crashes[m] >= startLimit })
+		return !slices.ContainsFunc(r.w.currentMembers(), func(m *machine) bool { return r.crashes[m] >= startLimit })
 	case failingLeader: // the baseline is lost with the process of the old leader, or with its leadership
 		return !r.hadBaseline
 	}
@@ -152,5 +152,5 @@ func (r *roleSim) wanted(run tracking.Run) string {
 		}
 		return "unstage"
 	}
-	return w.wanted(run)
+	return w.nextCommand(run)
 }

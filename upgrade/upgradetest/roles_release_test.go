@@ -72,12 +72,12 @@ func simulateRoles(t *testing.T, s Sim, d *defect, electAt tracking.State) outco
 	s.Configure = r.configure
 	return s.run(t, func(w *world) {
 		r.w, r.servedAt = w, time.Now()
-		w.abandons, w.drained, w.left = false, strings.TrimPrefix(w.drained, "cancel"), min(w.left, 8)
-		if w.handover == "refused" { // there is no leader's trial then
-			w.handover = ""
+		w.abandons, w.afterDrain, w.faultsLeft = false, strings.TrimPrefix(w.afterDrain, "cancel"), min(w.faultsLeft, 8)
+		if w.transferMode == "refused" { // there is no leader's trial then
+			w.transferMode = ""
 		}
 		w.kinds = slices.DeleteFunc(w.kinds, func(f fault) bool { return !slices.Contains(machineFaults, f.name) })
-		w.onSwap, w.onStep, w.wish = r.swapped, r.strike, r.wanted
+		w.onSwap, w.onStep, w.operatorCommand = r.swapped, r.strike, r.wanted
 		r.request()
 	})
 }
@@ -95,7 +95,7 @@ func (r *roleSim) configure(member string, c *upgrade.Config) {
 
 // leader returns the process that leads and can be reached; nil if there is none.
 func (r *roleSim) leader() *process {
-	if m := r.w.machines[r.w.leader()]; m != nil && m.proc != nil && m.proc.serves && !m.apart {
+	if m := r.w.machines[r.w.leader()]; m != nil && m.proc != nil && m.proc.serves && !m.partitioned {
 		return m.proc
 	}
 	return nil

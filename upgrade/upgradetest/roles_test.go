@@ -68,7 +68,7 @@ func TestRoleSimulation(t *testing.T) {
 	for seed := first; seed <= last; seed++ {
 		simulateDefect(t, seed, seen)
 	}
-	told(t, seen)
+	logCounts(t, seen)
 	for _, d := range defects {
 		if seen[d.outcome] == 0 && *roleSeeds == "" {
 			t.Errorf("no seed shows %q", d.outcome)

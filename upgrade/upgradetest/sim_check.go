@@ -16,7 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-var hostPlatform = archive.Platform{OS: runtime.GOOS, Arch: runtime.GOARCH}
+var localPlatform = archive.Platform{OS: runtime.GOOS, Arch: runtime.GOARCH}
 
 // A record mirrors the shared upgrade record, with the history that the invariant checks need.
 type record struct {
@@ -37,21 +37,21 @@ func newRecord() record {
 const restartLease = 30 * time.Second // the default of upgrade.Config
 
 // checkCall checks that a process is entitled to the call o, at the moment when it makes the call.
-func (w *world) issued(o *op) {
+func (w *world) checkCall(o *op) {
 	p, m := o.p, o.p.m
 	w.checkClients(o)
 	switch o.what {
 	case "prepare":
 		// This is a local rollback, after a failed restart or because the binary is unhealthy.
-		if o.key == "back" && (m.ownDown || m.journalSays("returning")) {
-			p.returns = true
+		if o.key == "back" && (m.selfStopped || m.journalInPhase("returning")) {
+			p.rollingBack = true
 			break
 		}
 		if t := w.run.Turn(m.name); p.turn == nil || p.turn.State != tracking.Claimed || p.turn.OldBoot != p.boot {
 			w.violate("4: %s prepares and has not claimed a turn: %+v", p.name, t)
 		}
 	case "stop":
-		if m.journalSays("returning") {
+		if m.journalInPhase("returning") {
 			break // a local rollback needs no turn
 		}
 		asked, ok := w.asked[p.boot]
@@ -60,18 +60,18 @@ func (w *world) issued(o *op) {
 			w.violate("4: %s stops its host, and no restart was granted to it", p.name)
 		case !ok || time.Since(asked) > restartLease:
 			w.violate("2: %s stops its host by a permission asked for %v ago", p.name, time.Since(asked))
-		case p.leads() && w.leader() == m.name && p.canHandOver():
+		case p.leads() && w.leader() == m.name && p.canTransferLeadership():
 			w.violate("3: %s stops its host while it leads", p.name)
 		}
 		for _, other := range w.order {
-			if o := w.machines[other]; o != m && o.ownDown && !o.removed && !w.together(p, m.name, other) {
+			if o := w.machines[other]; o != m && o.selfStopped && !o.removed && !w.mayBeDownTogether(p, m.name, other) {
 				w.violate("1: %s stops its host while %s is down by its own hand", p.name, other)
 			}
 		}
-		m.ownDown = true
+		m.selfStopped = true
 	case "commit", "exec":
-		m.was = m.installed()
-		if !m.ownDown && !p.returns {
+		m.beforeCommit = m.installed()
+		if !m.selfStopped && !p.rollingBack {
 			w.violate("4: %s of %s without a restart that was granted", o.what, p.name)
 		}
 	case "forget":
@@ -88,25 +88,25 @@ func (w *world) issued(o *op) {
 }
 
 // checkResult checks the machine's files after the call o has ended with err, and counts and logs the call.
-func (w *world) did(o *op, v verdict, err error) {
+func (w *world) checkResult(o *op, v verdict, err error) {
 	m := o.p.m
 	switch o.what {
 	case "load", "wait", "woken", "members", "sync", "open", "swap", "peer":
 		return
 	case "commit":
-		w.checkPlaced(o.p)
-		if v != failBefore && err == nil && o.p.turn != nil && !o.p.returns {
+		w.checkInstalled(o.p)
+		if v != failBefore && err == nil && o.p.turn != nil && !o.p.rollingBack {
 			key := fmt.Sprint(m.name, o.p.turnRun, o.p.turn.Attempt)
 			if w.commits[key]++; w.commits[key] > 1 {
 				w.violate("4: %s has replaced its program %d times in one attempt", m.name, w.commits[key])
 			}
 		}
 	case "prepare", "discard", "drain", "forget":
-		if v := m.installed(); v != o.p.version && !m.ownDown && !m.journalSays("returning") {
+		if v := m.installed(); v != o.p.version && !m.selfStopped && !m.journalInPhase("returning") {
 			w.violate("4: %s runs %s, and after %s its program is %q", o.p.name, o.p.version, o.what, v)
 		}
 	case "transfer":
-		o.p.fixed = errors.Is(err, errors.ErrUnsupported)
+		o.p.transferUnsupported = errors.Is(err, errors.ErrUnsupported)
 	}
 	w.seen[o.what]++
 	w.log.add(o.p.name, "%s: %v", o, err)
@@ -128,8 +128,8 @@ func (p *process) leads() bool {
 }
 
 // canTransferLeadership reports whether the process sees another voter, and has not found transfers to be unsupported.
-func (p *process) canHandOver() bool {
-	return !p.fixed && slices.ContainsFunc(p.members, func(m cluster.Member) bool { return m.Voter && string(m.ID) != p.m.name })
+func (p *process) canTransferLeadership() bool {
+	return !p.transferUnsupported && slices.ContainsFunc(p.members, func(m cluster.Member) bool { return m.Voter && string(m.ID) != p.m.name })
 }
 
 // sawMembers records the member list that p has read, and checks that it has at most one leader.
@@ -232,7 +232,7 @@ func (w *world) swapped(p *process, key string, value []byte, err error) {
 
 // allRun reports whether every member has version installed, and no running process has another version.
 func (w *world) allRun(version string) bool {
-	return !slices.ContainsFunc(w.belonging(), func(m *machine) bool {
+	return !slices.ContainsFunc(w.currentMembers(), func(m *machine) bool {
 		return m.installed() != version || m.proc != nil && m.proc.version != version
 	})
 }
@@ -240,8 +240,8 @@ func (w *world) allRun(version string) bool {
 // checkEnd checks the final state of the simulation: every member serves, none is on trial, and no files are left over.
 // It always returns true.
 func (w *world) checkEnd() bool {
-	for _, m := range w.belonging() {
-		if left := m.left(); len(left) > 0 {
+	for _, m := range w.currentMembers() {
+		if left := m.leftovers(); len(left) > 0 {
 			w.violate("14: left on %s: %v", m.name, left)
 		}
 		if m.proc == nil {
@@ -252,7 +252,7 @@ func (w *world) checkEnd() bool {
 		if m.trial.on {
 			w.violate("21: %s is still on trial at the end", m.name)
 		}
-		if kept := m.kept(); kept != "" && !w.run.Committed.IsZero() {
+		if kept := m.previousVersion(); kept != "" && !w.run.Committed.IsZero() {
 			w.violate("19: the way back was given up, and %s keeps %s", m.name, kept)
 		}
 	}

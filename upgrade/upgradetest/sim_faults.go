@@ -28,7 +28,7 @@ var faults = []fault{
 		}
 	}},
 	{"leadership moves", func(w *world) {
-		if m, ok := w.anyAlive(); ok && w.cluster.Lead != nil && !m.apart && !m.removed && m.proc.serves {
+		if m, ok := w.anyAlive(); ok && w.cluster.Lead != nil && !m.partitioned && !m.removed && m.proc.serves {
 			w.cluster.Lead(m.name)
 			w.log.add("", "leader is %s", m.name)
 		}
@@ -41,11 +41,11 @@ var faults = []fault{
 	}},
 	{"a machine is cut off", func(w *world) {
 		if m, ok := w.anyAlive(); ok {
-			m.apart = true
-			w.later(w.between(0, time.Second), "is missed", m.answers)
+			m.partitioned = true
+			w.later(w.between(0, time.Second), "is missed", m.updateReachability)
 			w.later(w.between(500*time.Millisecond, pick(w, []time.Duration{2 * time.Second, time.Minute, 5 * time.Minute})), "is back", func() {
-				m.apart = false
-				m.answers()
+				m.partitioned = false
+				m.updateReachability()
 			})
 		}
 	}},
@@ -82,10 +82,10 @@ var faults = []fault{
 		m := w.newMachine(fmt.Sprintf("m%d", len(w.order)+1))
 		w.cluster.Add(m.name, w.chance(0.7))
 		w.log.add(m.name, "joins")
-		w.later(w.between(0, time.Minute), "boot", func() { w.bootDown(m) })
+		w.later(w.between(0, time.Minute), "boot", func() { w.bootIfDown(m) })
 	}},
 	{"a member is removed", func(w *world) {
-		all := w.belonging()
+		all := w.currentMembers()
 		if w.cluster.Remove == nil || len(all) < 3 {
 			return
 		}
@@ -131,7 +131,7 @@ func (w *world) anyAlive() (*machine, bool) {
 
 // anyMachine returns a random member of the cluster, running or not.
 func (w *world) anyMachine() (*machine, bool) {
-	all := w.belonging()
+	all := w.currentMembers()
 	if len(all) == 0 {
 		return nil, false
 	}
@@ -151,16 +151,16 @@ func (w *world) restarted() (*machine, bool) {
 
 // endFaults stops injecting faults, heals partitions and delays, and starts the machines that are down. Machines that
 // are never ready stay so until unstick.
-func (w *world) mend() {
+func (w *world) endFaults() {
 	w.calm = true
 	w.log.add("", "from here on nothing goes wrong")
 	for _, name := range w.order {
 		m := w.machines[name]
-		m.slow, m.apart, m.unready = false, false, m.stuck
+		m.slow, m.partitioned, m.unready = false, false, m.stuck
 		if m.proc == nil && !m.removed {
-			w.later(w.between(0, 2*time.Second), "boot", func() { w.bootDown(m) })
+			w.later(w.between(0, 2*time.Second), "boot", func() { w.bootIfDown(m) })
 		} else if !m.removed {
-			m.answers()
+			m.updateReachability()
 		}
 	}
 	for _, o := range w.ops {

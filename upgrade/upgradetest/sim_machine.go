@@ -50,20 +50,20 @@ type machine struct {
 	path  string // the path of the binary
 	blobs *archivetest.Memory
 
-	proc    *process // nil while down
-	boots   int
-	removed bool // permanently removed from the cluster
-	slow    bool
-	apart   bool // running, but unreachable
-	unready bool // its Ready hook fails
-	stuck   bool // its Ready hook keeps failing until a run has failed
-	ownDown bool // it stopped itself for a restart, and has not started since
+	proc        *process // nil while down
+	boots       int
+	removed     bool // permanently removed from the cluster
+	slow        bool
+	partitioned bool // running, but unreachable
+	unready     bool // its Ready hook fails
+	stuck       bool // its Ready hook keeps failing until a run has failed
+	selfStopped bool // it stopped itself for a restart, and has not started since
 
-	trial    trial
-	wentBack time.Time // the time of its last local rollback
+	trial        trial
+	rolledBackAt time.Time // the time of its last local rollback
 
-	was string   // the version installed before the last call of Commit
-	had []string // all versions that were installed here
+	beforeCommit  string   // the version installed before the last call of Commit
+	everInstalled []string // all versions that were installed here
 }
 
 // A process is a machine's server from one start until it dies.
@@ -82,14 +82,14 @@ type process struct {
 	ended   chan struct{} // closed when Run has returned
 	err     error         // the result of Run
 
-	members []cluster.Member // the member list that it last read
-	own     own              // the state that its control loop acts on
-	turn    *tracking.Turn   // its own turn, as last seen
-	turnRun string           // the ID of that turn's run
-	fixed   bool             // its last leadership transfer returned ErrUnsupported
-	serves  bool
-	drained int
-	returns bool // it is rolling back locally
+	members             []cluster.Member // the member list that it last read
+	own                 loopView         // the state that its control loop acts on
+	turn                *tracking.Turn   // its own turn, as last seen
+	turnRun             string           // the ID of that turn's run
+	transferUnsupported bool             // its last leadership transfer returned ErrUnsupported
+	serves              bool
+	drained             int
+	rollingBack         bool // it is rolling back locally
 
 	readyAt    time.Time     // the start of its current period of readiness, or zero
 	longest    time.Duration // its longest earlier period of readiness
@@ -101,7 +101,7 @@ var errKilled = errors.New("killed")
 // newMachine adds a machine with the oldest version installed, without starting it.
 func (w *world) newMachine(name string) *machine {
 	dir := filepath.Join(w.dir, name)
-	m := &machine{w: w, name: name, path: filepath.Join(dir, "kvd"), blobs: &archivetest.Memory{}, had: versions[:1:1]}
+	m := &machine{w: w, name: name, path: filepath.Join(dir, "kvd"), blobs: &archivetest.Memory{}, everInstalled: versions[:1:1]}
 	err := os.Mkdir(dir, 0o755)
 	if err == nil {
 		err = os.WriteFile(m.path, []byte(script(versions[0])), 0o755)
@@ -120,7 +120,7 @@ func (m *machine) installed() string {
 }
 
 // previousVersion returns the version of the binary that is kept for a rollback, or "" if there is none.
-func (m *machine) kept() string {
+func (m *machine) previousVersion() string {
 	return versionAt(filepath.Join(filepath.Dir(m.path), ".kvd.previous"))
 }
 
@@ -139,7 +139,7 @@ func versionAt(path string) string {
 }
 
 // leftovers lists the files, open journal phases and blobs that should not remain after the final cleanup.
-func (m *machine) left() []string {
+func (m *machine) leftovers() []string {
 	entries, err := os.ReadDir(filepath.Dir(m.path))
 	if err != nil {
 		m.w.t.Fatal(err)
@@ -153,7 +153,7 @@ func (m *machine) left() []string {
 		}
 	}
 	for _, open := range []string{"claimed", "replacing"} {
-		if m.journalSays(open) {
+		if m.journalInPhase(open) {
 			left = append(left, "a journal that says "+open)
 		}
 	}
@@ -164,7 +164,7 @@ func (m *machine) left() []string {
 }
 
 // journalInPhase reports whether the machine's upgrade journal is in the given phase.
-func (m *machine) journalSays(phase string) bool { return m.journalHas(`"phase":"` + phase + `"`) }
+func (m *machine) journalInPhase(phase string) bool { return m.journalHas(`"phase":"` + phase + `"`) }
 
 // journalHas reports whether the machine's upgrade journal contains text.
 func (m *machine) journalHas(text string) bool {
@@ -173,8 +173,8 @@ func (m *machine) journalHas(text string) bool {
 }
 
 // justRolledBack reports whether the machine is rolling back locally, or did so too recently for others to know.
-func (m *machine) justWentBack() bool {
-	return m.journalSays("returning") || !m.wentBack.IsZero() && time.Since(m.wentBack) < 3*time.Second
+func (m *machine) justRolledBack() bool {
+	return m.journalInPhase("returning") || !m.rolledBackAt.IsZero() && time.Since(m.rolledBackAt) < 3*time.Second
 }
 
 // boot starts a simulated process of the installed binary, with a real Orchestrator. The world's mutex must be held.
@@ -196,15 +196,15 @@ func (m *machine) boot() {
 		Gone: p.gone,
 		Start: func(string) error {
 			if !booting {
-				p.startsOver()
+				p.restartAfterRollback()
 			}
-			return errStartsOver
+			return errRolledBack
 		},
 	})
 	booting = false
-	if errors.Is(err, errStartsOver) {
+	if errors.Is(err, errRolledBack) {
 		w.seen["program is put back"]++
-		m.wentBack = time.Now()
+		m.rolledBackAt = time.Now()
 		w.log.add(m.name, "is rolling back to the previous binary in place of version %s", version)
 		m.boot()
 		return
@@ -239,7 +239,7 @@ func (m *machine) boot() {
 		w.violate("%s: %v", p.name, err)
 		return
 	}
-	m.proc, m.ownDown = p, false
+	m.proc, m.selfStopped = p, false
 	w.procs = append(w.procs, p)
 	w.log.add(m.name, "starts as %s, version %s", p.name, version)
 	w.beginTrial(p, started.UpgradedFrom != "")
@@ -250,7 +250,7 @@ func (m *machine) boot() {
 		defer w.mu.Unlock()
 		switch {
 		case p.dead:
-		case p.err != nil && m.ownDown: // the restart failed, so the application exits
+		case p.err != nil && m.selfStopped: // the restart failed, so the application exits
 			p.die(p.err.Error())
 			w.superviseLocked(m)
 		default:
@@ -260,16 +260,16 @@ func (m *machine) boot() {
 	w.later(w.between(0, 1500*time.Millisecond), "answers", func() {
 		if m.proc == p {
 			p.serves = true
-			m.answers()
+			m.updateReachability()
 		}
 	})
 }
 
 // errRolledBack is returned by the simulated exec of the previous binary, where a real exec would not return.
-var errStartsOver = errors.New("starts over as the program from before")
+var errRolledBack = errors.New("starts over as the program from before")
 
 // restartAfterRollback simulates the exec after a local rollback: it kills p and boots the restored binary.
-func (p *process) startsOver() {
+func (p *process) restartAfterRollback() {
 	w := p.m.w
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -280,15 +280,15 @@ func (p *process) startsOver() {
 	if w.run.Turn(p.m.name) == nil {
 		w.seen["program is put back without a turn"]++
 	}
-	p.m.wentBack = time.Now()
+	p.m.rolledBackAt = time.Now()
 	p.die("it puts the program from before back, and becomes it")
 	p.m.boot()
 }
 
 // updateReachability notifies the simulated cluster of whether m is reachable, and schedules an election.
-func (m *machine) answers() {
+func (m *machine) updateReachability() {
 	if m.w.cluster.Answers != nil && !m.removed {
-		m.w.cluster.Answers(m.name, m.proc != nil && m.proc.serves && !m.apart)
+		m.w.cluster.Answers(m.name, m.proc != nil && m.proc.serves && !m.partitioned)
 	}
 	m.w.electSoon()
 }
@@ -306,6 +306,6 @@ func (p *process) die(why string) {
 		p.m.proc = nil
 	}
 	p.m.w.dropOps(p)
-	p.m.w.later(p.m.w.between(0, time.Second), "is missed", p.m.answers)
+	p.m.w.later(p.m.w.between(0, time.Second), "is missed", p.m.updateReachability)
 	p.m.w.checkFiles(p.m)
 }

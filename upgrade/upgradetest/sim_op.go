@@ -14,13 +14,13 @@ type op struct {
 	what, key string
 	soft      bool // if the process dies, return an error instead of ending the goroutine
 
-	p         *process
-	who       string // the operator or peer request that caused the call; empty for the process itself
-	by        string // the entry function of the calling goroutine
-	seq       int
-	notBefore time.Time
-	weighed   bool // notBefore has been set
-	grant     chan verdict
+	p           *process
+	who         string // the operator or peer request that caused the call; empty for the process itself
+	by          string // the entry function of the calling goroutine
+	seq         int
+	notBefore   time.Time
+	delayChosen bool // notBefore has been set
+	grant       chan verdict
 }
 
 // caller is the context key for op.who.
@@ -47,13 +47,13 @@ func (p *process) do(ctx context.Context, o op, call func() error) error {
 	w := p.m.w
 	o.p, o.grant = p, make(chan verdict, 1)
 	o.who, _ = ctx.Value(caller{}).(string)
-	o.by = begunBy()
+	o.by = goroutineEntry()
 	w.mu.Lock()
 	dead := p.dead
 	if !dead {
 		w.opSeq++
 		o.seq = w.opSeq
-		w.issued(&o)
+		w.checkCall(&o)
 		w.ops = append(w.ops, &o)
 	}
 	w.mu.Unlock()
@@ -88,7 +88,7 @@ func (p *process) do(ctx context.Context, o op, call func() error) error {
 		p.die("killed after " + o.String())
 		w.superviseLocked(p.m)
 	}
-	w.did(&o, v, err)
+	w.checkResult(&o, v, err)
 	dead = p.dead
 	w.mu.Unlock()
 	switch {
@@ -109,7 +109,7 @@ func (o *op) String() string {
 
 // goroutineEntry returns the name of the function in which the calling goroutine started. It gives a deterministic
 // order to otherwise identical calls from two goroutines of one process.
-func begunBy() string {
+func goroutineEntry() string {
 	var stack [128]uintptr
 	n := runtime.Callers(2, stack[:])
 	if n < 2 || n == len(stack) {

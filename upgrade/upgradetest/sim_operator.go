@@ -31,13 +31,13 @@ type driver struct {
 	staging   string
 	stagingAt time.Time
 
-	calm     bool
-	calmAt   time.Time // when fault injection ended
-	deadline time.Time // the time by which the next progress is due
-	expect   string    // the run that has to finish now
-	wiped    time.Time // when the final unstage took effect
-	wentBack bool      // the operator has rolled back a finished upgrade since calmAt
-	backNow  bool      // the operator has rolled back a running upgrade since calmAt
+	calm             bool
+	calmAt           time.Time // when fault injection ended
+	deadline         time.Time // the time by which the next progress is due
+	expect           string    // the run that has to finish now
+	wiped            time.Time // when the final unstage took effect
+	rolledBack       bool      // the operator has rolled back a finished upgrade since calmAt
+	rolledBackMidRun bool      // the operator has rolled back a running upgrade since calmAt
 }
 
 type packed struct {
@@ -51,7 +51,7 @@ func (w *world) packAll() {
 	for i, v := range versions[1:] {
 		p := archivetest.Pack(w.t, archivetest.Spec{
 			Product: "kvd", Program: "kvd", Version: v, Counter: uint64(i + 1), Unsigned: true,
-			Files: map[string][]byte{"bin/" + hostPlatform.String() + "/kvd": []byte(script(v))},
+			Files: map[string][]byte{"bin/" + localPlatform.String() + "/kvd": []byte(script(v))},
 		})
 		w.archives[v] = packed{bytes: p.Bytes, blobs: []archive.Digest{p.Digest, archive.DigestOf([]byte(script(v)))}}
 	}
@@ -77,19 +77,19 @@ func (w *world) ask(p *process, what string, then func()) {
 	w.asks++
 	who := fmt.Sprintf("%s %d", what, w.asks)
 	var gone []string
-	for _, m := range w.belonging() {
+	for _, m := range w.currentMembers() {
 		if m.proc == nil {
 			gone = append(gone, m.name)
 		}
 	}
 	// Permit retrying a good release that was rolled back because it was killed at each start.
-	again := []string{"failed-before"}
+	skip := []string{"failed-before"}
 	back := strings.HasPrefix(what, "rollback")
 	if back {
 		w.rollbacks++
 	}
 	if w.calm && w.stuck() || w.badOnTrial() { // a server is never ready, and the release may fix that
-		again = append(again, "server-ready")
+		skip = append(skip, "server-ready")
 	}
 	w.calls.Go(func() {
 		returned := false
@@ -100,9 +100,9 @@ func (w *world) ask(p *process, what string, then func()) {
 			if !returned {
 				err = errGone
 			}
-			var no *upgrade.Refusal
-			if errors.As(err, &no) &&
-				(no.Reason == reasons.TwoVoters || no.Reason == reasons.QuorumAtRisk && w.voters() < 3) {
+			var refusal *upgrade.Refusal
+			if errors.As(err, &refusal) &&
+				(refusal.Reason == reasons.TwoVoters || refusal.Reason == reasons.QuorumAtRisk && w.voters() < 3) {
 				w.outage = true // the operator accepts the outage after this warning
 			}
 			w.log.add(p.name, "%s: %v", what, err)
@@ -118,19 +118,19 @@ func (w *world) ask(p *process, what string, then func()) {
 		case "stage":
 			_, err = p.Stage(ctx, bytes.NewReader(w.archives[version].bytes), upgrade.StageOptions{By: "jane", Size: -1})
 		case "start":
-			_, err = p.Start(ctx, upgrade.StartOptions{By: "jane", Skip: again, AllowOutage: outage})
+			_, err = p.Start(ctx, upgrade.StartOptions{By: "jane", Skip: skip, AllowOutage: outage})
 		case "retry":
-			_, err = p.Retry(ctx, upgrade.RetryOptions{By: "joe", Skip: again, AllowOutage: outage})
+			_, err = p.Retry(ctx, upgrade.RetryOptions{By: "joe", Skip: skip, AllowOutage: outage})
 		case "forget":
-			_, err = p.Retry(ctx, upgrade.RetryOptions{By: "joe", Skip: again, AllowOutage: outage, Forget: gone})
+			_, err = p.Retry(ctx, upgrade.RetryOptions{By: "joe", Skip: skip, AllowOutage: outage, Forget: gone})
 		case "pause":
 			err = p.Pause(ctx, upgrade.PauseOptions{By: "joe"})
 		case "resume":
 			err = p.Resume(ctx, upgrade.PauseOptions{By: "joe"})
 		case "rollback":
-			_, err = p.Rollback(ctx, upgrade.RollbackOptions{By: "joe", Skip: again, AllowOutage: outage})
+			_, err = p.Rollback(ctx, upgrade.RollbackOptions{By: "joe", Skip: skip, AllowOutage: outage})
 		case "rollback now":
-			_, err = p.Rollback(ctx, upgrade.RollbackOptions{By: "ann", Skip: again, AllowOutage: outage, Now: true})
+			_, err = p.Rollback(ctx, upgrade.RollbackOptions{By: "ann", Skip: skip, AllowOutage: outage, Now: true})
 		case "commit":
 			err = p.Commit(ctx, upgrade.CommitOptions{By: "jane"})
 		case "unstage":
@@ -152,16 +152,16 @@ func (w *world) drive(now time.Time) (done bool) {
 	w.nextDrive = now.Add(w.between(time.Second, 5*time.Second))
 	run := w.run
 	if !w.calm {
-		if run.Status == tracking.Finished || run.Status == tracking.Failed || w.left == 0 {
+		if run.Status == tracking.Finished || run.Status == tracking.Failed || w.faultsLeft == 0 {
 			w.idle++
 		}
-		if w.left == 0 && w.idle > 5 || w.idle > 60 || now.Sub(w.log.begin) > horizon {
-			w.mend()
-			w.calmAt, w.deadline = now, now.Add(w.longest())
+		if w.faultsLeft == 0 && w.idle > 5 || w.idle > 60 || now.Sub(w.log.begin) > horizon {
+			w.endFaults()
+			w.calmAt, w.deadline = now, now.Add(w.maxRunTime())
 		}
 	}
 	if w.calm && now.After(w.deadline) {
-		w.violate("L1: nothing goes wrong since %v, and run %s is still %q: %s", now.Sub(w.calmAt), run.ID, run.Status, waits(run))
+		w.violate("L1: nothing goes wrong since %v, and run %s is still %q: %s", now.Sub(w.calmAt), run.ID, run.Status, describeWaiting(run))
 		return false
 	}
 	if !w.wiped.IsZero() {
@@ -170,7 +170,7 @@ func (w *world) drive(now time.Time) (done bool) {
 	if w.busy > 0 {
 		return false
 	}
-	what := w.wish(run)
+	what := w.operatorCommand(run)
 	if what == "" {
 		return false
 	}
@@ -184,9 +184,9 @@ func (w *world) drive(now time.Time) (done bool) {
 }
 
 // nextCommand returns the simulated operator's next command for the state of run, or "" to wait.
-func (w *world) wanted(run tracking.Run) string {
+func (w *world) nextCommand(run tracking.Run) string {
 	if w.calm && w.expect != "" && run.ID == w.expect && run.Status == tracking.Failed && !w.stuck() &&
-		run.Reason != reasons.Cancelled && !noWayBack(run) {
+		run.Reason != reasons.Cancelled && !lacksRollbackTarget(run) {
 		w.violate("L2: everybody is well, and run %s has failed: %s", run.ID, run.FinalState)
 		return ""
 	}
@@ -221,13 +221,13 @@ func (w *world) wanted(run tracking.Run) string {
 			w.outage = true // fewer than three voters remain, so the run would wait for more
 			return "unstage"
 		}
-		if run.Kind != tracking.KindRollback && run.Wish == tracking.Go && (!w.calm || !w.backNow) && w.chance(0.03) {
-			w.backNow = w.calm
+		if run.Kind != tracking.KindRollback && run.Wish == tracking.Go && (!w.calm || !w.rolledBackMidRun) && w.chance(0.03) {
+			w.rolledBackMidRun = w.calm
 			return "rollback now"
 		}
 		if w.calm && w.expect != run.ID && run.Started.After(w.calmAt) {
 			// The run must now end without help, and succeed unless a member is never ready.
-			w.expect, w.deadline = run.ID, time.Now().Add(w.longest())
+			w.expect, w.deadline = run.ID, time.Now().Add(w.maxRunTime())
 			if !w.stuck() {
 				w.deadline = time.Now().Add(time.Duration(len(w.order)+1) * 3 * time.Minute)
 			}
@@ -252,8 +252,8 @@ func (w *world) wanted(run tracking.Run) string {
 		}
 		// A member that joined after the run still has the old version, and needs another run.
 		if run.Kind != tracking.KindRollback && w.archiveOf(run) == versions[w.target] && w.allRun(versions[w.target]) {
-			if !w.wentBack && run.Committed.IsZero() && w.chance(0.4) {
-				w.wentBack = true
+			if !w.rolledBack && run.Committed.IsZero() && w.chance(0.4) {
+				w.rolledBack = true
 				return "rollback"
 			}
 			w.finished = true
@@ -269,7 +269,7 @@ func (w *world) wanted(run tracking.Run) string {
 
 // lacksRollbackTarget reports whether run is a rollback that failed because a member has no suitable previous binary.
 // That member joined with the new version, or has already rolled back locally.
-func noWayBack(run tracking.Run) bool {
+func lacksRollbackTarget(run tracking.Run) bool {
 	return run.Kind == tracking.KindRollback &&
 		(run.Reason == reasons.NoPrevious || run.Reason == reasons.PreviousIsRunning)
 }
@@ -294,16 +294,16 @@ func (w *world) archiveOf(run tracking.Run) string { return run.Archive.Version 
 
 // stuck reports whether a member is never ready.
 func (w *world) stuck() bool {
-	return slices.ContainsFunc(w.belonging(), func(m *machine) bool { return m.stuck })
+	return slices.ContainsFunc(w.currentMembers(), func(m *machine) bool { return m.stuck })
 }
 
 // maxRunTime returns how long a run may last once no more faults are injected.
-func (w *world) longest() time.Duration {
+func (w *world) maxRunTime() time.Duration {
 	return 10*time.Minute + time.Duration(len(w.order)+1)*(w.memberTimeout+3*time.Minute)
 }
 
 // describeWaiting describes the active turns of r, and what r waits for.
-func waits(r tracking.Run) string {
+func describeWaiting(r tracking.Run) string {
 	s := "turns"
 	for _, t := range r.Turns {
 		s += fmt.Sprintf(" %s %s", t.Member, t.State)

@@ -25,7 +25,7 @@ func (n network) RoundTrip(r *http.Request) (resp *http.Response, err error) {
 	err = p.do(r.Context(), o, func() (err error) {
 		w.mu.Lock()
 		var q *process
-		if m := w.machines[r.URL.Host]; m != nil && (m == p.m || !m.apart && !p.m.apart) {
+		if m := w.machines[r.URL.Host]; m != nil && (m == p.m || !m.partitioned && !p.m.partitioned) {
 			q = m.proc
 		}
 		w.mu.Unlock()
@@ -65,20 +65,20 @@ func (p *process) serve(from string, r *http.Request) (*http.Response, error) {
 	}
 	resp := answer.Result()
 	resp.Request = r
-	if p.m.w.cuts() {
+	if p.m.w.truncatesBody() {
 		b, _ := io.ReadAll(resp.Body)
-		resp.Body = io.NopCloser(io.MultiReader(bytes.NewReader(b[:len(b)/2]), broken{}))
+		resp.Body = io.NopCloser(io.MultiReader(bytes.NewReader(b[:len(b)/2]), resetReader{}))
 	}
 	return resp, nil
 }
 
 // A resetReader fails every Read with a connection reset.
-type broken struct{}
+type resetReader struct{}
 
-func (broken) Read([]byte) (int, error) { return 0, errReset }
+func (resetReader) Read([]byte) (int, error) { return 0, errReset }
 
 // truncatesBody decides at random whether to cut off a response body.
-func (w *world) cuts() bool {
+func (w *world) truncatesBody() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return !w.calm && w.lossy > 0 && w.chance(w.lossy)

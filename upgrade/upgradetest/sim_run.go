@@ -12,7 +12,7 @@ import (
 )
 
 // statusTransitions lists the statuses that may follow each status of a run.
-var arrows = map[tracking.Status][]tracking.Status{
+var statusTransitions = map[tracking.Status][]tracking.Status{
 	tracking.None:     {tracking.Staging, tracking.Working},
 	tracking.Staging:  {tracking.Staged, tracking.Failed, tracking.None},
 	tracking.Staged:   {tracking.Working, tracking.Failed, tracking.None},
@@ -36,7 +36,7 @@ func (w *world) checkSwap(p *process, old, now tracking.Run) {
 	untouched := !same && old.GoesBack() && now.Phase == "untouched" && now.Status == tracking.Finished
 	// A rollback may also replace a staging run.
 	back := !same && now.Kind == tracking.KindRollback && now.Status == tracking.Working
-	if old.Status != now.Status && !slices.Contains(arrows[old.Status], now.Status) && !untouched && !back {
+	if old.Status != now.Status && !slices.Contains(statusTransitions[old.Status], now.Status) && !untouched && !back {
 		w.violate("11: status goes from %q to %q", old.Status, now.Status)
 	}
 	begins := old.Status == tracking.Failed && now.RetryOf == old.ID
@@ -54,20 +54,20 @@ func (w *world) checkSwap(p *process, old, now tracking.Run) {
 		w.violate("11: run %s had ended with %q, and now with %q", old.ID, old.FinalState, now.FinalState)
 	}
 	w.checkTranscript(old, now)
-	w.checkStart(old, now)
+	w.noteRunStart(old, now)
 	if !same {
 		if len(now.Turns) > 0 {
 			w.violate("11: run %s begins with turns", now.ID)
 		}
 		if old.GoesBack() {
-			w.checkGoesBack(old, now)
+			w.checkFollowingRollback(old, now)
 		} else if now.Kind == tracking.KindRollback && now.RetryOf == "" {
-			w.checkBack(now)
+			w.checkRollbackTarget(now)
 		}
 		return
 	}
 	if now.GoesBack() && !old.GoesBack() {
-		w.checkWish(now)
+		w.checkPendingRollback(now)
 	}
 	if old.Status != now.Status {
 		w.checkEnded(p, now)
@@ -113,7 +113,7 @@ func (w *world) checkTranscript(old, now tracking.Run) {
 }
 
 // versionUnknown reports whether a run's final state text marks the version of member as unknown or outdated.
-func leftOpen(state, member string) bool {
+func versionUnknown(state, member string) bool {
 	_, is, _ := strings.Cut(state, member+" ")
 	is, _, _ = strings.Cut(is, ", ")
 	return strings.HasPrefix(is, "?") || strings.Contains(is, "(last known")
@@ -131,10 +131,10 @@ func (w *world) checkEnded(p *process, now tracking.Run) {
 		if p.boot != now.Boot {
 			w.violate("10: %s ends the run and does not coordinate", p.name)
 		}
-		w.checkNoted(p, now)
+		w.checkMembershipRecorded(p, now)
 		for _, m := range w.inRun(p) {
 			v := w.machines[m].installed()
-			if v != now.Archive.Version && !tolerated(now, m) && !w.unheardOf(now, m) {
+			if v != now.Archive.Version && !tolerated(now, m) && !w.rollbackUnreported(now, m) {
 				w.violate("8: %s has %s when the run to %s finishes", m, v, now.Archive.Version)
 			}
 		}
@@ -145,14 +145,14 @@ func (w *world) checkEnded(p *process, now tracking.Run) {
 		}
 		for _, m := range p.members {
 			mach := w.machines[string(m.ID)]
-			if mach == nil || mach.boots == 0 || mach.justWentBack() {
+			if mach == nil || mach.boots == 0 || mach.justRolledBack() {
 				continue
 			}
 			is := mach.name + " " + mach.installed()
-			switch told := strings.Contains(now.FinalState, is); {
+			switch reported := strings.Contains(now.FinalState, is); {
 			case !strings.Contains(now.FinalState, mach.name+" "):
 				w.violate("9: the final state does not tell what %s runs: %q", mach.name, now.FinalState)
-			case now.Reason == reasons.Cancelled && !told && !leftOpen(now.FinalState, mach.name):
+			case now.Reason == reasons.Cancelled && !reported && !versionUnknown(now.FinalState, mach.name):
 				w.violate("9: %s, and the run was cancelled with %q", is, now.FinalState)
 			}
 		}
@@ -179,19 +179,19 @@ func (w *world) checkGrant(p *process, old, now tracking.Run, t tracking.Turn) {
 		w.violate("10: %s grants a turn and does not coordinate", p.name)
 	case old.Wish != tracking.Go || now.Status != tracking.Working:
 		w.violate("6: %s gets a turn while the run is %q and the operator wants %q", t.Member, now.Status, old.Wish)
-	case slices.ContainsFunc(now.Turns, func(o tracking.Turn) bool { return o.Member != t.Member && !w.together(p, o.Member, t.Member) }):
+	case slices.ContainsFunc(now.Turns, func(o tracking.Turn) bool { return o.Member != t.Member && !w.mayBeDownTogether(p, o.Member, t.Member) }):
 		w.violate("1: %d turns are in flight", len(now.Turns))
 	}
-	w.checkNoted(p, now)
+	w.checkMembershipRecorded(p, now)
 	w.checkNoTrial(p, t.Member)
-	w.spare("A", p, t.Member)
+	w.checkSafeToStop("A", p, t.Member)
 	for _, m := range p.members {
 		if !m.Leader || string(m.ID) != t.Member {
 			continue
 		}
 		for _, other := range w.inRun(p) {
 			v := w.machines[other].installed()
-			if other != t.Member && v != now.Archive.Version && !tolerated(now, other) && !w.unheardOf(now, other) {
+			if other != t.Member && v != now.Archive.Version && !tolerated(now, other) && !w.rollbackUnreported(now, other) {
 				w.violate("6: %s leads and gets its turn, and %s still has %s", t.Member, other, v)
 			}
 		}
@@ -200,7 +200,7 @@ func (w *world) checkGrant(p *process, old, now tracking.Run, t tracking.Turn) {
 
 // checkSafeToStop checks that, in p's view, the cluster stays available without member. gate names the gate that p has
 // let the member pass.
-func (w *world) spare(gate string, p *process, member string) {
+func (w *world) checkSafeToStop(gate string, p *process, member string) {
 	if len(p.members) == 1 {
 		return
 	}
@@ -233,7 +233,7 @@ func (w *world) checkDropped(p *process, old, now tracking.Run, t tracking.Turn)
 	case t.State == tracking.Claimed:
 		ok = own && old.Wish == tracking.Cancel
 	case t.State == tracking.Prepared:
-		ok = own && (old.Wish == tracking.Cancel || p.fixed)
+		ok = own && (old.Wish == tracking.Cancel || p.transferUnsupported)
 	case t.State == tracking.Rejoining:
 		ok = coordinator && old.Wish == tracking.Cancel
 	}

@@ -30,11 +30,11 @@ func (w *world) beginTrial(p *process, onTrial bool) {
 
 // badOnTrial reports whether a member is on trial with a binary that never becomes ready.
 func (w *world) badOnTrial() bool {
-	return slices.ContainsFunc(w.belonging(), func(m *machine) bool { return m.trial.bad })
+	return slices.ContainsFunc(w.currentMembers(), func(m *machine) bool { return m.trial.bad })
 }
 
 // checkConfirm is called when p confirms its new binary. It checks that the trial was passed, or ended legitimately.
-func (w *world) confirms(p *process) {
+func (w *world) checkConfirm(p *process) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	m := p.m
@@ -44,7 +44,7 @@ func (w *world) confirms(p *process) {
 	t := p.own.run.Turn(m.name)
 	switch {
 	case t != nil && t.State == tracking.Accepted: // checked by checkAccepted
-	case p.wasReady() >= w.plan.Rules.MinHealthy-time.Second:
+	case p.longestReady() >= w.plan.Rules.MinHealthy-time.Second:
 		w.seen["a trial is passed without a turn"]++
 	case p.own.run.Kind == tracking.KindRollback || w.rollbacks > 0:
 		w.seen["a rollback ends a trial"]++
@@ -52,7 +52,7 @@ func (w *world) confirms(p *process) {
 		// A rollback is impossible, or the previous binary was not ready either.
 	default:
 		w.violate("21: %s confirms %s, which was ready for %v, when run %s is %q",
-			p.name, p.version, p.wasReady(), p.own.run.ID, p.own.run.Status)
+			p.name, p.version, p.longestReady(), p.own.run.ID, p.own.run.Status)
 	}
 	m.trial = trial{}
 }

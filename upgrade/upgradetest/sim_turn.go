@@ -26,10 +26,10 @@ func (w *world) checkTurn(p *process, old, now tracking.Run, was, is tracking.Tu
 	case [2]tracking.State{tracking.Prepared, tracking.Restarting}:
 		ok = coordinator && old.Wish != tracking.Cancel && is.Answer == was.Asked && was.Asked != ""
 		w.granted[was.OldBoot] = true
-		w.spare("B", p, is.Member)
+		w.checkSafeToStop("B", p, is.Member)
 		w.seen["restart granted"]++
 		for _, m := range p.members {
-			if m.Leader && string(m.ID) == is.Member && len(p.members) > 1 && !(own && !p.canHandOver()) {
+			if m.Leader && string(m.ID) == is.Member && len(p.members) > 1 && !(own && !p.canTransferLeadership()) {
 				w.violate("3: %s may restart, and leads", is.Member)
 			}
 		}
@@ -72,8 +72,8 @@ func (w *world) checkAccepted(t tracking.Turn) {
 			w.violate("7: %s is accepted, and its process runs %s", t.Member, p.version)
 		case !p.everSynced:
 			w.violate("7: %s is accepted, and has never caught up", t.Member)
-		case w.smooth() && !w.goesOnUnready() && p.wasReady() < w.plan.Rules.MinHealthy-3*time.Second:
-			w.violate("7: %s is accepted, and was ready for %v", t.Member, p.wasReady())
+		case w.networkReliable() && !w.acceptsUnready() && p.longestReady() < w.plan.Rules.MinHealthy-3*time.Second:
+			w.violate("7: %s is accepted, and was ready for %v", t.Member, p.longestReady())
 		}
 		return
 	}
@@ -82,12 +82,12 @@ func (w *world) checkAccepted(t tracking.Turn) {
 
 // acceptsUnready reports whether the current run may accept a member that is not ready, because it is a rollback or the
 // operator has skipped that check.
-func (w *world) goesOnUnready() bool {
+func (w *world) acceptsUnready() bool {
 	return w.run.Kind == tracking.KindRollback || slices.Contains(w.run.Overrides, "server-ready")
 }
 
 // longestReady returns the longest uninterrupted time for which the process has been ready.
-func (p *process) wasReady() time.Duration {
+func (p *process) longestReady() time.Duration {
 	if p.readyAt.IsZero() {
 		return p.longest
 	}
@@ -95,7 +95,7 @@ func (p *process) wasReady() time.Duration {
 }
 
 // networkReliable reports whether this simulation has had no delays, losses, partitions or injected leaderless periods.
-func (w *world) smooth() bool {
+func (w *world) networkReliable() bool {
 	return w.late == 0 && w.lossy == 0 && w.seen["a machine is slow"] == 0 && w.seen["a machine is cut off"] == 0 &&
 		w.seen["nobody leads for a while"] == 0
 }

@@ -18,7 +18,7 @@ func (w *world) checkLateFailure(p *process, old, now tracking.Run, t tracking.T
 		w.violate("10: %s fails the accepted member %s and does not coordinate", p.name, t.Member)
 	case now.Kind == tracking.KindRollback, t.Text == "", now.Lines == old.Lines:
 		w.violate("23: %s fails after its turn in a rollback, or without a line: %q", t.Member, t.Text)
-	case !slices.Contains(m.had, now.Archive.Version):
+	case !slices.Contains(m.everInstalled, now.Archive.Version):
 		w.violate("23: %s fails after its turn, and never had %s: %s", t.Member, now.Archive.Version, t.Text)
 	case t.Reason != reasons.LeaderFailed && m.installed() == now.Archive.Version:
 		w.violate("23: %s fails after its turn, and still has %s: %s", t.Member, now.Archive.Version, t.Text)
@@ -27,10 +27,10 @@ func (w *world) checkLateFailure(p *process, old, now tracking.Run, t tracking.T
 
 // rollbackUnreported reports whether member has rolled back locally during the upgrade r, and the coordinator may not
 // know that yet.
-func (w *world) unheardOf(r tracking.Run, member string) bool {
+func (w *world) rollbackUnreported(r tracking.Run, member string) bool {
 	m := w.machines[member]
-	late := m.justWentBack() || m.proc == nil || !w.smooth()
-	if r.Kind == tracking.KindRollback || !m.wentBack.After(r.Started) || !late {
+	late := m.justRolledBack() || m.proc == nil || !w.networkReliable()
+	if r.Kind == tracking.KindRollback || !m.rolledBackAt.After(r.Started) || !late {
 		return false
 	}
 	w.seen["a run goes on without news of a rollback"]++

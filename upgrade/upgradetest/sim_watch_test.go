@@ -18,11 +18,11 @@ func TestKillsAfterAcceptance(t *testing.T) {
 			m.boot()
 			kills++
 		}
-		w.wish = func(r tracking.Run) string {
+		w.operatorCommand = func(r tracking.Run) string {
 			if r.Status == tracking.Working && kills < startLimit { // keep the operator from cancelling the first run
 				return ""
 			}
-			return w.wanted(r)
+			return w.nextCommand(r)
 		}
 		w.onStep = func() {
 			switch last := w.run.Turn("m1"); {
@@ -30,10 +30,10 @@ func TestKillsAfterAcceptance(t *testing.T) {
 			case last.State == tracking.Rejoining && kills < startLimit-1:
 				kill()
 			case last.State == tracking.Accepted:
-				m.apart = true // it cannot report its rollback
+				m.partitioned = true // it cannot report its rollback
 				w.later(10*time.Second, "is back", func() {
-					m.apart = false
-					m.answers()
+					m.partitioned = false
+					m.updateReachability()
 				})
 				kill()
 			}

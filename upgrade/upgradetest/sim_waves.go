@@ -11,7 +11,7 @@ import (
 
 // mayBeDownTogether reports whether the members a and b may be down at once, as p sees the cluster. That requires
 // waves, and that at most one of them counts towards a quorum.
-func (w *world) together(p *process, a, b string) bool {
+func (w *world) mayBeDownTogether(p *process, a, b string) bool {
 	holdsQuorum := func(id string) bool {
 		return slices.ContainsFunc(p.members, func(m cluster.Member) bool { return string(m.ID) == id && m.Voter && m.MinAvailable == 0 })
 	}

@@ -36,16 +36,16 @@ type world struct {
 	arrived  chan struct{}
 	steps    int
 
-	breath     time.Time // the start of the current stepWindow
-	breathless int       // the number of steps since windowStart
+	windowStart time.Time // the start of the current stepWindow
+	windowSteps int       // the number of steps since windowStart
 
 	trace hash.Hash64 // a hash of all scheduled calls, in order
 
-	onSwap func(p *process, now tracking.Run) // called for each write of the run; may be nil
-	onStep func()                             // called before each step; may be nil
-	wish   func(tracking.Run) string          // chooses the operator's next command
+	onSwap          func(p *process, now tracking.Run) // called for each write of the run; may be nil
+	onStep          func()                             // called before each step; may be nil
+	operatorCommand func(tracking.Run) string          // chooses the operator's next command
 
-	climate
+	faultProfile
 	driver
 	record
 	violation error
@@ -69,7 +69,7 @@ func newWorld(t *testing.T, s Sim) *world {
 	if n == 0 {
 		n = []int{1, 2, 3, 3, 3, 3, 4, 5}[w.rng.IntN(8)]
 	}
-	w.climate, w.wish = w.newClimate(), w.wanted
+	w.faultProfile, w.operatorCommand = w.newFaultProfile(), w.nextCommand
 	w.record = newRecord()
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -77,11 +77,11 @@ func newWorld(t *testing.T, s Sim) *world {
 		w.newMachine(fmt.Sprintf("m%d", i+1))
 	}
 	w.packAll()
-	make := s.Cluster
-	if make == nil {
-		make = NewFake
+	newCluster := s.Cluster
+	if newCluster == nil {
+		newCluster = NewFake
 	}
-	w.cluster = make(slices.Clone(w.order))
+	w.cluster = newCluster(slices.Clone(w.order))
 	for _, name := range w.order {
 		w.machines[name].boot()
 	}
@@ -149,20 +149,20 @@ func (w *world) play() error {
 
 // Limits on the number of steps, in total and per stepWindow. Exceeding one indicates a livelock.
 const (
-	maxSteps  = 300_000
-	maxBreath = 15_000
-	breath    = time.Second
+	maxSteps       = 300_000
+	maxWindowSteps = 15_000
+	stepWindow     = time.Second
 )
 
 // step runs one due event, or schedules one pending call. If nothing is due, it returns how long to wait. done reports
 // whether the simulation is complete.
 func (w *world) step() (wait time.Duration, done bool) {
 	now := time.Now()
-	if w.steps++; now.Sub(w.breath) > breath {
-		w.breath, w.breathless = now, 0
+	if w.steps++; now.Sub(w.windowStart) > stepWindow {
+		w.windowStart, w.windowSteps = now, 0
 	}
-	if w.breathless++; w.breathless > maxBreath || w.steps > maxSteps {
-		w.violate("L1: %d steps within %v, and %d in all", w.breathless, now.Sub(w.breath), w.steps)
+	if w.windowSteps++; w.windowSteps > maxWindowSteps || w.steps > maxSteps {
+		w.violate("L1: %d steps within %v, and %d in all", w.windowSteps, now.Sub(w.windowStart), w.steps)
 	}
 	if w.onStep != nil {
 		w.onStep()
@@ -188,8 +188,8 @@ func (w *world) step() (wait time.Duration, done bool) {
 		next = earlier(next, e.at)
 	}
 	for _, o := range w.ops {
-		if !o.weighed {
-			o.weighed, o.notBefore = true, now.Add(w.lateness(o))
+		if !o.delayChosen {
+			o.delayChosen, o.notBefore = true, now.Add(w.lateness(o))
 		}
 		if o.notBefore.After(now) {
 			next = earlier(next, o.notBefore)
@@ -224,7 +224,7 @@ func (w *world) dueEvent(now time.Time) int {
 
 // grant chooses the outcome of the pending call o, and unblocks its caller or kills the process.
 func (w *world) grant(o *op) {
-	v := w.fate(o)
+	v := w.chooseVerdict(o)
 	if o.p.dead {
 		return // an injected fault has killed it
 	}

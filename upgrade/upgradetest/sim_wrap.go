@@ -63,7 +63,7 @@ func (p *process) wrap(c *upgrade.Config) {
 	}
 	confirm := c.Restart.Confirm
 	c.Restart.Confirm = func() {
-		w.confirms(p)
+		w.checkConfirm(p)
 		if confirm != nil {
 			confirm()
 		}
@@ -168,12 +168,12 @@ func (m membership) Sync(ctx context.Context) error {
 
 // notReady ends the process's current period of readiness.
 func (p *process) notReady() {
-	p.longest, p.readyAt = p.wasReady(), time.Time{}
+	p.longest, p.readyAt = p.longestReady(), time.Time{}
 }
 
 func (m membership) TransferLeadership(ctx context.Context, to cluster.MemberID) error {
 	return m.p.do(ctx, op{what: "transfer", key: string(to)}, func() error {
-		return m.p.m.w.hand(m.p, string(to), func() error { return m.c.TransferLeadership(ctx, to) })
+		return m.p.m.w.simulateTransfer(m.p, string(to), func() error { return m.c.TransferLeadership(ctx, to) })
 	})
 }
 

@@ -26,7 +26,7 @@ func TestSimulationFindsBugs(t *testing.T) {
 		want string // part of the violation
 	}{
 		{"a store that forgets to compare", Sim{Seed: 15, Members: 3, Configure: func(_ string, c *upgrade.Config) {
-			c.Tracking = careless{c.Tracking}
+			c.Tracking = ignoresRevision{c.Tracking}
 		}}, "has not seen what it overwrites"},
 		{"a membership with two leaders", Sim{Members: 3, Configure: func(_ string, c *upgrade.Config) {
 			c.Cluster = allLead{c.Cluster}
@@ -41,16 +41,16 @@ func TestSimulationFindsBugs(t *testing.T) {
 			c.Replacer = hasty{c.Replacer}
 		}}, "after prepare"},
 		{"a Forget that removes nothing", Sim{Seed: 2, Members: 1, Configure: func(_ string, c *upgrade.Config) {
-			c.Replacer = mindful{c.Replacer}
+			c.Replacer = neverForgets{c.Replacer}
 		}}, "19: the way back was given up"},
 		{"a way back to what runs", Sim{Seed: 9, Members: 3, Calm: true, Configure: func(_ string, c *upgrade.Config) {
-			c.Replacer = still{c.Replacer}
+			c.Replacer = neverRollsBack{c.Replacer}
 		}}, "L2"},
 		{"a Drain that restarts by itself", Sim{Members: 3, Configure: func(_ string, c *upgrade.Config) {
 			c.Drain = func(ctx context.Context) (func(), error) { return nil, c.Restart.Restart(ctx, "") }
 		}}, "without a restart that was granted"},
 		{"an archive store that deletes nothing", Sim{Members: 3, Configure: func(_ string, c *upgrade.Config) {
-			c.Archives = keeps{c.Archives}
+			c.Archives = neverDeletes{c.Archives}
 		}}, "14: left on"},
 		{"a time to be well that is longer than a member has", Sim{Members: 3, Configure: func(_ string, c *upgrade.Config) {
 			c.MinHealthy = time.Hour
@@ -83,9 +83,9 @@ func TestSimulationFindsBugs(t *testing.T) {
 }
 
 // ignoresRevision overwrites a value without comparing its revision.
-type careless struct{ tracking.Store }
+type ignoresRevision struct{ tracking.Store }
 
-func (s careless) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
+func (s ignoresRevision) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
 	for {
 		rev, err := s.Store.Swap(ctx, key, old, value)
 		if !errors.Is(err, tracking.ErrConflict) {
@@ -110,13 +110,13 @@ func (m allLead) Members(ctx context.Context) ([]cluster.Member, error) {
 // truncates overwrites the binary instead of renaming.
 type truncates struct {
 	upgrade.Replacer
-	program upgrade.Program
+	binary upgrade.Program
 }
 
 func (r truncates) Commit(ctx context.Context) error {
 	err := r.Replacer.Commit(ctx)
 	if err == nil {
-		err = os.Truncate(r.program.Path, 10)
+		err = os.Truncate(r.binary.Path, 10)
 	}
 	return err
 }
@@ -126,14 +126,14 @@ type lazy struct{ upgrade.Replacer }
 func (lazy) Commit(context.Context) error { return nil }
 
 // neverForgets never deletes the previous binary.
-type mindful struct{ upgrade.Replacer }
+type neverForgets struct{ upgrade.Replacer }
 
-func (mindful) Forget(context.Context) error { return nil }
+func (neverForgets) Forget(context.Context) error { return nil }
 
 // neverRollsBack claims to prepare a rollback, but keeps the current binary.
-type still struct{ upgrade.Replacer }
+type neverRollsBack struct{ upgrade.Replacer }
 
-func (r still) PrepareBack(ctx context.Context) (upgrade.Prepared, error) {
+func (r neverRollsBack) PrepareBack(ctx context.Context) (upgrade.Prepared, error) {
 	p, err := r.Replacer.PrepareBack(ctx)
 	if err == nil {
 		err = r.Replacer.Discard(ctx)
@@ -159,7 +159,7 @@ func (r hasty) Commit(ctx context.Context) error {
 	return err
 }
 
-// keeps deletes nothing.
-type keeps struct{ archive.Store }
+// neverDeletes deletes nothing.
+type neverDeletes struct{ archive.Store }
 
-func (keeps) Delete(context.Context, archive.Digest) error { return nil }
+func (neverDeletes) Delete(context.Context, archive.Digest) error { return nil }

@@ -27,7 +27,7 @@ func TestSimulation(t *testing.T) {
 	seen := map[string]int{}
 	if *seedFlag != 0 {
 		simulate(t, Sim{Seed: *seedFlag}, seen)
-		told(t, seen)
+		logCounts(t, seen)
 		return
 	}
 	least, most := uint64(8), uint64(8)
@@ -41,7 +41,7 @@ func TestSimulation(t *testing.T) {
 	for seed := uint64(1); seed <= least || seed <= most && slices.ContainsFunc(rare, missing); seed++ {
 		simulate(t, Sim{Seed: seed}, seen)
 	}
-	told(t, seen)
+	logCounts(t, seen)
 	if most > least && slices.ContainsFunc(rare, missing) {
 		t.Errorf("not one of %d seeds shows all of %q", most, rare)
 	}
@@ -62,7 +62,7 @@ func TestSoak(t *testing.T) {
 		simulateDefect(t, seed, seen)
 	}
 	t.Logf("%d seeds from %d", seed-first, first)
-	told(t, seen)
+	logCounts(t, seen)
 }
 
 // simulate runs a simulation, and counts what has happened.
@@ -79,7 +79,7 @@ func simulate(t *testing.T, s Sim, seen map[string]int) {
 	seen["simulated seconds"] += int(out.took.Seconds())
 }
 
-func told(t *testing.T, seen map[string]int) {
+func logCounts(t *testing.T, seen map[string]int) {
 	for _, what := range slices.Sorted(maps.Keys(seen)) {
 		t.Logf("%7d %s", seen[what], what)
 	}

@@ -203,10 +203,10 @@ func (j *waveJudge) checkEnd(old, now tracking.Run) error {
 }
 
 // faultyMembers returns the members that a swap permits to restart, and whose new binary will never be ready.
-func (j *waveJudge) spoiled(old, now tracking.Run) (ids []string) {
+func (j *waveJudge) faultyMembers(old, now tracking.Run) (ids []string) {
 	for _, id := range entering(old, now, tracking.Restarting) {
-		if j.restarts++; len(j.ill) > 0 && j.ill[0] == j.restarts {
-			j.ill, ids = j.ill[1:], append(ids, id)
+		if j.restarts++; len(j.faultyRestarts) > 0 && j.faultyRestarts[0] == j.restarts {
+			j.faultyRestarts, ids = j.faultyRestarts[1:], append(ids, id)
 		}
 	}
 	return ids

@@ -25,11 +25,11 @@ type waveCase struct {
 	serving int              // MinAvailable; with it the voters of a cluster hold no quorum
 	rollout tracking.Rollout // absolute numbers only
 
-	pauseAfter int    // in a fleet
-	ill        []int  // the restarts, from 1, after which the new binary never becomes ready
-	released   string // the member that does not report support for waves
-	goal       string // the target of a fleet's first upgrade, if not versions[1]
-	strikes    string // the fault at the first grant of several turns: promotion, outage or move
+	pauseAfter     int    // in a fleet
+	faultyRestarts []int  // the restarts, from 1, after which the new binary never becomes ready
+	released       string // the member that does not report support for waves
+	goal           string // the target of a fleet's first upgrade, if not versions[1]
+	strikes        string // the fault at the first grant of several turns: promotion, outage or move
 }
 
 const (
@@ -40,11 +40,11 @@ const (
 
 // waveCases are selected by the seed in rotation. Each tests some of the limits.
 var waveCases = []waveCase{
-	{name: "max-down", members: 6, serving: 1, rollout: tracking.Rollout{Waves: "1,9", MaxDown: "3"}, ill: []int{2, 3}, strikes: outage},
-	{name: "non-voters", members: 6, voters: 3, rollout: tracking.Rollout{Waves: "1,9", MaxFailures: 1}, ill: []int{2}},
-	{name: "budget", members: 7, serving: 1, rollout: tracking.Rollout{Waves: "1,2,3", MaxFailures: 1}, ill: []int{2, 4}},
+	{name: "max-down", members: 6, serving: 1, rollout: tracking.Rollout{Waves: "1,9", MaxDown: "3"}, faultyRestarts: []int{2, 3}, strikes: outage},
+	{name: "non-voters", members: 6, voters: 3, rollout: tracking.Rollout{Waves: "1,9", MaxFailures: 1}, faultyRestarts: []int{2}},
+	{name: "budget", members: 7, serving: 1, rollout: tracking.Rollout{Waves: "1,2,3", MaxFailures: 1}, faultyRestarts: []int{2, 4}},
 	{name: "zones", members: 6, serving: 1, rollout: tracking.Rollout{Waves: "1,4", ByZone: true, MaxFailures: 1},
-		ill: []int{1}, strikes: move},
+		faultyRestarts: []int{1}, strikes: move},
 	{name: "MinAvailable", members: 6, serving: 3, rollout: tracking.Rollout{Waves: "9"}, strikes: outage},
 	{name: "released member", members: 5, voters: 3, rollout: tracking.Rollout{Waves: "3"}, released: "m2"},
 	{name: "released target", members: 3, serving: 1, rollout: tracking.Rollout{Waves: "3"}, goal: versions[2]},
@@ -77,7 +77,7 @@ func TestWaveSimulation(t *testing.T) {
 			}
 		})
 	}
-	told(t, seen)
+	logCounts(t, seen)
 	if *waveSeeds == "" && seen["several turns"] == 0 {
 		t.Error("no seed has several turns in flight")
 	}
@@ -109,16 +109,16 @@ func (j *waveJudge) inCluster(t *testing.T, seed uint64) outcome {
 		return c
 	}}
 	return s.run(t, func(w *world) {
-		w.lossy, w.left, w.abandons = 0.01, min(w.left, 6), false
+		w.lossy, w.faultsLeft, w.abandons = 0.01, min(w.faultsLeft, 6), false
 		w.onSwap = func(p *process, now tracking.Run) {
 			if err := j.swapped(w.run, now, [][]cluster.Member{p.members, p.own.members}); err != nil {
 				w.violate("%w", err)
 			}
-			for _, id := range j.spoiled(w.run, now) {
+			for _, id := range j.faultyMembers(w.run, now) {
 				w.machines[id].trial.bad = !w.calm
 			}
 			j.strikeCluster(w, now)
-			if len(j.ill) > 0 && now.Status == tracking.Working {
+			if len(j.faultyRestarts) > 0 && now.Status == tracking.Working {
 				w.idle = 0 // postpone the end of fault injection
 			}
 		}
@@ -136,14 +136,14 @@ func (j *waveJudge) strike(what string, now tracking.Run) bool {
 
 // strikeFleet is called after a swap by p.
 func (j *waveJudge) strikeFleet(f *fleetSim, p *fleetProcess, now tracking.Run) {
-	bystanders := f.those(func(s *server) bool { return s.answers() && s != p.s && now.Turn(s.id) == nil })
+	bystanders := f.serversWhere(func(s *server) bool { return s.answers() && s != p.s && now.Turn(s.id) == nil })
 	if len(bystanders) > 0 && j.strike(outage, now) {
 		f.kill(bystanders[0])
 	}
 	if j.strike(move, now) {
 		if s := f.server(now.Turns[len(now.Turns)-1].Member); s.answers() {
 			j.moved = s.id
-			s.proc.comesBack(time.Millisecond)
+			s.proc.restartAfter(time.Millisecond)
 		}
 	}
 }
@@ -152,7 +152,7 @@ func (j *waveJudge) strikeCluster(w *world, now tracking.Run) {
 	if j.strike(promotion, now) {
 		for _, t := range now.Turns {
 			w.cluster.Add(t.Member, true)
-			w.machines[t.Member].answers()
+			w.machines[t.Member].updateReachability()
 		}
 	}
 }

@@ -10,14 +10,14 @@ import (
 
 // A loopView is the state that a process's control loop last read. It excludes reads by concurrent API requests, on
 // which the loop does not act.
-type own struct {
+type loopView struct {
 	run     tracking.Run
 	members []cluster.Member
 }
 
 // mayStayDrained reports whether p may keep its clients waiting while it is idle. That is allowed only if it has
 // requested its restart, and does not know of a refusal.
-func (p *process) mayKeepOut() bool {
+func (p *process) mayStayDrained() bool {
 	t := p.own.run.Turn(p.m.name)
 	if t == nil || p.own.run.Status != tracking.Working || t.OldBoot != p.boot {
 		return false
@@ -43,24 +43,24 @@ func (w *world) checkClients(o *op) {
 		w.violate("17: %s has its clients leave again, and has not let them in since", p.name)
 	case o.what == "transfer" || o.what == "discard":
 		w.violate("17: %s keeps its clients out at %s", p.name, o)
-	case o.what == "wait" && o.who == "" && !p.mayKeepOut():
-		w.violate("17: %s keeps its clients out and rests: %s", p.name, waits(p.own.run))
+	case o.what == "wait" && o.who == "" && !p.mayStayDrained():
+		w.violate("17: %s keeps its clients out and rests: %s", p.name, describeWaiting(p.own.run))
 	}
 }
 
 // checkMembershipRecorded checks that the run lists every member that has joined or left since its plan was fixed. It
 // is called when p grants a turn or finishes the run.
-func (w *world) checkNoted(p *process, now tracking.Run) {
+func (w *world) checkMembershipRecorded(p *process, now tracking.Run) {
 	known := slices.Concat(w.plan.Members, now.Joined)
-	var is []string
+	var current []string
 	for _, m := range p.own.members {
-		is = append(is, string(m.ID))
+		current = append(current, string(m.ID))
 		if !slices.Contains(known, string(m.ID)) {
 			w.violate("15: %s has joined, and the transcript of run %s does not say so", m.ID, now.ID)
 		}
 	}
 	for _, id := range known {
-		if !slices.Contains(is, id) && !slices.Contains(now.Left, id) && !slices.Contains(w.plan.Forgotten, id) {
+		if !slices.Contains(current, id) && !slices.Contains(now.Left, id) && !slices.Contains(w.plan.Forgotten, id) {
 			w.violate("15: %s has left, and the transcript of run %s does not say so", id, now.ID)
 		}
 	}

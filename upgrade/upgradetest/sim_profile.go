@@ -7,15 +7,15 @@ import (
 )
 
 // A faultProfile sets the kinds and rates of faults in one simulation.
-type climate struct {
+type faultProfile struct {
 	memberTimeout time.Duration
-	left          int     // the number of faults still to inject
+	faultsLeft    int     // the number of faults still to inject
 	rate          float64 // the probability of a fault at a call, before op.weight
 	lossy         float64 // the probability that a call to the record or a peer is lost
 	late          float64 // the probability that a call is delayed
 	kinds         []fault
-	handover      string // how leadership transfers misbehave: "refused", "elsewhere", "ignored" or ""
-	drained       string // the event to inject right after a drain: "cancel", "lead" or ""
+	transferMode  string // how leadership transfers misbehave: "refused", "elsewhere", "ignored" or ""
+	afterDrain    string // the event to inject right after a drain: "cancel", "lead" or ""
 	abandons      bool   // runs are cancelled while a binary is on trial
 }
 
@@ -27,17 +27,17 @@ type fault struct {
 
 // newFaultProfile chooses a random faultProfile. Each seed enables only some kinds of faults, so that every kind is
 // also tested without the others.
-func (w *world) newClimate() climate {
-	c := climate{memberTimeout: pick(w, []time.Duration{2 * time.Minute, 3 * time.Minute, 5 * time.Minute})}
+func (w *world) newFaultProfile() faultProfile {
+	c := faultProfile{memberTimeout: pick(w, []time.Duration{2 * time.Minute, 3 * time.Minute, 5 * time.Minute})}
 	if w.sim.Calm {
 		return c
 	}
-	c.left = w.rng.IntN(16)
+	c.faultsLeft = w.rng.IntN(16)
 	c.rate = pick(w, []float64{0.02, 0.05, 0.15})
 	c.lossy = pick(w, []float64{0, 0, 0.01, 0.05})
 	c.late = pick(w, []float64{0, 0, 0.01, 0.05})
-	c.handover = pick(w, []string{"", "", "", "refused", "elsewhere", "ignored"})
-	c.drained = pick(w, []string{"", "", "cancel", "lead"})
+	c.transferMode = pick(w, []string{"", "", "", "refused", "elsewhere", "ignored"})
+	c.afterDrain = pick(w, []string{"", "", "cancel", "lead"})
 	c.abandons = w.sim.Seed%4 == 3
 	for _, f := range faults {
 		if w.chance(0.5) {
@@ -50,19 +50,19 @@ func (w *world) newClimate() climate {
 // disturb may cancel the run, or make p the leader, right after p has drained. Random faults would rarely hit the short
 // time between drain and restart.
 func (w *world) disturb(p *process) {
-	if w.calm || w.drained == "" || p.dead || !w.chance(0.4) {
+	if w.calm || w.afterDrain == "" || p.dead || !w.chance(0.4) {
 		return
 	}
 	switch {
-	case w.drained == "cancel":
+	case w.afterDrain == "cancel":
 		w.ask(p, "unstage", func() {})
-	case w.cluster.Lead == nil || p.m.apart || p.m.removed || !p.serves:
+	case w.cluster.Lead == nil || p.m.partitioned || p.m.removed || !p.serves:
 		return
 	default:
 		w.cluster.Lead(p.m.name)
 		w.log.add("", "leader is %s", p.m.name)
 	}
-	w.seen["disturbed when its clients had left: "+w.drained]++
+	w.seen["disturbed when its clients had left: "+w.afterDrain]++
 }
 
 // weight returns the relative probability of a fault at this call. The rare calls that replace binaries weigh more than
@@ -94,7 +94,7 @@ func (w *world) lateness(o *op) time.Duration {
 }
 
 // chooseVerdict decides whether the call o succeeds, fails or kills its process. It may inject another fault first.
-func (w *world) fate(o *op) verdict {
+func (w *world) chooseVerdict(o *op) verdict {
 	onRecord := o.what == "load" || o.what == "swap" || o.what == "wait"
 	if onRecord && w.cluster.Elect != nil && !w.quorate(o.p) {
 		return failBefore
@@ -102,8 +102,8 @@ func (w *world) fate(o *op) verdict {
 	if w.calm {
 		return pass
 	}
-	if w.left > 0 && w.chance(w.rate*o.weight()) {
-		w.left--
+	if w.faultsLeft > 0 && w.chance(w.rate*o.weight()) {
+		w.faultsLeft--
 		if i := w.rng.IntN(len(w.kinds) + 4); i < len(w.kinds) {
 			f := w.kinds[i]
 			w.seen[f.name]++
@@ -121,9 +121,9 @@ func (w *world) fate(o *op) verdict {
 
 // simulateTransfer handles p's call of TransferLeadership. Depending on the fault profile, it refuses the transfer,
 // ignores it, elects a member other than to, or calls transfer.
-func (w *world) hand(p *process, to string, transfer func() error) error {
+func (w *world) simulateTransfer(p *process, to string, transfer func() error) error {
 	w.mu.Lock()
-	how := w.handover
+	how := w.transferMode
 	if w.calm && how != "refused" {
 		how = ""
 	}
@@ -136,7 +136,7 @@ func (w *world) hand(p *process, to string, transfer func() error) error {
 		return nil
 	case "elsewhere":
 		for _, m := range all {
-			if m != p.m && m.name != to && m.proc.serves && !m.apart && w.cluster.Lead != nil {
+			if m != p.m && m.name != to && m.proc.serves && !m.partitioned && w.cluster.Lead != nil {
 				w.cluster.Lead(m.name)
 				return nil
 			}
@@ -148,11 +148,11 @@ func (w *world) hand(p *process, to string, transfer func() error) error {
 // quorate reports whether p can use the simulated record, which requires a running leader, and that neither p nor the
 // leader is partitioned.
 func (w *world) quorate(p *process) bool {
-	if p.m.apart && len(w.alive()) > 0 {
+	if p.m.partitioned && len(w.alive()) > 0 {
 		return false
 	}
 	leader := w.leader()
-	return leader != "" && w.machines[leader].proc != nil && !w.machines[leader].apart
+	return leader != "" && w.machines[leader].proc != nil && !w.machines[leader].partitioned
 }
 
 // superviseLocked acts as the supervisor of m: it schedules a start after a random delay, which is occasionally very
@@ -163,11 +163,11 @@ func (w *world) superviseLocked(m *machine) {
 		after = pick(w, []time.Duration{30 * time.Second, 2 * time.Minute, 24 * time.Hour})
 		w.log.add(m.name, "its supervisor starts it after %v only", after)
 	}
-	w.later(after, "boot", func() { w.bootDown(m) })
+	w.later(after, "boot", func() { w.bootIfDown(m) })
 }
 
 // bootIfDown starts the server of m, unless it is running or removed, or the simulation has failed.
-func (w *world) bootDown(m *machine) {
+func (w *world) bootIfDown(m *machine) {
 	if m.proc == nil && !m.removed && w.violation == nil {
 		m.boot()
 	}
@@ -221,7 +221,7 @@ func (w *world) alive() []*machine {
 }
 
 // currentMembers returns the machines that have not been removed from the cluster.
-func (w *world) belonging() []*machine {
+func (w *world) currentMembers() []*machine {
 	var all []*machine
 	for _, name := range w.order {
 		if m := w.machines[name]; !m.removed {

@@ -11,15 +11,15 @@ import (
 )
 
 // rollbackClauses cover requested rollbacks (PrepareBack) and deleting the previous binary (Forget).
-var backClauses = []clause{
+var rollbackClauses = []clause{
 	{"WentBack", "PrepareBack and Commit put the previous program in place", func(ctx context.Context, x Target) error {
 		if err := x.upgrade(ctx, "two"); err != nil {
 			return err
 		}
-		if err := x.goBack(ctx); err != nil {
+		if err := x.rollBack(ctx); err != nil {
 			return err
 		}
-		return x.is("one", "PrepareBack and Commit")
+		return x.checkInstalled("one", "PrepareBack and Commit")
 	}},
 	{"PrepareBackChangesNothing", "PrepareBack does everything but the rename", func(ctx context.Context, x Target) error {
 		if err := x.upgrade(ctx, "two"); err != nil {
@@ -28,7 +28,7 @@ var backClauses = []clause{
 		if _, err := x.Replacer.PrepareBack(ctx); err != nil {
 			return err
 		}
-		return x.is("two", "PrepareBack")
+		return x.checkInstalled("two", "PrepareBack")
 	}},
 	{"PreparedBackIsTrue", "Prepared names the digest of the previous program, and where it lies", func(ctx context.Context, x Target) error {
 		if err := x.upgrade(ctx, "two"); err != nil {
@@ -46,18 +46,18 @@ var backClauses = []clause{
 	}},
 	{"PrepareBackNothing", "if no previous program is kept the error of PrepareBack wraps fs.ErrNotExist", func(ctx context.Context, x Target) error {
 		_, err := x.Replacer.PrepareBack(ctx)
-		return absent("PrepareBack", err)
+		return wantNotExist("PrepareBack", err)
 	}},
 	{"ForwardAgain", "what Commit displaces on the way back becomes the previous program", func(ctx context.Context, x Target) error {
 		if err := x.upgrade(ctx, "two"); err != nil {
 			return err
 		}
 		for range 2 {
-			if err := x.goBack(ctx); err != nil {
+			if err := x.rollBack(ctx); err != nil {
 				return err
 			}
 		}
-		return x.is("two", "going back, and back from there")
+		return x.checkInstalled("two", "going back, and back from there")
 	}},
 	{"PrepareBackKeepsPrevious", "until it has been displaced the previous program that was kept stays", func(ctx context.Context, x Target) error {
 		if err := x.upgrade(ctx, "two"); err != nil {
@@ -101,10 +101,10 @@ var backClauses = []clause{
 		if err != nil {
 			return err
 		}
-		if err := x.goBack(ctx); err != nil {
+		if err := x.rollBack(ctx); err != nil {
 			return err
 		}
-		return x.has(before, "PrepareBack and Commit")
+		return x.checkAttributes(before, "PrepareBack and Commit")
 	}},
 	{"LaterProcessCommitsBack", "Commit may follow a PrepareBack of an earlier process", func(ctx context.Context, x Target) error {
 		if err := x.upgrade(ctx, "two"); err != nil {
@@ -116,7 +116,7 @@ var backClauses = []clause{
 		if err := x.Again().Commit(ctx); err != nil {
 			return err
 		}
-		return x.is("one", "PrepareBack, and Commit by a later process")
+		return x.checkInstalled("one", "PrepareBack, and Commit by a later process")
 	}},
 	{"Forgotten", "Forget removes the previous program", func(ctx context.Context, x Target) error {
 		if err := x.upgrade(ctx, "two"); err != nil {
@@ -125,7 +125,7 @@ var backClauses = []clause{
 		if err := x.Replacer.Forget(ctx); err != nil {
 			return err
 		}
-		return absent("Restore after Forget", x.Replacer.Restore(ctx))
+		return wantNotExist("Restore after Forget", x.Replacer.Restore(ctx))
 	}},
 	{"ForgetChangesNothing", "Forget leaves the program that is installed", func(ctx context.Context, x Target) error {
 		if err := x.upgrade(ctx, "two"); err != nil {
@@ -134,7 +134,7 @@ var backClauses = []clause{
 		if err := x.Replacer.Forget(ctx); err != nil {
 			return err
 		}
-		return x.is("two", "Forget")
+		return x.checkInstalled("two", "Forget")
 	}},
 	{"ForgetNothing", "it is no error of Forget if no previous program is kept", func(ctx context.Context, x Target) error {
 		return x.Replacer.Forget(ctx)

@@ -8,21 +8,21 @@ import (
 )
 
 // fleetFaults holds the state of fault injection in a simulated fleet.
-type weather struct {
-	mishaps  int // faults still to inject
-	troubles int // temporary faults in effect
-	away     bool
+type fleetFaults struct {
+	faultsLeft   int // faults still to inject
+	activeFaults int // temporary faults in effect
+	away         bool
 }
 
 // injectFault may inject a random fault. It is called at each change of the run, and every few seconds.
-func (f *fleetSim) blow() {
-	if there := f.those(func(s *server) bool { return !s.gone }); len(there) <= max(2, f.needed.of(len(there))) && f.rng.IntN(20) == 0 {
+func (f *fleetSim) injectFault() {
+	if there := f.serversWhere(func(s *server) bool { return !s.gone }); len(there) <= max(2, f.needed.of(len(there))) && f.rng.IntN(20) == 0 {
 		f.add() // the platform eventually replaces lost servers
 	}
-	if f.mishaps == 0 || len(f.goals) == 0 || f.rng.IntN(16) > 0 {
+	if f.faultsLeft == 0 || len(f.goals) == 0 || f.rng.IntN(16) > 0 {
 		return
 	}
-	f.mishaps--
+	f.faultsLeft--
 	s := f.victim()
 	switch kind := f.rng.IntN(13); {
 	case kind < 2 || s == nil:
@@ -35,7 +35,7 @@ func (f *fleetSim) blow() {
 	case kind < 7:
 		f.note(s.id, "crashes")
 		if s.proc != nil {
-			s.proc.comesBack(f.lasts())
+			s.proc.restartAfter(f.lasts())
 		}
 	case kind < 10:
 		f.freeze(s, kind == 9)
@@ -69,9 +69,9 @@ func (f *fleetSim) lasts() time.Duration {
 
 // until counts a fault as active for d, and then calls end.
 func (f *fleetSim) until(d time.Duration, end func()) {
-	f.troubles++
+	f.activeFaults++
 	f.after(d, func() {
-		f.troubles--
+		f.activeFaults--
 		end()
 	})
 }

@@ -15,7 +15,7 @@ func (w *world) ranOnAll(version string) {
 
 // noteRunStart records the version that all members run when a run begins. It may not be recorded yet, if the previous
 // run was cancelled just after the last member installed it.
-func (w *world) checkStart(old, now tracking.Run) {
+func (w *world) noteRunStart(old, now tracking.Run) {
 	begins := now.Status == tracking.Working && (old.ID != now.ID || old.Status != now.Status)
 	if all := w.machines[w.order[0]].installed(); begins && w.allRun(all) {
 		w.ranOnAll(all)
@@ -24,7 +24,7 @@ func (w *world) checkStart(old, now tracking.Run) {
 
 // checkRollbackTarget checks that a new rollback targets the last version that ran on all members before the current
 // one.
-func (w *world) checkBack(now tracking.Run) {
+func (w *world) checkRollbackTarget(now tracking.Run) {
 	if all := w.machines[w.order[0]].installed(); w.allRun(all) {
 		w.ranOnAll(all)
 	}
@@ -47,14 +47,14 @@ func (w *world) checkBack(now tracking.Run) {
 // lackOnlyNewcomers reports whether every member without version has never had it installed, as is the case for members
 // that joined with an older version.
 func (w *world) lackOnlyNewcomers(version string) bool {
-	return !slices.ContainsFunc(w.belonging(), func(m *machine) bool {
-		return m.installed() != version && slices.Contains(m.had, version)
+	return !slices.ContainsFunc(w.currentMembers(), func(m *machine) bool {
+		return m.installed() != version && slices.Contains(m.everInstalled, version)
 	})
 }
 
 // checkPendingRollback checks a rollback that is requested while the upgrade now is in progress. Its target must be the
 // last version that ran on all members before that upgrade.
-func (w *world) checkWish(now tracking.Run) {
+func (w *world) checkPendingRollback(now tracking.Run) {
 	if all := w.machines[w.order[0]].installed(); w.allRun(all) && all != now.Archive.Version {
 		w.ranOnAll(all)
 	}
@@ -69,7 +69,7 @@ func (w *world) checkWish(now tracking.Run) {
 }
 
 // checkFollowingRollback checks that now is the rollback for which the run old was cancelled.
-func (w *world) checkGoesBack(old, now tracking.Run) {
+func (w *world) checkFollowingRollback(old, now tracking.Run) {
 	if now.ID != old.Back.Run || now.Kind != tracking.KindRollback || now.Archive.Version != old.Back.To {
 		w.violate("20: run %s was cancelled to go back to %s with %s, and %s %s to %s follows", old.ID, old.Back.To, old.Back.Run, now.Kind, now.ID, now.Archive.Version)
 	}
@@ -85,19 +85,19 @@ func (w *world) checkGoesBack(old, now tracking.Run) {
 // checkInstalled checks the binary that p has just installed, and adds its version to the machine's history. A
 // requested rollback must install a version that ran there before, and a local one must keep the binary that it
 // replaces.
-func (w *world) checkPlaced(p *process) {
+func (w *world) checkInstalled(p *process) {
 	m := p.m
-	is := m.installed()
-	if is == "" || is == m.was {
+	installed := m.installed()
+	if installed == "" || installed == m.beforeCommit {
 		return
 	}
-	if back := p.own.run.Kind == tracking.KindRollback && !p.returns; back && !slices.Contains(m.had, is) {
-		w.violate("18: %s goes back from %s to %s, which did not run there before: %q did", m.name, m.was, is, m.had)
+	if back := p.own.run.Kind == tracking.KindRollback && !p.rollingBack; back && !slices.Contains(m.everInstalled, installed) {
+		w.violate("18: %s goes back from %s to %s, which did not run there before: %q did", m.name, m.beforeCommit, installed, m.everInstalled)
 	}
-	if kept := m.kept(); kept != m.was && p.returns {
-		w.violate("18: %s has put %s back in place of %s, and keeps %q", m.name, is, m.was, kept)
+	if kept := m.previousVersion(); kept != m.beforeCommit && p.rollingBack {
+		w.violate("18: %s has put %s back in place of %s, and keeps %q", m.name, installed, m.beforeCommit, kept)
 	}
-	m.had = append(m.had, is)
+	m.everInstalled = append(m.everInstalled, installed)
 }
 
 // checkForgets checks that p deletes its previous binary only after an operator's commit, and not during its turn.
