@@ -48,7 +48,8 @@ func publish(t testing.TB) published {
 	p := published{policy: archive.Policy{Product: "server", Program: "server",
 		Platforms: []archive.Platform{linuxAMD64}, Keys: []archive.PublicKey{key.Public()}}}
 	var contents map[string]string
-	if p.release, contents, err = p.check(t, signed.Bytes()); err != nil {
+	p.release, contents, err = p.check(t, signed.Bytes())
+	if err != nil {
 		t.Fatal(err)
 	}
 	h, err := archive.ReadHead(bytes.NewReader(signed.Bytes()), int64(signed.Len()))

@@ -44,7 +44,8 @@ func (b *blobReader) Seek(offset int64, whence int) (int64, error) {
 	if err != nil {
 		return pos, err
 	}
-	if b.pos = pos; pos == 0 {
+	b.pos = pos
+	if pos == 0 {
 		b.hash.Reset()
 		b.hashed = 0
 	}

@@ -136,7 +136,8 @@ type total struct {
 
 // addEntry counts one entry, and refuses the archive if it has more than MaxEntries.
 func (t *total) addEntry() *Error {
-	if t.entries++; t.entries > MaxEntries {
+	t.entries++
+	if t.entries > MaxEntries {
 		return refuse(TooManyFiles, "", fmt.Sprintf("it has more than %d entries", MaxEntries))
 	}
 	return nil

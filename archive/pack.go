@@ -70,7 +70,8 @@ func Pack(w io.Writer, c PackConfig) (Release, error) {
 		members = append(members, m)
 	}
 	r := Release{Manifest: c.Manifest, Unsigned: true}
-	if r.Manifest, err = parseManifest(manifest); err != nil {
+	r.Manifest, err = parseManifest(manifest)
+	if err != nil {
 		return Release{}, err
 	}
 	var sums []sum
@@ -78,7 +79,8 @@ func Pack(w io.Writer, c PackConfig) (Release, error) {
 		sums = append(sums, sum{m.name, m.digest})
 		platform, _ := platformOf(m.name)
 		r.Files = append(r.Files, File{Name: m.name, Digest: m.digest, Size: m.size, Platform: platform})
-		if r.Unpacked += m.size; r.Unpacked > maxPacked {
+		r.Unpacked += m.size
+		if r.Unpacked > maxPacked {
 			return Release{}, refuse(TooLarge, m.name, fmt.Sprintf("this file takes the archive over the limit of %d bytes", int64(maxPacked)))
 		}
 	}

@@ -133,17 +133,20 @@ func (p Policy) CheckHead(h Head) (Release, error) {
 		return Release{}, refuse(TooLarge, SumsName, fmt.Sprintf("has more than %d bytes", maxSums))
 	}
 	r := Release{Sums: DigestOf(h.Sums), Size: h.Size}
-	if r.SignedBy, r.Unsigned, err = p.checkSigned(h); err != nil {
+	r.SignedBy, r.Unsigned, err = p.checkSigned(h)
+	if err != nil {
 		return Release{}, err
 	}
 	sums, err := parseSums(h.Sums)
 	if err != nil {
 		return Release{}, err
 	}
-	if r.Files, r.Unpacked, err = p.files(sums, h.Sizes); err != nil {
+	r.Files, r.Unpacked, err = p.files(sums, h.Sizes)
+	if err != nil {
 		return Release{}, err
 	}
-	if r.Manifest, err = p.manifest(sums, h); err != nil {
+	r.Manifest, err = p.manifest(sums, h)
+	if err != nil {
 		return Release{}, err
 	}
 	for _, platform := range p.Platforms {

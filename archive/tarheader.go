@@ -45,7 +45,8 @@ func parseTarHeader(b []byte) (*tarHeader, error) {
 		return nil, refuse(Corrupt, "", "a tar header does not match its checksum")
 	}
 	h := &tarHeader{kind: b[156]}
-	if h.name, err = tarString(b[0:100]); err != nil {
+	h.name, err = tarString(b[0:100])
+	if err != nil {
 		return nil, err
 	}
 	if posix {

@@ -161,7 +161,8 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	next := h.next
 	if t != nil {
 		q := request{method: r.Method, path: r.URL.Path, since: time.Now()}
-		if q.http1, q.unframed = r.ProtoMajor < 2, !r.ProtoAtLeast(1, 1); q.path == "" {
+		q.http1, q.unframed = r.ProtoMajor < 2, !r.ProtoAtLeast(1, 1)
+		if q.path == "" {
 			q.path = r.URL.Host // CONNECT
 		}
 		if asksForEvents(r) {
@@ -210,7 +211,8 @@ func (t *tracker) awaited() <-chan struct{} {
 // addRequest registers q as being served on this connection. major is the request's major HTTP version.
 func (t *tracker) addRequest(q *request, major int) {
 	t.mu.Lock()
-	if q.next = t.reqs; q.next != nil {
+	q.next = t.reqs
+	if q.next != nil {
 		q.next.prev = q
 	}
 	t.reqs = q

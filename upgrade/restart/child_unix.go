@@ -108,7 +108,8 @@ func (s *Sockets) successorEnvAndFiles(path string, p predecessor, theirs int, n
 	}
 	l := inheritedState{Format: stateFormat, Started: s.started, predecessor: p}
 	var other bool
-	if l.PID, other = nextParent(); other {
+	l.PID, other = nextParent()
+	if other {
 		l.Elder = os.Getpid()
 	}
 	s.mu.Lock()

@@ -123,7 +123,8 @@ func (h *handOver) attempt(ctx context.Context, path string) (err error) {
 	s, c := h.s, h.c
 	var p predecessor
 	if c.Release != nil {
-		if h.undo, err = s.runDrain(ctx, false); err != nil {
+		h.undo, err = s.runDrain(ctx, false)
+		if err != nil {
 			return err
 		}
 		s.closeFrozen()
@@ -134,7 +135,8 @@ func (h *handOver) attempt(ctx context.Context, path string) (err error) {
 		p = s.restartCost()
 		h.gates = s.gates()
 	} else {
-		if h.drain, h.gates, err = s.beginDrain(s.stops.attached()); err != nil {
+		h.drain, h.gates, err = s.beginDrain(s.stops.attached())
+		if err != nil {
 			return err
 		}
 		h.undo = sync.OnceFunc(func() { s.undrain(h.gates) })
@@ -165,7 +167,8 @@ func (h *handOver) attempt(ctx context.Context, path string) (err error) {
 func (h *handOver) startSuccessor(ctx context.Context, path string, p predecessor) (err error) {
 	const maxStarts = 3
 	for start := 1; ; start++ {
-		if h.child, err = h.s.spawn(ctx, path, p); err != nil {
+		h.child, err = h.s.spawn(ctx, path, p)
+		if err != nil {
 			return err
 		}
 		err = h.await(ctx, h.child.ready, false, h.c.ReadyTimeout, "before it was ready")

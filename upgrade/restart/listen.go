@@ -226,7 +226,8 @@ func (s *Sockets) shareFiles() (unshare func(restore bool)) {
 // inheritOrOpen returns the inherited descriptor that matches h.key, converted by convert. If there is none, it calls
 // open. It records the origin in h.
 func inheritOrOpen[T any](ctx context.Context, s *Sockets, h *heldFile, convert func(*os.File) (T, error), open func() (T, error)) (v T, err error) {
-	if h.from, err = s.claim(ctx, h.key); err == nil && h.from != nil {
+	h.from, err = s.claim(ctx, h.key)
+	if err == nil && h.from != nil {
 		var f *os.File
 		if f, err = h.from.open(); err == nil {
 			v, err = convert(f)

@@ -199,7 +199,8 @@ type rawClient struct {
 func (r *rawClient) ask(method string, ms int) error {
 	if r.conn == nil {
 		var err error
-		if r.conn, err = net.Dial("tcp", r.c.addr); err != nil {
+		r.conn, err = net.Dial("tcp", r.c.addr)
+		if err != nil {
 			return plainError(err)
 		}
 		if r.c.tls {

@@ -26,7 +26,8 @@ const maxAliases = 3
 func (s *Sockets) passFiles(l *inheritedState, path string, give func(fd int) (nextFD int, err error)) (names []string, err error) {
 	pass := func(f handoffFile) {
 		var failed error
-		if f.FD, failed = give(f.FD); failed != nil {
+		f.FD, failed = give(f.FD)
+		if failed != nil {
 			err = cmp.Or(err, fmt.Errorf("%v: %w", f.key, failed))
 		}
 		l.Sockets = append(l.Sockets, f)

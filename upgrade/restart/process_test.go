@@ -69,7 +69,8 @@ func run(t *testing.T, c serverConfig, change func(*exec.Cmd)) *process {
 	p.cmd.Env = append(os.Environ(), roleVariable+"="+string(b), "RESTART_TEST_SELF="+self)
 	p.cmd.Stderr = p.stderr
 	p.cmd.WaitDelay = 20 * time.Second // a successor has the same standard error
-	if p.in, err = p.cmd.StdinPipe(); err != nil {
+	p.in, err = p.cmd.StdinPipe()
+	if err != nil {
 		t.Fatal(err)
 	}
 	out, err := p.cmd.StdoutPipe()

@@ -30,7 +30,8 @@ func (h *handOver) retire(ctx context.Context) *retirement {
 		return h.retirement
 	}
 	r := &retirement{until: time.Now(), done: make(chan struct{})}
-	if h.retirement = r; !h.released {
+	h.retirement = r
+	if !h.released {
 		r.until = r.until.Add(h.c.Linger)
 	}
 	clients, endClients := h.retirementContext(ctx, r.until, 0)
@@ -46,7 +47,8 @@ func (h *handOver) retire(ctx context.Context) *retirement {
 
 // awaitRetirement waits until the old process has finished its work, and reports any unfinished work to the engine.
 func (h *handOver) awaitRetirement() {
-	if <-h.retirement.done; h.hooks.End != nil {
+	<-h.retirement.done
+	if h.hooks.End != nil {
 		h.hooks.End(h.retirement.cut)
 	}
 }
@@ -110,7 +112,8 @@ func (h *handOver) finishWork(clients, stops context.Context) {
 	} else if err != nil {
 		lost = append(lost, "did not stop cleanly ("+strings.ReplaceAll(err.Error(), "\n", "; ")+")")
 	}
-	if r.cut = strings.Join(lost, " and "); r.cut != "" {
+	r.cut = strings.Join(lost, " and ")
+	if r.cut != "" {
 		if why := context.Cause(clients); why != nil && !h.released {
 			r.cut += ", because " + why.Error()
 		}

@@ -35,7 +35,8 @@ func socketFileOf(k key) *socketFile {
 		return nil
 	}
 	f := &socketFile{path: path}
-	if f.info, err = os.Stat(path); err != nil {
+	f.info, err = os.Stat(path)
+	if err != nil {
 		return nil
 	}
 	return f

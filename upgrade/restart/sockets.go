@@ -222,7 +222,8 @@ func (s *Sockets) Ready() error {
 		}
 		h.close()
 	}
-	if restoreIgnored(ignored); !s.outlivesTerminal {
+	restoreIgnored(ignored)
+	if !s.outlivesTerminal {
 		startup.ReleaseHangUp()
 	}
 	for _, g := range gates {

@@ -93,7 +93,8 @@ func (f *fleetSim) scaleIn(s *server) {
 
 func (f *fleetSim) kill(s *server) {
 	f.note(s.id, "is killed for good")
-	if s.gone = true; s.proc != nil {
+	s.gone = true
+	if s.proc != nil {
 		s.proc.die()
 	}
 }

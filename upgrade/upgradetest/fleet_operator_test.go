@@ -42,7 +42,8 @@ func (f *fleetSim) planWork() {
 		f.goals = slices.Insert(f.goals, 1+rng.IntN(len(f.goals)), []string{commit, migrate}[rng.IntN(2)])
 	}
 	var err error
-	if f.key, err = archive.GenerateKey(); err != nil {
+	f.key, err = archive.GenerateKey()
+	if err != nil {
 		f.violate("%w", err)
 	}
 	f.archives = map[string][]byte{}
@@ -87,13 +88,15 @@ func (f *fleetSim) operate() {
 		err := p.request(ctx, verb, f.archives[goal])
 		f.locked(func() {
 			f.log.add(p.s.id, "is asked to %s: %v", verb, err)
-			if f.busy = false; err != nil {
+			f.busy = false
+			if err != nil {
 				f.rests = time.Now().Add(10 * time.Second)
 			}
 			var no *upgrade.Refusal
 			final := []string{reasons.NoPrevious, reasons.PreviousIsRunning, reasons.Committed, reasons.DataNotReadable}
 			if verb == commit || verb == migrate || goal == rollback && errors.As(err, &no) && slices.Contains(final, no.Reason) {
-				if f.goals = f.goals[1:]; err == nil {
+				f.goals = f.goals[1:]
+				if err == nil {
 					f.seen["done: "+verb]++
 				}
 			}

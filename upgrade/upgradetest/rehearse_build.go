@@ -30,11 +30,13 @@ func (h *rehearser) buildBoth() error {
 		return fmt.Errorf("read revision %q: %w\nRehearsal.Revision must exist in this repository; "+
 			"a shallow clone needs: git fetch --unshallow --tags", h.Revision, err)
 	}
-	if h.Old, err = h.build("1.0.0", old); err != nil {
+	h.Old, err = h.build("1.0.0", old)
+	if err != nil {
 		return fmt.Errorf("build revision %s: %w\nIf go build cannot build it from committed files alone, set "+
 			"Rehearsal.Old and Rehearsal.New to finished binaries", h.Revision, err)
 	}
-	if h.New, err = h.build("1.1.0", export{}); err != nil {
+	h.New, err = h.build("1.1.0", export{})
+	if err != nil {
 		return fmt.Errorf("build the working tree: %w", err)
 	}
 	return nil

@@ -144,7 +144,8 @@ func (r *roleSim) wanted(run tracking.Run) string {
 		if !back {
 			want = versions[1]
 		}
-		if w.finished = r.defect != noDefect || !back; !w.allRun(want) {
+		w.finished = r.defect != noDefect || !back
+		if !w.allRun(want) {
 			w.violate("R2: run %s has finished, and not all members run %s", run.ID, want)
 		}
 		if !w.calm { // the faults end first

@@ -97,7 +97,8 @@ func (w *world) checkResult(o *op, v verdict, err error) {
 		w.checkInstalled(o.p)
 		if v != failBefore && err == nil && o.p.turn != nil && !o.p.rollingBack {
 			key := fmt.Sprint(m.name, o.p.turnRun, o.p.turn.Attempt)
-			if w.commits[key]++; w.commits[key] > 1 {
+			w.commits[key]++
+			if w.commits[key] > 1 {
 				w.violate("4: %s has replaced its program %d times in one attempt", m.name, w.commits[key])
 			}
 		}

@@ -231,11 +231,13 @@ func (m *machine) boot() {
 		w.sim.Configure(m.name, &c)
 	}
 	p.wrap(&c)
-	if p.Orchestrator, err = upgrade.New(c); err != nil {
+	p.Orchestrator, err = upgrade.New(c)
+	if err != nil {
 		w.violate("%s: %v", p.name, err)
 		return
 	}
-	if p.handler, err = p.newHandler(); err != nil {
+	p.handler, err = p.newHandler()
+	if err != nil {
 		w.violate("%s: %v", p.name, err)
 		return
 	}

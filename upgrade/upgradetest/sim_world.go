@@ -158,10 +158,12 @@ const (
 // whether the simulation is complete.
 func (w *world) step() (wait time.Duration, done bool) {
 	now := time.Now()
-	if w.steps++; now.Sub(w.windowStart) > stepWindow {
+	w.steps++
+	if now.Sub(w.windowStart) > stepWindow {
 		w.windowStart, w.windowSteps = now, 0
 	}
-	if w.windowSteps++; w.windowSteps > maxWindowSteps || w.steps > maxSteps {
+	w.windowSteps++
+	if w.windowSteps > maxWindowSteps || w.steps > maxSteps {
 		w.violate("L1: %d steps within %v, and %d in all", w.windowSteps, now.Sub(w.windowStart), w.steps)
 	}
 	if w.onStep != nil {

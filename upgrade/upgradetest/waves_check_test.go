@@ -205,7 +205,8 @@ func (j *waveJudge) checkEnd(old, now tracking.Run) error {
 // faultyMembers returns the members that a swap permits to restart, and whose new binary will never be ready.
 func (j *waveJudge) faultyMembers(old, now tracking.Run) (ids []string) {
 	for _, id := range entering(old, now, tracking.Restarting) {
-		if j.restarts++; len(j.faultyRestarts) > 0 && j.faultyRestarts[0] == j.restarts {
+		j.restarts++
+		if len(j.faultyRestarts) > 0 && j.faultyRestarts[0] == j.restarts {
 			j.faultyRestarts, ids = j.faultyRestarts[1:], append(ids, id)
 		}
 	}
