@@ -47,15 +47,7 @@ func (d Digest) Hex() string {
 }
 
 func isHex64(s string) bool {
-	if len(s) != 2*sha256.Size {
-		return false
-	}
-	for i := range len(s) {
-		if c := s[i]; (c < '0' || c > '9') && (c < 'a' || c > 'f') {
-			return false
-		}
-	}
-	return true
+	return len(s) == 2*sha256.Size && strings.Trim(s, "0123456789abcdef") == ""
 }
 
 // Verify returns a reader that reads from r and checks the content against d. On a mismatch, it returns an error that

@@ -111,19 +111,7 @@ func inspectELF(b []byte, arch string) (isExecutable, archMatches bool) {
 // (mach-o/loader.h, mach-o/fat.h).
 func inspectMachO(b []byte, arch string) (isExecutable, archMatches bool) {
 	const executable = 2
-	want, known := uint32(0), true
-	switch arch {
-	case "amd64":
-		want = 0x01000007
-	case "arm64":
-		want = 0x0100000c
-	case "386":
-		want = 7
-	case "arm":
-		want = 12
-	default:
-		known = false
-	}
+	want, known := map[string]uint32{"amd64": 0x01000007, "arm64": 0x0100000c, "386": 7, "arm": 12}[arch]
 	le, be := binary.LittleEndian, binary.BigEndian
 	switch {
 	case len(b) < 16:
@@ -159,16 +147,6 @@ func inspectPE(b []byte, arch string) (isExecutable, archMatches bool) {
 	if flags&executable == 0 || flags&library != 0 {
 		return false, false
 	}
-	have := le.Uint16(b[at+4:])
-	switch arch {
-	case "386":
-		return true, have == 0x14c
-	case "amd64":
-		return true, have == 0x8664
-	case "arm":
-		return true, have == 0x1c4
-	case "arm64":
-		return true, have == 0xaa64
-	}
-	return true, true
+	want, known := map[string]uint16{"386": 0x14c, "amd64": 0x8664, "arm": 0x1c4, "arm64": 0xaa64}[arch]
+	return true, !known || le.Uint16(b[at+4:]) == want
 }

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -94,12 +95,8 @@ func (p Policy) complete() (Policy, error) {
 	if p.Threshold > len(seen) && !p.AllowUnsigned {
 		return bad(fmt.Sprintf("requires %d keys, but has %d", p.Threshold, len(seen)))
 	}
-	if p.MaxSize == 0 {
-		p.MaxSize = DefaultMaxSize
-	}
-	if p.MaxUnpacked == 0 {
-		p.MaxUnpacked = DefaultMaxUnpacked
-	}
+	p.MaxSize = cmp.Or(p.MaxSize, DefaultMaxSize)
+	p.MaxUnpacked = cmp.Or(p.MaxUnpacked, DefaultMaxUnpacked)
 	if p.Now.IsZero() {
 		p.Now = time.Now()
 	}

@@ -9,6 +9,7 @@ import (
 	"hash/crc32"
 	"io"
 	"slices"
+	"strings"
 )
 
 // Sign copies the archive in src to dst, and adds a signature made with key, replacing any earlier one by that key. The
@@ -82,12 +83,7 @@ type entryContent struct {
 
 // plainText reports whether s is valid UTF-8 without ASCII control characters.
 func plainText(s string) bool {
-	for _, r := range s {
-		if r < ' ' || r == 0x7f || r == 0xfffd {
-			return false
-		}
-	}
-	return true
+	return !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f || r == 0xfffd })
 }
 
 // placeSignature returns the name for the signature of the key id, and whether

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"runtime"
 	"slices"
 	"sync"
@@ -65,10 +66,7 @@ func (u *unpacker) unpack(ctx context.Context, sums []byte, checkSpace func(cont
 // batches divides the missing files into units of work. A zip allows random access, so each file is its own batch,
 // largest first. A tar must be read sequentially, as one batch.
 func (u *unpacker) batches(missing map[Digest]File) []map[string]File {
-	var files []File
-	for _, f := range missing {
-		files = append(files, f)
-	}
+	files := slices.Collect(maps.Values(missing))
 	if len(files) == 0 {
 		return nil
 	}

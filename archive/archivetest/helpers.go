@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"testing/iotest"
 
 	"github.com/leaderlast/leaderlast/archive"
 )
@@ -87,23 +88,17 @@ var errBreak = errors.New("archivetest: the reader breaks here")
 
 // failingReader returns a reader that yields b and then errBreak.
 func failingReader(b []byte) io.Reader {
-	return io.MultiReader(bytes.NewReader(b), &cancellingReader{fail: errBreak})
+	return io.MultiReader(bytes.NewReader(b), iotest.ErrReader(errBreak))
 }
 
 // A cancellingReader calls cancel when it is read, and keeps yielding zeros until left is used up.
 type cancellingReader struct {
 	cancel func()
 	left   int64
-	fail   error // if set, returned instead of io.EOF
 }
 
 func (c *cancellingReader) Read(p []byte) (int, error) {
-	if c.cancel != nil {
-		c.cancel()
-	}
-	if c.left == 0 && c.fail != nil {
-		return 0, c.fail
-	}
+	c.cancel()
 	if c.left == 0 {
 		return 0, io.EOF
 	}

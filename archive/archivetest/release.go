@@ -2,6 +2,7 @@ package archivetest
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"io"
 	"maps"
@@ -94,18 +95,10 @@ func Pack(t testing.TB, spec Spec) Packed {
 // withDefaults fills in the unset fields of s, and adds a fake binary for each platform.
 func (s Spec) withDefaults(t testing.TB) Spec {
 	t.Helper()
-	if s.Product == "" {
-		s.Product = "server"
-	}
-	if s.Version == "" {
-		s.Version = "1.0.0"
-	}
-	if s.Counter == 0 {
-		s.Counter = 1
-	}
-	if s.Program == "" {
-		s.Program = "server"
-	}
+	s.Product = cmp.Or(s.Product, "server")
+	s.Version = cmp.Or(s.Version, "1.0.0")
+	s.Counter = cmp.Or(s.Counter, 1)
+	s.Program = cmp.Or(s.Program, "server")
 	if len(s.Platforms) == 0 {
 		s.Platforms = []archive.Platform{{OS: runtime.GOOS, Arch: runtime.GOARCH}}
 	}

@@ -217,10 +217,8 @@ func (s *Sockets) settle(overdue bool) (busy, unsettled, owned int, next int64) 
 func (s *Sockets) countUnasked(list []*tracker) (n int) {
 	now := s.now()
 	for _, t := range list {
-		select {
-		case <-t.closed:
+		if isClosed(t.closed) {
 			continue
-		default:
 		}
 		v, _, _ := t.judge(now)
 		if t.askedToClose.Load() || v == appOwned || t.proto.Load() == http2Proto {

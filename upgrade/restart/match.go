@@ -142,10 +142,5 @@ func (h *inheritedFile) matchesActivated(ctx context.Context, k key) bool {
 	if err != nil {
 		return false
 	}
-	for _, ip := range ips {
-		if ip.Equal(have.IP) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(ips, have.IP.Equal)
 }

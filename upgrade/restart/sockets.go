@@ -1,6 +1,7 @@
 package restart
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -150,12 +151,8 @@ func New(c Config) (*Sockets, error) {
 	if c.DrainBound < 0 || c.Quiet < 0 {
 		return nil, fmt.Errorf("restart: new: negative DrainBound or Quiet: %w", os.ErrInvalid)
 	}
-	if c.LameDuck == 0 {
-		c.LameDuck = DefaultLameDuck
-	}
-	if c.DrainBound == 0 {
-		c.DrainBound = DefaultDrainBound
-	}
+	c.LameDuck = cmp.Or(c.LameDuck, DefaultLameDuck)
+	c.DrainBound = cmp.Or(c.DrainBound, DefaultDrainBound)
 	if c.CloseAfter < Never {
 		return nil, fmt.Errorf("restart: new: CloseAfter is %v; to close no connection, set it to Never: %w", c.CloseAfter, os.ErrInvalid)
 	}
@@ -163,9 +160,7 @@ func New(c Config) (*Sockets, error) {
 		return nil, fmt.Errorf("restart: new: CloseAfter is %v, and new clients may wait only for DrainBound, %v; raise that too: %w",
 			c.CloseAfter, c.DrainBound, os.ErrInvalid)
 	}
-	if c.Quiet == 0 {
-		c.Quiet = DefaultQuiet
-	}
+	c.Quiet = cmp.Or(c.Quiet, DefaultQuiet)
 	if c.Logger == nil {
 		c.Logger = slog.Default()
 	}

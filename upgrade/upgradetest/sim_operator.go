@@ -239,7 +239,7 @@ func (w *world) nextCommand(run tracking.Run) string {
 		} else if !w.chance(0.3) {
 			return ""
 		}
-		if run.Wish == tracking.Cancel || w.archiveOf(run) != versions[w.target] {
+		if run.Wish == tracking.Cancel || run.Archive.Version != versions[w.target] {
 			return "unstage"
 		}
 		return pick(w, []string{"retry", "retry", "unstage", "rollback"})
@@ -251,7 +251,7 @@ func (w *world) nextCommand(run tracking.Run) string {
 			return ""
 		}
 		// A member that joined after the run still has the old version, and needs another run.
-		if run.Kind != tracking.KindRollback && w.archiveOf(run) == versions[w.target] && w.allRun(versions[w.target]) {
+		if run.Kind != tracking.KindRollback && run.Archive.Version == versions[w.target] && w.allRun(versions[w.target]) {
 			if !w.rolledBack && run.Committed.IsZero() && w.chance(0.4) {
 				w.rolledBack = true
 				return "rollback"
@@ -289,8 +289,6 @@ func (w *world) voters() (n int) {
 	}
 	return 0
 }
-
-func (w *world) archiveOf(run tracking.Run) string { return run.Archive.Version }
 
 // stuck reports whether a member is never ready.
 func (w *world) stuck() bool {
