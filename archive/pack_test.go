@@ -166,7 +166,7 @@ func TestPackRefuses(t *testing.T) {
 		"no version":      {func(c *archive.PackConfig) { c.Manifest.Version = "" }, archive.BadInput},
 		"version of two":  {func(c *archive.PackConfig) { c.Manifest.Version = "1 2" }, archive.BadInput},
 		"format":          {func(c *archive.PackConfig) { c.Format = "rar" }, archive.BadInput},
-		"no program":      {func(c *archive.PackConfig) { c.Files = []archive.PackFile{file("README")} }, archive.BadInput},
+		"no binary":       {func(c *archive.PackConfig) { c.Files = []archive.PackFile{file("README")} }, archive.BadInput},
 		"bad name":        {func(c *archive.PackConfig) { c.Files = append(c.Files, file("a b")) }, archive.BadName},
 		"duplicate":       {func(c *archive.PackConfig) { c.Files = append(c.Files, file("license")) }, archive.DuplicateName},
 		"manifest":        {func(c *archive.PackConfig) { c.Files = append(c.Files, file("manifest.json")) }, archive.DuplicateName},

@@ -107,7 +107,7 @@ func TestPolicy(t *testing.T) {
 		}, archive.BadPolicy},
 		{"zero key", func(h *signedHead) { h.policy.Keys = append(h.policy.Keys, archive.PublicKey{}) }, archive.BadPolicy},
 		{"no product", func(h *signedHead) { h.policy.Product = "" }, archive.BadPolicy},
-		{"no program", func(h *signedHead) { h.policy.Program = "" }, archive.BadPolicy},
+		{"no binary", func(h *signedHead) { h.policy.Program = "" }, archive.BadPolicy},
 		{"no platform", func(h *signedHead) { h.policy.Platforms = nil }, archive.BadPolicy},
 		// Signatures.
 		{"unsigned", func(h *signedHead) { h.Signatures = nil }, archive.Unsigned},
@@ -185,7 +185,7 @@ func TestPolicy(t *testing.T) {
 			h.policy.Platforms = append(h.policy.Platforms, archive.Platform{OS: "linux", Arch: "arm64"})
 		}, archive.NoPlatform},
 		{"variant served by the plain build", func(h *signedHead) { h.policy.Platforms[0].Variant = "musl" }, ""},
-		{"no such program", func(h *signedHead) { h.policy.Program = "other" }, archive.NoProgram},
+		{"no such binary", func(h *signedHead) { h.policy.Program = "other" }, archive.NoProgram},
 		// The manifest.
 		{"manifest", func(h *signedHead) { h.setManifest(t, manifest("")) }, ""},
 		{"manifest replaced", func(h *signedHead) { h.Manifest = []byte(manifest("")) }, archive.DigestMismatch},

@@ -212,7 +212,8 @@ func parseZipCentral(b []byte, in folder) (e zipEntry, rest []byte, err error) {
 		name = strings.ReplaceAll(name, `\`, "/")
 	}
 	e.name, e.ignored = in.relativeName(name)
-	e.ignored = e.ignored || e.name == "" && name != "" || isDesktopArtifact(e.name) // an empty name is the enclosing folder itself
+	// An empty relative name is the enclosing folder itself.
+	e.ignored = e.ignored || e.name == "" && name != "" || isDesktopArtifact(e.name)
 	e.name, e.dir = strings.CutSuffix(e.name, "/")
 	e.dir = e.dir || e.name == "" && e.ignored
 	if err := in.check(e.name); err != nil && !e.ignored {

@@ -35,6 +35,7 @@ type Spec struct {
 
 // Packed is a test release, as made by [Release] or [Pack]. Only Release stores the archive and sets Verified.
 type Packed struct {
+	// Verified is the result of [archive.Check] for the archive. [Pack] leaves it zero.
 	archive.Verified
 	Bytes  []byte         // the content of the archive
 	Digest archive.Digest // the digest of the archive

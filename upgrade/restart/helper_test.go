@@ -224,8 +224,8 @@ func serve(config string) {
 	runCommands(s, parent, c, st, answer)
 }
 
-// runCommands executes commands from standard input. The test must await each answer before it sends the next command, because
-// buffered input is lost in a restart.
+// runCommands executes commands from standard input. The test must await each answer before it sends the next command,
+// because buffered input is lost in a restart.
 func runCommands(s *Sockets, parent *parentProcess, c serverConfig, st *store, answer func(any)) {
 	var undo func()
 	self, _ := os.Executable()

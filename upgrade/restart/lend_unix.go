@@ -15,8 +15,8 @@ const maxLent = 128
 // lend implements Method.Lend: it calls give with duplicates of the sockets for the watchdog process pid.
 //
 // A socket from the service manager is listed under the key that the application requested, since LISTEN_FDS would
-// require a fixed descriptor number. Other files than sockets are not lent: a lock that the watchdog held would keep
-// the next binary from starting.
+// require a fixed descriptor number. Only listeners and packet connections are lent: a lock that the watchdog held
+// would keep the next binary from starting.
 func (s *Sockets) lend(pid, first int, give func(variable string, descriptors []int) error) error {
 	l := inheritedState{Format: stateFormat, PID: pid, Started: startOf(pid)}
 	var fds []int

@@ -11,11 +11,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// processStart is startOf this process, in whatever name space.
+// processStart returns the start time of this process, like startOf. It reads /proc/self, which works in any PID
+// namespace.
 func processStart() string { return procstat.Read("/proc/self").StartTime }
 
-// startOf returns when process pid started, in ticks since the boot: with the PID
-// that names the process.
+// startOf returns when process pid started, in clock ticks since boot. Together with the PID, that identifies a
+// process.
 func startOf(pid int) string { return procstat.Of(pid).StartTime }
 
 // monotonic returns the machine-wide monotonic clock in nanoseconds, or 0 after an error.

@@ -49,7 +49,7 @@ func TestJudgeStartLimit(t *testing.T) {
 		{"the pauses outlast the interval", "2", "10s", "5s", 4, false},
 		{"no interval", "2", "0", "100ms", 4, false},
 		{"no burst", "0", "10s", "100ms", 4, false},
-		{"nothing is put back", "1", "10s", "100ms", 0, false},
+		{"no automatic rollback", "1", "10s", "100ms", 0, false},
 		{"not shown", "2", "", "", 4, false},
 	} {
 		props := map[string]string{"StartLimitBurst": tt.burst, "StartLimitIntervalUSec": tt.interval, "RestartUSec": tt.pause}

@@ -257,8 +257,8 @@ func testSystemdHandOverFromEarlier(t *testing.T, commit string) {
 	}
 }
 
-// handOverBothWays hands over to the current library version and back to the older one, twice. fromEarlier performs the older
-// version's hand-over.
+// handOverBothWays hands over to the current library version and back to the older one, twice. fromEarlier performs the
+// older version's hand-over.
 func (u *unit) handOverBothWays(earlier, now string, fromEarlier func()) {
 	u.t.Helper()
 	u.install(now)

@@ -82,7 +82,7 @@ func TestBrokenFleetsAreFound(t *testing.T) {
 		configure  func(*upgrade.Config)
 	}{
 		{"nobody has to serve", "F2", 1, func(c *upgrade.Config) { c.MinAvailable = "0" }},
-		{"no member is ever ill", "F8", 3, func(c *upgrade.Config) { c.Ready = nil }},
+		{"no member is ever unhealthy", "F8", 3, func(c *upgrade.Config) { c.Ready = nil }},
 		{"newcomers get no archive", "F9", 2, func(c *upgrade.Config) {
 			if c.MemberID > "s05" {
 				c.Fleet = withoutArchives{c.Fleet}

@@ -44,9 +44,9 @@ func (s *simple) PrepareBack(context.Context) (upgrade.Prepared, error) {
 			s.early, err = os.ReadFile(s.path)
 		}
 		err = errors.Join(err, s.write(s.path, content, mode))
-	case "moves the previous program":
+	case "moves the previous binary":
 		err = os.Remove(s.previous())
-	case "leaves a copy of the previous program":
+	case "leaves a copy of the previous binary":
 		err = s.write(s.path+".orig", content, mode)
 	}
 	return p, err

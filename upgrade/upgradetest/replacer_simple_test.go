@@ -35,44 +35,44 @@ type simple struct {
 
 // bugs maps each bug to the clause that detects it.
 var bugs = map[string]string{
-	"does not rename":                          "Replaced",
-	"renames too early":                        "PrepareChangesNothing",
-	"tells the digest of the archive":          "PreparedIsTrue",
-	"commits nothing gladly":                   "CommitNothing",
-	"commits again gladly":                     "CommitOnce",
-	"does not tell of a failed copy":           "DamagedIsRefused",
-	"copies into place":                        "FailedPrepareInstallsNothing",
-	"leaves half a copy":                       "FailedPrepareLeavesNothing",
-	"takes the zero release":                   "ZeroRelease",
-	"does not listen to the context":           "Cancelled",
-	"prepares once only":                       "PrepareAgain",
-	"commits what was discarded":               "DiscardForgets",
-	"misses something to discard":              "DiscardNothing",
-	"drops the previous program with the rest": "DiscardKeepsPrevious",
-	"goes back to the oldest":                  "Restored",
-	"restores nothing gladly":                  "RestoreNothing",
-	"restores once":                            "RestoreTwice",
-	"keeps what it replaced by itself":         "ReplacedByItself",
-	"commits only its own":                     "LaterProcessCommits",
-	"discards only its own":                    "LaterProcessDiscards",
-	"restores only its own":                    "LaterProcessRestores",
-	"loses the mode":                           "KeepsAttributes",
-	"loses the mode on the way back":           "RestoresAttributes",
-	"leaves a copy":                            "CommitLeavesNothing",
-	"renames away":                             "NeverAbsent",
-	"does not go back":                         "WentBack",
-	"goes back too early":                      "PrepareBackChangesNothing",
-	"tells the digest of what is displaced":    "PreparedBackIsTrue",
-	"goes back to nothing gladly":              "PrepareBackNothing",
-	"displaces for good on the way back":       "ForwardAgain",
-	"moves the previous program":               "PrepareBackKeepsPrevious",
-	"leaves a copy of the previous program":    "DiscardBackLeavesNothing",
-	"loses the mode going back":                "BackKeepsAttributes",
-	"commits only its own way back":            "LaterProcessCommitsBack",
-	"forgets nothing":                          "Forgotten",
-	"restores what it forgets":                 "ForgetChangesNothing",
-	"misses something to forget":               "ForgetNothing",
-	"forgets in flight":                        "ForgetInFlight",
+	"does not rename":                                   "Replaced",
+	"renames too early":                                 "PrepareChangesNothing",
+	"tells the digest of the archive":                   "PreparedIsTrue",
+	"commits nothing gladly":                            "CommitNothing",
+	"commits again gladly":                              "CommitOnce",
+	"does not tell of a failed copy":                    "DamagedIsRefused",
+	"copies into place":                                 "FailedPrepareInstallsNothing",
+	"leaves half a copy":                                "FailedPrepareLeavesNothing",
+	"takes the zero release":                            "ZeroRelease",
+	"does not listen to the context":                    "Cancelled",
+	"prepares once only":                                "PrepareAgain",
+	"commits what was discarded":                        "DiscardForgets",
+	"misses something to discard":                       "DiscardNothing",
+	"drops the previous binary with the rest":           "DiscardKeepsPrevious",
+	"goes back to the oldest":                           "Restored",
+	"restores nothing gladly":                           "RestoreNothing",
+	"restores once":                                     "RestoreTwice",
+	"keeps what it replaced by itself":                  "ReplacedByItself",
+	"commits only its own":                              "LaterProcessCommits",
+	"discards only its own":                             "LaterProcessDiscards",
+	"restores only its own":                             "LaterProcessRestores",
+	"loses the mode":                                    "KeepsAttributes",
+	"loses the mode in Restore":                         "RestoresAttributes",
+	"leaves a copy":                                     "CommitLeavesNothing",
+	"renames away":                                      "NeverAbsent",
+	"does not go back":                                  "WentBack",
+	"goes back too early":                               "PrepareBackChangesNothing",
+	"tells the digest of what is displaced":             "PreparedBackIsTrue",
+	"goes back to nothing gladly":                       "PrepareBackNothing",
+	"does not keep the binary that a rollback replaces": "ForwardAgain",
+	"moves the previous binary":                         "PrepareBackKeepsPrevious",
+	"leaves a copy of the previous binary":              "DiscardBackLeavesNothing",
+	"loses the mode going back":                         "BackKeepsAttributes",
+	"commits only a rollback that it has prepared":      "LaterProcessCommitsBack",
+	"forgets nothing":                                   "Forgotten",
+	"restores what it forgets":                          "ForgetChangesNothing",
+	"misses something to forget":                        "ForgetNothing",
+	"forgets in flight":                                 "ForgetInFlight",
 }
 
 func (s *simple) next() string { return filepath.Join(filepath.Dir(s.path), ".server.upgrade") }
@@ -205,11 +205,11 @@ func (s *simple) Commit(ctx context.Context) error {
 		return errors.New("not mine")
 	}
 	prepared, back := s.prepared, s.back
-	if s.bug == "commits only its own way back" && prepared == 0 && s.same(s.next(), s.previous()) {
+	if s.bug == "commits only a rollback that it has prepared" && prepared == 0 && s.same(s.next(), s.previous()) {
 		return errors.New("not mine")
 	}
 	s.committed, s.prepared = true, 0
-	if !back || s.bug != "displaces for good on the way back" {
+	if !back || s.bug != "does not keep the binary that a rollback replaces" {
 		if err := s.keep(); err != nil {
 			return err
 		}
@@ -251,7 +251,7 @@ func (s *simple) Discard(ctx context.Context) error {
 	if errors.Is(err, fs.ErrNotExist) && s.bug != "misses something to discard" {
 		err = nil
 	}
-	if s.bug == "drops the previous program with the rest" && !back {
+	if s.bug == "drops the previous binary with the rest" && !back {
 		os.Remove(s.previous())
 	}
 	return err
@@ -276,7 +276,7 @@ func (s *simple) Restore(ctx context.Context) error {
 		return err
 	}
 	mode := info.Mode()
-	if s.bug == "loses the mode on the way back" {
+	if s.bug == "loses the mode in Restore" {
 		mode = 0o755
 	}
 	if now, _ := os.ReadFile(s.path); s.bug == "restores once" && bytes.Equal(now, content) {

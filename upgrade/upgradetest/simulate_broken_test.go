@@ -43,7 +43,7 @@ func TestSimulationFindsBugs(t *testing.T) {
 		{"a Forget that removes nothing", Sim{Seed: 2, Members: 1, Configure: func(_ string, c *upgrade.Config) {
 			c.Replacer = neverForgets{c.Replacer}
 		}}, "19: the way back was given up"},
-		{"a way back to what runs", Sim{Seed: 9, Members: 3, Calm: true, Configure: func(_ string, c *upgrade.Config) {
+		{"a rollback to the running binary", Sim{Seed: 9, Members: 3, Calm: true, Configure: func(_ string, c *upgrade.Config) {
 			c.Replacer = neverRollsBack{c.Replacer}
 		}}, "L2"},
 		{"a Drain that restarts by itself", Sim{Members: 3, Configure: func(_ string, c *upgrade.Config) {
@@ -56,7 +56,7 @@ func TestSimulationFindsBugs(t *testing.T) {
 			c.MinHealthy = time.Hour
 		}}, "L2"},
 		// Calm keeps the restart from being cancelled, since no new run starts on a server that is not ready.
-		{"a Ready that says yes to the first process alone", Sim{Members: 1, Calm: true, Configure: func(_ string, c *upgrade.Config) {
+		{"a Ready that passes only in the first process", Sim{Members: 1, Calm: true, Configure: func(_ string, c *upgrade.Config) {
 			if version := c.Started.Identity.Version; version != versions[0] {
 				c.Ready = func(context.Context) error { return errors.New("this release does not work") }
 			}
