@@ -15,9 +15,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// goingBack is a machine that was upgraded to 1.1.0, and whose rollback has just
+// rollingBack is a machine that was upgraded to 1.1.0, and whose rollback has just
 // put 1.0.0 in place.
-func goingBack(t *testing.T) *Machine {
+func rollingBack(t *testing.T) *Machine {
 	t.Helper()
 	m := Swapped(t)
 	p := m.Boot()
@@ -63,7 +63,7 @@ func TestRollbackKeepsItsTarget(t *testing.T) {
 			}
 			s, err := j.Executable(Inner(program)).Swap("restore")
 			if err == nil {
-				err = errors.Join(s.SetAside(m.T.Context()), s.PutAllBack(m.T.Context(), true))
+				err = errors.Join(s.SetAside(m.T.Context()), s.RestoreAll(m.T.Context(), true))
 			}
 			if err != nil {
 				m.T.Fatal(err)
@@ -71,7 +71,7 @@ func TestRollbackKeepsItsTarget(t *testing.T) {
 		},
 	} {
 		InBubble(t, name, func(t *testing.T) {
-			m := goingBack(t)
+			m := rollingBack(t)
 			spoilt(m)
 			if m.Installed() != "1.1.0" {
 				t.Fatalf("installed %s", m.Installed())
@@ -125,7 +125,7 @@ func wantTarget(t *testing.T, m *Machine, p *Proc) {
 // removes it.
 func TestRollbackTargetGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := goingBack(t)
+		m := rollingBack(t)
 		m.DiesAtEachStart()
 		wantTarget(t, m, m.Boot())
 		m.DiesAtEachStart()
@@ -157,7 +157,7 @@ func TestRollbackTargetGivenUp(t *testing.T) {
 // promise what is not there.
 func TestRollbackTargetLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := goingBack(t)
+		m := rollingBack(t)
 		m.DiesAtEachStart()
 		m.Spoil(".kvd.previous", "")
 		for _, name := range m.Beside() {

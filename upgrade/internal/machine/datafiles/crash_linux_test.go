@@ -19,8 +19,8 @@ func in(dir, version string) *Set {
 	return New(Config{Path: "kv", Version: version, Check: check, Logger: nopLogger{}}, dir)
 }
 
-// lay writes files durably, each with its text, and then the file "ready".
-func lay(dir string, files ...string) (err error) {
+// writeFiles writes files durably, each with its text, and then the file "ready".
+func writeFiles(dir string, files ...string) (err error) {
 	for files = append(files, "ready", "yes"); len(files) > 0; files = files[2:] {
 		err = errors.Join(err, durable.WriteFile(filepath.Join(dir, files[0]), []byte(files[1]), 0o600))
 	}
@@ -62,7 +62,7 @@ func texts(path string) string {
 // The copy is on the disk, with both logs, before the new version opens the data.
 func TestCopySurvivesPowerCuts(t *testing.T) {
 	afterPowerCuts(t, func(dir string) error {
-		return errors.Join(lay(dir, "kv", "good", "kv-wal", "wal", "kv-journal", "journal"),
+		return errors.Join(writeFiles(dir, "kv", "good", "kv-wal", "wal", "kv-journal", "journal"),
 			in(dir, "2").Prepare(Start{UpgradedFrom: "1", AtWork: func() {}}))
 	}, func(dir string, final bool) {
 		if path, found := in(dir, "2").CopyFor("1"); (found || final) && texts(path) != "good|wal|journal" {
@@ -74,7 +74,7 @@ func TestCopySurvivesPowerCuts(t *testing.T) {
 // So is the one that a program leaves for itself, before it is replaced.
 func TestLeftCopySurvivesPowerCuts(t *testing.T) {
 	afterPowerCuts(t, func(dir string) error {
-		err, d := lay(dir, "kv", "good"), in(dir, "1")
+		err, d := writeFiles(dir, "kv", "good"), in(dir, "1")
 		d.Confirmed()
 		d.Reserve()
 		d.LeaveCopy(t.Context())
@@ -94,7 +94,7 @@ func TestLeftCopySurvivesPowerCuts(t *testing.T) {
 // A database and its logs change places together.
 func TestTakeBackSurvivesPowerCuts(t *testing.T) {
 	afterPowerCuts(t, func(dir string) error {
-		return errors.Join(lay(dir, "kv", "bad", "kv-wal", "bad wal", "kv.copy.1", "good", "kv.copy.1-journal", "journal"),
+		return errors.Join(writeFiles(dir, "kv", "bad", "kv-wal", "bad wal", "kv.copy.1", "good", "kv.copy.1-journal", "journal"),
 			in(dir, "1").TakeBack())
 	}, func(dir string, _ bool) {
 		d := in(dir, "1")
@@ -129,7 +129,7 @@ func TestRestoreSurvivesKills(t *testing.T) {
 			out, err := cmd.CombinedOutput()
 			hosttest.Needs(t, !strings.Contains(string(out), "ptrace"), "the right to trace")
 			s.start("2", Start{})
-			if s.has("bad b; copy.1: good a"); t.Failed() || err == nil && n < 3 {
+			if s.wantKept("bad b; copy.1: good a"); t.Failed() || err == nil && n < 3 {
 				t.Fatalf("killed at %s number %d: %v: %s", calls, n, err, out)
 			}
 			if err == nil {

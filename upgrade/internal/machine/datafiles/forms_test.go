@@ -162,14 +162,14 @@ func (s *site) kept() string {
 	return said
 }
 
-func (s *site) has(want string) {
+func (s *site) wantKept(want string) {
 	s.Helper()
 	if got := s.kept(); got != want {
 		s.Errorf("there are %q, want %q", got, want)
 	}
 }
 
-func (s *site) says(d *Set, outcome string) {
+func (s *site) wantOutcome(d *Set, outcome string) {
 	s.Helper()
 	got := d.Status(d.Version)
 	if got.Outcome != outcome || got.Rest != "" && (!exists(got.Rest) || !strings.Contains(got.Text, got.Rest)) {

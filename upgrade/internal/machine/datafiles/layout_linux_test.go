@@ -26,8 +26,8 @@ func (s *site) overwrite(text string) {
 	}
 }
 
-// putBack lets a release spoil the data, and the version before come back to them.
-func (s *site) putBack() {
+// failAndRollBack lets a release spoil the data, and the version before come back to them.
+func (s *site) failAndRollBack() {
 	s.Helper()
 	s.overwrite("good")
 	old := s.start("1", Start{})
@@ -98,7 +98,7 @@ func TestDataLieAnywhere(t *testing.T) {
 			c.lay(s)
 			before, err := os.Lstat(s.Path)
 			s.must(err)
-			s.putBack()
+			s.failAndRollBack()
 			if after, err := os.Lstat(s.Path); err != nil || !os.SameFile(before, after) {
 				t.Errorf("something else lies at the path: %v", err)
 			}
@@ -175,7 +175,7 @@ func TestOddPlaces(t *testing.T) {
 	outside, err := Of(s.program)
 	s.must(err)
 	s.must(errors.Join(outside.PlanRestore("2", "1"), outside.Restore()))
-	s.has("good a; aside.: bad b")
+	s.wantKept("good a; aside.: bad b")
 
 	moved := filepath.Join(t.TempDir(), "moved")
 	s.must(os.Rename(filepath.Dir(s.program), moved))
@@ -195,6 +195,6 @@ func TestTakeBackOnAFullDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.start("1", Start{PutBackFrom: "2"})
-		s.has("good; aside.: bad")
+		s.wantKept("good; aside.: bad")
 	})
 }

@@ -40,7 +40,7 @@ func TestLeaveCopy(t *testing.T) {
 		if now, err := os.Stat(kept); err != nil || !os.SameFile(now, left) {
 			t.Errorf("cut %q: the copy is another one: %v", cut, err)
 		}
-		s.has("spoilt; copy.1: good to the end")
+		s.wantKept("spoilt; copy.1: good to the end")
 	}
 }
 
@@ -56,10 +56,10 @@ func TestLeaveNoCopy(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t, file)
 			leave(s, s.leaving())
-			s.has("good to the end")
+			s.wantKept("good to the end")
 			s.put("good now")
 			s.start("2", Start{UpgradedFrom: "1"})
-			s.has("good now; copy.1: good now")
+			s.wantKept("good now; copy.1: good now")
 		})
 	}
 }

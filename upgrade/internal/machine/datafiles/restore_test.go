@@ -66,12 +66,12 @@ func TestRestore(t *testing.T) {
 				put(t, s.Path+".copy.2", "bad b", form) // as it leaves
 				if s.must(d.PlanRestore("2", "1")); !c.overlaps {
 					s.must(d.Restore())
-					s.has("good a; aside.: bad b")
+					s.wantKept("good a; aside.: bad b")
 				}
 				d = c.then(s)
-				s.has(c.want)
+				s.wantKept(c.want)
 				if c.outcome != "" {
-					s.says(d, c.outcome)
+					s.wantOutcome(d, c.outcome)
 				}
 			})
 		})

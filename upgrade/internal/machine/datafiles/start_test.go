@@ -13,12 +13,12 @@ func TestPrepareCopiesOnce(t *testing.T) {
 	each(t, func(t *testing.T, form string) {
 		s, trial := newSite(t, form), Start{UpgradedFrom: "1"}
 		s.start("2", trial)
-		s.has("-")
+		s.wantKept("-")
 		put(t, s.Path+".copy.1"+unfinishedSuffix, "go", file)
 		for _, now := range []string{"good", "spoilt"} {
 			s.put(now)
 			s.start("2", trial)
-			s.has(now + "; copy.1: good")
+			s.wantKept(now + "; copy.1: good")
 		}
 	})
 }
@@ -33,13 +33,13 @@ func TestCopiesLiveWithTheirPrograms(t *testing.T) {
 		d.Confirmed()
 		s.upgrade(d, "3", "three")
 		d = s.start("2", Start{PutBackFrom: "3"})
-		s.has("three; saved.2: two; copy.1: one")
+		s.wantKept("three; saved.2: two; copy.1: one")
 		d = s.upgrade(d, "4", "four")
-		s.has("four; saved.2: two; copy.1: one; copy.2: three")
-		s.says(d, "")
+		s.wantKept("four; saved.2: two; copy.1: one; copy.2: three")
+		s.wantOutcome(d, "")
 		d.Confirmed()
 		s.must(d.Prune([]string{"2"}))
-		s.has("four; saved.2: two; copy.2: three")
+		s.wantKept("four; saved.2: two; copy.2: three")
 		put(t, s.Path+".aside.mine", "the operator's", file)
 		s.must(d.Forget())
 		if left, _ := os.ReadDir(s.Path + "/.."); s.kept() != "four" || form == directory && len(left) != 2 {
@@ -76,8 +76,8 @@ func TestRollbackChecks(t *testing.T) {
 		} else if !errors.Is(err, ErrUnreadable) {
 			t.Errorf("%+v: %v", c, err)
 		}
-		s.has(c.after)
-		s.says(d, c.outcome)
+		s.wantKept(c.after)
+		s.wantOutcome(d, c.outcome)
 	}
 }
 
@@ -87,7 +87,7 @@ func TestRebuiltProgram(t *testing.T) {
 	s.put("good")
 	s.upgrade(s.start("1", Start{}), "1", "good, more").Confirmed()
 	s.start("1", Start{})
-	s.has("good, more; saved.1: good")
+	s.wantKept("good, more; saved.1: good")
 }
 
 // Going back and forth leaves no more copies than going once.
@@ -101,7 +101,7 @@ func TestBackAndForth(t *testing.T) {
 		s.must(d.MakeWay(false))
 		d = s.start("1", Start{UpgradedFrom: "2", Rollback: true, Run: "back"})
 		d.Confirmed()
-		s.has("good, more; copy.2: good, more")
+		s.wantKept("good, more; copy.2: good, more")
 	}
 }
 
@@ -113,11 +113,11 @@ func TestEarlierPrograms(t *testing.T) {
 		s.start("2", trial)
 		s.put("spoilt")
 		d := s.start("2", trial)
-		s.has("spoilt; saved.1: good; copy.1: good")
+		s.wantKept("spoilt; saved.1: good; copy.1: good")
 		d.Confirmed()
-		s.has("spoilt; copy.1: good")
+		s.wantKept("spoilt; copy.1: good")
 		s.must(d.MakeWay(true))
-		s.has("spoilt; saved.1: good")
+		s.wantKept("spoilt; saved.1: good")
 	})
 }
 
@@ -136,8 +136,8 @@ func TestCopyFails(t *testing.T) {
 		if s.must(os.RemoveAll(s.Path + ".copy.1-wal")); optional {
 			s.put("spoilt")
 			s.start("2", trial)
-			s.has("spoilt")
-			s.says(s.start("1", Start{PutBackFrom: "2"}), tracking.DataUnchecked)
+			s.wantKept("spoilt")
+			s.wantOutcome(s.start("1", Start{PutBackFrom: "2"}), tracking.DataUnchecked)
 		}
 	}
 }
@@ -149,5 +149,5 @@ func TestStartBeside(t *testing.T) {
 	s.put("newer")
 	put(t, s.Path+".copy.1", "good", file)
 	s.start("1", Start{Beside: true})
-	s.has("newer; copy.1: good")
+	s.wantKept("newer; copy.1: good")
 }

@@ -15,7 +15,7 @@ func TestTakeBack(t *testing.T) {
 	for _, c := range []struct {
 		name, hooks, copy, data string
 		want, outcome           string
-		says                    string // of the error
+		wantErr                 string // of the error
 	}{
 		{name: "never opened", hooks: "check", copy: "-", data: "good", want: "good", outcome: kept},
 		{name: "not changed", copy: "good", data: "good", want: "good", outcome: kept},
@@ -29,7 +29,7 @@ func TestTakeBack(t *testing.T) {
 		{name: "gone", copy: "good", data: "-", want: "good", outcome: replaced},
 		{name: "emptied", copy: "good", data: "", want: "good; aside.: ", outcome: replaced},
 		{name: "both empty", copy: "", data: "", want: "", outcome: kept},
-		{name: "both spoilt", hooks: "check", copy: "bad", data: "worse", want: "worse; copy.1: bad", says: "restore a backup to "},
+		{name: "both spoilt", hooks: "check", copy: "bad", data: "worse", want: "worse; copy.1: bad", wantErr: "restore a backup to "},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			each(t, func(t *testing.T, form string) {
@@ -45,11 +45,11 @@ func TestTakeBack(t *testing.T) {
 				put(t, s.Path+".copy.1"+unfinishedSuffix, "goo", file)
 				for range 2 { // every start is told, until one has come to serve
 					d, err := s.try("1", Start{PutBackFrom: "2"})
-					if (err != nil) != (c.says != "") || err != nil && !strings.Contains(err.Error(), c.says+s.Path) {
-						t.Fatalf("put back: %v, want %q", err, c.says)
+					if (err != nil) != (c.wantErr != "") || err != nil && !strings.Contains(err.Error(), c.wantErr+s.Path) {
+						t.Fatalf("put back: %v, want %q", err, c.wantErr)
 					}
-					s.has(c.want)
-					s.says(d, c.outcome)
+					s.wantKept(c.want)
+					s.wantOutcome(d, c.outcome)
 				}
 				if form == database && c.want != "" && !hasLogs(s.Path) {
 					t.Error("the data have lost their log")
@@ -71,7 +71,7 @@ func TestTakeBackLeavesWhatItCannotJudge(t *testing.T) {
 	if err := s.as("1").TakeBack(); !errors.Is(err, broken) {
 		t.Error(err)
 	}
-	s.has("bad; copy.1: good")
+	s.wantKept("bad; copy.1: good")
 }
 
 // Long after a trial, a copy is restored only on the operator's word: after put-back of a program
@@ -93,8 +93,8 @@ func TestOldCopyIsNotRestoredUnasked(t *testing.T) {
 			}
 		}
 		s.must(errors.Join(s.as("").PlanRestore("1", "1"), s.as("").Restore()))
-		s.says(s.start("1", start), tracking.DataReplaced)
-		s.has("good; aside.: bad")
+		s.wantOutcome(s.start("1", start), tracking.DataReplaced)
+		s.wantKept("good; aside.: bad")
 	}
 }
 
@@ -120,7 +120,7 @@ func TestReplicated(t *testing.T) {
 		if _, err := s.try("1", Start{PutBackFrom: "2"}); (err != nil) != (want == kept) {
 			t.Errorf("%s: %v", name, err)
 		}
-		s.has(want)
+		s.wantKept(want)
 	}
 }
 
@@ -152,5 +152,5 @@ func TestPutBackAlwaysChecks(t *testing.T) {
 	s.must(errors.Join(outside.PlanRestore("2", "1"), outside.Restore()))
 	refuses("upgrade put-back --restore-data --to 2")
 	s.must(errors.Join(outside.PlanRestore("1", "2"), outside.Restore()))
-	s.has("bad b; aside.: damaged")
+	s.wantKept("bad b; aside.: damaged")
 }

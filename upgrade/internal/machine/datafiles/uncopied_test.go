@@ -20,10 +20,10 @@ func linkedSite(t *testing.T) (s *site, outside string) {
 	return s, outside
 }
 
-// admits expects a result with all the parts, which does not claim that the data are as they were.
-func (s *site) admits(d *Set, outcome string, parts ...string) {
+// wantCaveat expects a result with all the parts, which does not claim that the data are as they were.
+func (s *site) wantCaveat(d *Set, outcome string, parts ...string) {
 	s.Helper()
-	s.says(d, outcome)
+	s.wantOutcome(d, outcome)
 	for _, part := range parts {
 		if text := d.Status(d.Version).Text; !strings.Contains(text, part) || strings.Contains(text, "as they were") {
 			s.Errorf("the result is %q, want %q", text, part)
@@ -73,7 +73,7 @@ func TestResultNamesTheLinkThatWasNotRestored(t *testing.T) {
 		put(t, filepath.Join(s.Path, "table"), c.inside, file)
 		put(t, outside, c.behind, file)
 		for range 2 {
-			s.admits(s.start("1", Start{PutBackFrom: "2"}), c.outcome, notRestored, `kv/db"`, c.text)
+			s.wantCaveat(s.start("1", Start{PutBackFrom: "2"}), c.outcome, notRestored, `kv/db"`, c.text)
 		}
 	}
 }
@@ -91,7 +91,7 @@ func TestRollbackChecksBehindLinks(t *testing.T) {
 	// Format reads the same file through the data and through their copy.
 	s.Check, s.Format = nil, func(path string) (string, error) { return format(filepath.Join(path, "db")) }
 	put(t, filepath.Join(s.Path, "table"), "good, more", file)
-	s.admits(s.start("1", rollback), tracking.DataUnchecked, notRestored)
+	s.wantCaveat(s.start("1", rollback), tracking.DataUnchecked, notRestored)
 }
 
 func TestUndoneRestoreNamesTheLink(t *testing.T) {
@@ -103,7 +103,7 @@ func TestUndoneRestoreNamesTheLink(t *testing.T) {
 		if written {
 			put(t, filepath.Join(s.Path, "table"), "good, more", file)
 		}
-		s.admits(s.start("2", Start{PutBackFrom: "1"}), tracking.DataUnchecked, notRestored)
+		s.wantCaveat(s.start("2", Start{PutBackFrom: "1"}), tracking.DataUnchecked, notRestored)
 	}
 }
 
@@ -112,7 +112,7 @@ func TestResultMentionsSkip(t *testing.T) {
 	s.put("good")
 	s.Skip = []string{filepath.Join(s.Path, "logs")}
 	s.start("2", Start{UpgradedFrom: "1"})
-	s.admits(s.start("1", Start{PutBackFrom: "2"}), tracking.DataKept, "not restored: the skipped paths")
+	s.wantCaveat(s.start("1", Start{PutBackFrom: "2"}), tracking.DataKept, "not restored: the skipped paths")
 }
 
 func TestResultWithoutACopy(t *testing.T) {
@@ -129,9 +129,9 @@ func TestResultWithoutACopy(t *testing.T) {
 			s := newSite(t, file)
 			s.Check = nil
 			trial(s)
-			s.admits(s.start("1", Start{PutBackFrom: "2"}), tracking.DataUnchecked, "there is no copy")
+			s.wantCaveat(s.start("1", Start{PutBackFrom: "2"}), tracking.DataUnchecked, "there is no copy")
 		})
 	}
 	s := newSite(t, file)
-	s.admits(s.start("1", Start{PutBackFrom: "2"}), tracking.DataKept, "there are no data")
+	s.wantCaveat(s.start("1", Start{PutBackFrom: "2"}), tracking.DataKept, "there are no data")
 }

@@ -13,14 +13,14 @@ const startingFor = time.Minute
 func (t *trial) Healthy() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return !t.well.IsZero() && !t.outages.failing && time.Since(t.heard) <= stalledAfter
+	return !t.healthySince.IsZero() && !t.outages.failing && time.Since(t.lastRead) <= stalledAfter
 }
 
 // Starting reports whether the application has recently called StillStarting.
 func (t *trial) Starting() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return !t.works.IsZero() && time.Since(t.works) < startingFor
+	return !t.lastProgress.IsZero() && time.Since(t.lastProgress) < startingFor
 }
 
 // Prolong notes that canary analysis keeps a healthy binary on trial. Once that has been healthy for minHealthy, it
@@ -28,7 +28,7 @@ func (t *trial) Starting() bool {
 func (t *trial) Prolong(minHealthy time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if now := time.Now(); !t.well.IsZero() && t.healthyFor(now) >= minHealthy {
+	if now := time.Now(); !t.healthySince.IsZero() && t.healthyFor(now) >= minHealthy {
 		t.prolonged, t.outagesAtProlonged = now, t.outages.total(now)
 	}
 }
@@ -48,7 +48,7 @@ func (s *Started) keepCount() bool {
 // MayReject reports whether Reject would roll back.
 func (s *Started) MayReject() bool {
 	j := s.Ledger.Now()
-	return s.OnTrial() && j.Guard != nil && !j.NoWayBack && (s.waitedFor(j) || s.mayReturn() == nil)
+	return s.OnTrial() && j.Guard != nil && !j.NoWayBack && (s.hasStandby(j) || s.checkRollback() == nil)
 }
 
 // RequestsHang notes that the binary on trial leaves requests unanswered. Call it before Reject.

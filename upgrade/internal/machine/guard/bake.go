@@ -13,10 +13,12 @@ import (
 )
 
 // Baking reports whether this process is the server, and its binary is in its bake time.
-func (s *Started) Baking() bool { return !s.beside && s.Ledger.Now().Bake.Watches(s.Identity.Version) }
+func (s *Started) Baking() bool {
+	return !s.duplicate && s.Ledger.Now().Bake.Watches(s.Identity.Version)
+}
 
 // IsServer is false for a process that was started beside the server in its bake time.
-func (s *Started) IsServer() bool { return !s.beside }
+func (s *Started) IsServer() bool { return !s.duplicate }
 
 // Ending reports whether this process was asked to end.
 func (s *Started) Ending() bool { return s.ending.Load() }
@@ -28,11 +30,11 @@ func (s *Started) startServing() (bool, error) {
 	if !j.Bake.Watches(s.Identity.Version) || !j.Bakes() {
 		return s.countRelapse(), nil
 	}
-	if s.beside = s.Lock.Besides(); s.beside {
+	if s.duplicate = s.Lock.Besides(); s.duplicate {
 		return false, nil
 	}
-	counted, err := s.heedStop(), error(nil)
-	if exec := s.continues(j.Bake.Process); !s.begun {
+	counted, err := s.interceptStop(), error(nil)
+	if exec := s.continues(j.Bake.Process); !s.counted {
 		if exec {
 			stopWatchdog(j.Bake.Watcher)
 		}
@@ -50,7 +52,7 @@ func (s *Started) startServing() (bool, error) {
 	}
 	why, err := s.FailBake(context.Background())
 	if why.Why != "" {
-		err = s.putBack(why)
+		err = s.restoreAndRestart(why)
 	}
 	return true, err
 }
@@ -72,22 +74,22 @@ func (s *Started) Abandon(ctx context.Context, why string) error {
 
 // mayFailBake reports whether the journal permits an automatic rollback in the bake time.
 func mayFailBake(j journal.Journal) bool {
-	way := j.Target()
-	return cmp.Or(j.Bake.NoWay, j.Bake.Barred) == "" && way != nil && !way.Shut
+	target := j.Target()
+	return cmp.Or(j.Bake.NoWay, j.Bake.Barred) == "" && target != nil && !target.Shut
 }
 
 // failBake is FailBake for the reason why. It does nothing if that is "".
 func (s *Started) failBake(ctx context.Context, why journal.Failure) (journal.Failure, error) {
 	j := s.Ledger.Now()
-	b, way := j.Bake, j.Target()
+	b, target := j.Bake, j.Target()
 	if why.Why == "" || !mayFailBake(j) {
 		return journal.Failure{}, nil
 	}
-	if err := s.holds(ctx, b.Program, way.Old); err != nil {
+	if err := s.checkDigests(ctx, b.Program, target.Old); err != nil {
 		return journal.Failure{}, s.Ledger.Edit(func(j *journal.Journal) { j.Bake.Barred = err.Error() })
 	}
 	err := s.Ledger.Edit(func(j *journal.Journal) {
-		*j = j.Revoked(*way, why)
+		*j = j.Revoked(*target, why)
 		j.NewFile = binfile.StampOf(binfile.Info(s.Program))
 		j.Bake.Fail(why.Why)
 	})
@@ -99,8 +101,8 @@ func (s *Started) failBake(ctx context.Context, why journal.Failure) (journal.Fa
 	return why, nil
 }
 
-// holds returns an error unless the running and the previous binary have these digests.
-func (s *Started) holds(ctx context.Context, running, previous archive.Digest) error {
+// checkDigests returns an error unless the running and the previous binary have these digests.
+func (s *Started) checkDigests(ctx context.Context, running, previous archive.Digest) error {
 	if d, err := s.Program.Digest(ctx); err != nil || d != running {
 		return errors.Join(errors.New("the binary was replaced manually"), err)
 	}
@@ -123,7 +125,7 @@ func (s *Started) UndoBakeFailure(cause error) error {
 	ctx, b := context.Background(), s.Ledger.Now().Bake
 	own, err := s.Program.Digest(ctx)
 	if err == nil {
-		err = s.holds(ctx, own, b.Program)
+		err = s.checkDigests(ctx, own, b.Program)
 	}
 	if err != nil {
 		return err
@@ -138,7 +140,7 @@ func (s *Started) UndoBakeFailure(cause error) error {
 	if err != nil {
 		return err
 	}
-	return s.putBack(why)
+	return s.restoreAndRestart(why)
 }
 
 // ExpectExit notes that this process ends on request. If that cannot be written, it counts as a crash.

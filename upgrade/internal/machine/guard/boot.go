@@ -48,20 +48,20 @@ type Started struct {
 	Gate    Gate
 	Clock   *steady.Clock // for the safety times of this process
 
-	Start startup.Start // of the process
-	waits string        // what the program before said of itself, WaitsEnv
-	begun bool          // Probe has counted this start
+	Start   startup.Start // of the process
+	waits   string        // what the program before said of itself, WaitsEnv
+	counted bool          // Probe has counted this start
 
-	beside    bool        // another process of this binary is the server, in its bake time
-	ending    atomic.Bool // it was asked to end
-	unheed    func()      // ends heedStop; may be nil
-	noWayBack atomic.Bool // NoWayBack has succeeded
+	duplicate    bool        // another process of this binary is the server, in its bake time
+	ending       atomic.Bool // it was asked to end
+	stopCatching func()      // ends heedStop; may be nil
+	noWayBack    atomic.Bool // NoWayBack has succeeded
 
 	joining   atomic.Bool   // it is in a fleet, and has not used the record yet
 	unreached time.Duration // for which the earlier starts of this trial were isolated
 
 	Lock   *sysinfo.ProgramLock // while this process lives; nil if it could not be had
-	passed int                  // descriptor of the lock that Probe has taken, or -1
+	lockFD int                  // descriptor of the lock that Probe has taken, or -1
 	Life   WatchdogConn
 
 	Back Back // puts the program from before back; nil: this package does
@@ -94,7 +94,7 @@ func Boot(id Identity, back Back) (*Started, error) {
 	p, err := binfile.Find()
 	if err == nil {
 		s.Rights, s.Booted, s.ProcessID = RightsOf(p), true, processID()
-		s.holdProgram(p)
+		s.lockBinary(p)
 		sysinfo.AwaitStart(p)
 		untilBoot.end(p)
 		err = s.BootAs(p)
@@ -130,7 +130,7 @@ func NewStarted(id Identity) *Started {
 		Identity: id, BootID: NewID(8), At: time.Now(), Ledger: &journal.Store{}, Trial: newTrial(), Files: NewFileLock(),
 		Start: startup.Get(), waits: waits, Exit: os.Exit, Parent: os.Getppid, Dial: dial, Clock: steady.New(nil),
 	}
-	s.passed, s.begun = begun()
+	s.lockFD, s.counted = countedByProbe()
 	startup.Unsetenv(BegunEnv)
 	s.Life.inherit()
 	return s
@@ -144,7 +144,7 @@ func (s *Started) BootAs(p binfile.Program) error {
 		return err
 	}
 	before := j
-	if s.begun { // this very start is in the count
+	if s.counted { // this very start is in the count
 		before.Starts = max(0, j.Starts-1)
 	}
 	unfit := s.unfit(j)
@@ -164,18 +164,18 @@ func (s *Started) BootAs(p binfile.Program) error {
 		if j.Guard != nil {
 			go s.watch(*j.Guard)
 		}
-	case journal.StartPutsBack:
-		err := s.putBack(why(j, unfit))
+	case journal.StartRollsBack:
+		err := s.restoreAndRestart(failureOf(j, unfit))
 		s.Stuck = err.Error()
 		return err
-	case journal.StartBeside:
+	case journal.StartDuplicate:
 		err := fmt.Errorf("upgrade: another process of %s %s is on trial; this additional process is not counted, and takes no part in upgrades: %w", p.Base(), s.Identity.Version, fs.ErrExist)
 		s.Ledger.Refuse(err)
 		return err
 	case journal.StartStuck:
-		s.Stuck = why(j, unfit).Why + ", and " + f.NoWay()
+		s.Stuck = failureOf(j, unfit).Why + ", and " + f.NoWay()
 		_ = durable.SyncDir(p.Dir()) // this start is not counted, which makes the program stay where it is
-	case journal.StartReturned:
+	case journal.StartRolledBack:
 		s.countRelapse()
 		// Written once Run is called: a start that dies before has told nobody.
 		s.Ledger.Settle(s.Ledger.Now().Returned(s.keepsTarget(j)))
@@ -208,17 +208,17 @@ func (s *Started) Look(j journal.Journal, unfit bool) (journal.Found, error) {
 	if f.Runs, err = j.Programs().Origin(binfile.Info(s.Program), func() (archive.Digest, error) { return s.Program.Digest(ctx) }); err != nil {
 		return f, err
 	}
-	f.Unfit, f.Beside = unfit && f.Runs == swap.NewProgram, f.Runs == swap.NewProgram && s.Lock.Besides()
-	if !f.Spent && !f.Unfit && f.Phase != journal.PhaseReturning || f.Phase == journal.PhaseReturning && f.Runs != swap.NewProgram {
+	f.Unfit, f.Beside = unfit && f.Runs == swap.NewBinary, f.Runs == swap.NewBinary && s.Lock.Besides()
+	if !f.Spent && !f.Unfit && f.Phase != journal.PhaseReturning || f.Phase == journal.PhaseReturning && f.Runs != swap.NewBinary {
 		return f, nil
 	}
 	f.Previous, err = swap.OriginOfPrevious((&swap.Executable{Program: s.Program}), ctx, j.Programs())
 	return f, err
 }
 
-// why says why the new program is no good, as the end of a sentence that begins
+// failureOf says failureOf the new program is no good, as the end of a sentence that begins
 // with its version.
-func why(j journal.Journal, unfit string) journal.Failure {
+func failureOf(j journal.Journal, unfit string) journal.Failure {
 	switch {
 	case j.Why != "":
 		return j.Failure
@@ -230,18 +230,18 @@ func why(j journal.Journal, unfit string) journal.Failure {
 	return journal.CauseStartLimit.Failure("exited %d times within %v of its start", j.Starts, j.Guard.Lasts)
 }
 
-// putBack puts the previous program in place and starts it. If it returns, that
+// restoreAndRestart puts the previous program in place and starts it. If it returns, that
 // failed, or the start did.
-func (s *Started) putBack(why journal.Failure) error {
-	if s.waitedFor(s.Ledger.Now()) {
-		return s.giveUp(why)
+func (s *Started) restoreAndRestart(why journal.Failure) error {
+	if s.hasStandby(s.Ledger.Now()) {
+		return s.yieldToStandby(why)
 	}
 	s.Life.Say(WordReturns)
 	err := s.Ledger.Seal(func(j *journal.Journal) { j.Phase, j.Failure = journal.PhaseReturning, why })
 	if err == nil {
 		j := s.Ledger.Now()
 		s.Files.Hold(context.Background())
-		if back := s.back(); back != nil {
+		if back := s.customRestore(); back != nil {
 			err = back(context.Background(), s.Program, j.Back)
 		} else {
 			err = swap.RestoreSoon(j.Executable(s.Program), context.Background(), j.Programs(), j.Back)
@@ -253,13 +253,13 @@ func (s *Started) putBack(why journal.Failure) error {
 	}
 	if err != nil {
 		s.Life.Over()
-		return fmt.Errorf("upgrade: %s, and the rollback failed: %w", s.sentence(why), err)
+		return fmt.Errorf("upgrade: %s, and the rollback failed: %w", s.describeFailure(why), err)
 	}
-	return fmt.Errorf("upgrade: %s; the previous binary was restored, but could not be started: %w; start the server again", s.sentence(why), s.reexec(why))
+	return fmt.Errorf("upgrade: %s; the previous binary was restored, but could not be started: %w; start the server again", s.describeFailure(why), s.reexec(why))
 }
 
-// back is how the host puts the program from before back, nil if it has no way of its own.
-func (s *Started) back() Back {
+// customRestore is how the host puts the program from before customRestore, nil if it has no way of its own.
+func (s *Started) customRestore() Back {
 	if h := s.Trial.server(); s.Back == nil && h != nil {
 		return h.Back
 	}
@@ -288,9 +288,9 @@ func (s *Started) PutFilesBack(ctx context.Context, why journal.Failure) error {
 	return e.Restore(ctx)
 }
 
-// sentence names this program, as what it was installed as, before what is wrong
+// describeFailure names this program, as what it was installed as, before what is wrong
 // with it.
-func (s *Started) sentence(why journal.Failure) string {
+func (s *Started) describeFailure(why journal.Failure) string {
 	return fmt.Sprintf("%s %s %s", s.Program.Base(), cmp.Or(s.Ledger.Now().NewVersion, s.Identity.Version), why.Why)
 }
 
@@ -302,8 +302,8 @@ func (s *Started) StartOver() error {
 	}
 	defer s.Life.Hand()()
 	var err error
-	if become := s.Trial.become(); become != nil {
-		err = become(context.Background(), s.Program.Path)
+	if execFunc := s.Trial.execFunc(); execFunc != nil {
+		err = execFunc(context.Background(), s.Program.Path)
 	}
 	return errors.Join(err, s.ExecAgain(startup.Environ())) // that one needs nothing of the host
 }
@@ -368,10 +368,10 @@ func (s *Started) keepsTarget(j journal.Journal) bool {
 	return err == nil && kept
 }
 
-// holdProgram lets starts of the same program know from here on that this process
+// lockBinary lets starts of the same program know from here on that this process
 // lives: what it is tried out for is not theirs to judge.
-func (s *Started) holdProgram(p binfile.Program) {
-	if s.Lock = sysinfo.Adopt(p, s.passed); s.Lock == nil {
+func (s *Started) lockBinary(p binfile.Program) {
+	if s.Lock = sysinfo.Adopt(p, s.lockFD); s.Lock == nil {
 		s.Lock, _ = sysinfo.Hold(p) // Run says what is wrong
 	}
 }

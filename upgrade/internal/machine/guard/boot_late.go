@@ -36,7 +36,7 @@ func (w *bootWait) begin(p binfile.Program) {
 		}
 		s := Complete(&Started{Program: p})
 		j, err := s.Ledger.Open(p)
-		if err != nil || j.Guard == nil || j.Confirmed || j.NoWayBack || j.Why != "" || !s.reach(j.Guard.Others) || s.Returnable(context.Background()) != nil {
+		if err != nil || j.Guard == nil || j.Confirmed || j.NoWayBack || j.Why != "" || !s.majorityReachable(j.Guard.Others) || s.Returnable(context.Background()) != nil {
 			return
 		}
 		w.noted = s.Ledger.Edit(func(j *journal.Journal) {

@@ -31,8 +31,8 @@ func (s *Started) countRelapse() bool {
 	if !b.Monitors(s.Identity.Version, journal.Crashes) || s.Lock.Besides() {
 		return false
 	}
-	defer s.heedStop()()
-	if s.begun {
+	defer s.interceptStop()()
+	if s.counted {
 		return true
 	}
 	if b.Running && !s.continues(b.Process) {
@@ -50,12 +50,12 @@ func (s *Started) countRelapse() bool {
 func (s *Started) Progressing(d time.Duration) bool {
 	s.Trial.mu.Lock()
 	defer s.Trial.mu.Unlock()
-	return s.Trial.atWork(journal.Guard{Confirm: d}, time.Now())
+	return s.Trial.progressing(journal.Guard{Confirm: d}, time.Now())
 }
 
 // LeaveSignals leaves SIGTERM and SIGINT to the application, which reports them through AskedToEnd from now on.
 func (s *Started) LeaveSignals() {
-	if s.unheed != nil {
-		s.unheed()
+	if s.stopCatching != nil {
+		s.stopCatching()
 	}
 }

@@ -39,9 +39,9 @@ func (s *Started) deadline(g journal.Guard) time.Time {
 func (t *trial) deadline(g journal.Guard, start, now time.Time) time.Time {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	outages := t.outagesAtWorks
-	if t.works.After(start) {
-		start = t.works
+	outages := t.outagesAtProgress
+	if t.lastProgress.After(start) {
+		start = t.lastProgress
 	}
 	if t.prolonged.After(start) {
 		start, outages = t.prolonged, t.outagesAtProlonged

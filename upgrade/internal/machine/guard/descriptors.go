@@ -43,8 +43,8 @@ func (s *Started) lacksDescriptors(err error) bool {
 	return s.ProcessID != "" && durable.NoDescriptor(err)
 }
 
-// mayReturn is Returnable for a caller that goes on with rollBack.
-func (s *Started) mayReturn() error {
+// checkRollback is Returnable for a caller that goes on with rollBack.
+func (s *Started) checkRollback() error {
 	if err := s.Returnable(context.Background()); !s.lacksDescriptors(err) {
 		return err
 	}
@@ -53,26 +53,26 @@ func (s *Started) mayReturn() error {
 
 // rollBack is putBack, unless the process is out of descriptors.
 func (s *Started) rollBack(why journal.Failure) error {
-	if !s.waitedFor(s.Ledger.Now()) && s.OutOfDescriptors() {
+	if !s.hasStandby(s.Ledger.Now()) && s.OutOfDescriptors() {
 		return s.restartToRollBack(why)
 	}
-	return s.putBack(why)
+	return s.restoreAndRestart(why)
 }
 
 // restartToRollBack leaves the rollback of the binary on trial to its next start. It returns only if that failed.
 func (s *Started) restartToRollBack(why journal.Failure) error {
 	s.Life.Say(WordReturns)
 	if err := s.Ledger.SealInMemory(func(j *journal.Journal) { j.Failure = why }); err != nil {
-		return fmt.Errorf("upgrade: %s, and the rollback failed: %w", s.sentence(why), err)
+		return fmt.Errorf("upgrade: %s, and the rollback failed: %w", s.describeFailure(why), err)
 	}
 	defer s.passOnFailure(why)()
 	return fmt.Errorf("upgrade: %s, has no file descriptor for its rollback, and could not be restarted: %w; "+
-		"run the command put-back", s.sentence(why), s.reexec(why))
+		"run the command put-back", s.describeFailure(why), s.reexec(why))
 }
 
 // passOnFailure prepares the exec. It sets failedEnv, unless the next start is that of another binary.
 func (s *Started) passOnFailure(why journal.Failure) (undo func()) {
-	if s.Trial.become() != nil { // that passes the sockets on again
+	if s.Trial.execFunc() != nil { // that passes the sockets on again
 		closeAllOnExec()
 	}
 	if installed, err := os.Lstat(s.Program.Path); err == nil && os.SameFile(installed, s.Program.Info) {
@@ -102,11 +102,11 @@ func finishRollback(id Identity, back Back) {
 	}
 	if j.Bakes() && j.Bake.Watches(id.Version) {
 		why, _ = s.failBake(context.Background(), why)
-	} else if f, err := s.Look(j, true); err != nil || f.Recovery() != journal.StartPutsBack {
+	} else if f, err := s.Look(j, true); err != nil || f.Recovery() != journal.StartRollsBack {
 		return
 	}
 	if why.Why != "" {
-		_ = s.putBack(why) // Boot tries again, and reports the error
+		_ = s.restoreAndRestart(why) // Boot tries again, and reports the error
 	}
 }
 

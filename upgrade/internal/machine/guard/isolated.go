@@ -35,7 +35,7 @@ func (s *Started) UsedRecord() {
 func (s *Started) isolatedDeadline(g journal.Guard) time.Time {
 	s.Trial.mu.Lock()
 	defer s.Trial.mu.Unlock()
-	if works := s.Trial.works; !works.IsZero() {
+	if works := s.Trial.lastProgress; !works.IsZero() {
 		return works.Add(g.Confirm)
 	}
 	return s.At.Add(s.firstCheck(g))

@@ -32,7 +32,7 @@ func TestWatcherIsToldOfAnOutage(t *testing.T) {
 		time.Sleep(limits*time.Minute + time.Second)
 	})
 	says.Close()
-	if words, err := io.ReadAll(heard); err != nil || strings.Count(string(words), string(WordWaits)) < limits {
+	if words, err := io.ReadAll(heard); err != nil || strings.Count(string(words), string(MsgExtend)) < limits {
 		t.Errorf("the watcher has heard %q in %d times its limit: %v", words, limits, err)
 	}
 }

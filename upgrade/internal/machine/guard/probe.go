@@ -101,7 +101,7 @@ func AskAsServer(ctx context.Context, start startup.Start, path string, limit ti
 	a, err := ask(ctx, path, rootDir(), env, limit)
 	var exit *exec.ExitError
 	ended := errors.As(err, &exit) || errors.Is(err, syscall.ECHILD)
-	if dir, gone := start.WorkDir(); ended && gone == nil && dir != rootDir() {
+	if dir, dirErr := start.WorkDir(); ended && dirErr == nil && dir != rootDir() {
 		return ask(ctx, path, dir, env, limit)
 	}
 	return a, err
@@ -135,8 +135,8 @@ func ask(ctx context.Context, path, dir string, env []string, limit time.Duratio
 	}
 	defer r.Close()
 	nonce := NewID(8)
-	words := &lastWords{subprocess.Tail{Max: crashlog.MaxText}}
-	cmd, err := startProbe(ctx, path, dir, append(slices.Clip(env), probeEnv+"=3:"+nonce), w, words)
+	output := &outputTail{subprocess.Tail{Max: crashlog.MaxText}}
+	cmd, err := startProbe(ctx, path, dir, append(slices.Clip(env), probeEnv+"=3:"+nonce), w, output)
 	if err != nil {
 		w.Close()
 		return Answer{}, fmt.Errorf("upgrade: probe: the new binary does not start: %w", err)
@@ -154,17 +154,17 @@ func ask(ctx context.Context, path, dir string, env []string, limit time.Duratio
 	var a Answer
 	switch {
 	case ctx.Err() != nil:
-		return a, fmt.Errorf("upgrade: probe: the new binary hangs: %w%s", context.Cause(ctx), words)
+		return a, fmt.Errorf("upgrade: probe: the new binary hangs: %w%s", context.Cause(ctx), output)
 	case subprocess.Failed(waitErr) && !reaped:
-		return a, fmt.Errorf("upgrade: probe: the new binary fails with %w%s", waitErr, words)
+		return a, fmt.Errorf("upgrade: probe: the new binary fails with %w%s", waitErr, output)
 	case readErr != nil:
 		return a, fmt.Errorf("upgrade: probe: %w", readErr)
 	case len(data) == 0:
 		return a, fmt.Errorf("upgrade: probe: the new binary exits without an answer; "+
-			"does its main begin with httpserver.New, daemon.New or upgrade.Probe?%s", words)
+			"does its main begin with httpserver.New, daemon.New or upgrade.Probe?%s", output)
 	}
 	if err := json.Unmarshal(data, &a); err != nil || a.Nonce != nonce {
-		return a, fmt.Errorf("upgrade: probe: the new binary answers %.80q, which is not a probe response%s", data, words)
+		return a, fmt.Errorf("upgrade: probe: the new binary answers %.80q, which is not a probe response%s", data, output)
 	}
 	return a, nil
 }
@@ -173,12 +173,12 @@ func ask(ctx context.Context, path, dir string, env []string, limit time.Duratio
 // own at that moment, the file may still count as open for writing in one of
 // them: the kernel lets a fork's parent go on before the child has closed what it
 // inherited. That passes.
-func startProbe(ctx context.Context, path, dir string, env []string, w *os.File, words io.Writer) (*exec.Cmd, error) {
+func startProbe(ctx context.Context, path, dir string, env []string, w *os.File, output io.Writer) (*exec.Cmd, error) {
 	for try := 0; ; try++ {
 		cmd := exec.CommandContext(ctx, path)
 		cmd.Dir, cmd.Env = dir, env
 		cmd.ExtraFiles = []*os.File{w}
-		cmd.Stdout, cmd.Stderr = words, words
+		cmd.Stdout, cmd.Stderr = output, output
 		cmd.WaitDelay = time.Second
 		subprocess.OwnSession(cmd)
 		cmd.Cancel = func() error { return subprocess.KillGroup(cmd) }
@@ -201,25 +201,25 @@ func Returns(a api.Answer, product, version string) error {
 	return matches(a, "the previous binary", "the journal says", product, version, "")
 }
 
-func matches(a api.Answer, it, source, product, want, variant string) error {
+func matches(a api.Answer, subject, source, product, want, variant string) error {
 	switch {
 	case a.Product != product:
-		return fmt.Errorf("%s identifies itself as %q, not %q", it, a.Product, product)
+		return fmt.Errorf("%s identifies itself as %q, not %q", subject, a.Product, product)
 	case want != "" && !version.Same(a.Version, want):
-		return fmt.Errorf("%s reports version %q; %s %q", it, a.Version, source, want)
+		return fmt.Errorf("%s reports version %q; %s %q", subject, a.Version, source, want)
 	case a.OS != Goos || a.Arch != Goarch:
-		return fmt.Errorf("%s reports that it was built for %s/%s; this is %s/%s", it, a.OS, a.Arch, Goos, Goarch)
+		return fmt.Errorf("%s reports that it was built for %s/%s; this is %s/%s", subject, a.OS, a.Arch, Goos, Goarch)
 	case variant != "" && a.Variant != "" && a.Variant != variant:
-		return fmt.Errorf("%s reports variant %q; this server is %q", it, a.Variant, variant)
+		return fmt.Errorf("%s reports variant %q; this server is %q", subject, a.Variant, variant)
 	case !slices.Contains(a.Reads, tracking.Format):
-		return fmt.Errorf("%s reads record formats %v; the record is written in %d", it, a.Reads, tracking.Format)
+		return fmt.Errorf("%s reads record formats %v; the record is written in %d", subject, a.Reads, tracking.Format)
 	case a.Writes > tracking.Format:
-		return fmt.Errorf("%s immediately writes record format %d; this one reads up to %d", it, a.Writes, tracking.Format)
+		return fmt.Errorf("%s immediately writes record format %d; this one reads up to %d", subject, a.Writes, tracking.Format)
 	}
 	return nil
 }
 
-// lastWords is the end of what a program wrote, for the end of an error.
-type lastWords struct{ subprocess.Tail }
+// outputTail is the end of what a program wrote, for the end of an error.
+type outputTail struct{ subprocess.Tail }
 
-func (w *lastWords) String() string { return crashlog.Suffix(crashlog.Lines([]byte(w.Tail.String()))) }
+func (w *outputTail) String() string { return crashlog.Suffix(crashlog.Lines([]byte(w.Tail.String()))) }

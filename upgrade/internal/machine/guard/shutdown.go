@@ -40,14 +40,14 @@ type Server struct {
 func (t *trial) Hosted(h *Server) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.host = h
+	t.app = h
 }
 
 // server returns how the server leaves, nil before New.
 func (t *trial) server() *Server {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.host
+	return t.app
 }
 
 // running returns the server if its Run was called, and otherwise nil.
@@ -57,25 +57,25 @@ func (t *trial) running() *Server {
 	if !t.ran {
 		return nil
 	}
-	return t.host
+	return t.app
 }
 
-// become is how the process becomes another program with its sockets; nil if there
+// execFunc is how the process becomes another program with its sockets; nil if there
 // is no such way.
-func (t *trial) become() func(ctx context.Context, path string) error {
+func (t *trial) execFunc() func(ctx context.Context, path string) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.host == nil {
+	if t.app == nil {
 		return nil
 	}
-	return t.host.Become
+	return t.app.Become
 }
 
 // reexec starts the program that was put back in place of this process. It returns
 // only if that failed. A host that was stopped cannot go on then, and Run returns;
 // any other serves on, and takes no more part in upgrades.
 func (s *Started) reexec(why journal.Failure) error {
-	undo, err := s.shutdownHost(why)
+	undo, err := s.stopApplication(why)
 	if err != nil {
 		s.Life.Over()
 		return err
@@ -99,9 +99,9 @@ func (s *Started) reexec(why journal.Failure) error {
 	return err
 }
 
-// shutdownHost lets the clients finish and stops the host, where that has come to Run.
+// stopApplication lets the clients finish and stops the host, where that has come to Run.
 // undo lets clients in again. The error is errEnding.
-func (s *Started) shutdownHost(why journal.Failure) (undo func(), err error) {
+func (s *Started) stopApplication(why journal.Failure) (undo func(), err error) {
 	h := s.Trial.running()
 	if h == nil {
 		return func() {}, nil
@@ -113,7 +113,7 @@ func (s *Started) shutdownHost(why journal.Failure) (undo func(), err error) {
 	h.Leave()
 	h.Parks() // what it is at may be a Drain of its own
 	undo = h.Drain(ctx)
-	if s.ends() {
+	if s.exiting() {
 		return undo, errEnding // by a stop of its own
 	}
 	if s.Trial.hangs.Load() {
@@ -121,14 +121,14 @@ func (s *Started) shutdownHost(why journal.Failure) (undo func(), err error) {
 	} else {
 		h.Stop(ctx)
 	}
-	if s.ends() {
+	if s.exiting() {
 		return undo, errEnding
 	}
 	return undo, nil
 }
 
-// ends reports whether somebody else ends the process.
-func (s *Started) ends() bool {
+// exiting reports whether somebody else exiting the process.
+func (s *Started) exiting() bool {
 	select {
 	case <-s.Trial.Over:
 	case <-s.Process.Gone:
@@ -141,7 +141,7 @@ func (s *Started) ends() bool {
 // heartbeat cancels ctx when somebody else ends the process, and until then has who
 // watches it know that it is being put back.
 func (s *Started) heartbeat(ctx context.Context, cancel context.CancelCauseFunc) {
-	again := time.NewTicker(ReturnBound / 4)
+	again := time.NewTicker(RollbackTimeout / 4)
 	defer again.Stop()
 	for {
 		select {
@@ -164,28 +164,28 @@ func (s *Started) heartbeat(ctx context.Context, cancel context.CancelCauseFunc)
 // is meant: the one that waits, or the systemd that both are children of.
 const WaitsEnv = "LEADERLAST_WAITS"
 
-// waitedFor reports whether the program before is there to take over again. Once
+// hasStandby reports whether the program before is there to take over again. Once
 // it has died nobody is.
-func (s *Started) waitedFor(j journal.Journal) bool {
+func (s *Started) hasStandby(j journal.Journal) bool {
 	pid, boot, _ := strings.Cut(s.waits, ":")
 	return j.Waits != "" && boot == j.Waits && pid == strconv.Itoa(s.Parent())
 }
 
-// giveUp leaves it to the program before to put itself back, and ends this
+// yieldToStandby leaves it to the program before to put itself back, and ends this
 // process: that one reads why, and sees the end.
-func (s *Started) giveUp(why journal.Failure) error {
+func (s *Started) yieldToStandby(why journal.Failure) error {
 	fail := func(j *journal.Journal) { j.Failure = why }
 	err := s.Ledger.Seal(fail)
 	if s.lacksDescriptors(err) { // the exit is enough, and the log has the reason
 		err = s.Ledger.SealInMemory(fail)
 	}
 	if err != nil {
-		return fmt.Errorf("upgrade: %s, and the previous process could not be notified: %w", s.sentence(why), err)
+		return fmt.Errorf("upgrade: %s, and the previous process could not be notified: %w", s.describeFailure(why), err)
 	}
-	if _, err := s.shutdownHost(why); err != nil {
-		return fmt.Errorf("upgrade: %s: %w", s.sentence(why), err)
+	if _, err := s.stopApplication(why); err != nil {
+		return fmt.Errorf("upgrade: %s: %w", s.describeFailure(why), err)
 	}
 	s.Trial.End()
 	s.Exit(1)
-	return fmt.Errorf("upgrade: %s; the previous process takes over again", s.sentence(why))
+	return fmt.Errorf("upgrade: %s; the previous process takes over again", s.describeFailure(why))
 }

@@ -19,7 +19,7 @@ func (s *Started) OnTrial() bool {
 func (t *trial) EverReached() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return !t.heard.IsZero()
+	return !t.lastRead.IsZero()
 }
 
 // Settle notes that the trial has its outcome. End does not say so: it is also called when
@@ -40,6 +40,6 @@ func (s *Started) Standing(g journal.Guard) (passed, stays bool) {
 	stays = (j.Guard == nil || j.NoWayBack || t.Sticks() != "") && !now.Before(t.deadline(g, s.At, now))
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	passed = !t.well.IsZero() && t.healthyFor(now) >= g.MinHealthy
+	passed = !t.healthySince.IsZero() && t.healthyFor(now) >= g.MinHealthy
 	return passed, stays && !passed
 }

@@ -20,8 +20,8 @@ import (
 // lock on the program, or -1>". Boot removes it.
 const BegunEnv = "LEADERLAST_BEGUN"
 
-// begun reports whether Probe has counted this start; lock is a descriptor, or -1.
-func begun() (lock int, ok bool) {
+// countedByProbe reports whether Probe has counted this start; lock is a descriptor, or -1.
+func countedByProbe() (lock int, ok bool) {
 	pid, text, _ := strings.Cut(startup.Getenv(BegunEnv), ":")
 	lock, err := strconv.Atoi(text)
 	if err != nil || pid != strconv.Itoa(os.Getpid()) {
@@ -37,7 +37,7 @@ func begun() (lock int, ok bool) {
 // Nor does it after an error: Boot says what is wrong.
 func Begin(id Identity, back Back) {
 	finishRollback(id, back)
-	at, j, guarded := guards(os.Args)
+	at, j, guarded := guardedStart(os.Args)
 	if !guarded {
 		return
 	}
@@ -52,7 +52,7 @@ func Begin(id Identity, back Back) {
 		return
 	}
 	untilBoot.begin(p)
-	if _, ok := begun(); ok || SeenFromOutside() {
+	if _, ok := countedByProbe(); ok || SeenFromOutside() {
 		return
 	}
 	s := NewStarted(id)
@@ -71,9 +71,9 @@ func SeenFromOutside() bool {
 	return waits == strconv.Itoa(os.Getppid()) || life[strings.LastIndexByte(life, ':')+1:] == strconv.Itoa(os.Getpid())
 }
 
-// guards reports whether the journal of the running program guards a start of it
+// guardedStart reports whether the journal of the running program guardedStart a start of it
 // with these arguments. Most have no journal, and nothing else is read then.
-func guards(args []string) (p binfile.Program, j journal.Journal, guarded bool) {
+func guardedStart(args []string) (p binfile.Program, j journal.Journal, guarded bool) {
 	path, err := os.Executable()
 	if err == nil {
 		p.Path, err = filepath.EvalSymlinks(path)
@@ -88,14 +88,14 @@ func guards(args []string) (p binfile.Program, j journal.Journal, guarded bool) 
 // BeginAs is the part of begin that tests call with a program of their own.
 func (s *Started) BeginAs(p binfile.Program) {
 	s.Program = p
-	if !s.begins() { // Boot opens and locks the program for itself
+	if !s.countEarly() { // Boot opens and locks the program for itself
 		s.Lock.Close()
 		p.Close()
 	}
 }
 
-// begins reports whether this start was counted.
-func (s *Started) begins() bool {
+// countEarly reports whether this start was counted.
+func (s *Started) countEarly() bool {
 	j, err := s.Ledger.Open(s.Program)
 	if err != nil {
 		return false
@@ -109,7 +109,7 @@ func (s *Started) begins() bool {
 		if counted, _ := s.startServing(); !counted {
 			return false
 		}
-	case journal.StartReturned:
+	case journal.StartRolledBack:
 		if !s.countRelapse() {
 			return false
 		}
@@ -118,8 +118,8 @@ func (s *Started) begins() bool {
 			return false
 		}
 		time.AfterFunc(j.Guard.Confirm, func() { s.startupTimeout(j.Guard.Confirm) })
-	case journal.StartPutsBack:
-		_ = s.putBack(why(j, "")) // Boot tries again, and tells
+	case journal.StartRollsBack:
+		_ = s.restoreAndRestart(failureOf(j, "")) // Boot tries again, and tells
 		return false
 	default:
 		return false
@@ -130,7 +130,7 @@ func (s *Started) begins() bool {
 
 // count counts this start, durably, unless Probe has.
 func (s *Started) count() error {
-	if s.begun {
+	if s.counted {
 		return nil
 	}
 	if err := s.Ledger.Count(); err != nil {
@@ -141,7 +141,7 @@ func (s *Started) count() error {
 
 // startupTimeout puts a program back that has not come to Boot within limit.
 func (s *Started) startupTimeout(limit time.Duration) {
-	if _, ok := begun(); ok && s.mayReturn() == nil {
+	if _, ok := countedByProbe(); ok && s.checkRollback() == nil {
 		_ = s.rollBack(journal.CauseUnready.Failure("did not become ready within %v%s", limit, MoreTime))
 	}
 }
@@ -157,8 +157,8 @@ func (s *Started) markSurvived(stopped journal.Failure) {
 		return
 	}
 	s.noteIsolation()
-	first, ill := s.Trial.lives(j.Guard, s.At, time.Now())
-	if !first && ill == 0 && stopped.Why == "" {
+	first, unhealthy := s.Trial.takeUnhealthyTime(j.Guard, s.At, time.Now())
+	if !first && unhealthy == 0 && stopped.Why == "" {
 		return
 	}
 	// Should that fail, a start counts that lasted: the program may be put back a
@@ -167,7 +167,7 @@ func (s *Started) markSurvived(stopped journal.Failure) {
 		if first {
 			j.Starts = max(0, j.Starts-1)
 		}
-		j.Ill += ill
+		j.Ill += unhealthy
 		if g := j.Guard; g != nil && (stopped.Why != "" || j.Ill >= g.Confirm) {
 			j.Starts = max(j.Starts, g.Limit)
 			j.Failure = cmp.Or(j.Failure, stopped, journal.CauseUnready.Failure(
@@ -176,11 +176,11 @@ func (s *Started) markSurvived(stopped journal.Failure) {
 	})
 }
 
-// lives returns whether this is the first call, and for how long since the one
+// takeUnhealthyTime returns whether this is the first call, and for how long since the one
 // before, or since the start, the program was one to be put back.
-func (t *trial) lives(g *journal.Guard, start, now time.Time) (first bool, ill time.Duration) {
+func (t *trial) takeUnhealthyTime(g *journal.Guard, start, now time.Time) (first bool, unhealthy time.Duration) {
 	if g != nil && t.verdict(*g, now).Why != "" {
-		ill = g.Lasts // at most: the process may have been frozen
+		unhealthy = g.Lasts // at most: the process may have been frozen
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -188,7 +188,7 @@ func (t *trial) lives(g *journal.Guard, start, now time.Time) (first bool, ill t
 		t.noted = start
 	}
 	outages := t.outages.total(now)
-	ill = max(0, min(ill, now.Sub(t.noted)-(outages-t.outagesAtNoted)))
+	unhealthy = max(0, min(unhealthy, now.Sub(t.noted)-(outages-t.outagesAtNoted)))
 	first, t.lasted, t.noted, t.outagesAtNoted = !t.lasted, true, now, outages
-	return first, ill
+	return first, unhealthy
 }

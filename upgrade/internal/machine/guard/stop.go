@@ -16,14 +16,14 @@ const (
 	// overdueFactor is how many times what the program before took a start may take
 	// until a stop counts.
 	overdueFactor = 3
-	// overdueLeast is the least that a start may take until then.
-	overdueLeast = 30 * time.Second
-	// reachTime is how long the other members have to take a connection.
-	reachTime = time.Second
+	// minOverdue is the least that a start may take until then.
+	minOverdue = 30 * time.Second
+	// dialTimeout is how long the other members have to take a connection.
+	dialTimeout = time.Second
 )
 
 // overdueAfter is how long after its start a program should have been well.
-func overdueAfter(g journal.Guard) time.Duration { return max(overdueFactor*g.Took, overdueLeast) }
+func overdueAfter(g journal.Guard) time.Duration { return max(overdueFactor*g.Took, minOverdue) }
 
 // overdue says what is wrong with a program on trial that is stopped now, as the end
 // of a sentence that begins with its version; "" if the stop says nothing of it: it
@@ -35,7 +35,7 @@ func (s *Started) overdue(now time.Time) journal.Failure {
 		return journal.Failure{}
 	}
 	fault := s.Trial.fault(*g, now)
-	if fault.Why == "" || !s.reach(g.Others) || s.Returnable(context.Background()) != nil {
+	if fault.Why == "" || !s.majorityReachable(g.Others) || s.Returnable(context.Background()) != nil {
 		return journal.Failure{}
 	}
 	return fault.Reword("was stopped %v after its start, and %s (%s took %v)",
@@ -47,18 +47,18 @@ func (s *Started) overdue(now time.Time) journal.Failure {
 func (t *trial) fault(g journal.Guard, now time.Time) journal.Failure {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	patience := patience(g)
+	patience := contactTimeout(g)
 	switch {
-	case t.atWork(g, now):
+	case t.progressing(g, now):
 		return journal.Failure{}
 	case !t.ran:
 		return journal.CauseUnready.Failure("had not become ready")
-	case !t.shut.IsZero() && now.Sub(t.shut) > patience:
-		return journal.CauseOther.Failure("%s", t.shutWhy)
-	case t.outages.failing || now.Sub(t.heard) > patience || !t.well.IsZero() || t.ill.Why == "":
+	case !t.shutOutSince.IsZero() && now.Sub(t.shutOutSince) > patience:
+		return journal.CauseOther.Failure("%s", t.shutOutWhy)
+	case t.outages.failing || now.Sub(t.lastRead) > patience || !t.healthySince.IsZero() || t.problem.Why == "":
 		return journal.Failure{}
 	}
-	return t.ill.Reword("was not healthy: %s", t.ill.Why)
+	return t.problem.Reword("was not healthy: %s", t.problem.Why)
 }
 
 // dial reports whether somebody takes a connection at a host and port.
@@ -71,13 +71,13 @@ func dial(ctx context.Context, address string) bool {
 	return true
 }
 
-// reach reports whether a majority of the others can be reached: without them a
+// majorityReachable reports whether a majority of the others can be reached: without them a
 // program may have to wait, and is not to blame.
-func (s *Started) reach(others []string) bool {
+func (s *Started) majorityReachable(others []string) bool {
 	if len(others) == 0 {
 		return true
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), reachTime)
+	ctx, cancel := context.WithTimeout(context.Background(), dialTimeout)
 	defer cancel()
 	answers := make(chan bool, len(others))
 	for _, address := range others {
@@ -92,9 +92,9 @@ func (s *Started) reach(others []string) bool {
 	return need <= 0
 }
 
-// tellStop logs what the next start does, if the host has given a logger by then.
+// logStop logs what the next start does, if the host has given a logger by then.
 // That start says so in any case.
-func (s *Started) tellStop(why string) {
+func (s *Started) logStop(why string) {
 	if h := s.Trial.server(); h != nil {
 		h.Log.Warn("this binary is stopping, and the next start rolls back to the previous one", "which", why, "puts_back", s.UpgradedFrom)
 	}

@@ -22,22 +22,22 @@ type trial struct {
 	rejected chan journal.Failure // by Reject, with the reason
 	hangs    atomic.Bool          // by RequestsHang
 
-	mu    sync.Mutex
-	host  *Server         // nil before New
-	ran   bool            // Run was called: it does not hang before that
-	heard time.Time       // when the record could be read last
-	well  time.Time       // since when the program is well; zero while it is not
-	ill   journal.Failure // what is wrong with it, as the end of a sentence
+	mu           sync.Mutex
+	app          *Server         // nil before New
+	ran          bool            // Run was called: it does not hang before that
+	lastRead     time.Time       // when the record could be read last
+	healthySince time.Time       // since when the program is well; zero while it is not
+	problem      journal.Failure // what is wrong with it, as the end of a sentence
 
 	outages outages
 	// The total of outages at the times well, works, noted and prolonged.
-	outagesAtWell, outagesAtWorks, outagesAtNoted, outagesAtProlonged time.Duration
+	outagesAtHealthy, outagesAtProgress, outagesAtNoted, outagesAtProlonged time.Duration
 
 	prolonged time.Time // when canary analysis last kept a healthy binary on trial; zero if never
 
-	works   time.Time // when the host said last that it is at something long; zero if never
-	shut    time.Time // since when it is out of a cluster that it can reach; zero while it is not
-	shutWhy string    // the end of a sentence
+	lastProgress time.Time // when the host said last that it is at something long; zero if never
+	shutOutSince time.Time // since when it is out of a cluster that it can reach; zero while it is not
+	shutOutWhy   string    // the end of a sentence
 
 	lasted bool      // the count of this start was taken back
 	noted  time.Time // until when the journal knows how this start was
@@ -72,7 +72,7 @@ func (t *trial) hasRun() bool {
 func (t *trial) Reached(now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.heard, t.shut = now, time.Time{}
+	t.lastRead, t.shutOutSince = now, time.Time{}
 	t.outages.note(now, false, false)
 }
 
@@ -82,26 +82,26 @@ func (t *trial) Judged(now time.Time, trouble journal.Failure) {
 	defer t.mu.Unlock()
 	switch {
 	case trouble.Why != "":
-		t.well, t.ill = time.Time{}, trouble
-	case t.well.IsZero():
-		t.well, t.outagesAtWell = now, t.outages.total(now)
+		t.healthySince, t.problem = time.Time{}, trouble
+	case t.healthySince.IsZero():
+		t.healthySince, t.outagesAtHealthy = now, t.outages.total(now)
 	}
 }
 
 // healthyFor is how long the program has been healthy without a break. An outage of the
 // record is no break, and does not add to it. mu is held.
 func (t *trial) healthyFor(now time.Time) time.Duration {
-	if t.well.IsZero() {
+	if t.healthySince.IsZero() {
 		return 0
 	}
-	return now.Sub(t.well) - (t.outages.total(now) - t.outagesAtWell)
+	return now.Sub(t.healthySince) - (t.outages.total(now) - t.outagesAtHealthy)
 }
 
-// outOfReach is how long the record may be silent before it counts as out of
+// maxContactTimeout is how long the record may be silent before it counts as out of
 // reach: longer than an election.
-const outOfReach = 30 * time.Second
+const maxContactTimeout = 30 * time.Second
 
-func patience(g journal.Guard) time.Duration { return min(outOfReach, g.Confirm/2) }
+func contactTimeout(g journal.Guard) time.Duration { return min(maxContactTimeout, g.Confirm/2) }
 
 // MoreTime ends the reason why a program was put back for its time, where it may have been slow and not hung. The setting is
 // named in plain words: the library does not know by which flag or file an application sets it.
@@ -112,14 +112,14 @@ func (s *Started) StillStarting() {
 	t := s.Trial
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.works = time.Now()
-	t.outagesAtWorks = t.outages.total(t.works)
+	t.lastProgress = time.Now()
+	t.outagesAtProgress = t.outages.total(t.lastProgress)
 }
 
-// atWork reports whether the host has said that it is at something long, and its time
+// progressing reports whether the host has said that it is at something long, and its time
 // since then is not up. mu is held.
-func (t *trial) atWork(g journal.Guard, now time.Time) bool {
-	return !t.works.IsZero() && now.Sub(t.works)-(t.outages.total(now)-t.outagesAtWorks) < g.Confirm
+func (t *trial) progressing(g journal.Guard, now time.Time) bool {
+	return !t.lastProgress.IsZero() && now.Sub(t.lastProgress)-(t.outages.total(now)-t.outagesAtProgress) < g.Confirm
 }
 
 // verdict says what is wrong with a program that is not confirmed when its time
@@ -129,28 +129,28 @@ func (t *trial) atWork(g journal.Guard, now time.Time) bool {
 func (t *trial) verdict(g journal.Guard, now time.Time) journal.Failure {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	patience, since := patience(g), "its start"
-	if !t.works.IsZero() {
+	patience, since := contactTimeout(g), "its start"
+	if !t.lastProgress.IsZero() {
 		since = "it last reported that it was still starting"
 	}
-	if t.prolonged.After(t.works) {
+	if t.prolonged.After(t.lastProgress) {
 		since = "it was last healthy"
 	}
 	switch {
-	case t.atWork(g, now), !t.prolonged.IsZero() && now.Sub(t.prolonged) < g.Confirm:
+	case t.progressing(g, now), !t.prolonged.IsZero() && now.Sub(t.prolonged) < g.Confirm:
 		return journal.Failure{}
-	case !t.ran && t.works.IsZero():
+	case !t.ran && t.lastProgress.IsZero():
 		return journal.CauseUnready.Failure("did not become ready within %v", g.Confirm)
 	case !t.ran:
 		return journal.CauseUnready.Failure("did not become ready within %v after %s", g.Confirm, since)
-	case now.Sub(t.heard) > patience && !t.shut.IsZero() && now.Sub(t.shut) > patience:
-		return journal.CauseOther.Failure("%s, %v after %s", t.shutWhy, g.Confirm, since)
-	case now.Sub(t.heard) > patience:
+	case now.Sub(t.lastRead) > patience && !t.shutOutSince.IsZero() && now.Sub(t.shutOutSince) > patience:
+		return journal.CauseOther.Failure("%s, %v after %s", t.shutOutWhy, g.Confirm, since)
+	case now.Sub(t.lastRead) > patience:
 		return journal.Failure{}
-	case !t.well.IsZero() && t.healthyFor(now) >= g.MinHealthy:
+	case !t.healthySince.IsZero() && t.healthyFor(now) >= g.MinHealthy:
 		return journal.Failure{}
-	case t.ill.Why != "":
-		return t.ill.Reword("%s, %v after %s", t.ill.Why, g.Confirm, since)
+	case t.problem.Why != "":
+		return t.problem.Reword("%s, %v after %s", t.problem.Why, g.Confirm, since)
 	}
 	return journal.CauseUnready.Failure("did not stay healthy for %v within %v after %s", g.MinHealthy, g.Confirm, since)
 }
@@ -182,7 +182,7 @@ func (s *Started) watch(g journal.Guard) {
 			lasts.Reset(g.Lasts)
 		case <-confirm.C:
 			if left := time.Until(s.deadline(g)); left > 0 {
-				s.Life.Say(WordWaits) // the watcher gives it all of its time again
+				s.Life.Say(MsgExtend) // the watcher gives it all of its time again
 				confirm.Reset(max(left, minRecheck))
 				continue
 			}
@@ -194,15 +194,15 @@ func (s *Started) watch(g journal.Guard) {
 			if why.Why != "" && s.OutOfDescriptors() {
 				why, advice, isolated = journal.CauseOther.Failure(whyExhausted), "", false
 			}
-			leaves := why.Why != "" && !j.NoWayBack
-			if leaves && !s.waitedFor(j) { // else that one looks
-				if err := s.mayReturn(); err != nil {
-					leaves = false
-					s.Trial.stick(fmt.Sprintf("%s, and is left in place: %v", why.Why, err))
+			rollsBack := why.Why != "" && !j.NoWayBack
+			if rollsBack && !s.hasStandby(j) { // else that one looks
+				if err := s.checkRollback(); err != nil {
+					rollsBack = false
+					s.Trial.setStuck(fmt.Sprintf("%s, and is left in place: %v", why.Why, err))
 				}
 			}
-			if !leaves {
-				s.Life.Say(WordWaits)
+			if !rollsBack {
+				s.Life.Say(MsgExtend)
 				confirm.Reset(max(g.Confirm/10, time.Second))
 				continue
 			}
@@ -245,20 +245,20 @@ func (s *Started) AskedToEnd() {
 	why := s.overdue(time.Now())
 	s.markSurvived(why)
 	if why.Why != "" && s.Ledger.Now().Failure == why {
-		s.tellStop(why.Why)
+		s.logStop(why.Why)
 	}
 }
 
 // AskedToEndBy is that of upgrade.Started.
 func (s *Started) AskedToEndBy(ctx context.Context) (stop func()) {
 	asked := make(chan struct{})
-	unheard := context.AfterFunc(ctx, func() {
+	stopAfter := context.AfterFunc(ctx, func() {
 		defer close(asked)
 		s.AskedToEnd()
 	})
 	return sync.OnceFunc(func() {
 		switch {
-		case !unheard():
+		case !stopAfter():
 			<-asked
 		case ctx.Err() != nil: // only just: nobody was told yet
 			s.AskedToEnd()
@@ -274,11 +274,11 @@ func (t *trial) ShutOut(now time.Time, why string) {
 	t.outages.note(now, true, why != "")
 	switch {
 	case why == "":
-		t.shut = time.Time{}
-	case t.shut.IsZero():
-		t.shut = now
+		t.shutOutSince = time.Time{}
+	case t.shutOutSince.IsZero():
+		t.shutOutSince = now
 	}
-	t.shutWhy = why
+	t.shutOutWhy = why
 }
 
 // Returnable returns an error that says why the program from before may not be put
@@ -303,15 +303,15 @@ func (s *Started) Returnable(ctx context.Context) error {
 		}
 	}
 	previous, err := swap.OriginOfPrevious((&swap.Executable{Program: s.Program}), ctx, j.Programs())
-	if err == nil && previous != swap.OldProgram {
+	if err == nil && previous != swap.OldBinary {
 		err = errors.New(journal.Found{Previous: previous}.NoWay())
 	}
 	return err
 }
 
-// stick notes why a program that is no good is left in place, as the end of a
+// setStuck notes why a program that is no good is left in place, as the end of a
 // sentence that begins with its version.
-func (t *trial) stick(why string) {
+func (t *trial) setStuck(why string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.stuck = why

@@ -13,6 +13,6 @@ func (*WatchdogConn) Over()            {}
 func (*WatchdogConn) Watched() bool    { return false }
 func (*WatchdogConn) Hand() func()     { return func() {} }
 
-func endProbeSignals()            {}
-func (*Started) heedStop() func() { return func() {} }
-func stopWatchdog(int)            {}
+func endProbeSignals()                 {}
+func (*Started) interceptStop() func() { return func() {} }
+func stopWatchdog(int)                 {}

@@ -21,9 +21,9 @@ import (
 // A WatchdogConn is the link of a server to the process that watches it, if there is
 // one. It goes on in the next program of the same process, and in no other.
 type WatchdogConn struct {
-	mu   sync.Mutex
-	link *Link // nil if there is no watcher, or its time is over
-	past *Link // that was told so
+	mu        sync.Mutex
+	link      *Link // nil if there is no watcher, or its time is over
+	dismissed *Link // that was told so
 }
 
 // A Link is one to a watcher that is a child of this process.
@@ -46,17 +46,17 @@ type Link struct {
 
 // NewLink takes fd, and waits for the watcher when it closes its end: it has ended
 // then, or is about to.
-func NewLink(fd, watcher int) *Link {
+func NewLink(fd, watchdog int) *Link {
 	unix.SetNonblock(fd, true) // so that deadlines work
 	k := &Link{
-		fd: fd, File: os.NewFile(uintptr(fd), "watcher"), Watcher: watcher,
+		fd: fd, File: os.NewFile(uintptr(fd), "watcher"), Watcher: watchdog,
 		Ready: make(chan struct{}), Ended: make(chan struct{}),
 	}
-	go k.tend()
+	go k.readReplies()
 	return k
 }
 
-func (k *Link) tend() {
+func (k *Link) readReplies() {
 	defer close(k.Ended)
 	ready := sync.OnceFunc(func() { close(k.Ready) })
 	r := bufio.NewReader(k.File)
@@ -70,7 +70,7 @@ func (k *Link) tend() {
 			ready()
 		case ReplyHolds:
 			line, _ := r.ReadString('\n')
-			go k.tellClosed(strings.Fields(line))
+			go k.reportClosed(strings.Fields(line))
 		}
 	}
 	for {
@@ -80,34 +80,34 @@ func (k *Link) tend() {
 	}
 }
 
-// tellClosed tells the watcher which of the sockets with these inodes this program has
+// reportClosed tells the watcher which of the sockets with these inodes this program has
 // closed, until the watcher ends: nobody else could listen there as long as it has them.
-func (k *Link) tellClosed(texts []string) {
+func (k *Link) reportClosed(texts []string) {
 	var all []uint64
 	for _, text := range texts {
 		inode, _ := strconv.ParseUint(text, 10, 64)
 		all = append(all, inode)
 	}
 	open, v := slices.Clone(all), SocketView{Process: "self"}
-	look := time.NewTicker(LookEvery)
-	defer look.Stop()
+	ticker := time.NewTicker(PollInterval)
+	defer ticker.Stop()
 	for len(open) > 0 {
 		select {
-		case <-look.C: // not at once: the program is starting, and its clients wait
+		case <-ticker.C: // not at once: the program is starting, and its clients wait
 		case <-k.Ended:
 			return
 		}
 		closed, _ := v.Closed(open)
 		for _, inode := range closed {
-			k.Say(WordClosed + Message(slices.Index(all, inode)))
+			k.Say(MsgClosed + Message(slices.Index(all, inode)))
 		}
 		open = slices.DeleteFunc(open, func(inode uint64) bool { return slices.Contains(closed, inode) })
 	}
 }
 
-// end waits for a watcher that was told that its time is over.
-func (k *Link) end() {
-	t := time.NewTimer(watchEnd)
+// awaitExit waits for a watcher that was told that its time is over.
+func (k *Link) awaitExit() {
+	t := time.NewTimer(watchdogExitTimeout)
 	defer t.Stop()
 	select {
 	case <-k.Ended:
@@ -120,16 +120,16 @@ func (k *Link) end() {
 
 // inherit takes over what the program before has passed on.
 func (l *WatchdogConn) inherit() {
-	fd, watcher, ok := inheritedLink()
+	fd, watchdog, ok := inheritedLink()
 	startup.Unsetenv(LifeEnv)
 	if ok {
 		unix.CloseOnExec(fd)
-		l.Set(NewLink(fd, watcher))
+		l.Set(NewLink(fd, watchdog))
 	}
 }
 
 // inheritedLink returns what LifeEnv says, if that is meant for this process.
-func inheritedLink() (fd, watcher int, ok bool) {
+func inheritedLink() (fd, watchdog int, ok bool) {
 	var n [3]int
 	for i, s := range strings.SplitN(startup.Getenv(LifeEnv), ":", len(n)) {
 		var err error
@@ -179,7 +179,7 @@ func (l *WatchdogConn) StartHeartbeats() {
 }
 
 func (k *Link) beat() {
-	for k.Say(WordAnnounces); ; k.Say(WordBeat) {
+	for k.Say(MsgHeartbeatsOn); ; k.Say(MsgHeartbeat) {
 		select {
 		case <-k.Ended:
 			return
@@ -193,15 +193,15 @@ func (k *Link) beat() {
 func (l *WatchdogConn) Over() {
 	l.mu.Lock()
 	if l.link != nil {
-		l.past, l.link = l.link, nil
+		l.dismissed, l.link = l.link, nil
 	}
-	k := l.past
+	k := l.dismissed
 	l.mu.Unlock()
 	if k == nil {
 		return
 	}
 	k.Say(WordOver)
-	k.end()
+	k.awaitExit()
 	k.File.Close() // not before: the link keeps its number until nobody reads from it
 }
 
@@ -213,9 +213,9 @@ func (l *WatchdogConn) Hand() (undo func()) {
 		return func() {}
 	}
 	if k.Lend != nil {
-		_ = k.Lend(k.Watcher, LentFrom, k.lend) // else clients are refused while nobody listens
+		_ = k.Lend(k.Watcher, FirstSocketFD, k.lend) // else clients are refused while nobody listens
 	}
-	k.Say(WordGoes)
+	k.Say(MsgExec)
 	startup.Setenv(LifeEnv, strings.Join([]string{strconv.Itoa(k.fd), strconv.Itoa(k.Watcher), strconv.Itoa(os.Getpid())}, ":"))
 	unix.FcntlInt(uintptr(k.fd), unix.F_SETFD, 0)
 	return func() {
@@ -230,7 +230,7 @@ func (k *Link) lend(variable string, descriptors []int) error {
 	if err != nil {
 		return err
 	}
-	text := append([]byte{byte(WordLends)}, variable+"\n"...)
+	text := append([]byte{byte(MsgSockets)}, variable+"\n"...)
 	k.File.SetWriteDeadline(time.Now().Add(time.Second))
 	n, sent := 0, error(nil)
 	err = c.Write(func(fd uintptr) bool {
@@ -261,8 +261,8 @@ func (l *WatchdogConn) Watched() bool {
 // that goes on serving.
 func (l *WatchdogConn) LendOnce(lend func(pid, first int, give func(variable string, descriptors []int) error) error) {
 	if k := l.Get(); k != nil && lend != nil && !k.lent.Swap(true) {
-		_ = lend(k.Watcher, LentFrom, k.lend) // else clients are refused while nobody listens
-		k.Say(WordTells)
-		k.Say(WordBooted)
+		_ = lend(k.Watcher, FirstSocketFD, k.lend) // else clients are refused while nobody listens
+		k.Say(MsgReportsClosed)
+		k.Say(MsgBooted)
 	}
 }

@@ -13,19 +13,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// heeded ends the handling of signals that Probe has begun.
-var heeded atomic.Pointer[func()]
+// stopProbeSignals ends the handling of signals that Probe has begun.
+var stopProbeSignals atomic.Pointer[func()]
 
 // endProbeSignals is called by Boot.
 func endProbeSignals() {
-	if end := heeded.Load(); end != nil {
+	if end := stopProbeSignals.Load(); end != nil {
 		(*end)()
 	}
 }
 
-// heed catches signals until end is called. handle calls before for the first of them, and then raises it again, so
+// intercept catches signals until end is called. handle calls before for the first of them, and then raises it again, so
 // that it has its usual effect. An application that has a handler already gets that signal twice.
-func heed(before func(), signals ...os.Signal) (handle, end func()) {
+func intercept(before func(), signals ...os.Signal) (handle, end func()) {
 	c, ended := make(chan os.Signal, 1), make(chan struct{})
 	for _, sig := range signals {
 		if !signal.Ignored(sig) {
@@ -53,42 +53,42 @@ func heed(before func(), signals ...os.Signal) (handle, end func()) {
 	}, end
 }
 
-// HeedSignals is called by Probe. A watched program dies of a signal that asks it to end
+// InterceptSignals is called by Probe. A watched program dies of a signal that asks it to end
 // as long as it has no handler: the watcher is told before, so that it does not take that
 // for a death, and has let go of the sockets when this process ends. That holds until
 // Boot; from there on the host says so (AskedToEnd). Nothing is open before Boot, so it
 // does no harm that a host which has a handler already gets the signal twice.
-func HeedSignals() {
+func InterceptSignals() {
 	link, _, ok := inheritedLink()
 	if !ok {
 		return
 	}
-	handle, end := heed(func() {
+	handle, end := intercept(func() {
 		_, _ = unix.Write(link, []byte{byte(WordOver)})
 		hungUp := []unix.PollFd{{Fd: int32(link)}}
-		for late := time.Now().Add(watchEnd); hungUp[0].Revents == 0 && time.Now().Before(late); {
-			_, _ = unix.Poll(hungUp, int(watchEnd.Milliseconds()))
+		for late := time.Now().Add(watchdogExitTimeout); hungUp[0].Revents == 0 && time.Now().Before(late); {
+			_, _ = unix.Poll(hungUp, int(watchdogExitTimeout.Milliseconds()))
 		}
 	}, unix.SIGINT, unix.SIGTERM, unix.SIGHUP)
-	heeded.Store(&end)
+	stopProbeSignals.Store(&end)
 	go handle()
 }
 
-// heedStop keeps SIGTERM and SIGINT from counting as a crash while the application may have no handler: from Probe
+// interceptStop keeps SIGTERM and SIGINT from counting as a crash while the application may have no handler: from Probe
 // until Boot, and from Boot until LeaveSignals. Call it before the start is counted, and counted after that.
-func (s *Started) heedStop() (counted func()) {
+func (s *Started) interceptStop() (counted func()) {
 	if s.ProcessID == "" {
 		return func() {}
 	}
-	handle, end := heed(func() {
+	handle, end := intercept(func() {
 		if !s.Booted {
 			_ = s.Ledger.Reload() // Boot may have begun to write
 		}
 		s.Life.Over()
 		s.ExpectExit()
 	}, unix.SIGINT, unix.SIGTERM)
-	if s.unheed = end; !s.Booted {
-		heeded.Store(&end)
+	if s.stopCatching = end; !s.Booted {
+		stopProbeSignals.Store(&end)
 	}
 	return func() { go handle() }
 }

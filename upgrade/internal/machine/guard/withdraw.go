@@ -15,7 +15,7 @@ func (s *Started) Withdraw(why journal.Failure, excused bool) error {
 	if s.UpgradedFrom == "" || j.Guard == nil || j.NoWayBack {
 		return nil // nothing is put back by itself
 	}
-	if !s.waitedFor(j) { // else that one looks
+	if !s.hasStandby(j) { // else that one looks
 		if err := s.Returnable(context.Background()); err != nil {
 			return err
 		}
@@ -24,5 +24,5 @@ func (s *Started) Withdraw(why journal.Failure, excused bool) error {
 	if excused {
 		err = s.Ledger.Edit(func(j *journal.Journal) { j.Excused = true })
 	}
-	return errors.Join(err, s.putBack(why))
+	return errors.Join(err, s.restoreAndRestart(why))
 }

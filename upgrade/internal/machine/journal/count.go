@@ -27,19 +27,19 @@ func (j Journal) counted() Journal {
 func (s *Store) Foresee() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	path := foreseenPath(s.program)
-	half := path + "0" // until it is on the disk
+	path := precountedPath(s.binary)
+	temp := path + "0" // until it is on the disk
 	data, err := s.j.counted().encode()
-	if err != nil || s.j.Broken != nil || s.sealed || binfile.RemoveOwn(half) != nil {
+	if err != nil || s.j.Broken != nil || s.sealed || binfile.RemoveOwn(temp) != nil {
 		return
 	}
-	f, err := os.OpenFile(half, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	f, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return
 	}
 	_, err = f.Write(data)
-	if errors.Join(err, f.Sync(), f.Close()) != nil || os.Rename(half, path) != nil {
-		_ = os.Remove(half)
+	if errors.Join(err, f.Sync(), f.Close()) != nil || os.Rename(temp, path) != nil {
+		_ = os.Remove(temp)
 	}
 }
 
@@ -48,9 +48,9 @@ func (s *Store) Foresee() {
 func (s *Store) Count() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	j, path := s.j.counted(), binfile.JournalPath(s.program)
+	j, path := s.j.counted(), binfile.JournalPath(s.binary)
 	defer durable.FreeLater(path)()
-	if s.sealed || s.renamed || s.j.Broken != nil || !foreseen(s.program, j) || os.Rename(foreseenPath(s.program), path) != nil {
+	if s.sealed || s.renamed || s.j.Broken != nil || !isPrecounted(s.binary, j) || os.Rename(precountedPath(s.binary), path) != nil {
 		return s.write(func(n *Journal) { *n = j })
 	}
 	if err := durable.SyncDir(filepath.Dir(path)); err != nil {
@@ -60,20 +60,20 @@ func (s *Store) Count() error {
 	return nil
 }
 
-// foreseenPath has the name of a journal that was not written to its end: every version
+// precountedPath has the name of a journal that was not written to its end: every version
 // sweeps it.
-func foreseenPath(p binfile.Program) string {
+func precountedPath(p binfile.Program) string {
 	dir, name := filepath.Split(binfile.JournalPath(p))
 	return filepath.Join(dir, "."+name+".tmp-0")
 }
 
-// foreseen reports whether j was foreseen for p.
-func foreseen(p binfile.Program, j Journal) bool {
-	info, err := os.Lstat(foreseenPath(p))
+// isPrecounted reports whether j was isPrecounted for p.
+func isPrecounted(p binfile.Program, j Journal) bool {
+	info, err := os.Lstat(precountedPath(p))
 	if err != nil || !info.Mode().IsRegular() {
 		return false
 	}
-	var there Journal
-	data, err := os.ReadFile(foreseenPath(p))
-	return err == nil && json.Unmarshal(data, &there) == nil && reflect.DeepEqual(there, j)
+	var stored Journal
+	data, err := os.ReadFile(precountedPath(p))
+	return err == nil && json.Unmarshal(data, &stored) == nil && reflect.DeepEqual(stored, j)
 }

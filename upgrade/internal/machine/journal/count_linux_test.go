@@ -25,7 +25,7 @@ func TestCountForeseen(t *testing.T) {
 			if _, err := next.Open(at(dir)); err != nil {
 				return err
 			}
-			if foreseen(at(dir), next.Now().counted()) != (n == 0) {
+			if isPrecounted(at(dir), next.Now().counted()) != (n == 0) {
 				t.Errorf("start %d: what was foreseen is not what is counted", n+1)
 			}
 			if err := next.Count(); err != nil {
@@ -41,7 +41,7 @@ func TestCountForeseen(t *testing.T) {
 		if _, err := state.Mount(dir); err != nil {
 			t.Fatal(err)
 		}
-		if data, err := os.ReadFile(foreseenPath(at(dir))); err == nil && !json.Valid(data) {
+		if data, err := os.ReadFile(precountedPath(at(dir))); err == nil && !json.Valid(data) {
 			t.Fatalf("the next start may take this for the journal: %q\n%s", data, state)
 		}
 		s := &Store{}

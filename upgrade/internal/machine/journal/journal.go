@@ -78,7 +78,7 @@ type Journal struct {
 	Unreached   time.Duration `json:"unreached,omitempty"`    // for which it has run without that
 
 	Kept *RollbackTarget `json:"kept,omitempty"` // the way back, until New runs
-	Tell *returning      `json:"tell,omitempty"` // what a start of Old has to tell its host, until one of them has come to Run
+	Tell *rollbackNotice `json:"tell,omitempty"` // what a start of Old has to tell its host, until one of them has come to Run
 
 	// LastGuard is the Guard of the last turn once that is closed: it tells put-back the arguments and
 	// companions of the server, and whether it is in a cluster. Programs of an earlier version drop it.
@@ -132,8 +132,8 @@ type FailedProgram struct {
 	Cause   Cause          `json:"cause,omitempty"`
 }
 
-// A returning is what the host of a program hears that was put back.
-type returning struct {
+// A rollbackNotice is what the host of a program hears that was put back.
+type rollbackNotice struct {
 	To   string `json:"to"`   // version that was put back
 	From string `json:"from"` // in place of this one
 	Why  string `json:"why"`
@@ -204,7 +204,7 @@ func (j *Journal) Placed() {
 // ReplacedByHand reports whether the program that runs came to the path by somebody
 // else's hand since Run was looked at. If that is Old, waits says whether New still
 // lies beside it: then the rename did not happen, or a power cut took it back.
-func (j Journal) ReplacedByHand(runs archive.Digest, waits func() bool) bool {
+func (j Journal) ReplacedByHand(runs archive.Digest, renamePending func() bool) bool {
 	switch {
 	case j.Phase == PhaseNone:
 		return j.Trouble == ByHand && runs != j.Planned
@@ -213,7 +213,7 @@ func (j Journal) ReplacedByHand(runs archive.Digest, waits func() bool) bool {
 	case runs != j.Old:
 		return true
 	case j.Phase == PhaseReplacing:
-		return j.NewFile != (binfile.Stamp{}) && !waits()
+		return j.NewFile != (binfile.Stamp{}) && !renamePending()
 	}
 	return j.Phase == PhaseRunning
 }
@@ -271,7 +271,7 @@ func (j Journal) Returned(kept bool) Journal {
 		n.Kept = w
 	}
 	n.Run, n.Attempt, n.PutBack = j.Run, j.Attempt, j.Why
-	n.Tell = &returning{To: j.OldVersion, From: j.NewVersion, Why: j.Why}
+	n.Tell = &rollbackNotice{To: j.OldVersion, From: j.NewVersion, Why: j.Why}
 	if !j.Excused {
 		n.Blame(FailedProgram{Program: j.New, Version: j.NewVersion, Why: j.Why, Cause: j.Cause})
 	}
@@ -359,7 +359,7 @@ func (j Journal) encode() ([]byte, error) {
 	data = append(data, '\n')
 	if j.InFlight() {
 		rest := len(data) - len(j.Analysis.Baseline) // which would use up the room
-		data = append(data, bytes.Repeat([]byte{' '}, journalRoom-rest%journalRoom)...)
+		data = append(data, bytes.Repeat([]byte{' '}, paddedSize-rest%paddedSize)...)
 	}
 	return data, nil
 }

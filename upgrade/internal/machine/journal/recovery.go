@@ -61,29 +61,29 @@ type Found struct {
 type recovery string
 
 const (
-	StartServes   recovery = "serve"              // nothing of ours is in its way
-	StartOnTrial  recovery = "serve, on trial"    // count it; it lasts, is confirmed, or counts as one that did not last
-	StartBeside   recovery = "stay out"           // another process of the same program is on trial
-	StartPutsBack recovery = "put back"           // put the previous program back and start it
-	StartReturned recovery = "serve, and tell"    // the previous program is back: tell the host and the cluster
-	StartStuck    recovery = "serve, no way back" // new is no good, and there is nothing to put back
+	StartServes     recovery = "serve"              // nothing of ours is in its way
+	StartOnTrial    recovery = "serve, on trial"    // count it; it lasts, is confirmed, or counts as one that did not last
+	StartDuplicate  recovery = "stay out"           // another process of the same program is on trial
+	StartRollsBack  recovery = "put back"           // put the previous program back and start it
+	StartRolledBack recovery = "serve, and tell"    // the previous program is back: tell the host and the cluster
+	StartStuck      recovery = "serve, no way back" // new is no good, and there is nothing to put back
 )
 
 // Recovery is what is to be done: a function of the program at the path, what its
 // process is, the journal and the previous program, and of nothing else. The package
 // comment has it as a table.
 func (f Found) Recovery() recovery {
-	onTrial := f.Runs == swap.NewProgram && !f.Confirmed && (f.Phase == PhaseReplacing || f.Phase == PhaseRunning)
+	onTrial := f.Runs == swap.NewBinary && !f.Confirmed && (f.Phase == PhaseReplacing || f.Phase == PhaseRunning)
 	switch {
-	case f.Phase == PhaseReturning && f.Runs == swap.OldProgram:
-		return StartReturned
-	case f.Beside && (onTrial || f.Phase == PhaseReturning && f.Runs == swap.NewProgram):
-		return StartBeside
-	case f.Phase == PhaseReturning && f.Runs == swap.NewProgram, onTrial && (f.Spent || f.Unfit):
-		if f.NoWayBack || f.Previous != swap.OldProgram {
+	case f.Phase == PhaseReturning && f.Runs == swap.OldBinary:
+		return StartRolledBack
+	case f.Beside && (onTrial || f.Phase == PhaseReturning && f.Runs == swap.NewBinary):
+		return StartDuplicate
+	case f.Phase == PhaseReturning && f.Runs == swap.NewBinary, onTrial && (f.Spent || f.Unfit):
+		if f.NoWayBack || f.Previous != swap.OldBinary {
 			return StartStuck
 		}
-		return StartPutsBack
+		return StartRollsBack
 	case onTrial:
 		return StartOnTrial
 	}

@@ -23,9 +23,9 @@ func TestRecoveryTable(t *testing.T) {
 	}
 	rows := map[string][]recovery{}
 	for _, phase := range []phase{PhaseNone, PhaseClaimed, PhaseReplacing, PhaseRunning, PhaseReturning} {
-		for _, runs := range []swap.Origin{swap.OldProgram, swap.NewProgram, swap.Foreign} {
+		for _, runs := range []swap.Origin{swap.OldBinary, swap.NewBinary, swap.Foreign} {
 			for i := range 32 {
-				for _, previous := range []swap.Origin{swap.OldProgram, swap.NewProgram, swap.Foreign, swap.Missing} {
+				for _, previous := range []swap.Origin{swap.OldBinary, swap.NewBinary, swap.Foreign, swap.Missing} {
 					f := Found{Runs: runs, Phase: phase, Confirmed: i&1 > 0, Spent: i&2 > 0, NoWayBack: i&4 > 0, Unfit: i&8 > 0, Beside: i&16 > 0, Previous: previous}
 					r := f.Recovery()
 					row := fmt.Sprintf("%s %s", cmp.Or(string(phase), "(none)"), runs)
@@ -33,17 +33,17 @@ func TestRecoveryTable(t *testing.T) {
 						rows[row] = append(rows[row], r)
 					}
 					switch {
-					case f.Beside && (r == StartPutsBack || r == StartOnTrial || r == StartStuck):
+					case f.Beside && (r == StartRollsBack || r == StartOnTrial || r == StartStuck):
 						t.Errorf("%+v: judges the program of another process", f)
-					case r == StartBeside && (!f.Beside || f.Runs != swap.NewProgram):
+					case r == StartDuplicate && (!f.Beside || f.Runs != swap.NewBinary):
 						t.Errorf("%+v: stays out of nothing", f)
-					case r == StartPutsBack && (f.Previous != swap.OldProgram || f.NoWayBack || f.Runs != swap.NewProgram):
+					case r == StartRollsBack && (f.Previous != swap.OldBinary || f.NoWayBack || f.Runs != swap.NewBinary):
 						t.Errorf("%+v: puts back what is not the program from before, or is over", f)
-					case r == StartPutsBack && f.Phase != PhaseReturning && (f.Confirmed || !f.Spent && !f.Unfit):
+					case r == StartRollsBack && f.Phase != PhaseReturning && (f.Confirmed || !f.Spent && !f.Unfit):
 						t.Errorf("%+v: puts a program back that is confirmed, or has starts left and is fit", f)
-					case r == StartOnTrial && (f.Confirmed || f.Unfit || f.Runs != swap.NewProgram):
+					case r == StartOnTrial && (f.Confirmed || f.Unfit || f.Runs != swap.NewBinary):
 						t.Errorf("%+v: counts a start of a program that is not on trial, or is no good", f)
-					case f.Phase == PhaseReturning && f.Runs == swap.OldProgram && r != StartReturned:
+					case f.Phase == PhaseReturning && f.Runs == swap.OldBinary && r != StartRolledBack:
 						t.Errorf("%+v: nobody is told", f)
 					}
 				}

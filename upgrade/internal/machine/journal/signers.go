@@ -22,18 +22,18 @@ type SignedProgram struct {
 const maxSigners = 8
 
 // Install notes that the release of program was signed by these keys, if by any.
-func (j *Journal) Install(program archive.Digest, by []string) {
-	j.Signers = slices.DeleteFunc(slices.Clone(j.Signers), func(s SignedProgram) bool { return s.Program == program })
+func (j *Journal) Install(binary archive.Digest, by []string) {
+	j.Signers = slices.DeleteFunc(slices.Clone(j.Signers), func(s SignedProgram) bool { return s.Program == binary })
 	if len(by) > 0 {
-		j.Signers = append(j.Signers, SignedProgram{Program: program, By: slices.Clone(by)})
+		j.Signers = append(j.Signers, SignedProgram{Program: binary, By: slices.Clone(by)})
 	}
 	j.Signers = j.Signers[max(0, len(j.Signers)-maxSigners):]
 }
 
 // SignedBy are the keys that have signed the release of program; none if that is not known.
-func (j Journal) SignedBy(program archive.Digest) []string {
+func (j Journal) SignedBy(binary archive.Digest) []string {
 	for _, s := range j.Signers {
-		if s.Program == program {
+		if s.Program == binary {
 			return s.By
 		}
 	}
@@ -44,19 +44,19 @@ func (j Journal) SignedBy(program archive.Digest) []string {
 const maxHead = 32 << 10
 
 // Cosign replaces By and Head of a program that Install has noted. head may be nil.
-func (j *Journal) Cosign(program archive.Digest, by []string, head *archive.Head) {
+func (j *Journal) Cosign(binary archive.Digest, by []string, head *archive.Head) {
 	if text, err := json.Marshal(head); err != nil || len(text) > maxHead {
 		head = nil
 	}
-	if i := slices.IndexFunc(j.Signers, func(s SignedProgram) bool { return s.Program == program }); i >= 0 {
+	if i := slices.IndexFunc(j.Signers, func(s SignedProgram) bool { return s.Program == binary }); i >= 0 {
 		j.Signers = slices.Clone(j.Signers)
 		j.Signers[i].By, j.Signers[i].Head = by, head
 	}
 }
 
 // SignedHead returns the Head of program, which the caller must verify; nil if none is saved.
-func (j Journal) SignedHead(program archive.Digest) *archive.Head {
-	if i := slices.IndexFunc(j.Signers, func(s SignedProgram) bool { return s.Program == program }); i >= 0 {
+func (j Journal) SignedHead(binary archive.Digest) *archive.Head {
+	if i := slices.IndexFunc(j.Signers, func(s SignedProgram) bool { return s.Program == binary }); i >= 0 {
 		return j.Signers[i].Head
 	}
 	return nil

@@ -9,9 +9,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// journalRoom is what the journal takes up while a program may have to be put
+// paddedSize is what the journal takes up while a program may have to be put
 // back, or a multiple of it: ample for all that it comes to say then.
-const journalRoom = 8 << 10
+const paddedSize = 8 << 10
 
 // InFlight reports whether it may become necessary to put a program back.
 func (j Journal) InFlight() bool {

@@ -14,7 +14,7 @@ import (
 // Orchestrator and the guard know of it, and the one way to change it.
 type Store struct {
 	mu      sync.Mutex // held while the file is written, never while waiting for anything else
-	program binfile.Program
+	binary  binfile.Program
 	j       Journal
 	sealed  bool // the program is being put back: nothing else may be written
 	lent    bool // another process writes the journal
@@ -22,14 +22,14 @@ type Store struct {
 }
 
 // NewStore returns an empty journal of p, which was not read.
-func NewStore(p binfile.Program) *Store { return &Store{program: p} }
+func NewStore(p binfile.Program) *Store { return &Store{binary: p} }
 
 // Open reads the journal of p. After an error it is one that cannot be changed.
 func (s *Store) Open(p binfile.Program) (Journal, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var err error
-	s.program = p
+	s.binary = p
 	s.j, err = Load(p)
 	return s.j, err
 }
@@ -96,15 +96,15 @@ func (s *Store) Settle(j Journal) {
 // save writes j, and before that what it tells of.
 func (s *Store) save(j Journal) error {
 	if s.renamed {
-		if err := durable.SyncDir(s.program.Dir()); err != nil {
+		if err := durable.SyncDir(s.binary.Dir()); err != nil {
 			return fmt.Errorf("upgrade: journal: %w", err)
 		}
 		s.renamed = false
 	}
-	if err := j.Save(s.program); err != nil {
+	if err := j.Save(s.binary); err != nil {
 		return err
 	}
-	_ = binfile.RemoveOwn(foreseenPath(s.program)) // it follows on another one
+	_ = binfile.RemoveOwn(precountedPath(s.binary)) // it follows on another one
 	return nil
 }
 
@@ -122,7 +122,7 @@ func (s *Store) Lend() {
 func (s *Store) Reload() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	j, err := Load(s.program)
+	j, err := Load(s.binary)
 	if s.lent = false; err == nil {
 		s.j = j
 	}
@@ -182,9 +182,9 @@ func (s *Store) Refuse(err error) {
 func (s *Store) Sweep() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	err := errors.Join(durable.SweepTemps(binfile.JournalPath(s.program)), durable.SweepTemps(binfile.SparePath(s.program)))
+	err := errors.Join(durable.SweepTemps(binfile.JournalPath(s.binary)), durable.SweepTemps(binfile.SparePath(s.binary)))
 	if !s.j.InFlight() {
-		err = errors.Join(err, binfile.RemoveOwn(binfile.SparePath(s.program)))
+		err = errors.Join(err, binfile.RemoveOwn(binfile.SparePath(s.binary)))
 	}
 	return err
 }

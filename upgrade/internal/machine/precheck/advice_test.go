@@ -28,7 +28,7 @@ func TestAdviceForAnotherProgram(t *testing.T) {
 		"platform": {says(func(a *api.Answer) { a.OS = "plan9" }), "Put a binary built for that platform under bin/" + runtime.GOOS},
 		"formats":  {says(func(*api.Answer) {}), "an intermediate release"},
 	} {
-		p := soundPrereqs(t)
+		p := healthyMachine(t)
 		p.Probe = func(context.Context) error {
 			return &OtherProgram{Err: errors.New("it says so"), Says: c.says, Product: "provd", Version: "1.1.0"}
 		}
@@ -42,8 +42,8 @@ func TestAdviceForAnotherProgram(t *testing.T) {
 // The children are shown where they are the trouble; a program that is gone is the
 // trouble of another check.
 func TestAdviceForARestart(t *testing.T) {
-	p := soundPrereqs(t)
-	var why error = knowing{errors.New("its directory is gone"), "Make it again.", "mkdir -p /srv"}
+	p := healthyMachine(t)
+	var why error = fixableError{errors.New("its directory is gone"), "Make it again.", "mkdir -p /srv"}
 	p.Method = restart.Method{Name: "exec", Restart: p.Method.Restart, Check: func(_ context.Context, path string) error {
 		if _, err := os.Lstat(path); err != nil {
 			return err
@@ -65,13 +65,13 @@ func TestAdviceForARestart(t *testing.T) {
 	}
 }
 
-// knowing is an error that knows what to do about it.
-type knowing struct {
+// fixableError is an error that knows what to do about it.
+type fixableError struct {
 	error
 	text, command string
 }
 
-func (k knowing) Fix() (text, command string) { return k.text, k.command }
+func (k fixableError) Fix() (text, command string) { return k.text, k.command }
 
 // A check that is shown and cannot be left out is not called one that there is not.
 func TestSkipOfWhatIsFirm(t *testing.T) {

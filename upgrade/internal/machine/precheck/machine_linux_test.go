@@ -33,7 +33,7 @@ func TestBinaryUnchangedSaysWhatHappened(t *testing.T) {
 		"overwritten": {func(p binfile.Program) error { return os.WriteFile(p.Path, []byte("x"), 0o755) }, "overwritten"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := soundPrereqs(t)
+			p := healthyMachine(t)
 			if err := test.change(p.Program); err != nil {
 				t.Fatal(err)
 			}
@@ -62,7 +62,7 @@ func TestDeletedProgramIsRecovered(t *testing.T) {
 }
 
 func TestDirWritableSweeps(t *testing.T) {
-	p := soundPrereqs(t)
+	p := healthyMachine(t)
 	old := filepath.Join(p.Program.Dir(), ".provd.check-123")
 	fresh := filepath.Join(p.Program.Dir(), ".provd.check-124")
 	for _, f := range []string{old, fresh} {
@@ -85,7 +85,7 @@ func TestDirWritableSweeps(t *testing.T) {
 
 func TestReadOnlyFileSystem(t *testing.T) {
 	dir := hosttest.Mount(t, "none", "tmpfs", 0, "")
-	p := soundAt(t, dir)
+	p := healthyMachineAt(t, dir)
 	if err := unix.Mount("none", dir, "tmpfs", unix.MS_REMOUNT|unix.MS_RDONLY, ""); err != nil {
 		t.Fatal(err)
 	}
@@ -107,7 +107,7 @@ func TestReadOnlyFileSystem(t *testing.T) {
 
 	// A service that sees a writable disk read-only is told otherwise.
 	bind := hosttest.Mount(t, t.TempDir(), "", unix.MS_BIND, "")
-	p = soundAt(t, bind)
+	p = healthyMachineAt(t, bind)
 	if err := unix.Mount("", bind, "", unix.MS_REMOUNT|unix.MS_BIND|unix.MS_RDONLY, ""); err != nil {
 		t.Fatal(err)
 	}
@@ -124,14 +124,14 @@ func TestReadOnlyFileSystem(t *testing.T) {
 // A program that is itself a mount point cannot be renamed over.
 func TestProgramMountedAlone(t *testing.T) {
 	prereqNeedsRoot(t)
-	p := soundPrereqs(t)
+	p := healthyMachine(t)
 	source := filepath.Join(t.TempDir(), "one")
 	prereqWrite(t, source, "x")
 	if err := unix.Mount(source, p.Program.Path, "", unix.MS_BIND, ""); err != nil {
 		t.Fatal(err)
 	}
 	defer unix.Unmount(p.Program.Path, unix.MNT_DETACH)
-	p.Program = prereqProgramAt(t, p.Program.Path)
+	p.Program = prereqBinaryAt(t, p.Program.Path)
 	if c := checkOf(t, p, "file-writable"); c.Result != api.Fail || !strings.Contains(c.Title, "single file") || c.Fix.Text == "" {
 		t.Errorf("%+v", c)
 	}
@@ -139,7 +139,7 @@ func TestProgramMountedAlone(t *testing.T) {
 
 func TestInodes(t *testing.T) {
 	dir := hosttest.Mount(t, "none", "tmpfs", 0, "nr_inodes=4")
-	p := soundAt(t, dir)
+	p := healthyMachineAt(t, dir)
 	c := checkOf(t, p, "dir-space")
 	if c.Result != api.Fail || !strings.Contains(c.Seen, "inodes") || !strings.Contains(c.Fix.Command, "df -i") {
 		t.Errorf("%+v", c)
@@ -148,7 +148,7 @@ func TestInodes(t *testing.T) {
 
 // A companion that cannot be replaced is found before the server is.
 func TestCompanionsAreReplaceable(t *testing.T) {
-	p := soundPrereqs(t)
+	p := healthyMachine(t)
 	p.Companions = []string{"ctl", "absent"}
 	ctl := filepath.Join(p.Program.Dir(), "ctl")
 	prereqWrite(t, ctl, "x")

@@ -202,7 +202,7 @@ func (p Machine) list() []prereq {
 		{id: ServerReady, severity: api.Blocker, skippable: true, limit: -1, title: "The server is ready.",
 			why: "an existing problem would be mistaken for a failure of the new binary", run: p.serverReady},
 		{id: Starts, severity: api.Blocker, limit: -1, title: "The new binary starts on this machine.",
-			why: "a binary that does not start would leave the member down until it is rolled back", run: p.newProgramStarts},
+			why: "a binary that does not start would leave the member down until it is rolled back", run: p.newBinaryStarts},
 		{id: NextUpgrade, severity: api.Blocker, skippable: true, limit: -1, title: "The new binary can be upgraded.",
 			why: "a binary that cannot take the next release has to be replaced manually", run: p.nextUpgrade},
 	}

@@ -48,11 +48,11 @@ func prereqFlag(t *testing.T, flag, path string) {
 	t.Cleanup(func() { exec.Command("chattr", "-"+flag, path).Run() })
 }
 
-// soundAt is soundPrereqs with the program in dir.
-func soundAt(t *testing.T, dir string) Machine {
+// healthyMachineAt is soundPrereqs with the program in dir.
+func healthyMachineAt(t *testing.T, dir string) Machine {
 	t.Helper()
-	p := soundPrereqs(t)
-	p.Program = prereqProgram(t, dir)
+	p := healthyMachine(t)
+	p.Program = prereqBinary(t, dir)
 	p.Lock = nil
 	return p
 }
@@ -69,16 +69,16 @@ type failing struct {
 func failingPrereqs() map[string]failing {
 	return map[string]failing{
 		"binary-path": {seen: "points to", fix: "readlink -f", make: func(t *testing.T) Machine {
-			p := soundPrereqs(t)
+			p := healthyMachine(t)
 			link := filepath.Join(t.TempDir(), "provd")
 			if err := os.Symlink(p.Program.Path, link); err != nil {
 				t.Fatal(err)
 			}
-			p.Program = prereqProgramAt(t, link)
+			p.Program = prereqBinaryAt(t, link)
 			return p
 		}},
 		"journal": {seen: "damaged", fix: "cat", make: func(t *testing.T) Machine {
-			p := soundPrereqs(t)
+			p := healthyMachine(t)
 			if err := os.WriteFile(binfile.JournalPath(p.Program), []byte("{"), 0o600); err != nil {
 				t.Fatal(err)
 			}
@@ -87,42 +87,42 @@ func failingPrereqs() map[string]failing {
 			return p
 		}},
 		"failed-before": {seen: "9.9.9 ended 3 times", make: func(t *testing.T) Machine {
-			p := soundPrereqs(t)
+			p := healthyMachine(t)
 			p.Failed = []journal.FailedProgram{{Program: p.Release.For(p.Platform)[p.Program.Base()].Digest, Version: "9.9.9", Why: "ended 3 times"}}
 			return p
 		}},
 		Enabled: {seen: "no key", make: func(t *testing.T) Machine {
-			p := soundPrereqs(t)
+			p := healthyMachine(t)
 			p.Disabled = errors.New("no key")
 			return p
 		}},
 		"archive-withdrawn": {seen: "loses data", make: func(t *testing.T) Machine {
-			p := soundPrereqs(t)
+			p := healthyMachine(t)
 			p.Withdrawn = func(string) string { return "loses data" }
 			return p
 		}},
 		"binary-unchanged": {seen: "is now", fix: "mv -n", fixed: true, make: func(t *testing.T) Machine {
-			p := soundPrereqs(t)
+			p := healthyMachine(t)
 			if err := os.Rename(p.Program.Path, p.Program.Path+".old"); err != nil {
 				t.Fatal(err)
 			}
 			return p
 		}},
 		"file-system": {seen: "noexec", fix: "remount,exec", fixed: true, make: func(t *testing.T) Machine {
-			return soundAt(t, hosttest.Mount(t, "none", "tmpfs", unix.MS_NOEXEC, ""))
+			return healthyMachineAt(t, hosttest.Mount(t, "none", "tmpfs", unix.MS_NOEXEC, ""))
 		}},
 		"dir-writable": {seen: "immutable", fix: "chattr -i", fixed: true, make: func(t *testing.T) Machine {
-			p := soundPrereqs(t)
+			p := healthyMachine(t)
 			prereqFlag(t, "i", p.Program.Dir())
 			return p
 		}},
 		"file-writable": {seen: "immutable", fix: "chattr -i", fixed: true, make: func(t *testing.T) Machine {
-			p := soundPrereqs(t)
+			p := healthyMachine(t)
 			prereqFlag(t, "i", p.Program.Path)
 			return p
 		}},
 		"previous-kept": {seen: ".provd.upgrade", fix: "mv -n", fixed: true, make: func(t *testing.T) Machine {
-			p := soundPrereqs(t)
+			p := healthyMachine(t)
 			if err := os.Mkdir(p.Program.NextPath(), 0o755); err != nil {
 				t.Fatal(err)
 			}
@@ -139,37 +139,37 @@ func failingPrereqs() map[string]failing {
 			return withCaps(t) // judged where it is set: see runUnderNoNewPrivileges
 		}},
 		"dir-space": {seen: "free", fix: "df -h", make: func(t *testing.T) Machine {
-			p := soundAt(t, hosttest.Mount(t, "none", "tmpfs", 0, "size=64k"))
+			p := healthyMachineAt(t, hosttest.Mount(t, "none", "tmpfs", 0, "size=64k"))
 			p.Release.Files[0].Size = 128 << 10
 			return p
 		}},
 		"store-space": {seen: "free", fix: "df -h", make: func(t *testing.T) Machine {
-			p := soundPrereqs(t)
+			p := healthyMachine(t)
 			p.Store = hosttest.Mount(t, "none", "tmpfs", 0, "size=64k")
 			p.Release.Unpacked = 128 << 10
 			return p
 		}},
 		"data-copy": {seen: "the data take 41.0 kB", fix: "df -h", make: func(t *testing.T) Machine {
-			p, disk := soundPrereqs(t), hosttest.Mount(t, "none", "tmpfs", 0, "size=64k")
+			p, disk := healthyMachine(t), hosttest.Mount(t, "none", "tmpfs", 0, "size=64k")
 			hosttest.WriteFile(t, disk, "db", strings.Repeat("x", 40<<10))
 			p.Data = datafiles.New(datafiles.Config{Path: "db"}, disk).Needs
 			return p
 		}},
 		"archive-platform": {seen: "no provd for plan9/arm", make: func(t *testing.T) Machine {
-			p := soundPrereqs(t)
+			p := healthyMachine(t)
 			p.Platform = archive.Platform{OS: "plan9", Arch: "arm"}
 			return p
 		}},
 		"container": {seen: "overlay file system under", make: func(t *testing.T) Machine {
 			lower, upper, work := t.TempDir(), t.TempDir(), t.TempDir()
-			p := soundAt(t, hosttest.Mount(t, "overlay", "overlay", 0,
+			p := healthyMachineAt(t, hosttest.Mount(t, "overlay", "overlay", 0,
 				"lowerdir="+lower+",upperdir="+upper+",workdir="+work))
 			p.root = t.TempDir()
 			hosttest.WriteFile(t, p.root, ".dockerenv", "")
 			return p
 		}},
 		"binary-shared": {seen: "locked by another server", fix: "fuser", make: func(t *testing.T) Machine {
-			p := soundPrereqs(t)
+			p := healthyMachine(t)
 			second, err := sysinfo.Hold(p.Program)
 			if err != nil {
 				t.Fatal(err)
@@ -178,7 +178,7 @@ func failingPrereqs() map[string]failing {
 			return p
 		}},
 		"binary-in-package": {seen: "package provd", fix: "apt-mark hold provd", make: func(t *testing.T) Machine {
-			p := soundPrereqs(t)
+			p := healthyMachine(t)
 			p.root = t.TempDir()
 			info := filepath.Join(p.root, "var/lib/dpkg/info")
 			if err := os.MkdirAll(info, 0o755); err != nil {
@@ -190,42 +190,42 @@ func failingPrereqs() map[string]failing {
 			return p
 		}},
 		"restart-method": {seen: "no restart method", make: func(t *testing.T) Machine {
-			p := soundPrereqs(t)
+			p := healthyMachine(t)
 			p.Method = restart.Method{}
 			return p
 		}},
 		"restart-effects": {seen: "a child may run twice", make: func(t *testing.T) Machine {
-			p := soundPrereqs(t)
+			p := healthyMachine(t)
 			p.Method.Warnings = func(context.Context) []error { return []error{errors.New("a child may run twice")} }
 			return p
 		}},
 		"next-start": {seen: "no such file", make: func(t *testing.T) Machine {
-			p := soundPrereqs(t)
+			p := healthyMachine(t)
 			p.Startable = func(context.Context) error { return errors.New("app.conf: no such file") }
 			return p
 		}},
 		"restart-policy": {seen: "app.service has Restart=no", fix: "Restart=always", make: func(t *testing.T) Machine {
-			p := soundPrereqs(t)
+			p := healthyMachine(t)
 			p.Method.Policy = func(context.Context) error { return &restart.PolicyError{Unit: "app.service", Restart: "no"} }
 			return p
 		}},
 		"server-ready": {seen: "no database", make: func(t *testing.T) Machine {
-			p := soundPrereqs(t)
+			p := healthyMachine(t)
 			p.Ready = func(context.Context) error { return errors.New("no database") }
 			return p
 		}},
 		"archive-files": {seen: "bin/linux/amd64/provctl", make: func(t *testing.T) Machine {
-			p := soundPrereqs(t)
+			p := healthyMachine(t)
 			p.Release.Files = append(p.Release.Files, archive.File{Name: "bin/linux/amd64/provctl", Platform: p.Platform})
 			return p
 		}},
 		"next-upgrade": {seen: "it has a wrong key", make: func(t *testing.T) Machine {
-			p := soundPrereqs(t)
+			p := healthyMachine(t)
 			p.DeadEnd = func(context.Context) string { return "has a wrong key" }
 			return p
 		}},
 		"new-program-starts": {seen: "GLIBC", make: func(t *testing.T) Machine {
-			p := soundPrereqs(t)
+			p := healthyMachine(t)
 			p.Probe = func(context.Context) error { return errors.New("version `GLIBC_2.99' not found") }
 			return p
 		}},
@@ -235,7 +235,7 @@ func failingPrereqs() map[string]failing {
 func withCaps(t *testing.T) Machine {
 	t.Helper()
 	prereqNeedsRoot(t)
-	p := soundPrereqs(t)
+	p := healthyMachine(t)
 	prereqCommand(t, "setcap", "cap_net_bind_service=ep", p.Program.Path)
 	return p
 }

@@ -22,17 +22,17 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// prereqProgram makes a program in a directory of its own.
-func prereqProgram(t *testing.T, dir string) binfile.Program {
+// prereqBinary makes a program in a directory of its own.
+func prereqBinary(t *testing.T, dir string) binfile.Program {
 	t.Helper()
 	path := filepath.Join(dir, "provd")
 	if err := os.WriteFile(path, []byte("#!/bin/sh\nexit 0\n"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	return prereqProgramAt(t, path)
+	return prereqBinaryAt(t, path)
 }
 
-func prereqProgramAt(t *testing.T, path string) binfile.Program {
+func prereqBinaryAt(t *testing.T, path string) binfile.Program {
 	t.Helper()
 	p, err := binfile.At(path)
 	if err != nil {
@@ -41,12 +41,12 @@ func prereqProgramAt(t *testing.T, path string) binfile.Program {
 	return p
 }
 
-// soundPrereqs are those of a member that lacks nothing.
-func soundPrereqs(t *testing.T) Machine {
+// healthyMachine are those of a member that lacks nothing.
+func healthyMachine(t *testing.T) Machine {
 	t.Helper()
 	platform := archive.Platform{OS: "linux", Arch: "amd64"}
 	p := Machine{
-		Member: "m2", Program: prereqProgram(t, t.TempDir()), Platform: platform,
+		Member: "m2", Program: prereqBinary(t, t.TempDir()), Platform: platform,
 		Copier: capabilities.File{},
 		Method: restart.Method{
 			Name:    "exec",
@@ -91,7 +91,7 @@ func checkIn(t *testing.T, checks []api.Check, id string) api.Check {
 }
 
 func TestPrereqsOfASoundMemberPass(t *testing.T) {
-	p := soundPrereqs(t)
+	p := healthyMachine(t)
 	before := prereqListing(t, p.Program.Dir())
 	checks := p.Run(t.Context())
 	// upgrades-enabled, archive-files and next-upgrade have found nothing.
@@ -128,7 +128,7 @@ func prereqListing(t *testing.T, dir string) []string {
 }
 
 func TestPrereqsGoOnAfterAFailure(t *testing.T) {
-	p := soundPrereqs(t)
+	p := healthyMachine(t)
 	p.Method = restart.Method{}
 	p.Probe = func(context.Context) error { return errors.New("exec format error") }
 	if err := os.Mkdir(p.Program.PreviousPath(), 0o755); err != nil {
@@ -146,7 +146,7 @@ func TestPrereqsGoOnAfterAFailure(t *testing.T) {
 }
 
 func TestPrereqsWithoutAProgram(t *testing.T) {
-	p := soundPrereqs(t)
+	p := healthyMachine(t)
 	p.Program = binfile.Program{}
 	for _, c := range p.Run(t.Context()) {
 		want := api.NotRun
@@ -160,7 +160,7 @@ func TestPrereqsWithoutAProgram(t *testing.T) {
 }
 
 func TestPrereqSkip(t *testing.T) {
-	p := soundPrereqs(t)
+	p := healthyMachine(t)
 	p.Method.Check = func(context.Context, string) error { return errors.New("2 children live") }
 	p.Skip = []string{"restart-method", "container"}
 	checks := p.Run(t.Context())
@@ -176,7 +176,7 @@ func TestPrereqSkip(t *testing.T) {
 	}
 
 	// What is not skippable is not skipped, whoever let it through.
-	p = soundPrereqs(t)
+	p = healthyMachine(t)
 	p.Probe = func(context.Context) error { return errors.New("no") }
 	p.Skip = []string{"new-program-starts"}
 	if c := checkOf(t, p, "new-program-starts"); c.Result != api.Fail {

@@ -25,8 +25,8 @@ func TestServersOfOneFile(t *testing.T) {
 	prereqNeedsTool(t, "sh")
 	path := filepath.Join(prereqOpenDir(t), "provd")
 	prereqCopySelf(t, path)
-	p := soundPrereqs(t)
-	p.Program = prereqProgramAt(t, path)
+	p := healthyMachine(t)
+	p.Program = prereqBinaryAt(t, path)
 	var err error
 	if p.Lock, err = sysinfo.Hold(p.Program); err != nil {
 		t.Fatal(err)
@@ -114,7 +114,7 @@ func TestOwnProcessIsNoOther(t *testing.T) {
 }
 
 func TestHoldOfAReplacedProgram(t *testing.T) {
-	p := soundPrereqs(t)
+	p := healthyMachine(t)
 	if err := os.Rename(p.Program.Path, p.Program.Path+".old"); err != nil {
 		t.Fatal(err)
 	}

@@ -27,7 +27,7 @@ func TestMargin(t *testing.T) {
 // To go on without the room that an upgrade needs is not offered. Whoever says so by hand
 // is heard. What the program needs on the same disk is not to be added.
 func TestNoRoomAtAll(t *testing.T) {
-	p := soundPrereqs(t)
+	p := healthyMachine(t)
 	p.Store, p.Release.Size = p.Program.Dir(), 1<<60
 	c := p.RunOne(t.Context(), "store-space")
 	if c.Result != api.Fail || c.Skippable || !strings.Contains(c.Seen, "this includes what dir-space needs") {
@@ -42,7 +42,7 @@ func TestNoRoomAtAll(t *testing.T) {
 // The room beside the program is for the new one, the old one and those of the
 // companions that are there and are in the release.
 func TestRoomBesideTheProgram(t *testing.T) {
-	p := soundPrereqs(t)
+	p := healthyMachine(t)
 	own := p.Program.Info.Size()
 	p.Companions = []string{"ctl", "missing", "unlisted"}
 	for name, size := range map[string]int{"ctl": 100, "unlisted": 1000} {
@@ -65,7 +65,7 @@ func TestRoomBesideTheProgram(t *testing.T) {
 }
 
 func TestArchivePlatformNamesWhatIsThere(t *testing.T) {
-	p := soundPrereqs(t)
+	p := healthyMachine(t)
 	p.Platform.Arch = "riscv64"
 	c := checkOf(t, p, "archive-platform")
 	if c.Result != api.Fail || !strings.Contains(c.Seen, "only for linux/amd64") || !strings.Contains(c.Fix.Text, "bin/linux/riscv64/provd") {
@@ -88,7 +88,7 @@ func TestStoreSpaceIsNotAskedForTwice(t *testing.T) {
 		{func(p *Machine) { p.Release = nil }, api.NotRun},
 		{func(p *Machine) { p.Store = filepath.Join(p.Store, "not", "there", "yet"); p.Release.Size = 1 }, api.Pass},
 	} {
-		p := soundPrereqs(t)
+		p := healthyMachine(t)
 		if _, err := sysinfo.SpaceAt(p.Store); unsupported(err) {
 			return
 		}
@@ -114,7 +114,7 @@ func TestShellLine(t *testing.T) {
 
 // What StoreRoom promises to others is what RoomInStore then lets in.
 func TestStoreRoom(t *testing.T) {
-	p := soundPrereqs(t)
+	p := healthyMachine(t)
 	const slack = 16 << 20
 	for range 100_000 {
 		free, most, err := p.StoreRoom(0)

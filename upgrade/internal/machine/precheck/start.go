@@ -167,8 +167,8 @@ func (p Machine) RestartFault(ctx context.Context) string {
 	return fmt.Sprintf("cannot be restarted (%s): %s", p.Method.Name, f.Seen)
 }
 
-// newProgramStarts checks that the new binary starts and answers the probe.
-func (p Machine) newProgramStarts(ctx context.Context) finding {
+// newBinaryStarts checks that the new binary starts and answers the probe.
+func (p Machine) newBinaryStarts(ctx context.Context) finding {
 	if p.Probe == nil {
 		return notRun("the new binary is only probed during a run")
 	}

@@ -12,17 +12,17 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-type nobody struct{ error }
+type unsupervisedError struct{ error }
 
-func (nobody) Unsupervised() {}
+func (unsupervisedError) Unsupervised() {}
 
 // A check that does not fail says only what is true of this server.
 func TestTitles(t *testing.T) {
-	alone := restart.Method{Policy: func(context.Context) error { return nobody{errors.New("a shell")} }}
+	alone := restart.Method{Policy: func(context.Context) error { return unsupervisedError{errors.New("a shell")} }}
 	handOver := alone
 	handOver.Overlaps = true
 	ready := func(context.Context) error { return nil }
-	program := prereqProgram(t, t.TempDir())
+	program := prereqBinary(t, t.TempDir())
 	for _, tt := range []struct {
 		id     string
 		p      Machine
@@ -38,7 +38,7 @@ func TestTitles(t *testing.T) {
 		{Journal, Machine{}, api.Pass, "no journal yet"},
 		{"capability-method", Machine{}, api.Pass, "has no file capabilities"},
 		{"no-new-privileges", Machine{}, api.Pass, "has no file capabilities"},
-		{"store-space", Machine{Store: "/", Release: soundPrereqs(t).Release, Staged: true}, api.Pass, "needs no more space"},
+		{"store-space", Machine{Store: "/", Release: healthyMachine(t).Release, Staged: true}, api.Pass, "needs no more space"},
 	} {
 		tt.p.Program = program
 		if c := tt.p.RunOne(t.Context(), tt.id); c.Result != tt.result || !strings.Contains(c.Title, tt.want) {
@@ -55,7 +55,7 @@ func TestTitles(t *testing.T) {
 // The policy is judged by the StartLimit of this server.
 func TestPolicyKnowsStarts(t *testing.T) {
 	for limit, want := range map[int]int{3: 4, 9: 10, -5: 0} {
-		p := Machine{Program: prereqProgram(t, t.TempDir()), StartLimit: limit}
+		p := Machine{Program: prereqBinary(t, t.TempDir()), StartLimit: limit}
 		p.Method.Policy = func(ctx context.Context) error {
 			if got := supervisor.Starts(ctx, -1); got != want {
 				t.Errorf("StartLimit %d: %d starts, want %d", limit, got, want)

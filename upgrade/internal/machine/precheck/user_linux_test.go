@@ -135,12 +135,12 @@ func TestPrereqsElsewhere(t *testing.T) {
 		}
 		t.Fatal(syscall.Exec("/proc/self/exe", os.Args, os.Environ()))
 	}
-	p := soundPrereqs(t)
-	p.Program = prereqProgramAt(t, job.Path)
+	p := healthyMachine(t)
+	p.Program = prereqBinaryAt(t, job.Path)
 	p.Lock, p.Release = nil, nil
 	p.Copier = capabilities.File{Command: job.Command}
 	if job.Hold {
-		holdUntilTold(t, p.Program, job.Replace)
+		holdUntilInput(t, p.Program, job.Replace)
 		return
 	}
 	if job.Delete {
@@ -166,7 +166,7 @@ func TestPrereqsElsewhere(t *testing.T) {
 	fmt.Printf("CHECKS %s\n", doc)
 }
 
-func holdUntilTold(t *testing.T, program binfile.Program, replace bool) {
+func holdUntilInput(t *testing.T, program binfile.Program, replace bool) {
 	lock, err := sysinfo.Hold(program)
 	if err != nil {
 		t.Fatal(err)

@@ -33,7 +33,7 @@ func (p *Plan) planDataOnly(ctx context.Context, s *guard.Started, f journal.Fou
 	j := s.Ledger.Now()
 	switch f.Recovery() {
 	case journal.StartServes:
-	case journal.StartReturned:
+	case journal.StartRolledBack:
 		if removed, err := find(p.Program, j.NewFile, j.Guard); removed != nil || err != nil {
 			if removed != nil {
 				removed.close()
@@ -43,7 +43,7 @@ func (p *Plan) planDataOnly(ctx context.Context, s *guard.Started, f journal.Fou
 	default:
 		return nil
 	}
-	st, err := readStock(ctx, s, f)
+	st, err := readInventory(ctx, s, f)
 	if err != nil {
 		return err
 	}
@@ -51,12 +51,12 @@ func (p *Plan) planDataOnly(ctx context.Context, s *guard.Started, f journal.Fou
 	if st.version != "" && st.version != version {
 		version, outcome = st.version, ""
 	}
-	_, noProgram := st.choose("")
+	_, noTarget := st.choose("")
 	switch {
 	case version == "":
 	case to == "" && outcome == tracking.DataReplaced: // the same command again goes no further back
 		return &Obstacle{Reason: Restored, Why: "the data of " + version + " were already restored from the copy"}
-	case to == version, to == "" && (outcome == tracking.DataUnchecked || noProgram != nil && p.data.Source(version) != nil):
+	case to == version, to == "" && (outcome == tracking.DataUnchecked || noTarget != nil && p.data.Source(version) != nil):
 		p.From, p.To, p.DataOnly = version, version, true
 	}
 	return nil
@@ -99,8 +99,8 @@ func (p *Plan) changeData() error {
 	return nil
 }
 
-// judgeTime is how long the program that was put back gets to look at its data.
-const judgeTime = 15 * time.Second
+// dataCheckTimeout is how long the program that was put back gets to look at its data.
+const dataCheckTimeout = 15 * time.Second
 
 // dataAfter returns the state of the data, or nil if the library keeps no copies of them. refused is the reason why To
 // did not open them. If a process of To was seen, dataAfter waits for its decision. Otherwise it checks once, because
@@ -109,7 +109,7 @@ func (p *Plan) dataAfter(ctx context.Context, seen bool) (d *api.StatusData, ref
 	if p.data == nil {
 		return nil, ""
 	}
-	ctx, cancel := context.WithTimeout(ctx, judgeTime)
+	ctx, cancel := context.WithTimeout(ctx, dataCheckTimeout)
 	defer cancel()
 	judges := seen && datafiles.KnownTo(p.Program) // a program of an earlier version notes nothing
 	judged, refused := p.data.Judged(p.To)

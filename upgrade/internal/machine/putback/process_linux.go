@@ -57,7 +57,7 @@ func open(pid int, g *journal.Guard) (*process, error) {
 	if err != nil {
 		return nil, os.NewSyscallError("pidfd_open", err)
 	}
-	p := &process{pid: pid, fd: fd, args: words(pid, "cmdline"), env: words(pid, "environ")}
+	p := &process{pid: pid, fd: fd, args: procStrings(pid, "cmdline"), env: procStrings(pid, "environ")}
 	p.dir, _ = os.Readlink(proc(pid, "cwd"))
 	if g != nil && g.Dir != nil {
 		p.dir, p.umask = string(g.Dir), g.Umask
@@ -71,7 +71,7 @@ func open(pid int, g *journal.Guard) (*process, error) {
 // serversOf returns the processes of servers whose file is one that is meant: each holds
 // a lock on that, or has the arguments of the server, as one has that does not come to
 // Boot. Commands of the same program are none, and neither are the old processes of hand-overs.
-func serversOf(path string, g *journal.Guard, meant func(exe fs.FileInfo) bool) (pids []int) {
+func serversOf(path string, g *journal.Guard, matches func(exe fs.FileInfo) bool) (pids []int) {
 	all, _ := os.ReadDir("/proc")
 	for _, e := range all {
 		pid, err := strconv.Atoi(e.Name())
@@ -79,19 +79,19 @@ func serversOf(path string, g *journal.Guard, meant func(exe fs.FileInfo) bool) 
 			continue
 		}
 		exe, err := os.Stat(proc(pid, "exe"))
-		if err != nil || !meant(exe) || oldproc.Finishing(binfile.Program{Path: path}, pid) {
+		if err != nil || !matches(exe) || oldproc.Finishing(binfile.Program{Path: path}, pid) {
 			continue
 		}
-		if st := exe.Sys().(*syscall.Stat_t); sysinfo.HoldsLock(pid, st.Ino) || g.OfServer(words(pid, "cmdline")) {
+		if st := exe.Sys().(*syscall.Stat_t); sysinfo.HoldsLock(pid, st.Ino) || g.OfServer(procStrings(pid, "cmdline")) {
 			pids = append(pids, pid)
 		}
 	}
 	return pids
 }
 
-// serves returns the process of a server that runs what lies at path; 0 if there is
+// servingPID returns the process of a server that runs what lies at path; 0 if there is
 // none. The one that watched or waited may be it: it runs the file from before.
-func serves(path string, g *journal.Guard, by int) int {
+func servingPID(path string, g *journal.Guard, by int) int {
 	now, err := os.Stat(path)
 	if err != nil {
 		return 0
@@ -110,19 +110,19 @@ func serves(path string, g *journal.Guard, by int) int {
 // starter says who starts the program from before once this process is dead.
 func (p *process) starter(j journal.Journal) (who Starter, name string, by int) {
 	parent := p.parent()
-	waits, boot, _ := strings.Cut(p.variable(guard.WaitsEnv), ":")
+	waits, boot, _ := strings.Cut(p.getenv(guard.WaitsEnv), ":")
 	if j.Waits != "" && !j.Confirmed && boot == j.Waits && waits == strconv.Itoa(parent) {
-		if before := p.before(parent); before != 0 {
-			return Parent, "", before
+		if standby := p.standby(parent); standby != 0 {
+			return Parent, "", standby
 		}
 	}
-	if life := strings.Split(p.variable(guard.LifeEnv), ":"); len(life) == 3 && life[2] == strconv.Itoa(p.pid) {
-		if watcher, err := strconv.Atoi(life[1]); err == nil && (&process{pid: watcher}).parent() == p.pid {
-			return Watcher, "", watcher
+	if life := strings.Split(p.getenv(guard.LifeEnv), ":"); len(life) == 3 && life[2] == strconv.Itoa(p.pid) {
+		if watchdog, err := strconv.Atoi(life[1]); err == nil && (&process{pid: watchdog}).parent() == p.pid {
+			return Watcher, "", watchdog
 		}
 	}
-	if watcher := j.Bake.Watcher; j.Bake.Active() && watcher != 0 && (&process{pid: watcher}).parent() == p.pid {
-		return Watcher, "", watcher
+	if watchdog := j.Bake.Watcher; j.Bake.Active() && watchdog != 0 && (&process{pid: watchdog}).parent() == p.pid {
+		return Watcher, "", watchdog
 	}
 	if name := p.supervisor(); name != "" {
 		return Supervisor, name, 0
@@ -130,13 +130,13 @@ func (p *process) starter(j journal.Journal) (who Starter, name string, by int) 
 	return Command, "", 0
 }
 
-// before is the program that has started this one, and waits: the parent unless that is
+// standby is the program that has started this one, and waits: the parent unless that is
 // the systemd of both. 0 if it has ended.
-func (p *process) before(parent int) int {
+func (p *process) standby(parent int) int {
 	var passed struct {
 		Elder int `json:"elder"`
 	}
-	if json.Unmarshal([]byte(p.variable(socketsEnv)), &passed) != nil || passed.Elder == 0 {
+	if json.Unmarshal([]byte(p.getenv(socketsEnv)), &passed) != nil || passed.Elder == 0 {
 		return parent
 	}
 	if _, err := os.Stat(proc(passed.Elder)); err != nil {
@@ -159,7 +159,7 @@ func (p *process) supervisorByEnv(typed, orphan bool) string {
 	if typed {
 		return ""
 	}
-	if p.variable("INVOCATION_ID") != "" || p.variable("NOTIFY_SOCKET") != "" {
+	if p.getenv("INVOCATION_ID") != "" || p.getenv("NOTIFY_SOCKET") != "" {
 		groups, _ := os.ReadFile(proc(p.pid, "cgroup"))
 		for line := range strings.Lines(string(groups)) {
 			for _, part := range slices.Backward(strings.Split(strings.TrimSpace(line), "/")) {
@@ -173,7 +173,7 @@ func (p *process) supervisorByEnv(typed, orphan bool) string {
 		}
 	}
 	for variable, name := range map[string]string{"KUBERNETES_SERVICE_HOST": "Kubernetes", "SUPERVISOR_ENABLED": "supervisord"} {
-		if p.variable(variable) != "" && !orphan {
+		if p.getenv(variable) != "" && !orphan {
 			return name
 		}
 	}
@@ -189,10 +189,10 @@ func (p *process) close() {
 	}
 }
 
-// become gives this process the user of the server, if it is root and the server is
+// switchUser gives this process the user of the server, if it is root and the server is
 // not: what it writes is the server's, and so is what it starts. Where no server runs
 // its user is the owner of the journal.
-func become(p *process, journal string) error {
+func switchUser(p *process, journal string) error {
 	if os.Geteuid() != 0 {
 		return nil
 	}
@@ -243,19 +243,19 @@ func (p *process) stop() error {
 		return fmt.Errorf("stop process %d: %w", p.pid, err)
 	}
 	for end := time.Now().Add(stopTime); ; time.Sleep(5 * time.Millisecond) {
-		if p.still() {
+		if p.stopped() {
 			return nil
 		}
 		if time.Now().After(end) {
-			p.goOn()
+			p.resume()
 			return fmt.Errorf("process %d ignores signals from here (as PID 1 of a container does), or is blocked on disk I/O; "+
 				"stop it from outside, for example by restarting its container: %w", p.pid, os.ErrDeadlineExceeded)
 		}
 	}
 }
 
-// still reports whether all threads are stopped, or the process is dead.
-func (p *process) still() bool {
+// stopped reports whether all threads are stopped, or the process is dead.
+func (p *process) stopped() bool {
 	threads, _ := filepath.Glob(proc(p.pid, "task", "*"))
 	for _, t := range threads {
 		if s := procstat.Read(t); !s.Exited() && s.State != "T" && s.State != "t" {
@@ -297,7 +297,7 @@ func (p *process) listens() bool {
 	return false
 }
 
-func (p *process) goOn() { _ = unix.PidfdSendSignal(p.fd, unix.SIGCONT, nil, 0) }
+func (p *process) resume() { _ = unix.PidfdSendSignal(p.fd, unix.SIGCONT, nil, 0) }
 
 // thaw lets the watchdog or the old process pid go on, if a signal has stopped it. 0 is none.
 func thaw(pid int) {
@@ -328,9 +328,9 @@ func (p *process) kill() error {
 // socketsEnv is restart.Variable.
 const socketsEnv = "LEADERLAST_SOCKETS"
 
-// own are the variables by which one process of a server tells the next of what it
+// inheritedVars are the variables by which one process of a server tells the next of what it
 // has inherited: a new one has inherited nothing.
-var own = []string{
+var inheritedVars = []string{
 	guard.LifeEnv, guard.WaitsEnv, guard.BegunEnv, socketsEnv,
 	"LISTEN_PID", "LISTEN_PIDFDID", "LISTEN_FDS", "LISTEN_FDNAMES",
 }
@@ -345,7 +345,7 @@ func (p *process) startAgain(path string, args []string) (pid int, err error) {
 	cmd.Args, cmd.Dir = args, p.dir
 	cmd.Env = slices.DeleteFunc(slices.Clone(p.env), func(kv string) bool {
 		name, _, _ := strings.Cut(kv, "=")
-		return slices.Contains(own, name)
+		return slices.Contains(inheritedVars, name)
 	})
 	if out := p.output[0]; out != nil {
 		cmd.Stdout = out
@@ -363,7 +363,7 @@ func (p *process) startAgain(path string, args []string) (pid int, err error) {
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
 	for {
-		if serves(path, nil, 0) == cmd.Process.Pid {
+		if servingPID(path, nil, 0) == cmd.Process.Pid {
 			return cmd.Process.Pid, nil
 		}
 		select {
@@ -374,7 +374,7 @@ func (p *process) startAgain(path string, args []string) (pid int, err error) {
 	}
 }
 
-func (p *process) variable(name string) string {
+func (p *process) getenv(name string) string {
 	for _, kv := range p.env {
 		if value, is := strings.CutPrefix(kv, name+"="); is {
 			return value
@@ -395,8 +395,8 @@ func proc(pid int, name ...string) string {
 	return filepath.Join(append([]string{"/proc", strconv.Itoa(pid)}, name...)...)
 }
 
-// words are those of a file in which each ends with a zero byte.
-func words(pid int, name string) []string {
+// procStrings are those of a file in which each ends with a zero byte.
+func procStrings(pid int, name string) []string {
 	text, err := os.ReadFile(proc(pid, name))
 	if err != nil || len(text) == 0 {
 		return nil

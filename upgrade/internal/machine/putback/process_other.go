@@ -26,13 +26,13 @@ func (p *process) close()                                         {}
 func (p *process) stop() error                                    { return errors.ErrUnsupported }
 func (p *process) ended() bool                                    { return true }
 func (p *process) listens() bool                                  { return false }
-func (p *process) goOn()                                          {}
+func (p *process) resume()                                        {}
 func (p *process) kill() error                                    { return errors.ErrUnsupported }
 
 func (p *process) startAgain(string, []string) (int, error) { return 0, errors.ErrUnsupported }
 
-func become(*process, string) error { return nil }
+func switchUser(*process, string) error { return nil }
 
-func serves(string, *journal.Guard, int) int { return 0 }
+func servingPID(string, *journal.Guard, int) int { return 0 }
 
 func thaw(int) {}

@@ -122,7 +122,7 @@ func Server(path string) (string, error) {
 // version to put back; "" is the previous one. With restore, its copy is to replace the data. Look
 // changes nothing. The error is an *Obstacle if there is nothing to put back.
 func Look(ctx context.Context, path, to string, restore bool) (*Plan, error) {
-	s, f, err := look(path)
+	s, f, err := inspect(path)
 	if err != nil {
 		return nil, err
 	}
@@ -133,7 +133,7 @@ func Look(ctx context.Context, path, to string, restore bool) (*Plan, error) {
 		err = p.planDataOnly(ctx, s, f, to)
 	}
 	if err == nil && !p.DataOnly {
-		err = p.planProgram(ctx, s, f, to)
+		err = p.planBinary(ctx, s, f, to)
 	}
 	if err == nil && restore {
 		err = p.planRestore()
@@ -151,8 +151,8 @@ func Look(ctx context.Context, path, to string, restore bool) (*Plan, error) {
 	return p, nil
 }
 
-// planProgram fills in which program goes, and which takes its place.
-func (p *Plan) planProgram(ctx context.Context, s *guard.Started, f journal.Found, to string) (err error) {
+// planBinary fills in which program goes, and which takes its place.
+func (p *Plan) planBinary(ctx context.Context, s *guard.Started, f journal.Found, to string) (err error) {
 	if p.Accepted, err = isAccepted(p.Program, s.Ledger.Now(), f, to); err != nil {
 		return err
 	}
@@ -162,9 +162,9 @@ func (p *Plan) planProgram(ctx context.Context, s *guard.Started, f journal.Foun
 	return p.planTrial(ctx, s, f, to)
 }
 
-// look reads the journal, and finds out what a start does for which none is left. The caller
+// inspect reads the journal, and finds out what a start does for which none is left. The caller
 // closes the Program of the result.
-func look(path string) (*guard.Started, journal.Found, error) {
+func inspect(path string) (*guard.Started, journal.Found, error) {
 	s := guard.Complete(&guard.Started{})
 	var err error
 	if s.Program, err = binfile.At(path); err != nil {
@@ -204,10 +204,10 @@ func (p *Plan) inPlace() bool {
 
 // limits of what others are waited for.
 const (
-	stopTime  = 10 * time.Second // for a process to stand still
-	killTime  = 30 * time.Second // and to die
-	startTime = 30 * time.Second // for others to start the program from before
-	aloneTime = 3 * time.Second  // where nobody is seen who does
+	stopTime         = 10 * time.Second // for a process to stand still
+	killTime         = 30 * time.Second // and to die
+	startTime        = 30 * time.Second // for others to start the program from before
+	unsupervisedTime = 3 * time.Second  // where nobody is seen who does
 )
 
 // An Outcome is how it ended.
@@ -230,7 +230,7 @@ func (p *Plan) Do(ctx context.Context, by string) (Outcome, error) {
 		}
 	}
 	out := Outcome{Starter: p.Starter}
-	if err := become(p.server, binfile.JournalPath(binfile.Program{Path: p.Program})); err != nil {
+	if err := switchUser(p.server, binfile.JournalPath(binfile.Program{Path: p.Program})); err != nil {
 		return out, err
 	}
 	err := p.whileFrozen(func() (err error) {
@@ -270,7 +270,7 @@ func (p *Plan) StartLimit() time.Duration {
 func (p *Plan) Acknowledged() bool {
 	j, err := journal.Load(binfile.Program{Path: p.Program})
 	noted := err == nil && j.Phase != journal.PhaseReturning && j.Waits == "" && j.Tell == nil
-	return noted && !p.DataOnly && serves(p.Program, p.guard, p.By) != 0
+	return noted && !p.DataOnly && servingPID(p.Program, p.guard, p.By) != 0
 }
 
 // whileFrozen calls change while the server stands still and no other can start, and then kills it.
@@ -292,7 +292,7 @@ func (p *Plan) whileFrozen(change func() error) error {
 	}
 	if err != nil && !p.moved {
 		for _, server := range p.frozen {
-			server.goOn()
+			server.resume()
 		}
 		return err
 	}
@@ -327,7 +327,7 @@ func (p *Plan) start(ctx context.Context) (who Starter, pid int, err error) {
 	unseen := p.Starter == Command || p.Starter == Operator
 	patience := startTime
 	if unseen {
-		patience = aloneTime
+		patience = unsupervisedTime
 	}
 	switch pid = p.await(ctx, patience); {
 	case pid != 0 && unseen:
@@ -349,7 +349,7 @@ func (p *Plan) await(ctx context.Context, limit time.Duration) int {
 	again := time.NewTicker(50 * time.Millisecond)
 	defer again.Stop()
 	for {
-		if pid := serves(p.Program, p.guard, p.By); pid != 0 {
+		if pid := servingPID(p.Program, p.guard, p.By); pid != 0 {
 			return pid
 		}
 		select {

@@ -25,9 +25,9 @@ func (p *Plan) planTrial(ctx context.Context, s *guard.Started, f journal.Found,
 			fmt.Sprintf("%s is on trial, and can only be rolled back to %s", j.NewVersion, j.OldVersion), []string{j.OldVersion}}
 	}
 	p.From, p.To = j.NewVersion, j.OldVersion
-	if f.Recovery() == journal.StartReturned {
+	if f.Recovery() == journal.StartRolledBack {
 		p.file = j.NewFile
-		if st, err := readStock(ctx, s, f); err == nil {
+		if st, err := readInventory(ctx, s, f); err == nil {
 			p.Others = st.versions()
 		}
 	} else if j.NewFile != (binfile.Stamp{}) {
@@ -39,7 +39,7 @@ func (p *Plan) planTrial(ctx context.Context, s *guard.Started, f journal.Found,
 // trialRefusal says why no program on trial can be put back; nil if one can.
 func trialRefusal(j journal.Journal, f journal.Found) error {
 	switch f.Recovery() {
-	case journal.StartPutsBack, journal.StartReturned:
+	case journal.StartRollsBack, journal.StartRolledBack:
 		return nil
 	case journal.StartStuck:
 		no := &Obstacle{Reason: NoPrevious, Why: fmt.Sprintf("%s is on trial, and %s", j.NewVersion, f.NoWay())}
@@ -57,7 +57,7 @@ var errChanged = errors.New("the binary was accepted or replaced a moment ago, a
 // replaceOnTrial puts the files back while nobody else writes. A program before that waits
 // is only told why: it does so itself.
 func (p *Plan) replaceOnTrial(ctx context.Context, by string) error {
-	s, f, err := look(p.Program)
+	s, f, err := inspect(p.Program)
 	if err != nil {
 		return err
 	}
@@ -69,7 +69,7 @@ func (p *Plan) replaceOnTrial(ctx context.Context, by string) error {
 	if p.Starter == Parent {
 		return s.Ledger.Edit(func(j *journal.Journal) { j.Failure = cmp.Or(j.Failure, why) })
 	}
-	if f.Recovery() == journal.StartReturned {
+	if f.Recovery() == journal.StartRolledBack {
 		return nil // it hung after that
 	}
 	if err := s.PutFilesBack(ctx, why); err != nil {

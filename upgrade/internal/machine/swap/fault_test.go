@@ -112,7 +112,7 @@ var scenarios = []struct {
 		return e.Commit(t.Context())
 	}, "v3/v2"},
 	{"restore", func(t testing.TB, e *Executable) error { return e.Restore(t.Context()) }, "v1/v1"},
-	{"go back", goesBack, "v1/v1"},
+	{"go back", rollBack, "v1/v1"},
 	{"prepare back and discard", func(t testing.TB, e *Executable) error {
 		if _, err := e.PrepareBack(t.Context()); err != nil {
 			return err
@@ -149,7 +149,7 @@ func inHalves(t testing.TB, e *Executable) error {
 	return e.Discard(t.Context())
 }
 
-func goesBack(t testing.TB, e *Executable) error {
+func rollBack(t testing.TB, e *Executable) error {
 	if _, err := e.PrepareBack(t.Context()); err != nil {
 		return err
 	}

@@ -13,9 +13,9 @@ import (
 
 // What changes after it was compared with what Prepare has left is not put in place,
 // whenever that happens before the second half of a Commit.
-func TestHalvesFindWhatHasChanged(t *testing.T) { eachAge(t, halvesFindWhatHasChanged) }
+func TestHalvesFindWhatHasChanged(t *testing.T) { eachAge(t, halvesDetectChanges) }
 
-func halvesFindWhatHasChanged(t *testing.T, disk quick) {
+func halvesDetectChanges(t *testing.T, disk quick) {
 	v1, v2 := swaptest.Release{"server": "v1"}, swaptest.Release{"server": "v2"}
 	last := 1 // operation of the first half
 	for n := 1; n <= last+1; n++ {

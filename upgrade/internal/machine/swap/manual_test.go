@@ -12,9 +12,9 @@ import (
 
 // A program that somebody puts in place while Commit is at work stays, until the very
 // rename, and its companions are those from before.
-func TestExecutableCommitFindsWhatIsPutThere(t *testing.T) { eachAge(t, commitFindsWhatIsPutThere) }
+func TestExecutableCommitFindsWhatIsPutThere(t *testing.T) { eachAge(t, commitDetectsManualInstall) }
 
-func commitFindsWhatIsPutThere(t *testing.T, disk quick) {
+func commitDetectsManualInstall(t *testing.T, disk quick) {
 	v1, v2 := swaptest.Release{"server": "v1", "tool": "v1"}, swaptest.Release{"server": "v2", "tool": "v2"}
 	prepared := func(fsys *faultfs.FS) *installation {
 		in := install(t, v1)

@@ -16,10 +16,10 @@ type Pair struct {
 type Origin string
 
 const (
-	Missing    Origin = "none" // there is no file
-	OldProgram Origin = "old"
-	NewProgram Origin = "new"
-	Foreign    Origin = "other"
+	Missing   Origin = "none" // there is no file
+	OldBinary Origin = "old"
+	NewBinary Origin = "new"
+	Foreign   Origin = "other"
 )
 
 // Origin determines whether the file described by info is the old binary, the new binary or neither. It calls digest
@@ -28,17 +28,17 @@ func (p Pair) Origin(info durable.Info, digest func() (archive.Digest, error)) (
 	switch {
 	case p.Old == p.New: // identical binaries always count as the new one
 	case p.NewFile.File(info):
-		return NewProgram, nil
+		return NewBinary, nil
 	case p.OldFile.File(info):
-		return OldProgram, nil
+		return OldBinary, nil
 	}
 	switch d, err := digest(); {
 	case err != nil:
 		return Foreign, err
 	case d == p.New:
-		return NewProgram, nil
+		return NewBinary, nil
 	case d == p.Old:
-		return OldProgram, nil
+		return OldBinary, nil
 	}
 	return Foreign, nil
 }

@@ -34,9 +34,9 @@ func TestWhose(t *testing.T) {
 		want Origin
 		read bool
 	}{
-		"the new one, renamed":         {func() error { return os.Rename(path+".new", path) }, NewProgram, false},
-		"the old one, by another name": {func() error { os.Remove(path); return os.Link(path+".old", path) }, OldProgram, false},
-		"a copy of the old one":        {func() error { os.Remove(path); return os.WriteFile(path, []byte("old"), 0o755) }, OldProgram, true},
+		"the new one, renamed":         {func() error { return os.Rename(path+".new", path) }, NewBinary, false},
+		"the old one, by another name": {func() error { os.Remove(path); return os.Link(path+".old", path) }, OldBinary, false},
+		"a copy of the old one":        {func() error { os.Remove(path); return os.WriteFile(path, []byte("old"), 0o755) }, OldBinary, true},
 		"something else":               {func() error { os.Remove(path); return os.WriteFile(path, []byte("sth"), 0o755) }, Foreign, true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -44,7 +44,7 @@ func TestWhose(t *testing.T) {
 			if err := c.put(); err != nil {
 				t.Fatal(err)
 			}
-			wantWhose(t, j, path, c.want, c.read)
+			wantOrigin(t, j, path, c.want, c.read)
 		})
 	}
 	j.OldFile = write(path, "old")
@@ -54,10 +54,10 @@ func TestWhose(t *testing.T) {
 	if err := os.Chtimes(path, time.Time{}, j.OldFile.Written.Add(time.Nanosecond)); err != nil {
 		t.Fatal(err)
 	}
-	wantWhose(t, j, path, Foreign, true)
+	wantOrigin(t, j, path, Foreign, true)
 }
 
-func wantWhose(t *testing.T, j Pair, path string, want Origin, read bool) {
+func wantOrigin(t *testing.T, j Pair, path string, want Origin, read bool) {
 	t.Helper()
 	info, err := durable.OS{}.Lstat(path)
 	if err != nil {

@@ -109,7 +109,7 @@ func TestExecutableGoesBackToItself(t *testing.T) {
 		t.Fatal(err)
 	}
 	in.open(t, quick{})
-	if err := goesBack(t, in.exe); err != nil {
+	if err := rollBack(t, in.exe); err != nil {
 		t.Fatal(err)
 	}
 	if got := in.whole(t, "rolled back to itself", "server", "tool", ".server.previous"); got != "v1/v1/v1" {
@@ -123,7 +123,7 @@ func TestExecutableGoesBackWithoutTheTool(t *testing.T) {
 	in := install(t, v1)
 	in.upgrade(t, swaptest.Release{"server": v2["server"]})
 	in.open(t, nil)
-	if err := goesBack(t, in.exe); err != nil {
+	if err := rollBack(t, in.exe); err != nil {
 		t.Fatal(err)
 	}
 	if got := in.read(t, "server") + "/" + in.read(t, "tool"); got != "server one/tool one" {

@@ -30,12 +30,12 @@ func (s *swap) restore(ctx context.Context, syncDir bool) error {
 	if err := s.discard(ctx); err != nil {
 		return err
 	}
-	return s.PutAllBack(ctx, syncDir)
+	return s.RestoreAll(ctx, syncDir)
 }
 
-// PutAllBack reinstalls the previous companions and then the previous binary. The last rename is durable only if
+// RestoreAll reinstalls the previous companions and then the previous binary. The last rename is durable only if
 // syncDir is set.
-func (s *swap) PutAllBack(ctx context.Context, syncDir bool) error {
+func (s *swap) RestoreAll(ctx context.Context, syncDir bool) error {
 	changed := false
 	for _, c := range s.companions {
 		if _, exists, err := s.lstat(c.Path); err != nil {

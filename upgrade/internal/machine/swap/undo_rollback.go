@@ -25,7 +25,7 @@ func (s *swap) exchange(ctx context.Context, p Pair) error {
 		return context.Cause(ctx)
 	}
 	installed, err := s.origin(ctx, s.binary.Path, p)
-	if err == nil && installed == OldProgram {
+	if err == nil && installed == OldBinary {
 		_, err = s.keepTarget(ctx, p)
 		return err
 	}
@@ -43,7 +43,7 @@ func (s *swap) exchange(ctx context.Context, p Pair) error {
 		}
 		return s.restore(ctx, true)
 	}
-	if err := s.PutAllBack(ctx, true); err != nil {
+	if err := s.RestoreAll(ctx, true); err != nil {
 		return err
 	}
 	// The binary is restored. If the rotation fails, the next start completes it.
@@ -139,7 +139,7 @@ func (s *swap) keepTarget(ctx context.Context, p Pair) (bool, error) {
 		}
 	}
 	aside, err := s.origin(ctx, binfile.KeptPath(s.binary), p)
-	if err == nil && aside == NewProgram {
+	if err == nil && aside == NewBinary {
 		if err = s.fs.SyncDir(s.binary.Dir()); err == nil {
 			err = s.rotateAside()
 		}
@@ -148,7 +148,7 @@ func (s *swap) keepTarget(ctx context.Context, p Pair) (bool, error) {
 		return false, err
 	}
 	kept, err := s.origin(ctx, s.binary.PreviousPath(), p)
-	return kept == NewProgram, err
+	return kept == NewBinary, err
 }
 
 // sameOrEqual reports whether a and b are links to one file, or have equal content, mode and capabilities.

@@ -16,13 +16,13 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 )
 
-// wentBack is an installation that has gone back from v2 to v1, and which programs
+// rolledBack is an installation that has gone back from v2 to v1, and which programs
 // that was between.
-func wentBack(t testing.TB) (*installation, Pair) {
+func rolledBack(t testing.TB) (*installation, Pair) {
 	t.Helper()
 	in := running(t)
 	in.open(t, quick{})
-	if err := goesBack(t, in.exe); err != nil {
+	if err := rollBack(t, in.exe); err != nil {
 		t.Fatal(err)
 	}
 	return in, Pair{Old: archive.DigestOf([]byte(v2["server"])), New: archive.DigestOf([]byte(v1["server"]))}
@@ -31,9 +31,9 @@ func wentBack(t testing.TB) (*installation, Pair) {
 // both are the files of an installation, and what is kept of them.
 var both = []string{"server", "tool", ".server.previous", ".tool.previous"}
 
-// goesOn is what the starts after an exchange do that did not come to its end: the
+// resumeExchange is what the starts after an exchange do that did not come to its end: the
 // program that went back makes it again, the one from before what is left of it.
-func (in *installation) goesOn(t testing.TB, when string, j Pair) (kept bool) {
+func (in *installation) resumeExchange(t testing.TB, when string, j Pair) (kept bool) {
 	t.Helper()
 	e := in.open(t, quick{})
 	if in.read(t, "server") == v1["server"] {
@@ -56,7 +56,7 @@ func (in *installation) goesOn(t testing.TB, when string, j Pair) (kept bool) {
 func TestExecutableExchange(t *testing.T) {
 	for name, fsys := range map[string]durable.FS{"links": quick{}, "copies": noLinks()} {
 		t.Run(name, func(t *testing.T) {
-			in, j := wentBack(t)
+			in, j := rolledBack(t)
 			for _, name := range []string{"server", "tool"} {
 				f, err := durable.OS{}.Open(filepath.Join(in.dir, name))
 				if err != nil {
@@ -93,7 +93,7 @@ func TestExecutableExchange(t *testing.T) {
 				in.recovered(t, when)
 			}
 			// And one can go back again.
-			if err := goesBack(t, in.open(t, fsys)); err != nil {
+			if err := rollBack(t, in.open(t, fsys)); err != nil {
 				t.Fatal(err)
 			}
 			dressed("back again", "server", v1["server"], 0o711, "=i")
@@ -106,7 +106,7 @@ func TestExecutableExchange(t *testing.T) {
 // What could not be set aside is given up before the program stays away; once it is
 // aside nothing loses it.
 func TestExecutableExchangeFaults(t *testing.T) {
-	in, j := wentBack(t)
+	in, j := rolledBack(t)
 	count := &faultfs.FS{Under: quick{}}
 	aside := 0
 	count.Before = func(o faultfs.Op) error {
@@ -121,7 +121,7 @@ func TestExecutableExchangeFaults(t *testing.T) {
 	for _, errno := range []syscall.Errno{syscall.EIO, syscall.ENOSPC, syscall.EACCES} {
 		for _, forever := range []bool{false, true} {
 			for n := 1; n <= count.Count(); n++ {
-				in, j := wentBack(t)
+				in, j := rolledBack(t)
 				when := ""
 				fail := faultfs.FailAt(n, errno, forever)
 				f := &faultfs.FS{Under: quick{}, Short: true, Before: func(o faultfs.Op) error {
@@ -134,7 +134,7 @@ func TestExecutableExchangeFaults(t *testing.T) {
 				if got := in.whole(t, when, "server", "tool"); err == nil && got != "v2/v2" {
 					t.Errorf("%s: success, but %s", when, got)
 				}
-				kept := in.goesOn(t, when, j)
+				kept := in.resumeExchange(t, when, j)
 				if got := in.whole(t, when, "server", "tool"); got != "v2/v2" {
 					t.Errorf("%s: ended as %s", when, got)
 				}
@@ -157,7 +157,7 @@ func TestExecutableExchangeFaults(t *testing.T) {
 
 // Without room for one name more there is none for the target.
 func TestExecutableExchangeWithoutRoom(t *testing.T) {
-	in, j := wentBack(t)
+	in, j := rolledBack(t)
 	full := &faultfs.FS{Under: quick{}, Before: func(o faultfs.Op) error {
 		if o.Name == "link" || o.Name == "create" {
 			return syscall.ENOSPC
@@ -167,7 +167,7 @@ func TestExecutableExchangeWithoutRoom(t *testing.T) {
 	if err := Exchange(in.open(t, full), t.Context(), j); err != nil {
 		t.Fatal(err)
 	}
-	if kept := in.goesOn(t, "full", j); kept || in.whole(t, "full", "server", "tool") != "v2/v2" || in.names(t) != installed {
+	if kept := in.resumeExchange(t, "full", j); kept || in.whole(t, "full", "server", "tool") != "v2/v2" || in.names(t) != installed {
 		t.Errorf("kept %v, %s", kept, in.names(t))
 	}
 }
@@ -175,7 +175,7 @@ func TestExecutableExchangeWithoutRoom(t *testing.T) {
 // TestExecutableExchangeCrashes cuts the power at every moment: neither program is ever
 // lost.
 func TestExecutableExchangeCrashes(t *testing.T) {
-	in, j := wentBack(t)
+	in, j := rolledBack(t)
 	log, err := faultfs.NewLog(in.dir)
 	if err != nil {
 		t.Fatal(err)
@@ -210,7 +210,7 @@ func TestExecutableExchangeCrashes(t *testing.T) {
 			if _, err := state.Mount(in.dir); err != nil {
 				t.Fatal(err)
 			}
-			if kept := in.goesOn(t, "after the second", j); !kept || in.whole(t, "after the second", both...) != "v2/v2/v1/v1" {
+			if kept := in.resumeExchange(t, "after the second", j); !kept || in.whole(t, "after the second", both...) != "v2/v2/v1/v1" {
 				t.Errorf("after the second: kept %v, %s", kept, in.names(t))
 			}
 			in.recovered(t, "after the second")

@@ -15,16 +15,16 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
 )
 
-// end ends a server whose time is up, unless there is nothing to put back.
-func (w *watchdog) end() int {
+// handleTimeout ends a server whose time is up, unless there is nothing to put back.
+func (w *watchdog) handleTimeout() int {
 	if w.signals.stopAge(time.Now()) < shutdownTime {
 		return 0
 	}
-	_, f, err := w.look()
+	_, f, err := w.inspect()
 	if err != nil {
-		return w.complain(fmt.Errorf("it timed out, and is left running: %w", err))
+		return w.logError(fmt.Errorf("it timed out, and is left running: %w", err))
 	}
-	if f.Recovery() != journal.StartPutsBack {
+	if f.Recovery() != journal.StartRollsBack {
 		return 0
 	}
 	why, advice := journal.CauseUnready.Failure("did not become ready within %v", w.Confirm), guard.MoreTime
@@ -32,28 +32,28 @@ func (w *watchdog) end() int {
 		why, advice = journal.CauseOther.Failure("was not confirmed within %v of its start, and hung", w.Confirm), ""
 	}
 	if err := w.kill(why.Why); err != nil {
-		return w.complain(err)
+		return w.logError(err)
 	}
-	return w.act(why.Reword("%s%s", why.Why, advice), true)
+	return w.recoverServer(why.Reword("%s%s", why.Why, advice), true)
 }
 
 // kill returns when the server is dead. why continues a sentence about it.
 func (w *watchdog) kill(why string) error {
 	if !w.server.kill() {
 		return fmt.Errorf("it %s, and could not be stopped within %v; stop it manually, and start the server again",
-			why, killBound)
+			why, killTimeout)
 	}
 	w.noteDeath()
-	w.fate = unix.WaitStatus(unix.SIGKILL) // the kernel may no longer tell
+	w.exitStatus = unix.WaitStatus(unix.SIGKILL) // the kernel may no longer tell
 	return nil
 }
 
-// look finds out what becomes of a start for which none is left.
-func (w *watchdog) look() (*guard.Started, journal.Found, error) {
+// inspect finds out what becomes of a start for which none is left.
+func (w *watchdog) inspect() (*guard.Started, journal.Found, error) {
 	s := guard.NewStarted(w.id)
 	s.Back = w.back
 	s.Start = w.start
-	p, err := binfile.At(w.program)
+	p, err := binfile.At(w.binary)
 	if err != nil {
 		return s, journal.Found{}, err
 	}
@@ -69,19 +69,19 @@ func (w *watchdog) look() (*guard.Started, journal.Found, error) {
 	return s, f, err
 }
 
-// act is what follows on the death of the server: by the table of what a start
+// recoverServer is what follows on the death of the server: by the table of what a start
 // does, with no start left. The program from before is put back, if there is one
 // to put back; then this process becomes what lies at the path. A server that was
 // confirmed died of something else, and nobody is to start it again; unless its
 // end was this process's doing.
-func (w *watchdog) act(why journal.Failure, killed bool) int {
+func (w *watchdog) recoverServer(why journal.Failure, killed bool) int {
 	outliveTerminal()
-	s, f, err := w.look()
+	s, f, err := w.inspect()
 	if err != nil {
-		return w.complain(fmt.Errorf("it %s, and the rollback failed: %w; start the server again", why.Why, err))
+		return w.logError(fmt.Errorf("it %s, and the rollback failed: %w; start the server again", why.Why, err))
 	}
 	r := f.Recovery()
-	halfWay := f.Phase == journal.PhaseReplacing && f.Runs == swap.OldProgram // it died before the rename
+	halfWay := f.Phase == journal.PhaseReplacing && f.Runs == swap.OldBinary // it died before the rename
 	if r == journal.StartServes && !killed && !halfWay {
 		return 0
 	}
@@ -89,19 +89,19 @@ func (w *watchdog) act(why journal.Failure, killed bool) int {
 		return 0
 	}
 	what := "the watchdog starts the installed binary"
-	if r == journal.StartPutsBack {
+	if r == journal.StartRollsBack {
 		what = "the watchdog rolls back to the previous binary and starts it"
 	}
-	w.say(fmt.Sprintf("it %s; %s", why.Why, what))
-	if r == journal.StartPutsBack {
+	w.log(fmt.Sprintf("it %s; %s", why.Why, what))
+	if r == journal.StartRollsBack {
 		if err := s.PutFilesBack(context.Background(), why); err != nil {
 			// The journal has it, if it can be had: what is started next tries again.
-			w.complain(fmt.Errorf("it %s, and the rollback failed: %w", why.Why, err))
+			w.logError(fmt.Errorf("it %s, and the rollback failed: %w", why.Why, err))
 		}
 	}
-	err = s.ExecAgain(append(w.env, w.lent.pass()...))
-	return w.complain(fmt.Errorf("it %s, and %s could not be started again: %w; start it", why.Why, w.program, err))
+	err = s.ExecAgain(append(w.env, w.lent.passOnExec()...))
+	return w.logError(fmt.Errorf("it %s, and %s could not be started again: %w; start it", why.Why, w.binary, err))
 }
 
-// killBound is ample for a process to die that was killed.
-const killBound = 30 * time.Second
+// killTimeout is ample for a process to die that was killed.
+const killTimeout = 30 * time.Second

@@ -19,9 +19,9 @@ const (
 	maxBakePause = 10 * time.Second // before a binary is started again that has crashed too often, and has to stay
 )
 
-// bakes reports whether the journal says that the bake time goes on, or cannot be read at this moment.
-func (w *watchdog) bakes() bool {
-	j, err := journal.Load(binfile.Program{Path: w.program})
+// bakeActive reports whether the journal says that the bake time goes on, or cannot be read at this moment.
+func (w *watchdog) bakeActive() bool {
+	j, err := journal.Load(binfile.Program{Path: w.binary})
 	return err != nil || j.Bake.Active()
 }
 
@@ -31,15 +31,15 @@ func (w *watchdog) frozenLimit() time.Duration { return max(w.Confirm, 5*guard.B
 // awaitPutBack waits for the command put-back, which freezes the server while it works, and reports whether it had to.
 func (w *watchdog) awaitPutBack() bool {
 	began := time.Now()
-	sysinfo.AwaitStart(binfile.Program{Path: w.program})
+	sysinfo.AwaitStart(binfile.Program{Path: w.binary})
 	return time.Since(began) > deliveryTime
 }
 
-// endFrozen kills a server whose heartbeats have stopped, and treats that as a crash.
-func (w *watchdog) endFrozen() int {
+// killFrozen kills a server whose heartbeats have stopped, and treats that as a crash.
+func (w *watchdog) killFrozen() int {
 	why := fmt.Sprintf("sent no heartbeat for %v", w.frozenLimit())
 	if err := w.kill(why); err != nil {
-		return w.complain(err)
+		return w.logError(err)
 	}
 	return w.restart("it "+why+", and was killed", true)
 }
@@ -49,9 +49,9 @@ func (w *watchdog) endFrozen() int {
 func (w *watchdog) restart(how string, killed bool) int {
 	outliveTerminal()
 	ctx := context.Background()
-	s, _, err := w.look()
+	s, _, err := w.inspect()
 	if err != nil {
-		return w.complain(fmt.Errorf("it died after its trial, and is not started again: %w; start it", err))
+		return w.logError(fmt.Errorf("it died after its trial, and is not started again: %w; start it", err))
 	}
 	j := s.Ledger.Now()
 	if !j.Bake.Active() && !killed || w.stoppedOnRequest() {
@@ -68,13 +68,13 @@ func (w *watchdog) restart(how string, killed bool) int {
 		}
 	}
 	if why.Why != "" {
-		w.say("it " + why.Why + "; the watchdog rolls back to the previous binary and starts it")
+		w.log("it " + why.Why + "; the watchdog rolls back to the previous binary and starts it")
 		err = s.PutFilesBack(ctx, why)
 	} else {
-		w.say(fmt.Sprintf("it died %s (%s); the watchdog restarts the server", j.Bake.Period(), how))
+		w.log(fmt.Sprintf("it died %s (%s); the watchdog restarts the server", j.Bake.Period(), how))
 	}
 	if err != nil {
-		w.complain(err)
+		w.logError(err)
 	}
 	if b := j.Bake; why.Why == "" && b.Crashes >= b.Limit {
 		until := time.Now().Add(min(time.Duration(1+b.Crashes-b.Limit)*time.Second, maxBakePause))
@@ -85,7 +85,7 @@ func (w *watchdog) restart(how string, killed bool) int {
 	env := w.env
 	if why.Why == "" && j.Bakes() {
 		if next, err := Start(ctx, s, w.Config); err != nil {
-			w.complain(fmt.Errorf("its next start has no watchdog: %w", err))
+			w.logError(fmt.Errorf("its next start has no watchdog: %w", err))
 		} else {
 			_ = s.Ledger.Note(func(j *journal.Journal) { j.Bake.Watcher = next.Watcher }) // for the command put-back to name
 			s.Life.Set(next)
@@ -97,7 +97,7 @@ func (w *watchdog) restart(how string, killed bool) int {
 		s.Life.Over()
 		return 0
 	}
-	err = s.ExecAgain(append(env, w.lent.pass()...))
+	err = s.ExecAgain(append(env, w.lent.passOnExec()...))
 	s.Life.Over()
-	return w.complain(fmt.Errorf("%s could not be started again: %w; start it", w.program, err))
+	return w.logError(fmt.Errorf("%s could not be started again: %w; start it", w.binary, err))
 }

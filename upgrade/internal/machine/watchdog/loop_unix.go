@@ -9,30 +9,30 @@ import (
 )
 
 // run returns the exit status of a watchdog that did not have to act, or could not.
-func (w *watchdog) run(heard <-chan message) int {
-	interval := guard.LookEvery
+func (w *watchdog) run(messages <-chan message) int {
+	interval := guard.PollInterval
 	if w.Bake {
 		interval = bakePoll
 	}
-	look := time.NewTicker(interval)
-	defer look.Stop()
+	ticker := time.NewTicker(interval)
+	defer ticker.Stop()
 	w.allow(w.Stop + w.Confirm + w.margin())
 	for {
 		select {
-		case s, ok := <-heard:
+		case s, ok := <-messages:
 			if !ok { // dead, or another program has closed what it does not know
-				heard, w.beats = nil, false
-			} else if w.hears(s) {
+				messages, w.beats = nil, false
+			} else if w.handleMessage(s) {
 				return 0
 			}
 		case sig := <-w.signals.c:
-			if w.signals.add(sig, w.server); asksToEnd(sig) {
+			if w.signals.add(sig, w.server); isStopSignal(sig) {
 				if w.lent.release(); w.Bake { // a server that survives it starts another watchdog
 					return 0
 				}
 			}
-		case <-look.C:
-			if w.letGoOfClosed(); w.Bake && !w.bakes() {
+		case <-ticker.C:
+			if w.releaseClosed(); w.Bake && !w.bakeActive() {
 				return 0
 			}
 			switch {
@@ -40,19 +40,19 @@ func (w *watchdog) run(heard <-chan message) int {
 			case w.awaitPutBack(): // the server is dead now, or goes on
 				w.left = w.frozenLimit()
 			case w.Bake:
-				return w.endFrozen()
+				return w.killFrozen()
 			default:
-				return w.end()
+				return w.handleTimeout()
 			}
 		case <-w.server.gone:
-			if w.noteDeath(); w.stoppedOnRequest() || !w.lastWords(heard) {
+			if w.noteDeath(); w.stoppedOnRequest() || !w.drainMessages(messages) {
 				w.reportHangUp()
 				return 0
 			}
 			if w.Bake {
-				return w.restart(fateText(w.fate), false)
+				return w.restart(exitText(w.exitStatus), false)
 			}
-			return w.act(w.died(w.fate), false)
+			return w.recoverServer(w.exitFailure(w.exitStatus), false)
 		}
 	}
 }
@@ -75,55 +75,55 @@ func (w *watchdog) overdue(tick time.Duration) bool {
 	return w.left < 0
 }
 
-// hears reports whether the word is the last one.
-func (w *watchdog) hears(m message) (over bool) {
+// handleMessage reports whether the word is the last one.
+func (w *watchdog) handleMessage(m message) (over bool) {
 	switch m.Message {
-	case guard.WordLends:
+	case guard.MsgSockets:
 		w.lent.release()
 		w.lent = m.lent
-	case guard.WordGoes: // it may go on to Boot, which tells; it does not watch itself before that
-		w.went, w.booted, w.tells, w.beats = true, false, false, false
+	case guard.MsgExec: // it may go on to Boot, which tells; it does not watch itself before that
+		w.execed, w.booted, w.reportsClosed, w.beats = true, false, false, false
 		w.allow(w.Confirm)
-	case guard.WordTells:
-		w.tells = true
-	case guard.WordBooted:
+	case guard.MsgReportsClosed:
+		w.reportsClosed = true
+	case guard.MsgBooted:
 		w.booted = true
-		if w.tells {
-			w.lent.name(w.link)
+		if w.reportsClosed {
+			w.lent.sendInodes(w.link)
 		}
 		w.allow(w.Confirm + w.margin())
-	case guard.WordWaits:
+	case guard.MsgExtend:
 		w.allow(w.Confirm + w.margin())
 	case guard.WordReturns:
-		w.allow(guard.ReturnBound)
-	case guard.WordAnnounces, guard.WordBeat:
+		w.allow(guard.RollbackTimeout)
+	case guard.MsgHeartbeatsOn, guard.MsgHeartbeat:
 		if w.Bake {
-			w.beats, w.left = w.beats || m.Message == guard.WordAnnounces, w.frozenLimit()
+			w.beats, w.left = w.beats || m.Message == guard.MsgHeartbeatsOn, w.frozenLimit()
 		}
 	case guard.WordOver:
 		w.lent.release() // before the link: the server may wait for the end of that
 		return true
 	default:
-		if m.Message >= guard.WordClosed {
-			w.lent.close(int(m.Message - guard.WordClosed))
+		if m.Message >= guard.MsgClosed {
+			w.lent.close(int(m.Message - guard.MsgClosed))
 		}
 	}
 	return false
 }
 
-// lastWords takes what the server has said before it died, and reports whether
+// drainMessages takes what the server has said before it died, and reports whether
 // there is still something to watch. A child of the server may hold its end of the
 // link; then it is enough to have waited a little.
-func (w *watchdog) lastWords(heard <-chan message) bool {
+func (w *watchdog) drainMessages(messages <-chan message) bool {
 	t := time.NewTimer(time.Second)
 	defer t.Stop()
-	for heard != nil {
+	for messages != nil {
 		select {
-		case s, ok := <-heard:
+		case s, ok := <-messages:
 			if !ok {
 				return true
 			}
-			if w.hears(s) {
+			if w.handleMessage(s) {
 				return false
 			}
 		case <-t.C:

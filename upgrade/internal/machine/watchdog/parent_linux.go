@@ -54,14 +54,14 @@ func (p *parent) kill() bool {
 	select {
 	case <-p.gone:
 		return true
-	case <-time.After(killBound):
+	case <-time.After(killTimeout):
 		return false
 	}
 }
 
-// fate is how the dead server ended. Once its own parent has asked for that, kernels
+// exitStatus is how the dead server ended. Once its own parent has asked for that, kernels
 // before 6.15 do not tell any more.
-func (p *parent) fate() unix.WaitStatus { return pidfd.Fate(p.pid, p.fd) }
+func (p *parent) exitStatus() unix.WaitStatus { return pidfd.Fate(p.pid, p.fd) }
 
 func (p *parent) exiting() bool { return pidfd.Exiting(p.pid) }
 

@@ -43,13 +43,13 @@ func (p *parent) kill() bool {
 	select {
 	case <-p.gone:
 		return true
-	case <-time.After(killBound):
+	case <-time.After(killTimeout):
 		return false
 	}
 }
 
 // fate is not to be seen here.
-func (p *parent) fate() unix.WaitStatus { return unknownFate }
+func (p *parent) exitStatus() unix.WaitStatus { return unknownStatus }
 
 // exiting cannot be seen here, so every SIGHUP may come from the exit of the server.
 func (p *parent) exiting() bool { return true }

@@ -62,29 +62,29 @@ func (l *signalLog) hangUp() time.Time {
 }
 
 // explains reports whether a server that has ended with fate at the time died was stopped on request.
-func (l *signalLog) explains(fate unix.WaitStatus, died time.Time) bool {
+func (l *signalLog) explains(exitStatus unix.WaitStatus, died time.Time) bool {
 	const panicked = 2 // the exit status of the Go runtime
-	killed, hangUpAge := fate.Signaled() && fate.Signal() == unix.SIGKILL, died.Sub(l.hangUp())
+	killed, hangUpAge := exitStatus.Signaled() && exitStatus.Signal() == unix.SIGKILL, died.Sub(l.hangUp())
 	switch {
-	case fate.Signaled() && (fate.Signal() == unix.SIGHUP || asksToEnd(fate.Signal())):
+	case exitStatus.Signaled() && (exitStatus.Signal() == unix.SIGHUP || isStopSignal(exitStatus.Signal())):
 		return true
-	case fate.Signaled() && !killed, fate.ExitStatus() == panicked:
+	case exitStatus.Signaled() && !killed, exitStatus.ExitStatus() == panicked:
 		return l.stopAge(died) < reactionTime
 	case l.stopAge(died) < shutdownTime:
 		return true
 	case killed || hangUpAge < -reactionTime:
 		return false
-	case fate.ExitStatus() == 0 || fate.ExitStatus() == 128+int(unix.SIGHUP):
+	case exitStatus.ExitStatus() == 0 || exitStatus.ExitStatus() == 128+int(unix.SIGHUP):
 		return hangUpAge < shutdownTime
 	}
 	return hangUpAge < reactionTime
 }
 
-func asksToEnd(sig os.Signal) bool { return sig == unix.SIGINT || sig == unix.SIGTERM }
+func isStopSignal(sig os.Signal) bool { return sig == unix.SIGINT || sig == unix.SIGTERM }
 
 // noteDeath is called when the server is gone.
 func (w *watchdog) noteDeath() {
-	if w.fate, w.diedAt = w.server.fate(), time.Now(); w.signals.terminalCloses {
+	if w.exitStatus, w.diedAt = w.server.exitStatus(), time.Now(); w.signals.terminalCloses {
 		time.Sleep(deliveryTime)
 	}
 }
@@ -94,13 +94,13 @@ func (w *watchdog) stoppedOnRequest() bool {
 	for len(w.signals.c) > 0 {
 		w.signals.add(<-w.signals.c, w.server)
 	}
-	return w.signals.explains(w.fate, w.diedAt)
+	return w.signals.explains(w.exitStatus, w.diedAt)
 }
 
 // reportHangUp logs a stop by SIGHUP, which its sender may not have intended, and the server cannot log.
 func (w *watchdog) reportHangUp() {
-	if w.fate.Signal() == unix.SIGHUP || w.diedAt.Sub(w.signals.hangUp()) < reactionTime {
-		w.say("it was stopped by SIGHUP, and is not started again; if that was not intended, start it")
+	if w.exitStatus.Signal() == unix.SIGHUP || w.diedAt.Sub(w.signals.hangUp()) < reactionTime {
+		w.log("it was stopped by SIGHUP, and is not started again; if that was not intended, start it")
 	}
 }
 

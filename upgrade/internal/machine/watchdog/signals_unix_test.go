@@ -21,16 +21,16 @@ func TestWhichEndsWereRequested(t *testing.T) {
 		stops     []unix.WaitStatus
 		recovered []unix.WaitStatus
 	}{
-		"no signal": {unix.SIGCONT, 0, []unix.WaitStatus{1, 2, 15}, []unix.WaitStatus{exit(0), exit(1), killed, unknownFate}},
-		"SIGINT":    {unix.SIGINT, time.Second, []unix.WaitStatus{exit(0), exit(1), exit(2), killed, unknownFate}, nil},
+		"no signal": {unix.SIGCONT, 0, []unix.WaitStatus{1, 2, 15}, []unix.WaitStatus{exit(0), exit(1), killed, unknownStatus}},
+		"SIGINT":    {unix.SIGINT, time.Second, []unix.WaitStatus{exit(0), exit(1), exit(2), killed, unknownStatus}, nil},
 		"slow stop": {unix.SIGTERM, time.Minute, []unix.WaitStatus{exit(0), exit(1), killed},
 			[]unix.WaitStatus{exit(2), segfault}},
 		"survived":  {unix.SIGTERM, time.Hour, nil, []unix.WaitStatus{exit(0), exit(1), killed}},
 		"late stop": {unix.SIGTERM, -time.Minute, []unix.WaitStatus{exit(2), segfault}, nil},
 		"SIGHUP": {unix.SIGHUP, time.Second,
-			[]unix.WaitStatus{exit(0), exit(1), unknownFate}, []unix.WaitStatus{exit(2), killed, segfault}},
+			[]unix.WaitStatus{exit(0), exit(1), unknownStatus}, []unix.WaitStatus{exit(2), killed, segfault}},
 		"reload": {unix.SIGHUP, time.Minute, []unix.WaitStatus{exit(0), exit(129)},
-			[]unix.WaitStatus{exit(1), unknownFate}},
+			[]unix.WaitStatus{exit(1), unknownStatus}},
 		"late reload": {unix.SIGHUP, -time.Minute, nil, []unix.WaitStatus{exit(0), exit(1)}},
 	} {
 		died := time.Now()
@@ -38,7 +38,7 @@ func TestWhichEndsWereRequested(t *testing.T) {
 		for want, fates := range map[bool][]unix.WaitStatus{true: c.stops, false: c.recovered} {
 			for _, fate := range fates {
 				if l.explains(fate, died) != want {
-					t.Errorf("%s, %q: want %v", name, fateText(fate), want)
+					t.Errorf("%s, %q: want %v", name, exitText(fate), want)
 				}
 			}
 		}
@@ -52,7 +52,7 @@ func TestHangUpAtTheExit(t *testing.T) {
 		if closed {
 			l.last[unix.SIGCONT] = time.Now()
 		}
-		if l.explains(unknownFate, time.Now()) != closed {
+		if l.explains(unknownStatus, time.Now()) != closed {
 			t.Errorf("want %v", closed)
 		}
 	}
@@ -66,7 +66,7 @@ func TestOnlyAnnouncedHeartbeatsAreMissed(t *testing.T) {
 	for words, want := range map[string]bool{"": false, "tb": false, "h": false, "a": true, "ahtb": true, "agh": false} {
 		w := watchdog{Config: Config{Bake: true, Confirm: time.Minute}, server: server}
 		for _, word := range []byte(words) {
-			w.hears(message{Message: guard.Message(word)})
+			w.handleMessage(message{Message: guard.Message(word)})
 		}
 		if w.overdue(time.Minute) || w.overdue(time.Second) != want {
 			t.Errorf("after %q: want %v", words, want)

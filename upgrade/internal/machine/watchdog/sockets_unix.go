@@ -16,11 +16,11 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 )
 
-// A reserve is the listeners and packet connections of the server, for the program that this
+// A heldSockets is the listeners and packet connections of the server, for the program that this
 // process may become: what arrives while nobody serves waits in their queues. As long as this
 // process has a socket nobody else can listen there, so it goes with the server's own,
 // and all go before a server ends that was asked to. A nil one is empty.
-type reserve struct {
+type heldSockets struct {
 	variable string // for the environment of that program
 	sockets  []lentSocket
 	server   guard.SocketView
@@ -44,16 +44,16 @@ func (r *receiver) Read(b []byte) (n int, err error) {
 		return 0, err
 	}
 	oob := make([]byte, 4<<10) // more than any message carries
-	var read error
-	with := 0
+	var readErr error
+	oobLen := 0
 	err = c.Read(func(fd uintptr) bool {
-		n, with, _, _, read = unix.Recvmsg(int(fd), b, oob, 0)
-		return !errors.Is(read, unix.EAGAIN) && !errors.Is(read, unix.EINTR)
+		n, oobLen, _, _, readErr = unix.Recvmsg(int(fd), b, oob, 0)
+		return !errors.Is(readErr, unix.EAGAIN) && !errors.Is(readErr, unix.EINTR)
 	})
-	if err = errors.Join(err, read); err != nil {
+	if err = errors.Join(err, readErr); err != nil {
 		return 0, err
 	}
-	messages, _ := unix.ParseSocketControlMessage(oob[:with])
+	messages, _ := unix.ParseSocketControlMessage(oob[:oobLen])
 	for _, m := range messages {
 		fds, _ := unix.ParseUnixRights(&m)
 		r.descriptors = append(r.descriptors, fds...)
@@ -64,18 +64,18 @@ func (r *receiver) Read(b []byte) (n int, err error) {
 	return n, nil
 }
 
-// reserve takes the sockets that were received, each by the number that variable has
+// takeSockets takes the sockets that were received, each by the number that variable has
 // for it.
-func (r *receiver) reserve(variable string, server int) *reserve {
-	s := &reserve{variable: variable, server: guard.SocketView{Process: strconv.Itoa(server)}}
+func (r *receiver) takeSockets(variable string, server int) *heldSockets {
+	s := &heldSockets{variable: variable, server: guard.SocketView{Process: strconv.Itoa(server)}}
 	for i, from := range r.descriptors {
 		lent := lentSocket{fd: -1}
-		fd, err := unix.FcntlInt(uintptr(from), unix.F_DUPFD_CLOEXEC, guard.LentFrom+i)
+		fd, err := unix.FcntlInt(uintptr(from), unix.F_DUPFD_CLOEXEC, guard.FirstSocketFD+i)
 		unix.Close(from)
 		var st unix.Stat_t
 		switch {
 		case err != nil:
-		case fd != guard.LentFrom+i || unix.Fstat(fd, &st) != nil:
+		case fd != guard.FirstSocketFD+i || unix.Fstat(fd, &st) != nil:
 			unix.Close(fd)
 		default:
 			lent = lentSocket{fd, uint64(st.Ino)}
@@ -86,14 +86,14 @@ func (r *receiver) reserve(variable string, server int) *reserve {
 	return s
 }
 
-func (s *reserve) close(n int) {
+func (s *heldSockets) close(n int) {
 	if s != nil && n < len(s.sockets) && s.sockets[n].fd >= 0 {
 		unix.Close(s.sockets[n].fd)
 		s.sockets[n].fd = -1
 	}
 }
 
-func (s *reserve) release() {
+func (s *heldSockets) release() {
 	if s != nil {
 		for n := range s.sockets {
 			s.close(n)
@@ -101,8 +101,8 @@ func (s *reserve) release() {
 	}
 }
 
-// name tells the server which sockets these are.
-func (s *reserve) name(server *os.File) {
+// sendInodes tells the server which sockets these are.
+func (s *heldSockets) sendInodes(server *os.File) {
 	if s == nil {
 		return
 	}
@@ -115,9 +115,9 @@ func (s *reserve) name(server *os.File) {
 	_, _ = io.WriteString(server, b.String()+"\n")
 }
 
-// pass has the program that replaces this one find the sockets, by the entries of the
+// passOnExec has the program that replaces this one find the sockets, by the entries of the
 // environment that it returns.
-func (s *reserve) pass() []string {
+func (s *heldSockets) passOnExec() []string {
 	if s == nil {
 		return nil
 	}
@@ -133,12 +133,12 @@ func (s *reserve) pass() []string {
 // a process that ends shows nothing for a moment.
 const maxUnseen = 10
 
-// letGoOfClosed lets go of the sockets that the next program has closed, if that does
+// releaseClosed lets go of the sockets that the next program has closed, if that does
 // not tell by itself: one of an earlier version. If it cannot be seen what that has
 // open, all are let go once it has come to Boot.
-func (w *watchdog) letGoOfClosed() {
+func (w *watchdog) releaseClosed() {
 	s := w.lent
-	if s == nil || !w.went || w.tells {
+	if s == nil || !w.execed || w.reportsClosed {
 		return
 	}
 	var held []uint64

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// watchReady is ample for a process to start and to say that it watches.
-const watchReady = 30 * time.Second
+// readyTimeout is ample for a process to start and to say that it watches.
+const readyTimeout = 30 * time.Second
 
 // A Config is what a watchdog has to know.
 type Config struct {
@@ -15,9 +15,9 @@ type Config struct {
 	Bake    bool          // it watches this program through its bake time, and no trial
 }
 
-// A charge is the first line that a watchdog reads. What comes from the operating system is in
+// A setup is the first line that a watchdog reads. What comes from the operating system is in
 // bytes, since JSON would replace those of a string that are not UTF-8.
-type charge struct {
+type setup struct {
 	Config
 	Program, Dir []byte
 	Args, Env    []byte // each word ends with a zero byte

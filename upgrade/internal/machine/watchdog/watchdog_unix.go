@@ -41,7 +41,7 @@ func Start(ctx context.Context, s *guard.Started, c Config) (*guard.Link, error)
 		dir = "" // the present one
 	}
 	env := startup.Environ()
-	line, err := json.Marshal(charge{
+	line, err := json.Marshal(setup{
 		Config: c, Program: []byte(s.Program.Path), Dir: []byte(dir),
 		Args: joinWords(s.Start.Args), Env: joinWords(env), Umask: s.Start.Umask,
 	})
@@ -81,9 +81,9 @@ func Start(ctx context.Context, s *guard.Started, c Config) (*guard.Link, error)
 	}
 	startup.AddChild(watchdog)
 	k := guard.NewLink(ends[0], watchdog)
-	k.File.SetWriteDeadline(time.Now().Add(watchReady))
+	k.File.SetWriteDeadline(time.Now().Add(readyTimeout))
 	_, err = k.File.Write(append(line, '\n'))
-	t := time.NewTimer(watchReady)
+	t := time.NewTimer(readyTimeout)
 	defer t.Stop()
 	select {
 	case <-k.Ready:
@@ -91,9 +91,9 @@ func Start(ctx context.Context, s *guard.Started, c Config) (*guard.Link, error)
 			return k, nil
 		}
 	case <-k.Ended:
-		err = fmt.Errorf("it exited immediately (%s); %s", fateText(k.Fate), mainHint)
+		err = fmt.Errorf("it exited immediately (%s); %s", exitText(k.Fate), mainHint)
 	case <-t.C:
-		err = fmt.Errorf("it did not start monitoring within %v: %w; %s", watchReady, os.ErrDeadlineExceeded, mainHint)
+		err = fmt.Errorf("it did not start monitoring within %v: %w; %s", readyTimeout, os.ErrDeadlineExceeded, mainHint)
 	case <-ctx.Done():
 		err = context.Cause(ctx)
 	}
@@ -105,53 +105,53 @@ func Start(ctx context.Context, s *guard.Started, c Config) (*guard.Link, error)
 
 // Run makes this process a watchdog, if it was started as one, and does not return then.
 func Run(id guard.Identity, back guard.Back) {
-	ask := startup.Getenv(WatchEnv)
-	if ask == "" {
-		guard.HeedSignals()
+	spec := startup.Getenv(WatchEnv)
+	if spec == "" {
+		guard.InterceptSignals()
 		return
 	}
 	startup.Unsetenv(WatchEnv)
-	os.Exit(watch(id, back, ask))
+	os.Exit(watch(id, back, spec))
 }
 
 // A watchdog is what a process of the program from before does while the next one
 // is not confirmed.
 type watchdog struct {
 	Config
-	program string        // its path
-	start   startup.Start // of the server
-	env     []string
-	id      guard.Identity
-	back    guard.Back
-	pid     int // that is watched
-	link    *os.File
-	server  *parent
+	binary string        // its path
+	start  startup.Start // of the server
+	env    []string
+	id     guard.Identity
+	back   guard.Back
+	pid    int // that is watched
+	link   *os.File
+	server *parent
 
-	went   bool // the next program has taken the place of this one
-	booted bool // and has come to Boot
-	tells  bool // and tells which sockets it has closed
-	lent   *reserve
+	execed        bool // the next program has taken the place of this one
+	booted        bool // and has come to Boot
+	reportsClosed bool // and tells which sockets it has closed
+	lent          *heldSockets
 
 	signals *signalLog
 	left    time.Duration // of this process's own running time, until the server is overdue
 	beats   bool          // the server has announced heartbeats
 
-	fate   unix.WaitStatus // of the dead server
-	diedAt time.Time
+	exitStatus unix.WaitStatus // of the dead server
+	diedAt     time.Time
 }
 
 // A message is what the server says.
 type message struct {
 	guard.Message
-	lent *reserve // of guard.WordLends
+	lent *heldSockets // of guard.WordLends
 }
 
-func watch(id guard.Identity, back guard.Back, ask string) int {
+func watch(id guard.Identity, back guard.Back, spec string) int {
 	signals := newSignalLog() // from the first: whoever asks the server to end asks this process as well
 	sched.ReserveThreads()
-	text, of, _ := strings.Cut(ask, ":")
+	text, pidText, _ := strings.Cut(spec, ":")
 	fd, err := strconv.Atoi(text)
-	pid, err2 := strconv.Atoi(of)
+	pid, err2 := strconv.Atoi(pidText)
 	if err != nil || err2 != nil || fd < 3 {
 		return 2
 	}
@@ -160,49 +160,49 @@ func watch(id guard.Identity, back guard.Back, ask string) int {
 	file := os.NewFile(uintptr(fd), "server")
 	w := &watchdog{id: id, back: back, pid: pid, link: file, signals: signals}
 	r := &receiver{file: file}
-	words := bufio.NewReader(r)
-	file.SetReadDeadline(time.Now().Add(watchReady))
-	line, err := words.ReadBytes('\n')
+	reader := bufio.NewReader(r)
+	file.SetReadDeadline(time.Now().Add(readyTimeout))
+	line, err := reader.ReadBytes('\n')
 	file.SetReadDeadline(time.Time{})
 	if err != nil {
 		return 2 // the server has died before it was watched
 	}
-	var c charge
+	var c setup
 	if err := json.Unmarshal(line, &c); err != nil || len(c.Args) == 0 {
 		return 2
 	}
-	w.Config, w.program, w.env = c.Config, string(c.Program), splitWords(c.Env)
+	w.Config, w.binary, w.env = c.Config, string(c.Program), splitWords(c.Env)
 	w.start = startup.Start{Args: splitWords(c.Args), Dir: string(c.Dir), Umask: c.Umask}
-	if !runsFrom(w.program) {
+	if !runsFrom(w.binary) {
 		return 2 // whoever asks, it is not the server: this process becomes nothing else
 	}
 	if w.server = watchParent(pid); w.server == nil {
 		return 0
 	}
-	_ = os.WriteFile("/proc/self/comm", []byte(filepath.Base(w.program)), 0) // it was started by another name
+	_ = os.WriteFile("/proc/self/comm", []byte(filepath.Base(w.binary)), 0) // it was started by another name
 	if _, err := file.Write([]byte{'.'}); err != nil {
 		return 2
 	}
-	heard := make(chan message, 16)
+	messages := make(chan message, 16)
 	go func() {
-		defer close(heard)
+		defer close(messages)
 		for {
-			b, err := words.ReadByte()
+			b, err := reader.ReadByte()
 			if err != nil {
 				return
 			}
 			m := message{Message: guard.Message(b)}
-			if m.Message == guard.WordLends {
-				line, err := words.ReadString('\n')
+			if m.Message == guard.MsgSockets {
+				line, err := reader.ReadString('\n')
 				if err != nil {
 					return
 				}
-				m.lent = r.reserve(strings.TrimSuffix(line, "\n"), pid)
+				m.lent = r.takeSockets(strings.TrimSuffix(line, "\n"), pid)
 			}
-			heard <- m
+			messages <- m
 		}
 	}()
-	return w.run(heard)
+	return w.run(messages)
 }
 
 // runsFrom reports whether this process runs the binary at path, or the previous one: the next
@@ -224,44 +224,44 @@ func runsFrom(path string) bool {
 	})
 }
 
-// died says how the server ended, as the end of a sentence that begins with the
+// exitFailure says how the server ended, as the end of a sentence that begins with the
 // version that is put back.
-func (w *watchdog) died(fate unix.WaitStatus) journal.Failure {
+func (w *watchdog) exitFailure(exitStatus unix.WaitStatus) journal.Failure {
 	how := ""
-	if text := fateText(fate); text != "" {
+	if text := exitText(exitStatus); text != "" {
 		how = " (" + text + ")"
 	}
 	switch {
 	case w.booted:
 		return journal.CauseDied.Failure("died before it was confirmed%s", how)
-	case w.went:
+	case w.execed:
 		return journal.CauseDied.Failure("died before it became ready%s", how)
 	}
 	return journal.CauseOther.Failure("was installed when the previous process died%s, and was not started", how)
 }
 
-// fateText says how a process ended, "" if that is not known.
-func fateText(s unix.WaitStatus) string {
+// exitText says how a process ended, "" if that is not known.
+func exitText(s unix.WaitStatus) string {
 	switch {
 	case s.Signaled():
 		return "signal: " + s.Signal().String()
-	case s == unknownFate:
+	case s == unknownStatus:
 		return ""
 	}
 	return fmt.Sprintf("exit status %d", s.ExitStatus())
 }
 
-// unknownFate is of no process: it has stopped, and has not.
-const unknownFate = ^unix.WaitStatus(0)
+// unknownStatus is of no process: it has stopped, and has not.
+const unknownStatus = ^unix.WaitStatus(0)
 
-func (w *watchdog) complain(err error) int {
-	w.say(err.Error())
+func (w *watchdog) logError(err error) int {
+	w.log(err.Error())
 	return 1
 }
 
-// say writes to the log of the server, as far as that is what it has for stderr.
-func (w *watchdog) say(text string) {
-	line := fmt.Sprintf("upgrade: the process %d that watched %s (%d): %s\n", os.Getpid(), w.program, w.pid, text)
+// log writes to the log of the server, as far as that is what it has for stderr.
+func (w *watchdog) log(text string) {
+	line := fmt.Sprintf("upgrade: the process %d that watched %s (%d): %s\n", os.Getpid(), w.binary, w.pid, text)
 	_ = cutoff.Call(context.Background(), time.Second, func(context.Context) error { // it may be a full pipe
 		_, err := os.Stderr.WriteString(line)
 		return err
