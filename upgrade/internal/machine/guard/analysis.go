@@ -33,8 +33,9 @@ func (t *trial) Prolong(minHealthy time.Duration) {
 	}
 }
 
-// keepCount reports whether this start stays counted although it has lasted, which it does in a prolonged trial.
-// Otherwise a binary that crashes every few minutes would be neither accepted nor rolled back.
+// keepCount reports whether this start must stay counted although it has survived StartTime. That is the case once
+// canary analysis has prolonged the trial; otherwise a binary that crashes every few minutes would be neither accepted
+// nor rolled back.
 func (s *Started) keepCount() bool {
 	s.Trial.mu.Lock()
 	prolonged := !s.Trial.prolonged.IsZero()
@@ -45,7 +46,8 @@ func (s *Started) keepCount() bool {
 	return prolonged
 }
 
-// MayReject reports whether Reject would roll back.
+// MayReject reports whether the binary is on trial and can be rolled back automatically, so that Reject would take
+// effect.
 func (s *Started) MayReject() bool {
 	j := s.Ledger.Now()
 	return s.OnTrial() && j.Guard != nil && !j.NoWayBack && (s.hasStandby(j) || s.checkRollback() == nil)
@@ -54,7 +56,7 @@ func (s *Started) MayReject() bool {
 // RequestsHang notes that the binary on trial leaves requests unanswered. Call it before Reject.
 func (t *trial) RequestsHang() { t.hangs.Store(true) }
 
-// Reject has the guard roll back the binary on trial.
+// Reject asks the guard to roll back the binary on trial, for the given reason. It does not wait.
 func (s *Started) Reject(why journal.Failure) {
 	select {
 	case s.Trial.rejected <- why:

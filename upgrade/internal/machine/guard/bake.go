@@ -17,14 +17,15 @@ func (s *Started) Baking() bool {
 	return !s.duplicate && s.Ledger.Now().Bake.Watches(s.Identity.Version)
 }
 
-// IsServer is false for a process that was started beside the server in its bake time.
+// IsServer reports whether this process is the server, rather than a duplicate started during the server's bake time.
 func (s *Started) IsServer() bool { return !s.duplicate }
 
-// Ending reports whether this process was asked to end.
+// Ending reports whether this process was asked to shut down.
 func (s *Started) Ending() bool { return s.ending.Load() }
 
-// startServing is the start of a binary that is not on trial. In a bake time it counts the crash before this start,
-// if there was one, and rolls back if that was one too many. It reports whether the start was counted.
+// startServing handles the start of a binary that is not on trial. In a bake time, it counts a crash of the preceding
+// process, if there was one, and rolls back when the limit is reached. It reports whether the start was recorded in the
+// journal.
 func (s *Started) startServing() (bool, error) {
 	j := s.Ledger.Now()
 	if !j.Bake.Watches(s.Identity.Version) || !j.Bakes() {
@@ -57,8 +58,8 @@ func (s *Started) startServing() (bool, error) {
 	return true, err
 }
 
-// FailBake writes into the journal that the previous binary is being put back, if this one has crashed too often and
-// there is a way back. It returns why; "" if the binary stays. The caller puts the files back.
+// FailBake begins a rollback in the journal if the binary has crashed too often in its bake time and can be rolled
+// back. It returns the reason, or the zero Failure if the binary stays. The caller restores the files.
 func (s *Started) FailBake(ctx context.Context) (why journal.Failure, err error) {
 	return s.failBake(ctx, s.Ledger.Now().Bake.Crashing())
 }
@@ -78,7 +79,8 @@ func mayFailBake(j journal.Journal) bool {
 	return cmp.Or(j.Bake.NoWay, j.Bake.Barred) == "" && target != nil && !target.Shut
 }
 
-// failBake is FailBake for the reason why. It does nothing if that is "".
+// failBake begins a rollback of the accepted binary in the journal, and returns why. It returns the zero Failure if why
+// is zero or a rollback is impossible.
 func (s *Started) failBake(ctx context.Context, why journal.Failure) (journal.Failure, error) {
 	j := s.Ledger.Now()
 	b, target := j.Bake, j.Target()
@@ -96,7 +98,7 @@ func (s *Started) failBake(ctx context.Context, why journal.Failure) (journal.Fa
 	if err != nil {
 		return journal.Failure{}, err
 	}
-	// A name that a later run has given it would make it the target of a rollback.
+	// If a later run has kept the failed binary under a versioned name, it must not become a rollback target.
 	_ = swap.DropVersions(j.Executable(s.Program), func(v binfile.Version) bool { return !v.Is(b.Program) })
 	return why, nil
 }
@@ -112,15 +114,15 @@ func (s *Started) checkDigests(ctx context.Context, running, previous archive.Di
 	return nil
 }
 
-// BackFromBake reports whether this binary was put back in place of one that had failed its bake time.
+// BackFromBake reports whether this binary was restored because its successor failed in the bake time.
 func (s *Started) BackFromBake() bool {
 	b := s.Ledger.Now().Bake
 	return b.Failed != "" && !b.Over && b.Version == s.PutBackFrom
 }
 
-// UndoBakeFailure starts the binary that failed its bake time again, since this one cannot read its data. Clients
-// have written those for a long time, so only a person may replace them by their copy. If it returns, this binary is
-// still in place.
+// UndoBakeFailure reinstalls and starts the binary that failed its bake time, because this one cannot read its data.
+// Clients have been writing that data for a long time, so only an operator may replace it with a copy. UndoBakeFailure
+// returns only on failure.
 func (s *Started) UndoBakeFailure(cause error) error {
 	ctx, b := context.Background(), s.Ledger.Now().Bake
 	own, err := s.Program.Digest(ctx)
@@ -143,7 +145,7 @@ func (s *Started) UndoBakeFailure(cause error) error {
 	return s.restoreAndRestart(why)
 }
 
-// ExpectExit notes that this process ends on request. If that cannot be written, it counts as a crash.
+// ExpectExit records that this process is exiting on request. If that write fails, the exit counts as a crash.
 func (s *Started) ExpectExit() {
 	if b := s.Ledger.Now().Setback; s.Baking() {
 		_ = s.Ledger.Edit(func(j *journal.Journal) { j.Bake.Running = false })

@@ -22,17 +22,17 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
-// An Identity is upgrade.Identity.
+// Identity mirrors upgrade.Identity.
 type Identity struct{ Product, Version, Variant string }
 
-// Started is what Boot found, and the guard of this process from then on.
-// upgrade.Started has the fields that hosts read, and explains them.
+// Started holds the results of Boot and the state that guards this process from then on. upgrade.Started documents the
+// fields that applications can read.
 type Started struct {
 	Identity Identity
 	Program  binfile.Program
 	BootID   string
 	At       time.Time
-	Booted   bool // by Boot: Program is the executable of this process
+	Booted   bool // set by Boot: Program is the executable of this process
 
 	ProcessID string // outlasts an exec; "" for a simulated process
 
@@ -43,51 +43,52 @@ type Started struct {
 	Ledger  *journal.Store
 	Trial   *trial
 	Process Process
-	Files   FileLock // held while the files beside the program change
-	Rights  *Rights  // nil if they are not known
+	Files   FileLock // held while the files next to the binary change
+	Rights  *Rights  // capabilities at Boot; nil if unknown
 	Gate    Gate
 	Clock   *steady.Clock // for the safety times of this process
 
-	Start   startup.Start // of the process
-	waits   string        // what the program before said of itself, WaitsEnv
+	Start   startup.Start // how the process was started
+	waits   string        // value of WaitsEnv, set by the old process of a hand-over
 	counted bool          // Probe has counted this start
 
 	duplicate    bool        // another process of this binary is the server, in its bake time
-	ending       atomic.Bool // it was asked to end
-	stopCatching func()      // ends heedStop; may be nil
+	ending       atomic.Bool // the process was asked to shut down
+	stopCatching func()      // ends interceptStop; may be nil
 	noWayBack    atomic.Bool // NoWayBack has succeeded
 
-	joining   atomic.Bool   // it is in a fleet, and has not used the record yet
-	unreached time.Duration // for which the earlier starts of this trial were isolated
+	joining   atomic.Bool   // the process is in a fleet and has not used the record yet
+	unreached time.Duration // how long earlier starts of this trial were isolated
 
-	Lock   *sysinfo.ProgramLock // while this process lives; nil if it could not be had
+	Lock   *sysinfo.ProgramLock // held for the life of the process; nil if locking failed
 	lockFD int                  // descriptor of the lock that Probe has taken, or -1
 	Life   WatchdogConn
 
-	Back Back // puts the program from before back; nil: this package does
+	Back Back // restores the previous binary; nil selects the built-in Replacer
 
-	Exit   func(code int) // os.Exit, and
-	Parent func() int     // os.Getppid, but for tests
+	Exit   func(code int) // os.Exit, except in tests
+	Parent func() int     // os.Getppid, except in tests
 	Dial   func(ctx context.Context, address string) bool
 }
 
 // A Gate tells the application whether it may use the data of its fleet.
 type Gate struct {
 	Closed atomic.Pointer[func() bool] // nil while no engine is in a fleet
-	Used   atomic.Bool                 // the application asks, or a load balancer does
+	Used   atomic.Bool                 // the application or a load balancer consults the gate
 }
 
-// Back puts the program from before in place of p, by the host's own Replacer; rollback
-// says that p came by a rollback.
+// Back restores the previous binary in place of p, using the application's custom Replacer. rollback is true if p was
+// itself installed by a rollback.
 type Back func(ctx context.Context, p binfile.Program, rollback bool) error
 
-// A Process is upgrade.Process.
+// Process mirrors upgrade.Process.
 type Process struct {
 	Start func(path string) error
 	Gone  <-chan struct{}
 }
 
-// Boot is upgrade.Boot, which says all that hosts can count on.
+// Boot finds and locks the running binary, reads its journal, and continues any trial or rollback. It implements
+// upgrade.Boot, which documents the contract.
 func Boot(id Identity, back Back) (*Started, error) {
 	s := NewStarted(id)
 	s.Back = back
@@ -104,7 +105,7 @@ func Boot(id Identity, back Back) (*Started, error) {
 	return s, err
 }
 
-// BootAt is upgrade.BootAt.
+// BootAt is like Boot for a simulated process whose binary is at path. It implements upgrade.BootAt.
 func BootAt(path string, id Identity, process Process) (*Started, error) {
 	s := NewStarted(id)
 	s.Process = process
@@ -116,13 +117,15 @@ func BootAt(path string, id Identity, process Process) (*Started, error) {
 	return s, err
 }
 
-// Complete returns s as one that Boot did not make: it begins with an empty journal.
+// Complete initializes a Started that was not created by Boot, with an empty journal and default hooks, and returns it.
 func Complete(s *Started) *Started {
 	s.Ledger, s.Trial, s.Files = journal.NewStore(s.Program), newTrial(), NewFileLock()
 	s.Exit, s.Parent, s.Dial, s.Clock = os.Exit, os.Getppid, dial, steady.New(nil)
 	return s
 }
 
+// NewStarted returns a Started that has no binary or journal yet. It consumes the environment variables set by Probe
+// and by the preceding process.
 func NewStarted(id Identity) *Started {
 	waits := startup.Getenv(WaitsEnv)
 	startup.Unsetenv(WaitsEnv)
@@ -136,7 +139,8 @@ func NewStarted(id Identity) *Started {
 	return s
 }
 
-// BootAs is the part of Boot that tests call with a program of their own.
+// BootAs reads the journal of the binary p and takes the action that it calls for: serving, counting a trial's start,
+// or rolling back. Tests call it directly with their own binary.
 func (s *Started) BootAs(p binfile.Program) error {
 	s.Program = p
 	j, err := s.Ledger.Open(p)
@@ -144,7 +148,7 @@ func (s *Started) BootAs(p binfile.Program) error {
 		return err
 	}
 	before := j
-	if s.counted { // this very start is in the count
+	if s.counted { // the count already includes this start
 		before.Starts = max(0, j.Starts-1)
 	}
 	unfit := s.unfit(j)
@@ -157,7 +161,7 @@ func (s *Started) BootAs(p binfile.Program) error {
 		_, err = s.startServing()
 	case journal.StartOnTrial:
 		s.UpgradedFrom, s.unreached = j.OldVersion, j.Unreached
-		s.Program = p.WithDigest(j.New) // to read it takes the time of a core from the clients that have waited
+		s.Program = p.WithDigest(j.New) // hashing would take CPU time from clients that have been waiting
 		if err := s.count(); err != nil {
 			return err
 		}
@@ -174,10 +178,10 @@ func (s *Started) BootAs(p binfile.Program) error {
 		return err
 	case journal.StartStuck:
 		s.Stuck = failureOf(j, unfit).Why + ", and " + f.NoWay()
-		_ = durable.SyncDir(p.Dir()) // this start is not counted, which makes the program stay where it is
+		_ = durable.SyncDir(p.Dir()) // normally, counting the start makes the binary's rename durable
 	case journal.StartRolledBack:
 		s.countRelapse()
-		// Written once Run is called: a start that dies before has told nobody.
+		// This is saved only when Run is called, so that the next start reports the rollback if this one dies first.
 		s.Ledger.Settle(s.Ledger.Now().Returned(s.keepsTarget(j)))
 		s.PutBackFrom, s.PutBackWhy = j.NewVersion, j.Why
 	}
@@ -187,7 +191,7 @@ func (s *Started) BootAs(p binfile.Program) error {
 	return err
 }
 
-// Told notes that the host has heard what Boot had to tell it.
+// Told records that the application has been notified of a rollback, so that later starts do not report it again.
 func (s *Started) Told() error {
 	if s.Ledger.Now().Tell == nil {
 		return nil
@@ -195,8 +199,8 @@ func (s *Started) Told() error {
 	return s.Ledger.Edit(func(j *journal.Journal) { j.Tell = nil })
 }
 
-// Look finds out what the table wants to know, and reads no file for nothing. unfit
-// is of this process, if it is one of the new program.
+// Look gathers the facts from which [journal.Found.Recovery] decides the action at startup, reading files only when
+// necessary. unfit is true if this process has failed its self-check, and applies only if it runs the new binary.
 func (s *Started) Look(j journal.Journal, unfit bool) (journal.Found, error) {
 	f := journal.Found{Phase: j.Phase, Confirmed: j.Confirmed, NoWayBack: j.NoWayBack, Runs: swap.Foreign, Previous: swap.Missing}
 	f.Spent = j.Guard != nil && j.Guard.Limit > 0 && (j.Starts >= j.Guard.Limit || j.Why != "")
@@ -216,8 +220,8 @@ func (s *Started) Look(j journal.Journal, unfit bool) (journal.Found, error) {
 	return f, err
 }
 
-// failureOf says failureOf the new program is no good, as the end of a sentence that begins
-// with its version.
+// failureOf returns the reason for rolling back the new binary: the failure recorded in j, the failed self-check unfit,
+// or else too many early exits.
 func failureOf(j journal.Journal, unfit string) journal.Failure {
 	switch {
 	case j.Why != "":
@@ -230,8 +234,8 @@ func failureOf(j journal.Journal, unfit string) journal.Failure {
 	return journal.CauseStartLimit.Failure("exited %d times within %v of its start", j.Starts, j.Guard.Lasts)
 }
 
-// restoreAndRestart puts the previous program in place and starts it. If it returns, that
-// failed, or the start did.
+// restoreAndRestart restores the previous binary and execs it. If the old process of a hand-over is standing by, it
+// exits instead. It returns only on failure.
 func (s *Started) restoreAndRestart(why journal.Failure) error {
 	if s.hasStandby(s.Ledger.Now()) {
 		return s.yieldToStandby(why)
@@ -258,7 +262,8 @@ func (s *Started) restoreAndRestart(why journal.Failure) error {
 	return fmt.Errorf("upgrade: %s; the previous binary was restored, but could not be started: %w; start the server again", s.describeFailure(why), s.reexec(why))
 }
 
-// customRestore is how the host puts the program from before customRestore, nil if it has no way of its own.
+// customRestore returns the function that restores the previous binary through the application's own Replacer, or nil
+// if there is none.
 func (s *Started) customRestore() Back {
 	if h := s.Trial.server(); s.Back == nil && h != nil {
 		return h.Back
@@ -266,9 +271,8 @@ func (s *Started) customRestore() Back {
 	return s.Back
 }
 
-// PutFilesBack puts the previous program in place, durably, for a process that is not
-// the one on trial: nobody else may write the journal meanwhile. It is for who stands
-// outside.
+// PutFilesBack durably restores the previous binary without starting it. It is for the watchdog and put-back, which act
+// from outside the server. No other process may write the journal meanwhile.
 func (s *Started) PutFilesBack(ctx context.Context, why journal.Failure) error {
 	err := s.Ledger.Seal(func(j *journal.Journal) {
 		j.Phase, j.Failure = journal.PhaseReturning, cmp.Or(j.Failure, why)
@@ -288,14 +292,13 @@ func (s *Started) PutFilesBack(ctx context.Context, why journal.Failure) error {
 	return e.Restore(ctx)
 }
 
-// describeFailure names this program, as what it was installed as, before what is wrong
-// with it.
+// describeFailure returns a message with the binary's name, the version that it was installed as, and why it failed.
 func (s *Started) describeFailure(why journal.Failure) string {
 	return fmt.Sprintf("%s %s %s", s.Program.Base(), cmp.Or(s.Ledger.Now().NewVersion, s.Identity.Version), why.Why)
 }
 
-// StartOver starts what lies at the path in place of this process, with the sockets
-// of the host as far as New was told of them. It returns only if that failed.
+// StartOver replaces this process with the installed binary, passing on the sockets that the application has
+// registered. It returns only on failure.
 func (s *Started) StartOver() error {
 	if s.Process.Start != nil {
 		return s.Process.Start(s.Program.Path)
@@ -305,10 +308,10 @@ func (s *Started) StartOver() error {
 	if execFunc := s.Trial.execFunc(); execFunc != nil {
 		err = execFunc(context.Background(), s.Program.Path)
 	}
-	return errors.Join(err, s.ExecAgain(startup.Environ())) // that one needs nothing of the host
+	return errors.Join(err, s.ExecAgain(startup.Environ())) // the fallback does not depend on the application
 }
 
-// NoWayBack is that of upgrade.Started.
+// NoWayBack durably forbids a rollback from the running binary. It implements upgrade.Started.NoWayBack.
 func (s *Started) NoWayBack(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("upgrade: disable rollback: %w", context.Cause(ctx))
@@ -341,10 +344,10 @@ func (s *Started) NoWayBack(ctx context.Context) error {
 // SaidNoWayBack reports whether NoWayBack has succeeded in this process.
 func (s *Started) SaidNoWayBack() bool { return s.noWayBack.Load() }
 
-// Platform is what the running program was built for.
+// Platform returns the platform that the running binary was built for.
 func (s *Started) Platform() archive.Platform { return PlatformOf(s.Identity) }
 
-// PlatformOf is what a program of that identity was built for, if it is this one.
+// PlatformOf returns the operating system and architecture of this build, with the variant from id.
 func PlatformOf(id Identity) archive.Platform {
 	return archive.Platform{OS: Goos, Arch: Goarch, Variant: id.Variant}
 }
@@ -356,8 +359,8 @@ func NewID(n int) string {
 	return hex.EncodeToString(b)
 }
 
-// keepsTarget reports whether the program that a rollback had put in place, and that
-// was put back since, is kept. If that cannot be found out there is no way back.
+// keepsTarget finishes undoing a failed rollback, and reports whether that rollback's target is still kept. It returns
+// false on error, or if j describes an upgrade.
 func (s *Started) keepsTarget(j journal.Journal) bool {
 	if !j.Back {
 		return false
@@ -368,10 +371,10 @@ func (s *Started) keepsTarget(j journal.Journal) bool {
 	return err == nil && kept
 }
 
-// lockBinary lets starts of the same program know from here on that this process
-// lives: what it is tried out for is not theirs to judge.
+// lockBinary locks the binary p, or adopts the lock taken by Probe. Other starts of the same binary then detect this
+// process and stay out of its trial.
 func (s *Started) lockBinary(p binfile.Program) {
 	if s.Lock = sysinfo.Adopt(p, s.lockFD); s.Lock == nil {
-		s.Lock, _ = sysinfo.Hold(p) // Run says what is wrong
+		s.Lock, _ = sysinfo.Hold(p) // Run reports a failure
 	}
 }

@@ -9,19 +9,18 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// A bootWait is a start of a program on trial between main and Boot. Nobody can say
-// there that a stop was asked for, or what it says of the program (overdue). So once
-// Boot should have been reached long ago the journal has that already: if the start
-// ends then, the next one puts the program before back.
+// A bootWait covers the time between main and Boot in a trial, when the application cannot yet report a stop. Once Boot
+// is long overdue, it records a failure in advance. If the process then exits, the next start rolls back.
 type bootWait struct {
 	mu    sync.Mutex
 	over  bool // Boot was reached
 	noted bool
 }
 
-var untilBoot bootWait // of this process
+var untilBoot bootWait
 
-// begin is called by Probe, whoever else watches this start.
+// begin starts a timer that records a failure in the journal if Boot is overdue. Probe calls it even if a watchdog or
+// an old process also monitors this start.
 func (w *bootWait) begin(p binfile.Program) {
 	j, err := journal.Load(p)
 	if err != nil || j.Guard == nil || j.Guard.Took == 0 {
@@ -47,7 +46,8 @@ func (w *bootWait) begin(p binfile.Program) {
 	})
 }
 
-// end is called by Boot, before it reads the journal: the start was slow, and goes on.
+// end disarms the timer and clears any failure that it has recorded, since the start was merely slow. Boot calls it
+// before reading the journal.
 func (w *bootWait) end(p binfile.Program) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -57,6 +57,6 @@ func (w *bootWait) end(p binfile.Program) {
 	}
 	s := journal.NewStore(p)
 	if _, err := s.Open(p); err == nil {
-		_ = s.Edit(func(j *journal.Journal) { j.Failure = journal.Failure{} }) // Boot says what is wrong with it
+		_ = s.Edit(func(j *journal.Journal) { j.Failure = journal.Failure{} }) // Boot reports journal errors
 	}
 }

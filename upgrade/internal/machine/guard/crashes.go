@@ -20,8 +20,8 @@ func processID() string {
 // continues reports whether this start is an exec of the process that the journal names.
 func (s *Started) continues(process string) bool { return process != "" && process == s.ProcessID }
 
-// countRelapse counts the crash before this start of a binary that has replaced a crashing release, and excuses that
-// release once this binary has crashed as often. It reports whether the start is monitored.
+// countRelapse counts a crash of this binary after it was restored in place of a crashing release. Once it has crashed
+// as often as that release, the release is excused. It reports whether this start is monitored.
 func (s *Started) countRelapse() bool {
 	next := s.Ledger.Now()
 	if next.Phase == journal.PhaseReturning {
@@ -53,7 +53,7 @@ func (s *Started) Progressing(d time.Duration) bool {
 	return s.Trial.progressing(journal.Guard{Confirm: d}, time.Now())
 }
 
-// LeaveSignals leaves SIGTERM and SIGINT to the application, which reports them through AskedToEnd from now on.
+// LeaveSignals stops intercepting SIGTERM and SIGINT. From now on, the application reports them through AskedToEnd.
 func (s *Started) LeaveSignals() {
 	if s.stopCatching != nil {
 		s.stopCatching()

@@ -6,9 +6,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// PutBackAt is when this program is put back unless it is confirmed, or at least well,
-// by then. It is zero if the program is not on trial, if nothing can be put back, and
-// once its time was up and the guard has left it alone.
+// PutBackAt returns the time at which this binary will be rolled back unless it is confirmed or healthy by then. It
+// returns zero if the binary is not on trial, cannot be rolled back, or is already past that deadline.
 func (s *Started) PutBackAt() time.Time {
 	select {
 	case <-s.Trial.Over:
@@ -26,7 +25,7 @@ func (s *Started) PutBackAt() time.Time {
 	return at
 }
 
-// deadline is when the time of this start is up, as far as is known now.
+// deadline returns the current deadline for this process to become healthy in its trial.
 func (s *Started) deadline(g journal.Guard) time.Time {
 	if s.Isolated() {
 		return s.isolatedDeadline(g)
@@ -34,8 +33,8 @@ func (s *Started) deadline(g journal.Guard) time.Time {
 	return s.Trial.deadline(g, s.At, time.Now())
 }
 
-// deadline is when the time of a start is up that began at start, as far as is known now.
-// StillStarting and Prolong begin that time anew, and outages of the record put it off.
+// deadline returns the time by which a process started at start must be healthy, as of now. StillStarting and Prolong
+// restart the countdown, and outages of the record extend it.
 func (t *trial) deadline(g journal.Guard, start, now time.Time) time.Time {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -49,7 +48,7 @@ func (t *trial) deadline(g journal.Guard, start, now time.Time) time.Time {
 	return start.Add(g.Confirm + t.outages.total(now) - outages)
 }
 
-// outageTotal is for how long the record could not be read since the start.
+// outageTotal returns how long the record has been unreadable since the process started.
 func (t *trial) outageTotal(now time.Time) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -19,7 +19,8 @@ import (
 // A process without a free file descriptor cannot roll back, and a leak would take any that were held in reserve. But
 // an exec needs none, and closes the leaked ones. So the failed binary starts itself again, and rolls back in Probe.
 
-// failedEnv tells that start why: "<pid>:<journal.Failure as JSON>". Only the same binary reads it.
+// failedEnv passes the reason to the restarted process: "<pid>:<journal.Failure as JSON>". Only the same binary reads
+// it.
 const failedEnv = "LEADERLAST_FAILED"
 
 const whyExhausted = "has had no free file descriptor"
@@ -38,12 +39,14 @@ func (s *Started) OutOfDescriptors() bool {
 	return false
 }
 
-// lacksDescriptors reports whether err has to be left to such a start.
+// lacksDescriptors reports whether err means that this process has run out of file descriptors. It is always false in a
+// simulated process.
 func (s *Started) lacksDescriptors(err error) bool {
 	return s.ProcessID != "" && durable.NoDescriptor(err)
 }
 
-// checkRollback is Returnable for a caller that goes on with rollBack.
+// checkRollback returns an error if the previous binary cannot be restored. Unlike Returnable, it ignores a lack of
+// file descriptors, which rollBack handles.
 func (s *Started) checkRollback() error {
 	if err := s.Returnable(context.Background()); !s.lacksDescriptors(err) {
 		return err
@@ -51,7 +54,8 @@ func (s *Started) checkRollback() error {
 	return nil
 }
 
-// rollBack is putBack, unless the process is out of descriptors.
+// rollBack restores and starts the previous binary, restarting this binary first if it is out of file descriptors. It
+// returns only on failure.
 func (s *Started) rollBack(why journal.Failure) error {
 	if !s.hasStandby(s.Ledger.Now()) && s.OutOfDescriptors() {
 		return s.restartToRollBack(why)
@@ -59,7 +63,8 @@ func (s *Started) rollBack(why journal.Failure) error {
 	return s.restoreAndRestart(why)
 }
 
-// restartToRollBack leaves the rollback of the binary on trial to its next start. It returns only if that failed.
+// restartToRollBack execs this binary again to free its file descriptors, so that the new start can roll back. It
+// returns only on failure.
 func (s *Started) restartToRollBack(why journal.Failure) error {
 	s.Life.Say(WordReturns)
 	if err := s.Ledger.SealInMemory(func(j *journal.Journal) { j.Failure = why }); err != nil {
@@ -70,9 +75,10 @@ func (s *Started) restartToRollBack(why journal.Failure) error {
 		"run the command put-back", s.describeFailure(why), s.reexec(why))
 }
 
-// passOnFailure prepares the exec. It sets failedEnv, unless the next start is that of another binary.
+// passOnFailure prepares an exec that frees leaked descriptors. It passes why to the next start in failedEnv, unless
+// another binary is installed by now. Call undo if the exec fails.
 func (s *Started) passOnFailure(why journal.Failure) (undo func()) {
-	if s.Trial.execFunc() != nil { // that passes the sockets on again
+	if s.Trial.execFunc() != nil { // that function makes the sockets inheritable again
 		closeAllOnExec()
 	}
 	if installed, err := os.Lstat(s.Program.Path); err == nil && os.SameFile(installed, s.Program.Info) {
@@ -82,7 +88,8 @@ func (s *Started) passOnFailure(why journal.Failure) (undo func()) {
 	return func() { startup.Unsetenv(failedEnv) }
 }
 
-// finishRollback rolls back if failedEnv asks for that. If it returns, this start goes on like any other.
+// finishRollback performs the rollback for which this process restarted itself after running out of file descriptors.
+// If there is none or it fails, finishRollback returns and startup continues normally.
 func finishRollback(id Identity, back Back) {
 	var why journal.Failure
 	pid, encoded, _ := strings.Cut(startup.Getenv(failedEnv), ":")

@@ -4,14 +4,14 @@ package guard
 
 import "syscall"
 
-// ExecAgain starts the program at the path in place of this process, as this one
-// was started and with env. It returns only if that failed.
+// ExecAgain replaces this process with the installed binary, reproducing the original start but with the environment
+// env. It returns only on failure.
 func (s *Started) ExecAgain(env []string) error {
 	dir, err := s.Start.WorkDir()
 	if err != nil {
-		dir = "" // one that was removed must not keep the program from starting
+		dir = "" // a removed working directory must not prevent the start
 	}
-	// No child is forked meanwhile that would inherit what is passed on.
+	// Block forks, so that no child inherits the descriptors being passed on.
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	return s.Start.Exec(s.Program.Path, dir, env)

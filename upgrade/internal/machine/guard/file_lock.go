@@ -2,14 +2,14 @@ package guard
 
 import "context"
 
-// A FileLock is held while the files beside the program change. Whoever waits for it can
-// give up, since a Replacer of the host's own may take long.
+// A FileLock is an in-process mutex that is held while the files next to the binary change. Waiting for it can be
+// cancelled, since a custom Replacer may hold it for a long time.
 type FileLock chan struct{}
 
-// NewFileLock returns one that nobody holds.
+// NewFileLock returns an unlocked FileLock.
 func NewFileLock() FileLock { return make(FileLock, 1) }
 
-// Hold takes l, or says why ctx ended before. It takes one that is free in any case.
+// Hold acquires l, or returns the cause if ctx is done first. A free lock is acquired even if ctx is already done.
 func (l FileLock) Hold(ctx context.Context) error {
 	select {
 	case l <- struct{}{}:
@@ -24,5 +24,5 @@ func (l FileLock) Hold(ctx context.Context) error {
 	}
 }
 
-// Release lets the next one take l.
+// Release unlocks l.
 func (l FileLock) Release() { <-l }

@@ -25,13 +25,13 @@ func (s *Started) Isolated() bool {
 // UsedRecord notes that this process has read and written the record of its fleet.
 func (s *Started) UsedRecord() {
 	isolated := s.Isolated()
-	if s.joining.Store(false); isolated { // after an error the next start finds out again
+	if s.joining.Store(false); isolated { // if the write fails, the next start checks again
 		_ = s.Ledger.Note(func(j *journal.Journal) { j.Reached, j.Unreached = true, 0 })
 	}
 }
 
-// isolatedDeadline is when an isolated binary is rolled back. Its earlier starts count, because a platform may
-// restart an unhealthy server sooner than that.
+// isolatedDeadline returns the time at which a binary that has never reached its fleet's database is rolled back.
+// Earlier starts count, because a platform may restart an unhealthy server before the limit.
 func (s *Started) isolatedDeadline(g journal.Guard) time.Time {
 	s.Trial.mu.Lock()
 	defer s.Trial.mu.Unlock()
@@ -41,19 +41,22 @@ func (s *Started) isolatedDeadline(g journal.Guard) time.Time {
 	return s.At.Add(s.firstCheck(g))
 }
 
-// firstCheck is the time from this start until the guard first judges it. Each start gets a chance to connect.
+// firstCheck returns the delay before the guard first judges this start. Time that earlier starts spent without the
+// fleet's database is deducted, but each start gets a chance to connect.
 func (s *Started) firstCheck(g journal.Guard) time.Duration {
 	return max(g.Confirm-s.unreached, min(g.Confirm, stalledAfter))
 }
 
-// noteIsolation writes for how long this binary has been isolated in all its starts.
+// noteIsolation records how long this binary has run, across all its starts, without reaching its fleet's database.
 func (s *Started) noteIsolation() {
 	if s.Isolated() {
-		_ = s.Ledger.Edit(func(j *journal.Journal) { j.Unreached = s.unreached + time.Since(s.At) }) // or it gets more time
+		// If the write fails, the binary gets more time.
+		_ = s.Ledger.Edit(func(j *journal.Journal) { j.Unreached = s.unreached + time.Since(s.At) })
 	}
 }
 
-// excuseIsolation leaves it to the previous binary to blame this one. The rollback writes the journal once more.
+// excuseIsolation marks this binary as suspect rather than failed, since the database may really be down. The previous
+// binary decides after the rollback, which also retries a failed write of the journal.
 func (s *Started) excuseIsolation() {
 	_ = s.Ledger.Note(func(j *journal.Journal) {
 		j.Excused, j.Fleet.Suspect = true, journal.FailedProgram{Program: j.New, Version: j.NewVersion, Why: whyIsolated}

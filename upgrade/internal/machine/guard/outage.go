@@ -2,21 +2,20 @@ package guard
 
 import "time"
 
-// stalledAfter is how long Run may go without reading the record until that counts as an
-// outage, although no read has failed: a store may block instead. It is longer than the
-// Ready hook can hold Run up, which is the fault of the program.
+// stalledAfter is how long Run may go without reading the record before that counts as an outage, since a store may
+// block rather than fail. It exceeds the longest delay by the Ready hook, which would be the binary's own fault.
 const stalledAfter = 10 * time.Second
 
-// outages adds up the time for which a program on trial could not read the record through
-// no fault of its own. That time counts toward none of its limits.
+// outages adds up the time for which a binary on trial could not read the record through no fault of its own. That time
+// counts toward none of its limits.
 type outages struct {
-	sum     time.Duration // until noted
-	noted   time.Time     // of the latest read, or attempt; zero before Run
-	failing bool          // that attempt has failed
-	atFault bool          // and others could read the record meanwhile
+	sum     time.Duration // total up to the time noted
+	noted   time.Time     // time of the latest read attempt; zero before Run
+	failing bool          // the latest attempt failed
+	atFault bool          // other members could read the record at that time
 }
 
-// total is the sum until now.
+// total returns the outage time up to now, including an outage in progress.
 func (o *outages) total(now time.Time) time.Duration {
 	open := now.Sub(o.noted)
 	if o.noted.IsZero() || o.atFault || !o.failing && open <= stalledAfter {
@@ -25,9 +24,9 @@ func (o *outages) total(now time.Time) time.Duration {
 	return o.sum + max(0, open)
 }
 
-// note records how an attempt to read the record has ended.
+// note records the result of an attempt to read the record.
 func (o *outages) note(now time.Time, failing, atFault bool) {
-	o.failing = o.failing || failing // it has begun some time after the last good read
+	o.failing = o.failing || failing // count the outage from the last successful read
 	o.sum = o.total(now)
 	o.noted, o.failing, o.atFault = now, failing, atFault
 }

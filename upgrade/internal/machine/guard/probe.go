@@ -30,7 +30,7 @@ const (
 	Goarch = runtime.GOARCH
 )
 
-// probeEnv asks a program to answer a probe: "<descriptor>:<nonce>".
+// probeEnv asks a binary to answer a probe: "<descriptor>:<nonce>".
 const probeEnv = "LEADERLAST_PROBE"
 
 // An Answer is what a binary reports when it is probed.
@@ -39,14 +39,14 @@ type Answer struct {
 	Settings
 }
 
-// Settings are those that package nextupgrade judges, as far as a binary knows them when it is probed.
+// Settings holds the settings that package nextupgrade checks, as far as a binary knows them during its probe.
 type Settings struct {
-	Keys       []string `json:"keys,omitempty"` // the texts of those that may sign the feed
+	Keys       []string `json:"keys,omitempty"` // public keys that may sign the feed, as text
 	Companions []string `json:"companions,omitempty"`
 }
 
-// AnswerProbe says who this program is and ends the process, if it was started to be
-// asked that. settings may be nil. features are those of package decide.
+// AnswerProbe reports this binary's identity and exits, if the process was started as a probe. Otherwise it does
+// nothing. settings may be nil. features are the feature markers of package decide.
 func AnswerProbe(id Identity, settings func() Settings, features ...string) {
 	if question := startup.Getenv(probeEnv); question != "" {
 		var known Settings
@@ -57,6 +57,7 @@ func AnswerProbe(id Identity, settings func() Settings, features ...string) {
 	}
 }
 
+// answer writes the probe's JSON response to the descriptor named in question, and returns the process's exit status.
 func answer(id Identity, settings Settings, question string, features ...string) int {
 	fd, nonce, ok := strings.Cut(question, ":")
 	n, err := strconv.Atoi(fd)
@@ -77,22 +78,21 @@ func answer(id Identity, settings Settings, question string, features ...string)
 	return 0
 }
 
-// CanAnswer reports whether a program has the question of a probe in it. One that has not
-// would do what it does without arguments, were it asked. A compressed one hides it.
+// CanAnswer reports whether the binary in r supports probes, by searching it for probeEnv. A binary without that
+// support would run as if started without arguments. A compressed binary is not recognized.
 func CanAnswer(r io.Reader) (bool, error) { return scan.Contains(r, probeEnv) }
 
-// KnowsSum reports whether the program at path knows the arguments of its server by their
-// sum. Those of earlier versions do not, and one whose words are hidden is taken for such.
+// KnowsSum reports whether the binary at path recognizes the server's arguments by their hash (journal.Guard.ArgsSum).
+// Older library versions do not, and a compressed binary is assumed not to.
 func KnowsSum(path string) bool { return scan.File(path, `json:"args_sum`) }
 
-// AskAsServer is Ask with the environment that the next program gets, so that its loader and
-// its init functions find what they need. The variables of the service manager are left out:
-// a probe does not speak for the server.
+// AskAsServer probes the binary at path like [Ask], but with the server's environment, which its loader and init
+// functions may need. The service manager's variables are removed, so that the probe cannot act as the server.
 //
-// Only a program that fails in the root directory is started again in that of the server,
-// where its init functions may find their files, but may also write to those of the server.
+// The probe runs in the root directory. Only if it fails there is it retried in the server's working directory, where
+// init functions may find their files but could also modify the server's.
 func AskAsServer(ctx context.Context, start startup.Start, path string, limit time.Duration) (Answer, error) {
-	if !scan.File(path, probeEnv) { // it may know of no probe, and would then run on the data of the server
+	if !scan.File(path, probeEnv) { // without probe support, it could run on the server's data
 		a, err := Ask(ctx, path, limit)
 		return Answer{Answer: a}, err
 	}
@@ -107,9 +107,9 @@ func AskAsServer(ctx context.Context, start startup.Start, path string, limit ti
 	return a, err
 }
 
-// Ask starts the program at path as a probe and returns its answer. The process gets no
-// arguments, at most limit, and of the environment only the search paths for programs and
-// libraries; it is gone when Ask returns. The error ends with the last words of the program.
+// Ask starts the binary at path as a probe and returns its answer. The process gets no arguments, and only the
+// executable and library search paths from the environment. It is killed after limit, and has exited when Ask returns.
+// An error ends with the binary's last output.
 func Ask(ctx context.Context, path string, limit time.Duration) (api.Answer, error) {
 	env := slices.DeleteFunc(os.Environ(), func(entry string) bool {
 		name, _, _ := strings.Cut(entry, "=")
@@ -126,6 +126,8 @@ func rootDir() string {
 	return "/"
 }
 
+// ask runs the binary at path as a probe in dir, reads its answer from a pipe, and kills any processes that it leaves
+// behind.
 func ask(ctx context.Context, path, dir string, env []string, limit time.Duration) (Answer, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("no answer within %v", limit))
 	defer cancel()
@@ -142,13 +144,12 @@ func ask(ctx context.Context, path, dir string, env []string, limit time.Duratio
 		return Answer{}, fmt.Errorf("upgrade: probe: the new binary does not start: %w", err)
 	}
 	w.Close()
-	// The pipe ends with the last process that holds it; a grandchild must not
-	// keep us waiting.
+	// A grandchild may keep the pipe open, so the read needs its own deadline.
 	stop := context.AfterFunc(ctx, func() { r.SetReadDeadline(time.Now()) })
 	defer stop()
 	data, readErr := io.ReadAll(io.LimitReader(r, 64<<10))
 	waitErr := cmd.Wait()
-	_ = subprocess.KillGroup(cmd) // what it has started
+	_ = subprocess.KillGroup(cmd) // kill any children of the probe
 	// A server may reap every child. The exit status is then lost, and the answer decides.
 	reaped := len(data) > 0 && errors.Is(waitErr, syscall.ECHILD)
 	var a Answer
@@ -169,10 +170,8 @@ func ask(ctx context.Context, path, dir string, env []string, limit time.Duratio
 	return a, nil
 }
 
-// startProbe starts the program at path. Where the server starts children of its
-// own at that moment, the file may still count as open for writing in one of
-// them: the kernel lets a fork's parent go on before the child has closed what it
-// inherited. That passes.
+// startProbe starts the binary at path in its own session, with w as descriptor 3. It retries on ETXTBSY, because a
+// child that the server has just forked may briefly hold the new file open for writing.
 func startProbe(ctx context.Context, path, dir string, env []string, w *os.File, output io.Writer) (*exec.Cmd, error) {
 	for try := 0; ; try++ {
 		cmd := exec.CommandContext(ctx, path)
@@ -190,17 +189,19 @@ func startProbe(ctx context.Context, path, dir string, env []string, w *os.File,
 	}
 }
 
-// Fits returns an error that says why a program that gives this answer must not
-// be installed as version of product.
+// Fits returns an error if the probe's answer a shows that the binary must not be installed as the given product,
+// version and variant.
 func Fits(a api.Answer, product, version, variant string) error {
 	return matches(a, "the binary in the archive", "its manifest says", product, version, variant)
 }
 
-// Returns is fits of the program that is kept from before.
+// Returns is like [Fits] for the previous binary: it checks the probe's answer before a rollback.
 func Returns(a api.Answer, product, version string) error {
 	return matches(a, "the previous binary", "the journal says", product, version, "")
 }
 
+// matches checks a probe's answer against the expected product, version (want) and variant, this platform, and the
+// record format. In errors, subject names the binary and source the origin of want.
 func matches(a api.Answer, subject, source, product, want, variant string) error {
 	switch {
 	case a.Product != product:
@@ -219,7 +220,7 @@ func matches(a api.Answer, subject, source, product, want, variant string) error
 	return nil
 }
 
-// outputTail is the end of what a program wrote, for the end of an error.
+// An outputTail collects the end of a probe's output and formats it as the suffix of an error.
 type outputTail struct{ subprocess.Tail }
 
 func (w *outputTail) String() string { return crashlog.Suffix(crashlog.Lines([]byte(w.Tail.String()))) }

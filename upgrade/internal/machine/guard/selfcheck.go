@@ -9,14 +9,13 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
-// Rights are what the process of this program had of capabilities at Boot: later
-// ones may have been given up.
+// Rights holds the Linux capabilities of this process at Boot, before the application may have dropped any.
 type Rights struct {
 	Permitted  capabilities.Set
-	Attainable capabilities.Set // that its file can give it, where and as it was started
+	Attainable capabilities.Set // capabilities that a file could grant, given how the process was started
 }
 
-// RightsOf are those of this process; nil where they are not known.
+// RightsOf returns the capabilities of this process, which runs the binary p, or nil if they are unknown.
 func RightsOf(p binfile.Program) *Rights {
 	now, err := capabilities.OfProcess()
 	if err != nil {
@@ -29,9 +28,8 @@ func RightsOf(p binfile.Program) *Rights {
 	return r
 }
 
-// Expected are the capabilities that a next program is to have whose file has
-// those of the file at path: as far as this one had them itself. None if it is not
-// known, or the file has none.
+// Expected returns the capabilities that the next process must have: the file capabilities of path that this process
+// also had at Boot. The set is empty if either is unknown.
 func (r *Rights) Expected(path string) capabilities.Set {
 	if r == nil {
 		return 0
@@ -43,8 +41,8 @@ func (r *Rights) Expected(path string) capabilities.Set {
 	return of & r.Permitted
 }
 
-// lacks are those of the expected capabilities that this process has not, and its
-// surroundings are no reason for it.
+// lacks returns the expected capabilities that this process is missing, except those that its environment makes
+// unattainable.
 func (r *Rights) lacks(expected capabilities.Set) capabilities.Set {
 	if r == nil {
 		return 0
@@ -52,10 +50,8 @@ func (r *Rights) lacks(expected capabilities.Set) capabilities.Set {
 	return expected & r.Attainable &^ r.Permitted
 }
 
-// unfit says what is wrong with this process however long it lives, if its
-// program is the new one of j: it is not the version that it said when it was
-// probed, or has lost capabilities. It is the end of a sentence that begins with
-// the version, "" if there is nothing.
+// unfit checks this process as the new binary of j. If it reports a different version than in its probe or has lost
+// capabilities, unfit describes that in a phrase that follows the version in a message. Otherwise it returns "".
 func (s *Started) unfit(j journal.Journal) string {
 	if j.Guard == nil {
 		return ""

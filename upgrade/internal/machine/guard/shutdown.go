@@ -12,45 +12,44 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// A program that is put back from within serves: it leaves as before any other
-// restart, if the host has said how (Config) and has called Run. But it is no
-// good, and may hang in any of this; then it goes on without.
+// A binary that rolls itself back may be serving clients. If the application has called Run, it shuts down as for any
+// restart. Since a faulty binary may hang in any step, the rollback continues without a step that times out.
 
-// errEnding is why a program that was put back is not started: the process ends,
-// and whoever starts the server next starts that one.
+// errEnding means that the restored binary was not started because the process is shutting down. It runs at the
+// server's next start.
 var errEnding = errors.New("the server is shutting down")
 
-// A Server is what is around a program on trial: how it leaves. New fills it in.
+// A Server holds the hooks with which the guard shuts down the application for a rollback. upgrade.New fills it in.
 type Server struct {
 	Log interface {
 		Warn(msg string, args ...any)
 		Error(msg string, args ...any)
 	}
-	Leave  func()                                       // Run takes no more part
-	Parks  func() bool                                  // waits for that, and reports whether it is so
+	Leave  func()                                       // asks Run to stop participating in upgrades
+	Parks  func() bool                                  // waits for Leave to take effect, and reports whether it has
 	Drain  func(context.Context) (undo func())          // undo is never nil
-	Stop   func(context.Context)                        // of the host
-	Stops  bool                                         // stop does something: there is no way back after it
-	Dead   func(why error)                              // Run returns why
-	Become func(ctx context.Context, path string) error // with the sockets; may be nil
-	Back   Back                                         // nil where the host has no Replacer of its own
+	Stop   func(context.Context)                        // stops the application
+	Stops  bool                                         // the application cannot resume after Stop
+	Dead   func(why error)                              // makes Run return why
+	Become func(ctx context.Context, path string) error // execs path with the sockets; may be nil
+	Back   Back                                         // nil without a custom Replacer
 }
 
-// Hosted notes how the server leaves.
+// Hosted registers the application's shutdown hooks.
 func (t *trial) Hosted(h *Server) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.app = h
 }
 
-// server returns how the server leaves, nil before New.
+// server returns the application's shutdown hooks, or nil before they are registered.
 func (t *trial) server() *Server {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.app
 }
 
-// running returns the server if its Run was called, and otherwise nil.
+// running returns the application's shutdown hooks if Run has been called, and otherwise nil.
 func (t *trial) running() *Server {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -60,8 +59,7 @@ func (t *trial) running() *Server {
 	return t.app
 }
 
-// execFunc is how the process becomes another program with its sockets; nil if there
-// is no such way.
+// execFunc returns the function that execs a binary with the application's sockets, or nil if there is none.
 func (t *trial) execFunc() func(ctx context.Context, path string) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -71,9 +69,9 @@ func (t *trial) execFunc() func(ctx context.Context, path string) error {
 	return t.app.Become
 }
 
-// reexec starts the program that was put back in place of this process. It returns
-// only if that failed. A host that was stopped cannot go on then, and Run returns;
-// any other serves on, and takes no more part in upgrades.
+// reexec shuts down the application and execs the installed binary, as the last step of a rollback. It returns only on
+// failure. If the application was stopped, Run then returns an error. Otherwise it keeps serving, but takes no further
+// part in upgrades.
 func (s *Started) reexec(why journal.Failure) error {
 	undo, err := s.stopApplication(why)
 	if err != nil {
@@ -90,8 +88,7 @@ func (s *Started) reexec(why journal.Failure) error {
 		}
 		return err
 	}
-	// Whoever watches is not told that it is over: it sees the end of this process, and
-	// starts what is in place.
+	// Leave the watchdog running, so that it starts the installed binary when this process exits.
 	h.Dead(fmt.Errorf("the previous binary was restored and the application stopped, but the binary could not be started: %w; start the server again", err))
 	if !h.Parks() {
 		s.Exit(1)
@@ -99,8 +96,8 @@ func (s *Started) reexec(why journal.Failure) error {
 	return err
 }
 
-// stopApplication lets the clients finish and stops the host, where that has come to Run.
-// undo lets clients in again. The error is errEnding.
+// stopApplication drains clients and stops the application for a rollback, if Run has been called. undo admits clients
+// again. It returns errEnding if the process is already shutting down.
 func (s *Started) stopApplication(why journal.Failure) (undo func(), err error) {
 	h := s.Trial.running()
 	if h == nil {
@@ -111,10 +108,10 @@ func (s *Started) stopApplication(why journal.Failure) (undo func(), err error) 
 	defer cancel(nil)
 	go s.heartbeat(ctx, cancel)
 	h.Leave()
-	h.Parks() // what it is at may be a Drain of its own
+	h.Parks() // Run may be in the middle of its own Drain
 	undo = h.Drain(ctx)
 	if s.exiting() {
-		return undo, errEnding // by a stop of its own
+		return undo, errEnding // the application stops itself
 	}
 	if s.Trial.hangs.Load() {
 		h.Stop(cutoff.Hang(ctx))
@@ -127,7 +124,8 @@ func (s *Started) stopApplication(why journal.Failure) (undo func(), err error) 
 	return undo, nil
 }
 
-// exiting reports whether somebody else exiting the process.
+// exiting reports whether the trial has ended or the process is gone. During a rollback, that means a shutdown is
+// already in progress.
 func (s *Started) exiting() bool {
 	select {
 	case <-s.Trial.Over:
@@ -138,8 +136,8 @@ func (s *Started) exiting() bool {
 	return true
 }
 
-// heartbeat cancels ctx when somebody else ends the process, and until then has who
-// watches it know that it is being put back.
+// heartbeat keeps notifying the watchdog that a rollback is in progress, until ctx is done. It cancels ctx if the
+// process begins to shut down for another reason.
 func (s *Started) heartbeat(ctx context.Context, cancel context.CancelCauseFunc) {
 	again := time.NewTicker(RollbackTimeout / 4)
 	defer again.Stop()
@@ -159,20 +157,19 @@ func (s *Started) heartbeat(ctx context.Context, cancel context.CancelCauseFunc)
 	}
 }
 
-// WaitsEnv tells a program that the one before it waits until it is confirmed, and takes
-// over again if it comes to nothing: "<pid>:<boot id>". The process is the parent of who
-// is meant: the one that waits, or the systemd that both are children of.
+// WaitsEnv informs the new process of a hand-over that the old one stands by until it is confirmed, and takes over if
+// it fails: "<pid>:<boot id>". pid is the parent of the intended recipient: the old process, or systemd if both are its
+// children.
 const WaitsEnv = "LEADERLAST_WAITS"
 
-// hasStandby reports whether the program before is there to take over again. Once
-// it has died nobody is.
+// hasStandby reports whether the old process of a hand-over is still alive and waiting to take over again.
 func (s *Started) hasStandby(j journal.Journal) bool {
 	pid, boot, _ := strings.Cut(s.waits, ":")
 	return j.Waits != "" && boot == j.Waits && pid == strconv.Itoa(s.Parent())
 }
 
-// yieldToStandby leaves it to the program before to put itself back, and ends this
-// process: that one reads why, and sees the end.
+// yieldToStandby records the failure in the journal, stops the application and exits. The old process of the hand-over
+// sees the exit and performs the rollback.
 func (s *Started) yieldToStandby(why journal.Failure) error {
 	fail := func(j *journal.Journal) { j.Failure = why }
 	err := s.Ledger.Seal(fail)

@@ -6,8 +6,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// OnTrial reports whether this program has yet to be confirmed or put back. It is not on
-// trial any more once the guard has tried to put it back, and failed.
+// OnTrial reports whether this binary has yet to be confirmed or rolled back. A failed attempt to roll back also ends
+// the trial.
 func (s *Started) OnTrial() bool {
 	j, t := s.Ledger.Now(), s.Trial
 	t.mu.Lock()
@@ -22,16 +22,16 @@ func (t *trial) EverReached() bool {
 	return !t.lastRead.IsZero()
 }
 
-// Settle notes that the trial has its outcome. End does not say so: it is also called when
-// the process ends, and the next start goes on with the trial then.
+// Settle records that the trial is decided. End does not imply that, since it is also called at shutdown, after which
+// the next start continues the trial.
 func (t *trial) Settle() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.settled = true
 }
 
-// Standing reports how the trial stands by the limits g. The program has passed if it was
-// healthy for MinHealthy. It stays if it has not, its time is up, and it cannot be put back.
+// Standing evaluates the trial against the limits g. passed means that the binary has been healthy for MinHealthy.
+// stays means that it has not, and has missed its deadline, but cannot be rolled back.
 func (s *Started) Standing(g journal.Guard) (passed, stays bool) {
 	j, t, now := s.Ledger.Now(), s.Trial, time.Now()
 	if j.Phase == journal.PhaseReturning {

@@ -16,11 +16,12 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
-// BegunEnv tells Boot that Probe has counted this start: "<pid>:<descriptor of the
-// lock on the program, or -1>". Boot removes it.
+// BegunEnv informs Boot that Probe has counted this start: "<pid>:<descriptor of the lock on the binary, or -1>". Boot
+// removes it.
 const BegunEnv = "LEADERLAST_BEGUN"
 
-// countedByProbe reports whether Probe has counted this start; lock is a descriptor, or -1.
+// countedByProbe reports whether upgrade.Probe has already counted this start. lock is the descriptor of its lock on
+// the binary, or -1.
 func countedByProbe() (lock int, ok bool) {
 	pid, text, _ := strings.Cut(startup.Getenv(BegunEnv), ":")
 	lock, err := strconv.Atoi(text)
@@ -30,11 +31,12 @@ func countedByProbe() (lock int, ok bool) {
 	return lock, true
 }
 
-// Begin is what Probe does at a start of a program on trial. Between main and Boot
-// a program reads its flags and its configuration, and one that ends or hangs
-// there would be started again and again. Where the program from before waits
-// outside, or a process of it watches, that one sees it; begin counts nothing then.
-// Nor does it after an error: Boot says what is wrong.
+// Begin counts the start of a binary on trial at the top of main, and rolls back if the limit is reached. upgrade.Probe
+// calls it. Without it, a binary that exits or hangs before Boot, while reading flags or configuration, would be
+// restarted forever.
+//
+// Begin counts nothing if a watchdog or the old process of a hand-over monitors this start. It leaves errors for Boot
+// to report.
 func Begin(id Identity, back Back) {
 	finishRollback(id, back)
 	at, j, guarded := guardedStart(os.Args)
@@ -62,17 +64,16 @@ func Begin(id Identity, back Back) {
 	s.BeginAs(p)
 }
 
-// SeenFromOutside reports whether the parent of this process says that it waits for it, or
-// a process that it watches it. Whatever else the environment has is not meant for
-// this one.
+// SeenFromOutside reports whether a watchdog or the old process of a hand-over monitors this process. It ignores
+// environment variables that were meant for another process.
 func SeenFromOutside() bool {
 	waits, _, _ := strings.Cut(startup.Getenv(WaitsEnv), ":")
 	life := startup.Getenv(LifeEnv)
 	return waits == strconv.Itoa(os.Getppid()) || life[strings.LastIndexByte(life, ':')+1:] == strconv.Itoa(os.Getpid())
 }
 
-// guardedStart reports whether the journal of the running program guardedStart a start of it
-// with these arguments. Most have no journal, and nothing else is read then.
+// guardedStart loads the running binary's journal, and reports whether a start with args must be counted: it is the
+// server, and is on trial or monitored for crashes. Without a journal, which is the common case, no other file is read.
 func guardedStart(args []string) (p binfile.Program, j journal.Journal, guarded bool) {
 	path, err := os.Executable()
 	if err == nil {
@@ -85,22 +86,24 @@ func guardedStart(args []string) (p binfile.Program, j journal.Journal, guarded 
 	return p, j, err == nil && (!j.Confirmed && j.Guard.OfServer(args) || j.Bake.OfServer(args) || relapse)
 }
 
-// BeginAs is the part of begin that tests call with a program of their own.
+// BeginAs counts this start of the binary p, or closes p and its lock if there is nothing to count. Tests call it
+// instead of Begin.
 func (s *Started) BeginAs(p binfile.Program) {
 	s.Program = p
-	if !s.countEarly() { // Boot opens and locks the program for itself
+	if !s.countEarly() { // Boot opens and locks the binary again
 		s.Lock.Close()
 		p.Close()
 	}
 }
 
-// countEarly reports whether this start was counted.
+// countEarly counts this start before Boot, or rolls back if the journal calls for that. It reports whether the start
+// was counted.
 func (s *Started) countEarly() bool {
 	j, err := s.Ledger.Open(s.Program)
 	if err != nil {
 		return false
 	}
-	f, err := s.Look(j, false) // Boot sees what this process is
+	f, err := s.Look(j, false) // Boot performs the self-check
 	if err != nil {
 		return false
 	}
@@ -119,7 +122,7 @@ func (s *Started) countEarly() bool {
 		}
 		time.AfterFunc(j.Guard.Confirm, func() { s.startupTimeout(j.Guard.Confirm) })
 	case journal.StartRollsBack:
-		_ = s.restoreAndRestart(failureOf(j, "")) // Boot tries again, and tells
+		_ = s.restoreAndRestart(failureOf(j, "")) // Boot tries again, and reports the error
 		return false
 	default:
 		return false
@@ -139,18 +142,18 @@ func (s *Started) count() error {
 	return nil
 }
 
-// startupTimeout puts a program back that has not come to Boot within limit.
+// startupTimeout runs when limit has expired, and rolls back the binary if it has not reached Boot.
 func (s *Started) startupTimeout(limit time.Duration) {
 	if _, ok := countedByProbe(); ok && s.checkRollback() == nil {
 		_ = s.rollBack(journal.CauseUnready.Failure("did not become ready within %v%s", limit, MoreTime))
 	}
 }
 
-// markSurvived notes that this start has lasted, or was asked to end: it is not counted,
-// once, but the time for which the program was not well is. Where that comes to
-// what one start has, over many of them, the next one finds none left: each may
-// have been ended before its own time was up. So it does where the stop says what is
-// wrong with the program (overdue).
+// markSurvived records that this start has outlived StartTime or was asked to stop. The first call removes the start
+// from the count, and every call adds to the binary's total unhealthy time.
+//
+// The next start rolls back if that total reaches ConfirmTimeout, since each start may be stopped before its own
+// deadline. It also does if stopped, the result of overdue, is not zero.
 func (s *Started) markSurvived(stopped journal.Failure) {
 	j := s.Ledger.Now()
 	if s.UpgradedFrom == "" || j.Confirmed {
@@ -161,8 +164,7 @@ func (s *Started) markSurvived(stopped journal.Failure) {
 	if !first && unhealthy == 0 && stopped.Why == "" {
 		return
 	}
-	// Should that fail, a start counts that lasted: the program may be put back a
-	// start too early, as one whose journal cannot be written.
+	// If the write fails, this start stays counted, and the binary may be rolled back one start early.
 	_ = s.Ledger.Edit(func(j *journal.Journal) {
 		if first {
 			j.Starts = max(0, j.Starts-1)
@@ -176,11 +178,11 @@ func (s *Started) markSurvived(stopped journal.Failure) {
 	})
 }
 
-// takeUnhealthyTime returns whether this is the first call, and for how long since the one
-// before, or since the start, the program was one to be put back.
+// takeUnhealthyTime returns the time since the previous call, or since start, if the binary is currently failing its
+// trial, and otherwise 0. Outages of the record are excluded. first reports whether this is the first call.
 func (t *trial) takeUnhealthyTime(g *journal.Guard, start, now time.Time) (first bool, unhealthy time.Duration) {
 	if g != nil && t.verdict(*g, now).Why != "" {
-		unhealthy = g.Lasts // at most: the process may have been frozen
+		unhealthy = g.Lasts // an upper bound, since the process may have been frozen
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -8,26 +8,23 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// An operator who sees that a new program does not get well stops the server and
-// starts it again. A stop says nothing of the program by itself. But if that should
-// have been well by then, the next start puts the one before back.
+// An operator who sees that a new binary stays unhealthy is likely to restart the server. A stop is normally no
+// evidence of failure, but if the binary should have been healthy by then, the next start rolls back.
 
 const (
-	// overdueFactor is how many times what the program before took a start may take
-	// until a stop counts.
+	// overdueFactor is the multiple of the previous binary's startup time after which a stop counts.
 	overdueFactor = 3
-	// minOverdue is the least that a start may take until then.
+	// minOverdue is the minimum time after which a stop counts.
 	minOverdue = 30 * time.Second
-	// dialTimeout is how long the other members have to take a connection.
+	// dialTimeout is how long the other members have to accept a connection.
 	dialTimeout = time.Second
 )
 
-// overdueAfter is how long after its start a program should have been well.
+// overdueAfter returns how long after its start a new binary should be healthy.
 func overdueAfter(g journal.Guard) time.Duration { return max(overdueFactor*g.Took, minOverdue) }
 
-// overdue says what is wrong with a program on trial that is stopped now, as the end
-// of a sentence that begins with its version; "" if the stop says nothing of it: it
-// is early, the program is well, or there may be another reason.
+// overdue returns the failure to record if the binary on trial is stopped at now, long after it should have become
+// healthy. It returns the zero Failure if the stop is early, the binary is healthy, or the cause may lie elsewhere.
 func (s *Started) overdue(now time.Time) journal.Failure {
 	j := s.Ledger.Now()
 	g, age := j.Guard, now.Sub(s.At)
@@ -42,8 +39,8 @@ func (s *Started) overdue(now time.Time) journal.Failure {
 		age.Round(time.Second), fault.Why, j.OldVersion, g.Took.Round(time.Millisecond))
 }
 
-// fault says why a program is not well now, by its own fault, as the end of a
-// sentence; "" if it is well, or there may be another reason.
+// fault returns why the binary is currently unhealthy through its own fault. It returns the zero Failure if the binary
+// is healthy or the cause may lie elsewhere.
 func (t *trial) fault(g journal.Guard, now time.Time) journal.Failure {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -61,7 +58,7 @@ func (t *trial) fault(g journal.Guard, now time.Time) journal.Failure {
 	return t.problem.Reword("was not healthy: %s", t.problem.Why)
 }
 
-// dial reports whether somebody takes a connection at a host and port.
+// dial reports whether address accepts a TCP connection.
 func dial(ctx context.Context, address string) bool {
 	c, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
 	if err != nil {
@@ -71,8 +68,8 @@ func dial(ctx context.Context, address string) bool {
 	return true
 }
 
-// majorityReachable reports whether a majority of the others can be reached: without them a
-// program may have to wait, and is not to blame.
+// majorityReachable reports whether most of the other voters accept a connection, or there are none. Without them, a
+// binary may be unable to become ready through no fault of its own.
 func (s *Started) majorityReachable(others []string) bool {
 	if len(others) == 0 {
 		return true
@@ -92,8 +89,8 @@ func (s *Started) majorityReachable(others []string) bool {
 	return need <= 0
 }
 
-// logStop logs what the next start does, if the host has given a logger by then.
-// That start says so in any case.
+// logStop warns that the next start will roll back, if the application has provided a logger yet. That start reports
+// the rollback in any case.
 func (s *Started) logStop(why string) {
 	if h := s.Trial.server(); h != nil {
 		h.Log.Warn("this binary is stopping, and the next start rolls back to the previous one", "which", why, "puts_back", s.UpgradedFrom)

@@ -15,46 +15,47 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
 )
 
-// A trial is the time of a new program from its start until it is confirmed.
+// A trial tracks the health of a new binary from its start until it is confirmed.
 type trial struct {
 	Over     chan struct{}
 	once     sync.Once
-	rejected chan journal.Failure // by Reject, with the reason
-	hangs    atomic.Bool          // by RequestsHang
+	rejected chan journal.Failure // receives the reason passed to Reject
+	hangs    atomic.Bool          // set by RequestsHang
 
 	mu           sync.Mutex
-	app          *Server         // nil before New
-	ran          bool            // Run was called: it does not hang before that
-	lastRead     time.Time       // when the record could be read last
-	healthySince time.Time       // since when the program is well; zero while it is not
-	problem      journal.Failure // what is wrong with it, as the end of a sentence
+	app          *Server         // nil before upgrade.New
+	ran          bool            // Run has been called, so startup did not hang
+	lastRead     time.Time       // last successful read of the record
+	healthySince time.Time       // zero while the binary is unhealthy
+	problem      journal.Failure // why the binary was last unhealthy
 
 	outages outages
-	// The total of outages at the times well, works, noted and prolonged.
+	// The outage totals at the times healthySince, lastProgress, noted and prolonged.
 	outagesAtHealthy, outagesAtProgress, outagesAtNoted, outagesAtProlonged time.Duration
 
 	prolonged time.Time // when canary analysis last kept a healthy binary on trial; zero if never
 
-	lastProgress time.Time // when the host said last that it is at something long; zero if never
-	shutOutSince time.Time // since when it is out of a cluster that it can reach; zero while it is not
-	shutOutWhy   string    // the end of a sentence
+	lastProgress time.Time // last call of StillStarting; zero if none
+	shutOutSince time.Time // since when the member cannot join a reachable cluster; otherwise zero
+	shutOutWhy   string    // the reason, as a phrase that follows the version
 
-	lasted bool      // the count of this start was taken back
-	noted  time.Time // until when the journal knows how this start was
+	lasted bool      // this start has been removed from the count
+	noted  time.Time // the journal includes the unhealthy time up to this point
 
-	settled bool // it was confirmed, or the attempt to put it back has failed
+	settled bool // the binary was confirmed, or its rollback failed
 
-	failed error  // why it could not be put back; nil once it was told
-	stuck  string // why it is no good, and left in place; the end of a sentence
+	failed error  // why the rollback failed; nil once reported
+	stuck  string // why a failed binary is left in place, as a phrase that follows the version
 }
 
 func newTrial() *trial {
 	return &trial{Over: make(chan struct{}), rejected: make(chan journal.Failure, 1)}
 }
 
-// End ends the trial: nobody puts this program back any more.
+// End ends the trial, so that this process no longer rolls back the binary.
 func (t *trial) End() { t.once.Do(func() { close(t.Over) }) }
 
+// Runs records that the application has called Run, and starts tracking outages of the record.
 func (t *trial) Runs() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -62,6 +63,7 @@ func (t *trial) Runs() {
 	t.outages.note(time.Now(), false, false)
 }
 
+// hasRun reports whether the application has called Run.
 func (t *trial) hasRun() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -76,7 +78,7 @@ func (t *trial) Reached(now time.Time) {
 	t.outages.note(now, false, false)
 }
 
-// Judged notes how the program is; "" is well.
+// Judged records the result of a health check. The zero Failure means healthy.
 func (t *trial) Judged(now time.Time, trouble journal.Failure) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -88,8 +90,8 @@ func (t *trial) Judged(now time.Time, trouble journal.Failure) {
 	}
 }
 
-// healthyFor is how long the program has been healthy without a break. An outage of the
-// record is no break, and does not add to it. mu is held.
+// healthyFor returns how long the binary has been continuously healthy. An outage of the record neither resets nor adds
+// to that time. t.mu must be held.
 func (t *trial) healthyFor(now time.Time) time.Duration {
 	if t.healthySince.IsZero() {
 		return 0
@@ -97,17 +99,18 @@ func (t *trial) healthyFor(now time.Time) time.Duration {
 	return now.Sub(t.healthySince) - (t.outages.total(now) - t.outagesAtHealthy)
 }
 
-// maxContactTimeout is how long the record may be silent before it counts as out of
-// reach: longer than an election.
+// maxContactTimeout is the upper limit of contactTimeout. It is longer than an election.
 const maxContactTimeout = 30 * time.Second
 
+// contactTimeout returns how long the record may go unread before it counts as unreachable.
 func contactTimeout(g journal.Guard) time.Duration { return min(maxContactTimeout, g.Confirm/2) }
 
-// MoreTime ends the reason why a program was put back for its time, where it may have been slow and not hung. The setting is
-// named in plain words: the library does not know by which flag or file an application sets it.
+// MoreTime is appended to the reason for a rollback after a timeout, where the binary may have been merely slow. It
+// names the setting in plain words, since the library does not know the application's flag for it.
 const MoreTime = " (if it is only slow, raise the server's confirm timeout)"
 
-// StillStarting is that of upgrade.Started.
+// StillStarting restarts the trial's countdown, because a slow startup is making progress. It implements
+// upgrade.Started.StillStarting.
 func (s *Started) StillStarting() {
 	t := s.Trial
 	t.mu.Lock()
@@ -116,16 +119,15 @@ func (s *Started) StillStarting() {
 	t.outagesAtProgress = t.outages.total(t.lastProgress)
 }
 
-// progressing reports whether the host has said that it is at something long, and its time
-// since then is not up. mu is held.
+// progressing reports whether the application has called StillStarting within g.Confirm, not counting outages of the
+// record. t.mu must be held.
 func (t *trial) progressing(g journal.Guard, now time.Time) bool {
 	return !t.lastProgress.IsZero() && now.Sub(t.lastProgress)-(t.outages.total(now)-t.outagesAtProgress) < g.Confirm
 }
 
-// verdict says what is wrong with a program that is not confirmed when its time
-// is up; "" if it is left alone: it is well, and waits for others; it is still at
-// something long, by the word of the host; or it has lost contact, which is no reason
-// to put it back. It is one that others answer and it cannot take part.
+// verdict returns why an unconfirmed binary must be rolled back at its deadline. It returns the zero Failure if the
+// binary is healthy and only waiting for other members, is still starting, or has lost contact with the cluster. Being
+// unable to join a reachable cluster does count as a failure.
 func (t *trial) verdict(g journal.Guard, now time.Time) journal.Failure {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -158,8 +160,8 @@ func (t *trial) verdict(g journal.Guard, now time.Time) journal.Failure {
 // minRecheck keeps the guard from spinning while an outage puts off a deadline that is near.
 const minRecheck = 100 * time.Millisecond
 
-// watch ends with the trial. A start that has lasted is not counted, and a
-// program that is not confirmed in time is put back, out of this process.
+// watch runs the trial's timers until the trial ends. It removes this start from the count once it has survived
+// g.Lasts, and rolls back if the binary is rejected or is unhealthy at its deadline.
 func (s *Started) watch(g journal.Guard) {
 	lasts, confirm := time.NewTimer(g.Lasts), time.NewTimer(s.firstCheck(g))
 	defer lasts.Stop()
@@ -182,7 +184,7 @@ func (s *Started) watch(g journal.Guard) {
 			lasts.Reset(g.Lasts)
 		case <-confirm.C:
 			if left := time.Until(s.deadline(g)); left > 0 {
-				s.Life.Say(MsgExtend) // the watcher gives it all of its time again
+				s.Life.Say(MsgExtend) // restart the watchdog's countdown
 				confirm.Reset(max(left, minRecheck))
 				continue
 			}
@@ -195,7 +197,7 @@ func (s *Started) watch(g journal.Guard) {
 				why, advice, isolated = journal.CauseOther.Failure(whyExhausted), "", false
 			}
 			rollsBack := why.Why != "" && !j.NoWayBack
-			if rollsBack && !s.hasStandby(j) { // else that one looks
+			if rollsBack && !s.hasStandby(j) { // a standby process checks the files itself
 				if err := s.checkRollback(); err != nil {
 					rollsBack = false
 					s.Trial.setStuck(fmt.Sprintf("%s, and is left in place: %v", why.Why, err))
@@ -217,14 +219,14 @@ func (s *Started) watch(g journal.Guard) {
 	}
 }
 
-// fail keeps what the guard could not do for whoever logs.
+// fail settles the trial after a failed rollback, and stores err for Failure to return.
 func (t *trial) fail(err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.failed, t.settled = err, true
 }
 
-// Failure returns what fail was told, once.
+// Failure returns and clears the error of a failed rollback, so that it is logged once.
 func (t *trial) Failure() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -233,7 +235,8 @@ func (t *trial) Failure() error {
 	return err
 }
 
-// AskedToEnd is that of upgrade.Started.
+// AskedToEnd records that the process is shutting down on request, so that its exit does not count as a crash. It
+// implements upgrade.Started.AskedToEnd.
 func (s *Started) AskedToEnd() {
 	s.ending.Store(true)
 	s.Life.Over()
@@ -249,7 +252,8 @@ func (s *Started) AskedToEnd() {
 	}
 }
 
-// AskedToEndBy is that of upgrade.Started.
+// AskedToEndBy calls AskedToEnd when ctx is done. If ctx is done, stop returns only after that call; otherwise it
+// cancels the call.
 func (s *Started) AskedToEndBy(ctx context.Context) (stop func()) {
 	asked := make(chan struct{})
 	stopAfter := context.AfterFunc(ctx, func() {
@@ -260,14 +264,14 @@ func (s *Started) AskedToEndBy(ctx context.Context) (stop func()) {
 		switch {
 		case !stopAfter():
 			<-asked
-		case ctx.Err() != nil: // only just: nobody was told yet
+		case ctx.Err() != nil: // ctx has just ended, and the callback was stopped before it ran
 			s.AskedToEnd()
 		}
 	})
 }
 
-// ShutOut notes that the record cannot be read, and why the program is out of a
-// cluster that it can reach; "" is: it is not, or nobody can tell.
+// ShutOut records a failed read of the record. If the cluster is reachable but this binary cannot join it, why is the
+// reason, and the time counts against the binary. Otherwise why is "".
 func (t *trial) ShutOut(now time.Time, why string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -281,15 +285,14 @@ func (t *trial) ShutOut(now time.Time, why string) {
 	t.shutOutWhy = why
 }
 
-// Returnable returns an error that says why the program from before may not be put
-// back now. What Boot has seen may be long ago: by now somebody may have installed
-// another program, which stays, or have spoilt the one that is kept, and what
-// lies at the path is better than that.
+// Returnable returns an error if the previous binary must not be restored now. It inspects the files again, because
+// since Boot another binary may have been installed manually, or the previous one damaged. In both cases the installed
+// file stays.
 func (s *Started) Returnable(ctx context.Context) error {
 	j := s.Ledger.Now()
 	p, err := binfile.At(s.Program.Path)
 	switch {
-	case errors.Is(err, fs.ErrNotExist): // nothing is lost
+	case errors.Is(err, fs.ErrNotExist): // there is nothing to overwrite
 	case err != nil:
 		return err
 	default:
@@ -309,15 +312,14 @@ func (s *Started) Returnable(ctx context.Context) error {
 	return err
 }
 
-// setStuck notes why a program that is no good is left in place, as the end of a
-// sentence that begins with its version.
+// setStuck records why a failed binary is left in place, as a phrase that follows its version in a message.
 func (t *trial) setStuck(why string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.stuck = why
 }
 
-// Sticks returns what stick was told last, "" if nothing.
+// Sticks returns why the binary is left in place although it has failed its trial, or "" if that is not the case.
 func (t *trial) Sticks() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()

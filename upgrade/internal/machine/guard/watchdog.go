@@ -2,61 +2,58 @@ package guard
 
 import "time"
 
-// LifeEnv tells a program that it is watched: "<descriptor>:<pid of the
-// watcher>:<pid that is watched>".
+// LifeEnv passes the link to the watchdog across an exec: "<descriptor>:<watchdog's pid>:<server's pid>".
 const LifeEnv = "LEADERLAST_LIFE"
 
-// A Message is what a server says to the process that watches it.
+// A Message is a byte that a server sends to its watchdog.
 type Message byte
 
 const (
-	MsgExec     Message = 'g' // the next program takes its place now
-	MsgBooted   Message = 'b' // it has come to Boot, and watches itself from here on
-	MsgExtend   Message = 'w' // its time is up, and it leaves itself alone
-	WordReturns Message = 'r' // it puts the one before back by itself
-	WordOver    Message = 'o' // nothing is to be watched any more
+	MsgExec     Message = 'g' // the server is about to exec the next binary
+	MsgBooted   Message = 'b' // the new binary has reached Boot, and now guards itself
+	MsgExtend   Message = 'w' // the guard has extended the deadline
+	WordReturns Message = 'r' // the server is rolling itself back
+	WordOver    Message = 'o' // the watchdog should exit
 
-	// In the bake time, MsgHeartbeatsOn says that WordBeat follows at every BeatInterval, until WordGoes.
+	// In the bake time, MsgHeartbeatsOn announces a MsgHeartbeat every BeatInterval, until MsgExec.
 	MsgHeartbeatsOn Message = 'a'
 	MsgHeartbeat    Message = 'h'
 
-	// MsgSockets comes with copies of the sockets, and is followed by the line
-	// of the environment that says what they are. The server that has started the watcher
-	// says it, right before the next program takes its place.
+	// MsgSockets carries copies of the sockets, and is followed by a line with the environment entry that describes
+	// them. The server that started the watchdog sends it just before its exec.
 	MsgSockets Message = 'l'
-	// MsgReportsClosed says, before WordBooted, that this program will tell which of them it has
-	// closed: WordClosed + n is the one that the watcher has named as number n.
+	// MsgReportsClosed, sent before MsgBooted, announces that this binary reports the sockets that it closes. MsgClosed
+	// + n reports socket number n of the watchdog's list.
 	MsgReportsClosed Message = 't'
 	MsgClosed        Message = 0x80
 )
 
-// The watcher answers with replyReady, and names the sockets it holds with ReplyHolds,
-// once the server has come to Boot: a line of their inodes follows. Servers of earlier
-// versions ignore that.
+// The watchdog sends replyReady when it has started. Once the server has reached Boot, it sends ReplyHolds and a line
+// with the inodes of its sockets, which older library versions ignore.
 const (
 	replyReady = '.'
 	ReplyHolds = 'h'
 )
 
-// FirstSocketFD is the descriptor from which on a watcher has the sockets: above all that
-// it opens itself.
+// FirstSocketFD is the first descriptor at which a watchdog holds sockets. It is above any that the watchdog opens
+// itself.
 const FirstSocketFD = 128
 
-// PollInterval is how often it is looked at which sockets a program has closed.
+// PollInterval is the time between checks for sockets that the server has closed.
 const PollInterval = 100 * time.Millisecond
 
 // BeatInterval is the time between two heartbeats.
 const BeatInterval = time.Second
 
 const (
-	// watchdogExitTimeout is ample for a watcher to end that was told to.
+	// watchdogExitTimeout limits the wait for a watchdog that was asked to exit.
 	watchdogExitTimeout = 5 * time.Second
-	// RollbackTimeout is ample for a program that puts the one before back by itself.
+	// RollbackTimeout is how long the watchdog waits for a server that is rolling itself back.
 	RollbackTimeout = time.Minute
 )
 
-// reportBoot tells the watcher, if there is one, that this program has come to Boot,
-// and whether it is on trial or in its bake time.
+// reportBoot notifies the watchdog, if there is one, that this process has reached Boot. It dismisses the watchdog
+// unless the binary is on trial or in its bake time.
 func (s *Started) reportBoot() {
 	endProbeSignals()
 	if s.UpgradedFrom == "" && !s.Baking() {

@@ -2,8 +2,8 @@
 
 package guard
 
-// A WatchdogConn is the link of a server to the process that watches it. There are
-// none here.
+// A WatchdogConn is a server's connection to its watchdog. This operating system has no watchdog, so its methods do
+// nothing.
 type WatchdogConn struct{}
 
 func (*WatchdogConn) inherit()         {}

@@ -18,34 +18,34 @@ import (
 	"github.com/leaderlast/leaderlast/internal/startup"
 )
 
-// A WatchdogConn is the link of a server to the process that watches it, if there is
-// one. It goes on in the next program of the same process, and in no other.
+// A WatchdogConn is a server's connection to its watchdog, if it has one. The connection is passed across an exec, but
+// never to another process.
 type WatchdogConn struct {
 	mu        sync.Mutex
-	link      *Link // nil if there is no watcher, or its time is over
-	dismissed *Link // that was told so
+	link      *Link // nil if there is no watchdog, or it was dismissed
+	dismissed *Link // the last watchdog that was asked to exit
 }
 
-// A Link is one to a watcher that is a child of this process.
+// A Link is the socket to a watchdog that is a child of this process.
 type Link struct {
 	fd      int
-	File    *os.File // of fd
-	Watcher int      // its PID
+	File    *os.File // wraps fd
+	Watcher int      // PID of the watchdog
 
-	// Lend is restart.Method.Lend, nil in a program that has not started the watcher.
+	// Lend is restart.Method.Lend. It is nil if this binary inherited the watchdog.
 	Lend func(pid, first int, give func(variable string, descriptors []int) error) error
 
-	lent atomic.Bool // by LendOnce
+	lent atomic.Bool // set by LendOnce
 
 	heartbeats sync.Once
 
-	Ready chan struct{}   // closed when the watcher says that it watches
-	Ended chan struct{}   // closed when it has ended and was waited for
-	Fate  unix.WaitStatus // of the watcher, once ended
+	Ready chan struct{}   // closed when the watchdog has started monitoring
+	Ended chan struct{}   // closed when the watchdog has exited and been reaped
+	Fate  unix.WaitStatus // the watchdog's exit status; valid once Ended is closed
 }
 
-// NewLink takes fd, and waits for the watcher when it closes its end: it has ended
-// then, or is about to.
+// NewLink takes ownership of fd, the socket to the watchdog with the given PID. It reaps that process once it closes
+// its end.
 func NewLink(fd, watchdog int) *Link {
 	unix.SetNonblock(fd, true) // so that deadlines work
 	k := &Link{
@@ -56,6 +56,7 @@ func NewLink(fd, watchdog int) *Link {
 	return k
 }
 
+// readReplies handles the watchdog's replies until the socket closes, and then reaps the process.
 func (k *Link) readReplies() {
 	defer close(k.Ended)
 	ready := sync.OnceFunc(func() { close(k.Ready) })
@@ -80,8 +81,8 @@ func (k *Link) readReplies() {
 	}
 }
 
-// reportClosed tells the watcher which of the sockets with these inodes this program has
-// closed, until the watcher ends: nobody else could listen there as long as it has them.
+// reportClosed polls the sockets whose inodes are in texts, until the watchdog exits, and reports each one that this
+// process closes. The watchdog's copy would otherwise keep the address in use.
 func (k *Link) reportClosed(texts []string) {
 	var all []uint64
 	for _, text := range texts {
@@ -93,7 +94,7 @@ func (k *Link) reportClosed(texts []string) {
 	defer ticker.Stop()
 	for len(open) > 0 {
 		select {
-		case <-ticker.C: // not at once: the program is starting, and its clients wait
+		case <-ticker.C: // wait first, so as not to slow down startup
 		case <-k.Ended:
 			return
 		}
@@ -105,7 +106,7 @@ func (k *Link) reportClosed(texts []string) {
 	}
 }
 
-// awaitExit waits for a watcher that was told that its time is over.
+// awaitExit waits for a dismissed watchdog to exit, and kills it after a timeout.
 func (k *Link) awaitExit() {
 	t := time.NewTimer(watchdogExitTimeout)
 	defer t.Stop()
@@ -114,11 +115,11 @@ func (k *Link) awaitExit() {
 		return
 	case <-t.C:
 	}
-	_ = unix.Kill(k.Watcher, unix.SIGKILL) // nobody has waited for it: it is still that process
+	_ = unix.Kill(k.Watcher, unix.SIGKILL) // not reaped yet, so the PID cannot have been reused
 	<-k.Ended
 }
 
-// inherit takes over what the program before has passed on.
+// inherit adopts the link to the watchdog that was passed across the last exec, if any.
 func (l *WatchdogConn) inherit() {
 	fd, watchdog, ok := inheritedLink()
 	startup.Unsetenv(LifeEnv)
@@ -128,7 +129,8 @@ func (l *WatchdogConn) inherit() {
 	}
 }
 
-// inheritedLink returns what LifeEnv says, if that is meant for this process.
+// inheritedLink parses LifeEnv and returns the socket and PID of the watchdog. ok is false unless the value is valid
+// and meant for this process.
 func inheritedLink() (fd, watchdog int, ok bool) {
 	var n [3]int
 	for i, s := range strings.SplitN(startup.Getenv(LifeEnv), ":", len(n)) {
@@ -147,25 +149,28 @@ func inheritedLink() (fd, watchdog int, ok bool) {
 	return n[0], n[1], true
 }
 
+// Set makes k the link to the current watchdog.
 func (l *WatchdogConn) Set(k *Link) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.link = k
 }
 
+// Get returns the link to the current watchdog, or nil.
 func (l *WatchdogConn) Get() *Link {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.link
 }
 
-// Say tells the watcher how far this process is. One that has ended need not know.
+// Say sends w to the watchdog, if there is one.
 func (l *WatchdogConn) Say(w Message) {
 	if k := l.Get(); k != nil {
 		k.Say(w)
 	}
 }
 
+// Say sends w to the watchdog. It ignores errors, since the watchdog may have exited.
 func (k *Link) Say(w Message) {
 	k.File.SetWriteDeadline(time.Now().Add(time.Second))
 	_, _ = k.File.Write([]byte{byte(w)})
@@ -178,6 +183,7 @@ func (l *WatchdogConn) StartHeartbeats() {
 	}
 }
 
+// beat sends heartbeats until the watchdog exits.
 func (k *Link) beat() {
 	for k.Say(MsgHeartbeatsOn); ; k.Say(MsgHeartbeat) {
 		select {
@@ -188,8 +194,8 @@ func (k *Link) beat() {
 	}
 }
 
-// Over tells the watcher that its time is over, and returns when it has ended: it has
-// let go of the sockets then, and who starts the server again can listen.
+// Over dismisses the watchdog and waits for it to exit. Its sockets are then closed, so a restarted server can listen
+// again.
 func (l *WatchdogConn) Over() {
 	l.mu.Lock()
 	if l.link != nil {
@@ -202,18 +208,18 @@ func (l *WatchdogConn) Over() {
 	}
 	k.Say(WordOver)
 	k.awaitExit()
-	k.File.Close() // not before: the link keeps its number until nobody reads from it
+	k.File.Close() // only now, so that the descriptor is not reused while it is being read
 }
 
-// Hand passes the link on to the next program of this process; undo is for when
-// there is none.
+// Hand prepares for an exec: it gives the watchdog copies of the sockets, notifies it, and lets the next binary inherit
+// the link. Call undo if the exec fails.
 func (l *WatchdogConn) Hand() (undo func()) {
 	k := l.Get()
 	if k == nil {
 		return func() {}
 	}
 	if k.Lend != nil {
-		_ = k.Lend(k.Watcher, FirstSocketFD, k.lend) // else clients are refused while nobody listens
+		_ = k.Lend(k.Watcher, FirstSocketFD, k.lend) // on failure, clients are refused after a crash
 	}
 	k.Say(MsgExec)
 	startup.Setenv(LifeEnv, strings.Join([]string{strconv.Itoa(k.fd), strconv.Itoa(k.Watcher), strconv.Itoa(os.Getpid())}, ":"))
@@ -224,7 +230,7 @@ func (l *WatchdogConn) Hand() (undo func()) {
 	}
 }
 
-// lend gives the watcher copies of sockets, and the variable that goes with them.
+// lend sends the watchdog copies of socket descriptors, and the environment entry that describes them.
 func (k *Link) lend(variable string, descriptors []int) error {
 	c, err := k.File.SyscallConn()
 	if err != nil {
@@ -243,7 +249,7 @@ func (k *Link) lend(variable string, descriptors []int) error {
 	return err
 }
 
-// Watched reports whether there is a watcher that has not ended.
+// Watched reports whether a watchdog is running.
 func (l *WatchdogConn) Watched() bool {
 	k := l.Get()
 	if k == nil {
@@ -257,11 +263,11 @@ func (l *WatchdogConn) Watched() bool {
 	}
 }
 
-// LendOnce gives the watcher copies of the sockets by lend, which may be nil, unless it has them. It is for a server
-// that goes on serving.
+// LendOnce uses lend, which may be nil, to give the watchdog copies of the sockets, unless it already has them. Unlike
+// Hand, it is for a server that keeps running.
 func (l *WatchdogConn) LendOnce(lend func(pid, first int, give func(variable string, descriptors []int) error) error) {
 	if k := l.Get(); k != nil && lend != nil && !k.lent.Swap(true) {
-		_ = lend(k.Watcher, FirstSocketFD, k.lend) // else clients are refused while nobody listens
+		_ = lend(k.Watcher, FirstSocketFD, k.lend) // on failure, clients are refused after a crash
 		k.Say(MsgReportsClosed)
 		k.Say(MsgBooted)
 	}

@@ -13,10 +13,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// stopProbeSignals ends the handling of signals that Probe has begun.
+// stopProbeSignals holds the function that ends the signal interception begun by Probe.
 var stopProbeSignals atomic.Pointer[func()]
 
-// endProbeSignals is called by Boot.
+// endProbeSignals stops intercepting the signals that upgrade.Probe began to intercept. Boot calls it.
 func endProbeSignals() {
 	if end := stopProbeSignals.Load(); end != nil {
 		(*end)()
@@ -42,7 +42,7 @@ func intercept(before func(), signals ...os.Signal) (handle, end func()) {
 		case sig = <-c:
 		case <-ended:
 			select {
-			case sig = <-c: // it came before
+			case sig = <-c: // the signal arrived before end was called
 			default:
 				return
 			}
@@ -53,11 +53,11 @@ func intercept(before func(), signals ...os.Signal) (handle, end func()) {
 	}, end
 }
 
-// InterceptSignals is called by Probe. A watched program dies of a signal that asks it to end
-// as long as it has no handler: the watcher is told before, so that it does not take that
-// for a death, and has let go of the sockets when this process ends. That holds until
-// Boot; from there on the host says so (AskedToEnd). Nothing is open before Boot, so it
-// does no harm that a host which has a handler already gets the signal twice.
+// InterceptSignals dismisses the watchdog before SIGINT, SIGTERM or SIGHUP stops this process. The watchdog then does
+// not mistake the exit for a crash, and has closed its sockets by that time.
+//
+// Probe calls it, and it lasts until Boot; later the application calls AskedToEnd. An application that already has a
+// handler gets the signal twice, which is harmless because nothing is open before Boot.
 func InterceptSignals() {
 	link, _, ok := inheritedLink()
 	if !ok {
@@ -99,7 +99,7 @@ func stopWatchdog(pid int) {
 	if pid <= 0 {
 		return
 	}
-	if ended, err := unix.Wait4(pid, nil, unix.WNOHANG, nil); ended != 0 || err != nil { // it is no running child
+	if ended, err := unix.Wait4(pid, nil, unix.WNOHANG, nil); ended != 0 || err != nil { // not a running child
 		return
 	}
 	for err := unix.Kill(pid, unix.SIGKILL); err == nil || errors.Is(err, unix.EINTR); {

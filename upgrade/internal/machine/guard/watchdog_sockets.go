@@ -1,13 +1,12 @@
 package guard
 
-// A SocketView is what shows of the sockets that a process has open.
+// A SocketView tracks which sockets a process has open, using /proc.
 type SocketView struct {
 	Process string // its PID, or "self"
 
-	at map[uint64]string // descriptor of a socket when it was seen last, by inode
+	at map[uint64]string // last known descriptor of each socket, by inode
 }
 
-// Closed returns those of the sockets with these inodes that the process has not
-// open. known is false where that does not show: where there is no /proc, or the
-// process has rights that this one has not (proc_pid_fd(5)), or is ending.
+// Closed returns the inodes of the given sockets that the process no longer has open. known is false if there is no
+// /proc, the process is more privileged than this one (proc_pid_fd(5)), or it is exiting.
 func (v *SocketView) Closed(inodes []uint64) (closed []uint64, known bool) { return v.closed(inodes) }

@@ -8,18 +8,19 @@ import (
 	"strings"
 )
 
+// closed returns the socket inodes that no longer appear in /proc/PID/fd; see [SocketView.Closed].
 func (v *SocketView) closed(inodes []uint64) (closed []uint64, known bool) {
 	dir := filepath.Join("/proc", v.Process, "fd")
 	if !slices.ContainsFunc(inodes, func(inode uint64) bool { return socketAt(dir, v.at[inode]) != inode }) {
 		return nil, true
 	}
-	// All descriptors are looked at only when one of these has changed: a server may
-	// have many. Twice, since one may get another number meanwhile.
+	// A server may have many descriptors, so scan them only after a change. Scan twice, since a socket may be
+	// renumbered meanwhile.
 	closed = inodes
 	v.at = make(map[uint64]string, len(inodes))
 	for try := 0; try < 2 && len(closed) > 0; try++ {
 		names, err := readNames(dir)
-		if err != nil || len(names) == 0 { // a process that ends has none, not even of its runtime
+		if err != nil || len(names) == 0 { // an exiting process has no descriptors at all
 			return nil, false
 		}
 		for _, name := range names {
@@ -41,7 +42,8 @@ func readNames(dir string) ([]string, error) {
 	return d.Readdirnames(-1)
 }
 
-// socketAt returns the inode of the socket that a descriptor stands for, 0 if it is none.
+// socketAt returns the inode of the socket at descriptor in dir, a /proc/PID/fd directory. It returns 0 for anything
+// else.
 func socketAt(dir, descriptor string) uint64 {
 	to, err := os.Readlink(filepath.Join(dir, descriptor))
 	if err != nil {

@@ -7,15 +7,14 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// Withdraw puts the previous program back at once, for a program on trial that knows that it
-// cannot start. An excused program is not
-// remembered as one that has failed. If Withdraw returns, this program is still in place.
+// Withdraw immediately rolls back a binary on trial that knows it cannot start. If excused is set, the binary is not
+// recorded as failed. Withdraw returns only if the rollback fails or does not apply.
 func (s *Started) Withdraw(why journal.Failure, excused bool) error {
 	j := s.Ledger.Now()
 	if s.UpgradedFrom == "" || j.Guard == nil || j.NoWayBack {
-		return nil // nothing is put back by itself
+		return nil // there is no automatic rollback
 	}
-	if !s.hasStandby(j) { // else that one looks
+	if !s.hasStandby(j) { // a standby process checks the files itself
 		if err := s.Returnable(context.Background()); err != nil {
 			return err
 		}

@@ -11,14 +11,15 @@ import (
 	"strings"
 )
 
-// SumArgs returns what tells the arguments of a server from others, and does not tell
-// what they are: "<key>:<sum>", in hexadecimal digits, with another key each time.
+// SumArgs returns a salted hash of command-line arguments, so that they can be recognized without being stored. The
+// format is "<key>:<sum>" in hexadecimal, with a new random key for each call.
 func SumArgs(args []string) string {
 	key := make([]byte, 16)
 	rand.Read(key) // never fails
 	return hex.EncodeToString(key) + ":" + sumArgs(key, args)
 }
 
+// sumArgs returns the hexadecimal HMAC-SHA256 of the length-prefixed arguments.
 func sumArgs(key []byte, args []string) string {
 	h := hmac.New(sha256.New, key)
 	for _, arg := range args {
@@ -27,7 +28,7 @@ func sumArgs(key []byte, args []string) string {
 	return hex.EncodeToString(h.Sum(nil))
 }
 
-// OfServer reports whether args are those of the server that g was written for.
+// OfServer reports whether args match the server's command line as recorded in g. It returns false if g is nil.
 func (g *Guard) OfServer(args []string) bool {
 	switch {
 	case g == nil || len(args) == 0:

@@ -6,45 +6,45 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 )
 
-// A Bake is the time after an upgrade in which the accepted binary is still watched: see package bake. That binary
-// writes it when it is accepted, so the one before need not know of it. The zero Bake is none. One without a
-// Time is a watch: it only counts crashes, and lasts until its run has ended.
+// A Bake is the state of the bake time, in which an accepted binary is still monitored; see package bake. That binary
+// writes it on acceptance, so the previous one need not support it. The zero value means no bake time. A Bake without a
+// Time is a watch, which only counts crashes and lasts until its run ends.
 type Bake struct {
-	Run     string         `json:"run"` // the first of those that went on with one another
+	Run     string         `json:"run"` // ID of the run; if runs continued one another, of the first
 	Version string         `json:"version"`
 	Program archive.Digest `json:"program"`
 
 	Time   time.Duration `json:"time"`
-	Left   time.Duration `json:"left"`   // in which the server runs
-	Lapses time.Time     `json:"lapses"` // it is over then, however long the server was down
+	Left   time.Duration `json:"left"`   // remaining time, counted only while the server runs
+	Lapses time.Time     `json:"lapses"` // latest end, however long the server was down
 
-	Limit    int    `json:"limit"` // of crashes
+	Limit    int    `json:"limit"` // number of crashes that causes a rollback
 	ArgsSum  string `json:"args_sum"`
-	WasReady bool   `json:"was_ready,omitempty"` // the binary before was, so this one has to be
+	WasReady bool   `json:"was_ready,omitempty"` // the previous binary was ready, so this one must be too
 
-	Running bool `json:"running,omitempty"` // a start that finds this counts a crash
-	Watcher int  `json:"watcher,omitempty"` // the process that the server has started to watch it
+	Running bool `json:"running,omitempty"` // if still set at startup, the last process crashed
+	Watcher int  `json:"watcher,omitempty"` // PID of the server's watchdog
 	Crashes int  `json:"crashes,omitempty"`
 
-	Process string `json:"process,omitempty"` // that has set Running: its next start is an exec, and no crash
+	Process string `json:"process,omitempty"` // the process that set Running; its own exec is no crash
 
 	Leader Leadership `json:"leader,omitzero"`
 
-	// Why the machine may not go back. A start cannot ask the application, so the running server keeps NoWay up to
-	// date. Barred is what a start has found itself, and stays.
+	// NoWay and Barred are reasons why the machine must not roll back. A starting process cannot ask the application,
+	// so the running server keeps NoWay up to date. Barred is found at startup and is permanent.
 	NoWay  string `json:"no_way,omitempty"`
 	Barred string `json:"barred,omitempty"`
 
-	Failed   string `json:"failed,omitempty"` // why the machine has gone back by itself
+	Failed   string `json:"failed,omitempty"` // why the machine rolled back automatically
 	Alarm    string `json:"alarm,omitempty"`
-	Notified string `json:"notified,omitempty"` // ID of the last notice
-	Over     bool   `json:"over,omitempty"`     // only Alarm is still of use
+	Notified string `json:"notified,omitempty"` // ID of the last notification
+	Over     bool   `json:"over,omitempty"`     // the bake time has ended; only Alarm is still relevant
 }
 
-// Active reports whether the bake time goes on.
+// Active reports whether the bake time is in progress.
 func (b Bake) Active() bool { return b.Run != "" && !b.Over && time.Now().Before(b.Lapses) }
 
-// Watches reports whether the bake time goes on for a process of that version.
+// Watches reports whether the given version is in its bake time and has not failed it.
 func (b Bake) Watches(version string) bool {
 	return b.Active() && b.Failed == "" && b.Version == version
 }
@@ -63,7 +63,7 @@ func (b Bake) Crashing() Failure {
 // IsWatch reports whether b lasts only until its run has ended.
 func (b Bake) IsWatch() bool { return b.Run != "" && b.Time == 0 }
 
-// Period says when b is, for the end of a sentence.
+// Period returns a phrase that names the monitoring period, for the end of a message.
 func (b Bake) Period() string {
 	if b.IsWatch() {
 		return "after its trial"
@@ -71,26 +71,27 @@ func (b Bake) Period() string {
 	return "in its bake time"
 }
 
-// CountCrash counts the end of the last process.
+// CountCrash records a crash of the last process, and also counts it as a leader's crash if that process may have been
+// the leader.
 func (b *Bake) CountCrash() {
 	if b.Crashes++; b.Leader.Leads {
 		b.Leader.Crashes++
 	}
 }
 
-// Fail notes that the machine rolls back. A watch lapses with that, or a released binary would take it for a bake
-// time, and roll all members back.
+// Fail records why the machine is rolling back. This also ends a watch, which older library versions would mistake for
+// a failed bake time and answer by rolling back all members.
 func (b *Bake) Fail(why string) {
 	if b.Failed = why; b.IsWatch() {
 		b.Lapses = time.Time{}
 	}
 }
 
-// OfServer reports whether the bake time goes on, and args are those of the server.
+// OfServer reports whether the bake time is in progress and args match the server's command line.
 func (b Bake) OfServer(args []string) bool {
 	return b.Active() && (&Guard{ArgsSum: b.ArgsSum}).OfServer(args)
 }
 
-// Bakes reports whether the crashes of the binary in place count. They also do while the next turn only prepares, or a
-// server that can no longer start would never go back.
+// Bakes reports whether crashes of the installed binary count against its bake time. They still count while the next
+// turn is only preparing, or a server that can no longer start would never roll back.
 func (j Journal) Bakes() bool { return j.Bake.Active() && (j.Idle() || j.Phase == PhaseClaimed) }

@@ -13,22 +13,22 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// counted is the journal once one more start of New has begun.
+// counted returns a copy of j that records one more start of the new binary.
 func (j Journal) counted() Journal {
 	j.Starts++
 	j.Placed()
-	j.Trouble = cmp.Or(j.Trouble, ByHand) // an earlier version did not say so
+	j.Trouble = cmp.Or(j.Trouble, ByHand) // older library versions do not set it
 	return j
 }
 
-// Foresee writes, durably, what Count will write at the first start of New, so that this is
-// one rename then: clients wait for that start. Where it cannot be written Count takes
-// longer, and that is all.
+// Foresee durably writes, to a temporary file, the journal that Count will store at the first start of the new binary.
+// Count then needs only a rename, which shortens the wait for clients. A failure is ignored, since it merely makes
+// Count slower.
 func (s *Store) Foresee() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	path := precountedPath(s.binary)
-	temp := path + "0" // until it is on the disk
+	temp := path + "0" // used until the content is synced
 	data, err := s.j.counted().encode()
 	if err != nil || s.j.Broken != nil || s.sealed || binfile.RemoveOwn(temp) != nil {
 		return
@@ -43,8 +43,8 @@ func (s *Store) Foresee() {
 	}
 }
 
-// Count counts a start of New, durably. What was renamed in the directory of the journal
-// before is durable then as well: the program, if it lies there.
+// Count durably records a start of the new binary. It syncs the journal's directory, which also makes the rename of a
+// binary in that directory durable.
 func (s *Store) Count() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -60,14 +60,14 @@ func (s *Store) Count() error {
 	return nil
 }
 
-// precountedPath has the name of a journal that was not written to its end: every version
-// sweeps it.
+// precountedPath returns the path of the journal written in advance by Foresee. It is named like an unfinished write,
+// so that every library version cleans it up.
 func precountedPath(p binfile.Program) string {
 	dir, name := filepath.Split(binfile.JournalPath(p))
 	return filepath.Join(dir, "."+name+".tmp-0")
 }
 
-// isPrecounted reports whether j was isPrecounted for p.
+// isPrecounted reports whether the journal that Foresee wrote in advance for p equals j.
 func isPrecounted(p binfile.Program, j Journal) bool {
 	info, err := os.Lstat(precountedPath(p))
 	if err != nil || !info.Mode().IsRegular() {

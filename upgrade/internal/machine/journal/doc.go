@@ -1,17 +1,17 @@
-// Package journal is how far this machine is with its own upgrades: the file .NAME.upgrade.json beside the program,
-// which is read before any configuration, and the table of what a start does. The file also has what the kept binary
-// is, the binaries that have failed here, the last twenty runs whose end was seen, and the floor and the latch.
+// Package journal stores one machine's upgrade state in the file .NAME.upgrade.json next to the binary, and decides
+// from that state what a starting process must do. The file is read before any configuration. It also holds the
+// rollback target, the binaries that have failed here, the last twenty finished runs, and the floor and the latch.
 //
-// Start reading at [Journal], then [Found.Recovery], the table. [Store] is the one way to change the file. Programs of
-// several versions read and write it in turn: fields are added, never renamed or removed. Earlier versions drop the
-// fields that they do not know.
+// Start reading at [Journal], then the decision table in [Found.Recovery]. A server changes the file only through a
+// [Store]. Binaries of different versions share the file, so stored fields are added but never renamed or removed.
+// Older library versions drop fields that they do not know.
 //
-// # What a start does
+// # Action at startup
 //
-// It depends on the phase in the journal, and on the binary at the path: the old one, the new one, or another. Where a
-// row has several answers, the other fields of [Found] choose. TestRecoveryTable compares this table with the code:
+// The action depends on the journal's phase and on the installed binary: the old one, the new one, or another. Where a
+// row has several actions, the other fields of [Found] decide. TestRecoveryTable compares this table with the code:
 //
-//	phase      binary  what the start does
+//	phase      binary  action
 //	(none)     old     serve
 //	(none)     new     serve
 //	(none)     other   serve
@@ -28,41 +28,41 @@
 //	returning  new     put back; serve, no way back; stay out
 //	returning  other   serve
 //
-// The answers mean:
+// The actions are:
 //
-//	serve               the upgrade has nothing to do at this start
-//	serve, on trial     the start is counted
-//	serve, and tell     the previous binary is back; it tells the application and the cluster
+//	serve               start normally
+//	serve, on trial     count this start
+//	serve, and tell     the previous binary is restored; notify the application and the cluster
 //	serve, no way back  the new binary has failed, but there is nothing to roll back to
 //	put back            roll back to the previous binary, and start it
-//	stay out            another process of the binary on trial is running
+//	stay out            do nothing, because another process of the binary on trial is running
 //
-// "returning" is written before anything is renamed. If the process dies during a rollback, the next start goes on
-// with it, or finds it done. Only this write is synced: a power cut may undo the rename, and the next start repeats
-// it. So an automatic rollback costs two starts of a process and two fsyncs, which BenchmarkPutBack measures.
-// After a rollback for crashes, the previous binary also counts its start durably: see [Setback].
+// The phase "returning" is written before anything is renamed. If the process dies during a rollback, the next start
+// completes it or finds it complete. Only this write is synced: if a power failure undoes the rename, the next start
+// repeats it. An automatic rollback therefore costs two process starts and two fsyncs, which BenchmarkPutBack measures.
+// After a rollback for crashes, the previous binary also counts its start durably; see [Setback].
 //
 // # Files are compared by digest, but rarely read
 //
-// To read some megabytes takes longer than the start of a server, and clients wait meanwhile. So the journal also has
-// inode, size and modification time of both files: of the old one from before its digest was taken, of the new one as
-// Prepare left it. A file that still matches is not read; any other is. A binary on trial also reports the digest that
-// the journal has, because its clients need the processors.
+// Hashing a binary takes longer than starting a server, and clients wait meanwhile. The journal therefore also stores
+// the inode, size and modification time of both files: the old one from before its digest was computed, and the new one
+// as Prepare left it. Only a file that no longer matches is read. A binary on trial also reports the digest from the
+// journal, leaving the processors to its clients.
 //
-// This trusts the directory, and the clock of its file system, no more than the program itself does: whoever can write
-// there and set times to the nanosecond can also replace the program. A mistake would lose no binary. What is put in
-// place is a whole file that was kept, and the file that runs is never removed.
+// This requires no extra trust in the directory or its file system's clock: anyone who can write there and set times to
+// the nanosecond can also replace the binary. A mistake would lose no binary, since only complete files are restored
+// and the running file is never removed.
 //
-// For the same reason the first start is counted in advance ([Store.Foresee]), and takes one rename. If the journal
-// has changed since, the new program writes it in the usual way.
+// For the same reason, the count of the first start is written in advance ([Store.Foresee]) and takes effect by one
+// rename. If the journal has changed since, the new process writes it in the usual way.
 //
 // # On a full disk
 //
-// The disk may fill up between the rename and the death of the new binary, perhaps because of that binary. A start
-// that cannot be counted could be one of an endless loop. So before anything is replaced, the journal gets a spare
-// file of its own size. On a full disk it is written into that file, and the two change places.
+// The disk may fill up between the rename and a crash of the new binary, perhaps because of that binary. If starts
+// could not be counted, it would crash forever. So before anything is replaced, the journal gets a spare file of the
+// same size. On a full disk the journal is written into the spare, and the two files are exchanged.
 //
-// This does not help on a copy-on-write file system, where overwriting takes new space, nor on one that has become
-// read-only. There each start says so, serves if it can, and is not counted. The supervisor has its own limit, and
-// starts count again once the disk can be written.
+// This does not help on a copy-on-write file system, where overwriting takes new space, or on one that has become
+// read-only. There each start reports the error, serves if it can, and is not counted. The supervisor has its own
+// limit, and starts count again once the disk is writable.
 package journal

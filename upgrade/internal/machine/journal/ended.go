@@ -15,8 +15,8 @@ func (j *Journal) NoteEnded(run string) {
 	}
 }
 
-// EndCommit remembers that a turn has begun since the last commit. What is kept from now on is not
-// what that has given up.
+// EndCommit marks the operator's last commit as finished because a new turn has begun. That commit then no longer
+// applies to binaries kept from now on.
 func (j *Journal) EndCommit() {
 	if j.Commit != "" {
 		j.NoteEnded(j.Commit)

@@ -7,25 +7,26 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// A Fleet is what a member of a fleet remembers over its restarts. It is zero on any other machine.
+// A Fleet is the state that a fleet member keeps across restarts. It is zero outside fleets.
 type Fleet struct {
-	Member string `json:"member,omitempty"` // its ID, unless the application names one
+	Member string `json:"member,omitempty"` // the member's ID, unless the application sets one
 	Host   string `json:"host,omitempty"`   // the name of the machine that wrote this
 
-	// Name is that of the fleet. Place tells apart machines with one host name: it is a digest of the machine ID, the
-	// path of the journal and the configured member ID. Released binaries drop both.
+	// Name is the name of the fleet. Place distinguishes machines with the same host name: it is a digest of the
+	// machine ID, the journal's path and the configured member ID. Older library versions drop both.
 	Name  string `json:"name,omitempty"`
 	Place string `json:"place,omitempty"`
 
-	Program archive.Digest   `json:"program,omitempty"` // that ran when it last looked
-	Ran     []archive.Digest `json:"ran,omitempty"`     // the last programs that were members here
+	Program archive.Digest   `json:"program,omitempty"` // the binary that was last seen running
+	Ran     []archive.Digest `json:"ran,omitempty"`     // the most recent binaries that ran here as members
 
-	// Pinned is the run that had set the target when a person or a rollback put Program here. The
-	// member does not catch up to that target.
+	// Pinned is the run that had set the fleet's target when an operator or a rollback installed Program. The member
+	// does not catch up to that target.
 	Pinned string         `json:"pinned,omitempty"`
-	Shared archive.Digest `json:"shared,omitempty"` // the program whose NoWayBack the fleet has heard of
+	Shared archive.Digest `json:"shared,omitempty"` // the binary whose NoWayBack the fleet already knows about
 
-	// Oldest is the highest commit or NoWayBack that an accepted binary has met here. It never falls.
+	// Oldest is the oldest version that may still run: the highest commit or NoWayBack that an accepted binary has seen
+	// here. It never decreases.
 	Oldest string `json:"oldest,omitempty"`
 	// Migrated is the version that last called NoWayBack here, unless that was retracted.
 	Migrated string `json:"migrated,omitempty"`
@@ -38,22 +39,22 @@ type Fleet struct {
 	// Suspect was rolled back because it never used the record. It is blamed if the previous binary does so at once.
 	Suspect FailedProgram `json:"suspect,omitzero"`
 
-	// Rev is a revision of the run that it has seen, when the fleet was last in the state Seen. If the
-	// record has a lower one, commits were lost.
+	// Rev is the revision of the run when this member last saw the fleet in the state Seen. A lower revision in the
+	// record means that the database has lost commits.
 	Rev  uint64 `json:"rev,omitempty"`
 	Seen string `json:"seen,omitempty"`
-	Mark string `json:"mark,omitempty"` // of that revision: see tracking.FleetState.Trail
+	Mark string `json:"mark,omitempty"` // marker of revision Rev; see tracking.FleetState.Trail
 
 	// Outcomes is this member's copy of tracking.FleetState.Outcomes.
 	Outcomes []tracking.Outcome `json:"outcomes,omitempty"`
 }
 
-// Adopt makes j the journal of the machine with the Host, Name and Place of here. here.Member is an unused ID, or ""
-// if the application sets one. A value that j lacks counts as the same.
+// Adopt assigns j to the machine identified by the Host, Name and Place of here. here.Member is an unused ID, or "" if
+// the application sets one. A value missing from j counts as a match.
 //
-// A copy from another machine or fleet forgets the ID, the pin, the last seen binary, and its copy of the record.
-// Everything about the binaries on the disk stays: a trial, failures, Ran, and the limits on downgrades. So does
-// Shared, or else the copy would announce a NoWayBack that it has only heard of.
+// A journal copied from another machine or fleet loses its ID, pin, last seen binary and copy of the record. Everything
+// about the binaries on disk stays: a trial, failures, Ran, and the limits on downgrades. So does Shared, or the copy
+// would announce another member's NoWayBack as its own.
 func (j *Journal) Adopt(here Fleet) {
 	f, was := &j.Fleet, j.Fleet
 	differs := func(noted, now string) bool { return noted != "" && noted != now }
@@ -71,7 +72,7 @@ func (j *Journal) Adopt(here Fleet) {
 			f.Member, f.Host, f.Place = was.Member, was.Host, was.Place
 		}
 	}
-	if otherFleet { // its runs and its schema must not roll back or outdate this one
+	if otherFleet { // The other fleet's runs and schema must not roll back or outdate this fleet.
 		j.Bake, j.Analysis = Bake{}, Analysis{}
 		if target := j.Target(); target != nil && target.Shut {
 			f.Shared = target.New
@@ -86,15 +87,16 @@ func (j Journal) Irreversible(running archive.Digest) bool {
 	return j.Migrated() && j.New == running || target != nil && target.Shut && target.New == running
 }
 
-// Shut notes that the previous program cannot read the data any more.
+// Shut records that the previous binary can no longer read the data, which forbids a rollback.
 func (j *Journal) Shut() { j.setShut(true) }
 
-// Reopen undoes Shut, or the NoWayBack of the running binary.
+// Reopen permits a rollback again, undoing Shut or the running binary's call of NoWayBack.
 func (j *Journal) Reopen() {
 	j.setShut(false)
 	j.Fleet.Migrated = ""
 }
 
+// setShut forbids or permits a rollback, in the current turn or otherwise in the stored rollback target.
 func (j *Journal) setShut(shut bool) {
 	switch {
 	case j.Phase == PhaseRunning, j.Phase == PhaseReplacing:
@@ -106,7 +108,7 @@ func (j *Journal) setShut(shut bool) {
 	}
 }
 
-// Barred returns the previous version if Reopen would change anything, and otherwise "".
+// Barred returns the previous version if a rollback to it is forbidden in a way that Reopen can undo, and otherwise "".
 func (j Journal) Barred() string {
 	switch {
 	case j.Phase == PhaseRunning, j.Phase == PhaseReplacing:

@@ -16,81 +16,86 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
 )
 
-// A phase is how far the local part of a turn has come.
+// A phase is the progress of a turn on this machine.
 type phase string
 
 const (
-	PhaseNone      phase = ""          // nothing of ours is under way
-	PhaseClaimed   phase = "claimed"   // files beside the program may be changing
-	PhaseReplacing phase = "replacing" // the rename is about to happen, or has
-	PhaseRunning   phase = "running"   // the new program serves; confirmed or not
-	PhaseReturning phase = "returning" // the old program is being put back
+	PhaseNone      phase = ""          // no turn is in progress
+	PhaseClaimed   phase = "claimed"   // files next to the binary may be changing
+	PhaseReplacing phase = "replacing" // the rename is imminent or done
+	PhaseRunning   phase = "running"   // the new binary runs, confirmed or not
+	PhaseReturning phase = "returning" // the old binary is being restored
 )
 
-// A Journal is what one program file has to know of its own upgrades before any
-// configuration is read. It is written, durably, before each step it tells of.
+// A Journal is the upgrade state that a binary needs before it reads any configuration. It is written durably before
+// each step that it describes. Old and New are the binaries before and after the current turn.
 type Journal struct {
 	Phase   phase          `json:"phase"`
 	Run     string         `json:"run,omitempty"`
-	Origin  string         `json:"origin,omitempty"` // of Run, if that goes on with another
+	Origin  string         `json:"origin,omitempty"` // the original run, if Run continues another
 	Attempt int            `json:"attempt,omitempty"`
 	Old     archive.Digest `json:"old,omitempty"`
 	New     archive.Digest `json:"new,omitempty"`
 
-	OldFile binfile.Stamp `json:"old_file,omitzero"` // that held Old when its digest was taken
-	NewFile binfile.Stamp `json:"new_file,omitzero"` // that Commit puts in place; zero before
+	OldFile binfile.Stamp `json:"old_file,omitzero"` // the file of Old when its digest was computed
+	NewFile binfile.Stamp `json:"new_file,omitzero"` // the file that Commit installs; zero until it is prepared
 
 	OldVersion string `json:"old_version,omitempty"`
 	NewVersion string `json:"new_version,omitempty"`
-	Counter    uint64 `json:"counter,omitempty"`    // of the release of New, as verified here
-	NewSigned  bool   `json:"new_signed,omitempty"` // that release was signed
+	Counter    uint64 `json:"counter,omitempty"`    // release counter of New, as verified on this machine
+	NewSigned  bool   `json:"new_signed,omitempty"` // the release of New was signed
 
-	Starts    int           `json:"starts,omitempty"` // of New that have not lasted, while it was not confirmed
-	Ill       time.Duration `json:"ill,omitempty"`    // for which New was not well on trial, as far as Starts does not tell
+	Starts    int           `json:"starts,omitempty"` // short-lived starts of New during its trial
+	Ill       time.Duration `json:"ill,omitempty"`    // time for which New was unhealthy in its other starts
 	Confirmed bool          `json:"confirmed,omitempty"`
-	Trouble   string        `json:"trouble,omitempty"` // why the restart into New was given up, or ByHand
+	Trouble   string        `json:"trouble,omitempty"` // why the restart into New was abandoned, or ByHand
 
-	Planned archive.Digest `json:"planned,omitempty"` // what ran here when Run was looked at; no turn was claimed since
+	// The binary that ran when Run was first seen; cleared when a turn is claimed.
+	Planned archive.Digest `json:"planned,omitempty"`
 
-	Admitted bool `json:"admitted,omitempty"` // the release of Run was, here, when that began: it may have expired since
+	// The release of Run was valid here when Run began; it may have expired since.
+	Admitted bool `json:"admitted,omitempty"`
 
-	WasReady  bool   `json:"was_ready,omitempty"`   // Old was ready when the turn of Run began; false as well if nobody asked
-	Back      bool   `json:"back,omitempty"`        // New is the program of Kept: a rollback put it in place
-	Guard     *Guard `json:"guard,omitempty"`       // what New has to keep to, by the word of Old; nil if it is not guarded
-	Waits     string `json:"waits,omitempty"`       // boot id of the process of Old that can still take over
-	NoWayBack bool   `json:"no_way_back,omitempty"` // by the word of New: Old cannot read its data any more
+	WasReady  bool   `json:"was_ready,omitempty"`   // Old was checked and found ready when its turn began
+	Back      bool   `json:"back,omitempty"`        // a rollback installed New from Kept
+	Guard     *Guard `json:"guard,omitempty"`       // limits for the trial of New; nil without automatic rollback
+	Waits     string `json:"waits,omitempty"`       // boot ID of the old process that stands by in a hand-over
+	NoWayBack bool   `json:"no_way_back,omitempty"` // New has declared that Old cannot read its data
 	Failure          // why New is being rolled back
-	PutBack   string `json:"put_back,omitempty"` // why Old was, in Run
+	PutBack   string `json:"put_back,omitempty"` // why Old was restored during Run
 
-	// Unreadable is the error of the Readable hook in the trial of New, if that has set NoWayBack. Released watchdogs
-	// know only that field. Unlike a call of NoWayBack, it holds only while the hook fails and the trial lasts.
+	// Unreadable is the error of the Readable hook in the trial of New, if that error is what set NoWayBack. Watchdogs
+	// of older library versions know only NoWayBack. Unlike a call of NoWayBack, this applies only while the hook fails
+	// and the trial lasts.
 	Unreadable string `json:"unreadable,omitempty"`
 
 	Predecessor Predecessor `json:"predecessor,omitzero"`
 
-	Excused      bool `json:"excused,omitempty"`       // Why is no fault of New
-	KeepsCopies  bool `json:"keeps_copies,omitempty"`  // Old does not remove the copy of its data unchecked, as earlier versions do
-	CopyOptional bool `json:"copy_optional,omitempty"` // the trial goes on if the data cannot be copied
+	Excused bool `json:"excused,omitempty"` // the failure is not the fault of New
+	// Unlike older library versions, Old checks the data before it removes its copy.
+	KeepsCopies  bool `json:"keeps_copies,omitempty"`
+	CopyOptional bool `json:"copy_optional,omitempty"` // the trial proceeds if the data cannot be copied
 
-	// In a fleet.
+	// These fields are used only in fleets.
 	FromArchive bool          `json:"from_archive,omitempty"` // a rollback has installed New from its archive
 	Reached     bool          `json:"reached,omitempty"`      // New has read and written the record in its trial
-	Unreached   time.Duration `json:"unreached,omitempty"`    // for which it has run without that
+	Unreached   time.Duration `json:"unreached,omitempty"`    // how long New has run without reaching the record
 
-	Kept *RollbackTarget `json:"kept,omitempty"` // the way back, until New runs
-	Tell *rollbackNotice `json:"tell,omitempty"` // what a start of Old has to tell its host, until one of them has come to Run
+	Kept *RollbackTarget `json:"kept,omitempty"` // the rollback target, until New runs
+	// Reported to the application at each start of Old, until one start reaches Run.
+	Tell *rollbackNotice `json:"tell,omitempty"`
 
-	// LastGuard is the Guard of the last turn once that is closed: it tells put-back the arguments and
-	// companions of the server, and whether it is in a cluster. Programs of an earlier version drop it.
+	// LastGuard is the Guard of the last finished turn. put-back reads from it the server's arguments and companions,
+	// and whether it is in a cluster. Older library versions drop it.
 	LastGuard *Guard `json:"last_guard,omitempty"`
 
-	// Companions are those of all binaries that have had a turn here. A rollback restores a companion that its
-	// upgrade has replaced, even if the new binary does not name it.
+	// Companions lists the companion files of all binaries that have had a turn here. A rollback restores a companion
+	// that its upgrade replaced, even if the new binary does not list it.
 	Companions []string `json:"companions,omitempty"`
 
-	Bake Bake `json:"bake,omitzero"` // of the binary that was accepted last
+	Bake Bake `json:"bake,omitzero"` // bake time of the most recently accepted binary
 
-	Analysis Analysis `json:"analysis,omitzero"` // of the last upgrade
+	Analysis Analysis `json:"analysis,omitzero"` // canary analysis of the last upgrade
 
 	OldLeader LeaderBaseline `json:"old_leader,omitzero"`
 
@@ -99,22 +104,22 @@ type Journal struct {
 	// Commit names the last commit that was carried out here. The next turn moves it to Ended.
 	Commit string `json:"commit,omitempty"`
 
-	Failed []FailedProgram `json:"failed,omitempty"` // that were put back here, the latest last
+	Failed []FailedProgram `json:"failed,omitempty"` // binaries that were rolled back here, oldest first
 
 	Setback Setback `json:"setback,omitzero"`
 
-	Cuts []Cut `json:"cuts,omitempty"` // that the next process has to write to the record
+	Cuts []Cut `json:"cuts,omitempty"` // aborted work that the next process must write to the record
 
-	Signers []SignedProgram `json:"signers,omitempty"` // that were installed here, the latest last
+	Signers []SignedProgram `json:"signers,omitempty"` // signing keys of the binaries installed here, oldest first
 
-	Ended []string `json:"ended,omitempty"` // IDs of the runs whose end was seen here, the latest last
+	Ended []string `json:"ended,omitempty"` // IDs of the runs known to have ended, oldest first
 
-	// Trust that must outlive releases.
+	// Floor and Signed restrict which releases are accepted, and persist across upgrades.
 	Floor  uint64 `json:"floor,omitempty"`  // highest counter that was ever confirmed here
-	Signed bool   `json:"signed,omitempty"` // a signed release was confirmed: unsigned ones are over
+	Signed bool   `json:"signed,omitempty"` // a signed release was confirmed, so unsigned ones are refused
 
-	// Broken is why the journal could not be read at the start. It is not written
-	// over then: what it knows of trust would be lost without a word.
+	// Broken is the error from reading the journal at startup. Such a journal is never overwritten, since that would
+	// silently reset Floor and Signed.
 	Broken error `json:"-"`
 }
 
@@ -124,7 +129,7 @@ type Cut struct {
 	Text string `json:"text"`
 }
 
-// A FailedProgram is one that was no good on this machine.
+// A FailedProgram is a binary that failed and was rolled back on this machine.
 type FailedProgram struct {
 	Program archive.Digest `json:"program"`
 	Version string         `json:"version"`
@@ -132,32 +137,32 @@ type FailedProgram struct {
 	Cause   Cause          `json:"cause,omitempty"`
 }
 
-// A rollbackNotice is what the host of a program hears that was put back.
+// A rollbackNotice describes a local rollback to the application in the restored binary.
 type rollbackNotice struct {
-	To   string `json:"to"`   // version that was put back
-	From string `json:"from"` // in place of this one
+	To   string `json:"to"`   // the restored version
+	From string `json:"from"` // the failed version
 	Why  string `json:"why"`
 }
 
-// maxFailed is how many programs that were put back are remembered.
+// maxFailed limits the length of Journal.Failed.
 const maxFailed = 8
 
-// A RollbackTarget is the way back from the program that runs to the one that is kept.
+// A RollbackTarget records that the running binary New can be rolled back to the previous binary Old.
 type RollbackTarget struct {
-	Run        string         `json:"run"` // that brought New; the first of those that went on with one another
-	Old        archive.Digest `json:"old"` // that is kept
+	Run        string         `json:"run"` // the run that installed New; if runs continued one another, the first
+	Old        archive.Digest `json:"old"` // the previous binary
 	New        archive.Digest `json:"new"`
 	OldVersion string         `json:"old_version"`
 	NewVersion string         `json:"new_version"`
-	Shut       bool           `json:"shut,omitempty"` // by the word of New: Old cannot read its data any more
+	Shut       bool           `json:"shut,omitempty"` // New has declared that Old cannot read its data
 }
 
-// Programs returns the two programs that the journal tells apart.
+// Programs returns the digests and file stamps of the old and new binaries.
 func (j Journal) Programs() swap.Pair {
 	return swap.Pair{Old: j.Old, New: j.New, OldFile: j.OldFile, NewFile: j.NewFile}
 }
 
-// way returns the way back as far as the journal knows one, nil if it does not.
+// Target returns the current rollback target, or nil if the journal has none.
 func (j Journal) Target() *RollbackTarget {
 	switch {
 	case j.Phase != PhaseRunning:
@@ -171,7 +176,7 @@ func (j Journal) Target() *RollbackTarget {
 	}
 }
 
-// Migrated reports whether New has ruled out a rollback for good.
+// Migrated reports whether the new binary has made its upgrade irreversible by calling NoWayBack.
 func (j Journal) Migrated() bool { return j.NoWayBack && j.Unreadable == "" }
 
 // NoteReadable notes the answer of the Readable hook in a trial. why is its error, or "" if Old can read the data.
@@ -181,29 +186,29 @@ func (j *Journal) NoteReadable(why string) {
 	}
 }
 
-// ByHand is the Trouble of a turn that nothing is wrong with. A program of an earlier
-// version that somebody puts in place by hand ends its turn with it, in place of
-// installing another over itself: it knows no ReplacedByHand.
+// ByHand is the default value of Trouble, stored while nothing is wrong. Older library versions lack ReplacedByHand. If
+// such a binary is installed manually, it ends its turn with this message instead of overwriting itself.
 const ByHand = "another program was put in place by hand while the upgrade worked, and stays"
 
-// Looked is the journal once the run was looked at here, while the program planned ran.
+// Looked returns the journal for a newly seen run: the last turn is closed, and planned is recorded as the running
+// binary.
 func (j Journal) Looked(run string, planned archive.Digest) Journal {
 	n := j.Closed()
 	n.Run, n.Planned, n.Trouble = run, planned, ByHand
 	return n
 }
 
-// Placed notes that New lies at the path, where no file beside it tells so: another
-// Replacer than ours has other files.
+// Placed records that a custom Replacer has installed the new binary. With the built-in Replacer it does nothing, since
+// the prepared file shows whether the rename has happened.
 func (j *Journal) Placed() {
 	if j.Phase == PhaseReplacing && j.NewFile == (binfile.Stamp{}) {
 		j.Phase = PhaseRunning
 	}
 }
 
-// ReplacedByHand reports whether the program that runs came to the path by somebody
-// else's hand since Run was looked at. If that is Old, waits says whether New still
-// lies beside it: then the rename did not happen, or a power cut took it back.
+// ReplacedByHand reports whether the running binary, with the digest runs, was installed manually since j.Run was first
+// seen. If it is the old binary, renamePending must report whether the prepared file still exists, meaning that the
+// rename never happened or a power failure undid it.
 func (j Journal) ReplacedByHand(runs archive.Digest, renamePending func() bool) bool {
 	switch {
 	case j.Phase == PhaseNone:
@@ -218,17 +223,17 @@ func (j Journal) ReplacedByHand(runs archive.Digest, renamePending func() bool) 
 	return j.Phase == PhaseRunning
 }
 
-// Accept notes that New has passed its trial. The trust of this machine moves on, by what
-// was verified here: the record does not speak for trust.
+// Accept records that the new binary has passed its trial. It updates Floor and Signed from values verified on this
+// machine, never from the shared record.
 func (j *Journal) Accept() {
 	j.Floor, j.Bake = max(j.Floor, j.Counter), Bake{}
 	j.Signed = j.Signed || j.NewSigned
-	// One that was put back here, tried again and accepted is as good as any.
+	// Acceptance clears an earlier failure of the same binary.
 	j.Failed = slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedProgram) bool { return f.Program == j.New })
 	j.acceptAfterSetback()
 }
 
-// Closed is the journal with nothing of a turn in it.
+// Closed returns a copy of j without the state of the current turn.
 func (j Journal) Closed() Journal {
 	n := Journal{Kept: j.Target(), Tell: j.Tell, Floor: j.Floor, Signed: j.Signed, Failed: j.Failed, Signers: j.Signers,
 		Ended: j.Ended, Commit: j.Commit, Bake: j.Bake, Analysis: j.Analysis, Fleet: j.Fleet, Setback: j.Setback,
@@ -241,19 +246,19 @@ func (j Journal) Closed() Journal {
 	return n
 }
 
-// Forgotten is the journal once no program is kept to go back to.
+// Forgotten returns a copy of j without the current turn and without a rollback target.
 func (j Journal) Forgotten() Journal {
 	n := j.Closed()
 	n.Kept = nil
 	return n
 }
 
-// Idle reports whether nothing of a turn is under way, a trial included.
+// Idle reports whether no turn or trial is in progress.
 func (j Journal) Idle() bool {
 	return j.Phase == PhaseNone || j.Phase == PhaseRunning && j.Confirmed
 }
 
-// Keeping is the journal, which is idle, once the program to go back to is that of w.
+// Keeping returns a copy of the idle journal j with w as its rollback target.
 func (j Journal) Keeping(w *RollbackTarget) Journal {
 	if j.Phase == PhaseRunning {
 		j = j.Closed()
@@ -262,8 +267,8 @@ func (j Journal) Keeping(w *RollbackTarget) Journal {
 	return j
 }
 
-// Returned is the journal once Old is back in place of New. The way back is there
-// only if it led to New, and that is kept again; else what is kept is what runs.
+// Returned returns the journal after a local rollback has restored Old in place of New. It has no rollback target,
+// unless New was itself the target of a failed rollback and its file was kept.
 func (j Journal) Returned(kept bool) Journal {
 	j.NoteReturn()
 	n := j.Forgotten()
@@ -284,24 +289,25 @@ func (j *Journal) Blame(p FailedProgram) {
 	j.Failed = append(others[max(0, len(others)-maxFailed+1):], p)
 }
 
-// IsRollback reports whether New has come by a rollback, from a kept binary or from its archive.
+// IsRollback reports whether a rollback installed New, from a kept binary or from its archive.
 func (j Journal) IsRollback() bool { return j.Back || j.FromArchive }
 
-// Revoked is the journal while the accepted program w.New is replaced by the kept w.Old from outside.
-// It reads like a rollback to w.New that is being put back, because every released program can
-// finish that: w.Old tells its host, remembers w.New as failed, and keeps its file. There is no way
-// back to w.New: a rollback of the cluster would go there, and not follow this member to w.Old.
+// Revoked returns the journal for a local rollback of the accepted binary w.New to w.Old.
+//
+// The result looks like a failed rollback to w.New, because every library version can finish that: w.Old notifies its
+// application, records w.New as failed, and keeps its file. w.New does not become the rollback target, or a cluster
+// rollback would return to it rather than follow this member to w.Old.
 func (j Journal) Revoked(w RollbackTarget, why Failure) Journal {
 	n := j.Forgotten()
 	n.Phase, n.Back, n.Failure, n.Guard = PhaseReturning, true, why, n.LastGuard
-	n.Run, n.Attempt = j.Run, j.Attempt // if that run still works, it fails here rather than replace w.Old
+	n.Run, n.Attempt = j.Run, j.Attempt // if that run is still active, it fails here rather than replace w.Old
 	n.Old, n.OldVersion, n.New, n.NewVersion = w.Old, w.OldVersion, w.New, w.NewVersion
 	n.Failed = slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedProgram) bool { return f.Program == w.Old })
 	return n
 }
 
-// Load returns the journal of p; the zero one if there is none, and one
-// that cannot be saved if there is one that cannot be read.
+// Load reads the journal of the binary p. It returns the zero Journal if there is no file. On error it returns a
+// journal with Broken set, which cannot be saved.
 func Load(p binfile.Program) (Journal, error) {
 	var j Journal
 	err := j.load(p)
@@ -311,11 +317,12 @@ func Load(p binfile.Program) (Journal, error) {
 	return j, nil
 }
 
+// load decodes the journal file of p into j. A missing file is not an error.
 func (j *Journal) load(p binfile.Program) error {
 	const todo = "move it away and start the server again; older and unsigned releases are then no longer refused"
 	path := binfile.JournalPath(p)
 	info, err := os.Lstat(path)
-	if errors.Is(err, fs.ErrNotExist) { // it may be from before there was a directory for it
+	if errors.Is(err, fs.ErrNotExist) { // the journal may predate binfile.NotesDir
 		path = binfile.FirstJournalPath(p)
 		info, err = os.Lstat(path)
 	}
@@ -335,6 +342,7 @@ func (j *Journal) load(p binfile.Program) error {
 	return nil
 }
 
+// Save durably writes j as the journal of p. It fails if j is Broken.
 func (j Journal) Save(p binfile.Program) error {
 	if j.Broken != nil {
 		return j.Broken
@@ -349,8 +357,8 @@ func (j Journal) Save(p binfile.Program) error {
 	return nil
 }
 
-// encode is the journal as it stands in its file. While a program may have to be put back
-// there is room in it for what it comes to say then.
+// encode returns the content of the journal file. While a rollback may become necessary, it adds padding, so that the
+// failure can be recorded without growing the file.
 func (j Journal) encode() ([]byte, error) {
 	data, err := json.Marshal(j)
 	if err != nil {
@@ -358,19 +366,19 @@ func (j Journal) encode() ([]byte, error) {
 	}
 	data = append(data, '\n')
 	if j.InFlight() {
-		rest := len(data) - len(j.Analysis.Baseline) // which would use up the room
+		rest := len(data) - len(j.Analysis.Baseline) // a large baseline must not use up the padding
 		data = append(data, bytes.Repeat([]byte{' '}, paddedSize-rest%paddedSize)...)
 	}
 	return data, nil
 }
 
-// KnownCompanions returns the companions of earlier turns, perhaps with repetitions. Released binaries note them
-// only in the Guard.
+// KnownCompanions returns the companion files of earlier turns, possibly with duplicates. Older library versions record
+// them only in the Guard.
 func (j Journal) KnownCompanions() []string {
 	return slices.Concat(j.Companions, cmp.Or(j.Guard, j.LastGuard, &Guard{}).Companions)
 }
 
-// Executable is the Replacer of p with the companions that j knows.
+// Executable returns the built-in Replacer for p, with the companion files of the current turn.
 func (j Journal) Executable(p binfile.Program) *swap.Executable {
 	e := &swap.Executable{Program: p}
 	if j.Guard != nil {

@@ -10,9 +10,9 @@ import (
 // MaxLeaderCrashes is the number of crashes as the leader at which a machine rolls back. One may be bad luck.
 const MaxLeaderCrashes = 2
 
-// A Leadership is what the accepted binary has done as the leader during one run: see package successor.
+// A Leadership records the accepted binary's failures as the leader during one run; see package successor.
 type Leadership struct {
-	Run string `json:"run"` // its ID
+	Run string `json:"run"` // ID of the run
 
 	// Leads makes the next crash count as that of a leader. It is set in advance, while a transfer or an election is
 	// pending, because a binary may crash at the moment at which it wins. It stays set through a crash, until the next
@@ -20,13 +20,13 @@ type Leadership struct {
 	Leads   bool `json:"leads,omitempty"`
 	Crashes int  `json:"crashes,omitempty"`
 
-	Failure string `json:"failure,omitempty"` // why it gives up leadership
+	Failure string `json:"failure,omitempty"` // why the member steps down
 }
 
-// A LeaderBaseline is the traffic of the old leader, which that has sent during the run Run.
+// A LeaderBaseline is the traffic that the old leader reported during Run, for judging its successor.
 type LeaderBaseline struct {
 	Run      string           `json:"run"`
-	Length   time.Duration    `json:"length"`             // of the trial
+	Length   time.Duration    `json:"length"`             // duration of the leader's trial
 	Baseline json.RawMessage  `json:"baseline,omitempty"` // contains request paths; nil without traffic
 	Before   tracking.Traffic `json:"before,omitzero"`
 }

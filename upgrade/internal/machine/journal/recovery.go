@@ -8,70 +8,67 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
 )
 
-// A Guard is what a new program has to keep to until it is confirmed. The program
-// that it takes the place of writes it down: the new one may be configured
-// otherwise, or not come to read its configuration.
+// A Guard holds the limits that a new binary must meet until it is confirmed. The old binary writes them, because the
+// new one may be configured differently or fail before reading its configuration.
 type Guard struct {
-	Limit      int           `json:"limit"`       // of starts that do not last
-	Lasts      time.Duration `json:"lasts"`       // a start that has lived so long
-	Confirm    time.Duration `json:"confirm"`     // from a start to its confirmation
-	MinHealthy time.Duration `json:"min_healthy"` // for which it must have been well to be left alone
+	Limit      int           `json:"limit"`       // number of short-lived starts that causes a rollback
+	Lasts      time.Duration `json:"lasts"`       // a start that lives this long is not short-lived
+	Confirm    time.Duration `json:"confirm"`     // time allowed from a start to its confirmation
+	MinHealthy time.Duration `json:"min_healthy"` // time for which the binary must stay healthy
 	Companions []string      `json:"companions,omitempty"`
 
-	// ArgsSum tells the arguments of the server: a start of the program with others is
-	// none of it. Args are the words themselves, which may have a password among them:
-	// they are here only for a program of an earlier version, which knows no sum.
+	// ArgsSum identifies the server's command line; a start with other arguments is not the server. Args holds the
+	// arguments themselves, which may include a password, and is set only for older library versions that lack ArgsSum.
 	ArgsSum string   `json:"args_sum,omitempty"`
 	Args    []string `json:"args,omitempty"`
 
-	// Dir and Umask are those of the start of the server, for who starts it again from
-	// outside: the process shows only what it has made of them since.
+	// Dir and Umask are the server's working directory and umask at startup, for restarting it from outside. The
+	// process may have changed both since.
 	Dir   []byte `json:"dir,omitempty"`
 	Umask *int   `json:"umask,omitempty"`
 
-	// Capabilities are those that its process has to have from its file.
+	// Capabilities are the file capabilities that the new process must have.
 	Capabilities capabilities.Set `json:"capabilities,omitempty"`
 
-	// Took is how long the program before took from its start until it was ready; 0
-	// if that is not known.
+	// Took is the time that the old binary needed to become ready, or 0 if unknown.
 	Took time.Duration `json:"took,omitempty"`
 
 	// Others are the addresses, host and port, of the other voters of the cluster.
 	Others []string `json:"others,omitempty"`
 }
 
-// ConfirmTimeout is that of the current trial, or else of the last one; 0 if that had no automatic rollback.
+// ConfirmTimeout returns the time limit of the current trial, or else of the last one. It is 0 if that trial had no
+// automatic rollback.
 func (j Journal) ConfirmTimeout() time.Duration {
 	return cmp.Or(j.Guard, j.LastGuard, &Guard{}).Confirm
 }
 
-// Found is all that decides what becomes of a start.
+// Found holds all the facts that determine what a starting process does.
 type Found struct {
-	Runs      swap.Origin // lies at the path of the program
+	Runs      swap.Origin // the installed binary
 	Phase     phase
-	Confirmed bool        // new is
-	Spent     bool        // as many starts of new did not last as are allowed
-	Unfit     bool        // this start of new is no good, however long it lasts
-	Beside    bool        // another process of new is alive
-	NoWayBack bool        // by the word of new
-	Previous  swap.Origin // lies where the previous program is kept
+	Confirmed bool        // the new binary is confirmed
+	Spent     bool        // the new binary has used up its allowed starts
+	Unfit     bool        // this process has the wrong version or lacks capabilities
+	Beside    bool        // another process of the new binary is running
+	NoWayBack bool        // the new binary has forbidden a rollback
+	Previous  swap.Origin // the file kept as the previous binary
 }
 
-// A recovery is what a start does before anything is opened.
+// A recovery is the action that a starting process takes before the application opens anything.
 type recovery string
 
 const (
-	StartServes     recovery = "serve"              // nothing of ours is in its way
-	StartOnTrial    recovery = "serve, on trial"    // count it; it lasts, is confirmed, or counts as one that did not last
-	StartDuplicate  recovery = "stay out"           // another process of the same program is on trial
-	StartRollsBack  recovery = "put back"           // put the previous program back and start it
-	StartRolledBack recovery = "serve, and tell"    // the previous program is back: tell the host and the cluster
-	StartStuck      recovery = "serve, no way back" // new is no good, and there is nothing to put back
+	StartServes     recovery = "serve"              // start normally
+	StartOnTrial    recovery = "serve, on trial"    // count this start
+	StartDuplicate  recovery = "stay out"           // another process of the same binary is on trial
+	StartRollsBack  recovery = "put back"           // restore the previous binary and start it
+	StartRolledBack recovery = "serve, and tell"    // report the finished rollback to application and cluster
+	StartStuck      recovery = "serve, no way back" // the new binary has failed, but cannot be rolled back
 )
 
-// Recovery is what is to be done: a function of the program at the path, what its
-// process is, the journal and the previous program, and of nothing else. The package
-// comment has it as a table.
+// Recovery decides what a starting process must do: serve, continue a trial, roll back, and so on. It depends only on
+// f. The package documentation shows it as a table.
 func (f Found) Recovery() recovery {
 	onTrial := f.Runs == swap.NewBinary && !f.Confirmed && (f.Phase == PhaseReplacing || f.Phase == PhaseRunning)
 	switch {
@@ -90,7 +87,7 @@ func (f Found) Recovery() recovery {
 	return StartServes
 }
 
-// NoWay says why nothing is put back.
+// NoWay returns a message that explains why a rollback is impossible.
 func (f Found) NoWay() string {
 	switch {
 	case f.NoWayBack:

@@ -15,7 +15,7 @@ const (
 // A Setback is the last automatic rollback on this machine. The previous binary is monitored afterwards, and the
 // release is excused if that binary fails in the same way. A binary that drops this field leaves the release barred.
 type Setback struct {
-	Version string    `json:"version"` // that was rolled back
+	Version string    `json:"version"` // the version that was rolled back
 	Run     string    `json:"run"`
 	At      time.Time `json:"at"`
 	Failure
@@ -24,9 +24,9 @@ type Setback struct {
 
 	Symptom string        `json:"symptom,omitempty"` // "" if the previous binary is not monitored, or no longer
 	Within  time.Duration `json:"within,omitempty"`  // the limit for becoming ready, or the time in which crashes count
-	Took    time.Duration `json:"took,omitempty"`    // the last start of the previous binary, until it was ready
+	Took    time.Duration `json:"took,omitempty"`    // time that the previous binary last needed to become ready
 
-	CrashesLeft int    `json:"crashes_left,omitempty"` // until the release is excused
+	CrashesLeft int    `json:"crashes_left,omitempty"` // crashes of the previous binary until the release is excused
 	Running     bool   `json:"running,omitempty"`      // as in Bake
 	Process     string `json:"process,omitempty"`      // as in Bake
 }
@@ -39,14 +39,15 @@ func (j *Journal) Excuse(version string) {
 	}
 }
 
-// Blamed returns Failed without a binary that is excused.
+// Blamed returns the binaries that were rolled back here, except one whose failure was excused as not its fault.
 func (j Journal) Blamed() []FailedProgram {
 	return slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedProgram) bool {
 		return j.Setback.Excused && f.Version == j.Setback.Version
 	})
 }
 
-// NoteSetback notes that version is being rolled back automatically, unless that is known.
+// NoteSetback records that version is being rolled back automatically because of f, and chooses the symptom for which
+// the previous binary is monitored. It does nothing if this rollback is already recorded.
 func (j *Journal) NoteSetback(version string, f Failure) {
 	last, g := j.Setback, cmp.Or(j.Guard, j.LastGuard, &Guard{})
 	if last.Version == version && last.Run == j.Run {
@@ -72,7 +73,8 @@ func (j *Journal) NoteSetback(version string, f Failure) {
 // EndedByOperator reports whether the command put-back has begun the rollback.
 func (j Journal) EndedByOperator() bool { return j.cause() == CauseOperator }
 
-// NoteReturn brings Setback up to date with the rollback that the journal is in the middle of.
+// NoteReturn updates Setback for the local rollback in progress. An automatic rollback is recorded, and one by an
+// operator clears it.
 func (j *Journal) NoteReturn() {
 	switch {
 	case j.EndedByOperator():
@@ -82,7 +84,8 @@ func (j *Journal) NoteReturn() {
 	}
 }
 
-// acceptAfterSetback is the part of Accept that concerns Setback.
+// acceptAfterSetback updates Setback when a binary is accepted. Accepting the failed version clears it, and any other
+// upgrade ends the monitoring.
 func (j *Journal) acceptAfterSetback() {
 	if j.Setback.Version == j.NewVersion {
 		j.Setback = Setback{}
@@ -91,7 +94,8 @@ func (j *Journal) acceptAfterSetback() {
 	}
 }
 
-// Monitors reports whether a binary of that version is monitored for symptom.
+// Monitors reports whether the running version is being monitored for symptom, to see if it fails like the release that
+// was rolled back.
 func (b Setback) Monitors(version, symptom string) bool {
 	return b.Symptom == symptom && b.Version != version
 }

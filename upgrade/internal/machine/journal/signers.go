@@ -7,21 +7,20 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 )
 
-// A SignedProgram is one with the keys that have signed its release. A rollback asks for no
-// signature, so this is how an operator hears that a kept program came by a key that has
-// been taken out since.
+// A SignedProgram records which keys signed a binary's release. A rollback requires no signature, so this is used to
+// warn the operator if a kept binary was signed by a key that has since been removed.
 type SignedProgram struct {
 	Program archive.Digest `json:"program"`
 	By      []string       `json:"by"` // ids of keys whose signatures were verified
 
-	// Head has the signatures of the release if some are not verified yet. Released binaries erase it.
+	// Head holds the release's signatures if some are not verified yet. Older library versions erase it.
 	Head *archive.Head `json:"head,omitempty"`
 }
 
-// maxSigners is of how many programs the keys are remembered: more than are ever kept.
+// maxSigners limits the length of Journal.Signers. It exceeds the number of binaries that are ever kept.
 const maxSigners = 8
 
-// Install notes that the release of program was signed by these keys, if by any.
+// Install records the IDs of the keys, if any, that signed the release of binary.
 func (j *Journal) Install(binary archive.Digest, by []string) {
 	j.Signers = slices.DeleteFunc(slices.Clone(j.Signers), func(s SignedProgram) bool { return s.Program == binary })
 	if len(by) > 0 {
@@ -30,7 +29,7 @@ func (j *Journal) Install(binary archive.Digest, by []string) {
 	j.Signers = j.Signers[max(0, len(j.Signers)-maxSigners):]
 }
 
-// SignedBy are the keys that have signed the release of program; none if that is not known.
+// SignedBy returns the IDs of the keys that signed the release of binary, or nil if they are unknown.
 func (j Journal) SignedBy(binary archive.Digest) []string {
 	for _, s := range j.Signers {
 		if s.Program == binary {
@@ -43,7 +42,8 @@ func (j Journal) SignedBy(binary archive.Digest) []string {
 // maxHead is the size of the largest Head that is saved, in bytes of JSON. Clients wait for writes of the journal.
 const maxHead = 32 << 10
 
-// Cosign replaces By and Head of a program that Install has noted. head may be nil.
+// Cosign replaces the verified key IDs and the saved signatures of a binary recorded by Install. head may be nil, and
+// is dropped if it is too large.
 func (j *Journal) Cosign(binary archive.Digest, by []string, head *archive.Head) {
 	if text, err := json.Marshal(head); err != nil || len(text) > maxHead {
 		head = nil
@@ -54,7 +54,7 @@ func (j *Journal) Cosign(binary archive.Digest, by []string, head *archive.Head)
 	}
 }
 
-// SignedHead returns the Head of program, which the caller must verify; nil if none is saved.
+// SignedHead returns the saved signatures of the release of binary, or nil. The caller must verify them.
 func (j Journal) SignedHead(binary archive.Digest) *archive.Head {
 	if i := slices.IndexFunc(j.Signers, func(s SignedProgram) bool { return s.Program == binary }); i >= 0 {
 		return j.Signers[i].Head

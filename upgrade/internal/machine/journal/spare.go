@@ -9,31 +9,31 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// paddedSize is what the journal takes up while a program may have to be put
-// back, or a multiple of it: ample for all that it comes to say then.
+// paddedSize is the size to a multiple of which the journal is padded while a rollback may become necessary. It leaves
+// ample space for recording a failure.
 const paddedSize = 8 << 10
 
-// InFlight reports whether it may become necessary to put a program back.
+// InFlight reports whether a local rollback may become necessary, because a turn or bake time is in progress.
 func (j Journal) InFlight() bool {
 	return !j.Idle() || j.Bake.Watches(j.Bake.Version)
 }
 
-// write writes data durably, on a full disk as well. The journal has to count the
-// starts of the new program, and to say that the old one is put back, even if the disk
-// fills up after the swap. So there is a second file of the same size from before the
-// swap on: the journal is written into that, and the two change places.
+// write durably stores data as the journal of p. Counting starts and rolling back must work even if the disk fills up
+// after the swap, so write creates a spare file of the same size beforehand. On a full disk it writes into the spare
+// and exchanges the two files.
 func (j Journal) write(p binfile.Program, data []byte) (err error) {
 	path, spare := binfile.JournalPath(p), binfile.SparePath(p)
 	if j.InFlight() {
 		info, serr := os.Lstat(spare)
 		if errors.Is(serr, fs.ErrNotExist) || serr == nil && info.Mode().IsRegular() && info.Size() < int64(len(data)) {
 			defer func() {
-				if err != nil { // the journal is as it was, and so is what lies beside it
+				if err != nil { // a failed write leaves no new file behind
 					_ = binfile.RemoveOwn(spare)
 				}
 			}()
 			serr = durable.MakeSpare(spare, len(data), 0o600)
-			if serr != nil && j.Phase == PhaseClaimed { // later it is better than nothing to go on without
+			// In later phases, proceeding without a spare is the lesser risk.
+			if serr != nil && j.Phase == PhaseClaimed {
 				return serr
 			}
 		}

@@ -10,21 +10,21 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// A Store is the journal of the local program in one process: what Boot, the
-// Orchestrator and the guard know of it, and the one way to change it.
+// A Store holds the journal of the running binary for Boot, the Orchestrator and the guard, and is their only way to
+// change it. It is safe for concurrent use.
 type Store struct {
 	mu      sync.Mutex // held while the file is written, never while waiting for anything else
 	binary  binfile.Program
 	j       Journal
-	sealed  bool // the program is being put back: nothing else may be written
+	sealed  bool // a rollback has begun, so further changes are refused
 	lent    bool // another process writes the journal
-	renamed bool // the program was put back, and that may not be durable yet
+	renamed bool // a rollback has renamed the binary, and that may not be durable yet
 }
 
-// NewStore returns an empty journal of p, which was not read.
+// NewStore returns a Store for p with an empty journal. It does not read the file.
 func NewStore(p binfile.Program) *Store { return &Store{binary: p} }
 
-// Open reads the journal of p. After an error it is one that cannot be changed.
+// Open reads the journal of p into s. After an error, the journal cannot be written.
 func (s *Store) Open(p binfile.Program) (Journal, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -34,14 +34,14 @@ func (s *Store) Open(p binfile.Program) (Journal, error) {
 	return s.j, err
 }
 
-// ErrReturning is why a sealed journal is not changed.
+// ErrReturning is returned for a change to the journal after [Store.Seal].
 var ErrReturning = errors.New("a rollback to the previous binary is in progress: start the server again")
 
-// errConfirmed is why a program is not put back that was found to be no good at the
-// moment at which it was confirmed.
+// errConfirmed is returned if a rollback loses the race with the binary's confirmation.
 var errConfirmed = errors.New("it was confirmed at the same moment, and stays installed")
 
-// Seal is the last change by this process, to put the program from before back.
+// Seal durably applies the change that begins a rollback, and makes later changes by this process fail. It returns an
+// error if the binary is already confirmed.
 func (s *Store) Seal(change func(*Journal)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -53,7 +53,7 @@ func (s *Store) Seal(change func(*Journal)) error {
 	return err
 }
 
-// SealInMemory is Seal for a process that cannot write the file. It may follow a Seal.
+// SealInMemory is like [Store.Seal] but does not write the file, for a process that is unable to. It may follow a Seal.
 func (s *Store) SealInMemory(change func(*Journal)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -65,8 +65,9 @@ func (s *Store) SealInMemory(change func(*Journal)) error {
 	return nil
 }
 
-// NoteCut is Note for work that a restart has cut, unless text is empty. It also works after Seal, since an automatic
-// rollback stops the application after that. The caller logs the cause, so a failure to write is ignored.
+// NoteCut records a description of work that a restart has aborted, unless text is empty. It also works after Seal,
+// since an automatic rollback stops the application after sealing. The caller logs the cause, so a write error is
+// ignored.
 func (s *Store) NoteCut(text string) {
 	if text == "" {
 		return
@@ -84,16 +85,15 @@ func (s *Store) Now() Journal {
 	return s.j
 }
 
-// Settle has j take the place of a journal that says that the program is being
-// put back. It is written with the next change: until then the next start finds
-// the same again, and does the same.
+// Settle replaces the journal of a completed rollback with j, in memory only. j is written with the next change. Until
+// then, another start would find the old state and reach the same result.
 func (s *Store) Settle(j Journal) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.j, s.renamed = j, true
 }
 
-// save writes j, and before that what it tells of.
+// save writes j, after making a preceding rename of the binary durable.
 func (s *Store) save(j Journal) error {
 	if s.renamed {
 		if err := durable.SyncDir(s.binary.Dir()); err != nil {
@@ -104,21 +104,21 @@ func (s *Store) save(j Journal) error {
 	if err := j.Save(s.binary); err != nil {
 		return err
 	}
-	_ = binfile.RemoveOwn(precountedPath(s.binary)) // it follows on another one
+	_ = binfile.RemoveOwn(precountedPath(s.binary)) // it was derived from an older journal
 	return nil
 }
 
-// errLent is why the journal is not changed between Lend and Reload.
+// errLent is returned for a change to the journal between Lend and Reload.
 var errLent = errors.New("this process has handed over to a new one")
 
-// Lend leaves the journal to the successor of a hand-over, until Reload.
+// Lend makes changes fail until Reload, because the new process of a hand-over now owns the journal.
 func (s *Store) Lend() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.lent = true
 }
 
-// Reload reads what the program that had this one's place meanwhile has written.
+// Reload rereads the journal, which another process may have written, and ends the effect of Lend.
 func (s *Store) Reload() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -136,6 +136,7 @@ func (s *Store) Edit(change func(*Journal)) error {
 	return s.write(change)
 }
 
+// writable returns an error if a rollback or hand-over forbids this process to change the journal.
 func (s *Store) writable() error {
 	switch {
 	case s.sealed:
@@ -146,7 +147,7 @@ func (s *Store) writable() error {
 	return nil
 }
 
-// write is edit while mu is held.
+// write applies change to the journal and saves it, keeping the old state on error. s.mu must be held.
 func (s *Store) write(change func(*Journal)) error {
 	if err := s.writable(); err != nil {
 		return err
@@ -160,7 +161,7 @@ func (s *Store) write(change func(*Journal)) error {
 	return nil
 }
 
-// Note changes the journal, and for this process even if it cannot be written.
+// Note changes the journal like Edit, but keeps the change in memory even if writing the file fails.
 func (s *Store) Note(change func(*Journal)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -171,14 +172,14 @@ func (s *Store) Note(change func(*Journal)) error {
 	return s.save(s.j)
 }
 
-// Refuse has every change fail with err: the journal is another process's.
+// Refuse makes every later write fail with err, because another process owns the journal.
 func (s *Store) Refuse(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.j.Broken = err
 }
 
-// Sweep removes what writes of processes that died have left.
+// Sweep removes temporary journal files left by crashed processes, and the spare file if it is no longer needed.
 func (s *Store) Sweep() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -16,9 +16,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
 )
 
-// isAccepted reports whether the command is about the program at path, and that is not on trial.
-// After a put-back it is about the program that was removed, so that it can be repeated, unless
-// that has ended and the operator names another version.
+// isAccepted reports whether put-back must replace an accepted binary at path, rather than one on trial. After a local
+// rollback it returns false, so that repeating the command completes that rollback, unless the removed binary has
+// exited and to names another version.
 func isAccepted(path string, j journal.Journal, f journal.Found, to string) (bool, error) {
 	if f.Recovery() != journal.StartRolledBack || to == "" || to == j.OldVersion {
 		return f.Recovery() == journal.StartServes, nil
@@ -30,25 +30,26 @@ func isAccepted(path string, j journal.Journal, f journal.Found, to string) (boo
 	return removed == nil, err
 }
 
-// A inventory is the accepted program of a server, and the programs that are kept beside it.
+// An inventory lists a server's accepted binary and the binaries kept next to it.
 type inventory struct {
-	journal journal.Journal // with a put-back that was under way taken as done
+	journal journal.Journal // as it will be once a rollback in progress is complete
 	files   *swap.Executable
 	digest  archive.Digest
-	version string                  // of runs; "" if no upgrade knows that program
-	target  *journal.RollbackTarget // nil unless the journal has a way back from runs
+	version string                  // version of the installed binary; "" if unknown
+	target  *journal.RollbackTarget // nil unless the installed binary has a rollback target
 	kept    []keptBinary
 }
 
-// A keptBinary is one program that could be put back.
+// A keptBinary is a binary that put-back could restore.
 type keptBinary struct {
 	version string
 	digest  archive.Digest
-	named   bool // it lies under its version, and is not the previous program
-	failed  bool // it was put back here before
+	named   bool // it is stored under a versioned name, not as the previous binary
+	failed  bool // it has been rolled back here before
 }
 
-// readInventory reads the files. A kept file that is not what its name or the journal says is left out.
+// readInventory hashes the installed and kept binaries. It omits a kept file that does not match its name or the
+// journal.
 func readInventory(ctx context.Context, s *guard.Started, f journal.Found) (*inventory, error) {
 	j := s.Ledger.Now()
 	st := &inventory{files: &swap.Executable{Program: s.Program}}
@@ -89,6 +90,7 @@ func readInventory(ctx context.Context, s *guard.Started, f journal.Found) (*inv
 	return st, err
 }
 
+// add adds k unless it is already listed, noting whether it has failed here before.
 func (st *inventory) add(k keptBinary) {
 	k.failed = slices.ContainsFunc(st.journal.Failed, func(f journal.FailedProgram) bool { return f.Program == k.digest })
 	if !slices.ContainsFunc(st.kept, func(other keptBinary) bool { return other.digest == k.digest }) {
@@ -103,8 +105,9 @@ func (st *inventory) versions() (all []string) {
 	return all
 }
 
-// choose returns the program of version to. Without that it is the one that a rollback would go to,
-// or else the only one, but never one that has failed here: a second put-back does not undo the first.
+// choose selects the binary to restore. If to is "", that is the rollback target, or else the only kept binary, but
+// never one that has failed here, so that a second put-back does not undo the first. Otherwise it is the binary with
+// version to.
 func (st *inventory) choose(to string) (keptBinary, error) {
 	if w := st.target; w != nil && w.Shut {
 		return keptBinary{}, &Obstacle{Reason: NoWayBack,
@@ -131,7 +134,7 @@ func (st *inventory) choose(to string) (keptBinary, error) {
 	return keptBinary{}, &Obstacle{NotChosen, "it is not clear which of the kept binaries ran before " + st.version, st.versions()}
 }
 
-// nothingKept says why there is no program to choose.
+// nothingKept returns an *Obstacle that explains why there is no binary to restore.
 func (st *inventory) nothingKept() error {
 	j, previous := st.journal, st.files.Program.PreviousPath()
 	_, err := os.Lstat(previous)
@@ -150,7 +153,7 @@ func (st *inventory) nothingKept() error {
 	return &Obstacle{Reason: NotOnTrial, Why: "no binary is on trial there, and no previous binary is kept"}
 }
 
-// planAccepted fills in the versions for a program that is not on trial.
+// planAccepted sets p.From and p.To for the rollback of an accepted binary.
 func (p *Plan) planAccepted(ctx context.Context, s *guard.Started, f journal.Found, to string) error {
 	st, err := readInventory(ctx, s, f)
 	if err != nil {
@@ -161,8 +164,8 @@ func (p *Plan) planAccepted(ctx context.Context, s *guard.Started, f journal.Fou
 	return err
 }
 
-// replaceAccepted exchanges the accepted program and the kept one while nobody else writes. It
-// returns where the accepted one lies then.
+// replaceAccepted exchanges the accepted binary with the chosen kept one, on behalf of the operator by. It returns the
+// new path of the removed binary, if that is kept. The server must be frozen.
 func (p *Plan) replaceAccepted(ctx context.Context, by string) (keptAt string, err error) {
 	s, f, err := inspect(p.Program)
 	if err != nil {
@@ -186,7 +189,8 @@ func (p *Plan) replaceAccepted(ctx context.Context, by string) (keptAt string, e
 			return "", err
 		}
 	}
-	// Only this name tells a later put-back the version of what runs then. Serving comes first.
+	// A later put-back can learn the restored binary's version only from this name. A failure must not prevent the
+	// rollback.
 	_ = swap.KeepVersion(st.files, ctx, binfile.VersionOf(k.version, k.digest), true)
 	j := st.journal.Revoked(target, journal.CauseOperator.Failure("failed after it was accepted, and %s%s", journal.EndedBy, by))
 	j.NewFile = p.file
@@ -194,28 +198,28 @@ func (p *Plan) replaceAccepted(ctx context.Context, by string) (keptAt string, e
 		return "", err
 	}
 	if err := swap.Exchange(st.files, ctx, j.Programs()); err != nil {
-		if p.inPlace() { // what stands still goes on as if nothing had been asked
+		if p.inPlace() { // restore the journal, so that the frozen server can resume
 			return "", errors.Join(err, st.journal.Save(s.Program))
 		}
 		return "", err
 	}
 	if kept, _ := swap.KeepTarget(st.files, ctx, j.Programs()); kept {
 		keptAt = s.Program.PreviousPath()
-		// A name that a later run gave it would make it the target of a rollback.
+		// If a later run has kept the failed binary under a versioned name, it must not become a rollback target.
 		_ = swap.DropVersions(st.files, func(v binfile.Version) bool { return !v.Is(st.digest) })
 	}
 	return keptAt, nil
 }
 
-// makePrevious makes way.Old, which is kept under its version, the previous program. What was that
-// until now gets a name of its own.
+// makePrevious makes target.Old, which is kept under a versioned name, the previous binary. The current previous binary
+// gets a versioned name first.
 func (st *inventory) makePrevious(ctx context.Context, target journal.RollbackTarget) error {
 	if first := st.kept[0]; !first.named {
 		if err := swap.KeepVersion(st.files, ctx, binfile.VersionOf(first.version, first.digest), true); err != nil {
 			return err
 		}
 	}
-	// The journal first: a call that was interrupted then finds the file where it was, and goes on.
+	// Update the journal first: after an interruption, the next call still finds the kept file and finishes the job.
 	st.journal = st.journal.Keeping(&target)
 	if err := st.journal.Save(st.files.Program); err != nil {
 		return err

@@ -16,10 +16,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// openData finds the data of the server, if the library keeps copies of them.
+// openData locates the server's data, if the library keeps copies of it. A failure is an error only if restore is set.
 func (p *Plan) openData(restore bool) (err error) {
 	switch p.data, err = datafiles.Of(p.Program); {
-	case !restore: // a program is put back whatever is known of its data
+	case !restore: // the binary can be rolled back regardless
 		return nil
 	case errors.Is(err, fs.ErrNotExist):
 		return &Obstacle{Reason: NoCopy, Why: "no copies of its data are kept"}
@@ -27,8 +27,8 @@ func (p *Plan) openData(restore bool) (err error) {
 	return err
 }
 
-// planDataOnly has the program in place stay, if that has come back to data which were not checked,
-// is named as to, or has a copy and no predecessor. Only its copy is restored then.
+// planDataOnly decides whether to restore only the data and keep the installed binary. It sets p.DataOnly if to names
+// that binary, a rollback has left its data unchecked, or it has a copy but no rollback target.
 func (p *Plan) planDataOnly(ctx context.Context, s *guard.Started, f journal.Found, to string) error {
 	j := s.Ledger.Now()
 	switch f.Recovery() {
@@ -54,7 +54,7 @@ func (p *Plan) planDataOnly(ctx context.Context, s *guard.Started, f journal.Fou
 	_, noTarget := st.choose("")
 	switch {
 	case version == "":
-	case to == "" && outcome == tracking.DataReplaced: // the same command again goes no further back
+	case to == "" && outcome == tracking.DataReplaced: // repeating the command must not roll back further
 		return &Obstacle{Reason: Restored, Why: "the data of " + version + " were already restored from the copy"}
 	case to == version, to == "" && (outcome == tracking.DataUnchecked || noTarget != nil && p.data.Source(version) != nil):
 		p.From, p.To, p.DataOnly = version, version, true
@@ -62,14 +62,16 @@ func (p *Plan) planDataOnly(ctx context.Context, s *guard.Started, f journal.Fou
 	return nil
 }
 
-// planRestore finds the copy for To.
+// planRestore selects the data copy for the version p.To. It returns an *Obstacle if there is none or the data is
+// replicated.
 func (p *Plan) planRestore() error {
 	d := p.data.Status(p.To)
 	_, outcome := p.data.Returned()
 	switch p.Copy = p.data.Source(p.To); {
 	case d.Replicated:
 		return &Obstacle{Reason: DataReplicated, Why: datafiles.ErrReplicated.Error()}
-	case d.Outcome == tracking.DataReplaced && (!p.DataOnly || outcome != d.Outcome): // by this command, which was cut off
+	case d.Outcome == tracking.DataReplaced && (!p.DataOnly || outcome != d.Outcome):
+		// An interrupted put-back has already begun the restore.
 		p.Copy = nil
 	case p.Copy == nil:
 		return &Obstacle{Reason: NoCopy, Why: "there is no copy of the data for " + p.To}
@@ -78,8 +80,9 @@ func (p *Plan) planRestore() error {
 	return nil
 }
 
-// changeData sees to the data while the server stands still, before the program is replaced. If that
-// is not done then, the next start of From takes its own data back.
+// changeData restores the data copy if that was requested. Otherwise it keeps an outdated copy from being restored
+// automatically. It runs while the server is frozen, before the binary is replaced; if that replacement fails, the next
+// start of p.From reinstates its own data.
 func (p *Plan) changeData() error {
 	if p.restore {
 		if p.Copy != nil {
@@ -99,7 +102,7 @@ func (p *Plan) changeData() error {
 	return nil
 }
 
-// dataCheckTimeout is how long the program that was put back gets to look at its data.
+// dataCheckTimeout limits the wait for the restored binary to check its data.
 const dataCheckTimeout = 15 * time.Second
 
 // dataAfter returns the state of the data, or nil if the library keeps no copies of them. refused is the reason why To
@@ -111,7 +114,7 @@ func (p *Plan) dataAfter(ctx context.Context, seen bool) (d *api.StatusData, ref
 	}
 	ctx, cancel := context.WithTimeout(ctx, dataCheckTimeout)
 	defer cancel()
-	judges := seen && datafiles.KnownTo(p.Program) // a program of an earlier version notes nothing
+	judges := seen && datafiles.KnownTo(p.Program) // older library versions record no decision
 	judged, refused := p.data.Judged(p.To)
 	for judges && !judged && wait.For(ctx, 20*time.Millisecond) == nil {
 		judged, refused = p.data.Judged(p.To)

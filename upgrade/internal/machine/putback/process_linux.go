@@ -26,20 +26,20 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/run/oldproc"
 )
 
-// A process is a server, and what it takes to start another in its place.
+// A process is a running server, with everything needed to start a replacement.
 type process struct {
 	pid int
-	fd  int // that stands for the process, and for no other
+	fd  int // pidfd, which is safe against PID reuse
 
 	args   []string
-	env    []string // as it was started
+	env    []string // the environment at startup
 	dir    string
 	umask  *int
-	output [2]*os.File // its standard output and error; nil if they cannot be had
+	output [2]*os.File // its standard output and error; nil if they cannot be opened
 }
 
-// find returns a server that runs the program file, nil if there is none. path is where the program
-// of the server lies, and the processes in known are passed over.
+// find returns a server process that runs the binary identified by file, or nil if there is none. path is the binary's
+// installation path. Processes in known are skipped.
 func find(path string, file binfile.Stamp, g *journal.Guard, known ...*process) (*process, error) {
 	for _, pid := range serversOf(path, g, func(exe fs.FileInfo) bool { return file.File(durable.InfoOf(exe)) }) {
 		if slices.ContainsFunc(known, func(p *process) bool { return p.pid == pid }) {
@@ -52,6 +52,7 @@ func find(path string, file binfile.Stamp, g *journal.Guard, known ...*process) 
 	return nil, nil
 }
 
+// open opens a pidfd for process pid, and captures its arguments, environment, working directory and output files.
 func open(pid int, g *journal.Guard) (*process, error) {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if err != nil {
@@ -68,9 +69,9 @@ func open(pid int, g *journal.Guard) (*process, error) {
 	return p, nil
 }
 
-// serversOf returns the processes of servers whose file is one that is meant: each holds
-// a lock on that, or has the arguments of the server, as one has that does not come to
-// Boot. Commands of the same program are none, and neither are the old processes of hand-overs.
+// serversOf returns the PIDs of the servers whose executable satisfies matches. A process is a server if it has locked
+// its binary or, since it may hang before Boot, has the server's arguments. Subcommands and the old processes of
+// hand-overs are excluded.
 func serversOf(path string, g *journal.Guard, matches func(exe fs.FileInfo) bool) (pids []int) {
 	all, _ := os.ReadDir("/proc")
 	for _, e := range all {
@@ -89,8 +90,8 @@ func serversOf(path string, g *journal.Guard, matches func(exe fs.FileInfo) bool
 	return pids
 }
 
-// servingPID returns the process of a server that runs what lies at path; 0 if there is
-// none. The one that watched or waited may be it: it runs the file from before.
+// servingPID returns the PID of a server that runs the binary at path, or 0 if there is none. It also accepts by, the
+// watchdog or standby process, which runs the previous binary's original file.
 func servingPID(path string, g *journal.Guard, by int) int {
 	now, err := os.Stat(path)
 	if err != nil {
@@ -107,7 +108,8 @@ func servingPID(path string, g *journal.Guard, by int) int {
 	return 0
 }
 
-// starter says who starts the program from before once this process is dead.
+// starter determines what will start the previous binary once p is dead. It also returns the supervisor's name, or the
+// PID of the watchdog or standby process.
 func (p *process) starter(j journal.Journal) (who Starter, name string, by int) {
 	parent := p.parent()
 	waits, boot, _ := strings.Cut(p.getenv(guard.WaitsEnv), ":")
@@ -130,8 +132,8 @@ func (p *process) starter(j journal.Journal) (who Starter, name string, by int) 
 	return Command, "", 0
 }
 
-// standby is the program that has started this one, and waits: the parent unless that is
-// the systemd of both. 0 if it has ended.
+// standby returns the PID of the old process that handed over to p, or 0 if it has exited. That is parent, unless both
+// are children of systemd.
 func (p *process) standby(parent int) int {
 	var passed struct {
 		Elder int `json:"elder"`
@@ -145,7 +147,7 @@ func (p *process) standby(parent int) int {
 	return passed.Elder
 }
 
-// supervisor names who starts the server again, "" if nobody is seen.
+// supervisor returns the name of the supervisor that would restart p, or "" if none is detected.
 func (p *process) supervisor() string {
 	if name, _, _ := supervisor.Of(p.pid); supervisor.Restarts(name) {
 		return name
@@ -153,8 +155,8 @@ func (p *process) supervisor() string {
 	return p.supervisorByEnv(supervisor.Detached(p.pid))
 }
 
-// supervisorByEnv names the supervisor that the variables of p point to. A process that was typed
-// at a prompt has only inherited them. So has an orphan, except that systemd follows orphans.
+// supervisorByEnv returns the supervisor that the environment of p indicates, or "". A process started from a prompt
+// (typed) has merely inherited those variables. So has an orphan, except under systemd, which tracks orphans.
 func (p *process) supervisorByEnv(typed, orphan bool) string {
 	if typed {
 		return ""
@@ -189,9 +191,8 @@ func (p *process) close() {
 	}
 }
 
-// switchUser gives this process the user of the server, if it is root and the server is
-// not: what it writes is the server's, and so is what it starts. Where no server runs
-// its user is the owner of the journal.
+// switchUser drops root privileges to those of the server p, so that written files and started processes belong to the
+// server's user. If p is nil, it uses the owner of the journal file. It does nothing unless this process is root.
 func switchUser(p *process, journal string) error {
 	if os.Geteuid() != 0 {
 		return nil
@@ -224,7 +225,7 @@ func switchUser(p *process, journal string) error {
 	return os.NewSyscallError("setuid", syscall.Setuid(uid))
 }
 
-// ids are the numbers of a line of proc_pid_status(5).
+// ids returns the numbers in a field of /proc/PID/status, such as "Uid".
 func (p *process) ids(field string) (all []int) {
 	status, _ := os.ReadFile(proc(p.pid, "status"))
 	_, rest, _ := strings.Cut(string(status), "\n"+field+":")
@@ -237,7 +238,7 @@ func (p *process) ids(field string) (all []int) {
 	return all
 }
 
-// stop returns once no thread of the process runs any more.
+// stop freezes the process with SIGSTOP and waits until all its threads have stopped.
 func (p *process) stop() error {
 	if err := unix.PidfdSendSignal(p.fd, unix.SIGSTOP, nil, 0); err != nil && !errors.Is(err, unix.ESRCH) {
 		return fmt.Errorf("stop process %d: %w", p.pid, err)
@@ -299,14 +300,14 @@ func (p *process) listens() bool {
 
 func (p *process) resume() { _ = unix.PidfdSendSignal(p.fd, unix.SIGCONT, nil, 0) }
 
-// thaw lets the watchdog or the old process pid go on, if a signal has stopped it. 0 is none.
+// thaw sends SIGCONT to the watchdog or standby process pid, in case it is stopped. It does nothing if pid is 0.
 func thaw(pid int) {
 	if pid > 0 {
 		_ = unix.Kill(pid, unix.SIGCONT) // if it stays frozen, the server does not answer
 	}
 }
 
-// kill returns once the process is dead.
+// kill sends SIGKILL to the process and waits for its death.
 func (p *process) kill() error {
 	if err := unix.PidfdSendSignal(p.fd, unix.SIGKILL, nil, 0); err != nil && !errors.Is(err, unix.ESRCH) {
 		return fmt.Errorf("stop process %d: %w", p.pid, err)
@@ -328,15 +329,15 @@ func (p *process) kill() error {
 // socketsEnv is restart.Variable.
 const socketsEnv = "LEADERLAST_SOCKETS"
 
-// inheritedVars are the variables by which one process of a server tells the next of what it
-// has inherited: a new one has inherited nothing.
+// inheritedVars are the environment variables that describe state passed from one server process to the next. A fresh
+// process inherits none of that state.
 var inheritedVars = []string{
 	guard.LifeEnv, guard.WaitsEnv, guard.BegunEnv, socketsEnv,
 	"LISTEN_PID", "LISTEN_PIDFDID", "LISTEN_FDS", "LISTEN_FDNAMES",
 }
 
-// startAgain starts the program at path as the server was started, in a session of its
-// own, and returns its process.
+// startAgain starts the binary at path in a new session, with the directory, environment and output of p. It returns
+// the PID once the new server has locked its binary.
 func (p *process) startAgain(path string, args []string) (pid int, err error) {
 	if len(args) == 0 {
 		return 0, fmt.Errorf("its arguments are not known: %w", fs.ErrInvalid)
@@ -383,7 +384,7 @@ func (p *process) getenv(name string) string {
 	return ""
 }
 
-// parent is the process that has started this one; 0 if that is not known.
+// parent returns the PID of the parent of p, or 0 if it is unknown.
 func (p *process) parent() int {
 	if s := procstat.Of(p.pid); !s.Exited() {
 		return s.Parent
@@ -395,7 +396,7 @@ func proc(pid int, name ...string) string {
 	return filepath.Join(append([]string{"/proc", strconv.Itoa(pid)}, name...)...)
 }
 
-// procStrings are those of a file in which each ends with a zero byte.
+// procStrings returns the NUL-terminated strings in /proc/PID/name, or nil on error.
 func procStrings(pid int, name string) []string {
 	text, err := os.ReadFile(proc(pid, name))
 	if err != nil || len(text) == 0 {

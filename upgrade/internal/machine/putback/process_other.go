@@ -10,7 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// A process is not to be found here by the program that it runs.
+// A process is a stub, since this system cannot find processes by their binary.
 type process struct {
 	pid  int
 	args []string

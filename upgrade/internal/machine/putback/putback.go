@@ -19,41 +19,41 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
-// A Starter is who starts the program from before.
+// A Starter identifies what starts the restored binary.
 type Starter string
 
 const (
-	Supervisor Starter = "supervisor" // that of the server
-	Watcher    Starter = "watcher"    // the process that watches the server
-	Parent     Starter = "parent"     // the program before, which waits, and goes on
+	Supervisor Starter = "supervisor" // the server's supervisor
+	Watcher    Starter = "watcher"    // the server's watchdog
+	Parent     Starter = "parent"     // the old process of a hand-over, which resumes serving
 	Command    Starter = "command"    // this process
 	Operator   Starter = "operator"   // no server runs, and how it is started is not known
 )
 
-// A Plan is what there is to do, and for whom. It holds the process of the server until Close.
+// A Plan describes a local rollback. It holds a handle to the server's process until Close.
 type Plan struct {
-	Program  string   // path
-	From, To string   // versions: that is removed, and that is put back
+	Program  string   // path of the binary
+	From, To string   // the versions to remove and to restore
 	Accepted bool     // From is not on trial any more
-	Others   []string // versions that are kept too, if To is in place already and has not started
-	Server   int      // process of From; 0 if none runs
+	Others   []string // other kept versions, if To is already installed but has not started
+	Server   int      // PID of the server that runs From; 0 if there is none
 	Starter  Starter
-	Name     string // of the supervisor, as far as it is known
-	By       int    // process of the watcher or the parent
+	Name     string // name of the supervisor, if known
+	By       int    // PID of the watchdog or the old process
 
-	Copy     *api.DataFile // that replaces the data; nil if none does
-	DataOnly bool          // From is To, and stays
+	Copy     *api.DataFile // the copy that replaces the data; nil if there is none
+	DataOnly bool          // only the data is restored; From equals To
 
-	data           *datafiles.Set // nil if the library keeps no copies of them
-	restore, moved bool           // the data are to be replaced; that has begun
+	data           *datafiles.Set // nil if the library keeps no copies of the data
+	restore, moved bool           // whether a data restore is planned, and whether it has begun
 
-	file   binfile.Stamp // of From
+	file   binfile.Stamp // the binary of From
 	server *process      // nil if none runs
-	frozen []*process    // server, and those that were started since
+	frozen []*process    // server, and any servers started since
 	guard  *journal.Guard
 }
 
-// Args are those that the server was started with, as far as they are known.
+// Args returns the server's command line, or nil if it is unknown.
 func (p *Plan) Args() []string {
 	switch {
 	case p.server != nil:
@@ -67,13 +67,13 @@ func (p *Plan) Args() []string {
 // InCluster reports whether the cluster had other voters at the last upgrade here.
 func (p *Plan) InCluster() bool { return p.guard != nil && len(p.guard.Others) > 0 }
 
-// Runs reports whether the process that Look has found still lives.
+// Runs reports whether the server process found by Look is still alive.
 func (p *Plan) Runs() bool { return p.server != nil && !p.server.ended() }
 
-// Listens reports whether that process lives and has a socket at which it could answer.
+// Listens reports whether the server process is alive and may have a listening socket.
 func (p *Plan) Listens() bool { return p.Runs() && p.server.listens() }
 
-// Close lets go of the processes.
+// Close releases the process handles.
 func (p *Plan) Close() {
 	if p.server != nil && len(p.frozen) == 0 {
 		p.server.close()
@@ -85,28 +85,27 @@ func (p *Plan) Close() {
 
 // Reasons of an Obstacle.
 const (
-	NotOnTrial = reasons.NotOnTrial // no upgrade has brought the program
-	NoWayBack  = reasons.NoWayBack  // the program has closed the way back
-	Committed  = reasons.Committed  // the kept program was given up
-	NoPrevious = reasons.NoPrevious // the kept program is gone or changed, or is not the one asked for
-	NotChosen  = reasons.NotChosen  // programs are kept, but the operator has to name one
+	NotOnTrial = reasons.NotOnTrial // no upgrade has installed the binary
+	NoWayBack  = reasons.NoWayBack  // the binary has made its upgrade irreversible
+	Committed  = reasons.Committed  // a commit has deleted the previous binary
+	NoPrevious = reasons.NoPrevious // the requested binary is missing or was changed
+	NotChosen  = reasons.NotChosen  // the operator must choose one of the kept binaries
 
 	NoCopy         = reasons.NoCopy         // there is no copy of the data to restore
 	Restored       = reasons.Restored       // the copy has replaced the data already
-	DataReplicated = reasons.DataReplicated // the data of a member of a cluster over raft are never restored
+	DataReplicated = reasons.DataReplicated // the data of a raft member is never restored
 )
 
-// An Obstacle says why nothing is put back.
+// An Obstacle is an error that explains why put-back refuses to act.
 type Obstacle struct {
 	Reason string
-	Why    string   // a sentence without its end
-	Kept   []string // versions that could be named
+	Why    string   // a sentence without final punctuation
+	Kept   []string // versions that the operator could choose
 }
 
 func (e *Obstacle) Error() string { return e.Why }
 
-// Server returns the path of the program that a server runs, for a copy at path:
-// what is kept beside the program is named after it.
+// Server returns the absolute path of the server's binary, given the path of that binary or of a copy kept next to it.
 func Server(path string) (string, error) {
 	path, err := filepath.Abs(path)
 	if err == nil {
@@ -118,9 +117,9 @@ func Server(path string) (string, error) {
 	return binfile.Original(path), nil
 }
 
-// Look finds out what is to be done for the server whose program lies at path. to names the
-// version to put back; "" is the previous one. With restore, its copy is to replace the data. Look
-// changes nothing. The error is an *Obstacle if there is nothing to put back.
+// Look plans a local rollback of the server whose binary is at path, without changing anything. to is the version to
+// restore, or "" for the previous one. With restore, that version's copy also replaces the data. The error is an
+// *Obstacle if no rollback is possible.
 func Look(ctx context.Context, path, to string, restore bool) (*Plan, error) {
 	s, f, err := inspect(path)
 	if err != nil {
@@ -151,7 +150,7 @@ func Look(ctx context.Context, path, to string, restore bool) (*Plan, error) {
 	return p, nil
 }
 
-// planBinary fills in which program goes, and which takes its place.
+// planBinary determines which version is removed and which is restored.
 func (p *Plan) planBinary(ctx context.Context, s *guard.Started, f journal.Found, to string) (err error) {
 	if p.Accepted, err = isAccepted(p.Program, s.Ledger.Now(), f, to); err != nil {
 		return err
@@ -162,8 +161,8 @@ func (p *Plan) planBinary(ctx context.Context, s *guard.Started, f journal.Found
 	return p.planTrial(ctx, s, f, to)
 }
 
-// inspect reads the journal, and finds out what a start does for which none is left. The caller
-// closes the Program of the result.
+// inspect reads the journal and the binary at path, and returns the facts that decide on a rollback, as if the binary
+// had no starts left. The caller must close the result's Program.
 func inspect(path string) (*guard.Started, journal.Found, error) {
 	s := guard.Complete(&guard.Started{})
 	var err error
@@ -184,7 +183,8 @@ func inspect(path string) (*guard.Started, journal.Found, error) {
 	return s, f, nil
 }
 
-// findServer returns a process of From, nil if there is none.
+// findServer returns a server process that runs the binary to be removed, or nil. It fails if the binary is locked by a
+// process that this user cannot see.
 func (p *Plan) findServer() (*process, error) {
 	// In a crash loop the holder of the lock may have come or gone during the search.
 	for range 5 {
@@ -196,37 +196,37 @@ func (p *Plan) findServer() (*process, error) {
 	return nil, fmt.Errorf("%w: %w", ErrUnseen, fs.ErrPermission)
 }
 
-// inPlace reports whether the file of From lies at the path.
+// inPlace reports whether the binary to be removed is still installed.
 func (p *Plan) inPlace() bool {
 	now, err := durable.OS{}.Lstat(p.Program)
 	return err == nil && p.file.File(now)
 }
 
-// limits of what others are waited for.
+// Time limits for waiting on other processes.
 const (
-	stopTime         = 10 * time.Second // for a process to stand still
-	killTime         = 30 * time.Second // and to die
-	startTime        = 30 * time.Second // for others to start the program from before
-	unsupervisedTime = 3 * time.Second  // where nobody is seen who does
+	stopTime         = 10 * time.Second // for a process to stop after SIGSTOP
+	killTime         = 30 * time.Second // for a process to die after SIGKILL
+	startTime        = 30 * time.Second // for another process to start the restored binary
+	unsupervisedTime = 3 * time.Second  // replaces startTime if no such process is known
 )
 
-// An Outcome is how it ended.
+// An Outcome is the result of [Plan.Do].
 type Outcome struct {
-	Starter Starter // as it turned out
-	Server  int     // process of the program from before; 0 if none was seen
-	Kept    string  // where an accepted From lies now; "" if there was no room to keep it
+	Starter Starter // may differ from the plan
+	Server  int     // PID of the restored server; 0 if none was seen
+	Kept    string  // new path of a removed accepted binary; "" if there was no space to keep it
 
-	Data    *api.StatusData // nil if the library keeps no copies of them
-	Refused string          // why the program from before has ended without opening them; "" if it has not
+	Data    *api.StatusData // nil if the library keeps no copies of the data
+	Refused string          // why the restored binary rejected the data and exited, if it did
 }
 
-// Do ends the server, puts the program from before back, and waits until that runs.
-// by is who asked for it.
+// Do executes the plan: it restores the previous binary, kills the server, and waits for the restored binary to run. by
+// names the operator.
 func (p *Plan) Do(ctx context.Context, by string) (Outcome, error) {
-	if p.server != nil && p.server.ended() { // it has crashed meanwhile, and tells nothing any more
+	if p.server != nil && p.server.ended() { // the server has crashed since Look, and can no longer be inspected
 		p.server.close()
 		if p.server = nil; p.Starter == Command {
-			p.Starter = Operator // a loop that was not seen may start it: there would be two
+			p.Starter = Operator // an undetected restart loop could otherwise lead to two servers
 		}
 	}
 	out := Outcome{Starter: p.Starter}
@@ -250,7 +250,7 @@ func (p *Plan) Do(ctx context.Context, by string) (Outcome, error) {
 	return out, err
 }
 
-// resume has the restored binary started, and notes the result in out.
+// resume makes sure that the restored binary is started, and records the result in out.
 func (p *Plan) resume(ctx context.Context, out *Outcome) (err error) {
 	thaw(p.By)
 	out.Starter, out.Server, err = p.start(ctx)
@@ -260,7 +260,7 @@ func (p *Plan) resume(ctx context.Context, out *Outcome) (err error) {
 	return err
 }
 
-// StartLimit is how long the restored binary may take to answer.
+// StartLimit returns how long the restored binary may take to respond.
 func (p *Plan) StartLimit() time.Duration {
 	return startTime + 3*cmp.Or(p.guard, &journal.Guard{}).Took
 }
@@ -273,12 +273,11 @@ func (p *Plan) Acknowledged() bool {
 	return noted && !p.DataOnly && servingPID(p.Program, p.guard, p.By) != 0
 }
 
-// whileFrozen calls change while the server stands still and no other can start, and then kills it.
-// If change fails, the server goes on instead, unless its data were moved from under it.
+// whileFrozen calls change while the server is frozen and no other can start, and then kills the server. If change
+// fails, the server resumes instead, unless its data has already been moved.
 //
-// The journal has one writer, so the server stands still before anything is written. It is killed,
-// since whoever starts it again would not do so after an end that was asked for, and a program that
-// hangs does not heed that. Whoever starts it again finds what change has left.
+// Freezing keeps the journal to a single writer. The server is killed rather than asked to stop, because a requested
+// stop would not be followed by a restart, and a hung server would ignore the request.
 func (p *Plan) whileFrozen(change func() error) error {
 	unlock, err := sysinfo.LockStarts(binfile.Program{Path: p.Program})
 	switch {
@@ -303,8 +302,8 @@ func (p *Plan) whileFrozen(change func() error) error {
 	return err
 }
 
-// freeze stops every process of From that is a server. In a crash loop that is not the one that
-// Look has found.
+// freeze sends SIGSTOP to every server that runs the binary to be removed. In a crash loop, these may differ from the
+// process that Look found.
 func (p *Plan) freeze() error {
 	for {
 		next := p.server
@@ -321,8 +320,8 @@ func (p *Plan) freeze() error {
 	}
 }
 
-// start waits until somebody has started what lies at the path, or does so itself. pid is 0 if
-// nobody has.
+// start waits for another process to start the restored binary, or starts it itself if the plan calls for that. pid is
+// 0 if no server was started.
 func (p *Plan) start(ctx context.Context) (who Starter, pid int, err error) {
 	unseen := p.Starter == Command || p.Starter == Operator
 	patience := startTime
@@ -341,8 +340,7 @@ func (p *Plan) start(ctx context.Context) (who Starter, pid int, err error) {
 	return Command, pid, err
 }
 
-// await waits until a server runs the program from before, and returns its process;
-// 0 if there is none in time.
+// await waits for a server to run the restored binary and returns its PID, or 0 if limit expires or ctx is done first.
 func (p *Plan) await(ctx context.Context, limit time.Duration) int {
 	end := time.NewTimer(limit)
 	defer end.Stop()
@@ -362,5 +360,5 @@ func (p *Plan) await(ctx context.Context, limit time.Duration) int {
 	}
 }
 
-// ErrUnseen is why nothing is done to a server that this user may not see.
+// ErrUnseen is returned if a server runs the binary, but this user cannot see its process.
 var ErrUnseen = errors.New("a server is running that binary, but this user cannot see its process: use sudo")

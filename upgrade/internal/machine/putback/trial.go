@@ -11,10 +11,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// What is put back in place of a program on trial, and whether, is decided as at a start: by
-// the table of package journal.
+// For a binary on trial, put-back uses the same decision table as a starting process; see package journal.
 
-// planTrial fills in the versions for a program on trial, or for a put-back that has begun.
+// planTrial sets p.From and p.To for a binary on trial, or for a rollback that has already begun.
 func (p *Plan) planTrial(ctx context.Context, s *guard.Started, f journal.Found, to string) error {
 	j := s.Ledger.Now()
 	if err := trialRefusal(j, f); err != nil {
@@ -36,7 +35,7 @@ func (p *Plan) planTrial(ctx context.Context, s *guard.Started, f journal.Found,
 	return nil
 }
 
-// trialRefusal says why no program on trial can be put back; nil if one can.
+// trialRefusal returns an error if the binary on trial cannot be rolled back.
 func trialRefusal(j journal.Journal, f journal.Found) error {
 	switch f.Recovery() {
 	case journal.StartRollsBack, journal.StartRolledBack:
@@ -51,11 +50,11 @@ func trialRefusal(j journal.Journal, f journal.Found) error {
 	return errChanged
 }
 
-// errChanged is why a plan is not carried out.
+// errChanged is returned if the binary's state has changed since the plan was made.
 var errChanged = errors.New("the binary was accepted or replaced a moment ago, and nothing was changed; run the command again")
 
-// replaceOnTrial puts the files back while nobody else writes. A program before that waits
-// is only told why: it does so itself.
+// replaceOnTrial restores the previous binary in place of one on trial, while the server is frozen. If the old process
+// of a hand-over is standing by, it only records the reason, and that process rolls back.
 func (p *Plan) replaceOnTrial(ctx context.Context, by string) error {
 	s, f, err := inspect(p.Program)
 	if err != nil {
@@ -70,10 +69,10 @@ func (p *Plan) replaceOnTrial(ctx context.Context, by string) error {
 		return s.Ledger.Edit(func(j *journal.Journal) { j.Failure = cmp.Or(j.Failure, why) })
 	}
 	if f.Recovery() == journal.StartRolledBack {
-		return nil // it hung after that
+		return nil // the server hung after restoring the files
 	}
 	if err := s.PutFilesBack(ctx, why); err != nil {
-		// What stands still goes on as if nothing had been asked.
+		// Restore the journal, so that the frozen server can resume.
 		return errors.Join(err, j.Save(s.Program))
 	}
 	return nil

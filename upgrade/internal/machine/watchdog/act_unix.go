@@ -15,7 +15,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
 )
 
-// handleTimeout ends a server whose time is up, unless there is nothing to put back.
+// handleTimeout kills and rolls back a server that has missed its trial's deadline, unless it is shutting down or no
+// rollback applies. If it returns, the result is the watchdog's exit status.
 func (w *watchdog) handleTimeout() int {
 	if w.signals.stopAge(time.Now()) < shutdownTime {
 		return 0
@@ -37,18 +38,19 @@ func (w *watchdog) handleTimeout() int {
 	return w.recoverServer(why.Reword("%s%s", why.Why, advice), true)
 }
 
-// kill returns when the server is dead. why continues a sentence about it.
+// kill kills the server and waits for its death. why describes the server's failure, for the error message.
 func (w *watchdog) kill(why string) error {
 	if !w.server.kill() {
 		return fmt.Errorf("it %s, and could not be stopped within %v; stop it manually, and start the server again",
 			why, killTimeout)
 	}
 	w.noteDeath()
-	w.exitStatus = unix.WaitStatus(unix.SIGKILL) // the kernel may no longer tell
+	w.exitStatus = unix.WaitStatus(unix.SIGKILL) // the kernel may no longer report the status
 	return nil
 }
 
-// inspect finds out what becomes of a start for which none is left.
+// inspect reads the journal and the installed binary, and returns the facts that decide on a rollback, as if the new
+// binary had no starts left.
 func (w *watchdog) inspect() (*guard.Started, journal.Found, error) {
 	s := guard.NewStarted(w.id)
 	s.Back = w.back
@@ -62,18 +64,16 @@ func (w *watchdog) inspect() (*guard.Started, journal.Found, error) {
 	if err != nil {
 		return s, journal.Found{}, err
 	}
-	if j.Guard != nil { // nobody else starts the server again
+	if j.Guard != nil { // without a supervisor, there are no further starts
 		j.Starts = max(j.Starts, j.Guard.Limit)
 	}
-	f, err := s.Look(j, false) // this is no process of the new program
+	f, err := s.Look(j, false) // the self-check does not apply to the watchdog
 	return s, f, err
 }
 
-// recoverServer is what follows on the death of the server: by the table of what a start
-// does, with no start left. The program from before is put back, if there is one
-// to put back; then this process becomes what lies at the path. A server that was
-// confirmed died of something else, and nobody is to start it again; unless its
-// end was this process's doing.
+// recoverServer handles the server's death during a trial: it rolls back if possible, and then execs the installed
+// binary. It does not restart a server that was stopped on request, or one that was already confirmed unless the
+// watchdog killed it. If it returns, the result is the watchdog's exit status.
 func (w *watchdog) recoverServer(why journal.Failure, killed bool) int {
 	outliveTerminal()
 	s, f, err := w.inspect()
@@ -95,7 +95,7 @@ func (w *watchdog) recoverServer(why journal.Failure, killed bool) int {
 	w.log(fmt.Sprintf("it %s; %s", why.Why, what))
 	if r == journal.StartRollsBack {
 		if err := s.PutFilesBack(context.Background(), why); err != nil {
-			// The journal has it, if it can be had: what is started next tries again.
+			// If the journal was written, the next start retries the rollback.
 			w.logError(fmt.Errorf("it %s, and the rollback failed: %w", why.Why, err))
 		}
 	}
@@ -103,5 +103,5 @@ func (w *watchdog) recoverServer(why journal.Failure, killed bool) int {
 	return w.logError(fmt.Errorf("it %s, and %s could not be started again: %w; start it", why.Why, w.binary, err))
 }
 
-// killTimeout is ample for a process to die that was killed.
+// killTimeout limits the wait for a killed process to die.
 const killTimeout = 30 * time.Second

@@ -15,17 +15,18 @@ import (
 )
 
 const (
-	bakePoll     = time.Second      // how often the journal is asked whether the bake time goes on
-	maxBakePause = 10 * time.Second // before a binary is started again that has crashed too often, and has to stay
+	bakePoll     = time.Second      // interval for checking whether the bake time has ended
+	maxBakePause = 10 * time.Second // longest delay before restarting a crashing binary that cannot be rolled back
 )
 
-// bakeActive reports whether the journal says that the bake time goes on, or cannot be read at this moment.
+// bakeActive reports whether the bake time is still in progress. It assumes so if the journal is unreadable.
 func (w *watchdog) bakeActive() bool {
 	j, err := journal.Load(binfile.Program{Path: w.binary})
 	return err != nil || j.Bake.Active()
 }
 
-// frozenLimit is how long a server may send no heartbeat. It has to be several intervals, however short Confirm is.
+// frozenLimit returns how long a server may go without a heartbeat. That is several intervals, however short Confirm
+// is.
 func (w *watchdog) frozenLimit() time.Duration { return max(w.Confirm, 5*guard.BeatInterval) }
 
 // awaitPutBack waits for the command put-back, which freezes the server while it works, and reports whether it had to.
@@ -44,8 +45,9 @@ func (w *watchdog) killFrozen() int {
 	return w.restart("it "+why+", and was killed", true)
 }
 
-// restart follows the death of a server in its bake time. This process counts the crash, rolls back if that was one
-// too many, and becomes the server. Before that it starts its own successor, so no start goes unwatched.
+// restart handles the server's death in its bake time. It counts the crash, rolls back if the limit is reached, and
+// execs the installed binary. If the bake time continues, it first starts a new watchdog. If it returns, the result is
+// the watchdog's exit status.
 func (w *watchdog) restart(how string, killed bool) int {
 	outliveTerminal()
 	ctx := context.Background()
@@ -58,7 +60,7 @@ func (w *watchdog) restart(how string, killed bool) int {
 		return 0
 	}
 	var why journal.Failure
-	if j.Bakes() { // or else a turn or the command put-back has changed the files, and the next start sees to that
+	if j.Bakes() { // otherwise a turn or put-back has changed the files, and the next start handles that
 		err = s.Ledger.Note(func(j *journal.Journal) {
 			j.Bake.CountCrash()
 			j.Bake.Running = false
@@ -87,7 +89,7 @@ func (w *watchdog) restart(how string, killed bool) int {
 		if next, err := Start(ctx, s, w.Config); err != nil {
 			w.logError(fmt.Errorf("its next start has no watchdog: %w", err))
 		} else {
-			_ = s.Ledger.Note(func(j *journal.Journal) { j.Bake.Watcher = next.Watcher }) // for the command put-back to name
+			_ = s.Ledger.Note(func(j *journal.Journal) { j.Bake.Watcher = next.Watcher }) // put-back reads this PID
 			s.Life.Set(next)
 			s.Life.Hand()
 			env = append(env, guard.LifeEnv+"="+startup.Getenv(guard.LifeEnv))

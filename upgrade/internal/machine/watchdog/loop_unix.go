@@ -8,7 +8,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 )
 
-// run returns the exit status of a watchdog that did not have to act, or could not.
+// run is the watchdog's event loop, which handles messages, signals, timeouts and the server's death. A recovery ends
+// in an exec, so run returns an exit status only if none was needed or possible.
 func (w *watchdog) run(messages <-chan message) int {
 	interval := guard.PollInterval
 	if w.Bake {
@@ -20,7 +21,7 @@ func (w *watchdog) run(messages <-chan message) int {
 	for {
 		select {
 		case s, ok := <-messages:
-			if !ok { // dead, or another program has closed what it does not know
+			if !ok { // the server has died, or another binary has closed the unknown descriptor
 				messages, w.beats = nil, false
 			} else if w.handleMessage(s) {
 				return 0
@@ -37,7 +38,7 @@ func (w *watchdog) run(messages <-chan message) int {
 			}
 			switch {
 			case !w.overdue(interval):
-			case w.awaitPutBack(): // the server is dead now, or goes on
+			case w.awaitPutBack(): // put-back has killed or resumed the server
 				w.left = w.frozenLimit()
 			case w.Bake:
 				return w.killFrozen()
@@ -57,7 +58,7 @@ func (w *watchdog) run(messages <-chan message) int {
 	}
 }
 
-// allow gives a server on trial that much time from now on.
+// allow resets the server's remaining time to d. It has no effect in the bake time, where only heartbeats count.
 func (w *watchdog) allow(d time.Duration) {
 	if !w.Bake {
 		w.left = d
@@ -75,13 +76,13 @@ func (w *watchdog) overdue(tick time.Duration) bool {
 	return w.left < 0
 }
 
-// handleMessage reports whether the word is the last one.
+// handleMessage processes one message from the server, and reports whether the watchdog should exit.
 func (w *watchdog) handleMessage(m message) (over bool) {
 	switch m.Message {
 	case guard.MsgSockets:
 		w.lent.release()
 		w.lent = m.lent
-	case guard.MsgExec: // it may go on to Boot, which tells; it does not watch itself before that
+	case guard.MsgExec: // no margin is needed, since the new binary does not guard itself before Boot
 		w.execed, w.booted, w.reportsClosed, w.beats = true, false, false, false
 		w.allow(w.Confirm)
 	case guard.MsgReportsClosed:
@@ -101,7 +102,7 @@ func (w *watchdog) handleMessage(m message) (over bool) {
 			w.beats, w.left = w.beats || m.Message == guard.MsgHeartbeatsOn, w.frozenLimit()
 		}
 	case guard.WordOver:
-		w.lent.release() // before the link: the server may wait for the end of that
+		w.lent.release() // first, because the server may exit as soon as the link closes
 		return true
 	default:
 		if m.Message >= guard.MsgClosed {
@@ -111,9 +112,8 @@ func (w *watchdog) handleMessage(m message) (over bool) {
 	return false
 }
 
-// drainMessages takes what the server has said before it died, and reports whether
-// there is still something to watch. A child of the server may hold its end of the
-// link; then it is enough to have waited a little.
+// drainMessages processes the messages that the server sent before it died, and returns false if one dismisses the
+// watchdog. It waits at most a second, since a child of the server may keep the link open.
 func (w *watchdog) drainMessages(messages <-chan message) bool {
 	t := time.NewTimer(time.Second)
 	defer t.Stop()

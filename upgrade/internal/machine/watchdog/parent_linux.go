@@ -10,17 +10,17 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// selfPath starts the program that runs, whatever has its name by now.
+// selfPath returns a path that starts the running binary, even if its file has been replaced.
 func selfPath(binfile.Program) string { return "/proc/self/exe" }
 
 // A parent is the server as its watchdog sees it.
 type parent struct {
 	pid  int
-	fd   int           // that stands for the process, and for no other
-	gone chan struct{} // closed when no thread of it is left
+	fd   int           // pidfd of the server; -1 if unavailable
+	gone chan struct{} // closed when all of its threads have exited
 }
 
-// watchParent returns nil if process pid is not our parent any more.
+// watchParent starts monitoring the parent process pid. It returns nil if pid is no longer the parent.
 func watchParent(pid int) *parent {
 	p := &parent{pid: pid, fd: -1, gone: make(chan struct{})}
 	if fd, err := unix.PidfdOpen(pid, 0); err == nil {
@@ -33,9 +33,10 @@ func watchParent(pid int) *parent {
 	return p
 }
 
+// await closes p.gone once the server has exited.
 func (p *parent) await() {
 	defer close(p.gone)
-	if p.fd < 0 { // a kernel before 5.3, or one that was told to refuse it
+	if p.fd < 0 { // no pidfd: the kernel is older than 5.3, or forbids it
 		for os.Getppid() == p.pid {
 			time.Sleep(20 * time.Millisecond)
 		}
@@ -44,7 +45,7 @@ func (p *parent) await() {
 	pidfd.Await(p.fd)
 }
 
-// kill reports whether the server is dead.
+// kill sends SIGKILL to the server, and reports whether it died within killTimeout.
 func (p *parent) kill() bool {
 	if p.fd >= 0 {
 		_ = unix.PidfdSendSignal(p.fd, unix.SIGKILL, nil, 0)
@@ -59,10 +60,11 @@ func (p *parent) kill() bool {
 	}
 }
 
-// exitStatus is how the dead server ended. Once its own parent has asked for that, kernels
-// before 6.15 do not tell any more.
+// exitStatus returns the wait status of the dead server. Before Linux 6.15, it is unknown once the server has been
+// reaped.
 func (p *parent) exitStatus() unix.WaitStatus { return pidfd.Fate(p.pid, p.fd) }
 
 func (p *parent) exiting() bool { return pidfd.Exiting(p.pid) }
 
+// debugged reports whether a debugger has stopped the server, and whether that could be determined.
 func (p *parent) debugged() (stopped, seen bool) { return pidfd.Debugged(p.pid) }

@@ -11,16 +11,16 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// selfPath starts the program at its path: nothing else has the name yet.
+// selfPath returns a path that starts the running binary, which has not been replaced yet.
 func selfPath(p binfile.Program) string { return p.Path }
 
 // A parent is the server as its watchdog sees it.
 type parent struct {
 	pid  int
-	gone chan struct{} // closed when it is our parent no more
+	gone chan struct{} // closed when the server is no longer our parent
 }
 
-// watchParent returns nil if process pid is not our parent any more.
+// watchParent starts monitoring the parent process pid. It returns nil if pid is no longer the parent.
 func watchParent(pid int) *parent {
 	if os.Getppid() != pid {
 		return nil
@@ -35,7 +35,7 @@ func watchParent(pid int) *parent {
 	return p
 }
 
-// kill reports whether the server is dead.
+// kill sends SIGKILL to the server, and reports whether it died within killTimeout.
 func (p *parent) kill() bool {
 	if os.Getppid() == p.pid {
 		_ = unix.Kill(p.pid, unix.SIGKILL)
@@ -48,10 +48,10 @@ func (p *parent) kill() bool {
 	}
 }
 
-// fate is not to be seen here.
+// exitStatus returns unknownStatus, since this system does not report a parent's exit status.
 func (p *parent) exitStatus() unix.WaitStatus { return unknownStatus }
 
-// exiting cannot be seen here, so every SIGHUP may come from the exit of the server.
+// exiting cannot be determined on this system. It returns true, since any SIGHUP may result from the server's exit.
 func (p *parent) exiting() bool { return true }
 
 func (p *parent) debugged() (stopped, seen bool) { return false, false }

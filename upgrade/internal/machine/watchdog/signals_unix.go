@@ -13,25 +13,26 @@ import (
 )
 
 const (
-	reactionTime = 2 * time.Second        // in which a signal has its immediate effect
-	shutdownTime = 10 * time.Minute       // is ample for a graceful shutdown
-	deliveryTime = 100 * time.Millisecond // for signals that the kernel has sent with the exit of the server
+	reactionTime = 2 * time.Second        // time within which a signal has its immediate effect
+	shutdownTime = 10 * time.Minute       // upper bound for a graceful shutdown
+	deliveryTime = 100 * time.Millisecond // wait for signals that the server's exit causes
 )
 
-// A signalLog has the signals that the watchdog has received, and so probably the server too. They explain the end of a
-// server that handles one without calling AskedToEnd. None of them is a verdict: the server may survive it.
+// A signalLog records the signals that the watchdog, and so probably the server too, has received. They explain the
+// exit of a server that handles a signal without calling AskedToEnd. A signal alone decides nothing, since the server
+// may survive it.
 type signalLog struct {
 	c    chan os.Signal
 	last map[os.Signal]time.Time
 
-	terminalCloses bool      // with the server
-	exitHangUp     time.Time // of a SIGHUP that the exit of the server has caused
+	terminalCloses bool      // the terminal closes when the server exits
+	exitHangUp     time.Time // time of a SIGHUP caused by the server's exit
 }
 
 func newSignalLog() *signalLog {
 	l := &signalLog{c: make(chan os.Signal, 16), last: map[os.Signal]time.Time{}}
 	for _, sig := range []os.Signal{unix.SIGINT, unix.SIGTERM, unix.SIGHUP, unix.SIGCONT} {
-		if !signal.Ignored(sig) { // as under nohup: the server that this may become ignores it too
+		if !signal.Ignored(sig) { // keep ignoring it, as under nohup, so that a restarted server does too
 			signal.Notify(l.c, sig)
 		}
 	}
@@ -39,6 +40,7 @@ func newSignalLog() *signalLog {
 	return l
 }
 
+// add records the time of sig. A SIGHUP caused by the server's own exit is recorded separately.
 func (l *signalLog) add(sig os.Signal, server *parent) {
 	if sig == unix.SIGHUP && l.terminalCloses && server.exiting() {
 		l.exitHangUp = time.Now()
@@ -52,8 +54,9 @@ func (l *signalLog) stopAge(t time.Time) time.Duration {
 	return min(t.Sub(l.last[unix.SIGINT]), t.Sub(l.last[unix.SIGTERM]))
 }
 
-// hangUp returns the time of the last SIGHUP that somebody has sent. If a terminal is closed, only the leader of its
-// session gets one. The others get theirs when that exits, and Linux then adds SIGCONT (disassociate_ctty).
+// hangUp returns the time of the last SIGHUP that was sent deliberately or by a closed terminal. A closed terminal
+// signals only the session leader. Other processes get SIGHUP when that leader exits, and Linux then adds SIGCONT
+// (disassociate_ctty).
 func (l *signalLog) hangUp() time.Time {
 	if !l.exitHangUp.IsZero() && l.exitHangUp.Sub(l.last[unix.SIGCONT]).Abs() < reactionTime {
 		return l.exitHangUp
@@ -61,7 +64,8 @@ func (l *signalLog) hangUp() time.Time {
 	return l.last[unix.SIGHUP]
 }
 
-// explains reports whether a server that has ended with fate at the time died was stopped on request.
+// explains reports whether a server that exited with exitStatus at the time died was stopped on request, judging by the
+// recent signals. docs/recovery.md has the rules as a table.
 func (l *signalLog) explains(exitStatus unix.WaitStatus, died time.Time) bool {
 	const panicked = 2 // the exit status of the Go runtime
 	killed, hangUpAge := exitStatus.Signaled() && exitStatus.Signal() == unix.SIGKILL, died.Sub(l.hangUp())
@@ -82,14 +86,16 @@ func (l *signalLog) explains(exitStatus unix.WaitStatus, died time.Time) bool {
 
 func isStopSignal(sig os.Signal) bool { return sig == unix.SIGINT || sig == unix.SIGTERM }
 
-// noteDeath is called when the server is gone.
+// noteDeath records the server's exit status and time of death. If the terminal closes with the server, it briefly
+// waits for the resulting signals.
 func (w *watchdog) noteDeath() {
 	if w.exitStatus, w.diedAt = w.server.exitStatus(), time.Now(); w.signals.terminalCloses {
 		time.Sleep(deliveryTime)
 	}
 }
 
-// stoppedOnRequest reports whether the dead server has to stay stopped. A later signal may change the answer.
+// stoppedOnRequest reports whether the server's exit was requested, so that it must not be restarted. A later signal
+// may change the answer.
 func (w *watchdog) stoppedOnRequest() bool {
 	for len(w.signals.c) > 0 {
 		w.signals.add(<-w.signals.c, w.server)
@@ -104,8 +110,8 @@ func (w *watchdog) reportHangUp() {
 	}
 }
 
-// outliveTerminal makes the server that this process becomes ignore SIGHUP, if a script that has waited for the dead
-// server may yet close the terminal. The process group stays the same, so that Ctrl-C reaches that server.
+// outliveTerminal makes the restarted server ignore SIGHUP if the terminal may yet close, because the script that ran
+// the dead server exits. The process group stays the same, so Ctrl-C still reaches the server.
 func outliveTerminal() {
 	if closes, _ := supervisor.Terminal(os.Getpid()); closes {
 		signal.Ignore(unix.SIGHUP)

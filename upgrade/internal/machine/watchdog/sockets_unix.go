@@ -16,19 +16,18 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 )
 
-// A heldSockets is the listeners and packet connections of the server, for the program that this
-// process may become: what arrives while nobody serves waits in their queues. As long as this
-// process has a socket nobody else can listen there, so it goes with the server's own,
-// and all go before a server ends that was asked to. A nil one is empty.
+// heldSockets are the watchdog's copies of the server's listeners and packet connections, in which traffic queues until
+// the watchdog restarts the server. A copy keeps its address in use, so it is closed when the server closes its own,
+// and all are closed before a requested stop. A nil *heldSockets is empty.
 type heldSockets struct {
-	variable string // for the environment of that program
+	variable string // environment entry that describes the sockets to the next binary
 	sockets  []lentSocket
 	server   guard.SocketView
-	unseen   int // looks in a row that showed nothing
+	unseen   int // consecutive failures to inspect the server's sockets
 }
 
 type lentSocket struct {
-	fd    int // -1 if it was let go
+	fd    int // -1 once closed
 	inode uint64
 }
 
@@ -64,8 +63,8 @@ func (r *receiver) Read(b []byte) (n int, err error) {
 	return n, nil
 }
 
-// takeSockets takes the sockets that were received, each by the number that variable has
-// for it.
+// takeSockets moves the received descriptors to the numbers that the environment entry variable expects, and returns
+// them. server is the server's PID.
 func (r *receiver) takeSockets(variable string, server int) *heldSockets {
 	s := &heldSockets{variable: variable, server: guard.SocketView{Process: strconv.Itoa(server)}}
 	for i, from := range r.descriptors {
@@ -86,6 +85,7 @@ func (r *receiver) takeSockets(variable string, server int) *heldSockets {
 	return s
 }
 
+// close closes socket number n, if it is still open.
 func (s *heldSockets) close(n int) {
 	if s != nil && n < len(s.sockets) && s.sockets[n].fd >= 0 {
 		unix.Close(s.sockets[n].fd)
@@ -93,6 +93,7 @@ func (s *heldSockets) close(n int) {
 	}
 }
 
+// release closes all sockets.
 func (s *heldSockets) release() {
 	if s != nil {
 		for n := range s.sockets {
@@ -101,7 +102,7 @@ func (s *heldSockets) release() {
 	}
 }
 
-// sendInodes tells the server which sockets these are.
+// sendInodes sends the server the inodes of the held sockets, so that it can report which of them it closes.
 func (s *heldSockets) sendInodes(server *os.File) {
 	if s == nil {
 		return
@@ -115,8 +116,7 @@ func (s *heldSockets) sendInodes(server *os.File) {
 	_, _ = io.WriteString(server, b.String()+"\n")
 }
 
-// passOnExec has the program that replaces this one find the sockets, by the entries of the
-// environment that it returns.
+// passOnExec lets the next binary inherit the sockets, and returns the environment entries that describe them.
 func (s *heldSockets) passOnExec() []string {
 	if s == nil {
 		return nil
@@ -129,13 +129,13 @@ func (s *heldSockets) passOnExec() []string {
 	return []string{s.variable}
 }
 
-// maxUnseen is how many looks may show nothing before it is clear that they never will:
-// a process that ends shows nothing for a moment.
+// maxUnseen is how often inspecting the server's sockets may fail before the failure counts as permanent. It also fails
+// briefly while a process exits.
 const maxUnseen = 10
 
-// releaseClosed lets go of the sockets that the next program has closed, if that does
-// not tell by itself: one of an earlier version. If it cannot be seen what that has
-// open, all are let go once it has come to Boot.
+// releaseClosed closes the watchdog's copies of sockets that the new binary has closed, for older library versions that
+// do not report this. If the server's sockets cannot be inspected, it closes all copies once the server has reached
+// Boot.
 func (w *watchdog) releaseClosed() {
 	s := w.lent
 	if s == nil || !w.execed || w.reportsClosed {

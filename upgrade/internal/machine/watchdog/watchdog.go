@@ -5,18 +5,18 @@ import (
 	"time"
 )
 
-// readyTimeout is ample for a process to start and to say that it watches.
+// readyTimeout limits the time for a watchdog to start and report that it is ready.
 const readyTimeout = 30 * time.Second
 
-// A Config is what a watchdog has to know.
+// Config configures a watchdog.
 type Config struct {
-	Confirm time.Duration // from a start to its confirmation; in the bake time, between two heartbeats
-	Stop    time.Duration // until the next program takes the place of this one
-	Bake    bool          // it watches this program through its bake time, and no trial
+	Confirm time.Duration // time allowed from a start to its confirmation; in the bake time, between heartbeats
+	Stop    time.Duration // time allowed until the server execs the next binary
+	Bake    bool          // monitor this binary's bake time rather than the next one's trial
 }
 
-// A setup is the first line that a watchdog reads. What comes from the operating system is in
-// bytes, since JSON would replace those of a string that are not UTF-8.
+// A setup is the first line of JSON that the server sends to its watchdog. Values from the operating system are byte
+// slices, since JSON would replace invalid UTF-8 in strings.
 type setup struct {
 	Config
 	Program, Dir []byte
@@ -24,6 +24,7 @@ type setup struct {
 	Umask        *int
 }
 
+// joinWords encodes words as NUL-terminated strings.
 func joinWords(words []string) (b []byte) {
 	for _, word := range words {
 		b = append(append(b, word...), 0)
@@ -31,12 +32,13 @@ func joinWords(words []string) (b []byte) {
 	return b
 }
 
+// splitWords decodes a sequence of NUL-terminated strings.
 func splitWords(b []byte) []string {
 	words := strings.Split(string(b), "\x00")
 	return words[:len(words)-1]
 }
 
-// margin is what a program that watches itself gets on top, to do so.
+// margin returns the extra time that the watchdog allows beyond Confirm, so that the server's own guard can act first.
 func (c Config) margin() time.Duration {
 	return min(max(c.Confirm/4, 5*time.Second), time.Minute)
 }

@@ -4,8 +4,8 @@ package watchdog
 
 import "github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 
-// CanWatch reports whether this operating system has what a watcher needs.
+// CanWatch reports whether this operating system supports a watchdog.
 const CanWatch = false
 
-// Run returns: no process here was started to watch.
+// Run does nothing, since this operating system has no watchdog.
 func Run(guard.Identity, guard.Back) {}

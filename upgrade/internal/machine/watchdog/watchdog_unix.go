@@ -25,20 +25,19 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// WatchEnv makes a process of this program a watchdog: "<descriptor>:<pid that is
-// watched>".
+// WatchEnv makes a process run as a watchdog: "<descriptor>:<server's pid>".
 const WatchEnv = "LEADERLAST_WATCH"
 
-// CanWatch reports whether this operating system has what a watchdog needs.
+// CanWatch reports whether this operating system supports a watchdog.
 const CanWatch = true
 
 const mainHint = "does main begin with httpserver.New, daemon.New or upgrade.Probe?"
 
-// Start starts the program of s, which is this very one, once more, and returns when it watches.
+// Start runs the current binary as a watchdog for this process, and returns the link to it once it is ready.
 func Start(ctx context.Context, s *guard.Started, c Config) (*guard.Link, error) {
 	dir, err := s.Start.WorkDir()
 	if err != nil {
-		dir = "" // the present one
+		dir = "" // use the current directory
 	}
 	env := startup.Environ()
 	line, err := json.Marshal(setup{
@@ -49,7 +48,7 @@ func Start(ctx context.Context, s *guard.Started, c Config) (*guard.Link, error)
 		return nil, err
 	}
 	pid := strconv.Itoa(os.Getpid())
-	syscall.ForkLock.RLock() // until nobody inherits the pair who is not meant
+	syscall.ForkLock.RLock() // block forks until the sockets are close-on-exec
 	ends, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM, 0)
 	if err == nil {
 		unix.CloseOnExec(ends[0])
@@ -71,7 +70,7 @@ func Start(ctx context.Context, s *guard.Started, c Config) (*guard.Link, error)
 	watchdog, err := start.ForkExec(selfPath(s.Program), &syscall.ProcAttr{
 		Dir: dir,
 		Env: append(env, WatchEnv+"=3:"+pid),
-		// It becomes the server, should it come to that: what that writes goes where it went.
+		// The watchdog may exec the server, which then needs the same standard streams.
 		Files: []uintptr{0, 1, 2, uintptr(ends[1])},
 	})
 	unix.Close(ends[1])
@@ -103,7 +102,8 @@ func Start(ctx context.Context, s *guard.Started, c Config) (*guard.Link, error)
 	return nil, err
 }
 
-// Run makes this process a watchdog, if it was started as one, and does not return then.
+// Run runs the watchdog and never returns, if this process was started as one. Otherwise it calls
+// [guard.InterceptSignals] and returns.
 func Run(id guard.Identity, back guard.Back) {
 	spec := startup.Getenv(WatchEnv)
 	if spec == "" {
@@ -114,40 +114,41 @@ func Run(id guard.Identity, back guard.Back) {
 	os.Exit(watch(id, back, spec))
 }
 
-// A watchdog is what a process of the program from before does while the next one
-// is not confirmed.
+// A watchdog is the state of the process that monitors a server during a trial or bake time.
 type watchdog struct {
 	Config
-	binary string        // its path
-	start  startup.Start // of the server
+	binary string        // path of the server's binary
+	start  startup.Start // how the server was started
 	env    []string
 	id     guard.Identity
 	back   guard.Back
-	pid    int // that is watched
+	pid    int // PID of the server
 	link   *os.File
 	server *parent
 
-	execed        bool // the next program has taken the place of this one
-	booted        bool // and has come to Boot
-	reportsClosed bool // and tells which sockets it has closed
+	execed        bool // the server has execed the next binary
+	booted        bool // that binary has reached Boot
+	reportsClosed bool // that binary reports the sockets it closes
 	lent          *heldSockets
 
 	signals *signalLog
-	left    time.Duration // of this process's own running time, until the server is overdue
+	left    time.Duration // time until the server is overdue, counted only while the watchdog runs
 	beats   bool          // the server has announced heartbeats
 
-	exitStatus unix.WaitStatus // of the dead server
+	exitStatus unix.WaitStatus // set once the server has died
 	diedAt     time.Time
 }
 
-// A message is what the server says.
+// A message is a guard.Message with its payload.
 type message struct {
 	guard.Message
-	lent *heldSockets // of guard.WordLends
+	lent *heldSockets // set for guard.MsgSockets
 }
 
+// watch is the watchdog's main function. It reads its setup from the socket named in spec, the value of WatchEnv,
+// monitors the server, and returns an exit status.
 func watch(id guard.Identity, back guard.Back, spec string) int {
-	signals := newSignalLog() // from the first: whoever asks the server to end asks this process as well
+	signals := newSignalLog() // first, since a signal that stops the server may reach this process at any time
 	sched.ReserveThreads()
 	text, pidText, _ := strings.Cut(spec, ":")
 	fd, err := strconv.Atoi(text)
@@ -174,12 +175,12 @@ func watch(id guard.Identity, back guard.Back, spec string) int {
 	w.Config, w.binary, w.env = c.Config, string(c.Program), splitWords(c.Env)
 	w.start = startup.Start{Args: splitWords(c.Args), Dir: string(c.Dir), Umask: c.Umask}
 	if !runsFrom(w.binary) {
-		return 2 // whoever asks, it is not the server: this process becomes nothing else
+		return 2 // the caller is not the server; never exec a foreign binary
 	}
 	if w.server = watchParent(pid); w.server == nil {
 		return 0
 	}
-	_ = os.WriteFile("/proc/self/comm", []byte(filepath.Base(w.binary)), 0) // it was started by another name
+	_ = os.WriteFile("/proc/self/comm", []byte(filepath.Base(w.binary)), 0) // the name would be "exe"
 	if _, err := file.Write([]byte{'.'}); err != nil {
 		return 2
 	}
@@ -205,10 +206,8 @@ func watch(id guard.Identity, back guard.Back, spec string) int {
 	return w.run(messages)
 }
 
-// runsFrom reports whether this process runs the binary at path, or the previous one: the next
-// binary is not in place yet, except after a failed hand-over. What this process may do more
-// than the user who has started it, by the set-user-ID bit of its file or by capabilities, no
-// other program is to have.
+// runsFrom reports whether this process runs the binary at path or, as after a failed hand-over, its previous binary.
+// The check keeps a caller from passing this process's setuid privileges or capabilities to an arbitrary binary.
 func runsFrom(path string) bool {
 	self, err := os.Executable()
 	if err != nil {
@@ -224,8 +223,7 @@ func runsFrom(path string) bool {
 	})
 }
 
-// exitFailure says how the server ended, as the end of a sentence that begins with the
-// version that is put back.
+// exitFailure returns the reason for a rollback after the server has died, according to how far it had got.
 func (w *watchdog) exitFailure(exitStatus unix.WaitStatus) journal.Failure {
 	how := ""
 	if text := exitText(exitStatus); text != "" {
@@ -240,7 +238,7 @@ func (w *watchdog) exitFailure(exitStatus unix.WaitStatus) journal.Failure {
 	return journal.CauseOther.Failure("was installed when the previous process died%s, and was not started", how)
 }
 
-// exitText says how a process ended, "" if that is not known.
+// exitText describes a wait status for a message. It returns "" if the status is unknown.
 func exitText(s unix.WaitStatus) string {
 	switch {
 	case s.Signaled():
@@ -251,15 +249,16 @@ func exitText(s unix.WaitStatus) string {
 	return fmt.Sprintf("exit status %d", s.ExitStatus())
 }
 
-// unknownStatus is of no process: it has stopped, and has not.
+// unknownStatus is a wait status that no process can have.
 const unknownStatus = ^unix.WaitStatus(0)
 
+// logError logs err and returns the exit status 1.
 func (w *watchdog) logError(err error) int {
 	w.log(err.Error())
 	return 1
 }
 
-// log writes to the log of the server, as far as that is what it has for stderr.
+// log writes text to the standard error that the watchdog shares with the server, waiting at most a second.
 func (w *watchdog) log(text string) {
 	line := fmt.Sprintf("upgrade: the process %d that watched %s (%d): %s\n", os.Getpid(), w.binary, w.pid, text)
 	_ = cutoff.Call(context.Background(), time.Second, func(context.Context) error { // it may be a full pipe
