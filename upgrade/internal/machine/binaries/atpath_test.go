@@ -12,12 +12,11 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// After the end of a run every member tells whose next start runs another program, and
-// who runs one already.
+// After a run, the status shows which members would start a different binary, and which already run one.
 func TestStatusAfterProgramsWereReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3", "m4")
-		f.Machines["m1"].Put("1.1.0") // once more
+		f.Machines["m1"].Put("1.1.0") // the same binary, installed again
 		f.Machines["m2"].Put("1.0.0")
 		f.Machines["m4"].Put("1.0.0")
 		f.At("m4").Kill(ErrKilled) // it is started again
@@ -26,7 +25,7 @@ func TestStatusAfterProgramsWereReplaced(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, asked := range []string{"m1", "m2", "m3"} {
-			for range 2 { // what was read once is known
+			for range 2 { // the second call uses cached digests
 				s, err := f.At(asked).Status(t.Context())
 				if err != nil {
 					t.Fatal(err)
@@ -45,7 +44,7 @@ func TestStatusAfterProgramsWereReplaced(t *testing.T) {
 	})
 }
 
-// A run that ends while a member is down says so.
+// A run that ends while a member is down reports that member.
 func TestFinishedWithoutAnAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")

@@ -26,7 +26,7 @@ type bundle struct {
 	key archive.PrivateKey
 }
 
-// newBundle returns one whose versions name these companions.
+// newBundle returns a bundle with the given companions for each version.
 func newBundle(t *testing.T, companions map[string][]string) bundle {
 	key, err := archive.GenerateKey()
 	b := bundle{NewMachine(t), key}
@@ -57,7 +57,7 @@ func (b bundle) stage(version string, more ...string) *Proc {
 	return p
 }
 
-// finish lets the run end that p has begun with err, and expects these versions of server and kvctl.
+// finish completes the run that p started with the result err, and expects the given versions of the server and kvctl.
 func (b bundle) finish(p *Proc, err error, server, helper string) {
 	b.T.Helper()
 	if err != nil {

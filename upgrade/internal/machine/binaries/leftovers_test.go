@@ -16,8 +16,8 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// What processes that died have left goes at the next start; what only looks like
-// it stays, through an upgrade, and so does what is no file.
+// The next start removes files left by crashed processes. Similarly named files and non-regular files stay, even
+// through an upgrade.
 func TestSweepLeftovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)
@@ -61,8 +61,7 @@ func TestSweepLeftovers(t *testing.T) {
 	})
 }
 
-// Something else by one of our names is refused by that name, and stays; a sweep
-// does not touch it either.
+// A non-regular file at one of the library's paths causes a refusal that names it, and is never removed.
 func TestSomethingElseByOurName(t *testing.T) {
 	for _, name := range []string{".kvd.probe", ".kvd.upgrade", ".kvd.upgrade.list", ".kvd.previous.next", ".kvd.upgrade.json.spare"} {
 		for kind, make := range map[string]func(path string) error{
@@ -91,8 +90,7 @@ func TestSomethingElseByOurName(t *testing.T) {
 	}
 }
 
-// What is prepared lies where a check tries whether capabilities can be given: it is not
-// swept while one does.
+// The capability check uses the path of the prepared binary, so Discard waits for that check.
 func TestDiscardWaitsForChecks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewMachine(t).Boot()

@@ -19,7 +19,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// passes returns how many times size this process reads and writes during do. No test of this package runs beside it.
+// passes returns the bytes that this process reads and writes during do, as multiples of size. No other test of this
+// package runs concurrently.
 func passes(t *testing.T, size int, do func()) (read, written float64) {
 	count := func(sign float64) {
 		var r, w float64
@@ -36,8 +37,8 @@ func passes(t *testing.T, size int, do func()) (read, written float64) {
 	return read, written
 }
 
-// From the start of a run to its end the new program is read for its probe, and read and written to prepare it. The old
-// one is never read.
+// During a run, the new binary is read once for its probe, and read and written once to prepare it. The old one is
+// never read.
 func TestPassesOverThePrograms(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)
@@ -61,7 +62,8 @@ func TestPassesOverThePrograms(t *testing.T) {
 				t.Fatal(r.FinalState)
 			}
 		})
-		// Machine.Boot and the shell of the probe read it once each, and Commit twice: by a bubble's clock no stamp settles.
+		// Machine.Boot and the probe's shell read it once each. Commit reads it twice, since no stamp settles under
+		// synctest's clock.
 		read -= 4
 		if read > 2.5 || written > 1.5 {
 			t.Errorf("read %.2f and wrote %.2f times the size of the program, want 2 and 1", read, written)
@@ -69,7 +71,7 @@ func TestPassesOverThePrograms(t *testing.T) {
 	})
 }
 
-// A program is not taken for the running one because it has its inode, size and time of writing.
+// An overwritten binary is detected even if its inode, size and modification time are unchanged.
 func TestOverwrittenInPlace(t *testing.T) {
 	m := NewMachine(t)
 	s, err := m.Start()

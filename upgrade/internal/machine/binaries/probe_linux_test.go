@@ -15,7 +15,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binaries"
 )
 
-// A probe is the file in the store where that can stand for a new one, and else a copy. Its digest is compared either way.
+// The probe is a link to the store's file if that behaves like a new file, and otherwise a copy. Its digest is verified
+// either way.
 func TestPlaceProbe(t *testing.T) {
 	for name, c := range map[string]struct{ labelled, noFile, linked bool }{
 		"plain":                      {linked: true},

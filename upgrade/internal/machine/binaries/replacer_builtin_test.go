@@ -7,8 +7,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// A host that names the built-in Replacer itself has it all the same: with its
-// prerequisites, and with the guard that puts programs back.
+// An application that configures the built-in Replacer explicitly still gets its checks and automatic rollback.
 func TestBuiltInByName(t *testing.T) {
 	m := NewMachine(t)
 	m.Edit = func(c *Config) { c.Replacer = &Executable{Program: c.Started.Program} }

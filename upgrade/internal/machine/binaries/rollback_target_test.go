@@ -15,8 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// rollingBack is a machine that was upgraded to 1.1.0, and whose rollback has just
-// put 1.0.0 in place.
+// rollingBack returns a machine that was upgraded to 1.1.0, and whose rollback has just installed 1.0.0.
 func rollingBack(t *testing.T) *Machine {
 	t.Helper()
 	m := Swapped(t)
@@ -34,8 +33,7 @@ func rollingBack(t *testing.T) *Machine {
 	return m
 }
 
-// The target of a rollback that is put back is still there to go back to, however
-// it was put back: it is refused as one that failed, and taken if somebody means it.
+// However a rollback is undone, its target is kept. It is then refused as failed, unless the operator insists.
 func TestRollbackKeepsItsTarget(t *testing.T) {
 	for name, spoilt := range map[string]func(m *Machine){
 		"dies": (*Machine).DiesAtEachStart,
@@ -88,8 +86,7 @@ func TestRollbackKeepsItsTarget(t *testing.T) {
 	}
 }
 
-// wantTarget fails unless the rollback has failed on p, and can be done again; then
-// it has begun.
+// wantTarget checks that the rollback has failed on p, and then starts it again.
 func wantTarget(t *testing.T, m *Machine, p *Proc) {
 	t.Helper()
 	r, err := p.EndOfRun()
@@ -121,8 +118,7 @@ func wantTarget(t *testing.T, m *Machine, p *Proc) {
 	}
 }
 
-// It may also fail again, and be given up at last: once the run is gone a commit
-// removes it.
+// The target may fail again. Once the run is removed, a commit deletes the target.
 func TestRollbackTargetGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := rollingBack(t)
@@ -153,8 +149,7 @@ func TestRollbackTargetGivenUp(t *testing.T) {
 	})
 }
 
-// Where there is no target any more the journal says so: the next start does not
-// promise what is not there.
+// If the target's file is lost, the journal no longer offers it.
 func TestRollbackTargetLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := rollingBack(t)
@@ -178,7 +173,7 @@ func TestRollbackTargetLost(t *testing.T) {
 	})
 }
 
-// The process of the program from before, where that serves on, keeps the target too.
+// The target is also kept if the old process resumes serving.
 func TestTakeBackKeepsTheTarget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := Swapped(t)

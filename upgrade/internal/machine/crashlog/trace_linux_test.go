@@ -13,7 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// TestMain is the program on trial, if the environment says so.
+// TestMain acts as the binary on trial if the environment requests that.
 func TestMain(m *testing.M) {
 	dir := os.Getenv("OUTPUT_TEST_DIR")
 	if dir == "" {

@@ -50,7 +50,7 @@ func afterPowerCuts(t *testing.T, write func(dir string) error, f func(dir strin
 	}
 }
 
-// texts are those of the database at path, and of its logs.
+// texts returns the contents of the database at path and of its logs.
 func texts(path string) string {
 	read := func(path string) string {
 		b, _ := os.ReadFile(path)
@@ -71,7 +71,7 @@ func TestCopySurvivesPowerCuts(t *testing.T) {
 	})
 }
 
-// So is the one that a program leaves for itself, before it is replaced.
+// The copy made by the old process is durable before the binary is replaced.
 func TestLeftCopySurvivesPowerCuts(t *testing.T) {
 	afterPowerCuts(t, func(dir string) error {
 		err, d := writeFiles(dir, "kv", "good"), in(dir, "1")
@@ -91,7 +91,7 @@ func TestLeftCopySurvivesPowerCuts(t *testing.T) {
 	})
 }
 
-// A database and its logs change places together.
+// A database and its logs are restored together.
 func TestTakeBackSurvivesPowerCuts(t *testing.T) {
 	afterPowerCuts(t, func(dir string) error {
 		return errors.Join(writeFiles(dir, "kv", "bad", "kv-wal", "bad wal", "kv.copy.1", "good", "kv.copy.1-journal", "journal"),
@@ -106,8 +106,8 @@ func TestTakeBackSurvivesPowerCuts(t *testing.T) {
 	})
 }
 
-// The program that restores a copy is killed at each of its renames and removals. It starts again
-// with its own data, and the copy is still there.
+// The process that restores a copy is killed at each rename and removal. It restarts with its own data, and the copy is
+// intact.
 func TestRestoreSurvivesKills(t *testing.T) {
 	const variable = "LEADERLAST_RESTORE"
 	if dir := os.Getenv(variable); dir != "" {

@@ -10,15 +10,15 @@ import (
 	"testing"
 )
 
-// The forms that data have.
+// The forms that the data can take.
 const (
 	file      = "file"
 	directory = "directory"
 	database  = "file with a log" // as SQLite leaves one
 )
 
-// put writes text as the data at path, whatever their form: in a directory and in a log it
-// stands twice. "-" is nothing at all.
+// put writes text as the data at path in the given form. A directory or a database with a log holds it twice. "-" means
+// no data.
 func put(t *testing.T, path, text string, form string) {
 	t.Helper()
 	if err := errors.Join(os.RemoveAll(path), os.RemoveAll(path+"-wal")); err != nil {
@@ -46,7 +46,7 @@ func put(t *testing.T, path, text string, form string) {
 	}
 }
 
-// get is the text that put has written, "-" if there is nothing.
+// get returns the text written by put, or "-" if there is no data.
 func get(t *testing.T, path string) string {
 	t.Helper()
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
@@ -69,7 +69,7 @@ func get(t *testing.T, path string) string {
 	return string(b)
 }
 
-// check takes data for readable that begin with good.
+// check accepts data that begins with "good".
 func check(path string) error {
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		path = filepath.Join(path, "table")
@@ -88,7 +88,7 @@ func each(t *testing.T, f func(t *testing.T, form string)) {
 	}
 }
 
-// format is the last word of the data.
+// format returns the last word of the data.
 func format(path string) (string, error) {
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		path = filepath.Join(path, "table")
@@ -97,7 +97,7 @@ func format(path string) (string, error) {
 	return string(b[bytes.LastIndexByte(b, ' ')+1:]), err
 }
 
-// A site is a place for data, at which programs are started one after the other.
+// A site is a data location on which versions are started one after another.
 type site struct {
 	*testing.T
 	Config
@@ -119,7 +119,7 @@ func (s *site) must(err error) {
 	}
 }
 
-// as returns the data as a new process of version has them.
+// as returns the Set of a new process with the given version.
 func (s *site) as(version string) *Set {
 	c := s.Config
 	c.Version = version
@@ -150,7 +150,7 @@ func (s *site) upgrade(from *Set, version, text string) *Set {
 
 func (s *site) put(text string) { put(s.T, s.Path, text, s.form) }
 
-// kept says what the data are, and what is kept of them: kind, version and text.
+// kept describes the data and each copy: its kind, version and text.
 func (s *site) kept() string {
 	s.Helper()
 	said := get(s.T, s.Path)

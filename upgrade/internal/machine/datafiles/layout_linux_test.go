@@ -15,7 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
-// overwrite is put for data that stay where they are.
+// overwrite is like put, but modifies the data in place.
 func (s *site) overwrite(text string) {
 	s.Helper()
 	path := resolve(s.Path)
@@ -26,7 +26,7 @@ func (s *site) overwrite(text string) {
 	}
 }
 
-// failAndRollBack lets a release spoil the data, and the version before come back to them.
+// failAndRollBack lets a release corrupt the data, and then starts the previous version.
 func (s *site) failAndRollBack() {
 	s.Helper()
 	s.overwrite("good")
@@ -106,10 +106,10 @@ func TestDataLieAnywhere(t *testing.T) {
 	}
 }
 
-// unwritable takes the right to write dir from the goroutine of the test, also if it is root's.
+// unwritable denies the test's goroutine write access to dir, even as root.
 func (s *site) unwritable(dir string) {
 	s.must(os.Chmod(dir, 0o500))
-	runtime.LockOSThread() // for good: the thread ends with the test
+	runtime.LockOSThread() // never unlocked, so the thread exits with the test
 	s.Cleanup(func() { os.Chmod(dir, 0o700) })
 	header, caps := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, [2]unix.CapUserData{}
 	s.must(unix.Capset(&header, &caps[0]))
@@ -118,7 +118,7 @@ func (s *site) unwritable(dir string) {
 	}
 }
 
-// The program, the files beside it, and the directory for upgrades are no data, wherever they lie.
+// The binary, its auxiliary files and the upgrade directory are excluded even if they are inside the data.
 func TestProgramAmongTheData(t *testing.T) {
 	s := newSite(t, directory)
 	s.program = filepath.Join(s.Path, "bin", "server")
@@ -156,7 +156,7 @@ func TestProgramAmongTheData(t *testing.T) {
 	}
 }
 
-// What cannot be copied is found while the server runs.
+// Obstacles to copying are detected while the server runs.
 func TestNeedsFindsObstacles(t *testing.T) {
 	s := newSite(t, directory)
 	s.put("good")
@@ -167,7 +167,7 @@ func TestNeedsFindsObstacles(t *testing.T) {
 	}
 }
 
-// What is noted of the data holds for names that are not UTF-8, and not for a copy of the installation.
+// The stored state supports paths that are not UTF-8, and does not apply to a copy of the installation.
 func TestOddPlaces(t *testing.T) {
 	s := newSite(t, database)
 	s.Path, s.program = s.Path+" 100%41 b\xfcro", s.Path+"d\xfc"
@@ -184,7 +184,7 @@ func TestOddPlaces(t *testing.T) {
 	}
 }
 
-// The program on trial may fill the disk before it dies.
+// The binary on trial may fill the disk before it dies.
 func TestTakeBackOnAFullDisk(t *testing.T) {
 	each(t, func(t *testing.T, form string) {
 		s, disk := newSite(t, form), hosttest.Mount(t, "none", "tmpfs", 0, "size=256k")

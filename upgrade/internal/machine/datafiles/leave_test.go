@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// leaving returns a program that has let its clients leave.
+// leaving returns the Set of a process that has drained its clients.
 func (s *site) leaving() *Set {
 	s.put("good")
 	d := s.start("1", Start{})
@@ -16,8 +16,8 @@ func (s *site) leaving() *Set {
 	return d
 }
 
-// The copy that a program leaves for itself is the one that the next program goes on with,
-// also where a power cut has taken its name away, and an older copy has come back.
+// The next binary uses the copy made by the old process, even if a power failure has undone its rename and revived an
+// older copy.
 func TestLeaveCopy(t *testing.T) {
 	for _, cut := range []string{"", "name", "name, older copy", "name, after the trial"} {
 		s := newSite(t, file)
@@ -44,7 +44,7 @@ func TestLeaveCopy(t *testing.T) {
 	}
 }
 
-// Where none is left the next program makes one, and nothing passes for it.
+// If the old process leaves no copy, the next binary makes one, and no leftover is mistaken for it.
 func TestLeaveNoCopy(t *testing.T) {
 	for name, leave := range map[string]func(s *site, d *Set){
 		"clients are let in again": func(_ *site, d *Set) { d.Release() },

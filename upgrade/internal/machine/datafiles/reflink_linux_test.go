@@ -9,7 +9,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 )
 
-// Where the file system can share blocks a copy takes no room.
+// A copy takes no space if the file system can share blocks.
 func TestCopySharesBlocks(t *testing.T) {
 	disk, free := hosttest.SharingDisk(t)
 	const size = 64 << 20

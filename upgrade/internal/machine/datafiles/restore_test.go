@@ -8,7 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// migrated returns version 2, which has changed the format and is about to go back to 1.
+// migrated returns version 2, which has changed the format and is about to roll back to 1.
 func (s *site) migrated() *Set {
 	s.put("good a")
 	d := s.upgrade(s.start("1", Start{}), "2", "bad b")
@@ -17,7 +17,7 @@ func (s *site) migrated() *Set {
 	return d
 }
 
-// The operator chooses the copy. If the rollback fails all the same, all is as before.
+// The operator restores the copy. If the rollback still fails, the restore is undone.
 func TestRestore(t *testing.T) {
 	back := Start{UpgradedFrom: "2", Rollback: true, Run: "back"}
 	for name, c := range map[string]struct {
@@ -46,7 +46,7 @@ func TestRestore(t *testing.T) {
 			s.put("good, more a")
 			return s.start("2", Start{PutBackFrom: "1"})
 		}, "bad b; aside.: good, more a; copy.1: good a", tracking.DataKept},
-		"installed by hand, much later": {false, func(s *site) *Set { // after a program of an earlier version
+		"installed by hand, much later": {false, func(s *site) *Set { // after an older library version
 			s.put("good, more a")
 			return s.start("2", Start{})
 		}, "good, more a; aside.: bad b", ""},
@@ -63,7 +63,7 @@ func TestRestore(t *testing.T) {
 			each(t, func(t *testing.T, form string) {
 				s := newSite(t, form)
 				d := s.migrated()
-				put(t, s.Path+".copy.2", "bad b", form) // as it leaves
+				put(t, s.Path+".copy.2", "bad b", form) // the copy made at shutdown
 				if s.must(d.PlanRestore("2", "1")); !c.overlaps {
 					s.must(d.Restore())
 					s.wantKept("good a; aside.: bad b")

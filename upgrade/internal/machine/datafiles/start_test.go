@@ -8,7 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// A copy is made once in a trial, and half a copy passes for none.
+// A trial copies the data once, and a partial copy does not count.
 func TestPrepareCopiesOnce(t *testing.T) {
 	each(t, func(t *testing.T, form string) {
 		s, trial := newSite(t, form), Start{UpgradedFrom: "1"}
@@ -23,7 +23,7 @@ func TestPrepareCopiesOnce(t *testing.T) {
 	})
 }
 
-// The copy of a kept program outlives later trials, each of which has a fresh one.
+// The copy for a kept binary survives later trials, each of which makes a fresh one.
 func TestCopiesLiveWithTheirPrograms(t *testing.T) {
 	each(t, func(t *testing.T, form string) {
 		s := newSite(t, form)
@@ -48,7 +48,7 @@ func TestCopiesLiveWithTheirPrograms(t *testing.T) {
 	})
 }
 
-// The target of a rollback looks at the data before the host opens them.
+// The target of a rollback checks the data before the application opens it.
 func TestRollbackChecks(t *testing.T) {
 	for _, c := range []struct{ hooks, data, after, outcome string }{
 		{"check", "good b", "good b; copy.2: good b", tracking.DataKept},
@@ -81,7 +81,7 @@ func TestRollbackChecks(t *testing.T) {
 	}
 }
 
-// Two builds may call themselves by one version.
+// Two builds may have the same version.
 func TestRebuiltProgram(t *testing.T) {
 	s := newSite(t, file)
 	s.put("good")
@@ -90,7 +90,7 @@ func TestRebuiltProgram(t *testing.T) {
 	s.wantKept("good, more; saved.1: good")
 }
 
-// Going back and forth leaves no more copies than going once.
+// Repeated upgrades and rollbacks do not accumulate copies.
 func TestBackAndForth(t *testing.T) {
 	s := newSite(t, file)
 	s.put("good")
@@ -105,7 +105,7 @@ func TestBackAndForth(t *testing.T) {
 	}
 }
 
-// A program of an earlier version removes its copy when it is put back, and all others on trial.
+// An older library version removes its copy after a rollback, and all other copies during its trial.
 func TestEarlierPrograms(t *testing.T) {
 	each(t, func(t *testing.T, form string) {
 		s, trial := newSite(t, form), Start{UpgradedFrom: "1", Earlier: true, Run: "a"}
@@ -121,7 +121,7 @@ func TestEarlierPrograms(t *testing.T) {
 	})
 }
 
-// Without room for a copy nothing is tried, unless the operator has skipped that check.
+// Without space for a copy the trial does not start, unless the operator has skipped that check.
 func TestCopyFails(t *testing.T) {
 	for _, optional := range []bool{false, true} {
 		s := newSite(t, file)
@@ -142,7 +142,7 @@ func TestCopyFails(t *testing.T) {
 	}
 }
 
-// A second process leaves all alone while another is on trial.
+// A second process changes nothing while another is on trial.
 func TestStartBeside(t *testing.T) {
 	s := newSite(t, file)
 	s.Check = func(string) error { t.Error("the data are open"); return nil }

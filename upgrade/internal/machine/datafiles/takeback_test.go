@@ -9,13 +9,13 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// What a version finds that was put back.
+// The state of the data after a local rollback, for each kind of change.
 func TestTakeBack(t *testing.T) {
 	const kept, unchecked, replaced = tracking.DataKept, tracking.DataUnchecked, tracking.DataReplaced
 	for _, c := range []struct {
 		name, hooks, copy, data string
 		want, outcome           string
-		wantErr                 string // of the error
+		wantErr                 string // part of the expected error
 	}{
 		{name: "never opened", hooks: "check", copy: "-", data: "good", want: "good", outcome: kept},
 		{name: "not changed", copy: "good", data: "good", want: "good", outcome: kept},
@@ -43,7 +43,7 @@ func TestTakeBack(t *testing.T) {
 				s.put(c.data)
 				put(t, s.Path+".copy.1", c.copy, form)
 				put(t, s.Path+".copy.1"+unfinishedSuffix, "goo", file)
-				for range 2 { // every start is told, until one has come to serve
+				for range 2 { // every start sees the rollback, until one reaches Run
 					d, err := s.try("1", Start{PutBackFrom: "2"})
 					if (err != nil) != (c.wantErr != "") || err != nil && !strings.Contains(err.Error(), c.wantErr+s.Path) {
 						t.Fatalf("put back: %v, want %q", err, c.wantErr)
@@ -62,7 +62,7 @@ func TestTakeBack(t *testing.T) {
 	}
 }
 
-// A disk that does not answer says nothing about the data: they stay.
+// An I/O error is no evidence about the data, which stays in place.
 func TestTakeBackLeavesWhatItCannotJudge(t *testing.T) {
 	s, broken := newSite(t, file), errors.New("input/output error")
 	s.Check = func(string) error { return broken }
@@ -74,8 +74,8 @@ func TestTakeBackLeavesWhatItCannotJudge(t *testing.T) {
 	s.wantKept("bad; copy.1: good")
 }
 
-// Long after a trial, a copy is restored only on the operator's word: after put-back of a program
-// that was accepted, and where somebody has installed the old program by hand.
+// Long after a trial, a copy is restored only on request. That applies after put-back of an accepted binary, and after
+// a manual downgrade.
 func TestOldCopyIsNotRestoredUnasked(t *testing.T) {
 	for _, start := range []Start{{PutBackFrom: "2"}, {}} {
 		s := newSite(t, database)
@@ -98,7 +98,7 @@ func TestOldCopyIsNotRestoredUnasked(t *testing.T) {
 	}
 }
 
-// Raft's data are never restored. What else a member has is, after a trial.
+// Raft data is never restored. A member's other data is restored after a trial.
 func TestReplicated(t *testing.T) {
 	const kept = "bad; copy.1: good"
 	for name, want := range map[string]string{
@@ -124,7 +124,7 @@ func TestReplicated(t *testing.T) {
 	}
 }
 
-// A note that cannot be read may have told of half a move.
+// An unreadable note is an error, since it may have recorded an unfinished move.
 func TestDamagedNote(t *testing.T) {
 	s := newSite(t, file)
 	s.must(os.WriteFile(notePath(s.Path), []byte(`{"move`), 0o600))
@@ -133,7 +133,7 @@ func TestDamagedNote(t *testing.T) {
 	}
 }
 
-// Check is asked without the note too, and of a copy that was restored. The error leads on.
+// Check is called even without a note, and on a restored copy. The error suggests a next step.
 func TestPutBackAlwaysChecks(t *testing.T) {
 	s := newSite(t, database)
 	outside, back := s.as(""), Start{PutBackFrom: "2"}

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A copy has rights, times, links and holes of what it is a copy of, and no socket.
+// A copy preserves permissions, times, links and holes, and omits sockets.
 func TestCopyIsLikeIt(t *testing.T) {
 	from, to := filepath.Join(t.TempDir(), "db"), filepath.Join(t.TempDir(), "copy")
 	table, then := filepath.Join(from, "table"), time.Now().Add(-time.Hour).Truncate(time.Second)

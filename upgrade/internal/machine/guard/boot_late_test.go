@@ -15,13 +15,13 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// A program that is stopped long after its start, and has not come to Boot, is put back
-// at the next one; one that is slow goes on.
+// A binary that is stopped long after its start without reaching Boot is rolled back at the next start. One that is
+// merely slow continues.
 func TestStopBeforeBoot(t *testing.T) {
 	for name, c := range map[string]struct {
 		took  time.Duration
 		lives time.Duration
-		boots bool // after that
+		boots bool // the process eventually reaches Boot
 		back  bool
 	}{
 		"early":               {time.Second, 29 * time.Second, false, false},
@@ -59,7 +59,7 @@ func TestStopBeforeBoot(t *testing.T) {
 				if c.boots {
 					w.end(p)
 				}
-				w.over = true // the process has ended
+				w.over = true // the process has exited
 
 				ended := errors.New("ended")
 				s := NewStarted(Identity{Version: "2"})

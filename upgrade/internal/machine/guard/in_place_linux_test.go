@@ -16,12 +16,12 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap/swaptest"
 )
 
-// Whenever the power fails, the program that has opened the data is the one in place: the
-// old one could not read them any more. Its start is counted then, if it is on trial.
+// After any power failure, a binary that has opened the data is still installed, since the old one may be unable to
+// read it. If it is on trial, its start is counted.
 func TestInPlaceBeforeBootReturns(t *testing.T) {
 	for name, c := range map[string]struct {
-		version string // that the new program says it is
-		lost    bool   // the way back is
+		version string // reported by the new binary
+		lost    bool   // the previous binary is missing
 		starts  int
 	}{
 		"on trial": {"2", false, 1},
@@ -53,7 +53,7 @@ func TestInPlaceBeforeBootReturns(t *testing.T) {
 	}
 }
 
-// replaceIn is an upgrade in dir from the old program to the first start of the new one.
+// replaceIn performs an upgrade in dir, up to the first start of the new binary.
 func replaceIn(t *testing.T, dir, version string, lost bool) error {
 	path := filepath.Join(dir, "kvd")
 	if err := durable.WriteFile(path, []byte("old"), 0o755); err != nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// The watcher kills a program that it has not heard of for Confirm and a margin. So it is
-// told at least that often while an outage puts the deadline off.
+// The watchdog kills a server that sends nothing for Confirm plus a margin. The guard must therefore notify it at least
+// that often while an outage extends the deadline.
 func TestWatcherIsToldOfAnOutage(t *testing.T) {
 	heard, says, err := os.Pipe()
 	if err != nil {

@@ -12,8 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/startup"
 )
 
-// A program that is no good is gone with all that it started, and its last words are in
-// the error.
+// A failed probe is killed with all its children, and its last output is in the error.
 func TestAskNoGood(t *testing.T) {
 	for name, c := range map[string]struct{ script, want string }{
 		"ends":   {"echo one; echo two >&2; exit 3", `exit status 3; last words "one\ntwo"`},
@@ -54,9 +53,8 @@ printf '{"nonce": "%s", "version": "1.1.0"}' "${` + probeEnv + `#3:}" >&3
 	}
 }
 
-// The probe of a server has its environment, but cannot speak to its service manager. It is
-// started in the server's directory only if it fails elsewhere. That of pack has no secrets,
-// nor has a program that may not know what a probe is.
+// A server's probe gets its environment, except for the service manager's variables, and runs in its directory only
+// after failing elsewhere. No secrets reach the probe of the pack command, or a binary that may not support probes.
 func TestProbeEnvironment(t *testing.T) {
 	for name, value := range map[string]string{"LD_LIBRARY_PATH": "/opt/lib", "SECRET": "s", "NOTIFY_SOCKET": "@n", "WATCHDOG_USEC": "1"} {
 		t.Setenv(name, value)

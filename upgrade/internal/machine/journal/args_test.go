@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// A server is known again by its arguments, and nothing of them stands in the journal.
+// A server is recognized by its arguments, which are not stored in the journal.
 func TestSumArgs(t *testing.T) {
 	args := []string{"kvd", "serve", "--password", "secret"}
 	g := &Guard{ArgsSum: SumArgs(args)}

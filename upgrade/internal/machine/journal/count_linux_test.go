@@ -10,8 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// A start that was foreseen is counted as any other: whenever the power fails the journal
-// is whole, each start is in the count once Count has returned, and a sweep leaves nothing.
+// A start counted in advance is as safe as any other. After any power failure the journal is intact and includes every
+// start for which Count has returned, and a sweep removes all temporary files.
 func TestCountForeseen(t *testing.T) {
 	at := func(dir string) binfile.Program { return binfile.Program{Path: filepath.Join(dir, "server")} }
 	log := crashtest.Trace(t, func(dir string) error {
@@ -21,7 +21,7 @@ func TestCountForeseen(t *testing.T) {
 		}
 		old.Foresee()
 		for n := range 2 {
-			next := &Store{} // of another process
+			next := &Store{} // as in another process
 			if _, err := next.Open(at(dir)); err != nil {
 				return err
 			}

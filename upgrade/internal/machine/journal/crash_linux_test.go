@@ -10,9 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// Whenever the power fails, the journal is whole: it says what one of the writes around
-// that moment said, and what the last one said once that had returned. A start sweeps the
-// rest.
+// After any power failure, the journal holds either the last completed write or the one in progress. The next start
+// removes temporary files.
 func TestJournalCrashes(t *testing.T) {
 	at := func(dir string) binfile.Program { return binfile.Program{Path: filepath.Join(dir, "server")} }
 	phases := []phase{PhaseNone, PhaseClaimed, PhaseReplacing, PhaseRunning, PhaseReturning, PhaseNone}

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// A program that is put back again is remembered once, with what it did last.
+// A binary that is rolled back twice is recorded once, with its latest failure.
 func TestFailedOnce(t *testing.T) {
 	var j Journal
 	for _, was := range []FailedProgram{

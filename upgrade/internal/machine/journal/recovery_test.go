@@ -11,7 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap"
 )
 
-// The recovery is total: every cell is here, and none does what it must not.
+// Every combination of facts leads to a safe action, and the table in doc.go matches the code.
 func TestRecoveryTable(t *testing.T) {
 	doc, err := os.ReadFile("doc.go")
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// A program that starts, and is another one than expected, need not be taught to start.
+// A binary that starts but does not match its archive gets advice about the mismatch, not about starting.
 func TestAdviceForAnotherProgram(t *testing.T) {
 	says := func(edit func(*api.Answer)) api.Answer {
 		a := api.Answer{Product: "provd", Version: "1.1.0", OS: runtime.GOOS, Arch: runtime.GOARCH}
@@ -39,8 +39,7 @@ func TestAdviceForAnotherProgram(t *testing.T) {
 	}
 }
 
-// The children are shown where they are the trouble; a program that is gone is the
-// trouble of another check.
+// Child processes are listed if they prevent the restart. A missing binary is left to another check.
 func TestAdviceForARestart(t *testing.T) {
 	p := healthyMachine(t)
 	var why error = fixableError{errors.New("its directory is gone"), "Make it again.", "mkdir -p /srv"}
@@ -65,7 +64,7 @@ func TestAdviceForARestart(t *testing.T) {
 	}
 }
 
-// fixableError is an error that knows what to do about it.
+// fixableError is an error that suggests its own fix.
 type fixableError struct {
 	error
 	text, command string
@@ -73,7 +72,7 @@ type fixableError struct {
 
 func (k fixableError) Fix() (text, command string) { return k.text, k.command }
 
-// A check that is shown and cannot be left out is not called one that there is not.
+// A check that cannot be skipped is not reported as unknown.
 func TestSkipOfWhatIsFirm(t *testing.T) {
 	for id, reason := range map[string]string{
 		"archive-signature": "CheckNotSkippable", "two-voters": "CheckNotSkippable", "binary-path": "CheckNotSkippable",

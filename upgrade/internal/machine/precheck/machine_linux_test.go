@@ -45,8 +45,7 @@ func TestBinaryUnchangedSaysWhatHappened(t *testing.T) {
 	}
 }
 
-// A process whose program was deleted still has it, and can say how to get it
-// back.
+// A process whose binary was deleted suggests a command that recovers the file.
 func TestDeletedProgramIsRecovered(t *testing.T) {
 	prereqNeedsTool(t, "sudo")
 	prereqNeedsRoot(t)
@@ -105,7 +104,7 @@ func TestReadOnlyFileSystem(t *testing.T) {
 		}
 	}
 
-	// A service that sees a writable disk read-only is told otherwise.
+	// The advice differs if a writable disk is read-only just for this service.
 	bind := hosttest.Mount(t, t.TempDir(), "", unix.MS_BIND, "")
 	p = healthyMachineAt(t, bind)
 	if err := unix.Mount("", bind, "", unix.MS_REMOUNT|unix.MS_BIND|unix.MS_RDONLY, ""); err != nil {
@@ -121,7 +120,7 @@ func TestReadOnlyFileSystem(t *testing.T) {
 	}
 }
 
-// A program that is itself a mount point cannot be renamed over.
+// A binary that is itself a mount point cannot be replaced by a rename.
 func TestProgramMountedAlone(t *testing.T) {
 	prereqNeedsRoot(t)
 	p := healthyMachine(t)
@@ -146,7 +145,7 @@ func TestInodes(t *testing.T) {
 	}
 }
 
-// A companion that cannot be replaced is found before the server is.
+// A companion that cannot be replaced is detected in advance.
 func TestCompanionsAreReplaceable(t *testing.T) {
 	p := healthyMachine(t)
 	p.Companions = []string{"ctl", "absent"}

@@ -14,8 +14,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// Dropped rights are a warning that says who would start the server again. The hook of the
-// server makes it a refusal, or settles it.
+// Dropped privileges cause a warning that explains how the server would be restarted. With a Startable hook, the check
+// passes or fails instead.
 func TestDroppedRights(t *testing.T) {
 	exec := func(alone bool) restart.Method {
 		return restart.Method{InPlace: true, Alone: func() bool { return alone }}

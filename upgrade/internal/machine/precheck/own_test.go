@@ -10,8 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// What the built-in Replacer needs is not asked of another one: names beside the program,
-// room there, its file, and a way to give capabilities.
+// A custom Replacer is exempt from the built-in one's checks of file names, free space, permissions and capabilities.
 func TestOwnReplacer(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "server")
@@ -23,7 +22,7 @@ func TestOwnReplacer(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer p.Close()
-	if err := os.Mkdir(p.NextPath(), 0o700); err != nil { // another Replacer has it as a directory
+	if err := os.Mkdir(p.NextPath(), 0o700); err != nil { // a custom Replacer may use this path as a directory
 		t.Fatal(err)
 	}
 	results := func(own bool) map[string]api.Check {

@@ -12,8 +12,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// A server that nobody starts again is not upgraded; one that stays down after a clean
-// end alone is, with a warning, and so is one that goes back to what ran before.
+// An upgrade is refused if the supervisor would not restart the server. It only warns if that applies just to clean
+// exits, or in a rollback.
 func TestRestartPolicy(t *testing.T) {
 	no := &restart.PolicyError{Unit: "app.service", Restart: "no"}
 	for _, tt := range []struct {

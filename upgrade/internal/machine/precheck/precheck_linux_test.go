@@ -40,7 +40,7 @@ func prereqCommand(t *testing.T, name string, args ...string) {
 	}
 }
 
-// prereqFlag sets an attribute and takes it away in the end.
+// prereqFlag sets a file attribute for the duration of the test.
 func prereqFlag(t *testing.T, flag, path string) {
 	t.Helper()
 	prereqNeedsRoot(t)
@@ -48,7 +48,7 @@ func prereqFlag(t *testing.T, flag, path string) {
 	t.Cleanup(func() { exec.Command("chattr", "-"+flag, path).Run() })
 }
 
-// healthyMachineAt is soundPrereqs with the program in dir.
+// healthyMachineAt is like healthyMachine, with the binary in dir.
 func healthyMachineAt(t *testing.T, dir string) Machine {
 	t.Helper()
 	p := healthyMachine(t)
@@ -57,12 +57,12 @@ func healthyMachineAt(t *testing.T, dir string) Machine {
 	return p
 }
 
-// failing makes each prerequisite fail, for real where that can be made. fixed
-// says that the command of the fix, run by a shell, makes it pass again.
+// A failing describes how to make a check fail, with a real fault where possible. fixed means that running the
+// suggested command makes it pass again.
 type failing struct {
 	make  func(*testing.T) Machine
-	seen  string // in what is seen
-	fix   string // in the command
+	seen  string // expected in Check.Seen
+	fix   string // expected in the suggested command
 	fixed bool
 }
 
@@ -136,7 +136,7 @@ func failingPrereqs() map[string]failing {
 			return p
 		}},
 		"no-new-privileges": {seen: "cap_net_bind_service", fix: "setcap -r", fixed: true, make: func(t *testing.T) Machine {
-			return withCaps(t) // judged where it is set: see runUnderNoNewPrivileges
+			return withCaps(t) // checked in a process that has the flag; see runUnderNoNewPrivileges
 		}},
 		"dir-space": {seen: "free", fix: "df -h", make: func(t *testing.T) Machine {
 			p := healthyMachineAt(t, hosttest.Mount(t, "none", "tmpfs", 0, "size=64k"))
@@ -240,8 +240,7 @@ func withCaps(t *testing.T) Machine {
 	return p
 }
 
-// Each prerequisite fails when it has reason to, alone, with something to do
-// about it; and where that is a repair, it is one.
+// Each fault fails only its own check, with advice, and a suggested repair really works.
 func TestEveryPrereqFails(t *testing.T) {
 	all := failingPrereqs()
 	for _, q := range (Machine{}).list() {
@@ -278,7 +277,7 @@ func TestEveryPrereqFails(t *testing.T) {
 				prereqNeedsRoot(t)
 				prereqNeedsTool(t, "sudo")
 				if t.Failed() {
-					return // another command than expected is not run, least of all as root
+					return // never run an unexpected command, least of all as root
 				}
 				if out, err := exec.Command("sh", "-c", c.Fix.Command).CombinedOutput(); err != nil {
 					t.Fatalf("%s: %v: %s", c.Fix.Command, err, out)

@@ -22,7 +22,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// prereqBinary makes a program in a directory of its own.
+// prereqBinary creates a binary in dir.
 func prereqBinary(t *testing.T, dir string) binfile.Program {
 	t.Helper()
 	path := filepath.Join(dir, "provd")
@@ -41,7 +41,7 @@ func prereqBinaryAt(t *testing.T, path string) binfile.Program {
 	return p
 }
 
-// healthyMachine are those of a member that lacks nothing.
+// healthyMachine returns a Machine that passes every check.
 func healthyMachine(t *testing.T) Machine {
 	t.Helper()
 	platform := archive.Platform{OS: "linux", Arch: "amd64"}
@@ -175,7 +175,7 @@ func TestPrereqSkip(t *testing.T) {
 		t.Errorf("refuse: %v", err)
 	}
 
-	// What is not skippable is not skipped, whoever let it through.
+	// A mandatory check is not skipped, even if it is listed in Skip.
 	p = healthyMachine(t)
 	p.Probe = func(context.Context) error { return errors.New("no") }
 	p.Skip = []string{"new-program-starts"}
@@ -184,7 +184,7 @@ func TestPrereqSkip(t *testing.T) {
 	}
 }
 
-// A child that is about to end is no obstacle, one that stays is.
+// A child that is about to exit is no obstacle, but one that keeps running is.
 func TestRestartMethodIsAskedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		asked, good := 0, 3
@@ -279,7 +279,7 @@ func TestPrereqLimits(t *testing.T) {
 		if f := p.runWithTimeout(t.Context(), prereq{run: hang}); f.Result != api.Fail || time.Since(start) != shortLimit {
 			t.Errorf("behind another: after %v: %+v", time.Since(start), f)
 		}
-		// One without a limit ends with its caller.
+		// A check without a limit ends with its caller's context.
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		start = time.Now()

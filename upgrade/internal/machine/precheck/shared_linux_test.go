@@ -18,9 +18,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
-// Servers that hold the same program know of each other, in both directions,
-// until one lets go, also by an exec in place. A command of the same program
-// disturbs nobody.
+// Servers that run the same binary detect each other until one releases its lock, which an exec also does. A subcommand
+// of that binary does not count.
 func TestServersOfOneFile(t *testing.T) {
 	prereqNeedsTool(t, "sh")
 	path := filepath.Join(prereqOpenDir(t), "provd")
@@ -74,10 +73,10 @@ func TestServersOfOneFile(t *testing.T) {
 		t.Errorf("after its exec: %+v", c)
 	}
 
-	// One that runs the file and holds nothing is mentioned.
+	// A process that runs the binary without a lock is only mentioned.
 	command := exec.Command(path, "-test.run=^TestPrereqsElsewhere$")
 	command.Env = append(os.Environ(), prereqsElsewhereKey+"=")
-	command.SysProcAttr = &syscall.SysProcAttr{Ptrace: true} // it stops as soon as it is that program
+	command.SysProcAttr = &syscall.SysProcAttr{Ptrace: true} // it stops right after its exec
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	if err := command.Start(); err != nil {
@@ -107,7 +106,7 @@ func TestOwnProcessIsNoOther(t *testing.T) {
 	if err != nil || slices.Contains(servers, os.Getpid()) || slices.Contains(others, os.Getpid()) {
 		t.Errorf("%v, %v, %v", servers, others, err)
 	}
-	// Its lock is seen where it is looked for.
+	// HoldsLock finds this process's lock.
 	if !sysinfo.HoldsLock(os.Getpid(), p.Info.Sys().(*syscall.Stat_t).Ino) || sysinfo.HoldsLock(os.Getpid(), 1) {
 		t.Error("the own lock is not seen, or another is")
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// Whatever a report names is known to ValidateSkip: the ids that package api declares are
-// the list, and nobody makes a Check with an id that stands in neither.
+// ValidateSkip knows every check: otherChecks matches the IDs in package api, and no code creates a Check with an
+// undeclared ID.
 func TestEveryCheckIsKnown(t *testing.T) {
 	set := token.NewFileSet()
 	parse := func(path string) *ast.File {
@@ -43,7 +43,7 @@ func TestEveryCheckIsKnown(t *testing.T) {
 	for _, k := range otherChecks {
 		listed = append(listed, k.id)
 	}
-	listed = append(listed, api.CheckNextStart) // of this machine, and declared for the commands
+	listed = append(listed, api.CheckNextStart) // a machine check, declared in api for the commands
 	slices.Sort(declared)
 	slices.Sort(listed)
 	if len(declared) == 0 || !slices.Equal(declared, listed) {
@@ -80,7 +80,7 @@ func TestEveryCheckIsKnown(t *testing.T) {
 	}
 }
 
-// Every check can be named; one that only warns can be skipped, and is told as that then.
+// ValidateSkip recognizes every ID. A failed warning can be skipped, and is then reported as skipped.
 func TestSkipWhatWarns(t *testing.T) {
 	for _, k := range allChecks() {
 		err := ValidateSkip([]string{k.id})

@@ -24,8 +24,8 @@ func TestMargin(t *testing.T) {
 	}
 }
 
-// To go on without the room that an upgrade needs is not offered. Whoever says so by hand
-// is heard. What the program needs on the same disk is not to be added.
+// If the upgrade cannot fit at all, skipping the check is not suggested, but still works. The reported amount already
+// includes the binary's needs on the same disk.
 func TestNoRoomAtAll(t *testing.T) {
 	p := healthyMachine(t)
 	p.Store, p.Release.Size = p.Program.Dir(), 1<<60
@@ -39,8 +39,8 @@ func TestNoRoomAtAll(t *testing.T) {
 	}
 }
 
-// The room beside the program is for the new one, the old one and those of the
-// companions that are there and are in the release.
+// The binary's directory needs space for the new and old binaries, and for companions that are both installed and in
+// the release.
 func TestRoomBesideTheProgram(t *testing.T) {
 	p := healthyMachine(t)
 	own := p.Program.Info.Size()
@@ -100,7 +100,7 @@ func TestStoreSpaceIsNotAskedForTwice(t *testing.T) {
 	}
 }
 
-// Every sentence of a fix that names a path survives a shell.
+// Paths in suggested commands are quoted correctly for a shell.
 func TestShellLine(t *testing.T) {
 	if got, want := sysinfo.ShellLine("sudo", "mv", "/opt/my server/x", "/y"), "sudo mv '/opt/my server/x' /y"; got != want {
 		t.Errorf("%s, want %s", got, want)
@@ -112,7 +112,7 @@ func TestShellLine(t *testing.T) {
 	}
 }
 
-// What StoreRoom promises to others is what RoomInStore then lets in.
+// RoomInStore accepts the size that StoreRoom reports as available.
 func TestStoreRoom(t *testing.T) {
 	p := healthyMachine(t)
 	const slack = 16 << 20

@@ -16,7 +16,7 @@ type unsupervisedError struct{ error }
 
 func (unsupervisedError) Unsupervised() {}
 
-// A check that does not fail says only what is true of this server.
+// The title of a check that does not fail is accurate for this server.
 func TestTitles(t *testing.T) {
 	alone := restart.Method{Policy: func(context.Context) error { return unsupervisedError{errors.New("a shell")} }}
 	handOver := alone

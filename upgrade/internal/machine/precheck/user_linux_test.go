@@ -21,18 +21,18 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
-// prereqsElsewhere says what another process is to check.
+// prereqsElsewhere describes the checks to run in a child process.
 type prereqsElsewhere struct {
-	Path       string // of the program
-	Self       bool   // that process is the program
-	User       int    // 0: as this one
+	Path       string // path of the binary
+	Self       bool   // the child runs that binary
+	User       int    // UID of the child; 0 keeps the current user
 	NoNewPrivs bool
-	Delete     bool // the program, first
+	Delete     bool // delete the binary first
 	MoveTo     string
-	Recover    bool // run the command of the fix for that, after
+	Recover    bool // afterwards, run the command that recovers it
 	Command    string
-	Hold       bool // serve instead: hold the program, until standard input says more
-	Replace    bool // then exec something that holds nothing
+	Hold       bool // act as a server instead: lock the binary and wait for standard input
+	Replace    bool // then exec a process that holds no lock
 }
 
 const prereqsElsewhereKey = "LEADERLAST_TEST_PREREQS"
@@ -115,7 +115,7 @@ func prereqSameBytes(t *testing.T, a, b string) {
 	}
 }
 
-// TestPrereqsElsewhere is that other process.
+// TestPrereqsElsewhere is the child process of runPrereqsElsewhere.
 func TestPrereqsElsewhere(t *testing.T) {
 	text := os.Getenv(prereqsElsewhereKey)
 	if text == "" {
@@ -128,7 +128,7 @@ func TestPrereqsElsewhere(t *testing.T) {
 	if set, err := sysinfo.NoNewPrivs(); err != nil {
 		t.Fatal(err)
 	} else if job.NoNewPrivs && !set {
-		// It belongs to a thread; an exec makes it that of the process.
+		// The flag is set per thread, and an exec applies it to the process.
 		runtime.LockOSThread()
 		if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 			t.Fatal(err)
@@ -182,7 +182,7 @@ func holdUntilInput(t *testing.T, program binfile.Program, replace bool) {
 
 const prereqUser = 65534
 
-// What the kernel lets an ordinary user do is not what modes alone say.
+// Mode bits alone do not determine what the kernel permits an ordinary user.
 func TestPrereqsOfAnOrdinaryUser(t *testing.T) {
 	prereqNeedsRoot(t)
 	prereqNeedsTool(t, "setcap")
@@ -265,7 +265,7 @@ func TestOrdinaryUserUnderNoNewPrivileges(t *testing.T) {
 	}
 }
 
-// A program that was moved to another directory is found by its process.
+// A process finds its binary after a move to another directory.
 func TestMovedProgramIsFound(t *testing.T) {
 	path, to := filepath.Join(prereqOpenDir(t), "provd"), filepath.Join(prereqOpenDir(t), "moved")
 	prereqCopySelf(t, path)
@@ -275,7 +275,7 @@ func TestMovedProgramIsFound(t *testing.T) {
 	}
 }
 
-// The owner of a directory that other programs share is not for us to change.
+// The advice never changes the owner of a shared system directory.
 func TestProgramInASystemDirectory(t *testing.T) {
 	prereqNeedsRoot(t)
 	path, err := filepath.EvalSymlinks("/usr/bin/env")

@@ -14,8 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// BenchmarkPrepareCommit100MB swaps two programs of 100 MB, durably, on the disk
-// of the temporary directory.
+// BenchmarkPrepareCommit100MB durably swaps two binaries of 100 MB, on the disk of the temporary directory.
 func BenchmarkPrepareCommit100MB(b *testing.B) {
 	const size = 100 << 20
 	dir := b.TempDir()

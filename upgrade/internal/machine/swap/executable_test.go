@@ -101,7 +101,7 @@ func TestExecutableReplacedByItself(t *testing.T) {
 	if got := in.read(t, ".server.previous") + "/" + in.read(t, ".tool.previous"); got != "server one/tool one" {
 		t.Errorf("previous: %s", got)
 	}
-	// A companion that stays the same still goes back with its server.
+	// An unchanged companion is still rolled back with its server.
 	in.upgrade(t, swaptest.Release{"server": "server four", "tool": v2["tool"]})
 	if got := in.read(t, ".server.previous") + "/" + in.read(t, ".tool.previous"); got != "server two, longer/tool two" {
 		t.Errorf("previous: %s", got)
@@ -214,7 +214,7 @@ func TestExecutableRefuses(t *testing.T) {
 	})
 }
 
-// TestExecutableForeignFiles: names of ours that others have taken.
+// Foreign files occupy the library's file names.
 func TestExecutableForeignFiles(t *testing.T) {
 	in := install(t, v1)
 	victim := filepath.Join(hosttest.FastDir(t), "victim") // on the file system of in.dir, for the hard link
@@ -224,7 +224,7 @@ func TestExecutableForeignFiles(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(in.dir, ".tool.upgrade"), []byte("stale and much longer"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Link(victim, binfile.KeptPath(in.exe.Program)); err != nil { // a second name of what is not ours
+	if err := os.Link(victim, binfile.KeptPath(in.exe.Program)); err != nil { // a hard link to a foreign file
 		hosttest.Needs(t, false, "hard links: "+err.Error())
 	}
 	p := in.exe.Program
@@ -267,7 +267,7 @@ func TestExecutableForeignFiles(t *testing.T) {
 	}
 }
 
-// TestExecutableTouched: what lies prepared is compared before it is put in place.
+// Prepared files are verified again before they are installed.
 func TestExecutableTouched(t *testing.T) {
 	for _, c := range []struct {
 		name  string

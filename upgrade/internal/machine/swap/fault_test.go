@@ -17,7 +17,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap/swaptest"
 )
 
-// running is an installation that was upgraded once, with a capability.
+// running returns an installation that has a capability and was upgraded once.
 func running(t testing.TB) *installation {
 	in := install(t, v1)
 	for _, name := range []string{"server", "tool"} {
@@ -37,8 +37,7 @@ func running(t testing.TB) *installation {
 	return in
 }
 
-// whole fails unless each file is one of the programs, as a whole, with mode and
-// capability. It returns what the server and the tool are.
+// whole checks that each named file is a complete binary with its mode and capability, and returns their versions.
 func (in *installation) whole(t testing.TB, when string, names ...string) string {
 	t.Helper()
 	var is []string
@@ -67,7 +66,7 @@ func (in *installation) whole(t testing.TB, when string, names ...string) string
 	return strings.Join(is, "/")
 }
 
-// recovered fails if anything of a swap is left but the previous programs.
+// recovered checks that a swap has left no files other than the previous binaries.
 func (in *installation) recovered(t testing.TB, when string) {
 	t.Helper()
 	switch got := in.names(t); got {
@@ -77,11 +76,11 @@ func (in *installation) recovered(t testing.TB, when string) {
 	}
 }
 
-// scenarios are what can be interrupted. The programs are v2, the previous v1.
+// scenarios are the operations to interrupt. They start with v2 installed and v1 as the previous version.
 var scenarios = []struct {
 	name string
 	run  func(t testing.TB, e *Executable) error
-	ends string // server/tool when all went well
+	ends string // versions of server/tool after success
 }{
 	{"upgrade", func(t testing.TB, e *Executable) error {
 		if _, err := e.PrepareFiles(t.Context(), v3.Files(), v3.Open); err != nil {
@@ -133,8 +132,8 @@ var scenarios = []struct {
 	}, "v1/v1"},
 }
 
-// inHalves is what the programs of an upgrade do: the new one syncs the directory when it
-// counts its start, and lets go of the rest once it serves.
+// inHalves commits as a real upgrade does: the new process syncs the directory when it counts its start, and cleans up
+// once it serves.
 func inHalves(t testing.TB, e *Executable) error {
 	half, err := Advance(e, t.Context())
 	if err == nil {
@@ -156,8 +155,7 @@ func rollBack(t testing.TB, e *Executable) error {
 	return e.Commit(t.Context())
 }
 
-// TestExecutableFaults fails every operation of every scenario, alone and with
-// all that follow, in every way.
+// TestExecutableFaults injects each kind of error at every operation of every scenario, both once and persistently.
 func TestExecutableFaults(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for i, sc := range scenarios {
@@ -204,7 +202,7 @@ func faulty(t *testing.T, name string, run func(testing.TB, *Executable) error, 
 	}
 	err := run(t, in.open(t, f))
 	if name == "restore" && errno == syscall.ENOSPC && strings.Contains(failed, ": link ") && !forever {
-		// There is no room for a second name: the first one is given up.
+		// Without space for a hard link, the previous file itself is renamed.
 		if got := in.whole(t, failed, "server", "tool"); err != nil || got != ends || in.exe.Sweep(t.Context()) != nil {
 			t.Errorf("%s: %v, and %s", failed, err, got)
 		}
@@ -237,7 +235,7 @@ func faulty(t *testing.T, name string, run func(testing.TB, *Executable) error, 
 	in.recovered(t, failed)
 	previous := ".tool.previous"
 	if in.read(t, "server") == v3["server"] && ends == "v3/v2" {
-		previous = "tool" // which was not replaced, so there is none to go back to
+		previous = "tool" // it was not replaced, so it has no previous file
 	}
 	got := in.whole(t, failed, "server", "tool", ".server.previous", previous)
 	switch got {
@@ -246,24 +244,24 @@ func faulty(t *testing.T, name string, run func(testing.TB, *Executable) error, 
 	default:
 		t.Errorf("%s: ended as %s", failed, got)
 	}
-	// Half a Restore is repeated by whoever wanted it.
+	// The caller repeats an interrupted Restore.
 	if got == "v2/v1/v1/v1" || got == "v1/v2/v1/v1" {
 		if name != "restore" {
 			t.Errorf("%s: ended mixed, as %s", failed, got)
 		}
 	}
-	committed := "v3/v3" // by the recovery, in place of a Discard
+	committed := "v3/v3" // the result if recovery commits instead of discarding
 	if name == "prepare back and discard" {
 		committed = "v1/v1"
 	}
-	// On the way back neither of the two programs is ever lost.
+	// A rollback never loses either binary.
 	if strings.HasPrefix(name, "go back") && got != "v2/v2/v1/v1" && got != "v1/v1/v2/v2" {
 		t.Errorf("%s: ended as %s", failed, got)
 	}
 	if strings.HasPrefix(name, "go back") && got == "v1/v1/v2/v2" {
 		return
 	}
-	// And it can be done after all.
+	// A retry succeeds.
 	if err := run(t, in.open(t, quick{})); err != nil {
 		t.Errorf("%s: again: %v", failed, err)
 	}
@@ -272,8 +270,7 @@ func faulty(t *testing.T, name string, run func(testing.TB, *Executable) error, 
 	}
 }
 
-// TestExecutableCrashes cuts the power at every moment of every scenario, and
-// recovers from all that may then lie on the disk.
+// TestExecutableCrashes cuts the power at every point of every scenario, and recovers from each possible disk state.
 func TestExecutableCrashes(t *testing.T) {
 	for _, sc := range scenarios {
 		t.Run(sc.name, func(t *testing.T) {

@@ -11,13 +11,13 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap/swaptest"
 )
 
-// What changes after it was compared with what Prepare has left is not put in place,
-// whenever that happens before the second half of a Commit.
+// A file that changes after its verification is not installed, whenever the change happens before the second half of a
+// Commit.
 func TestHalvesFindWhatHasChanged(t *testing.T) { eachAge(t, halvesDetectChanges) }
 
 func halvesDetectChanges(t *testing.T, disk quick) {
 	v1, v2 := swaptest.Release{"server": "v1"}, swaptest.Release{"server": "v2"}
-	last := 1 // operation of the first half
+	last := 1 // the last operation of the first half
 	for n := 1; n <= last+1; n++ {
 		in := install(t, v1)
 		if _, err := in.open(t, disk).PrepareFiles(t.Context(), v2.Files(), v2.Open); err != nil {

@@ -22,8 +22,8 @@ type installation struct {
 	caps *fakeCopier
 }
 
-// fakeCopier keeps capabilities in an attribute that needs no rights, and sets
-// it through the FS, so that its order among the other operations is seen.
+// fakeCopier stores capabilities in an attribute that needs no privileges. It writes through the FS, so that tests see
+// the order of operations.
 type fakeCopier struct {
 	fs  durable.FS
 	err error
@@ -94,7 +94,7 @@ func (in *installation) read(t testing.TB, name string) string {
 	return string(b)
 }
 
-// names returns what lies in the directory.
+// names lists the files in the directory.
 func (in *installation) names(t testing.TB) string {
 	t.Helper()
 	entries, err := os.ReadDir(in.dir)
@@ -120,8 +120,8 @@ func (in *installation) upgrade(t testing.TB, r swaptest.Release) Prepared {
 	return p
 }
 
-// quick is the file system without waiting for the disk or for program.Settle. It shifts the times of change, so
-// that the sequence of operations does not depend on the speed of the machine.
+// quick is a file system that waits neither for the disk nor for binfile.Settle. It shifts ctimes, so that the sequence
+// of operations does not depend on the speed of the machine.
 type quick struct {
 	durable.OS
 	settled bool // every change is old enough for a stamp; otherwise none is, and Commit reads the files again

@@ -10,8 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
-// While another server runs from the previous program, the way back is a copy: the server
-// that starts from it is not one beside that.
+// While another server runs the previous binary, a rollback installs a copy, so that the two servers do not share a
+// file.
 func TestExecutableBackWhileInUse(t *testing.T) {
 	for _, used := range []bool{false, true} {
 		in := install(t, v1)

@@ -19,8 +19,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap/swaptest"
 )
 
-// TestExecutableNeverAbsent starts and reads the program as fast as it can while
-// it is replaced.
+// TestExecutableNeverAbsent starts and reads the binary as fast as possible while it is being replaced.
 func TestExecutableNeverAbsent(t *testing.T) {
 	script := func(n int) string {
 		return fmt.Sprintf("#!/bin/sh\n# %s\nexit 0\n", strings.Repeat(fmt.Sprint(n), 5000+n))
@@ -67,7 +66,7 @@ func TestExecutableNeverAbsent(t *testing.T) {
 	for i := range swaps {
 		r := swaptest.Release{"server": script(1 + i%2)}
 		in.upgradeWith(t, in.exe, r)
-		if i%10 == 0 { // and what is prepared can be started at once
+		if i%10 == 0 { // the prepared binary can also be started at once
 			p, err := in.exe.PrepareFiles(t.Context(), swaptest.Release{"server": script(3)}.Files(), swaptest.Release{"server": script(3)}.Open)
 			if err != nil {
 				t.Fatal(err)
@@ -83,7 +82,7 @@ func TestExecutableNeverAbsent(t *testing.T) {
 			}
 		}
 	}
-	for reads.Load() == 0 || starts.Load() == 0 { // both have looked at least once
+	for reads.Load() == 0 || starts.Load() == 0 { // wait until both goroutines have run
 		in.upgradeWith(t, in.exe, swaptest.Release{"server": script(1)})
 		in.upgradeWith(t, in.exe, swaptest.Release{"server": script(2)})
 	}
@@ -116,7 +115,7 @@ func TestExecutableFullDisk(t *testing.T) {
 	}
 	fits := swaptest.Release{"server": strings.Repeat("2", 2<<20)}
 	in.upgrade(t, fits)
-	// Now there is no room at all, and Discard and Restore need none.
+	// Discard and Restore work on a completely full disk.
 	next := swaptest.Release{"server": strings.Repeat("3", 1<<19)}
 	if _, err := in.exe.PrepareFiles(t.Context(), next.Files(), next.Open); err != nil {
 		t.Fatal(err)

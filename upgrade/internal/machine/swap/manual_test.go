@@ -10,8 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap/swaptest"
 )
 
-// A program that somebody puts in place while Commit is at work stays, until the very
-// rename, and its companions are those from before.
+// A binary that is installed manually during Commit, at any point before the rename, stays in place with the old
+// companions.
 func TestExecutableCommitFindsWhatIsPutThere(t *testing.T) { eachAge(t, commitDetectsManualInstall) }
 
 func commitDetectsManualInstall(t *testing.T, disk quick) {
@@ -24,7 +24,7 @@ func commitDetectsManualInstall(t *testing.T, disk quick) {
 		in.open(t, fsys)
 		return in
 	}
-	last := 0 // rename, of the server
+	last := 0 // the operation that renames the server's binary
 	count := &faultfs.FS{Under: disk, Before: func(o faultfs.Op) error {
 		if o.Name == "rename" {
 			last = o.N

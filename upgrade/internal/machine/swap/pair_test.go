@@ -11,8 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// A file that the journal knows is not read; one that anybody wrote to, or that
-// has the name of another, is.
+// A file that matches its stamp is not read, but a modified or replaced file is.
 func TestWhose(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "kvd")
@@ -48,7 +47,7 @@ func TestWhose(t *testing.T) {
 		})
 	}
 	j.OldFile = write(path, "old")
-	if err := os.WriteFile(path, []byte("odd"), 0o755); err != nil { // the same file, as long
+	if err := os.WriteFile(path, []byte("odd"), 0o755); err != nil { // same inode and size
 		t.Fatal(err)
 	}
 	if err := os.Chtimes(path, time.Time{}, j.OldFile.Written.Add(time.Nanosecond)); err != nil {

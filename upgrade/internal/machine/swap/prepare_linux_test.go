@@ -25,7 +25,7 @@ func (c *openCounter) Open(path string) (durable.File, error) {
 	return c.OS.Open(path)
 }
 
-// However quick the disk is, Commit reads a large program again only if it was touched.
+// However fast the disk is, Commit rereads a large binary only if it was touched.
 func TestLargeProgramIsHashedOnce(t *testing.T) {
 	large := swaptest.Release{"server": strings.Repeat("2", slowToRead)}
 	for _, touched := range []bool{false, true} {

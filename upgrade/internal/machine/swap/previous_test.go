@@ -25,8 +25,7 @@ func noLinks() durable.FS {
 	}}
 }
 
-// The previous program is put in place as it was, whether it gets a second name or
-// has to be copied, and however often.
+// Repeated rollbacks install the previous binary unchanged, whether it is linked or copied.
 func TestExecutableGoesBack(t *testing.T) {
 	for name, fsys := range map[string]durable.FS{"links": quick{}, "copies": noLinks()} {
 		t.Run(name, func(t *testing.T) {
@@ -77,8 +76,7 @@ func TestExecutableGoesBack(t *testing.T) {
 	}
 }
 
-// A Commit that ends before its last step has displaced the program that a guard
-// would put back: that is the previous one already.
+// If a rollback's Commit stops before its rotation, the replaced binary already counts as the previous one.
 func TestExecutablePreviousHalfWayBack(t *testing.T) {
 	in := running(t)
 	if _, err := in.exe.PrepareBack(t.Context()); err != nil {
@@ -102,7 +100,7 @@ func TestExecutablePreviousHalfWayBack(t *testing.T) {
 	}
 }
 
-// What is kept may be what runs: after a Restore, say.
+// The previous binary may be the installed one, for example after a Restore.
 func TestExecutableGoesBackToItself(t *testing.T) {
 	in := running(t)
 	if err := in.exe.Restore(t.Context()); err != nil {
@@ -118,7 +116,7 @@ func TestExecutableGoesBackToItself(t *testing.T) {
 	in.recovered(t, "rolled back to itself")
 }
 
-// A companion that has nothing to go back to stays.
+// A companion without a previous file stays.
 func TestExecutableGoesBackWithoutTheTool(t *testing.T) {
 	in := install(t, v1)
 	in.upgrade(t, swaptest.Release{"server": v2["server"]})
@@ -134,7 +132,7 @@ func TestExecutableGoesBackWithoutTheTool(t *testing.T) {
 	}
 }
 
-// What was prepared to go back is compared with what it was then, by its own mode.
+// A file prepared for a rollback is verified against its own mode.
 func TestExecutableGoesBackTouched(t *testing.T) {
 	for name, touch := range map[string]func(path string) error{
 		"bytes": func(path string) error { return os.WriteFile(path, []byte("server ONE"), 0o755) },

@@ -148,8 +148,7 @@ func describe(t *testing.T, path string) string {
 	return fmt.Sprintf("%v %d:%d %q note %q", info.Mode(), st.Uid, st.Gid, caps, note[:max(n, 0)])
 }
 
-// TestExecutableInheritedAccess: a default access list of the directory gives the
-// new file no rights that the old one did not give.
+// The directory's default ACL grants no permissions on the new file that the old one lacked.
 func TestExecutableInheritedAccess(t *testing.T) {
 	needsRoot(t)
 	in := &installation{dir: t.TempDir()}
@@ -212,7 +211,7 @@ func TestExecutableOrdinaryUser(t *testing.T) {
 		}
 		out, err := runRole(t, "TestExecutableOrdinaryUser", map[string]string{"dir": in.dir}, uid)
 		if setuid {
-			// The bit would now lend the rights of another user than before.
+			// The setuid bit would now grant another user's privileges.
 			if err == nil || !strings.Contains(out, "setuid") || in.names(t) != "server" || in.read(t, "server") != v1["server"] {
 				t.Errorf("setuid: %v, %s\n%s", err, in.names(t), out)
 			}

@@ -15,8 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// Where the file system can share blocks the next program is no second copy of what lies
-// in the store, and is compared all the same.
+// If the file system can share blocks, the new binary shares them with the store, and is still verified.
 func TestPrepareSharesBlocks(t *testing.T) {
 	disk, free := hosttest.SharingDisk(t)
 	const size = 64<<20 + 123 // not whole blocks

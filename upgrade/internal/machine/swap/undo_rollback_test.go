@@ -16,8 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/hosttest"
 )
 
-// rolledBack is an installation that has gone back from v2 to v1, and which programs
-// that was between.
+// rolledBack returns an installation that was rolled back from v2 to v1, and the pair of those binaries.
 func rolledBack(t testing.TB) (*installation, Pair) {
 	t.Helper()
 	in := running(t)
@@ -28,11 +27,11 @@ func rolledBack(t testing.TB) (*installation, Pair) {
 	return in, Pair{Old: archive.DigestOf([]byte(v2["server"])), New: archive.DigestOf([]byte(v1["server"]))}
 }
 
-// both are the files of an installation, and what is kept of them.
+// both lists the installed files and their previous versions.
 var both = []string{"server", "tool", ".server.previous", ".tool.previous"}
 
-// resumeExchange is what the starts after an exchange do that did not come to its end: the
-// program that went back makes it again, the one from before what is left of it.
+// resumeExchange acts like the starts after an interrupted exchange: the rollback target repeats it, or the restored
+// binary finishes it.
 func (in *installation) resumeExchange(t testing.TB, when string, j Pair) (kept bool) {
 	t.Helper()
 	e := in.open(t, quick{})
@@ -51,8 +50,7 @@ func (in *installation) resumeExchange(t testing.TB, when string, j Pair) (kept 
 	return kept
 }
 
-// The two programs change places with all that belongs to each of them, whether
-// there are second names or copies, and however often.
+// The two binaries are exchanged with their companions, repeatedly, whether they are linked or copied.
 func TestExecutableExchange(t *testing.T) {
 	for name, fsys := range map[string]durable.FS{"links": quick{}, "copies": noLinks()} {
 		t.Run(name, func(t *testing.T) {
@@ -92,7 +90,7 @@ func TestExecutableExchange(t *testing.T) {
 				}
 				in.recovered(t, when)
 			}
-			// And one can go back again.
+			// Another rollback is possible.
 			if err := rollBack(t, in.open(t, fsys)); err != nil {
 				t.Fatal(err)
 			}
@@ -102,9 +100,8 @@ func TestExecutableExchange(t *testing.T) {
 	}
 }
 
-// TestExecutableExchangeFaults fails every operation, alone and with all that follow.
-// What could not be set aside is given up before the program stays away; once it is
-// aside nothing loses it.
+// TestExecutableExchangeFaults fails every operation, both once and persistently. A target that cannot be set aside is
+// dropped so that the binary can be restored. Once set aside, it is never lost.
 func TestExecutableExchangeFaults(t *testing.T) {
 	in, j := rolledBack(t)
 	count := &faultfs.FS{Under: quick{}}
@@ -155,7 +152,7 @@ func TestExecutableExchangeFaults(t *testing.T) {
 	t.Logf("%d operations", count.Count())
 }
 
-// Without room for one name more there is none for the target.
+// Without space for another link, the target is not kept.
 func TestExecutableExchangeWithoutRoom(t *testing.T) {
 	in, j := rolledBack(t)
 	full := &faultfs.FS{Under: quick{}, Before: func(o faultfs.Op) error {
@@ -172,8 +169,7 @@ func TestExecutableExchangeWithoutRoom(t *testing.T) {
 	}
 }
 
-// TestExecutableExchangeCrashes cuts the power at every moment: neither program is ever
-// lost.
+// TestExecutableExchangeCrashes cuts the power at every point, and neither binary is ever lost.
 func TestExecutableExchangeCrashes(t *testing.T) {
 	in, j := rolledBack(t)
 	log, err := faultfs.NewLog(in.dir)
@@ -195,7 +191,7 @@ func TestExecutableExchangeCrashes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// It is cut once more while it is gone on with.
+		// Cut the power again during recovery.
 		e := in.open(t, &faultfs.FS{Under: quick{}, Log: again})
 		if in.read(t, "server") == v1["server"] {
 			if err := Exchange(e, t.Context(), j); err != nil {

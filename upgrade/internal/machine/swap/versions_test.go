@@ -16,7 +16,7 @@ import (
 
 var first = binfile.VersionOf("1.0.0-rc/1", archive.DigestOf([]byte(v1["server"])))
 
-// keptFirst is an installation that came from v1 to v3 by v2, and keeps v1.
+// keptFirst returns an installation that was upgraded from v1 through v2 to v3, and keeps v1.
 func keptFirst(t testing.TB, fsys durable.FS) *installation {
 	t.Helper()
 	in := running(t)
@@ -29,8 +29,8 @@ func keptFirst(t testing.TB, fsys durable.FS) *installation {
 	return in
 }
 
-// What is kept by version outlives the swaps, and comes back as the previous program with
-// its companions, whether there are second names or copies.
+// A kept version survives swaps and can become the previous binary with its companions, whether they are linked or
+// copied.
 func TestKeepVersion(t *testing.T) {
 	for name, fsys := range map[string]durable.FS{"links": quick{}, "copies": noLinks()} {
 		t.Run(name, func(t *testing.T) {
@@ -54,7 +54,7 @@ func TestKeepVersion(t *testing.T) {
 	}
 }
 
-// Whichever step fails, all is kept or nothing: nobody would look for a companion alone.
+// Whichever step fails, either all files are kept or none, since a companion is useless without its binary.
 func TestKeepVersionFaults(t *testing.T) {
 	begin := func() *installation {
 		in := running(t)
@@ -79,7 +79,7 @@ func TestKeepVersionFaults(t *testing.T) {
 	}
 }
 
-// Whichever step fails, nothing of what runs changes, and the call can be repeated.
+// Whichever step fails, the installed files are unchanged, and the call can be repeated.
 func TestRecallVersionFaults(t *testing.T) {
 	count := &faultfs.FS{Under: quick{}}
 	if err := RecallVersion(keptFirst(t, quick{}).open(t, count), t.Context(), first); err != nil {
@@ -98,7 +98,7 @@ func TestRecallVersionFaults(t *testing.T) {
 	}
 }
 
-// Another file under that name is not taken for the program.
+// A different file under a versioned name is rejected.
 func TestVersionChanged(t *testing.T) {
 	in := keptFirst(t, quick{})
 	path := binfile.VersionPath(in.exe.Program, first)
@@ -110,7 +110,7 @@ func TestVersionChanged(t *testing.T) {
 	}
 }
 
-// What is not wanted any more goes, with its companions; other files stay.
+// Unwanted versions are removed with their companions; other files stay.
 func TestDropVersions(t *testing.T) {
 	in := keptFirst(t, quick{})
 	second := binfile.VersionOf("2", archive.DigestOf([]byte(v2["server"])))

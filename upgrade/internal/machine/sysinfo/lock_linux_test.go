@@ -7,8 +7,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-// A check may ask for the lock while the server ends. The race detector sees if it uses
-// the number of a descriptor that is being closed.
+// A check may query the lock during shutdown. The race detector catches any use of a descriptor that is being closed.
 func TestSharedDuringClose(t *testing.T) {
 	p, err := binfile.Find()
 	if err != nil {

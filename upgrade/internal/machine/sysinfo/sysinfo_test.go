@@ -39,7 +39,7 @@ func TestParseMounts(t *testing.T) {
 		{0, "/opt/provd", 42},  // the last one hides the others
 		{0, "/opt/my server/provd", 41},
 		{0, "/opt/my serverless", 42},
-		{40, "/opt/provd", 40}, // who knows better
+		{40, "/opt/provd", 40}, // an explicit mount ID takes precedence
 	} {
 		if got, ok := mountAt(all, test.id, test.path); !ok || got.id != test.want {
 			t.Errorf("%d %s: %+v, want %d", test.id, test.path, got, test.want)
