@@ -182,7 +182,8 @@ func TestTakeBackKeepsTheTarget(t *testing.T) {
 		}
 		bad := true
 		m.Edit = func(c *Config) {
-			if c.Restart.Overlaps = bad; bad {
+			c.Restart.Overlaps = bad
+			if bad {
 				c.Restart.Restart = func(context.Context, string) error { return errors.New("exit status 2") }
 			}
 		}

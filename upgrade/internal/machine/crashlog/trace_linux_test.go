@@ -90,7 +90,8 @@ func TestAnApplicationKeepsItsCrashOutput(t *testing.T) {
 
 func TestTraceOfAnotherRunDoesNotCount(t *testing.T) {
 	trace := traceIn(live(t, "start", "panic"))
-	if trace.Run = "r2"; trace.Read(t.Context()) != nil {
+	trace.Run = "r2"
+	if trace.Read(t.Context()) != nil {
 		t.Error("the panic of r1 is told of r2")
 	}
 }

@@ -39,7 +39,8 @@ func (l layout) measure(root string) (m measure) {
 		}
 	}
 	if info, err := os.Lstat(root); err == nil {
-		if m.root = info; m.written.IsZero() {
+		m.root = info
+		if m.written.IsZero() {
 			m.written = info.ModTime().UTC()
 		}
 	}

@@ -65,7 +65,8 @@ func readLocation(binaryPath string) (location, error) {
 
 // write durably stores w next to the binary, unless the binary is unknown or the file is up to date.
 func (w location) write() error {
-	if w.Of = w.binary; w.binary == "" {
+	w.Of = w.binary
+	if w.binary == "" {
 		return nil
 	}
 	text, err := json.Marshal(w.mapPaths(escape))
@@ -97,7 +98,8 @@ func (nopLogger) Warn(string, ...any) {}
 func (s *Set) loadLocation(binaryPath string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.where.binary = binaryPath; binaryPath == "" {
+	s.where.binary = binaryPath
+	if binaryPath == "" {
 		return false
 	}
 	stored, err := readLocation(binaryPath)

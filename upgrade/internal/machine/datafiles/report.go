@@ -72,7 +72,8 @@ func (s *Set) Needs() Needs {
 		return n
 	}
 	n.Shares = func() bool { return canShareBlocks(n.Dir, l.path) }
-	if n.Obstacle = mayWrite(n.Dir); n.Obstacle != nil {
+	n.Obstacle = mayWrite(n.Dir)
+	if n.Obstacle != nil {
 		return n
 	}
 	n.Obstacle = l.walk(l.path, func(rest string, info fs.FileInfo) error {

@@ -179,7 +179,8 @@ func (s *Set) judgeRollback(l layout, n note, start Start) (note, error) {
 	case v.checked || v.sameFormat:
 		n.Outcome = checked(s.Version, start.UpgradedFrom)
 	default: // date the copy first, so that the outcome has its permanent path
-		if k.path, err = l.addDate(k); err != nil {
+		k.path, err = l.addDate(k)
+		if err != nil {
 			return n, err
 		}
 		n.Outcome = l.unchecked(s.Version, start.UpgradedFrom, k.path)

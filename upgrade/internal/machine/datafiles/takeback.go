@@ -111,12 +111,14 @@ func (s *Set) keepOrRestore(l layout, k keptCopy, other string, mayRestore bool)
 	v, err := s.judge(l, k.path)
 	switch {
 	case err != nil, v.bad != nil && !mayRestore && !v.same:
-		if n.Outcome = l.unchecked(s.Version, other, k.path); !mayRestore {
+		n.Outcome = l.unchecked(s.Version, other, k.path)
+		if !mayRestore {
 			n.Unjudged = k.path
 		}
 		return n, l.refuseWithCopy(n, cmp.Or(err, v.bad))
 	case v.same: // restoring the copy would change nothing
-		if n.Outcome = l.unchanged(s.Version, l.path, v); v.bad != nil {
+		n.Outcome = l.unchanged(s.Version, l.path, v)
+		if v.bad != nil {
 			s.Logger.Warn("starting with data that Check refuses", "result", n.Outcome.Text, "error", v.bad)
 		}
 		return n, remove(k.path)
@@ -124,7 +126,8 @@ func (s *Set) keepOrRestore(l layout, k keptCopy, other string, mayRestore bool)
 		return note{Outcome: checked(s.Version, other)}, remove(k.path)
 	case v.bad == nil:
 		path, err := l.addDate(k)
-		if n.Outcome = l.unchecked(s.Version, other, path); v.checked {
+		n.Outcome = l.unchecked(s.Version, other, path)
+		if v.checked {
 			n.Outcome = checked(s.Version, other)
 		} else if err == nil {
 			s.Logger.Warn("continuing with data that another version has changed; this version has no Check to verify that it can read them",

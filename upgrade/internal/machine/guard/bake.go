@@ -31,7 +31,8 @@ func (s *Started) startServing() (bool, error) {
 	if !j.Bake.Watches(s.Identity.Version) || !j.Bakes() {
 		return s.countRelapse(), nil
 	}
-	if s.duplicate = s.Lock.Besides(); s.duplicate {
+	s.duplicate = s.Lock.Besides()
+	if s.duplicate {
 		return false, nil
 	}
 	counted, err := s.interceptStop(), error(nil)
@@ -43,7 +44,8 @@ func (s *Started) startServing() (bool, error) {
 			if j.Bake.Running && !exec {
 				j.Bake.CountCrash()
 			}
-			if j.Bake.Running, j.Bake.Process = true, s.ProcessID; !s.Life.Watched() {
+			j.Bake.Running, j.Bake.Process = true, s.ProcessID
+			if !s.Life.Watched() {
 				j.Bake.Watcher = 0
 			}
 		})

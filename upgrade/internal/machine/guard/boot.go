@@ -209,7 +209,8 @@ func (s *Started) Look(j journal.Journal, unfit bool) (journal.Found, error) {
 	}
 	ctx := context.Background()
 	var err error
-	if f.Runs, err = j.Programs().Origin(binfile.Info(s.Program), func() (archive.Digest, error) { return s.Program.Digest(ctx) }); err != nil {
+	f.Runs, err = j.Programs().Origin(binfile.Info(s.Program), func() (archive.Digest, error) { return s.Program.Digest(ctx) })
+	if err != nil {
 		return f, err
 	}
 	f.Unfit, f.Beside = unfit && f.Runs == swap.NewBinary, f.Runs == swap.NewBinary && s.Lock.Besides()
@@ -374,7 +375,8 @@ func (s *Started) keepsTarget(j journal.Journal) bool {
 // lockBinary locks the binary p, or adopts the lock taken by Probe. Other starts of the same binary then detect this
 // process and stay out of its trial.
 func (s *Started) lockBinary(p binfile.Program) {
-	if s.Lock = sysinfo.Adopt(p, s.lockFD); s.Lock == nil {
+	s.Lock = sysinfo.Adopt(p, s.lockFD)
+	if s.Lock == nil {
 		s.Lock, _ = sysinfo.Hold(p) // Run reports a failure
 	}
 }

@@ -40,7 +40,8 @@ func (s *Started) countRelapse() bool {
 	}
 	b.Running, b.Process = time.Since(b.At) < b.Within, s.ProcessID
 	return nil == s.Ledger.Note(func(j *journal.Journal) {
-		if j.Setback = b; b.CrashesLeft <= 0 {
+		j.Setback = b
+		if b.CrashesLeft <= 0 {
 			j.Excuse(b.Version)
 		}
 	})

@@ -87,7 +87,8 @@ func (s *Started) interceptStop() (counted func()) {
 		s.Life.Over()
 		s.ExpectExit()
 	}, unix.SIGINT, unix.SIGTERM)
-	if s.stopCatching = end; !s.Booted {
+	s.stopCatching = end
+	if !s.Booted {
 		stopProbeSignals.Store(&end)
 	}
 	return func() { go handle() }

@@ -74,7 +74,8 @@ func (b Bake) Period() string {
 // CountCrash records a crash of the last process, and also counts it as a leader's crash if that process may have been
 // the leader.
 func (b *Bake) CountCrash() {
-	if b.Crashes++; b.Leader.Leads {
+	b.Crashes++
+	if b.Leader.Leads {
 		b.Leader.Crashes++
 	}
 }
@@ -82,7 +83,8 @@ func (b *Bake) CountCrash() {
 // Fail records why the machine is rolling back. This also ends a watch, which older library versions would mistake for
 // a failed bake time and answer by rolling back all members.
 func (b *Bake) Fail(why string) {
-	if b.Failed = why; b.IsWatch() {
+	b.Failed = why
+	if b.IsWatch() {
 		b.Lapses = time.Time{}
 	}
 }

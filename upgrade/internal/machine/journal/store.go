@@ -123,7 +123,8 @@ func (s *Store) Reload() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	j, err := Load(s.binary)
-	if s.lent = false; err == nil {
+	s.lent = false
+	if err == nil {
 		s.j = j
 	}
 	return err

@@ -27,7 +27,8 @@ func TestServersOfOneFile(t *testing.T) {
 	p := healthyMachine(t)
 	p.Program = prereqBinaryAt(t, path)
 	var err error
-	if p.Lock, err = sysinfo.Hold(p.Program); err != nil {
+	p.Lock, err = sysinfo.Hold(p.Program)
+	if err != nil {
 		t.Fatal(err)
 	}
 	defer p.Lock.Close()

@@ -57,7 +57,8 @@ func readInventory(ctx context.Context, s *guard.Started, f journal.Found) (*inv
 		st.files.Companions = g.Companions
 	}
 	var err error
-	if st.digest, err = s.Program.Digest(ctx); err != nil {
+	st.digest, err = s.Program.Digest(ctx)
+	if err != nil {
 		return nil, err
 	}
 	previous, err := st.files.Previous(ctx)

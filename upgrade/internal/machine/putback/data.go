@@ -18,7 +18,8 @@ import (
 
 // openData locates the server's data, if the library keeps copies of it. A failure is an error only if restore is set.
 func (p *Plan) openData(restore bool) (err error) {
-	switch p.data, err = datafiles.Of(p.Program); {
+	p.data, err = datafiles.Of(p.Program)
+	switch {
 	case !restore: // the binary can be rolled back regardless
 		return nil
 	case errors.Is(err, fs.ErrNotExist):
@@ -67,7 +68,8 @@ func (p *Plan) planDataOnly(ctx context.Context, s *guard.Started, f journal.Fou
 func (p *Plan) planRestore() error {
 	d := p.data.Status(p.To)
 	_, outcome := p.data.Returned()
-	switch p.Copy = p.data.Source(p.To); {
+	p.Copy = p.data.Source(p.To)
+	switch {
 	case d.Replicated:
 		return &Obstacle{Reason: DataReplicated, Why: datafiles.ErrReplicated.Error()}
 	case d.Outcome == tracking.DataReplaced && (!p.DataOnly || outcome != d.Outcome):

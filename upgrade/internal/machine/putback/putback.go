@@ -140,7 +140,8 @@ func Look(ctx context.Context, path, to string, restore bool) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if p.server, err = p.findServer(); err != nil {
+	p.server, err = p.findServer()
+	if err != nil {
 		return nil, err
 	}
 	if p.server != nil {
@@ -152,7 +153,8 @@ func Look(ctx context.Context, path, to string, restore bool) (*Plan, error) {
 
 // planBinary determines which version is removed and which is restored.
 func (p *Plan) planBinary(ctx context.Context, s *guard.Started, f journal.Found, to string) (err error) {
-	if p.Accepted, err = isAccepted(p.Program, s.Ledger.Now(), f, to); err != nil {
+	p.Accepted, err = isAccepted(p.Program, s.Ledger.Now(), f, to)
+	if err != nil {
 		return err
 	}
 	if p.Accepted {
@@ -166,7 +168,8 @@ func (p *Plan) planBinary(ctx context.Context, s *guard.Started, f journal.Found
 func inspect(path string) (*guard.Started, journal.Found, error) {
 	s := guard.Complete(&guard.Started{})
 	var err error
-	if s.Program, err = binfile.At(path); err != nil {
+	s.Program, err = binfile.At(path)
+	if err != nil {
 		return nil, journal.Found{}, err
 	}
 	var f journal.Found
@@ -225,7 +228,8 @@ type Outcome struct {
 func (p *Plan) Do(ctx context.Context, by string) (Outcome, error) {
 	if p.server != nil && p.server.ended() { // the server has crashed since Look, and can no longer be inspected
 		p.server.close()
-		if p.server = nil; p.Starter == Command {
+		p.server = nil
+		if p.Starter == Command {
 			p.Starter = Operator // an undetected restart loop could otherwise lead to two servers
 		}
 	}
@@ -254,7 +258,8 @@ func (p *Plan) Do(ctx context.Context, by string) (Outcome, error) {
 func (p *Plan) resume(ctx context.Context, out *Outcome) (err error) {
 	thaw(p.By)
 	out.Starter, out.Server, err = p.start(ctx)
-	if out.Data, out.Refused = p.dataAfter(ctx, out.Server != 0); out.Refused != "" {
+	out.Data, out.Refused = p.dataAfter(ctx, out.Server != 0)
+	if out.Refused != "" {
 		return nil // the refusal explains an immediate exit
 	}
 	return err

@@ -126,7 +126,8 @@ func (s *swap) rollbackTarget(ctx context.Context, p binfile.Program) (target, e
 	}
 	t := target{Program: p, old: now, mode: previous.Mode}
 	t.file.Name, t.file.Size = p.PreviousPath(), previous.Size
-	if t.file.Digest, _, err = s.digest(ctx, p.PreviousPath()); err != nil {
+	t.file.Digest, _, err = s.digest(ctx, p.PreviousPath())
+	if err != nil {
 		return t, err
 	}
 	installed, _, err := s.digest(ctx, p.Path)

@@ -89,7 +89,8 @@ func isStopSignal(sig os.Signal) bool { return sig == unix.SIGINT || sig == unix
 // noteDeath records the server's exit status and time of death. If the terminal closes with the server, it briefly
 // waits for the resulting signals.
 func (w *watchdog) noteDeath() {
-	if w.exitStatus, w.diedAt = w.server.exitStatus(), time.Now(); w.signals.terminalCloses {
+	w.exitStatus, w.diedAt = w.server.exitStatus(), time.Now()
+	if w.signals.terminalCloses {
 		time.Sleep(deliveryTime)
 	}
 }

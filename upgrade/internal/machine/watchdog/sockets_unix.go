@@ -151,7 +151,8 @@ func (w *watchdog) releaseClosed() {
 		return
 	}
 	closed, known := s.server.Closed(held)
-	if s.unseen++; known {
+	s.unseen++
+	if known {
 		s.unseen = 0
 	}
 	for n, lent := range s.sockets {

@@ -177,7 +177,8 @@ func watch(id guard.Identity, back guard.Back, spec string) int {
 	if !runsFrom(w.binary) {
 		return 2 // the caller is not the server; never exec a foreign binary
 	}
-	if w.server = watchParent(pid); w.server == nil {
+	w.server = watchParent(pid)
+	if w.server == nil {
 		return 0
 	}
 	_ = os.WriteFile("/proc/self/comm", []byte(filepath.Base(w.binary)), 0) // the name would be "exe"
