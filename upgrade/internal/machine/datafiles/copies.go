@@ -139,6 +139,9 @@ func (l layout) removeUndated(chosen func(version string) bool) error {
 	return l.eachUndated(chosen, func(k keptCopy) error { return remove(k.path) })
 }
 
+// anyVersion is a filter that selects the copies of all versions.
+func anyVersion(string) bool { return true }
+
 // only returns a filter that selects the copies of one version.
 func only(version string) func(string) bool {
 	return func(name string) bool { return name == versionInName(version) }
@@ -175,9 +178,7 @@ func (s *Set) Prune(keptVersions []string) error {
 }
 
 // ForgetCopies removes the copies without a date.
-func (s *Set) ForgetCopies() error {
-	return s.layout().removeUndated(func(string) bool { return true })
-}
+func (s *Set) ForgetCopies() error { return s.layout().removeUndated(anyVersion) }
 
 // Forget removes all copies, all data that was set aside, and this package's state files.
 func (s *Set) Forget() error {

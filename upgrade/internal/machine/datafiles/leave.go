@@ -88,7 +88,7 @@ func (s *Set) MakeWay(legacy bool) error {
 		err = s.clearOwnCopy(l)
 	}
 	if err == nil && legacy {
-		err = l.dateAll(func(string) bool { return true })
+		err = l.dateAll(anyVersion)
 	}
 	if err == nil && !s.NoCopy {
 		if err := l.reserveSpace(); err != nil {

@@ -54,7 +54,7 @@ func (s *Set) Withhold(from, to string) error {
 	if err != nil || n.Move.Step != "" {
 		return err
 	}
-	if err := l.dateAll(func(string) bool { return true }); err != nil {
+	if err := l.dateAll(anyVersion); err != nil {
 		return err
 	}
 	k, _ := l.latest(to)

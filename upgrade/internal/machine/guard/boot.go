@@ -117,7 +117,7 @@ func BootAt(path string, id Identity, process Process) (*Started, error) {
 	return s, err
 }
 
-// Complete initializes a Started that was not created by Boot, with an empty journal and default hooks, and returns it.
+// Complete gives s an empty journal, a new trial and the default hooks, and returns s.
 func Complete(s *Started) *Started {
 	s.Ledger, s.Trial, s.Files = journal.NewStore(s.Program), newTrial(), NewFileLock()
 	s.Exit, s.Parent, s.Dial, s.Clock = os.Exit, os.Getppid, dial, steady.New(nil)
@@ -129,10 +129,7 @@ func Complete(s *Started) *Started {
 func NewStarted(id Identity) *Started {
 	waits := startup.Getenv(WaitsEnv)
 	startup.Unsetenv(WaitsEnv)
-	s := &Started{
-		Identity: id, BootID: NewID(8), At: time.Now(), Ledger: &journal.Store{}, Trial: newTrial(), Files: NewFileLock(),
-		Start: startup.Get(), waits: waits, Exit: os.Exit, Parent: os.Getppid, Dial: dial, Clock: steady.New(nil),
-	}
+	s := Complete(&Started{Identity: id, BootID: NewID(8), At: time.Now(), Start: startup.Get(), waits: waits})
 	s.lockFD, s.counted = countedByProbe()
 	startup.Unsetenv(BegunEnv)
 	s.Life.inherit()

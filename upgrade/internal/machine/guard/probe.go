@@ -139,11 +139,10 @@ func ask(ctx context.Context, path, dir string, env []string, limit time.Duratio
 	nonce := NewID(8)
 	output := &outputTail{subprocess.Tail{Max: crashlog.MaxText}}
 	cmd, err := startProbe(ctx, path, dir, append(slices.Clip(env), probeEnv+"=3:"+nonce), w, output)
+	w.Close()
 	if err != nil {
-		w.Close()
 		return Answer{}, fmt.Errorf("upgrade: probe: the new binary does not start: %w", err)
 	}
-	w.Close()
 	// A grandchild may keep the pipe open, so the read needs its own deadline.
 	stop := context.AfterFunc(ctx, func() { r.SetReadDeadline(time.Now()) })
 	defer stop()

@@ -51,22 +51,18 @@ func (t *trial) server() *Server {
 
 // running returns the application's shutdown hooks if Run has been called, and otherwise nil.
 func (t *trial) running() *Server {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if !t.ran {
+	if !t.hasRun() {
 		return nil
 	}
-	return t.app
+	return t.server()
 }
 
 // execFunc returns the function that execs a binary with the application's sockets, or nil if there is none.
 func (t *trial) execFunc() func(ctx context.Context, path string) error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.app == nil {
-		return nil
+	if h := t.server(); h != nil {
+		return h.Become
 	}
-	return t.app.Become
+	return nil
 }
 
 // reexec shuts down the application and execs the installed binary, as the last step of a rollback. It returns only on

@@ -30,13 +30,16 @@ func (j *Journal) Install(binary archive.Digest, by []string) {
 }
 
 // SignedBy returns the IDs of the keys that signed the release of binary, or nil if they are unknown.
-func (j Journal) SignedBy(binary archive.Digest) []string {
+func (j Journal) SignedBy(binary archive.Digest) []string { return j.signersOf(binary).By }
+
+// signersOf returns the entry of j.Signers for binary, or the zero value if there is none.
+func (j Journal) signersOf(binary archive.Digest) SignedProgram {
 	for _, s := range j.Signers {
 		if s.Program == binary {
-			return s.By
+			return s
 		}
 	}
-	return nil
+	return SignedProgram{}
 }
 
 // maxHead is the size of the largest Head that is saved, in bytes of JSON. Clients wait for writes of the journal.
@@ -55,9 +58,4 @@ func (j *Journal) Cosign(binary archive.Digest, by []string, head *archive.Head)
 }
 
 // SignedHead returns the saved signatures of the release of binary, or nil. The caller must verify them.
-func (j Journal) SignedHead(binary archive.Digest) *archive.Head {
-	if i := slices.IndexFunc(j.Signers, func(s SignedProgram) bool { return s.Program == binary }); i >= 0 {
-		return j.Signers[i].Head
-	}
-	return nil
-}
+func (j Journal) SignedHead(binary archive.Digest) *archive.Head { return j.signersOf(binary).Head }

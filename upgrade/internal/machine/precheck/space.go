@@ -35,12 +35,7 @@ func (p Machine) binaryDirNeeds() (need int64, files int) {
 	if kept, err := os.Lstat(p.Program.PreviousPath()); p.Back != "" && err == nil {
 		next = kept.Size()
 	}
-	var fresh map[string]int64
 	if p.Release != nil {
-		fresh = make(map[string]int64)
-		for name, f := range p.Release.For(p.Platform) {
-			fresh[name] = f.Size
-		}
 		if f, ok := p.releaseBinary(); ok {
 			next = f.Size
 		}
@@ -53,11 +48,11 @@ func (p Machine) binaryDirNeeds() (need int64, files int) {
 		}
 		size := old.Size()
 		if p.Release != nil {
-			fresh, ok := fresh[c]
+			f, ok := p.Release.For(p.Platform)[c]
 			if !ok {
 				continue
 			}
-			size = fresh
+			size = f.Size
 		}
 		need, files = need+old.Size()+size, files+1
 	}

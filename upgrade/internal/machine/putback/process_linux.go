@@ -18,6 +18,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/procstat"
+	"github.com/leaderlast/leaderlast/internal/startup"
 	"github.com/leaderlast/leaderlast/internal/supervisor"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
@@ -344,10 +345,7 @@ func (p *process) startAgain(path string, args []string) (pid int, err error) {
 	}
 	cmd := exec.Command(path)
 	cmd.Args, cmd.Dir = args, p.dir
-	cmd.Env = slices.DeleteFunc(slices.Clone(p.env), func(kv string) bool {
-		name, _, _ := strings.Cut(kv, "=")
-		return slices.Contains(inheritedVars, name)
-	})
+	cmd.Env = startup.Without(p.env, inheritedVars...)
 	if out := p.output[0]; out != nil {
 		cmd.Stdout = out
 	}

@@ -2,8 +2,6 @@ package swap
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/sched"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
 // A copyJob describes a file to create.
@@ -111,14 +110,14 @@ func copyAndHash(ctx context.Context, dst io.Writer, src io.Reader, size int64) 
 		free <- nil
 	}
 	todo := make(chan []byte, chunks)
-	sum := make(chan string, 1)
+	sum := make(chan archive.Digest, 1)
 	go func() {
-		h := sha256.New()
+		h := binfile.NewHash()
 		for p := range todo {
 			h.Write(p)
 			free <- p[:cap(p)]
 		}
-		sum <- hex.EncodeToString(h.Sum(nil))
+		sum <- h.Digest()
 	}()
 	err := func() error {
 		defer close(todo)
@@ -154,8 +153,7 @@ func copyAndHash(ctx context.Context, dst io.Writer, src io.Reader, size int64) 
 		}
 		return nil
 	}()
-	digest := archive.Digest("sha256:" + <-sum)
-	return digest, err
+	return <-sum, err
 }
 
 // digest returns the digest of the file at path, and its Info.

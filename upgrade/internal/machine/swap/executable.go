@@ -53,31 +53,19 @@ type openFunc func(ctx context.Context, name string) (io.ReadSeekCloser, int64, 
 // Commit durably renames the prepared files into place. It installs nothing unless all files are unchanged since
 // Prepare.
 func (e *Executable) Commit(ctx context.Context) error {
-	s, err := e.Swap("commit")
-	if err != nil {
-		return err
-	}
-	return s.wrap(s.commit(ctx))
+	return e.do("commit", func(s *swap) error { return s.commit(ctx) })
 }
 
 // Discard removes the prepared files. After a Commit that stopped between two files, it also restores the files that
 // were already replaced.
 func (e *Executable) Discard(ctx context.Context) error {
-	s, err := e.Swap("discard the prepared files of")
-	if err != nil {
-		return err
-	}
-	return s.wrap(s.discard(ctx))
+	return e.do("discard the prepared files of", func(s *swap) error { return s.discard(ctx) })
 }
 
 // Restore discards any prepared files and reinstalls the previous binary, after the companions that were replaced with
 // it. If the disk is too full for a hard link, a restored file is no longer kept as the previous one.
 func (e *Executable) Restore(ctx context.Context) error {
-	s, err := e.Swap("restore")
-	if err != nil {
-		return err
-	}
-	return s.wrap(s.restore(ctx, true))
+	return e.do("restore", func(s *swap) error { return s.restore(ctx, true) })
 }
 
 // RestoreSoon reinstalls the previous binary like Restore, but skips the final sync. A crash may undo the last rename,
@@ -87,21 +75,13 @@ func RestoreSoon(e *Executable, ctx context.Context, p Pair, undoRollback bool) 
 	if undoRollback {
 		return Exchange(e, ctx, p)
 	}
-	s, err := e.Swap("restore")
-	if err != nil {
-		return err
-	}
-	return s.wrap(s.restore(ctx, false))
+	return e.do("restore", func(s *swap) error { return s.restore(ctx, false) })
 }
 
 // Sweep removes orphaned files left by an interrupted call. It leaves a complete preparation and a resumable Commit
 // intact. No other call may be in progress, in this process or another.
 func (e *Executable) Sweep(ctx context.Context) error {
-	s, err := e.Swap("clean up next to")
-	if err != nil {
-		return err
-	}
-	return s.wrap(s.sweep(ctx))
+	return e.do("clean up next to", func(s *swap) error { return s.sweep(ctx) })
 }
 
 func (e *Executable) platform() archive.Platform {
@@ -144,6 +124,15 @@ func (e *Executable) Swap(op string) (*swap, error) {
 		s.companions = append(s.companions, s.sibling(name))
 	}
 	return s, nil
+}
+
+// do runs f as one operation on the files of e, and adds op and the binary's path to its error.
+func (e *Executable) do(op string, f func(*swap) error) error {
+	s, err := e.Swap(op)
+	if err != nil {
+		return err
+	}
+	return s.wrap(f(s))
 }
 
 // sibling returns the file called name in the binary's directory.

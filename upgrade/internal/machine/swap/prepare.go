@@ -127,7 +127,7 @@ func (s *swap) hasContent(ctx context.Context, path string, info durable.Info, f
 func (s *swap) prepareAll(ctx context.Context, targets []target, l *List, create func(target) (durable.Info, error)) (Prepared, error) {
 	if err := s.prepareEach(ctx, targets, l, create); err != nil {
 		// Clean up even if ctx was cancelled.
-		if derr := s.clear(s.targetFiles(targets)); derr != nil {
+		if derr := s.clear(s.listedFiles(l)); derr != nil {
 			err = errors.Join(err, derr)
 		}
 		return Prepared{}, s.wrap(err)

@@ -174,11 +174,7 @@ func (s *swap) isRunning(file durable.Info) bool {
 // Forget deletes the previous binary and its companions. The binary is deleted first, because without it no companion
 // is ever restored.
 func (e *Executable) Forget(ctx context.Context) error {
-	s, err := e.Swap("remove the previous binary of")
-	if err != nil {
-		return err
-	}
-	return s.wrap(s.forget(ctx))
+	return e.do("remove the previous binary of", func(s *swap) error { return s.forget(ctx) })
 }
 
 // forget durably deletes the previous binary and then its companions. It fails while a new binary is prepared.

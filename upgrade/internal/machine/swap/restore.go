@@ -140,15 +140,6 @@ func (s *swap) listedFiles(l *List) []binfile.Program {
 	return ps
 }
 
-// targetFiles returns the server's binary, the configured companions and the files of targets.
-func (s *swap) targetFiles(targets []target) []binfile.Program {
-	ps := s.listedFiles(nil)
-	for _, t := range targets {
-		ps = append(ps, t.Program)
-	}
-	return ps
-}
-
 // clear durably removes the prepared files of ps, and only then the list, which is needed to find them after a crash.
 func (s *swap) clear(ps []binfile.Program) error {
 	if err := s.removePrepared(ps); err != nil {

@@ -12,11 +12,7 @@ import (
 //
 // Exchange can be repeated after a crash. Once p.Old is installed, [KeepTarget] can also finish the job.
 func Exchange(e *Executable, ctx context.Context, p Pair) error {
-	s, err := e.Swap("restore")
-	if err != nil {
-		return err
-	}
-	return s.wrap(s.exchange(ctx, p))
+	return e.do("restore", func(s *swap) error { return s.exchange(ctx, p) })
 }
 
 // exchange undoes a rollback by swapping the installed and previous binaries; see [Exchange].

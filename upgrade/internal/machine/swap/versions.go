@@ -14,11 +14,7 @@ import (
 // KeepVersion preserves the installed binary, or the previous one if previous is set, under the versioned name of v,
 // which later swaps do not touch. Companions come first, so if the binary is kept, they are too.
 func KeepVersion(e *Executable, ctx context.Context, v binfile.Version, previous bool) error {
-	s, err := e.Swap("keep " + v.Name + " next to")
-	if err != nil {
-		return err
-	}
-	return s.wrap(s.keepVersion(ctx, v, previous))
+	return e.do("keep "+v.Name+" next to", func(s *swap) error { return s.keepVersion(ctx, v, previous) })
 }
 
 // keepVersion links or copies the binary and its companions to the versioned names of v. On error it removes them all,
@@ -79,11 +75,7 @@ func DigestOfVersion(e *Executable, ctx context.Context, v binfile.Version) (arc
 // RecallVersion makes the binary kept as v, with its companions, the previous one. The binary comes last, so that the
 // call can be repeated after a crash. No replacement may be in progress.
 func RecallVersion(e *Executable, ctx context.Context, v binfile.Version) error {
-	s, err := e.Swap("recall " + v.Name + " next to")
-	if err != nil {
-		return err
-	}
-	return s.wrap(s.recallVersion(ctx, v))
+	return e.do("recall "+v.Name+" next to", func(s *swap) error { return s.recallVersion(ctx, v) })
 }
 
 // recallVersion renames the files kept as version v to their previous paths.

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -89,9 +90,7 @@ func MountOf(path string) (Mount, error) {
 	}
 	if l, ok := mountAt(parseMounts(text), id, path); ok {
 		m.Point, m.Type = l.point, l.typ
-		for _, o := range l.super {
-			m.FSReadOnly = m.FSReadOnly || m.ReadOnly && o == "ro"
-		}
+		m.FSReadOnly = m.ReadOnly && slices.Contains(l.super, "ro")
 	}
 	return m, nil
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -156,10 +157,8 @@ func (w *watchdog) releaseClosed() {
 		s.unseen = 0
 	}
 	for n, lent := range s.sockets {
-		for _, inode := range closed {
-			if lent.inode == inode {
-				s.close(n)
-			}
+		if slices.Contains(closed, lent.inode) {
+			s.close(n)
 		}
 	}
 	if w.booted && s.unseen > maxUnseen {
