@@ -95,7 +95,7 @@ func TestOverwrittenInPlace(t *testing.T) {
 		}
 	}
 	set.KeepBoth(t.Context(), running)
-	if byHand, err := set.NoteDisplaced(t.Context(), archive.DigestOf(nil)); !byHand || err != nil {
-		t.Errorf("by hand: %v, %v", byHand, err)
+	if manual, err := set.NoteDisplaced(t.Context(), archive.DigestOf(nil)); !manual || err != nil {
+		t.Errorf("by hand: %v, %v", manual, err)
 	}
 }

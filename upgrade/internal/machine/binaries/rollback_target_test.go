@@ -35,7 +35,7 @@ func rollingBack(t *testing.T) *Machine {
 
 // However a rollback is undone, its target is kept. It is then refused as failed, unless the operator insists.
 func TestRollbackKeepsItsTarget(t *testing.T) {
-	for name, spoilt := range map[string]func(m *Machine){
+	for name, failTarget := range map[string]func(m *Machine){
 		"dies": (*Machine).DiesAtEachStart,
 		"hangs": func(m *Machine) {
 			s, err := m.Start()
@@ -46,7 +46,7 @@ func TestRollbackKeepsItsTarget(t *testing.T) {
 			time.Sleep(31 * time.Minute)
 			synctest.Wait()
 		},
-		"killed while it is put back": func(m *Machine) {
+		"killed during the local rollback": func(m *Machine) {
 			program, err := ProgramAt(m.Path)
 			if err != nil {
 				m.T.Fatal(err)
@@ -70,7 +70,7 @@ func TestRollbackKeepsItsTarget(t *testing.T) {
 	} {
 		InBubble(t, name, func(t *testing.T) {
 			m := rollingBack(t)
-			spoilt(m)
+			failTarget(m)
 			if m.Installed() != "1.1.0" {
 				t.Fatalf("installed %s", m.Installed())
 			}

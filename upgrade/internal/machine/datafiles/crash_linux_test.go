@@ -83,7 +83,7 @@ func TestLeftCopySurvivesPowerCuts(t *testing.T) {
 		if !final {
 			return
 		}
-		hosttest.WriteFile(t, dir, "kv", "spoilt")
+		hosttest.WriteFile(t, dir, "kv", "broken")
 		err := in(dir, "2").Prepare(Start{UpgradedFrom: "1", AtWork: func() {}})
 		if got := texts(filepath.Join(dir, "kv.copy.1")); err != nil || got != "good||" {
 			t.Errorf("the copy is %q: %v", got, err)

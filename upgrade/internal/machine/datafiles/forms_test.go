@@ -153,13 +153,13 @@ func (s *site) put(text string) { put(s.T, s.Path, text, s.form) }
 // kept describes the data and each copy: its kind, version and text.
 func (s *site) kept() string {
 	s.Helper()
-	said := get(s.T, s.Path)
+	summary := get(s.T, s.Path)
 	w := s.as("").location()
 	w.binary = s.program
 	for _, k := range w.layout().keptCopies() {
-		said += fmt.Sprintf("; %s%s: %s", k.infix[1:], k.version, get(s.T, k.path))
+		summary += fmt.Sprintf("; %s%s: %s", k.infix[1:], k.version, get(s.T, k.path))
 	}
-	return said
+	return summary
 }
 
 func (s *site) wantKept(want string) {

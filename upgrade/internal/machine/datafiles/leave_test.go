@@ -35,12 +35,12 @@ func TestLeaveCopy(t *testing.T) {
 		case "name, after the trial":
 			start = Start{}
 		}
-		s.put("spoilt")
+		s.put("broken")
 		s.start("2", start)
 		if now, err := os.Stat(kept); err != nil || !os.SameFile(now, left) {
 			t.Errorf("cut %q: the copy is another one: %v", cut, err)
 		}
-		s.wantKept("spoilt; copy.1: good to the end")
+		s.wantKept("broken; copy.1: good to the end")
 	}
 }
 

@@ -34,19 +34,19 @@ func TestRestore(t *testing.T) {
 			s.start("1", back)
 			return s.start("1", Start{})
 		}, "good a; aside.: bad b", tracking.DataReplaced},
-		"killed before the program is replaced": {false, func(s *site) *Set {
+		"killed before the binary is replaced": {false, func(s *site) *Set {
 			return s.start("2", Start{})
 		}, "bad b; copy.1: good a", tracking.DataKept},
-		"put back": {false, func(s *site) *Set {
+		"rolled back": {false, func(s *site) *Set {
 			s.start("1", back)
 			return s.start("2", Start{PutBackFrom: "1"})
 		}, "bad b; copy.1: good a", tracking.DataKept},
-		"put back after a write": {false, func(s *site) *Set {
+		"rolled back after a write": {false, func(s *site) *Set {
 			s.start("1", back)
 			s.put("good, more a")
 			return s.start("2", Start{PutBackFrom: "1"})
 		}, "bad b; aside.: good, more a; copy.1: good a", tracking.DataKept},
-		"installed by hand, much later": {false, func(s *site) *Set { // after an older library version
+		"installed manually, much later": {false, func(s *site) *Set { // after an older library version
 			s.put("good, more a")
 			return s.start("2", Start{})
 		}, "good, more a; aside.: bad b", ""},

@@ -15,7 +15,7 @@ func TestPrepareCopiesOnce(t *testing.T) {
 		s.start("2", trial)
 		s.wantKept("-")
 		put(t, s.Path+".copy.1"+unfinishedSuffix, "go", file)
-		for _, now := range []string{"good", "spoilt"} {
+		for _, now := range []string{"good", "broken"} {
 			s.put(now)
 			s.start("2", trial)
 			s.wantKept(now + "; copy.1: good")
@@ -111,13 +111,13 @@ func TestEarlierPrograms(t *testing.T) {
 		s, trial := newSite(t, form), Start{UpgradedFrom: "1", Earlier: true, Run: "a"}
 		s.put("good")
 		s.start("2", trial)
-		s.put("spoilt")
+		s.put("broken")
 		d := s.start("2", trial)
-		s.wantKept("spoilt; saved.1: good; copy.1: good")
+		s.wantKept("broken; saved.1: good; copy.1: good")
 		d.Confirmed()
-		s.wantKept("spoilt; copy.1: good")
+		s.wantKept("broken; copy.1: good")
 		s.must(d.MakeWay(true))
-		s.wantKept("spoilt; saved.1: good")
+		s.wantKept("broken; saved.1: good")
 	})
 }
 
@@ -134,9 +134,9 @@ func TestCopyFails(t *testing.T) {
 			t.Fatalf("optional %v: %v", optional, err)
 		}
 		if s.must(os.RemoveAll(s.Path + ".copy.1-wal")); optional {
-			s.put("spoilt")
+			s.put("broken")
 			s.start("2", trial)
-			s.wantKept("spoilt")
+			s.wantKept("broken")
 			s.wantOutcome(s.start("1", Start{PutBackFrom: "2"}), tracking.DataUnchecked)
 		}
 	}

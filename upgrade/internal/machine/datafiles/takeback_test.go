@@ -25,11 +25,11 @@ func TestTakeBack(t *testing.T) {
 		{name: "other format", hooks: "format", copy: "good a", data: "good b", want: "good a; aside.: good b", outcome: replaced},
 		{name: "other format, readable", hooks: "check format", copy: "good a", data: "good b",
 			want: "good b; saved.1: good a", outcome: kept},
-		{name: "spoilt", hooks: "check", copy: "good", data: "bad", want: "good; aside.: bad", outcome: replaced},
+		{name: "broken", hooks: "check", copy: "good", data: "bad", want: "good; aside.: bad", outcome: replaced},
 		{name: "gone", copy: "good", data: "-", want: "good", outcome: replaced},
 		{name: "emptied", copy: "good", data: "", want: "good; aside.: ", outcome: replaced},
 		{name: "both empty", copy: "", data: "", want: "", outcome: kept},
-		{name: "both spoilt", hooks: "check", copy: "bad", data: "worse", want: "worse; copy.1: bad", wantErr: "restore a backup to "},
+		{name: "both broken", hooks: "check", copy: "bad", data: "worse", want: "worse; copy.1: bad", wantErr: "restore a backup to "},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			each(t, func(t *testing.T, form string) {

@@ -14,23 +14,23 @@ import (
 
 // A binary that starts but does not match its archive gets advice about the mismatch, not about starting.
 func TestAdviceForAnotherProgram(t *testing.T) {
-	says := func(edit func(*api.Answer)) api.Answer {
+	answer := func(edit func(*api.Answer)) api.Answer {
 		a := api.Answer{Product: "provd", Version: "1.1.0", OS: runtime.GOOS, Arch: runtime.GOARCH}
 		edit(&a)
 		return a
 	}
 	for name, c := range map[string]struct {
-		says api.Answer
-		want string
+		answer api.Answer
+		want   string
 	}{
-		"version":  {says(func(a *api.Answer) { a.Version = "1.0.0-dev" }), "upgrade pack --version 1.0.0-dev."},
-		"product":  {says(func(a *api.Answer) { a.Product = "kvd" }), "Pack the binary of provd"},
-		"platform": {says(func(a *api.Answer) { a.OS = "plan9" }), "Put a binary built for that platform under bin/" + runtime.GOOS},
-		"formats":  {says(func(*api.Answer) {}), "an intermediate release"},
+		"version":  {answer(func(a *api.Answer) { a.Version = "1.0.0-dev" }), "upgrade pack --version 1.0.0-dev."},
+		"product":  {answer(func(a *api.Answer) { a.Product = "kvd" }), "Pack the binary of provd"},
+		"platform": {answer(func(a *api.Answer) { a.OS = "plan9" }), "Put a binary built for that platform under bin/" + runtime.GOOS},
+		"formats":  {answer(func(*api.Answer) {}), "an intermediate release"},
 	} {
 		p := healthyMachine(t)
 		p.Probe = func(context.Context) error {
-			return &OtherProgram{Err: errors.New("it says so"), Says: c.says, Product: "provd", Version: "1.1.0"}
+			return &OtherProgram{Err: errors.New("it says so"), Says: c.answer, Product: "provd", Version: "1.1.0"}
 		}
 		k := p.RunOne(t.Context(), "new-program-starts")
 		if k.Result != api.Fail || strings.Contains(k.Title, "start") || !strings.Contains(k.Fix.Text, c.want) || strings.Contains(k.Fix.Text, "upgrade.Probe is") {

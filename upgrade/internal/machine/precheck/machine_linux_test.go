@@ -18,8 +18,8 @@ import (
 
 func TestBinaryUnchangedSaysWhatHappened(t *testing.T) {
 	for name, test := range map[string]struct {
-		change func(binfile.Program) error
-		says   string
+		change   func(binfile.Program) error
+		wantText string
 	}{
 		"deleted":  {func(p binfile.Program) error { return os.Remove(p.Path) }, "deleted"},
 		"moved":    {func(p binfile.Program) error { return os.Rename(p.Path, filepath.Join(p.Dir(), "x")) }, "moved"},
@@ -38,7 +38,7 @@ func TestBinaryUnchangedSaysWhatHappened(t *testing.T) {
 				t.Fatal(err)
 			}
 			c := checkOf(t, p, "binary-unchanged")
-			if c.Result != api.Fail || !strings.Contains(c.Title+c.Seen, test.says) || c.Fix.Text == "" {
+			if c.Result != api.Fail || !strings.Contains(c.Title+c.Seen, test.wantText) || c.Fix.Text == "" {
 				t.Errorf("%+v", c)
 			}
 		})

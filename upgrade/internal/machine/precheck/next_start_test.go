@@ -20,7 +20,7 @@ func TestDroppedRights(t *testing.T) {
 	exec := func(alone bool) restart.Method {
 		return restart.Method{InPlace: true, Alone: func() bool { return alone }}
 	}
-	says := func(err error) func(context.Context) error { return func(context.Context) error { return err } }
+	returning := func(err error) func(context.Context) error { return func(context.Context) error { return err } }
 	user := func(r *startup.Rights) { r.UID++ }
 	for name, c := range map[string]struct {
 		was      func(*startup.Rights)
@@ -35,8 +35,8 @@ func TestDroppedRights(t *testing.T) {
 		"supervised":      {user, exec(false), nil, api.Fail, api.Warning, "The supervisor"},
 		"hand-over":       {user, restart.Method{Overlaps: true}, nil, api.Fail, api.Warning, "keeps serving"},
 		"exit":            {user, restart.Method{}, nil, api.NotRun, api.Blocker, ""},
-		"settled":         {user, exec(true), says(nil), api.Pass, api.Blocker, ""},
-		"refused":         {user, exec(true), says(errors.New("tls.key: denied")), api.Fail, api.Blocker, "tls.key: denied"},
+		"settled":         {user, exec(true), returning(nil), api.Pass, api.Blocker, ""},
+		"refused":         {user, exec(true), returning(errors.New("tls.key: denied")), api.Fail, api.Blocker, "tls.key: denied"},
 		"a panic":         {user, exec(true), func(context.Context) error { panic("line 3") }, api.Fail, api.Blocker, "panics: line 3"},
 		"a hang": {user, exec(true), func(context.Context) error { time.Sleep(time.Minute); return nil },
 			api.Fail, api.Blocker, "what its Startable hook waits for"},

@@ -17,18 +17,18 @@ import (
 func TestRestartPolicy(t *testing.T) {
 	no := &restart.PolicyError{Unit: "app.service", Restart: "no"}
 	for _, tt := range []struct {
-		name     string
-		said     error
-		back     archive.Digest
-		skip     []string
-		result   api.Result
-		severity api.Severity
-		fix      string
+		name      string
+		policyErr error
+		back      archive.Digest
+		skip      []string
+		result    api.Result
+		severity  api.Severity
+		fix       string
 	}{
 		{"always", nil, "", nil, api.Pass, api.Blocker, ""},
 		{"never", no, "", nil, api.Fail, api.Blocker, "/etc/systemd/system/app.service.d"},
 		{"never, skipped", no, "", []string{"restart-policy"}, api.Skipped, api.Blocker, "Restart=always"},
-		{"never, on the way back", no, "sha256:1", nil, api.Fail, api.Warning, "Restart=always"},
+		{"never, in a rollback", no, "sha256:1", nil, api.Fail, api.Warning, "Restart=always"},
 		{"not after a clean end", &restart.PolicyError{Unit: "app.service", Restart: "on-failure", CleanOnly: true}, "", nil, api.Fail, api.Warning, "Restart=always"},
 		{"of a user", &restart.PolicyError{Unit: "app.service", Restart: "no", User: true}, "", nil, api.Fail, api.Blocker, "systemctl --user edit app.service"},
 		{"of another manager", &restart.PolicyError{Seen: "it does not", Todo: "Tell it.", Command: "tell"}, "", nil, api.Fail, api.Blocker, "tell"},
@@ -37,7 +37,7 @@ func TestRestartPolicy(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			p := Machine{Program: binfile.Program{Path: "/opt/app/app"}, Back: tt.back, Skip: tt.skip}
-			p.Method.Policy = func(context.Context) error { return tt.said }
+			p.Method.Policy = func(context.Context) error { return tt.policyErr }
 			c := p.RunOne(t.Context(), "restart-policy")
 			if c.Result != tt.result || c.Severity != tt.severity || !strings.Contains(c.Fix.Command, tt.fix) || tt.fix == "" && c.Fix.Command != "" {
 				t.Errorf("%+v", c)

@@ -215,8 +215,8 @@ func TestRestartMethodIsAskedAgain(t *testing.T) {
 
 func TestValidateSkip(t *testing.T) {
 	for _, test := range []struct {
-		ids          []string
-		reason, says string
+		ids              []string
+		reason, wantText string
 	}{
 		{nil, "", ""},
 		{[]string{"container", "binary-shared", "no-new-privileges", "restart-method", "binary-in-package"}, "", ""},
@@ -232,7 +232,7 @@ func TestValidateSkip(t *testing.T) {
 		}
 		var r *api.Refusal
 		if !errors.As(err, &r) || r.Kind != api.Invalid || r.Reason != test.reason ||
-			!strings.Contains(r.Message, test.says) || strings.Contains(r.Message, "container") || !strings.Contains(r.Remedy, "container") {
+			!strings.Contains(r.Message, test.wantText) || strings.Contains(r.Message, "container") || !strings.Contains(r.Remedy, "container") {
 			t.Errorf("%v: %#v", test.ids, err)
 		}
 	}

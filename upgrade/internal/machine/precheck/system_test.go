@@ -14,11 +14,11 @@ func TestContainer(t *testing.T) {
 	root := sysinfo.Mount{Point: "/", Type: "ext4"}
 	volume := sysinfo.Mount{Point: "/opt/provd", Type: "xfs"}
 	for name, test := range map[string]struct {
-		files map[string]string
-		kube  string
-		mount sysinfo.Mount
-		want  api.Result
-		says  []string
+		files    map[string]string
+		kube     string
+		mount    sysinfo.Mount
+		want     api.Result
+		wantText []string
 	}{
 		"a machine":                         {nil, "", root, api.Pass, []string{"no sign"}},
 		"a machine with a stray mark":       {map[string]string{".dockerenv": ""}, "", root, api.Pass, []string{"/.dockerenv alone"}},
@@ -49,7 +49,7 @@ func TestContainer(t *testing.T) {
 			if f.Result != test.want || (f.Result == api.Fail) != (f.Fix.Text != "") {
 				t.Errorf("%+v", f)
 			}
-			for _, s := range test.says {
+			for _, s := range test.wantText {
 				if !strings.Contains(f.Seen, s) {
 					t.Errorf("%q lacks %q", f.Seen, s)
 				}

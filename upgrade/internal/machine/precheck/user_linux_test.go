@@ -41,16 +41,16 @@ const prereqsElsewhereKey = "LEADERLAST_TEST_PREREQS"
 func runPrereqsElsewhere(t *testing.T, job prereqsElsewhere) []api.Check {
 	t.Helper()
 	cmd := prereqChild(t, job)
-	var said bytes.Buffer
-	cmd.Stderr = &said
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("%v: %s%s", err, out, said.Bytes())
+		t.Fatalf("%v: %s%s", err, out, stderr.Bytes())
 	}
 	var checks []api.Check
 	_, doc, _ := strings.Cut(string(out), "CHECKS ")
 	if err := json.NewDecoder(strings.NewReader(doc)).Decode(&checks); err != nil {
-		t.Fatalf("%v: %s%s", err, out, said.Bytes())
+		t.Fatalf("%v: %s%s", err, out, stderr.Bytes())
 	}
 	return checks
 }
@@ -193,7 +193,7 @@ func TestPrereqsOfAnOrdinaryUser(t *testing.T) {
 		caps                bool
 		id                  string
 		want                api.Result
-		says, fix           string
+		wantText, fix       string
 		fixed               bool
 	}{
 		"own directory and file": {prereqUser, prereqUser, 0o755, false, "file-writable", api.Pass, "nogroup", "", false},
@@ -225,7 +225,7 @@ func TestPrereqsOfAnOrdinaryUser(t *testing.T) {
 				return checkIn(t, runPrereqsElsewhere(t, prereqsElsewhere{Path: path, User: prereqUser}), test.id)
 			}
 			c := run()
-			if c.Result != test.want || !strings.Contains(c.Seen, test.says) || !strings.Contains(c.Fix.Command, test.fix) ||
+			if c.Result != test.want || !strings.Contains(c.Seen, test.wantText) || !strings.Contains(c.Fix.Command, test.fix) ||
 				(c.Result == api.Fail) != (c.Fix.Text != "") {
 				t.Errorf("%+v", c)
 			}

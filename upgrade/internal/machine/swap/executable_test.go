@@ -285,7 +285,7 @@ func TestExecutableTouched(t *testing.T) {
 		{"companion gone", func(e *Executable) error {
 			return os.Remove(filepath.Join(e.Program.Dir(), ".tool.upgrade"))
 		}, false},
-		{"program replaced by hand", func(e *Executable) error {
+		{"binary replaced manually", func(e *Executable) error {
 			p := e.Program.Path
 			return errors.Join(os.WriteFile(p+"x", []byte("by hand"), 0o755), os.Rename(p+"x", p))
 		}, false},

@@ -111,7 +111,7 @@ var scenarios = []struct {
 		return e.Commit(t.Context())
 	}, "v3/v2"},
 	{"restore", func(t testing.TB, e *Executable) error { return e.Restore(t.Context()) }, "v1/v1"},
-	{"go back", rollBack, "v1/v1"},
+	{"roll back", rollBack, "v1/v1"},
 	{"prepare back and discard", func(t testing.TB, e *Executable) error {
 		if _, err := e.PrepareBack(t.Context()); err != nil {
 			return err
@@ -124,7 +124,7 @@ var scenarios = []struct {
 		}
 		return inHalves(t, e)
 	}, "v3/v3"},
-	{"go back in halves", func(t testing.TB, e *Executable) error {
+	{"roll back in halves", func(t testing.TB, e *Executable) error {
 		if _, err := e.PrepareBack(t.Context()); err != nil {
 			return err
 		}
@@ -255,10 +255,10 @@ func faulty(t *testing.T, name string, run func(testing.TB, *Executable) error, 
 		committed = "v1/v1"
 	}
 	// A rollback never loses either binary.
-	if strings.HasPrefix(name, "go back") && got != "v2/v2/v1/v1" && got != "v1/v1/v2/v2" {
+	if strings.HasPrefix(name, "roll back") && got != "v2/v2/v1/v1" && got != "v1/v1/v2/v2" {
 		t.Errorf("%s: ended as %s", failed, got)
 	}
-	if strings.HasPrefix(name, "go back") && got == "v1/v1/v2/v2" {
+	if strings.HasPrefix(name, "roll back") && got == "v1/v1/v2/v2" {
 		return
 	}
 	// A retry succeeds.
@@ -331,7 +331,7 @@ func crashed(t *testing.T, name, ends string, state faultfs.State) {
 		switch {
 		case got != "v1/v1" && got != "v2/v2" && got != ends && name != "restore" && got != "v3/v3":
 			t.Errorf("%s: mixed, %s", first, got)
-		case strings.HasPrefix(name, "go back") && first != "restore" && in.whole(t, first, ".server.previous", ".tool.previous") == got:
+		case strings.HasPrefix(name, "roll back") && first != "restore" && in.whole(t, first, ".server.previous", ".tool.previous") == got:
 			t.Errorf("%s: one of the two programs is lost, both are %s", first, got)
 		case first == "restore" && (got == "v3/v3" || got == "v3/v2"):
 			t.Errorf("restored to what was to be left: %s", got)

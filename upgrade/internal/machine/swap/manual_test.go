@@ -42,17 +42,17 @@ func commitDetectsManualInstall(t *testing.T, disk quick) {
 				return nil
 			}
 			when = o.String()
-			mended := filepath.Join(in.dir, "mended")
-			return errors.Join(os.WriteFile(mended, []byte("mended"), 0o755), os.Rename(mended, filepath.Join(in.dir, "server")))
+			hotfix := filepath.Join(in.dir, "hotfix")
+			return errors.Join(os.WriteFile(hotfix, []byte("hotfix"), 0o755), os.Rename(hotfix, filepath.Join(in.dir, "server")))
 		}})
 		err := in.exe.Commit(t.Context())
-		if got := in.read(t, "server"); got != "mended" || !errors.Is(err, ErrChanged) {
+		if got := in.read(t, "server"); got != "hotfix" || !errors.Is(err, ErrChanged) {
 			t.Errorf("put there before %s: %s lies there (%v)", when, got, err)
 		}
 		if err := in.exe.Discard(t.Context()); err != nil {
 			t.Error(err)
 		}
-		if got := in.read(t, "server") + "/" + in.read(t, "tool"); got != "mended/v1" {
+		if got := in.read(t, "server") + "/" + in.read(t, "tool"); got != "hotfix/v1" {
 			t.Errorf("put there before %s: %s in the end", when, got)
 		}
 	}
