@@ -130,7 +130,7 @@ func (m *Monitor) compare(ctx context.Context, include func(peer.Reply) bool) (c
 	defer cancel()
 	marker := guard.NewID(16)
 	var asked []cluster.Member
-	for _, r := range m.witnesses(ctx, peer.Question{Expect: marker}) {
+	for _, r := range m.askWitnesses(ctx, peer.Question{Expect: marker}) {
 		if err = errors.Join(err, r.Err); r.Checksums && include(r) {
 			asked = append(asked, r.Member)
 		}

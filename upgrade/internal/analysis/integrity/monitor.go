@@ -173,7 +173,7 @@ func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
 	}
 	own, witnesses, caughtUp := m.observer.Rejections(), []replica.Rejections(nil), false
 	if len(own.Indexes) > 0 && (awaitsLeader || m.c.Canary.Judging() && (working || m.c.Started.OnTrial())) {
-		for _, r := range m.witnesses(ctx, peer.Question{}) {
+		for _, r := range m.askWitnesses(ctx, peer.Question{}) {
 			if r.Rejections != nil {
 				witnesses = append(witnesses, *r.Rejections)
 				caughtUp = caughtUp || r.Rejections.Last >= own.Indexes[len(own.Indexes)-1]
@@ -198,7 +198,7 @@ func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
 }
 
 // askWitnesses sends q to the other healthy voters, and returns the replies of those whose replicas are not damaged.
-func (m *Monitor) witnesses(ctx context.Context, q peer.Question) (replies []peer.Reply) {
+func (m *Monitor) askWitnesses(ctx context.Context, q peer.Question) (replies []peer.Reply) {
 	ctx, cancel := wait.Within(ctx, askTimeout)
 	defer cancel()
 	members, _ := m.c.Cluster.Members(ctx) // on error, there are no witnesses
