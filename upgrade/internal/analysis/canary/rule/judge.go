@@ -118,7 +118,8 @@ func (j *Judge) recentlyDegraded() bool {
 	return j.degradedAt > 0 && j.now-j.degradedAt <= 2*minStreakLength
 }
 
-// count adds s to the droughts and the window, and returns its sum over the usable routes.
+// count adds one second of traffic to each route's failure streak and to the current window, and returns its sum over
+// the usable routes.
 func (j *Judge) count(s traffic.Sample, starting bool) (sum traffic.Counts) {
 	var total traffic.Counts
 	served, servedShare := 0, 0.0
@@ -153,11 +154,12 @@ func (j *Judge) count(s traffic.Sample, starting bool) (sum traffic.Counts) {
 	return sum
 }
 
-// onsetEnd is the last second in which a success still lets a drought count as caused by the restart. A load balancer
-// may send the first request long after that.
+// onsetEnd returns the latest second at which a failure streak may begin and still be blamed on the restart. It counts
+// from the first request, because a load balancer may send that long after the restart.
 func (j *Judge) onsetEnd() int { return max(0, j.firstRequest-1) + onset }
 
-// judgePort looks for clients that cannot reach the application. The first request that does settles the question.
+// judgePort detects that clients cannot reach the application at all, because connections are dropped or a port was
+// closed. It reports nothing once any request has arrived.
 func (j *Judge) judgePort(s traffic.Sample) (f Finding) {
 	if j.reached = j.reached || s.Reached; j.reached || !j.base.HasTraffic() {
 		return f
@@ -179,8 +181,8 @@ func (j *Judge) judgePort(s traffic.Sample) (f Finding) {
 // route is no evidence, because the application's own check of readiness may be its client.
 func (j *Judge) Served() bool { return j.servedAt > 0 }
 
-// Silent reports whether a trial has to wait for the traffic that the previous binary had. If that returns later than
-// usual, the trial waits a little longer, so that it sees more than one route.
+// Silent reports whether the trial must keep waiting for the traffic that the previous binary had. If the traffic
+// returns later than usual, the trial waits a little longer, so that it sees more than one route.
 func (j *Judge) Silent() bool {
 	switch {
 	case !j.base.HasTraffic():
@@ -191,7 +193,7 @@ func (j *Judge) Silent() bool {
 	return time.Duration(j.now)*time.Second < j.MaxSilence()
 }
 
-// MaxSilence is how long a trial waits for the first requests, unless another limit ends it.
+// MaxSilence returns how long a trial waits for the first requests, unless another limit ends it.
 func (j *Judge) MaxSilence() time.Duration {
 	return max(minWait, silenceFactor*time.Duration(j.base.longestSilence())) * time.Second
 }
