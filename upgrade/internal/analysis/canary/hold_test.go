@@ -17,14 +17,14 @@ import (
 func TestLengthOfTrials(t *testing.T) {
 	const s = time.Second
 	for name, c := range map[string]struct {
-		noTraffic, alone bool
-		by               string
-		edit             func(*upgrade.Config)
-		first, later     time.Duration
+		noTraffic, standalone bool
+		by                    string
+		edit                  func(*upgrade.Config)
+		first, later          time.Duration
 	}{
 		"by default":            {first: 60 * s, later: 10 * s},
 		"without traffic":       {noTraffic: true, first: 10 * s, later: 10 * s},
-		"without other members": {alone: true, by: decide.ByPolicy, first: 10 * s},
+		"without other members": {standalone: true, by: decide.ByPolicy, first: 10 * s},
 		"in an automatic run":   {by: decide.ByPolicy, first: 600 * s, later: 10 * s},
 		"with MinHealthy":       {edit: func(c *upgrade.Config) { c.MinHealthy = 3 * s }, first: 3 * s, later: 3 * s},
 		"with that, automatic": {
@@ -43,7 +43,7 @@ func TestLengthOfTrials(t *testing.T) {
 				clients.set(nil)
 				verdict = tracking.VerdictNotJudged
 			}
-			if c.alone {
+			if c.standalone {
 				ids, first = ids[:1], "m1"
 			}
 			f := clients.cluster(c.edit, ids...)
@@ -52,7 +52,7 @@ func TestLengthOfTrials(t *testing.T) {
 			if got := trialOf(t, r, first, "member.accepted"); (got - c.first).Abs() > 2*s {
 				t.Errorf("the first trial took %v, want %v", got, c.first)
 			}
-			if !c.alone && (trialOf(t, r, "m3", "member.accepted")-c.later).Abs() > 2*s {
+			if !c.standalone && (trialOf(t, r, "m3", "member.accepted")-c.later).Abs() > 2*s {
 				t.Errorf("the second trial took %v, want %v", trialOf(t, r, "m3", "member.accepted"), c.later)
 			}
 			if e := r.Analyzed().Evidence; r.Status != tracking.Finished || e == nil || e.Member != first || e.Verdict != verdict {

@@ -146,20 +146,20 @@ func TestStalledMemberLearnsOfTheNextRun(t *testing.T) {
 	})
 }
 
-// A frozen is the record through a local replica that stops.
-type frozen struct {
+// A stalledStore is the record through a local replica that stops.
+type stalledStore struct {
 	tracking.Store
 	stops func() bool
 }
 
-func (f frozen) Load(ctx context.Context, key string) ([]byte, tracking.Revision, error) {
+func (f stalledStore) Load(ctx context.Context, key string) ([]byte, tracking.Revision, error) {
 	if f.stops() {
 		<-ctx.Done()
 	}
 	return f.Store.Load(ctx, key)
 }
 
-func (f frozen) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
+func (f stalledStore) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
 	if f.stops() {
 		<-ctx.Done()
 	}
@@ -170,7 +170,7 @@ func TestAcceptedOnlyOnALateReport(t *testing.T) {
 	stopsAfter := func(d time.Duration, stopped *atomic.Bool) App {
 		return App{Edit: func(c *upgrade.Config) {
 			born := time.Now()
-			c.Tracking = frozen{c.Tracking, func() bool {
+			c.Tracking = stalledStore{c.Tracking, func() bool {
 				return c.Started.UpgradedFrom != "" && (time.Since(born) > d || stopped.Load())
 			}}
 		}}

@@ -468,7 +468,7 @@ func TestPlanSaysWhetherThereIsATrial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewReplicated(t, App{}, "m1", "m2", "m3")
 		Stage(t, c.At("m1"), "1.1.0")
-		says := func(opt upgrade.CheckOptions, text string) {
+		wantPlan := func(opt upgrade.CheckOptions, text string) {
 			t.Helper()
 			p, err := c.At("m1").Plan(t.Context(), opt)
 			c.Must(err)
@@ -476,10 +476,10 @@ func TestPlanSaysWhetherThereIsATrial(t *testing.T) {
 				t.Errorf("%q lacks %q", p.Cost, text)
 			}
 		}
-		says(upgrade.CheckOptions{}, "no trial as the leader, because it has an earlier version") // it is a script
-		says(upgrade.CheckOptions{Skip: []string{api.CheckCanary}}, "because canary analysis is skipped")
+		wantPlan(upgrade.CheckOptions{}, "no trial as the leader, because it has an earlier version") // it is a script
+		wantPlan(upgrade.CheckOptions{Skip: []string{api.CheckCanary}}, "because canary analysis is skipped")
 		c.Sim.RefuseTransfers(errors.ErrUnsupported)
-		says(upgrade.CheckOptions{}, "because leadership cannot be transferred")
+		wantPlan(upgrade.CheckOptions{}, "because leadership cannot be transferred")
 	})
 }
 

@@ -18,28 +18,28 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// ears hear of the ends of runs: each member has a hook of its own.
-type ears struct {
-	mu     sync.Mutex
-	heard  []string // "member result id"
-	calls  []time.Time
-	refuse int                                        // so many calls from now on
-	say    func(ctx context.Context, id string) error // in place of an answer; may be nil
+// endedRecorder hear of the ends of runs: each member has a hook of its own.
+type endedRecorder struct {
+	mu      sync.Mutex
+	heard   []string // "member result id"
+	calls   []time.Time
+	refuse  int                                        // so many calls from now on
+	respond func(ctx context.Context, id string) error // in place of an answer; may be nil
 }
 
-func (e *ears) hook(c *Config) {
+func (e *endedRecorder) hook(c *Config) {
 	id := string(c.Cluster.Self())
 	c.Ended = func(ctx context.Context, end Ending) error {
 		e.mu.Lock()
 		e.calls = append(e.calls, time.Now())
-		refuse, say := e.refuse > 0, e.say
+		refuse, respond := e.refuse > 0, e.respond
 		e.refuse--
 		e.mu.Unlock()
 		if refuse {
 			return errors.New("nobody answers")
 		}
-		if say != nil {
-			if err := say(ctx, id); err != nil {
+		if respond != nil {
+			if err := respond(ctx, id); err != nil {
 				return err
 			}
 		}
@@ -50,13 +50,13 @@ func (e *ears) hook(c *Config) {
 	}
 }
 
-func (e *ears) all() []string {
+func (e *endedRecorder) all() []string {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return slices.Clone(e.heard)
 }
 
-func (e *ears) want(t *testing.T, want ...string) {
+func (e *endedRecorder) want(t *testing.T, want ...string) {
 	t.Helper()
 	if got := e.all(); !slices.Equal(got, want) {
 		t.Errorf("heard %q, want %q", got, want)
@@ -67,15 +67,15 @@ func (e *ears) want(t *testing.T, want ...string) {
 // started later tells it again.
 func TestEndedIsToldOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var e ears
+		var e endedRecorder
 		f := NewClusterWith(t, e.hook, "m1", "m2", "m3")
 		r := f.UpgradesTo("1.1.0")
 		leader := f.Leader()
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		e.want(t, leader+" finished "+r.ID)
-		if told := f.Machines["m1"].Run().Told; told != r.ID {
-			t.Errorf("the record says %q", told)
+		if notified := f.Machines["m1"].Run().Told; notified != r.ID {
+			t.Errorf("the record says %q", notified)
 		}
 		f.Restart()
 		e.want(t, leader+" finished "+r.ID)
@@ -85,7 +85,7 @@ func TestEndedIsToldOnce(t *testing.T) {
 // While nobody takes the news it is told again, ever later, by whoever coordinates then.
 func TestEndedIsToldInTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e := ears{refuse: 1 << 30}
+		e := endedRecorder{refuse: 1 << 30}
 		f := NewClusterWith(t, e.hook, "m1", "m2", "m3")
 		r := f.UpgradesTo("1.1.0")
 		time.Sleep(2 * time.Hour)
@@ -121,11 +121,11 @@ func TestEndedIsToldInTheEnd(t *testing.T) {
 // same end with the same ID to the next one. One that hangs is given up.
 func TestEndedAfterACrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var e ears
+		var e endedRecorder
 		m := NewMachine(t)
 		m.Edit = e.hook
 		hung := 0
-		e.say = func(ctx context.Context, id string) error {
+		e.respond = func(ctx context.Context, id string) error {
 			if hung++; hung == 1 {
 				<-ctx.Done()
 				return context.Cause(ctx)
@@ -158,8 +158,8 @@ func TestEndedAfterACrash(t *testing.T) {
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		e.want(t, "m1 finished "+r.ID, "m1 finished "+r.ID)
-		if told := m.Run().Told; told != r.ID {
-			t.Errorf("the record says %q", told)
+		if notified := m.Run().Told; notified != r.ID {
+			t.Errorf("the record says %q", notified)
 		}
 		p.End()
 	})
@@ -168,7 +168,7 @@ func TestEndedAfterACrash(t *testing.T) {
 // What an operator cancels leaves the record at once, and is told all the same.
 func TestEndedCancelled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e := ears{refuse: 3}
+		e := endedRecorder{refuse: 3}
 		f := NewClusterWith(t, e.hook, "m1", "m2", "m3")
 		f.Stops("1.1.0")
 		before := f.Machines["m1"].Run()
@@ -184,8 +184,8 @@ func TestEndedCancelled(t *testing.T) {
 // Nobody need be told of what the hook gives up.
 func TestEndedGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var e ears
-		e.say = func(context.Context, string) error { return fmt.Errorf("gone: %w", ErrGivenUp) }
+		var e endedRecorder
+		e.respond = func(context.Context, string) error { return fmt.Errorf("gone: %w", ErrGivenUp) }
 		f := NewClusterWith(t, e.hook, "m1")
 		r := f.UpgradesTo("1.1.0")
 		time.Sleep(time.Hour)
@@ -196,11 +196,11 @@ func TestEndedGivenUp(t *testing.T) {
 	})
 }
 
-// carrying is the record as a program writes it that does not know what others have noted
+// olderLibraryStore is the record as a program writes it that does not know what others have noted
 // of an end: it carries that along, also into the next run.
-type carrying struct{ tracking.Store }
+type olderLibraryStore struct{ tracking.Store }
 
-func (c carrying) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
+func (c olderLibraryStore) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
 	if key != tracking.KeyRun {
 		return c.Store.Swap(ctx, key, old, value)
 	}
@@ -216,8 +216,8 @@ func (c carrying) Swap(ctx context.Context, key string, old tracking.Revision, v
 		return "", err
 	}
 	delete(now, "told")
-	if told, found := before["told"]; found {
-		now["told"] = told
+	if notified, found := before["told"]; found {
+		now["told"] = notified
 	}
 	if value, err = json.Marshal(now); err != nil {
 		return "", err
@@ -228,15 +228,15 @@ func (c carrying) Swap(ctx context.Context, key string, old tracking.Revision, v
 // What an old program carries along keeps nobody from hearing of the next run.
 func TestEndedBesideEarlierPrograms(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var e ears
+		var e endedRecorder
 		f := NewClusterWith(t, func(c *Config) {
 			if c.Cluster.Self() == "m1" {
-				c.Tracking = Pastless{Store: carrying{c.Tracking}}
+				c.Tracking = Pastless{Store: olderLibraryStore{c.Tracking}}
 				return
 			}
 			e.hook(c)
 		}, "m1", "m2", "m3")
-		told := func(r tracking.Run) {
+		notified := func(r tracking.Run) {
 			t.Helper()
 			time.Sleep(time.Second) // whoever leads tells now, unless that is m1
 			f.Sim.Lead("m2")
@@ -247,9 +247,9 @@ func TestEndedBesideEarlierPrograms(t *testing.T) {
 			}
 		}
 		first := f.UpgradesTo("1.1.0")
-		told(first)
+		notified(first)
 		f.Once(func(r tracking.Run) bool { return r.Status == tracking.Working && r.Told == first.ID }, func() {})
 		f.Unstage()
-		told(f.UpgradesTo("1.2.0"))
+		notified(f.UpgradesTo("1.2.0"))
 	})
 }

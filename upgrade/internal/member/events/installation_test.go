@@ -30,8 +30,8 @@ func (m members) Members(context.Context) (all []cluster.Member, _ error) {
 }
 
 // sender returns the name and the ID with which a new process sends a notice.
-func sender(t *testing.T, fleet, program string, store tracking.Store, addrs ...string) (got [2]string) {
-	i := &events.Installation{Fleet: fleet, Program: program, Store: store, Cluster: members{addrs: addrs}}
+func sender(t *testing.T, fleet, binary string, store tracking.Store, addrs ...string) (got [2]string) {
+	i := &events.Installation{Fleet: fleet, Program: binary, Store: store, Cluster: members{addrs: addrs}}
 	i.Notify(func(_ context.Context, n upgrade.Notice) error {
 		got = [2]string{n.Installation, n.ID}
 		return nil

@@ -74,8 +74,8 @@ func TestUnreadyBeforeAndAfter(t *testing.T) {
 			if failed := r.Status == tracking.Failed; failed != c.before || m.Installed() != c.want {
 				t.Errorf("%s: %s; %s is installed", r.Status, r.FinalState, m.Installed())
 			}
-			if said := strings.Contains(m.Transcript(), "was already not ready: no database"); said == c.before {
-				t.Errorf("the transcript says so: %v\n%s", said, m.Transcript())
+			if noted := strings.Contains(m.Transcript(), "was already not ready: no database"); noted == c.before {
+				t.Errorf("the transcript says so: %v\n%s", noted, m.Transcript())
 			}
 			q := m.Boot()
 			defer q.End()
@@ -91,10 +91,10 @@ func TestUnreadyBeforeAndAfter(t *testing.T) {
 func TestStartAsksAllWhetherTheyAreReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
-		var ill atomic.Bool
+		var unready atomic.Bool
 		f.Machines["m3"].Edit = func(c *Config) {
 			c.Ready = func(context.Context) error {
-				if ill.Load() {
+				if unready.Load() {
 					return errors.New("no database")
 				}
 				return nil
@@ -103,7 +103,7 @@ func TestStartAsksAllWhetherTheyAreReady(t *testing.T) {
 		f.At("m3").Kill(ErrKilled)
 		f.Rest()
 		Stage(t, f.At("m2"), "1.1.0")
-		ill.Store(true)
+		unready.Store(true)
 		time.Sleep(time.Second)
 		before := f.Machines["m1"].Run().Rev
 		_, err := f.At("m2").Start(t.Context(), StartOptions{})
@@ -134,11 +134,11 @@ func TestStartAsksAllWhetherTheyAreReady(t *testing.T) {
 func TestTurnWaitsUntilReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
-		var ill atomic.Bool
+		var unready atomic.Bool
 		for _, id := range []string{"m2", "m3", "m1"} {
 			f.Machines[id].Edit = func(c *Config) {
 				c.Ready = func(context.Context) error {
-					if ill.Load() && c.Started.Identity.Version == "1.0.0" {
+					if unready.Load() && c.Started.Identity.Version == "1.0.0" {
 						return errors.New("no database")
 					}
 					return nil
@@ -148,7 +148,7 @@ func TestTurnWaitsUntilReady(t *testing.T) {
 			f.Rest()
 		}
 		// m2 leads by now, goes last, and has to coordinate while it waits itself.
-		f.Once(InState("m1", tracking.Accepted), func() { ill.Store(true) })
+		f.Once(InState("m1", tracking.Accepted), func() { unready.Store(true) })
 		f.Start("m2", StartOptions{})
 		for _, want := range []string{"m1 1.1.0, m2 1.0.0, m3 1.0.0", "m1 1.1.0, m2 1.0.0, m3 1.1.0"} {
 			time.Sleep(5 * time.Minute)
@@ -158,9 +158,9 @@ func TestTurnWaitsUntilReady(t *testing.T) {
 				t.Fatalf("%s, waiting %+v\n%s", got, w, f.Machines["m1"].Transcript())
 			}
 			if want == "m1 1.1.0, m2 1.0.0, m3 1.0.0" {
-				f.Once(InState("m3", tracking.Accepted), func() { ill.Store(true) })
+				f.Once(InState("m3", tracking.Accepted), func() { unready.Store(true) })
 			}
-			ill.Store(false)
+			unready.Store(false)
 		}
 		if r := f.Ends(); r.Status != tracking.Finished {
 			t.Errorf("ended %s: %s", r.Status, r.FinalState)

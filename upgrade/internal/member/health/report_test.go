@@ -18,7 +18,7 @@ import (
 func TestReadyIsCheap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var calls atomic.Int64
-		var ill atomic.Bool
+		var unready atomic.Bool
 		m := NewMachine(t)
 		m.Edit = func(c *Config) {
 			c.Ready = func(ctx context.Context) error {
@@ -26,7 +26,7 @@ func TestReadyIsCheap(t *testing.T) {
 				if limit, ok := ctx.Deadline(); !ok || time.Until(limit) > health.Timeout {
 					t.Error("the hook has more than its time")
 				}
-				if ill.Load() {
+				if unready.Load() {
 					return errors.New("no database")
 				}
 				return nil
@@ -44,7 +44,7 @@ func TestReadyIsCheap(t *testing.T) {
 		if n := calls.Load(); n != 1 {
 			t.Errorf("the hook was called %d times", n)
 		}
-		ill.Store(true)
+		unready.Store(true)
 		time.Sleep(health.MaxAge)
 		r, err := p.PeerReport(t.Context())
 		if err != nil || r.Ready || r.Trouble != "no database" {

@@ -17,7 +17,7 @@ func TestCertificateCheck(t *testing.T) {
 		life, left time.Duration
 		result     api.Result
 		severity   api.Severity
-		says       string
+		text       string
 	}{
 		"new":                     {365 * day, 300 * day, api.Pass, api.Warning, "2027-10-16"},
 		"within two weeks":        {365 * day, 13 * day, api.Fail, api.Warning, "The certificate of m3 expires soon."},
@@ -30,7 +30,7 @@ func TestCertificateCheck(t *testing.T) {
 	} {
 		end := now.Add(c.left)
 		k := certificateCheck("m3", Certificate{From: end.Add(-c.life), Until: end}, run, now)
-		if k.Result != c.result || k.Severity != c.severity || !strings.Contains(k.Title+" "+k.Seen, c.says) {
+		if k.Result != c.result || k.Severity != c.severity || !strings.Contains(k.Title+" "+k.Seen, c.text) {
 			t.Errorf("%s: %+v", name, k)
 		}
 		if k.Result == api.Fail && (k.Fix.Text == "" || k.Fix.Where != "m3" || !k.Skippable) {

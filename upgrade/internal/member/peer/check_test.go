@@ -78,9 +78,9 @@ func TestCheckAsksEveryMember(t *testing.T) {
 	})
 }
 
-// earlier has the requests to the server at addr answered as by a version that does not
+// withOlderLibrary has the requests to the server at addr answered as by a version that does not
 // know the route.
-func earlier(addr string) func(*http.Request, *http.Response) {
+func withOlderLibrary(addr string) func(*http.Request, *http.Response) {
 	return func(r *http.Request, resp *http.Response) {
 		if strings.HasSuffix(r.URL.Path, "/peer/check") && "http://"+r.URL.Host == addr {
 			resp.Body.Close()
@@ -98,7 +98,7 @@ func TestCheckAmongVersions(t *testing.T) {
 			}
 		}, "m1", "m2", "m3")
 		m1 := c.Members["m1"]
-		m1.Wire.Set(nil, earlier(c.Members["m3"].Srv.URL))
+		m1.Wire.Set(nil, withOlderLibrary(c.Members["m3"].Srv.URL))
 		r, err := m1.Check(t.Context(), upgrade.CheckOptions{})
 		if err != nil {
 			t.Fatal(err)

@@ -21,7 +21,7 @@ func TestStageAsksEveryMember(t *testing.T) {
 		spoil  func(c *Crowd)
 		reason string
 		member string
-		says   string
+		text   string
 	}{
 		"away": {func(c *Crowd) { c.Members["m3"].Srv.Close() }, "MemberUnhealthy", "m3", "m3 does not answer"},
 		"without the library": {func(c *Crowd) { c.Members["m2"].Face.Store(nil) },
@@ -47,7 +47,7 @@ func TestStageAsksEveryMember(t *testing.T) {
 			x.spoil(c)
 			_, err := c.Members["m1"].Stage(t.Context(), Unread{T: t}, upgrade.StageOptions{Size: 100})
 			no := WantRefusal(t, err, upgrade.NotReady, x.reason)
-			if no.Member != x.member || !strings.Contains(no.Message, x.says) {
+			if no.Member != x.member || !strings.Contains(no.Message, x.text) {
 				t.Errorf("names %s: %s", no.Member, no.Message)
 			}
 			if r := c.Run(); r.Status != tracking.None || r.Rev != 0 {
@@ -65,8 +65,8 @@ func TestNoPeerClient(t *testing.T) {
 	_, err := c.Members["m1"].Stage(t.Context(), Unread{T: t}, upgrade.StageOptions{Size: 100})
 	WantRefusal(t, err, upgrade.NotReady, "NoPeerClient")
 
-	alone := CrowdWith(t, func(id string, c *upgrade.Config) { c.PeerClient = nil }, "m1")
-	if _, err := alone.Stage("m1", alone.Release("1.1.0", 100)); err != nil {
+	standalone := CrowdWith(t, func(id string, c *upgrade.Config) { c.PeerClient = nil }, "m1")
+	if _, err := standalone.Stage("m1", standalone.Release("1.1.0", 100)); err != nil {
 		t.Errorf("a server alone: %v", err)
 	}
 }

@@ -14,13 +14,13 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// deaf is a view of the cluster that has not heard of m3 while it is so.
-type deaf struct {
+// laggingMembership is a view of the cluster that has not heard of m3 while it is so.
+type laggingMembership struct {
 	cluster.Membership
 	yes *atomic.Bool
 }
 
-func (d deaf) Members(ctx context.Context) ([]cluster.Member, error) {
+func (d laggingMembership) Members(ctx context.Context) ([]cluster.Member, error) {
 	all, err := d.Membership.Members(ctx)
 	for i := range all {
 		if all[i].ID == "m3" && d.Self() != "m3" && d.yes.Load() {
@@ -38,7 +38,7 @@ func TestServesButUnheard(t *testing.T) {
 		var unheard atomic.Bool
 		for _, id := range []string{"m2", "m3", "m1"} {
 			f.Machines[id].Edit = func(c *Config) {
-				c.Cluster = deaf{c.Cluster, &unheard}
+				c.Cluster = laggingMembership{c.Cluster, &unheard}
 				if id == "m3" {
 					UnreadyAs(c, "1.1.0", "no licence")
 				}
@@ -86,14 +86,14 @@ func TestServesButUnheard(t *testing.T) {
 	})
 }
 
-// apart is a view of the cluster by a member that has just come back, and is not in touch
+// disconnectedMembership is a view of the cluster by a member that has just come back, and is not in touch
 // yet: nobody is sure to belong to it, this one neither.
-type apart struct {
+type disconnectedMembership struct {
 	cluster.Membership
 	yes *atomic.Bool
 }
 
-func (a apart) Members(ctx context.Context) ([]cluster.Member, error) {
+func (a disconnectedMembership) Members(ctx context.Context) ([]cluster.Member, error) {
 	all, err := a.Membership.Members(ctx)
 	for i := range all {
 		all[i].Healthy = all[i].Healthy && !a.yes.Load()
@@ -106,7 +106,7 @@ func TestNotInTouchYet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
 		var yes atomic.Bool
-		f.Machines["m3"].Edit = func(c *Config) { c.Cluster = apart{c.Cluster, &yes} }
+		f.Machines["m3"].Edit = func(c *Config) { c.Cluster = disconnectedMembership{c.Cluster, &yes} }
 		f.At("m3").Kill(ErrKilled)
 		f.Rest()
 		yes.Store(true)

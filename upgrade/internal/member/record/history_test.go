@@ -14,14 +14,14 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// pastCounter counts what is written to the history, and while what status that was.
-type pastCounter struct {
+// historyCounter counts what is written to the history, and while what status that was.
+type historyCounter struct {
 	tracking.Store
 	writes *atomic.Int32
 	early  *atomic.Int32 // while a run works
 }
 
-func (c pastCounter) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
+func (c historyCounter) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
 	if key == tracking.KeyHistory {
 		c.writes.Add(1)
 		data, _, err := c.Load(ctx, tracking.KeyRun)
@@ -32,7 +32,7 @@ func (c pastCounter) Swap(ctx context.Context, key string, old tracking.Revision
 	return c.Store.Swap(ctx, key, old, value)
 }
 
-func pastOf(t *testing.T, p *Proc) string {
+func historyOf(t *testing.T, p *Proc) string {
 	t.Helper()
 	runs, err := p.History(t.Context())
 	if err != nil {
@@ -50,8 +50,8 @@ func pastOf(t *testing.T, p *Proc) string {
 func TestHistory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var writes, early atomic.Int32
-		f := NewClusterWith(t, func(c *Config) { c.Tracking = pastCounter{c.Tracking, &writes, &early} }, "m1", "m2", "m3")
-		if got := pastOf(t, f.At("m1")); got != "" {
+		f := NewClusterWith(t, func(c *Config) { c.Tracking = historyCounter{c.Tracking, &writes, &early} }, "m1", "m2", "m3")
+		if got := historyOf(t, f.At("m1")); got != "" {
 			t.Errorf("before anything: %s", got)
 		}
 		f.UpgradesTo("1.1.0")
@@ -62,7 +62,7 @@ func TestHistory(t *testing.T) {
 		const want = "rollback 1.2.0 1.1.0 finished ; upgrade 1.1.0 1.2.0 cancelled ; upgrade 1.0.0 1.1.0 finished jane"
 		f.Restart()
 		for id := range f.Machines {
-			if got := pastOf(t, f.At(id)); got != want {
+			if got := historyOf(t, f.At(id)); got != want {
 				t.Errorf("%s knows %s\nwant %s", id, got, want)
 			}
 		}
@@ -87,7 +87,7 @@ func TestHistoryBesideEarlierPrograms(t *testing.T) {
 		f.Goes("1.1.0") // staged by one: that the rollback ever was is lost here
 		time.Sleep(time.Minute)
 		const want = "upgrade 1.0.0 1.1.0 finished ; upgrade 1.0.0 1.1.0 finished "
-		if got := pastOf(t, f.At("m2")); got != want {
+		if got := historyOf(t, f.At("m2")); got != want {
 			t.Errorf("%s\nwant %s", got, want)
 		}
 	})

@@ -60,7 +60,7 @@ func play(t *testing.T, ids []string, edit func(*upgrade.Config), story func(*te
 
 func (s *scene) after(d time.Duration) { time.Sleep(d); synctest.Wait() }
 
-func (s *scene) told() string {
+func (s *scene) sentNotices() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return strings.Join(s.notices, ", ")
@@ -119,8 +119,8 @@ func TestTellingWritesNothing(t *testing.T) {
 		s.waits("1.0.0", "FeedNotRead")
 		s.after(3*time.Hour - time.Minute)
 		s.waits("1.0.0", "PolicyTells")
-		if got := s.site.Asked(""); !slices.Equal(got, []string{"m1", "m1", "m1"}) || s.told() != "release.available 1.1.0" {
-			t.Errorf("in three hours %v have asked, and it told: %s", got, s.told())
+		if got := s.site.Asked(""); !slices.Equal(got, []string{"m1", "m1", "m1"}) || s.sentNotices() != "release.available 1.1.0" {
+			t.Errorf("in three hours %v have asked, and it told: %s", got, s.sentNotices())
 		}
 		offered, err := s.At("m3").Feed().Available(s.Ctx, true)
 		if s.Must(err); offered.Latest != "1.1.0" || offered.Releases[0].Notes != "Notes of 1.1.0" || slices.Contains(s.site.Asked(""), "m3") {
@@ -133,8 +133,8 @@ func TestTellingWritesNothing(t *testing.T) {
 				t.Errorf("%s has written the record %d times, and has %+v", id, m.Ops.Load(), snapshot)
 			}
 		}
-		if strings.Count(s.told(), "release.available") > 2 { // once more by another leader
-			t.Errorf("it told: %s", s.told())
+		if strings.Count(s.sentNotices(), "release.available") > 2 { // once more by another leader
+			t.Errorf("it told: %s", s.sentNotices())
 		}
 	})
 }
@@ -191,8 +191,8 @@ func TestBadFeed(t *testing.T) {
 				s.after(poll)
 				s.waits("1.0.0", reason)
 				enginetest.RefusedFor(t, s.fetch("m2", "1.1.0"), reason)
-				if !strings.Contains(s.told(), "feed.failing "+reason) || len(s.site.Asked(".zip")) > 0 {
-					t.Errorf("it told %q, and %v have downloaded", s.told(), s.site.Asked(".zip"))
+				if !strings.Contains(s.sentNotices(), "feed.failing "+reason) || len(s.site.Asked(".zip")) > 0 {
+					t.Errorf("it told %q, and %v have downloaded", s.sentNotices(), s.site.Asked(".zip"))
 				}
 				s.Goes("1.2.0")
 			})
@@ -435,8 +435,8 @@ func TestStopsForAPerson(t *testing.T) {
 			s.site.Publish("1.2.0")
 			s.policy(atOnce)
 			s.after(poll)
-			if w := s.status("m3").Waiting; w.Reason != "MixedVersions" || !strings.Contains(s.told(), "auto.stopped 1.2.0 MixedVersions") {
-				t.Fatalf("%+v; it told: %s", w, s.told())
+			if w := s.status("m3").Waiting; w.Reason != "MixedVersions" || !strings.Contains(s.sentNotices(), "auto.stopped 1.2.0 MixedVersions") {
+				t.Fatalf("%+v; it told: %s", w, s.sentNotices())
 			}
 			s.latest("m3", "")
 			s.waits("1.2.0", "UpToDate")
@@ -506,8 +506,8 @@ func TestWithdrawn(t *testing.T) {
 		_, err = s.At("m2").Start(s.Ctx, upgrade.StartOptions{Skip: []string{"archive-withdrawn"}})
 		s.Must(err)
 		s.after(5 * time.Minute)
-		if s.waits("1.1.0", "UpToDate"); s.status("m3").Withdrawn == "" || !strings.Contains(s.told(), "release.withdrawn 1.1.0") {
-			t.Errorf("%+v; it told: %s", s.status("m3"), s.told())
+		if s.waits("1.1.0", "UpToDate"); s.status("m3").Withdrawn == "" || !strings.Contains(s.sentNotices(), "release.withdrawn 1.1.0") {
+			t.Errorf("%+v; it told: %s", s.status("m3"), s.sentNotices())
 		}
 	})
 }

@@ -20,8 +20,8 @@ func TestObstacleEndsWithItsRelease(t *testing.T) {
 		}
 		s.after(3 * time.Minute)
 		s.waits("1.1.1", "UpToDate")
-		if told := s.told(); strings.Count(told, "auto.stopped") != 1 {
-			t.Errorf("want one auto.stopped: %s", told)
+		if sent := s.sentNotices(); strings.Count(sent, "auto.stopped") != 1 {
+			t.Errorf("want one auto.stopped: %s", sent)
 		}
 	})
 }

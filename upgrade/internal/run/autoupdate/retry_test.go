@@ -114,8 +114,8 @@ func (s *scene) tried(n int) {
 
 func (s *scene) heldBack(times int) {
 	s.T.Helper()
-	if got := strings.Count(s.told(), "auto.stopped 1.1.0 TriedBefore"); got != times {
-		s.T.Fatalf("notices: %s", s.told())
+	if got := strings.Count(s.sentNotices(), "auto.stopped 1.1.0 TriedBefore"); got != times {
+		s.T.Fatalf("notices: %s", s.sentNotices())
 	}
 }
 
@@ -158,8 +158,8 @@ func TestExcuseAllowsTwoMoreTries(t *testing.T) {
 		s.Restore(s.RecordKeys())
 		s.nextDay(time.Minute)
 		s.waits("1.0.0", "TriedBefore")
-		if s.tried(3); !strings.Contains(s.told(), "auto.stopped 1.1.0 TriedBefore") {
-			t.Errorf("notices: %s", s.told())
+		if s.tried(3); !strings.Contains(s.sentNotices(), "auto.stopped 1.1.0 TriedBefore") {
+			t.Errorf("notices: %s", s.sentNotices())
 		}
 	})
 }
@@ -348,8 +348,8 @@ func TestRequiredReleaseAwaitsItsRetry(t *testing.T) {
 		s.awaits("2")
 		s.nextDay(0)
 		s.nextDay(10 * time.Minute)
-		if s.waits("1.2.0", "UpToDate"); strings.Contains(s.told(), "auto.stopped") {
-			t.Errorf("notices: %s", s.told())
+		if s.waits("1.2.0", "UpToDate"); strings.Contains(s.sentNotices(), "auto.stopped") {
+			t.Errorf("notices: %s", s.sentNotices())
 		}
 	})
 }

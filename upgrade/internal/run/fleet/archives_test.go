@@ -92,7 +92,7 @@ func TestBrokenStoreStopsNoSingleMember(t *testing.T) {
 			if took := time.Since(began); took.Round(10*time.Second) != 2*time.Minute {
 				t.Errorf("staged after %v, want two minutes", took)
 			}
-			says(t, fmt.Sprint(f.Upgrade("a", "1.1.0").Log), "on a, not yet in the fleet's store")
+			wantContains(t, fmt.Sprint(f.Upgrade("a", "1.1.0").Log), "on a, not yet in the fleet's store")
 			f.Have("a 1.1.0")
 		})
 	}

@@ -19,7 +19,7 @@ import (
 // A careful application calls CatchUp on the member "late" before it opens its data.
 type careful struct {
 	backend *fleettest.Memory // set before that member starts
-	away    atomic.Bool       // it cannot reach the database
+	offline atomic.Bool       // it cannot reach the database
 
 	mu     sync.Mutex
 	opened []string // the versions that have opened the data
@@ -34,7 +34,7 @@ func (a *careful) edit(id string, c *upgrade.Config) {
 	ctx, exec := context.WithCancel(context.Background())
 	defer exec()
 	early, began, handle := *c, time.Now(), a.backend.Handle()
-	handle.SetAway(a.away.Load())
+	handle.SetAway(a.offline.Load())
 	early.Fleet = handle
 	early.Ready = func(context.Context) error { panic("Ready was called before the start") }
 	early.Restart.Restart = func(restart context.Context, path string) error {
@@ -71,7 +71,7 @@ func (a *careful) hasExited(t *testing.T, words ...string) {
 	if a.err == nil || a.took < time.Minute || a.took > time.Minute+5*time.Second {
 		t.Fatalf("it has exited after %v with: %v", a.took, a.err)
 	}
-	says(t, a.err.Error(), words...)
+	wantContains(t, a.err.Error(), words...)
 }
 
 func TestCatchUpBeforeStart(t *testing.T) {
@@ -129,7 +129,7 @@ func TestCatchUpBeforeStart(t *testing.T) {
 		var start sync.WaitGroup
 		start.Go(func() { f.Add("late", "1.0.0") })
 		f.Rest(30 * time.Second)
-		drifts(f, "late", "1.1.0", "not trusted here")
+		wantDrift(f, "late", "1.1.0", "not trusted here")
 		start.Wait()
 		app.hasExited(t, "the shared data need 1.1.0", "not trusted here")
 		app.hasOpened(t)
@@ -147,7 +147,7 @@ func TestCatchUpBeforeStart(t *testing.T) {
 	})
 	scene(t, "nor one that hears nothing", func(t *testing.T) {
 		app, f := upgraded(t, false, nil)
-		app.away.Store(true)
+		app.offline.Store(true)
 		f.Add("late", "1.1.0")
 		app.hasExited(t, "cannot tell whether this binary is outdated")
 		app.hasOpened(t)
@@ -155,7 +155,7 @@ func TestCatchUpBeforeStart(t *testing.T) {
 	scene(t, "unless its exit would count as a crash", func(t *testing.T) {
 		app, f := upgraded(t, false, nil)
 		f.Add("late", "1.1.0")
-		app.away.Store(true)
+		app.offline.Store(true)
 		f.Upgrade("a", "1.2.0")
 		app.hasOpened(t, "1.1.0", "1.2.0")
 	})

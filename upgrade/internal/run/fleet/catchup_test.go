@@ -30,14 +30,14 @@ func rollBack(f *Servers, at string) tracking.Run {
 	return f.Ends(tracking.Finished)
 }
 
-// drifts fails unless the member id shows as drift from the version want, for a reason that says why.
-func drifts(f *Servers, id, want, why string) {
+// wantDrift fails unless the member id shows as drift from the version want, for a reason that says why.
+func wantDrift(f *Servers, id, want, why string) {
 	f.T.Helper()
 	m := f.Status("a", id)
 	if m.Expected != want {
 		f.T.Errorf("%s runs %s, and is expected to run %q", id, m.Version, m.Expected)
 	}
-	says(f.T, m.Behind, why)
+	wantContains(f.T, m.Behind, why)
 }
 
 func TestCatchUp(t *testing.T) {
@@ -55,7 +55,7 @@ func TestCatchUp(t *testing.T) {
 		}
 		f.Rest(time.Minute)
 		f.Have("a 1.1.0, b 1.1.0, c 1.1.0, d 1.1.0, e 1.1.0, f 1.1.0, n0 1.1.0, n1 1.1.0, n2 1.1.0, n3 1.1.0, n4 1.1.0")
-		says(t, fmt.Sprint(f.Run().Log), "n4: runs the target version, 1.1.0")
+		wantContains(t, fmt.Sprint(f.Run().Log), "n4: runs the target version, 1.1.0")
 		if slots := f.Run().Fleet.CatchingUp; len(slots) > 0 || f.At("n4").Journal().Floor != 1 || !isEmpty(f.Machine("n4").Blobs) {
 			t.Errorf("afterwards: slots %v, floor %d", slots, f.At("n4").Journal().Floor)
 		}
@@ -76,18 +76,18 @@ func TestCatchUp(t *testing.T) {
 		}
 	})
 	scene(t, "those that are not ready do not count", func(t *testing.T) {
-		var ill atomic.Bool
+		var unready atomic.Bool
 		f := NewServers(t, func(id string, c *upgrade.Config) {
-			unreadyWhile("b", &ill)(id, c)
+			unreadyWhile("b", &unready)(id, c)
 			c.MinAvailable = "2"
 		}, "a", "b", "c")
 		f.Upgrade("a", "1.1.0")
 		f.Terminate("c")
-		ill.Store(true)
+		unready.Store(true)
 		f.Rest(time.Minute)
 		f.Add("d", "1.0.0")
 		f.Rest(10 * time.Second)
-		drifts(f, "d", "1.1.0", "1 of 3 servers would be up while d restarts")
+		wantDrift(f, "d", "1.1.0", "1 of 3 servers would be up while d restarts")
 	})
 	scene(t, "a release that was rolled back and is wanted again stays", func(t *testing.T) {
 		f := NewServers(t, nil, "a", "b", "c")
@@ -121,7 +121,7 @@ func TestCatchUp(t *testing.T) {
 		f.Add("c", "1.0.0")
 		f.Rest(time.Minute)
 		f.Have("a 1.1.0, b 1.1.0, c 1.0.0")
-		drifts(f, "c", "1.1.0", "its upgrades are disabled: the package manager owns it") // before any download
+		wantDrift(f, "c", "1.1.0", "its upgrades are disabled: the package manager owns it") // before any download
 	})
 	scene(t, "what it has put back is not tried again", func(t *testing.T) {
 		f := NewServers(t, func(id string, c *upgrade.Config) {
@@ -134,7 +134,7 @@ func TestCatchUp(t *testing.T) {
 		f.Add("c", "1.0.0")
 		f.Rest(6 * time.Minute)
 		f.Have("a 1.1.0, b 1.1.0, c 1.0.0")
-		drifts(f, "c", "1.1.0", "no licence")
+		wantDrift(f, "c", "1.1.0", "no licence")
 		if got, r := f.Restarts(), f.Run(); got != "c" || r.Status != tracking.Finished || len(r.Fleet.CatchingUp) > 0 {
 			t.Errorf("restarts %q; the run is %s, slots %v", got, r.Status, r.Fleet.CatchingUp)
 		}
@@ -148,8 +148,8 @@ func TestCatchUp(t *testing.T) {
 		f.Add("d", "1.3.0")
 		f.Rest(time.Minute)
 		f.Have("a 1.2.0, b 1.1.0, c 1.2.0, d 1.3.0")
-		drifts(f, "b", "1.2.0", "manually")
-		drifts(f, "d", "1.2.0", "")
+		wantDrift(f, "b", "1.2.0", "manually")
+		wantDrift(f, "d", "1.2.0", "")
 		if s, err := f.At("a").Status(f.Ctx); err != nil || s.Rollback.To != "1.0.0" {
 			t.Errorf("%v: a rollback would go to %+v", err, s.Rollback)
 		}
@@ -174,8 +174,8 @@ func TestCatchUp(t *testing.T) {
 		f.Add("late", "1.0.0")
 		f.Rest(time.Minute)
 		f.Have("a 1.1.0, b 1.1.0, late 1.0.0, strict 1.0.0")
-		drifts(f, "late", "1.1.0", "expired")
-		drifts(f, "strict", "1.1.0", "sign")
+		wantDrift(f, "late", "1.1.0", "expired")
+		wantDrift(f, "strict", "1.1.0", "sign")
 	})
 	scene(t, "a run that begins meanwhile calls it off", func(t *testing.T) {
 		draining, began := make(chan struct{}), make(chan struct{})
@@ -205,7 +205,7 @@ func TestCatchUp(t *testing.T) {
 		f.Terminate("d")
 		f.Add("born", "1.2.0")
 		f.Rest(time.Second)
-		says(t, rollBack(f, "a").FinalState, "on a b born c")
+		wantContains(t, rollBack(f, "a").FinalState, "on a b born c")
 		f.Start("d")
 		f.Add("old", "1.0.0")
 		f.Rest(time.Minute)
@@ -280,7 +280,7 @@ func TestArchives(t *testing.T) {
 func TestSharedData(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	var mu sync.Mutex
-	told := map[string]string{}
+	notices := map[string]string{}
 	// migrating has 1.1.0 change the data so that older programs cannot use them any more.
 	migrating := func(t *testing.T) func(string, *upgrade.Config) {
 		return func(id string, c *upgrade.Config) {
@@ -291,16 +291,16 @@ func TestSharedData(t *testing.T) {
 				mu.Lock()
 				defer mu.Unlock()
 				if n.Run == "" {
-					told[t.Name()+id] = n.Type + " " + n.Text
+					notices[t.Name()+id] = n.Type + " " + n.Text
 				}
 				return nil
 			}
 		}
 	}
-	wasTold := func(t *testing.T, id string) string {
+	lastNotice := func(t *testing.T, id string) string {
 		mu.Lock()
 		defer mu.Unlock()
-		return told[t.Name()+id]
+		return notices[t.Name()+id]
 	}
 	scene(t, "NoWayBack of one holds for all", func(t *testing.T) {
 		var migrated sync.Map
@@ -320,8 +320,8 @@ func TestSharedData(t *testing.T) {
 		f.Begin("a", "1.1.0")
 		f.Until(InState("b", tracking.Rejoining))
 		f.Rest(2 * time.Second)
-		says(t, RefusedFor(t, f.At("c").Healthy(f.Ctx), reasons.Outdated).Message, "c runs 1.0.0, and the shared data need 1.1.0 or later")
-		says(t, wasTold(t, "c"), "fleet.outdated c runs 1.0.0")
+		wantContains(t, RefusedFor(t, f.At("c").Healthy(f.Ctx), reasons.Outdated).Message, "c runs 1.0.0, and the shared data need 1.1.0 or later")
+		wantContains(t, lastNotice(t, "c"), "fleet.outdated c runs 1.0.0")
 		_, err := f.At("c").Rollback(f.Ctx, upgrade.RollbackOptions{Now: true})
 		RefusedFor(t, err, reasons.DataNotReadable)
 		f.Ends(tracking.Finished)
@@ -386,7 +386,7 @@ func TestSharedData(t *testing.T) {
 		f.Start("c")
 		f.Add("early", "1.2.0")
 		f.Rest(time.Minute)
-		says(t, RefusedFor(t, f.At("c").Healthy(f.Ctx), reasons.Outdated).Message, "need 1.1.0")
+		wantContains(t, RefusedFor(t, f.At("c").Healthy(f.Ctx), reasons.Outdated).Message, "need 1.1.0")
 		for who, want := range map[string]bool{"b 1.1.0": true, "c 1.0.0": false, "early 1.2.0": false} {
 			if _, got := committed.Load(who); got != want {
 				t.Errorf("%s was told that formats may change: %v", who, got)
@@ -421,6 +421,6 @@ func TestForgedTarget(t *testing.T) {
 		must(t, err)
 		f.Rest(time.Minute)
 		f.Have("a 1.0.0, b 1.0.0")
-		says(t, f.Status("a", "b").Behind, "sign")
+		wantContains(t, f.Status("a", "b").Behind, "sign")
 	})
 }

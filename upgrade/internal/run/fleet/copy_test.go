@@ -94,19 +94,19 @@ func TestClonesAreNamedUntilTheyRestart(t *testing.T) {
 				s, err := f.At("a").Status(f.Ctx)
 				must(t, err)
 				sit := situation.Of(s, s.ObservedAt)
-				if says(t, sit.Headline, id+" is several servers"); sit.State != situation.StateDrift ||
+				if wantContains(t, sit.Headline, id+" is several servers"); sit.State != situation.StateDrift ||
 					slices.Contains(s.Actions, "commit") {
 					t.Fatalf("the state is %s, with the actions %v", sit.State, s.Actions)
 				}
 			}
-			says(t, RefusedFor(t, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{}), reasons.NotFinished).Message, id)
+			wantContains(t, RefusedFor(t, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{}), reasons.NotFinished).Message, id)
 			report, err := f.At("a").Check(f.Ctx, upgrade.CheckOptions{})
 			must(t, err)
 			i := slices.IndexFunc(report.Checks, func(k api.Check) bool { return k.ID == api.CheckDistinct })
 			if i < 0 {
 				t.Fatal("check does not report the clones")
 			}
-			says(t, report.Checks[i].Title, id)
+			wantContains(t, report.Checks[i].Title, id)
 
 			for _, clone := range clones {
 				f.Kill(clone)

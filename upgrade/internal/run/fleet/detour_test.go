@@ -118,7 +118,7 @@ func TestDetours(t *testing.T) {
 		f.install(f.next, "1.3.0")
 		f.Add("late", "1.0.0")
 		f.Rest(20 * time.Second)
-		drifts(f.Servers, "late", "1.3.0", "the feed has no other archive or required release")
+		wantDrift(f.Servers, "late", "1.3.0", "the feed has no other archive or required release")
 	})
 	scene(t, "and so is a policy that forbids the feed", func(t *testing.T) {
 		f := newPublished(t, nil, "a", "b")
@@ -127,7 +127,7 @@ func TestDetours(t *testing.T) {
 		must(t, err)
 		f.Add("late", "1.0.0")
 		f.Rest(20 * time.Second)
-		if drifts(f.Servers, "late", "1.3.0", "the update policy is off"); slices.Contains(f.site.Asked(""), "late") {
+		if wantDrift(f.Servers, "late", "1.3.0", "the update policy is off"); slices.Contains(f.site.Asked(""), "late") {
 			t.Error("it has contacted the host")
 		}
 	})
@@ -154,7 +154,7 @@ func TestDetours(t *testing.T) {
 		f.site.Edit("1.1.0", func(r *feed.Release) { r.Withdrawn = "it loses orders" })
 		f.Add("late", "1.0.0")
 		f.Rest(20 * time.Second)
-		drifts(f.Servers, "late", "1.1.0", "withdrawn")
+		wantDrift(f.Servers, "late", "1.1.0", "withdrawn")
 		f.Terminate("late")
 		must(t, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{}))
 		f.Start("late")

@@ -122,7 +122,7 @@ func TestFetchByWave(t *testing.T) {
 		d.want(t, "before the canary restarts", "b")
 		f.Until(canaryIs(tracking.Accepted))
 		d.want(t, "after its trial", "a b c")
-		says(t, fmt.Sprint(f.Ends(tracking.Finished).Log), "wave 2: 2 members")
+		wantContains(t, fmt.Sprint(f.Ends(tracking.Finished).Log), "wave 2: 2 members")
 		f.Have("a 1.1.0, b 1.1.0, c 1.1.0, d 1.1.0")
 	})
 	scene(t, "it is staged only once the store has it", func(t *testing.T) {
@@ -143,7 +143,7 @@ func TestFetchByWave(t *testing.T) {
 		stageByWave(f, "a")
 		start(f, "a", upgrade.StartOptions{})
 		r := f.Ends(tracking.Finished)
-		if says(t, r.FinalState, "skipped: b could not fetch the release"); r.Ended.Sub(r.Started) > 10*time.Minute {
+		if wantContains(t, r.FinalState, "skipped: b could not fetch the release"); r.Ended.Sub(r.Started) > 10*time.Minute {
 			t.Error(r.FinalState)
 		}
 		f.Have("a 1.1.0, b 1.0.0, c 1.1.0, d 1.1.0")
@@ -155,7 +155,7 @@ func TestFetchByWave(t *testing.T) {
 			t.Helper()
 			p, err := f.At("a").Plan(f.Ctx, upgrade.CheckOptions{Rollout: tracking.Rollout{FetchByWave: true}})
 			must(t, err)
-			says(t, strings.Join(p.Waves.Notes, "; "), want)
+			wantContains(t, strings.Join(p.Waves.Notes, "; "), want)
 		}
 		stageByWave(f, "a")
 		note("NoWayBack")
@@ -164,13 +164,13 @@ func TestFetchByWave(t *testing.T) {
 		note("it was staged without")
 	})
 	scene(t, "a member that lacks the release can retry", func(t *testing.T) {
-		d, ill := new(downloads), new(atomic.Bool)
-		ill.Store(true)
+		d, broken := new(downloads), new(atomic.Bool)
+		broken.Store(true)
 		f := NewServers(t, func(id string, c *upgrade.Config) {
 			slowDrain(d)(id, c)
 			if id == "b" {
 				c.Restart.Check = func(context.Context, string) error {
-					if ill.Load() {
+					if broken.Load() {
 						return errors.New("no way to restart")
 					}
 					return nil
@@ -180,7 +180,7 @@ func TestFetchByWave(t *testing.T) {
 		stageByWave(f, "a")
 		start(f, "a", upgrade.StartOptions{})
 		f.Ends(tracking.Failed)
-		ill.Store(false)
+		broken.Store(false)
 		_, err := f.At("d").Retry(f.Ctx, upgrade.RetryOptions{})
 		must(t, err)
 		f.Until(canaryIs(tracking.Prepared))

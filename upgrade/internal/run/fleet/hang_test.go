@@ -61,9 +61,9 @@ func TestHungLeader(t *testing.T) {
 		if seen, own := f.Status("b", "a").NotServing, f.At("a").Snapshot().NotServing; seen != "NotRunning" || own != seen {
 			t.Errorf("the status has %q, and the metric %q", seen, own)
 		}
-		says(t, f.Ends(tracking.Finished).FinalState, "skipped: a hangs")
+		wantContains(t, f.Ends(tracking.Finished).FinalState, "skipped: a hangs")
 		f.Have("a 1.1.0, b 1.0.0, c 1.0.0")
-		says(t, f.Status("b", "a").Behind, "hangs")
+		wantContains(t, f.Status("b", "a").Behind, "hangs")
 		must(t, f.At("a").Healthy(f.Ctx))
 		release()
 		f.Rest(20 * time.Second)
@@ -90,6 +90,6 @@ func TestHungLeader(t *testing.T) {
 			c.DrainTimeout = time.Minute
 			c.Drain = func(context.Context) (func(), error) { time.Sleep(55 * time.Second); return func() {}, nil }
 		}, "a", "b")
-		says(t, f.Upgrade("a", "1.1.0").FinalState, "on a b")
+		wantContains(t, f.Upgrade("a", "1.1.0").FinalState, "on a b")
 	})
 }

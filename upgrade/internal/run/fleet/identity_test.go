@@ -61,9 +61,9 @@ func TestAnotherProductStaysOut(t *testing.T) {
 			}
 		}, "a", "b")
 		f.Add("other", "1.3.0")
-		says(t, f.Upgrade("a", "1.1.0").FinalState, "on a b in")
+		wantContains(t, f.Upgrade("a", "1.1.0").FinalState, "on a b in")
 		_, err := f.At("other").Rollback(f.Ctx, upgrade.RollbackOptions{})
-		says(t, RefusedFor(t, err, reasons.OtherFleet).Message, `billing, and has not joined: its fleet belongs to "kvd"`)
+		wantContains(t, RefusedFor(t, err, reasons.OtherFleet).Message, `billing, and has not joined: its fleet belongs to "kvd"`)
 		RefusedFor(t, f.At("other").Config.Started.NoWayBack(f.Ctx), reasons.OtherFleet)
 		must(t, f.At("other").Healthy(f.Ctx))
 	})
@@ -71,15 +71,15 @@ func TestAnotherProductStaysOut(t *testing.T) {
 
 func TestNoRollbackOutOfTheFleet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alone := trackingtest.NewMemory()
+		standalone := trackingtest.NewMemory()
 		f := NewServers(t, func(_ string, c *upgrade.Config) {
 			if c.Started.Identity.Version == "1.0.0" {
-				c.Fleet, c.MemberID, c.Cluster, c.Tracking = nil, "", named("kvd"), alone
+				c.Fleet, c.MemberID, c.Cluster, c.Tracking = nil, "", named("kvd"), standalone
 			}
 		}, "a")
 		f.Begin("a", "1.1.0")
 		f.Rest(time.Minute)
 		_, err := f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{})
-		says(t, RefusedFor(t, err, reasons.NoPrevious).Message, "1.0.0, which has never been a member")
+		wantContains(t, RefusedFor(t, err, reasons.NoPrevious).Message, "1.0.0, which has never been a member")
 	})
 }

@@ -44,7 +44,7 @@ func TestBinaryThatNeverReadsTheRecord(t *testing.T) {
 	rolledBack := func(f *Servers, blamed int) {
 		f.T.Helper()
 		r := f.Ends(tracking.Failed)
-		says(f.T, r.Reason+r.FinalState, reasons.PutBack, "could not use the fleet's database")
+		wantContains(f.T, r.Reason+r.FinalState, reasons.PutBack, "could not use the fleet's database")
 		if failed := f.At("b").Journal().Failed; len(failed) != blamed {
 			f.T.Errorf("blamed: %v", failed)
 		}

@@ -39,7 +39,7 @@ func TestLostRollbackIsRepeatedBeforeACommit(t *testing.T) {
 
 			s := status(f, "b")
 			sit := situation.Of(s, s.ObservedAt)
-			says(t, sit.Headline, "lost the rollback of 1.3.0")
+			wantContains(t, sit.Headline, "lost the rollback of 1.3.0")
 			if len(sit.Next) == 0 || !slices.Contains(sit.Next[0].Command, "rollback") || situation.Allows(s, "commit") {
 				t.Errorf("the advice is %v, and the actions are %v", sit.Next, s.Actions)
 			}
@@ -47,9 +47,9 @@ func TestLostRollbackIsRepeatedBeforeACommit(t *testing.T) {
 				t.Errorf("the members run the right version, but: %+v", sit.Findings)
 			}
 			err := f.At("b").Commit(f.Ctx, upgrade.CommitOptions{})
-			says(t, RefusedFor(t, err, reasons.NotFinished).Remedy, "rollback --to 1.2.0")
+			wantContains(t, RefusedFor(t, err, reasons.NotFinished).Remedy, "rollback --to 1.2.0")
 
-			goesBack(f, upgrade.RollbackOptions{To: "1.2.0"}, "1.3.0", "1.2.0", "")
+			wantRollback(f, upgrade.RollbackOptions{To: "1.2.0"}, "1.3.0", "1.2.0", "")
 			stores(f, "1.2.0")
 			commit(f)
 			f.Add("old", "1.0.0")
@@ -64,7 +64,7 @@ func TestNoMemberIsExpectedToRunARejectedRelease(t *testing.T) {
 		f := twiceUpgraded(t, nil)
 		canary := pauseAtCanary(f, "1.3.0")
 		restore := f.Backend.Backup()
-		goesBack(f, upgrade.RollbackOptions{Now: true}, "1.3.0", "1.2.0", canary)
+		wantRollback(f, upgrade.RollbackOptions{Now: true}, "1.3.0", "1.2.0", canary)
 		if lose(f, restore); f.Status("a", canary).Expected != "" {
 			t.Errorf("%s should run %s", canary, f.Status("a", canary).Expected)
 		}
@@ -89,7 +89,7 @@ func TestStatusPredictsTheEndOfALostTurn(t *testing.T) {
 			f.Until(func(r tracking.Run) bool { return r.Turn(lost) == nil })
 			for _, s := range statuses {
 				finding := situation.Of(s, s.ObservedAt).Findings[0]
-				says(t, finding.Then, "the rollback stops waiting")
+				wantContains(t, finding.Then, "the rollback stops waiting")
 				for _, at := range []time.Time{finding.Deadline, s.Waiting.Until} {
 					if off := time.Since(at); off.Abs() > 8*time.Second {
 						t.Errorf("the turn has ended %v after the time that %s has shown", off, s.ObservedBy)

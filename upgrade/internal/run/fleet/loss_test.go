@@ -23,8 +23,8 @@ func lose(f *Servers, restore func()) {
 	f.Rest(20 * time.Second)
 }
 
-// goesBack requests a rollback, which has to undo from and restart exactly those members.
-func goesBack(f *Servers, o upgrade.RollbackOptions, from, to, restarts string) {
+// wantRollback requests a rollback, which has to undo from and restart exactly those members.
+func wantRollback(f *Servers, o upgrade.RollbackOptions, from, to, restarts string) {
 	f.T.Helper()
 	f.Restarts()
 	id, err := f.At("a").Rollback(f.Ctx, o)
@@ -47,12 +47,12 @@ func TestLostRollback(t *testing.T) {
 		f.Add("old", "0.9.0")
 		f.Rest(20 * time.Second)
 		f.Have("a 1.0.0, b 1.0.0, c 1.0.0, old 0.9.0")
-		drifts(f, "old", "1.0.0", "lost the rollback of 1.1.0")
+		wantDrift(f, "old", "1.0.0", "lost the rollback of 1.1.0")
 		if status(f, "a").Rollback.Forward {
 			t.Error("one old image hides the advice to repeat the rollback")
 		}
 		f.Terminate("old")
-		goesBack(f, upgrade.RollbackOptions{}, "1.1.0", "1.0.0", "")
+		wantRollback(f, upgrade.RollbackOptions{}, "1.1.0", "1.0.0", "")
 	})
 	scene(t, "its repetition goes no further", func(t *testing.T) {
 		f := twiceUpgraded(t, nil)
@@ -60,7 +60,7 @@ func TestLostRollback(t *testing.T) {
 		f.Upgrade("a", "1.3.0")
 		rollBack(f, "a")
 		lose(f, restore)
-		goesBack(f, upgrade.RollbackOptions{}, "1.3.0", "1.2.0", "")
+		wantRollback(f, upgrade.RollbackOptions{}, "1.3.0", "1.2.0", "")
 	})
 	scene(t, "the next release is not rolled back to it", func(t *testing.T) {
 		f := twiceUpgraded(t, nil)
@@ -75,7 +75,7 @@ func TestLostRollback(t *testing.T) {
 		f := NewSignedServers(t, nil, "a", "b", "c")
 		pauseAtCanary(f, "1.1.0")
 		restore := f.Backend.Backup()
-		goesBack(f, upgrade.RollbackOptions{Now: true}, "1.1.0", "1.0.0", "b")
+		wantRollback(f, upgrade.RollbackOptions{Now: true}, "1.1.0", "1.0.0", "b")
 		lose(f, restore)
 		_, err := f.At("a").Retry(f.Ctx, upgrade.RetryOptions{})
 		RefusedFor(t, err, reasons.NothingStaged)
@@ -93,7 +93,7 @@ func TestLostRollback(t *testing.T) {
 		must(t, f.At("a").Unstage(f.Ctx, upgrade.UnstageOptions{}))
 		f.Rest(time.Minute)
 		f.Have("a 1.1.0, b 1.1.0, c 1.2.0")
-		goesBack(f, upgrade.RollbackOptions{}, "1.2.0", "1.1.0", "c")
+		wantRollback(f, upgrade.RollbackOptions{}, "1.2.0", "1.1.0", "c")
 	})
 	scene(t, "a member that returns overrides no later installation", func(t *testing.T) {
 		f := twiceUpgraded(t, nil)
@@ -166,7 +166,7 @@ func TestRollbackReturnsToWhatRanBefore(t *testing.T) {
 		f.Kill("dead")
 		f.Rest(10 * time.Second)
 		canary := pauseAtCanary(f, "1.4.0")
-		goesBack(f, upgrade.RollbackOptions{Now: true, To: "1.3.0"}, "1.4.0", "1.3.0", canary)
+		wantRollback(f, upgrade.RollbackOptions{Now: true, To: "1.3.0"}, "1.4.0", "1.3.0", canary)
 	})
 	scene(t, "images, then a whole upgrade", func(t *testing.T) {
 		f := fromImages(t)
@@ -189,7 +189,7 @@ func TestRollbackReturnsToWhatRanBefore(t *testing.T) {
 			restore := f.Backend.Backup()
 			canary := pauseAtCanary(f, "1.3.0")
 			lose(f, restore)
-			goesBack(f, upgrade.RollbackOptions{Now: true, To: "1.2.0"}, "1.3.0", "1.2.0", canary)
+			wantRollback(f, upgrade.RollbackOptions{Now: true, To: "1.2.0"}, "1.3.0", "1.2.0", canary)
 		})
 	}
 	for name, again := range map[string]bool{"two lost upgrades": false, "two lost upgrades, one repeated": true} {
@@ -247,7 +247,7 @@ func TestArchiveBelowTheFloor(t *testing.T) {
 		f := first(t)
 		rollBack(f, "a")
 		f.Replace("1.0.0", "a")
-		drifts(f, "a", "1.1.0", "no archive of 1.1.0")
+		wantDrift(f, "a", "1.1.0", "no archive of 1.1.0")
 		stores(f, "1.1.0")
 		f.Rest(20 * time.Second)
 		f.Have("a 1.1.0, b 1.1.0, c 1.1.0")
@@ -310,7 +310,7 @@ func TestRollbackPastALostMachine(t *testing.T) {
 		scene(t, name, func(t *testing.T) {
 			f := begin(t, "", options)
 			lost, began := loseInTurn(f, ""), time.Now()
-			says(t, f.Ends(tracking.Finished).FinalState, "no answer from "+lost)
+			wantContains(t, f.Ends(tracking.Finished).FinalState, "no answer from "+lost)
 			if f.Have("a 1.0.0, b 1.0.0, c 1.0.0, d 1.0.0"); time.Since(began) >= evict {
 				t.Errorf("it took %v", time.Since(began))
 			}
@@ -321,14 +321,14 @@ func TestRollbackPastALostMachine(t *testing.T) {
 		id := f.Until(func(r tracking.Run) bool { return len(r.Turns) > 0 }).Leader
 		f.Until(func(r tracking.Run) bool { return r.Turn(id) != nil && r.Turn(id).State == tracking.Rejoining })
 		f.Kill(id)
-		says(t, f.Ends(tracking.Finished).FinalState, "no answer from "+id)
+		wantContains(t, f.Ends(tracking.Finished).FinalState, "no answer from "+id)
 	})
 	scene(t, "a second one fails it", func(t *testing.T) {
 		f := begin(t, "1", upgrade.RollbackOptions{})
 		first, began := loseInTurn(f, ""), time.Now()
 		second := loseInTurn(f, first)
 		r := f.Ends(tracking.Failed)
-		says(t, r.FinalState, first)
+		wantContains(t, r.FinalState, first)
 		if r.Reason != reasons.Vanished || r.FailedMember != second || time.Since(began) >= evict {
 			t.Errorf("after %v: %s", time.Since(began), r.FinalState)
 		}
@@ -354,7 +354,7 @@ func TestRollbackPastALostMachine(t *testing.T) {
 		f.Until(func(r tracking.Run) bool { return r.Turn("c") != nil && r.Turn("c").State == tracking.Restarting })
 		f.Kill("c")
 		began := time.Now()
-		if goesBack(f, upgrade.RollbackOptions{Now: true}, "1.1.0", "1.0.0", "b"); time.Since(began) >= evict {
+		if wantRollback(f, upgrade.RollbackOptions{Now: true}, "1.1.0", "1.0.0", "b"); time.Since(began) >= evict {
 			t.Errorf("it took %v", time.Since(began))
 		}
 	})

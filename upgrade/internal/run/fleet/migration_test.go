@@ -37,7 +37,7 @@ func TestFailedMigration(t *testing.T) {
 		f.Rest(10 * time.Second)
 		f.Kill("b")
 		RefusedFor(t, f.At("a").Healthy(f.Ctx), reasons.Outdated)
-		says(t, status(f, "a").Fleet.Migration, "1.2.0")
+		wantContains(t, status(f, "a").Fleet.Migration, "1.2.0")
 		return f
 	}
 	limit := func(f *Servers, want string) {
@@ -70,7 +70,7 @@ func TestFailedMigration(t *testing.T) {
 		must(t, declare(f, "1.2.0"))
 		must(t, declare(f, "1.2.0"))
 		must(t, f.At("a").Healthy(f.Ctx))
-		says(t, fmt.Sprint(f.Run().Log), "schema declared unchanged by jane")
+		wantContains(t, fmt.Sprint(f.Run().Log), "schema declared unchanged by jane")
 
 		f.Start("b")
 		f.Rest(90 * time.Second)
@@ -92,7 +92,7 @@ func TestFailedMigration(t *testing.T) {
 		f.Stage("a", "1.3.0")
 		must(t, declare(f, "1.2.0"))
 		limit(f, "1.1.0")
-		says(t, RefusedFor(t, declare(f, "1.1.0"), reasons.NotRetractable).Message, "committed")
+		wantContains(t, RefusedFor(t, declare(f, "1.1.0"), reasons.NotRetractable).Message, "committed")
 		if r := f.Run(); r.Status != tracking.Staged {
 			t.Errorf("the fixed release is %q", r.Status)
 		}
@@ -102,7 +102,7 @@ func TestFailedMigration(t *testing.T) {
 		f.Add("c", "1.3.0")
 		must(t, f.At("c").Config.Started.NoWayBack(f.Ctx))
 		f.Rest(time.Second)
-		says(t, RefusedFor(t, declare(f, "1.3.0"), reasons.NotRetractable).Message, "c is serving")
+		wantContains(t, RefusedFor(t, declare(f, "1.3.0"), reasons.NotRetractable).Message, "c is serving")
 		f.Terminate("c")
 		must(t, declare(f, "1.3.0"))
 		limit(f, "1.2.0")
@@ -110,18 +110,18 @@ func TestFailedMigration(t *testing.T) {
 		limit(f, "")
 	})
 	scene(t, "after the run has finished", func(t *testing.T) {
-		var ill atomic.Bool
-		f := NewSignedServers(t, unreadyWhile("a", &ill), "a")
+		var unready atomic.Bool
+		f := NewSignedServers(t, unreadyWhile("a", &unready), "a")
 		f.Upgrade("a", "1.1.0")
 		started := f.At("a").Config.Started
 		must(t, started.NoWayBack(f.Ctx))
-		ill.Store(true)
+		unready.Store(true)
 		f.Rest(time.Minute)
 		must(t, declare(f, "1.1.0"))
 		if f.At("a").Journal().Target().Shut {
 			t.Error("the journal still bars the previous binary")
 		}
-		says(t, RefusedFor(t, started.NoWayBack(f.Ctx), reasons.SchemaUnchanged).Message, "by jane")
+		wantContains(t, RefusedFor(t, started.NoWayBack(f.Ctx), reasons.SchemaUnchanged).Message, "by jane")
 		rollBack(f, "a")
 		f.Have("a 1.0.0")
 		if names := status(f, "a").Rollback.ByName; len(names) > 0 {
@@ -190,6 +190,6 @@ func TestFailedMigration(t *testing.T) {
 		f.Stage("a", "1.1.0")
 		report, err := f.At("a").Check(f.Ctx, upgrade.CheckOptions{})
 		must(t, err)
-		says(t, fmt.Sprint(report.Checks), "1.1.0 is older than 1.2.0, which the shared data need")
+		wantContains(t, fmt.Sprint(report.Checks), "1.1.0 is older than 1.2.0, which the shared data need")
 	})
 }

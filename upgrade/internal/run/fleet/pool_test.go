@@ -56,7 +56,7 @@ func TestExhaustedPoolAlarmsOnceAndRollsNothingBack(t *testing.T) {
 					if n.Type != "fleet.pool_exhausted" {
 						return nil
 					}
-					says(t, n.Reason+" "+n.Version+" "+n.Text, "PoolExhausted 1.1.0 a cannot", "pool is exhausted")
+					wantContains(t, n.Reason+" "+n.Version+" "+n.Text, "PoolExhausted 1.1.0 a cannot", "pool is exhausted")
 					if calls.Add(1) == 1 {
 						return errors.New("the webhook is down")
 					}

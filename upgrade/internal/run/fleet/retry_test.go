@@ -69,7 +69,7 @@ func TestExcusedReleaseIsRetried(t *testing.T) {
 			f.Have("a 1.0.0, b 1.0.0")
 			status, err := f.At("b").Feed().Available(f.Ctx, false)
 			must(t, err)
-			says(t, status.Waiting.Message, "try 2 of 3")
+			wantContains(t, status.Waiting.Message, "try 2 of 3")
 			stopFor(f, 24*time.Hour, "a", "b")
 			f.Rest(5 * time.Minute)
 			f.Have("a 1.1.0, b 1.1.0")
@@ -96,7 +96,7 @@ func TestExcusedMemberCatchesUpAgain(t *testing.T) {
 					Skew.Store(int64(240 * time.Hour)) // a step of the clock does not bring the retry forward
 					f.Rest(time.Minute)
 					Skew.Store(0)
-					says(t, f.Status("a", "late").Behind, "it is retried at")
+					wantContains(t, f.Status("a", "late").Behind, "it is retried at")
 				}
 				d.down.Store(false)
 				stopFor(f, 24*time.Hour-12*time.Minute, "late", "a")

@@ -108,7 +108,7 @@ func TestRollbackByArchive(t *testing.T) {
 		})
 		f.Add("slow", "1.2.0")
 		f.Rest(time.Second)
-		says(t, rollBack(f, "a").FinalState, "on a b c slow")
+		wantContains(t, rollBack(f, "a").FinalState, "on a b c slow")
 	})
 	scene(t, "a member is restarted in its turn", func(t *testing.T) {
 		var crashed atomic.Bool
@@ -123,7 +123,7 @@ func TestRollbackByArchive(t *testing.T) {
 				return nil
 			}
 		})
-		if says(t, rollBack(f, "a").FinalState, "on a b c"); !crashed.Load() {
+		if wantContains(t, rollBack(f, "a").FinalState, "on a b c"); !crashed.Load() {
 			t.Error("it has not crashed")
 		}
 	})
@@ -145,8 +145,8 @@ func TestRollbackByArchive(t *testing.T) {
 			}
 		})
 		f.Replace("1.0.0", "b")
-		says(t, rollBack(f, "a").FinalState, "skipped: b")
-		drifts(f, "b", "1.1.0", "not trusted here")
+		wantContains(t, rollBack(f, "a").FinalState, "skipped: b")
+		wantDrift(f, "b", "1.1.0", "not trusted here")
 	})
 	scene(t, "no member accepts the archive", func(t *testing.T) {
 		f := twiceUpgraded(t, nil)
@@ -155,7 +155,7 @@ func TestRollbackByArchive(t *testing.T) {
 		f.Upgrade("a", "1.4.0")
 		forge(f, func(r *tracking.Run) { r.Fleet.Before = before }) // as a released leader sets it
 		_, err := f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{})
-		says(t, RefusedFor(t, err, reasons.NoPrevious).Message, "older than the binaries on this machine")
+		wantContains(t, RefusedFor(t, err, reasons.NoPrevious).Message, "older than the binaries on this machine")
 		_, err = f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{To: "1.3.0"})
 		must(t, err)
 		f.Ends(tracking.Finished)
@@ -209,7 +209,7 @@ func TestForgedRollback(t *testing.T) {
 				return
 			}
 			f.Have("a 1.4.0")
-			says(t, f.Status("a", "a").Behind, c.refusal)
+			wantContains(t, f.Status("a", "a").Behind, c.refusal)
 		})
 	}
 }
@@ -245,14 +245,14 @@ func TestRejectedRelease(t *testing.T) {
 // The bad release takes a member down while another waits for its restart. Only a turn can cure the first.
 func TestFailingMemberGoesFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var ill atomic.Bool
+		var unready atomic.Bool
 		f := NewSignedServers(t, func(id string, c *upgrade.Config) {
 			if c.MinAvailable = "2"; c.Started.Identity.Version != "1.1.0" {
 				return
 			}
-			unreadyWhile("c", &ill)(id, c)
+			unreadyWhile("c", &unready)(id, c)
 			c.Drain = func(context.Context) (func(), error) {
-				ill.Store(true)
+				unready.Store(true)
 				time.Sleep(5 * time.Second)
 				return func() {}, nil
 			}
@@ -267,20 +267,20 @@ func TestFailingMemberGoesFirst(t *testing.T) {
 
 func TestBakeTimeRollsAFleetBack(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	baking := func(ill *atomic.Bool) func(string, *upgrade.Config) {
+	baking := func(unready *atomic.Bool) func(string, *upgrade.Config) {
 		return func(id string, c *upgrade.Config) {
 			if c.BakeTime, c.Rollout.MaxDown = time.Minute, "1"; c.Started.Identity.Version == "1.2.0" {
-				unreadyWhile("a", ill)(id, c)
+				unreadyWhile("a", unready)(id, c)
 			}
 		}
 	}
 	for _, ids := range [][]string{{"a", "lost"}, {"a", "b", "c", "lost"}} {
 		scene(t, fmt.Sprint("beside a machine that waits for its eviction, of ", len(ids)), func(t *testing.T) {
-			var ill atomic.Bool
-			f := NewSignedServers(t, baking(&ill), ids...)
+			var unready atomic.Bool
+			f := NewSignedServers(t, baking(&unready), ids...)
 			f.Upgrade("a", "1.2.0")
 			f.Kill("lost")
-			ill.Store(true)
+			unready.Store(true)
 			f.Rest(90 * time.Second)
 			if r := f.Run(); r.Kind != tracking.KindRollback || r.Status != tracking.Finished || f.Status("a", "lost").Healthy {
 				t.Errorf("the %s is %s, and waits for %+v", r.Kind, r.Status, r.Waiting)
@@ -296,19 +296,19 @@ func TestBakeTimeRollsAFleetBack(t *testing.T) {
 			f.Start("a")
 		}
 		f.Have("a 1.1.0")
-		says(t, f.At("a").Config.Started.PutBackWhy, "crashed")
+		wantContains(t, f.At("a").Config.Started.PutBackWhy, "crashed")
 		f.Rest(20 * time.Second)
-		says(t, status(f, "a").Fleet.Target, "1.1.0") // for new machines
+		wantContains(t, status(f, "a").Fleet.Target, "1.1.0") // for new machines
 	})
 	scene(t, "from a member whose previous binary is too old for the data", func(t *testing.T) {
-		var ill atomic.Bool
-		f := NewSignedServers(t, baking(&ill), "b", "c")
+		var unready atomic.Bool
+		f := NewSignedServers(t, baking(&unready), "b", "c")
 		f.Upgrade("b", "1.1.0")
 		must(t, f.At("b").Commit(f.Ctx, upgrade.CommitOptions{}))
 		f.Begin("b", "1.2.0")
 		f.Add("a", "1.0.0")
 		f.Ends(tracking.Finished)
-		ill.Store(true)
+		unready.Store(true)
 		f.Rest(90 * time.Second)
 		f.Have("a 1.1.0, b 1.1.0, c 1.1.0")
 	})

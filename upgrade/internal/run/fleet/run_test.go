@@ -38,7 +38,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func says(t *testing.T, text string, wants ...string) {
+func wantContains(t *testing.T, text string, wants ...string) {
 	t.Helper()
 	for _, want := range wants {
 		if !strings.Contains(text, want) {
@@ -48,10 +48,10 @@ func says(t *testing.T, text string, wants ...string) {
 }
 
 // unreadyWhile makes a member say that it is not ready while ill is set.
-func unreadyWhile(member string, ill *atomic.Bool) func(string, *upgrade.Config) {
+func unreadyWhile(member string, unready *atomic.Bool) func(string, *upgrade.Config) {
 	return func(id string, c *upgrade.Config) {
 		c.Ready = func(context.Context) error {
-			if id == member && ill.Load() {
+			if id == member && unready.Load() {
 				return errors.New("warming up")
 			}
 			return nil
@@ -82,7 +82,7 @@ func TestMembersComeAndGo(t *testing.T) {
 	scene(t, "a silent one is passed over and named, and catches up", func(t *testing.T) {
 		f := NewServers(t, nil, "a", "b", "c")
 		f.Kill("b")
-		says(t, f.Upgrade("c", "1.1.0").FinalState, "on a c in", "skipped: b does not answer")
+		wantContains(t, f.Upgrade("c", "1.1.0").FinalState, "on a c in", "skipped: b does not answer")
 		f.Start("b")
 		f.Rest(time.Minute)
 		f.Have("a 1.1.0, b 1.1.0, c 1.1.0")
@@ -93,14 +93,14 @@ func TestMembersComeAndGo(t *testing.T) {
 		f.Until(InState("b", tracking.Rejoining))
 		f.Terminate("c")
 		f.Add("d", "1.0.0")
-		says(t, f.Ends(tracking.Finished).FinalState, "on a b d in", "skipped: c has left")
+		wantContains(t, f.Ends(tracking.Finished).FinalState, "on a b d in", "skipped: c has left")
 	})
 	scene(t, "scaled in on trial", func(t *testing.T) {
 		f := NewServers(t, nil, "a", "b", "c")
 		f.Begin("a", "1.1.0")
 		f.Until(InState("b", tracking.Rejoining))
 		f.Terminate("b")
-		says(t, f.Ends(tracking.Finished).FinalState, "b has left")
+		wantContains(t, f.Ends(tracking.Finished).FinalState, "b has left")
 	})
 	scene(t, "ended after it was long unhealthy on trial", func(t *testing.T) {
 		f := NewServers(t, func(_ string, c *upgrade.Config) { UnreadyAs(c, "1.1.0", "no licence") }, "a", "b", "c")
@@ -108,7 +108,7 @@ func TestMembersComeAndGo(t *testing.T) {
 		f.Until(InState("b", tracking.Rejoining))
 		f.Rest(time.Minute)
 		f.Terminate("b")
-		says(t, f.Ends(tracking.Failed).FinalState, "b was stopped while running 1.1.0", "no licence")
+		wantContains(t, f.Ends(tracking.Failed).FinalState, "b was stopped while running 1.1.0", "no licence")
 	})
 	scene(t, "silent on trial", func(t *testing.T) {
 		f := NewServers(t, nil, "a", "b", "c", "d", "e")
@@ -143,16 +143,16 @@ func TestMembersComeAndGo(t *testing.T) {
 		f.Begin("b", "1.1.0")
 		f.Until(InState("b", tracking.Rejoining))
 		f.Kill("a")
-		says(t, f.Ends(tracking.Finished).FinalState, "on b c d in", "a does not answer")
+		wantContains(t, f.Ends(tracking.Finished).FinalState, "on b c d in", "a does not answer")
 	})
 	scene(t, "one that is not ready is passed over", func(t *testing.T) {
-		var ill atomic.Bool
-		ill.Store(true)
-		f := NewServers(t, unreadyWhile("b", &ill), "a", "b", "c")
-		says(t, f.Upgrade("a", "1.1.0").FinalState, "skipped: b is not ready")
+		var unready atomic.Bool
+		unready.Store(true)
+		f := NewServers(t, unreadyWhile("b", &unready), "a", "b", "c")
+		wantContains(t, f.Upgrade("a", "1.1.0").FinalState, "skipped: b is not ready")
 		f.Rest(time.Minute)
-		says(t, f.Status("a", "b").Behind, "warming up")
-		ill.Store(false)
+		wantContains(t, f.Status("a", "b").Behind, "warming up")
+		unready.Store(false)
 		f.Rest(3 * time.Minute)
 		f.Have("a 1.1.0, b 1.1.0, c 1.1.0")
 	})
@@ -165,7 +165,7 @@ func TestMembersComeAndGo(t *testing.T) {
 			}
 		}, "a", "b", "c")
 		r := f.Upgrade("a", "1.1.0")
-		says(t, fmt.Sprint(r.Log), "on a c, not yet on b", "skipped: b did not finish its checks in time")
+		wantContains(t, fmt.Sprint(r.Log), "on a c, not yet on b", "skipped: b did not finish its checks in time")
 	})
 	scene(t, "an evicted process joins again", func(t *testing.T) {
 		f := NewServers(t, nil, "a", "b", "c")
@@ -229,7 +229,7 @@ func TestMinAvailable(t *testing.T) {
 		f.Until(InState("b", tracking.Rejoining))
 		f.Terminate("e")
 		r := f.Until(func(r tracking.Run) bool { return r.Waiting != nil && r.Waiting.Reason == reasons.QuorumAtRisk })
-		says(t, r.Waiting.Message, "3 of 4 servers would be up while c restarts; 4 are required")
+		wantContains(t, r.Waiting.Message, "3 of 4 servers would be up while c restarts; 4 are required")
 		if f.Rest(time.Minute); f.Restarts() != "b" {
 			t.Fatal("another one has restarted")
 		}
@@ -240,7 +240,7 @@ func TestMinAvailable(t *testing.T) {
 		f := NewServers(t, least("70%"), "a", "b", "c")
 		Stage(t, f.At("a"), "1.1.0")
 		_, err := f.At("a").Start(f.Ctx, upgrade.StartOptions{})
-		says(t, RefusedFor(t, err, reasons.QuorumAtRisk).Message, "2 of 3, but 3 are required")
+		wantContains(t, RefusedFor(t, err, reasons.QuorumAtRisk).Message, "2 of 3, but 3 are required")
 		_, err = f.At("a").Start(f.Ctx, upgrade.StartOptions{AllowOutage: true})
 		must(t, err)
 		f.Ends(tracking.Finished)
@@ -265,7 +265,7 @@ func TestOperatorNeedsNoPeers(t *testing.T) {
 		Stage(t, f.At("b"), "1.1.0")
 		c, err := f.At("b").Check(f.Ctx, upgrade.CheckOptions{})
 		must(t, err)
-		says(t, CheckOf(c.Checks, "c", "next-start").Seen, "its settings are gone")
+		wantContains(t, CheckOf(c.Checks, "c", "next-start").Seen, "its settings are gone")
 		if k := CheckOf(c.Checks, "", api.CheckMembers); !c.Ready || k.Severity != upgrade.Warning || k.Result != upgrade.Fail {
 			t.Errorf("ready: %v, %+v", c.Ready, k)
 		}
@@ -356,6 +356,6 @@ func TestTwoServersWithOneID(t *testing.T) {
 		f.Rest(time.Minute)
 		f.Terminate("a")
 		f.Terminate("twin")
-		says(t, log.String(), "two servers have that ID")
+		wantContains(t, log.String(), "two servers have that ID")
 	})
 }

@@ -54,16 +54,16 @@ func TestOneBadMachine(t *testing.T) {
 	passes := func(f *Servers, version string, r tracking.Rollout, named, result string) {
 		f.T.Helper()
 		ready, skipped := checked(f, version, r)
-		if says(f.T, skipped, named); !ready {
+		if wantContains(f.T, skipped, named); !ready {
 			f.T.Error("the check blocks the upgrade")
 		}
-		says(f.T, upgradeWith(f, version, upgrade.StartOptions{Rollout: r}).FinalState, result)
+		wantContains(f.T, upgradeWith(f, version, upgrade.StartOptions{Rollout: r}).FinalState, result)
 	}
 	for _, id := range []string{"c", "a"} {
 		scene(t, id+" is not ready", func(t *testing.T) {
-			var ill atomic.Bool
-			ill.Store(true)
-			f := NewSignedServers(t, unreadyWhile(id, &ill), "a", "b", "c", "d")
+			var unready atomic.Bool
+			unready.Store(true)
+			f := NewSignedServers(t, unreadyWhile(id, &unready), "a", "b", "c", "d")
 			passes(f, "1.1.0", tracking.Rollout{}, id+" will be skipped: it is not ready", "skipped: "+id+" is not ready")
 			if r := f.Run(); r.Ended.Sub(r.Started) >= decide.Patience {
 				t.Errorf("the run has waited for it: %s", r.FinalState)
@@ -71,9 +71,9 @@ func TestOneBadMachine(t *testing.T) {
 		})
 	}
 	scene(t, "but not one that the fleet cannot do without", func(t *testing.T) {
-		var ill atomic.Bool
-		ill.Store(true)
-		if ready, skipped := checked(NewSignedServers(t, unreadyWhile("b", &ill), "a", "b"), "1.1.0", tracking.Rollout{}); ready {
+		var unready atomic.Bool
+		unready.Store(true)
+		if ready, skipped := checked(NewSignedServers(t, unreadyWhile("b", &unready), "a", "b"), "1.1.0", tracking.Rollout{}); ready {
 			t.Errorf("the check passes: %s", skipped)
 		}
 	})
@@ -82,7 +82,7 @@ func TestOneBadMachine(t *testing.T) {
 		f.Upgrade("a", "1.1.0")
 		addLate(f, "x", "y", "z")
 		_, err := f.At("x").Stage(f.Ctx, bytes.NewReader(f.Release("1.2.0")), upgrade.StageOptions{Size: -1})
-		says(t, RefusedFor(t, err, reasons.UnknownKey).Remedy, "Give the command on a healthy member")
+		wantContains(t, RefusedFor(t, err, reasons.UnknownKey).Remedy, "Give the command on a healthy member")
 		passes(f, "1.2.0", tracking.Rollout{}, "x will be skipped: it has not caught up with 1.1.0", "skipped: x is stranded on 1.0.0")
 	})
 	scene(t, "and so they do if it is fetched by wave, while an outdated machine joins", func(t *testing.T) {
@@ -98,7 +98,7 @@ func TestOneBadMachine(t *testing.T) {
 		_, err = f.At("a").Start(f.Ctx, upgrade.StartOptions{Rollout: tracking.Rollout{Waves: "1,2"}})
 		must(t, err)
 		f.Add("a2", "1.0.0")
-		says(t, f.Ends(tracking.Finished).FinalState, "on a a2 b c d e f", "skipped: a0 is stranded on 1.0.0, a1 is")
+		wantContains(t, f.Ends(tracking.Finished).FinalState, "on a a2 b c d e f", "skipped: a0 is stranded on 1.0.0, a1 is")
 	})
 	scene(t, "a member that failed with the target is not the canary, and tries the release afterwards", func(t *testing.T) {
 		f := NewSignedServers(t, func(id string, c *upgrade.Config) {
@@ -110,7 +110,7 @@ func TestOneBadMachine(t *testing.T) {
 		f.Upgrade("a", "1.1.0")
 		f.Add("aa", "1.0.0")
 		f.Rest(90 * time.Second)
-		says(t, f.Upgrade("a", "1.2.0").FinalState, "skipped: aa is stranded on 1.0.0")
+		wantContains(t, f.Upgrade("a", "1.2.0").FinalState, "skipped: aa is stranded on 1.0.0")
 		f.Rest(90 * time.Second)
 		f.Upgrade("a", "1.3.0")
 		f.Rest(10 * time.Second)
@@ -122,7 +122,7 @@ func TestOneBadMachine(t *testing.T) {
 			t.Errorf("without an allowance: ready %v, %s", ready, skipped)
 		}
 		f.Begin("a", "1.1.0")
-		says(t, f.Ends(tracking.Failed).FinalState, "c is not ready: rejects the release", "no member was changed")
+		wantContains(t, f.Ends(tracking.Failed).FinalState, "c is not ready: rejects the release", "no member was changed")
 		passes(f, "1.1.0", tracking.Rollout{MaxFailures: 1}, "c will be skipped: it fails archive-signature", "failed: c")
 	})
 	scene(t, "staging fails if most members refuse", func(t *testing.T) {
@@ -135,11 +135,11 @@ func TestOneBadMachine(t *testing.T) {
 func TestAutomaticUpgradeSkipsBadMachines(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	// fleetOf has members that are not ready while their IDs are in ill.
-	fleetOf := func(t *testing.T, ill *sync.Map, ids string) *published {
+	fleetOf := func(t *testing.T, unready *sync.Map, ids string) *published {
 		return newPublished(t, func(id string, c *upgrade.Config) {
 			c.FeedOptions.Interval, c.MinAvailable = 20*time.Second, "1"
 			c.Ready = func(context.Context) error {
-				if _, is := ill.Load(id); is {
+				if _, is := unready.Load(id); is {
 					return errors.New("no cache")
 				}
 				return nil
@@ -163,9 +163,9 @@ func TestAutomaticUpgradeSkipsBadMachines(t *testing.T) {
 		{unready: "c", silent: "d", maxDown: "3", result: "skipped: c is not ready, d does not answer"},
 	} {
 		scene(t, fmt.Sprintf("%+v", c), func(t *testing.T) {
-			var ill sync.Map
-			ill.Store(c.unready, true)
-			f := fleetOf(t, &ill, "a b c d")
+			var unready sync.Map
+			unready.Store(c.unready, true)
+			f := fleetOf(t, &unready, "a b c d")
 			if c.silent != "" {
 				f.Kill(c.silent)
 			}
@@ -175,22 +175,22 @@ func TestAutomaticUpgradeSkipsBadMachines(t *testing.T) {
 			if f.Run().Status == tracking.Staged {
 				got = status(f.Servers, "b").Feed.Waiting.Message
 			}
-			says(t, got, c.result)
+			wantContains(t, got, c.result)
 		})
 	}
 	scene(t, "and waits once there are too many", func(t *testing.T) {
-		var ill sync.Map
-		f := fleetOf(t, &ill, "a b c d e")
+		var unready sync.Map
+		f := fleetOf(t, &unready, "a b c d e")
 		automate(f, tracking.Rollout{})
 		f.Until(InState("b", tracking.Rejoining))
-		ill.Store("d", true)
-		ill.Store("e", true)
+		unready.Store("d", true)
+		unready.Store("e", true)
 		f.Rest(time.Minute)
 		if w := f.Run().Waiting; w == nil || w.Reason != reasons.TooManyDown {
 			t.Fatalf("the run is %s, and waits for %+v", f.Run().Status, w)
 		}
-		ill.Delete("d")
-		says(t, f.Ends(tracking.Finished).FinalState, "skipped: e is not ready")
+		unready.Delete("d")
+		wantContains(t, f.Ends(tracking.Finished).FinalState, "skipped: e is not ready")
 	})
 	scene(t, "a stranded leader makes way", func(t *testing.T) {
 		f := newPublished(t, func(id string, c *upgrade.Config) { c.FeedOptions.Interval = 20 * time.Second }, "a")

@@ -20,10 +20,10 @@ func pauseAtCanary(f *Servers, version string) string {
 }
 
 // unreadyAs makes a version say that it is not ready while ill is set.
-func unreadyAs(version string, ill *atomic.Bool) func(string, *upgrade.Config) {
+func unreadyAs(version string, unready *atomic.Bool) func(string, *upgrade.Config) {
 	return func(id string, c *upgrade.Config) {
 		if c.Started.Identity.Version == version {
-			unreadyWhile(id, ill)(id, c)
+			unreadyWhile(id, unready)(id, c)
 		}
 	}
 }
@@ -45,14 +45,14 @@ func TestRollbackTarget(t *testing.T) {
 		f.Add("d", "1.0.0")
 		f.Rest(90 * time.Second)
 		f.Upgrade("a", "1.3.0")
-		says(t, rollBack(f, "a").FinalState, "1.2.0 on a b c", "skipped: d")
+		wantContains(t, rollBack(f, "a").FinalState, "1.2.0 on a b c", "skipped: d")
 	})
 	scene(t, "was rolled back locally on every member, without a run", func(t *testing.T) {
-		var ill atomic.Bool
-		f := NewSignedServers(t, unreadyAs("1.2.0", &ill), "a")
+		var unready atomic.Bool
+		f := NewSignedServers(t, unreadyAs("1.2.0", &unready), "a")
 		f.Upgrade("a", "1.1.0")
 		f.Upgrade("a", "1.2.0")
-		ill.Store(true)
+		unready.Store(true)
 		f.Replace("1.1.0", "a")
 		f.Rest(time.Minute)
 		f.Upgrade("a", "1.3.0")
@@ -87,9 +87,9 @@ func TestRollbackTarget(t *testing.T) {
 		}
 	})
 	scene(t, "was committed after its rollback had failed", func(t *testing.T) {
-		var ill atomic.Bool
-		f := twiceUpgraded(t, unreadyAs("1.1.0", &ill))
-		ill.Store(true)
+		var unready atomic.Bool
+		f := twiceUpgraded(t, unreadyAs("1.1.0", &unready))
+		unready.Store(true)
 		_, err := f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{})
 		must(t, err)
 		f.Ends(tracking.Failed)

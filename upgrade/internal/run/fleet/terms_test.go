@@ -39,10 +39,10 @@ func TestLateMemberSharesTheBakeTime(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	const bakeTime = 4 * time.Minute
 	scene(t, "and has the fleet rolled back", func(t *testing.T) {
-		var ill atomic.Bool
+		var unready atomic.Bool
 		f := NewSignedServers(t, func(id string, c *upgrade.Config) {
 			if c.Started.Identity.Version == "1.2.0" {
-				unreadyWhile("late", &ill)(id, c)
+				unreadyWhile("late", &unready)(id, c)
 			}
 		}, "a", "b")
 		f.Upgrade("a", "1.1.0")
@@ -54,7 +54,7 @@ func TestLateMemberSharesTheBakeTime(t *testing.T) {
 		if own == nil || own.Until.Sub(others.Until).Abs() > 10*time.Second {
 			t.Fatalf("its bake time is %+v, that of the others %+v", own, others)
 		}
-		ill.Store(true)
+		unready.Store(true)
 		f.Rest(bakeTime)
 		f.Have("a 1.1.0, b 1.1.0, late 1.1.0")
 	})
@@ -105,8 +105,8 @@ func TestLimitsHoldBackMembersThatServe(t *testing.T) {
 			if got := fmt.Sprint(addLate(f, late...)); got != c.first {
 				t.Errorf("%s have restarted first, want %s", got, c.first)
 			}
-			if says(t, f.Status("a", "l3y").Behind, c.waits); !c.commit {
-				says(t, f.Status("a", "l5z").Behind, "waits for the members that are catching up")
+			if wantContains(t, f.Status("a", "l3y").Behind, c.waits); !c.commit {
+				wantContains(t, f.Status("a", "l5z").Behind, "waits for the members that are catching up")
 			}
 			f.Rest(90 * time.Second)
 			f.Have(all)
@@ -130,8 +130,8 @@ func TestLimitsHoldBackMembersThatServe(t *testing.T) {
 
 func TestMemberThatIsNotReadyFollowsARollback(t *testing.T) {
 	scene(t, "from the binary of its image", func(t *testing.T) {
-		var ill atomic.Bool
-		f := NewSignedServers(t, unreadyAs("1.0.0", &ill), "a", "b")
+		var unready atomic.Bool
+		f := NewSignedServers(t, unreadyAs("1.0.0", &unready), "a", "b")
 		f.Upgrade("a", "1.1.0")
 		f.Upgrade("a", "1.2.0")
 		f.Add("late", "1.0.0")
@@ -140,7 +140,7 @@ func TestMemberThatIsNotReadyFollowsARollback(t *testing.T) {
 		rollBack(f, "a")
 		f.Machine("late").Put("1.0.0")
 		must(t, f.At("late").Journalize(func(j *journal.Journal) { j.Fleet.Program = "" })) // not a manual installation
-		ill.Store(true)
+		unready.Store(true)
 		f.Start("late")
 		f.Rest(time.Minute)
 		f.Have("a 1.1.0, b 1.1.0, late 1.1.0")

@@ -41,8 +41,8 @@ func TestCosignedReleaseStaysATarget(t *testing.T) {
 	_, other := signedRelease(t, "9.0.0", keys['a'], keys['b'], keys['c'])
 	forged.Signatures = other.Signatures
 	save := func(head *archive.Head) func(*journal.Journal) {
-		program := archive.DigestOf([]byte(Script("1.1.0")))
-		return func(j *journal.Journal) { j.Cosign(program, j.SignedBy(program), head) }
+		binary := archive.DigestOf([]byte(Script("1.1.0")))
+		return func(j *journal.Journal) { j.Cosign(binary, j.SignedBy(binary), head) }
 	}
 	for name, c := range map[string]struct {
 		first, last string // the keys that 1.1.0 trusts, and that are trusted in the end

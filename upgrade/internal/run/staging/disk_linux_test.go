@@ -39,13 +39,13 @@ type disk struct {
 	lacks chan struct{} // has a value when its server has looked, and found no room
 }
 
-// A roomLog is the log of that server.
-type roomLog struct {
+// A noSpaceLog is the log of that server.
+type noSpaceLog struct {
 	upgrade.Logger
 	d *disk
 }
 
-func (l roomLog) Debug(msg string, args ...any) {
+func (l noSpaceLog) Debug(msg string, args ...any) {
 	if msg == "no free space for an archive" {
 		select {
 		case l.d.lacks <- struct{}{}:
@@ -85,8 +85,8 @@ func (d *disk) space() (free, total int64) {
 
 func (d *disk) Put(ctx context.Context, want archive.Digest, r io.Reader) (archive.Digest, error) {
 	d.puts.Add(1)
-	defer d.look()
-	return d.Store.Put(ctx, want, &looking{r, d})
+	defer d.measure()
+	return d.Store.Put(ctx, want, &measuringReader{r, d})
 }
 
 func (d *disk) Open(ctx context.Context, digest archive.Digest) (io.ReadSeekCloser, int64, error) {
@@ -94,24 +94,24 @@ func (d *disk) Open(ctx context.Context, digest archive.Digest) (io.ReadSeekClos
 	return d.Store.Open(ctx, digest)
 }
 
-func (d *disk) look() {
+func (d *disk) measure() {
 	free, _ := d.space()
 	for low := d.low.Load(); free < low && !d.low.CompareAndSwap(low, free); low = d.low.Load() {
 	}
 }
 
-type looking struct {
+type measuringReader struct {
 	r io.Reader
 	d *disk
 }
 
-func (l *looking) Read(p []byte) (int, error) {
-	l.d.look()
+func (l *measuringReader) Read(p []byte) (int, error) {
+	l.d.measure()
 	return l.r.Read(p)
 }
 
-// spared fails the test if less than a twentieth of the disk was left at any time.
-func (d *disk) spared() {
+// wantReserve fails the test if less than a twentieth of the disk was left at any time.
+func (d *disk) wantReserve() {
 	d.t.Helper()
 	if low := d.low.Load(); low < d.total/20 {
 		d.t.Errorf("only %d of %d bytes were left to the server", low, d.total)
@@ -137,13 +137,13 @@ func (d *disk) fill(free int64) (empty func()) {
 func on(disks map[string]*disk) func(string, *upgrade.Config) {
 	return func(id string, c *upgrade.Config) {
 		if d := disks[id]; d != nil {
-			c.Archives, c.StoreDir, c.Logger = d, d.dir, roomLog{c.Logger, d}
+			c.Archives, c.StoreDir, c.Logger = d, d.dir, noSpaceLog{c.Logger, d}
 		}
 	}
 }
 
-// wide is an archive that is small, and unpacks to size bytes.
-func wide(c *Crowd, version string, size int) archivetest.Packed {
+// compressible is an archive that is small, and unpacks to size bytes.
+func compressible(c *Crowd, version string, size int) archivetest.Packed {
 	c.T.Helper()
 	return archivetest.Pack(c.T, archivetest.Spec{Product: "kvd", Program: "kvd", Version: version, Key: c.Key,
 		Files: map[string][]byte{"share/ballast": make([]byte, size)}})
@@ -170,21 +170,21 @@ func TestRoomIsLeftAlone(t *testing.T) {
 	if d.puts.Load() > 0 {
 		t.Error("something was written for an archive that was known not to fit")
 	}
-	_, err = c.Stage("m1", wide(c, "1.1.0", 31<<20))
+	_, err = c.Stage("m1", compressible(c, "1.1.0", 31<<20))
 	fullRefusal(t, err, "m1")
 	big := c.Release("1.1.0", 40<<20)
 	_, err = m.Stage(t.Context(), bytes.NewReader(big.Bytes), upgrade.StageOptions{Size: -1})
 	if no := WantRefusal(t, err, upgrade.NoSpace, "StoreFull"); !strings.Contains(no.Message, "nearly full") {
 		t.Errorf("%s", no.Message)
 	}
-	d.spared()
+	d.wantReserve()
 	if !c.Empty("m1") || c.Run().Status != tracking.None {
 		t.Errorf("something is left, run %s", c.Run().Status)
 	}
 	if _, err := c.Stage("m1", c.Release("1.1.0", 10<<20)); err != nil {
 		t.Error(err)
 	}
-	d.spared()
+	d.wantReserve()
 	if err := m.Unstage(t.Context(), upgrade.UnstageOptions{}); err != nil {
 		t.Fatal(err)
 	}
@@ -206,7 +206,7 @@ func TestRoomOnEveryMember(t *testing.T) {
 		c := CrowdWith(t, on(map[string]*disk{"m3": d}), "m1", "m2", "m3")
 		_, err := c.Members["m1"].Stage(t.Context(), Unread{T: t}, upgrade.StageOptions{Size: 31 << 20})
 		fullRefusal(t, err, "m3")
-		_, err = c.Stage("m1", wide(c, "1.1.0", 31<<20))
+		_, err = c.Stage("m1", compressible(c, "1.1.0", 31<<20))
 		fullRefusal(t, err, "m3")
 		if r := c.Run(); r.Status != tracking.None || r.Rev != 0 || d.puts.Load() > 0 || !c.Empty("m1") {
 			t.Errorf("run %s, revision %d; %d blobs were written on m3", r.Status, r.Rev, d.puts.Load())
@@ -217,8 +217,8 @@ func TestRoomOnEveryMember(t *testing.T) {
 	})
 }
 
-// silent has m ask others as an older release does, which hears nothing of their disks.
-func silent(m *Member) {
+// withoutSpaceReports has m ask others as an older release does, which hears nothing of their disks.
+func withoutSpaceReports(m *Member) {
 	m.Wire.Set(nil, func(r *http.Request, resp *http.Response) {
 		if !strings.HasSuffix(r.URL.Path, "/peer/report") {
 			return
@@ -234,7 +234,7 @@ func silent(m *Member) {
 // packs are archives of 30 MiB, and of little that unpacks to as much.
 var packs = map[string]func(*Crowd) archivetest.Packed{
 	"the archive":   func(c *Crowd) archivetest.Packed { return c.Release("1.1.0", 30<<20) },
-	"what is in it": func(c *Crowd) archivetest.Packed { return wide(c, "1.1.0", 30<<20) },
+	"what is in it": func(c *Crowd) archivetest.Packed { return compressible(c, "1.1.0", 30<<20) },
 }
 
 // What a member lacks only once the archive is on record ends the staging, for all.
@@ -244,14 +244,14 @@ func TestRoomIsMissedLate(t *testing.T) {
 		InBubble(t, "for "+name, func(t *testing.T) {
 			d := newDisk(t, "32m")
 			c := CrowdWith(t, on(map[string]*disk{"m2": d}), "m1", "m2")
-			silent(c.Members["m1"])
+			withoutSpaceReports(c.Members["m1"])
 			_, err := c.Stage("m1", pack(c))
 			fullRefusal(t, err, "m2")
 			if r := c.Run(); r.Status != tracking.None {
 				t.Errorf("the run is %s", r.Status)
 			}
 			emptyEverywhere(c)
-			d.spared()
+			d.wantReserve()
 			if _, err := c.Stage("m1", c.Release("1.1.0", 5<<20)); err != nil {
 				t.Error(err)
 			}
@@ -259,13 +259,13 @@ func TestRoomIsMissedLate(t *testing.T) {
 	}
 }
 
-// lastWord is a record whose user goes away once a run is staged in it.
-type lastWord struct {
+// cancelOnStage is a record whose user goes away once a run is staged in it.
+type cancelOnStage struct {
 	tracking.Store
 	gone func()
 }
 
-func (l lastWord) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
+func (l cancelOnStage) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
 	rev, err := l.Store.Swap(ctx, key, old, value)
 	if r, _ := tracking.DecodeRun(value); key == tracking.KeyRun && r.Status == tracking.Staging {
 		l.gone()
@@ -290,10 +290,10 @@ func TestRoomIsWaitedFor(t *testing.T) {
 				c := CrowdWith(t, func(id string, c *upgrade.Config) {
 					on(map[string]*disk{"m2": d})(id, c)
 					if id == "m1" {
-						c.Tracking = lastWord{c.Tracking, gone}
+						c.Tracking = cancelOnStage{c.Tracking, gone}
 					}
 				}, "m1", "m2")
-				silent(c.Members["m1"])
+				withoutSpaceReports(c.Members["m1"])
 				empty := d.fill(20 << 20)
 				p := pack(c)
 				opt := upgrade.StageOptions{Size: int64(len(p.Bytes))}
@@ -323,7 +323,7 @@ func TestRoomIsWaitedFor(t *testing.T) {
 				if err := c.Holds("m2", p); err != nil {
 					t.Error(err)
 				}
-				d.spared()
+				d.wantReserve()
 			})
 		})
 	}
@@ -357,7 +357,7 @@ func TestRoomOfWhatWasStaged(t *testing.T) {
 				if err := c.Holds(id, next); err != nil {
 					t.Errorf("%s: %v", id, err)
 				}
-				d.spared()
+				d.wantReserve()
 			}
 		})
 	}

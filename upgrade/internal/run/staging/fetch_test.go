@@ -16,20 +16,20 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// rotten is a store that gives out other bytes than it was given.
-type rotten struct {
+// corruptStore is a store that gives out other bytes than it was given.
+type corruptStore struct {
 	archive.Store
-	says bool // as a store should that reads its own disk
+	verifies bool // as a store should that reads its own disk
 }
 
-func (s rotten) Open(ctx context.Context, d archive.Digest) (io.ReadSeekCloser, int64, error) {
+func (s corruptStore) Open(ctx context.Context, d archive.Digest) (io.ReadSeekCloser, int64, error) {
 	r, size, err := s.Store.Open(ctx, d)
 	if err != nil || size < 1<<20 {
 		return r, size, err
 	}
 	b, err := io.ReadAll(r)
 	b[len(b)/2] ^= 1
-	if s.says {
+	if s.verifies {
 		return &checked{bytes.NewReader(b), archive.Verify(bytes.NewReader(b), d)}, size, err
 	}
 	return &checked{raw: bytes.NewReader(b)}, size, err
@@ -61,7 +61,7 @@ func TestWrongBytes(t *testing.T) {
 		bad := make(chan struct{})
 		c := CrowdWith(t, func(id string, c *upgrade.Config) {
 			if id == "m2" {
-				c.Archives = turning{c.Archives, bad}
+				c.Archives = decayingStore{c.Archives, bad}
 			}
 		}, "m1", "m2")
 		p := c.Release("1.1.0", 2<<20)
@@ -98,16 +98,16 @@ func TestWrongBytes(t *testing.T) {
 	})
 }
 
-// turning rots once bad is closed.
-type turning struct {
+// decayingStore rots once bad is closed.
+type decayingStore struct {
 	archive.Store
 	bad <-chan struct{}
 }
 
-func (s turning) Open(ctx context.Context, d archive.Digest) (io.ReadSeekCloser, int64, error) {
+func (s decayingStore) Open(ctx context.Context, d archive.Digest) (io.ReadSeekCloser, int64, error) {
 	select {
 	case <-s.bad:
-		return rotten{s.Store, false}.Open(ctx, d)
+		return corruptStore{s.Store, false}.Open(ctx, d)
 	default:
 		return s.Store.Open(ctx, d)
 	}
@@ -128,7 +128,7 @@ func TestRotsInTheStore(t *testing.T) {
 				m.Blobs.Delete(t.Context(), info.Digest)
 			}
 		}
-		m.Blobs = &healing{rotten{m.Blobs, true}, m.Blobs, p.Digest, sync.Mutex{}, false}
+		m.Blobs = &recoveringStore{corruptStore{m.Blobs, true}, m.Blobs, p.Digest, sync.Mutex{}, false}
 		c.Edit = func(_ string, c *upgrade.Config) {}
 		c.Boot(m)
 		c.Until("m2 holds it again", func() bool {
@@ -141,27 +141,27 @@ func TestRotsInTheStore(t *testing.T) {
 	})
 }
 
-// healing is rotten until the archive is deleted.
-type healing struct {
-	rotten
-	well    archive.Store
+// recoveringStore is rotten until the archive is deleted.
+type recoveringStore struct {
+	corruptStore
+	intact  archive.Store
 	archive archive.Digest
 	mu      sync.Mutex
 	healed  bool
 }
 
-func (h *healing) Delete(ctx context.Context, d archive.Digest) error {
+func (h *recoveringStore) Delete(ctx context.Context, d archive.Digest) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.healed = h.healed || d == h.archive
-	return h.well.Delete(ctx, d)
+	return h.intact.Delete(ctx, d)
 }
 
-func (h *healing) Open(ctx context.Context, d archive.Digest) (io.ReadSeekCloser, int64, error) {
+func (h *recoveringStore) Open(ctx context.Context, d archive.Digest) (io.ReadSeekCloser, int64, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !h.healed {
-		return h.rotten.Open(ctx, d)
+		return h.corruptStore.Open(ctx, d)
 	}
-	return h.well.Open(ctx, d)
+	return h.intact.Open(ctx, d)
 }

@@ -67,7 +67,7 @@ func TestRemovedWhileItIsWritten(t *testing.T) {
 	for _, what := range []string{"archive", "component"} {
 		InBubble(t, what, func(t *testing.T) {
 			arrived, written := make(chan struct{}), make(chan struct{})
-			slow := &tardy{
+			slow := &delayedStore{
 				open:    make(chan struct{}),
 				arrived: sync.OnceFunc(func() { close(arrived) }), written: sync.OnceFunc(func() { close(written) }),
 			}
@@ -101,9 +101,9 @@ func TestRemovedWhileItIsWritten(t *testing.T) {
 	}
 }
 
-// tardy is a store that has taken in the blobs that holdsUp is true of, and writes
+// delayedStore is a store that has taken in the blobs that holdsUp is true of, and writes
 // them once it may, whatever has become of the caller since.
-type tardy struct {
+type delayedStore struct {
 	archive.Store
 	holdsUp func(archive.Digest) bool
 	open    chan struct{}
@@ -111,7 +111,7 @@ type tardy struct {
 	arrived, written func()
 }
 
-func (s *tardy) Put(ctx context.Context, want archive.Digest, r io.Reader) (archive.Digest, error) {
+func (s *delayedStore) Put(ctx context.Context, want archive.Digest, r io.Reader) (archive.Digest, error) {
 	if !s.holdsUp(want) {
 		return s.Store.Put(ctx, want, r)
 	}

@@ -21,7 +21,7 @@ func TestKeptUnderARemovedKey(t *testing.T) {
 		m.Edit = func(c *Config) { c.Keys, c.AllowUnsigned = trusted, false }
 		p := install(t, m, m.Boot(), "1.1.0", 1, stolen)
 		p = install(t, m, p, "1.2.0", 2, other)
-		says := func(want ...string) {
+		wantRevoked := func(want ...string) {
 			t.Helper()
 			s, err := p.Status(t.Context())
 			if err != nil || !slices.Equal(s.Members[0].Revoked, want) {
@@ -31,11 +31,11 @@ func TestKeptUnderARemovedKey(t *testing.T) {
 				t.Errorf("tells others %q, want %q, %v", r.Revoked, want, err)
 			}
 		}
-		says()
+		wantRevoked()
 		p.End()
 		trusted = trusted[1:]
 		p = m.Boot()
-		says(stolen.ID())
+		wantRevoked(stolen.ID())
 		if _, err := p.Rollback(t.Context(), RollbackOptions{}); err != nil {
 			t.Fatal(err)
 		}
@@ -44,9 +44,9 @@ func TestKeptUnderARemovedKey(t *testing.T) {
 		if r, err := p.EndOfRun(); err != nil || r.Status != tracking.Finished || m.Installed() != "1.1.0" {
 			t.Fatalf("%s, %s is installed: %v", r.FinalState, m.Installed(), err)
 		}
-		says() // what is kept now the other one has signed
+		wantRevoked() // what is kept now the other one has signed
 		p = install(t, m, p, "1.3.0", 3, other)
-		says(stolen.ID())
+		wantRevoked(stolen.ID())
 		p.End()
 	})
 }

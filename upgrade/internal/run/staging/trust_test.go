@@ -61,10 +61,10 @@ func TestStagingExecutesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)
 		mark := filepath.Join(t.TempDir(), "executed")
-		program := strings.Replace(Script("1.1.0"), "\n", "\n: > '"+mark+"'\n", 1)
+		binary := strings.Replace(Script("1.1.0"), "\n", "\n: > '"+mark+"'\n", 1)
 		p := m.Boot()
 		defer p.End()
-		if _, err := p.Stage(t.Context(), bytes.NewReader(PackedAs(t, "1.1.0", program)), StageOptions{Size: -1}); err != nil {
+		if _, err := p.Stage(t.Context(), bytes.NewReader(PackedAs(t, "1.1.0", binary)), StageOptions{Size: -1}); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := os.Stat(mark); err == nil {

@@ -52,10 +52,10 @@ func wantBusy(t *testing.T, p func(string) *Proc, at, id string) *tracking.Waiti
 	return w
 }
 
-// releasedLeader grants turns as a released binary does, which does not know Turn.Yields.
-type releasedLeader struct{ tracking.Store }
+// olderLeader grants turns as a released binary does, which does not know Turn.Yields.
+type olderLeader struct{ tracking.Store }
 
-func (s releasedLeader) Swap(ctx context.Context, key string, old tracking.Revision,
+func (s olderLeader) Swap(ctx context.Context, key string, old tracking.Revision,
 	value []byte) (tracking.Revision, error) {
 	return s.Store.Swap(ctx, key, old, []byte(strings.ReplaceAll(string(value), `"yields":true`, `"yields":false`)))
 }
@@ -158,7 +158,7 @@ func TestBusy(t *testing.T) {
 	})
 	InBubble(t, "released leader", func(t *testing.T) {
 		j := busyOn("m2")
-		f := NewClusterWith(t, func(c *Config) { j.inCluster(c); c.Tracking = releasedLeader{c.Tracking} },
+		f := NewClusterWith(t, func(c *Config) { j.inCluster(c); c.Tracking = olderLeader{c.Tracking} },
 			"m1", "m2", "m3")
 		f.Start("m1", StartOptions{})
 		f.Rest()

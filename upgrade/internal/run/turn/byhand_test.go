@@ -232,13 +232,13 @@ func TestReleaseByHandAtLastMoment(t *testing.T) {
 	})
 }
 
-// meddler has somebody act once while a program is prepared.
-type meddler struct {
+// copyHook has somebody act once while a program is prepared.
+type copyHook struct {
 	capabilities.File
 	act func()
 }
 
-func (m *meddler) Copy(ctx context.Context, dst, src string) error {
+func (m *copyHook) Copy(ctx context.Context, dst, src string) error {
 	if act := m.act; act != nil {
 		m.act = nil
 		act()
@@ -252,7 +252,7 @@ func TestForeignProgramWhilePreparing(t *testing.T) {
 	for version, want := range map[string]string{"1.3.0": "1.3.0 failed WrongDigest", "1.1.0": "1.1.0 finished ", "1.0.0": "1.1.0 finished "} {
 		InBubble(t, version, func(t *testing.T) {
 			m := NewMachine(t)
-			by := &meddler{act: func() { m.Put(version) }}
+			by := &copyHook{act: func() { m.Put(version) }}
 			m.Edit = func(c *Config) { c.Capabilities = by }
 			p := m.Boot()
 			Stage(t, p, "1.1.0")

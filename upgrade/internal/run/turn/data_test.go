@@ -132,7 +132,7 @@ func TestRestoreIsRefused(t *testing.T) {
 
 // If the data are found unreadable only after Stop, or may still be open, the same program starts again on them.
 func TestRollbackIsCalledOffAfterStop(t *testing.T) {
-	for says, restore := range map[string]bool{"1.0.0 cannot read the data": false, "may still be open: busy": true} {
+	for want, restore := range map[string]bool{"1.0.0 cannot read the data": false, "may still be open: busy": true} {
 		synctest.Test(t, func(t *testing.T) {
 			f, kept := dataFleet(t, func(c *Config) {
 				c.Readable = nil // as where Format waits for the server's lock
@@ -141,7 +141,7 @@ func TestRollbackIsCalledOffAfterStop(t *testing.T) {
 			f.Install("1.1.0")
 			_, err := f.At("m1").Rollback(f.Ctx, RollbackOptions{RestoreData: restore})
 			f.Must(err)
-			if r := f.Ends(); !strings.Contains(r.FinalState, says) || f.Machines["m1"].Installed() != "1.1.0" ||
+			if r := f.Ends(); !strings.Contains(r.FinalState, want) || f.Machines["m1"].Installed() != "1.1.0" ||
 				!strings.HasSuffix(kept(), " 1.0.0") {
 				t.Errorf("%s; kept are: %s", r.FinalState, kept())
 			}

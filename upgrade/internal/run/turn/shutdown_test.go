@@ -24,10 +24,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// A leaver is a machine whose new program is never ready, and how that leaves.
-type leaver struct {
+// A failingServer is a machine whose new program is never ready, and how that leaves.
+type failingServer struct {
 	*Machine
-	new func(c *Config, l *leaver) // of the new program, more than that
+	new func(c *Config, l *failingServer) // of the new program, more than that
 
 	mu   sync.Mutex
 	did  []string      // in this order
@@ -37,7 +37,7 @@ type leaver struct {
 
 // does notes what the new program does, and what lies at the path and stands in the
 // journal by then.
-func (l *leaver) does(s *Started, what string) {
+func (l *failingServer) does(s *Started, what string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.did) == 0 {
@@ -52,7 +52,7 @@ func (l *leaver) does(s *Started, what string) {
 }
 
 // begin boots the new program, which is put back half an hour later.
-func (l *leaver) begin(t *testing.T) *Proc {
+func (l *failingServer) begin(t *testing.T) *Proc {
 	l.Machine = Swapped(t)
 	l.Edit = func(c *Config) {
 		s := c.Started
@@ -78,7 +78,7 @@ func (l *leaver) begin(t *testing.T) *Proc {
 // before the old one starts; that it is put back is durable before.
 func TestPutBackLeaves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &leaver{}
+		l := &failingServer{}
 		p := l.begin(t)
 		<-p.Ended
 		synctest.Wait()
@@ -95,7 +95,7 @@ func TestPutBackLeavesWhatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		freed := make(chan struct{})
 		var hangs, hung atomic.Bool
-		l := &leaver{new: func(c *Config, l *leaver) {
+		l := &failingServer{new: func(c *Config, l *failingServer) {
 			c.DrainTimeout, c.StopTimeout = time.Minute, 20*time.Second
 			s := c.Started
 			c.Drain = func(context.Context) (func(), error) { l.does(s, "drain"); <-freed; return nil, nil }
@@ -135,8 +135,8 @@ func TestPutBackLeavesWhatHangs(t *testing.T) {
 func TestPutBackLeavesAskedToEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p *Proc
-		l := &leaver{}
-		l.new = func(c *Config, l *leaver) {
+		l := &failingServer{}
+		l.new = func(c *Config, l *failingServer) {
 			s := c.Started
 			c.Drain = func(ctx context.Context) (func(), error) {
 				l.does(s, "drain")
@@ -160,7 +160,7 @@ func TestPutBackLeavesAskedToEnd(t *testing.T) {
 func TestPutBackLeavesAndCannotStart(t *testing.T) {
 	for _, stops := range []bool{true, false} {
 		InBubble(t, fmt.Sprint("stops ", stops), func(t *testing.T) {
-			l := &leaver{new: func(c *Config, l *leaver) {
+			l := &failingServer{new: func(c *Config, l *failingServer) {
 				GuardOf(c.Started).Process.Start = func(string) error { return syscall.EPERM }
 				if !stops {
 					c.Stop = nil

@@ -19,28 +19,30 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// A sickBay is a cluster of three whose member m2 has 1.1.0 on trial, and is not ready
+// A unreadyTrial is a cluster of three whose member m2 has 1.1.0 on trial, and is not ready
 // with it until it is cured.
-type sickBay struct {
+type unreadyTrial struct {
 	*Cluster
 	began     time.Time    // of the trial
-	cured     atomic.Bool  // 1.1.0 is ready
+	ready     atomic.Bool  // 1.1.0 is ready
 	cutOff    atomic.Bool  // 1.1.0 cannot read the record
 	confirms  atomic.Int32 // calls of Method.Confirm by 1.1.0
 	staleView atomic.Bool  // 1.1.0 does not hear that it was removed
-	stranger  atomic.Bool  // the others refuse the certificate of 1.1.0
+	rejected  atomic.Bool  // the others refuse the certificate of 1.1.0
 
 	leaderless atomic.Pointer[time.Time] // until when its calls on the record block, as with raft
 }
 
 const trialTime = time.Minute
 
-// newSickBay returns when m2 has said that it is not ready. edit changes all its processes.
-func newSickBay(t *testing.T, edit func(*Config)) *sickBay { return newSickBayWith(t, nil, edit) }
+// newUnreadyTrial returns when m2 has said that it is not ready. edit changes all its processes.
+func newUnreadyTrial(t *testing.T, edit func(*Config)) *unreadyTrial {
+	return newUnreadyTrialWith(t, nil, edit)
+}
 
-// newSickBayWith is newSickBay, whose members are all changed by all.
-func newSickBayWith(t *testing.T, all, edit func(*Config)) *sickBay {
-	b := &sickBay{}
+// newUnreadyTrialWith is newSickBay, whose members are all changed by all.
+func newUnreadyTrialWith(t *testing.T, all, edit func(*Config)) *unreadyTrial {
+	b := &unreadyTrial{}
 	b.Cluster = NewClusterWith(t, func(c *Config) {
 		c.ConfirmTimeout = trialTime
 		if all != nil {
@@ -50,7 +52,7 @@ func newSickBayWith(t *testing.T, all, edit func(*Config)) *sickBay {
 			return
 		}
 		if c.Started.Identity.Version == "1.1.0" {
-			b.sicken(c)
+			b.injectFaults(c)
 		}
 		if edit != nil {
 			edit(c)
@@ -62,9 +64,9 @@ func newSickBayWith(t *testing.T, all, edit func(*Config)) *sickBay {
 	return b
 }
 
-func (b *sickBay) sicken(c *Config) {
+func (b *unreadyTrial) injectFaults(c *Config) {
 	c.Ready = func(context.Context) error {
-		if b.cured.Load() {
+		if b.ready.Load() {
 			return nil
 		}
 		return errors.New("answers 500")
@@ -78,7 +80,7 @@ func (b *sickBay) sicken(c *Config) {
 	})
 	c.Tracking = flakyStore{c.Tracking, &b.leaderless, true}
 	c.Cluster = staleMembers{c.Cluster, &b.staleView}
-	c.PeerClient = &http.Client{Transport: guardedWire{c.PeerClient.Transport, &b.stranger}}
+	c.PeerClient = &http.Client{Transport: guardedWire{c.PeerClient.Transport, &b.rejected}}
 }
 
 // guardedWire is a wire on which the others may refuse the certificate of this member.
@@ -109,7 +111,7 @@ func (s staleMembers) Members(ctx context.Context) ([]cluster.Member, error) {
 }
 
 // until waits until the run is as ok says, and returns it.
-func (b *sickBay) until(ok func(tracking.Run) bool) tracking.Run {
+func (b *unreadyTrial) until(ok func(tracking.Run) bool) tracking.Run {
 	b.T.Helper()
 	ctx, cancel := context.WithTimeout(b.Ctx, 10*trialTime)
 	defer cancel()
@@ -125,7 +127,7 @@ func (b *sickBay) until(ok func(tracking.Run) bool) tracking.Run {
 	}
 }
 
-func (b *sickBay) cancel() {
+func (b *unreadyTrial) cancel() {
 	b.T.Helper()
 	if err := b.At("m1").Unstage(b.Ctx, UnstageOptions{}); err != nil {
 		b.T.Fatal(err)
@@ -133,14 +135,14 @@ func (b *sickBay) cancel() {
 }
 
 // after lets d pass, and everybody come to rest.
-func (b *sickBay) after(d time.Duration) {
+func (b *unreadyTrial) after(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
 }
 
 // want checks what m2 has installed, whether 1.1.0 has moved its floor, and whether it has
 // told the previous program that it may go.
-func (b *sickBay) want(version string, accepted, confirmed bool) {
+func (b *unreadyTrial) want(version string, accepted, confirmed bool) {
 	b.T.Helper()
 	m := b.Machines["m2"]
 	p, err := ProgramAt(m.Path)
@@ -156,29 +158,29 @@ func (b *sickBay) want(version string, accepted, confirmed bool) {
 
 // However its run ends, a program on trial stays only if it gets healthy.
 func TestTrialOutlivesItsRun(t *testing.T) {
-	for name, end := range map[string]func(*sickBay){
-		"cancelled": (*sickBay).cancel,
-		"removed":   func(b *sickBay) { b.Sim.Remove("m2") },
-		"removed and cut off": func(b *sickBay) {
+	for name, end := range map[string]func(*unreadyTrial){
+		"cancelled": (*unreadyTrial).cancel,
+		"removed":   func(b *unreadyTrial) { b.Sim.Remove("m2") },
+		"removed and cut off": func(b *unreadyTrial) {
 			b.cutOff.Store(true)
 			b.Sim.Remove("m2")
 		},
-		"removed unawares": func(b *sickBay) {
+		"removed unawares": func(b *unreadyTrial) {
 			b.cutOff.Store(true)
 			b.staleView.Store(true)
 			b.Sim.Remove("m2")
 		},
-		"removed and turned away": func(b *sickBay) {
+		"removed and turned away": func(b *unreadyTrial) {
 			never := time.Now().Add(24 * time.Hour)
 			b.leaderless.Store(&never)
 			b.staleView.Store(true)
-			b.stranger.Store(true)
+			b.rejected.Store(true)
 			b.Sim.Remove("m2")
 		},
 	} {
 		for _, outcome := range []string{"is put back", "gets healthy"} {
 			InBubble(t, name+" "+outcome, func(t *testing.T) {
-				b := newSickBay(t, nil)
+				b := newUnreadyTrial(t, nil)
 				end(b)
 				if r := b.Ends(); !strings.Contains(r.FinalState, "m2 is still on trial") {
 					t.Error(r.FinalState)
@@ -190,7 +192,7 @@ func TestTrialOutlivesItsRun(t *testing.T) {
 					b.want("1.0.0", false, false)
 					return
 				}
-				b.cured.Store(true)
+				b.ready.Store(true)
 				b.after(9 * time.Second)
 				b.want("1.1.0", false, false) // MinHealthy is ten
 				b.after(2 * trialTime)
@@ -204,13 +206,13 @@ func TestTrialOutlivesItsRun(t *testing.T) {
 // however ready it says it is.
 func TestTrialOfAStranger(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := &sickBay{}
-		b.cured.Store(true)
+		b := &unreadyTrial{}
+		b.ready.Store(true)
 		b.cutOff.Store(true)
-		b.stranger.Store(true)
+		b.rejected.Store(true)
 		b.Cluster = NewClusterWith(t, func(c *Config) {
 			if c.ConfirmTimeout = trialTime; c.Started.Identity.Version == "1.1.0" {
-				b.sicken(c)
+				b.injectFaults(c)
 			}
 		}, "m1", "m2", "m3")
 		b.Start("m1", StartOptions{})
@@ -261,10 +263,10 @@ func setRun(m *Machine, r tracking.Run) {
 func TestNoTurnDuringATrial(t *testing.T) {
 	for _, c := range []struct {
 		at    string
-		cured bool
+		ready bool
 	}{{"m1", false}, {"m2", false}, {"m1", true}} {
 		InBubble(t, "started at "+c.at, func(t *testing.T) {
-			b := newSickBay(t, nil)
+			b := newUnreadyTrial(t, nil)
 			b.cancel()
 			Stage(t, b.At(c.at), "1.2.0")
 			if _, err := b.At(c.at).Start(b.Ctx, StartOptions{Skip: []string{"server-ready"}}); err != nil {
@@ -283,11 +285,11 @@ func TestNoTurnDuringATrial(t *testing.T) {
 			if r, err := tracking.DecodeReport(data); err != nil || r.Checked != nil && r.Checked.Run == s.Run.ID {
 				t.Fatalf("m2 has checked itself: %+v, %v", r.Checked, err)
 			}
-			b.cured.Store(c.cured)
+			b.ready.Store(c.ready)
 			if r := b.Ends(); r.Status != tracking.Finished || b.Versions() != "m1 1.2.0, m2 1.2.0, m3 1.2.0" {
 				t.Errorf("%s: %s", b.Versions(), r.FinalState)
 			}
-			from := map[bool]string{false: "1.0.0", true: "1.1.0"}[c.cured]
+			from := map[bool]string{false: "1.0.0", true: "1.1.0"}[c.ready]
 			b.TranscriptHas("m2 member.prepared", from+" -> 1.2.0")
 		})
 	}
@@ -296,14 +298,14 @@ func TestNoTurnDuringATrial(t *testing.T) {
 // A run that is paused does not go on saying that it waits for a trial which is over.
 func TestWaitForATrialEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newSickBay(t, nil)
+		b := newUnreadyTrial(t, nil)
 		b.cancel()
 		b.Start("m1", StartOptions{Skip: []string{"server-ready"}})
 		if err := b.At("m1").Pause(b.Ctx, PauseOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		b.until(func(r tracking.Run) bool { return r.Waiting != nil && r.Waiting.Reason == "OnTrial" })
-		b.cured.Store(true)
+		b.ready.Store(true)
 		b.until(func(r tracking.Run) bool { return r.Waiting == nil })
 		b.want("1.1.0", true, true)
 	})
@@ -313,14 +315,14 @@ func TestWaitForATrialEnds(t *testing.T) {
 func TestRollbackEndsATrial(t *testing.T) {
 	for name, c := range map[string]struct {
 		at         string
-		now, cured bool
+		now, ready bool
 	}{
 		"after the run": {at: "m1"}, "asked on trial": {at: "m2"},
-		"now": {at: "m1", now: true}, "now, of a healthy program": {at: "m1", now: true, cured: true},
+		"now": {at: "m1", now: true}, "now, of a healthy program": {at: "m1", now: true, ready: true},
 	} {
 		InBubble(t, name, func(t *testing.T) {
-			b := newSickBay(t, nil)
-			if b.cured.Store(c.cured); c.cured {
+			b := newUnreadyTrial(t, nil)
+			if b.ready.Store(c.ready); c.ready {
 				b.until(func(r tracking.Run) bool { return r.Waiting != nil && r.Waiting.Reason == "Soaking" })
 			}
 			if !c.now {
@@ -346,13 +348,13 @@ func TestRollbackEndsATrial(t *testing.T) {
 func TestRollbackPastATrial(t *testing.T) {
 	for _, at := range []string{"m1", "m2"} {
 		InBubble(t, at, func(t *testing.T) {
-			b := newSickBay(t, func(c *Config) {
+			b := newUnreadyTrial(t, func(c *Config) {
 				if c.Started.Identity.Version == "1.2.0" {
 					c.Ready = func(context.Context) error { return errors.New("is worse") }
 				}
 			})
 			b.cancel()
-			b.cured.Store(true)
+			b.ready.Store(true)
 			Stage(t, b.At("m1"), "1.2.0")
 			if _, err := b.At("m1").Start(b.Ctx, StartOptions{Skip: []string{"server-ready"}}); err != nil {
 				t.Fatal(err)
@@ -375,7 +377,7 @@ func TestRollbackPastATrial(t *testing.T) {
 // A rollback that the member on trial refuses leaves its trial alone.
 func TestRefusedRollbackEndsNoTrial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newSickBay(t, func(c *Config) {
+		b := newUnreadyTrial(t, func(c *Config) {
 			c.Readable = func(context.Context, string) error { return errors.New("unknown column") }
 		})
 		b.cancel()
@@ -395,7 +397,7 @@ func TestTrialWithoutAWayBack(t *testing.T) {
 		},
 	} {
 		InBubble(t, name, func(t *testing.T) {
-			b := newSickBay(t, edit)
+			b := newUnreadyTrial(t, edit)
 			b.cancel()
 			b.after(trialTime / 2)
 			b.want("1.1.0", false, false)

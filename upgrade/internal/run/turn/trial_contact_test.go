@@ -31,7 +31,7 @@ func TestShutOut(t *testing.T) {
 						return
 					}
 					if cut {
-						c.PeerClient = &http.Client{Transport: deafWire{}}
+						c.PeerClient = &http.Client{Transport: disconnectedWire{}}
 					}
 					c.Tracking = trackingtest.Faulty(c.Tracking, func(string, string) (bool, error) {
 						if out.Load() {
@@ -62,9 +62,9 @@ func TestShutOut(t *testing.T) {
 	}
 }
 
-// deafWire reaches nobody.
-type deafWire struct{}
+// disconnectedWire reaches nobody.
+type disconnectedWire struct{}
 
-func (deafWire) RoundTrip(*http.Request) (*http.Response, error) {
+func (disconnectedWire) RoundTrip(*http.Request) (*http.Response, error) {
 	return nil, errors.New("no route to host")
 }

@@ -17,21 +17,21 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// meddled is what somebody does beside a program on trial, and what is said of a
+// externalChanges is what somebody does beside a program on trial, and what is said of a
 // program that is left in place because of it.
-var meddled = map[string]struct {
+var externalChanges = map[string]struct {
 	does func(t *testing.T, m *Machine)
 	why  string
 	runs string // lies at the path in the end
 }{
 	"another program is installed": {func(t *testing.T, m *Machine) {
-		lay(t, m.Path, Script("1.2.0"))
+		installExternally(t, m.Path, Script("1.2.0"))
 	}, "was replaced externally, and is left in place", "1.2.0"},
 	"the kept program is cut short": {func(t *testing.T, m *Machine) {
-		lay(t, previousOf(m), Script("1.0.0")[:5])
+		installExternally(t, previousOf(m), Script("1.0.0")[:5])
 	}, "is not the previous binary", "1.1.0"},
 	"the kept program is another": {func(t *testing.T, m *Machine) {
-		lay(t, previousOf(m), Script("1.2.0"))
+		installExternally(t, previousOf(m), Script("1.2.0"))
 	}, "is not the previous binary", "1.1.0"},
 	"the kept program is gone": {func(t *testing.T, m *Machine) {
 		if err := os.Remove(previousOf(m)); err != nil {
@@ -42,8 +42,8 @@ var meddled = map[string]struct {
 
 func previousOf(m *Machine) string { return Program{Path: m.Path}.PreviousPath() }
 
-// lay puts a program at path as a package manager does.
-func lay(t *testing.T, path, text string) {
+// installExternally puts a program at path as a package manager does.
+func installExternally(t *testing.T, path, text string) {
 	t.Helper()
 	next := filepath.Join(hosttest.FastDir(t), "next")
 	if err := os.WriteFile(next, []byte(text), 0o755); err != nil {
@@ -59,7 +59,7 @@ func lay(t *testing.T, path, text string) {
 // by name.
 func TestPutBackLooksAgain(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	for name, c := range meddled {
+	for name, c := range externalChanges {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := Swapped(t)
@@ -90,13 +90,13 @@ func TestPutBackLooksUntil(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer GuardOf(s).Trial.End()
-		lay(t, previousOf(m), "oops")
+		installExternally(t, previousOf(m), "oops")
 		time.Sleep(40 * time.Minute)
 		synctest.Wait()
 		if got := m.Installed(); got != "1.1.0" {
 			t.Fatalf("%s lies at the path", got)
 		}
-		lay(t, previousOf(m), Script("1.0.0"))
+		installExternally(t, previousOf(m), Script("1.0.0"))
 		time.Sleep(5 * time.Minute)
 		synctest.Wait()
 		WantPutBack(t, m, "did not become ready within 30m0s")
@@ -105,7 +105,7 @@ func TestPutBackLooksUntil(t *testing.T) {
 
 // Nor does a process that serves on put anything else back after a hand-over.
 func TestTakeBackLooksAgain(t *testing.T) {
-	for name, c := range meddled {
+	for name, c := range externalChanges {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h := Handed{}

@@ -64,7 +64,7 @@ func TestOutageStopsTheTrial(t *testing.T) {
 	} {
 		InBubble(t, name, func(t *testing.T) {
 			var until atomic.Pointer[time.Time]
-			b := newSickBayWith(t, func(cfg *Config) { cfg.Tracking = flakyStore{cfg.Tracking, &until, c.blocks} }, nil)
+			b := newUnreadyTrialWith(t, func(cfg *Config) { cfg.Tracking = flakyStore{cfg.Tracking, &until, c.blocks} }, nil)
 			if c.cancelled {
 				b.cancel()
 			}
@@ -72,7 +72,7 @@ func TestOutageStopsTheTrial(t *testing.T) {
 			end := time.Now().Add(2 * trialTime)
 			until.Store(&end)
 			b.after(trialTime)
-			b.cured.Store(c.cured)
+			b.ready.Store(c.cured)
 			b.after(trialTime + 5*time.Second)
 			b.want("1.1.0", false, false)
 			if c.cured {
@@ -91,7 +91,7 @@ func TestOutageStopsTheTrial(t *testing.T) {
 // A Ready hook that hangs is no outage.
 func TestHangingHookIsNoOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newSickBay(t, func(c *Config) {
+		b := newUnreadyTrial(t, func(c *Config) {
 			if c.Started.Identity.Version == "1.1.0" {
 				c.Ready = func(ctx context.Context) error { <-ctx.Done(); return context.Cause(ctx) }
 			}

@@ -24,8 +24,8 @@ func TestGuardCapabilities(t *testing.T) {
 		rawSockets = capabilities.Set(1 << 13)
 		every      = ^capabilities.Set(0)
 	)
-	rules := func(p binfile.Program, rights *guard.Rights, startLimit int, rollback bool) *journal.Guard {
-		parts := Parts{Started: &guard.Started{Program: p, Rights: rights}, Health: new(health.Monitor), Peers: new(peer.Others)}
+	rules := func(p binfile.Program, privileges *guard.Rights, startLimit int, rollback bool) *journal.Guard {
+		parts := Parts{Started: &guard.Started{Program: p, Rights: privileges}, Health: new(health.Monitor), Peers: new(peer.Others)}
 		parts.Binaries = binaries.New(binaries.Config{Started: guard.Complete(parts.Started)})
 		return NewTrial(parts, TrialConfig{Limits: Limits{StartLimit: startLimit}}).nextRules(rollback)
 	}
@@ -41,9 +41,9 @@ func TestGuardCapabilities(t *testing.T) {
 		}
 	}
 	for name, c := range map[string]struct {
-		rights *guard.Rights
-		back   bool
-		want   capabilities.Set
+		privileges *guard.Rights
+		back       bool
+		want       capabilities.Set
 	}{
 		"of root":                  {&guard.Rights{Permitted: every}, false, lowPorts | rawSockets},
 		"of root, back":            {&guard.Rights{Permitted: every}, true, rawSockets},
@@ -52,7 +52,7 @@ func TestGuardCapabilities(t *testing.T) {
 		"not those, back":          {&guard.Rights{Permitted: lowPorts}, true, 0},
 		"not known":                {nil, false, 0},
 	} {
-		if g := rules(p, c.rights, 3, c.back); g.Capabilities != c.want {
+		if g := rules(p, c.privileges, 3, c.back); g.Capabilities != c.want {
 			t.Errorf("%s: it has to have %q, want %q", name, g.Capabilities, c.want)
 		}
 	}

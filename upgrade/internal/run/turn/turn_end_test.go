@@ -84,7 +84,7 @@ func TestAskedToEndWhileItLeaves(t *testing.T) {
 			end := sync.OnceFunc(func() { p.Kill(ErrKilled) })
 			m.Edit = func(c *Config) {
 				c.Logger = log.logger()
-				by := &meddler{}
+				by := &copyHook{}
 				c.Capabilities = by
 				c.Stop = func(context.Context) error {
 					if at == "commit" { // that copies them as well
