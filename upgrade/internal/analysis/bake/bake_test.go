@@ -192,7 +192,7 @@ func TestAsksAgainSoon(t *testing.T) {
 
 func TestStaysUnhealthy(t *testing.T) {
 	play(t, three, func(t *testing.T, s *scene) {
-		s.after(57 * time.Minute) // a spell that begins in time is followed to its end
+		s.after(57 * time.Minute) // a streak that begins within the bake time extends it
 		s.faults.Store("unready m3", true)
 		s.after(10 * time.Minute)
 		s.runs(allOld, 1)
@@ -235,7 +235,7 @@ func TestOnlyTheAlarm(t *testing.T) {
 					if s.after(time.Minute); fault == "crashes" {
 						s.crash("m2", 4)
 					} else {
-						s.faults.Store("unready m3", true) // which could go back, but m2 cannot
+						s.faults.Store("unready m3", true) // m3 could roll back, but m2 cannot
 						want = "it is not rolled back"
 					}
 					s.after(10 * time.Minute)
@@ -282,7 +282,7 @@ func TestCommitEndsIt(t *testing.T) {
 	})
 }
 
-// The start says how long; the next upgrade has a bake time of its own, and is not rolled back for the last one.
+// Each start sets its own bake time. The next upgrade is not rolled back for a failure of the previous one.
 func TestNextUpgrade(t *testing.T) {
 	play(t, three, func(t *testing.T, s *scene) {
 		s.crash("m2", 2)
@@ -299,7 +299,7 @@ func TestNextUpgrade(t *testing.T) {
 	})
 }
 
-// A watcher leaves the journal so, and the previous binary goes on with the bake time.
+// After a rollback by the watchdog, the previous binary continues the bake time from the journal.
 func TestAfterTheWatcherWentBack(t *testing.T) {
 	play(t, three[:1], func(t *testing.T, s *scene) {
 		s.crash("m1", 3)

@@ -24,7 +24,7 @@ func (b *logBuffer) String() string {
 	return b.text.String()
 }
 
-// flap makes m1 unready for so long in each minute.
+// flap makes m1 unready for a part of each minute.
 func (s *scene) flap(unready time.Duration, minutes int) {
 	for range minutes {
 		s.faults.Store("unready m1", true)

@@ -153,7 +153,7 @@ func (a *app) until(what string, ok func() bool) {
 	}
 }
 
-// serves waits until version gives another answer than before. If that is watched, its watchdog has the port by then.
+// serves waits until version gives a different response than before. Any watchdog holds the port by then.
 func (a *app) serves(version, before string) (answer string) {
 	a.t.Helper()
 	a.until(version+" serves", func() bool {
@@ -214,7 +214,7 @@ func TestExecAndSignalsAreNoCrashes(t *testing.T) {
 			answer = a.serves("1.1.0", "")
 			a.crashes(0)
 
-			a.get("/exit") // nobody has asked for this one
+			a.get("/exit") // an unrequested exit
 			if _ = a.cmd.Wait(); !watched {
 				a.start()
 			}

@@ -34,7 +34,7 @@ import (
 type scene struct {
 	*Machine
 	site      *Site
-	other     archive.PrivateKey    // that has signed nothing
+	other     archive.PrivateKey    // has signed nothing
 	old, next func(*upgrade.Config) // the builds 1.0.0 and 1.1.0; may be nil
 }
 

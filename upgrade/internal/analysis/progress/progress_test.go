@@ -146,7 +146,7 @@ func TestStalledMemberLearnsOfTheNextRun(t *testing.T) {
 	})
 }
 
-// A stalledStore is the record through a local replica that stops.
+// A stalledStore reads the record through a local replica that can stop applying the log.
 type stalledStore struct {
 	tracking.Store
 	stops func() bool

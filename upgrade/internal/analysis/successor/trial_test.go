@@ -408,7 +408,7 @@ func TestDegradedLeaderHoldsTheRun(t *testing.T) {
 	})
 }
 
-// Where the old binary is no way out, the old leader upgrades at once, and a failure only raises the alarm.
+// If no rollback is possible, the old leader upgrades at once, and a failure only raises the alarm.
 func TestNoTrialWithoutRollback(t *testing.T) {
 	for name, app := range map[string]App{
 		"NoWayBack": {Edit: func(c *upgrade.Config) {

@@ -18,13 +18,13 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// endedRecorder hear of the ends of runs: each member has a hook of its own.
+// An endedRecorder provides an Ended hook for each member, and records the calls.
 type endedRecorder struct {
 	mu      sync.Mutex
 	heard   []string // "member result id"
 	calls   []time.Time
-	refuse  int                                        // so many calls from now on
-	respond func(ctx context.Context, id string) error // in place of an answer; may be nil
+	refuse  int                                        // how many of the next calls fail
+	respond func(ctx context.Context, id string) error // overrides the hook's result; may be nil
 }
 
 func (e *endedRecorder) hook(c *Config) {
@@ -63,8 +63,8 @@ func (e *endedRecorder) want(t *testing.T, want ...string) {
 	}
 }
 
-// Whoever coordinates tells of the end, once; it stands in the record, and nobody who is
-// started later tells it again.
+// The coordinator delivers a run's result once. The delivery is recorded, so processes that start later do not repeat
+// it.
 func TestEndedIsToldOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var e endedRecorder
@@ -82,7 +82,7 @@ func TestEndedIsToldOnce(t *testing.T) {
 	})
 }
 
-// While nobody takes the news it is told again, ever later, by whoever coordinates then.
+// While the hook fails, the current coordinator retries with backoff.
 func TestEndedIsToldInTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := endedRecorder{refuse: 1 << 30}
@@ -107,7 +107,7 @@ func TestEndedIsToldInTheEnd(t *testing.T) {
 			next = "m2"
 		}
 		f.Sim.Lead(cluster.MemberID(next))
-		time.Sleep(time.Minute) // it finds out, and tries in vain too
+		time.Sleep(time.Minute) // the new coordinator tries, and fails too
 		e.mu.Lock()
 		e.refuse = 0
 		e.mu.Unlock()
@@ -117,8 +117,8 @@ func TestEndedIsToldInTheEnd(t *testing.T) {
 	})
 }
 
-// A process that dies after the host was told, and before that is on record, leaves the
-// same end with the same ID to the next one. One that hangs is given up.
+// If a process dies after calling the hook but before recording that, the next process delivers the same result with
+// the same ID. A call that hangs times out.
 func TestEndedAfterACrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var e endedRecorder
@@ -130,7 +130,7 @@ func TestEndedAfterACrash(t *testing.T) {
 				<-ctx.Done()
 				return context.Cause(ctx)
 			}
-			if hung == 2 { // the next write is the note
+			if hung == 2 { // the next write records the delivery
 				m.Crash, m.After = int(m.Ops.Load())+1, false
 			}
 			return nil
@@ -165,7 +165,7 @@ func TestEndedAfterACrash(t *testing.T) {
 	})
 }
 
-// What an operator cancels leaves the record at once, and is told all the same.
+// A cancelled run is removed from the record at once, but its result is still delivered.
 func TestEndedCancelled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := endedRecorder{refuse: 3}
@@ -181,7 +181,7 @@ func TestEndedCancelled(t *testing.T) {
 	})
 }
 
-// Nobody need be told of what the hook gives up.
+// A notification is not retried once the hook returns ErrGivenUp.
 func TestEndedGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var e endedRecorder
@@ -196,8 +196,8 @@ func TestEndedGivenUp(t *testing.T) {
 	})
 }
 
-// olderLibraryStore is the record as a program writes it that does not know what others have noted
-// of an end: it carries that along, also into the next run.
+// An olderLibraryStore writes the record like a library version that does not know Run.Told. It preserves the field
+// unchanged, even into the next run.
 type olderLibraryStore struct{ tracking.Store }
 
 func (c olderLibraryStore) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
@@ -225,7 +225,7 @@ func (c olderLibraryStore) Swap(ctx context.Context, key string, old tracking.Re
 	return c.Store.Swap(ctx, key, old, value)
 }
 
-// What an old program carries along keeps nobody from hearing of the next run.
+// A stale Run.Told that an older library version has preserved does not suppress the result of the next run.
 func TestEndedBesideEarlierPrograms(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var e endedRecorder
@@ -238,7 +238,7 @@ func TestEndedBesideEarlierPrograms(t *testing.T) {
 		}, "m1", "m2", "m3")
 		notified := func(r tracking.Run) {
 			t.Helper()
-			time.Sleep(time.Second) // whoever leads tells now, unless that is m1
+			time.Sleep(time.Second) // the leader delivers now, unless it is m1
 			f.Sim.Lead("m2")
 			time.Sleep(time.Minute)
 			synctest.Wait()

@@ -19,7 +19,7 @@ func outboxWith(t *testing.T, value string) *outbox {
 	return o
 }
 
-// Programs of other versions read these bytes.
+// Other library versions read these bytes.
 func TestOutboxFormat(t *testing.T) {
 	const later, end = `{"id":"A","later":{"x":1}}`, `{"id":"B","end":{"id":"B","product":"","kind":"","from":"","to":"",` +
 		`"ended_at":"0001-01-01T00:00:00Z","result":"","text":""}}`

@@ -51,7 +51,7 @@ func (r *receiver) answer(err error) int {
 	return r.calls
 }
 
-// want waits, and returns the texts of all that was taken.
+// want waits, checks the delivered notifications, and returns their texts.
 func (r *receiver) want(t *testing.T, after time.Duration, want ...string) string {
 	t.Helper()
 	time.Sleep(after)
@@ -86,7 +86,7 @@ func TestNoMessageIsLost(t *testing.T) {
 	})
 }
 
-// The coordinator has no hook, so the member that removes the run is the only one to keep its end.
+// The coordinator has no hook, so only the member that removes the run can queue its result.
 func TestWhoRemovesARunKeepsItsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var r receiver
@@ -96,7 +96,7 @@ func TestWhoRemovesARunKeepsItsEnd(t *testing.T) {
 			}
 			c.Notify = nil
 		}, "m1", "m2", "m3")
-		f.Goes("1.1.0") // m1 has led, and has handed over
+		f.Goes("1.1.0") // m1 was the leader, and has transferred leadership
 		f.Unstage()
 		r.want(t, time.Minute)
 		f.Sim.Lead("m1")
@@ -119,7 +119,7 @@ func TestNewHookGetsNoFlood(t *testing.T) {
 	})
 }
 
-// An earlier version that comes to lead delivers the end by itself, and says so in the run alone.
+// A leader with an older library version delivers the result without the outbox, and records that only in the run.
 func TestEndToldByAnEarlierVersionLeavesTheOutbox(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := receiver{err: errors.New("away")}
@@ -194,7 +194,7 @@ func TestRetryAfterHoldsAllMessages(t *testing.T) {
 		f := NewClusterWith(t, r.hooks, "m1")
 		f.Goes("1.1.0")
 		r.answer(nil)
-		Stage(t, f.At("m1"), "1.2.0") // any change of the run is a reason to try again, but for the pause
+		Stage(t, f.At("m1"), "1.2.0") // without the requested delay, this change would cause a retry
 		r.want(t, 55*time.Minute)
 		r.want(t, 10*time.Minute, "upgrade.started", "upgrade finished")
 	})

@@ -18,14 +18,14 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// A server that is not ready is not upgraded: check, plan and the start say so.
+// A server that is not ready is not upgraded. Check, plan and start all report that.
 func TestUnreadyIsNotUpgraded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)
 		m.Edit = func(c *Config) { UnreadyAs(c, "1.0.0", "no database") }
 		p := m.Boot()
 		defer p.End()
-		Stage(t, p, "1.1.0") // that costs nothing, and the release may be the cure
+		Stage(t, p, "1.1.0") // staging is harmless, and the release may be the fix
 		c, err := p.Check(t.Context(), CheckOptions{})
 		if k := CheckOf(c.Checks, "m1", "server-ready"); err != nil || c.Ready || k.Result != Fail || !k.Skippable ||
 			k.Seen != "no database" || k.Fix.Text == "" {
@@ -46,8 +46,8 @@ func TestUnreadyIsNotUpgraded(t *testing.T) {
 	})
 }
 
-// What was wrong before is no reason to put the new program back, and the release is
-// not remembered as bad. What the new program has broken is one, also in that run.
+// If the server was already not ready, the new binary is neither rolled back nor marked as failed. If the new binary
+// breaks readiness, it is rolled back even in such a run.
 func TestUnreadyBeforeAndAfter(t *testing.T) {
 	for name, c := range map[string]struct {
 		before bool // it was ready
@@ -86,8 +86,8 @@ func TestUnreadyBeforeAndAfter(t *testing.T) {
 	}
 }
 
-// The start asks every member, whoever is asked to start, also one that knows no such
-// check. So does a check.
+// Start and check query the readiness of every member, whichever member gets the request. That includes members without
+// this check.
 func TestStartAsksAllWhetherTheyAreReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
@@ -129,8 +129,7 @@ func TestStartAsksAllWhetherTheyAreReady(t *testing.T) {
 	})
 }
 
-// A member that is not ready any more when its turn comes waits until it is. Nothing of
-// it is touched before.
+// A member that is no longer ready when its turn comes waits, unchanged, until it is.
 func TestTurnWaitsUntilReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
@@ -168,7 +167,7 @@ func TestTurnWaitsUntilReady(t *testing.T) {
 	})
 }
 
-// The hook is never called twice at once, however many ask and whatever for.
+// Calls of the hook never overlap, however many callers there are.
 func TestReadyOneAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var calls, most atomic.Int32
@@ -214,8 +213,8 @@ func TestReadyOneAtATime(t *testing.T) {
 	})
 }
 
-// A program of an earlier version notes nothing of how it was. Then the word of the
-// operator counts, and a program is not put back for what may have been wrong before.
+// An older library version does not record whether it was ready. The operator's skipping of the check then counts, and
+// the new binary is not rolled back for a fault that may have existed before.
 func TestUnreadyAfterAnEarlierVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)
@@ -237,8 +236,8 @@ func TestUnreadyAfterAnEarlierVersion(t *testing.T) {
 	})
 }
 
-// Where members take each other for healthy by what each says of itself, a run that goes
-// on with one that is not ready does not wait for it.
+// If the membership takes health from the members' own reports, a run that waives readiness does not wait for a member
+// that is not ready.
 func TestUnreadyInAFixedCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")

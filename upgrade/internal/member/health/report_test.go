@@ -14,7 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/health"
 )
 
-// The hook is asked once for many, in good time, and again when its answer is old.
+// Many callers share one call of the hook, which is repeated when its result is old.
 func TestReadyIsCheap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var calls atomic.Int64
@@ -53,7 +53,7 @@ func TestReadyIsCheap(t *testing.T) {
 	})
 }
 
-// A hook that hangs is not called again meanwhile, and nobody waits for it.
+// A hanging hook is not called again, and does not block callers.
 func TestReadyHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var calls atomic.Int64
@@ -86,14 +86,14 @@ func TestReadyHangs(t *testing.T) {
 		}
 		close(hang)
 		synctest.Wait()
-		time.Sleep(health.MaxAge) // what it says now is about then
+		time.Sleep(health.MaxAge) // let the stale result expire
 		if r, err := p.PeerReport(t.Context()); err != nil || !r.Ready || calls.Load() != 2 {
 			t.Errorf("%+v, %v, %d calls", r, err, calls.Load())
 		}
 	})
 }
 
-// A server whose Orchestrator does not run is not ready, whatever its host says.
+// A server whose Orchestrator is not running is not ready, regardless of the application's hook.
 func TestReadyNeedsRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)
@@ -105,7 +105,7 @@ func TestReadyNeedsRun(t *testing.T) {
 	})
 }
 
-// Who leads is told while it is fresh.
+// A member reports the leader only while its observation is fresh.
 func TestReportOfTheLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewMachine(t).Boot()
@@ -114,7 +114,7 @@ func TestReportOfTheLeader(t *testing.T) {
 		if r, err := p.PeerReport(t.Context()); err != nil || r.Leader != "m1" {
 			t.Errorf("%+v, %v", r, err)
 		}
-		time.Sleep(2 * time.Second) // for so long it is reported
+		time.Sleep(2 * time.Second) // the maximum age of that observation
 		if r, err := p.PeerReport(t.Context()); err != nil || r.Leader != "" {
 			t.Errorf("%+v, %v", r, err)
 		}

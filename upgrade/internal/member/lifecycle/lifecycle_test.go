@@ -39,7 +39,7 @@ func TestAwaitRunning(t *testing.T) {
 	})
 }
 
-// What only waits ends with the loop's context, before the loop has returned.
+// Waiting requests end when the loop's context is done, before the loop has returned.
 func TestShutdownEndsRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := New("m1")

@@ -8,8 +8,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// A certificate is in the way when it ends before the run may, and a warning comes in time.
-// What is renewed by itself, however short its life, is never complained of.
+// A certificate that may expire during the run blocks it, and one that expires soon causes a warning. An automatically
+// renewed certificate passes, however short its lifetime.
 func TestCertificateCheck(t *testing.T) {
 	const day, run = 24 * time.Hour, 3 * time.Hour
 	now := time.Date(2026, 12, 20, 12, 0, 0, 0, time.UTC)

@@ -20,7 +20,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 )
 
-// certified serves on loopback with a certificate for that time, and believes it.
+// certified starts a loopback server whose certificate has the given validity period, and is trusted by the client.
 func certified(t *testing.T, from, until time.Time) (*httptest.Server, *http.Client) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -46,8 +46,7 @@ func certified(t *testing.T, from, until time.Time) (*httptest.Server, *http.Cli
 	return srv, &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool}}}
 }
 
-// That a certificate has expired keeps nobody from seeing until when it was valid, and is
-// the reason given for the silence of its member.
+// The expiry of an expired certificate can still be read, and is reported as the reason why its member is unreachable.
 func TestCertificateOfAMember(t *testing.T) {
 	now := time.Now().UTC().Truncate(time.Second)
 	for name, end := range map[string]time.Time{"valid": now.Add(time.Hour), "expired": now.Add(-time.Hour)} {

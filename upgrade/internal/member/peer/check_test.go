@@ -18,7 +18,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// checkOn returns what a report says of the check id on member.
+// checkOn returns the result of the check id on member from a report.
 func checkOn(r upgrade.CheckReport, member, id string) (k upgrade.Check) {
 	if i := slices.IndexFunc(r.Checks, func(k upgrade.Check) bool { return k.Member == member && k.ID == id }); i >= 0 {
 		k = r.Checks[i]
@@ -26,7 +26,7 @@ func checkOn(r upgrade.CheckReport, member, id string) (k upgrade.Check) {
 	return k
 }
 
-// headOf is what check sends of an archive that is not there yet.
+// headOf returns the part of an archive that the check command sends before an upload.
 func headOf(t *testing.T, text []byte) *archive.Head {
 	t.Helper()
 	head, err := archive.ReadHead(bytes.NewReader(text), int64(len(text)))
@@ -36,7 +36,7 @@ func headOf(t *testing.T, text []byte) *archive.Head {
 	return &head
 }
 
-// What is wrong on one machine shows whichever member is asked, before anything begins.
+// A problem on one machine is reported before the run, whichever member is asked.
 func TestCheckAsksEveryMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		other, err := archive.GenerateKey()
@@ -78,8 +78,7 @@ func TestCheckAsksEveryMember(t *testing.T) {
 	})
 }
 
-// withOlderLibrary has the requests to the server at addr answered as by a version that does not
-// know the route.
+// withOlderLibrary makes the server at addr respond like a library version without the check route.
 func withOlderLibrary(addr string) func(*http.Request, *http.Response) {
 	return func(r *http.Request, resp *http.Response) {
 		if strings.HasSuffix(r.URL.Path, "/peer/check") && "http://"+r.URL.Host == addr {
@@ -89,7 +88,7 @@ func withOlderLibrary(addr string) func(*http.Request, *http.Response) {
 	}
 }
 
-// A member of an earlier version is no reason to fail, and is named.
+// A member with an older library version is named, but does not fail the check.
 func TestCheckAmongVersions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := CrowdWith(t, func(id string, c *upgrade.Config) {
@@ -138,7 +137,7 @@ func TestChecksOfAllAtOnce(t *testing.T) {
 	})
 }
 
-// Why a member does not answer is said with it.
+// The check reports why a member is unreachable.
 func TestCheckSaysWhyOneIsSilent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewCrowd(t, "m1", "m2", "m3")
@@ -153,12 +152,11 @@ func TestCheckSaysWhyOneIsSilent(t *testing.T) {
 	})
 }
 
-// What a check calls ready a start does not refuse: it starts the new program once on every
-// member, if it is asked to.
+// On request, a check probes the new binary on every member, so that a start does not refuse what the check has passed.
 func TestCheckStartsTheNewProgram(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewCrowd(t, "m1", "m2", "m3")
-		if _, err := c.Stage("m1", c.Release("1.1.0", 1000)); err != nil { // its program is no program
+		if _, err := c.Stage("m1", c.Release("1.1.0", 1000)); err != nil { // its binary cannot run
 			t.Fatal(err)
 		}
 		for _, probe := range []bool{false, true} {

@@ -14,7 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
-// A holder gives an archive piece by piece.
+// A holder sends an archive in pieces.
 type holder struct {
 	size  int64
 	piece int
@@ -46,8 +46,7 @@ func (p *pieces) Read(b []byte) (int, error) {
 
 func (*pieces) Close() error { return nil }
 
-// A member that gives nothing, or a few bytes now and then, is left for another; one on a
-// slow line is not.
+// A download is abandoned if the member sends nothing or only a trickle, but not if the link is merely slow.
 func TestDrippingHolder(t *testing.T) {
 	for name, c := range map[string]struct {
 		from holder

@@ -52,7 +52,7 @@ func TestPeerProbe(t *testing.T) {
 	})
 }
 
-// Members that ask each other who is healthy do so without end nor circle.
+// Members that probe each other's health do not recurse forever.
 func TestProbedByEachOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewCrowd(t, "m1", "m2", "m3")

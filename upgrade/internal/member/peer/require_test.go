@@ -14,8 +14,8 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// Before the body is read every member must answer, and understand what will be
-// written. Whoever does not is named, and nothing is put on record.
+// Before an upload is read, every member must respond and support the record's format. Otherwise the refusal names the
+// member, and nothing is written to the record.
 func TestStageAsksEveryMember(t *testing.T) {
 	for name, x := range map[string]struct {
 		spoil  func(c *Crowd)
@@ -71,7 +71,7 @@ func TestNoPeerClient(t *testing.T) {
 	}
 }
 
-// The hint wakes a member whose record tells it nothing, and that is all.
+// A nudge wakes a member whose store reports no change, and has no other effect.
 func TestLook(t *testing.T) {
 	c := NewCrowd(t, "m1", "m2")
 	if err := c.Members["m2"].PeerLook(context.Background()); err != nil {
@@ -82,7 +82,7 @@ func TestLook(t *testing.T) {
 	}
 }
 
-// Members give out what the record names, and nothing else.
+// Members serve only the archive that the record references.
 func TestOnlyWhatIsOnRecord(t *testing.T) {
 	c := NewCrowd(t, "m1")
 	m := c.Members["m1"]
@@ -109,7 +109,7 @@ func TestOnlyWhatIsOnRecord(t *testing.T) {
 	if err := m.Blobs.Delete(t.Context(), p.Digest); err != nil {
 		t.Fatal(err)
 	}
-	for range 5 { // no slot is lost over it
+	for range 5 { // a refusal leaks no slot
 		_, _, err := m.PeerBlob(t.Context(), p.Digest)
 		WantRefusal(t, err, upgrade.NotFound, "NotHeld")
 	}

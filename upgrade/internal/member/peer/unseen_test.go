@@ -14,7 +14,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// laggingMembership is a view of the cluster that has not heard of m3 while it is so.
+// A laggingMembership reports m3 as unhealthy while its flag is set.
 type laggingMembership struct {
 	cluster.Membership
 	yes *atomic.Bool
@@ -30,8 +30,8 @@ func (d laggingMembership) Members(ctx context.Context) ([]cluster.Member, error
 	return all, err
 }
 
-// The cluster may take a while to hear of a member that is back. Nobody is called down
-// who serves: not in the verdict on a run, not in the status, and not to who begins.
+// The cluster may take a while to notice that a member has recovered. A member that serves is not reported as down in
+// the run's result, in the status, or at the start of a run.
 func TestServesButUnheard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
@@ -46,7 +46,8 @@ func TestServesButUnheard(t *testing.T) {
 			f.At(id).Kill(ErrKilled)
 			f.Rest()
 		}
-		f.Once(InState("m3", tracking.Rejoining), func() { unheard.Store(true) }) // it is not well, and put back later
+		// m3 is unhealthy, and rolls back later.
+		f.Once(InState("m3", tracking.Rejoining), func() { unheard.Store(true) })
 		f.Start("m2", StartOptions{})
 		r := f.Ends()
 		if r.Reason != "PutBack" || !strings.Contains(r.FinalState, "Now: m1 1.1.0, m2 1.0.0, m3 1.0.0.") {
@@ -67,12 +68,12 @@ func TestServesButUnheard(t *testing.T) {
 		if no := WantRefusal(t, err, NotReady, "MemberUnhealthy"); !strings.Contains(no.Message, "m3 answers, but") {
 			t.Errorf("%+v", no)
 		}
-		// Who begins now waits for the cluster, which hears of it soon.
+		// A start now waits until the cluster notices m3.
 		time.AfterFunc(8*time.Second, func() { unheard.Store(false) })
 		if _, err := f.At("m2").Retry(t.Context(), RetryOptions{Skip: []string{"failed-before"}}); err != nil {
 			t.Errorf("it is refused: %v", err)
 		}
-		// Who does not answer is called down.
+		// A member that does not respond is reported as down.
 		if err := f.At("m2").Unstage(t.Context(), UnstageOptions{}); err != nil {
 			t.Error(err)
 		}
@@ -86,8 +87,8 @@ func TestServesButUnheard(t *testing.T) {
 	})
 }
 
-// disconnectedMembership is a view of the cluster by a member that has just come back, and is not in touch
-// yet: nobody is sure to belong to it, this one neither.
+// A disconnectedMembership is the view of a restarted member that has no contact yet. No member is known to be healthy,
+// not even the local one.
 type disconnectedMembership struct {
 	cluster.Membership
 	yes *atomic.Bool
@@ -101,7 +102,7 @@ func (a disconnectedMembership) Members(ctx context.Context) ([]cluster.Member, 
 	return all, err
 }
 
-// A member that is back does not say of itself that it does not answer.
+// A restarted member does not report itself as unreachable.
 func TestNotInTouchYet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")

@@ -14,11 +14,11 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// historyCounter counts what is written to the history, and while what status that was.
+// A historyCounter counts the writes to the history.
 type historyCounter struct {
 	tracking.Store
 	writes *atomic.Int32
-	early  *atomic.Int32 // while a run works
+	early  *atomic.Int32 // writes during a run
 }
 
 func (c historyCounter) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
@@ -45,8 +45,8 @@ func historyOf(t *testing.T, p *Proc) string {
 	return strings.Join(all, "; ")
 }
 
-// What became of each run stays known, at every member and after the record of it was
-// removed. A roll writes it once, when it is over.
+// Every member knows the result of each run, even after the run was removed from the record. A run writes the history
+// once, at its end.
 func TestHistory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var writes, early atomic.Int32
@@ -72,8 +72,8 @@ func TestHistory(t *testing.T) {
 	})
 }
 
-// Programs that know no history neither lose it nor keep their runs out of it, and none
-// that cannot be written holds an upgrade up.
+// Library versions without a history neither erase it nor keep their runs out of it. A history that cannot be written
+// blocks no upgrade.
 func TestHistoryBesideEarlierPrograms(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewClusterWith(t, func(c *Config) {
@@ -82,9 +82,9 @@ func TestHistoryBesideEarlierPrograms(t *testing.T) {
 			}
 		}, "m1", "m2", "m3")
 		f.Goes("1.1.0")
-		f.Back("1.0.0") // ended by an old program
+		f.Back("1.0.0") // ended by an older library version
 		f.Unstage()     // and removed by one
-		f.Goes("1.1.0") // staged by one: that the rollback ever was is lost here
+		f.Goes("1.1.0") // staged by one, which loses the rollback's result
 		time.Sleep(time.Minute)
 		const want = "upgrade 1.0.0 1.1.0 finished ; upgrade 1.0.0 1.1.0 finished "
 		if got := historyOf(t, f.At("m2")); got != want {

@@ -12,8 +12,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// In a large cluster the members rest, and nobody waits for them: who is granted
-// its turn is told, and who comes to lead sees it.
+// The members of a large cluster poll rarely, but that delays nothing: a member is nudged when it gets its turn, and
+// notices when it becomes the leader.
 func TestClusterOfMany(t *testing.T) {
 	for _, dies := range []bool{false, true} {
 		t.Run(fmt.Sprintf("leader dies %v", dies), func(t *testing.T) {

@@ -18,7 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// recordOver returns the Record of m1, which is alone.
+// recordOver returns the Record of the standalone server m1.
 func recordOver(store tracking.Store) *Record {
 	return New(Config{
 		Self: "m1", Store: store, Cluster: cluster.Single("m1", "http://m1"),
@@ -46,7 +46,7 @@ func transcript(t *testing.T, r *Record) (texts []string) {
 	return texts
 }
 
-// A write of somebody else between the read and the swap is neither lost nor an error.
+// A concurrent write between the read and the swap is not lost, and causes no error.
 func TestUpdateBeginsAgain(t *testing.T) {
 	store := trackingtest.NewMemory()
 	r, other := recordOver(store), recordOver(store)

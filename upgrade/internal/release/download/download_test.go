@@ -32,7 +32,7 @@ type host struct {
 	content []byte
 	asked   []string // URL, and Range and Authorization where there is one
 	sent    int
-	edit    func(n int, r *http.Request, a *http.Response) // of the answer to request n, from 0
+	edit    func(n int, r *http.Request, a *http.Response) // edits the response to request n, counted from 0
 }
 
 func newHost() (*host, feed.Archive) {
@@ -58,7 +58,7 @@ func (h *host) RoundTrip(r *http.Request) (*http.Response, error) {
 func (h *host) Write(p []byte) (int, error) { h.sent += len(p); return len(p), nil }
 
 func (h *host) open(t *testing.T, location string, o Options) *Source {
-	o.Client = &http.Client{Transport: h, Timeout: time.Millisecond} // which no download is held to
+	o.Client = &http.Client{Transport: h, Timeout: time.Millisecond} // downloads ignore this timeout
 	s, err := Open(location, "kvd", o)
 	if err != nil {
 		t.Fatal(err)
@@ -186,7 +186,7 @@ func TestArchive(t *testing.T) {
 	}
 }
 
-// A host that knows no ranges sends all again. If it also cuts each time, the download ends.
+// A host without range support resends the whole file. If it also drops every connection, the download fails.
 func TestHostWithoutRanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h, a := newHost()

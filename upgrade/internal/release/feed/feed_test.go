@@ -147,8 +147,8 @@ func TestSmallestArchiveForAll(t *testing.T) {
 	}
 }
 
-// FuzzOpen gives the parser the input as it is, and signed. What it accepts is plain text, stays in its folder, and
-// reads back the same.
+// FuzzOpen gives the parser each input both raw and signed. An accepted feed has only plain text, has no path outside
+// its directory, and survives a round trip.
 func FuzzOpen(f *testing.F) {
 	key := newKey(f)
 	keys := []archive.PublicKey{key.Public()}

@@ -36,7 +36,7 @@ func (s *scene) refresh() {
 	s.after(time.Minute)
 }
 
-// waitsAbout is waits for a reason that ends in about d.
+// waitsAbout is like waits, and also checks that the wait ends in about d.
 func (s *scene) waitsAbout(version, reason string, d time.Duration) {
 	s.T.Helper()
 	if left := s.waits(version, reason).Until.Sub(enginetest.NewClock().Now()); left > d || left < d-5*time.Minute {

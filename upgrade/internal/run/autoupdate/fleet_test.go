@@ -142,7 +142,7 @@ func TestFailedHostIsLeftAloneForAWhile(t *testing.T) {
 	})
 }
 
-// digest returns that of the archive of version on the site.
+// digest returns the digest of the archive of version on the site.
 func (s *fleetScene) digest(version string) (d archive.Digest) {
 	s.site.Edit(version, func(r *feed.Release) { d = r.Archives[0].Digest() })
 	return d

@@ -157,7 +157,7 @@ func TestOffMeansNoRequest(t *testing.T) {
 	})
 }
 
-// Whatever is wrong with the feed is told by name, installs nothing, and keeps no upload out.
+// Each fault of the feed is reported with its own reason, installs nothing, and blocks no upload.
 func TestBadFeed(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	serve := func(s *scene, edit func([]byte) []byte) {
@@ -308,13 +308,13 @@ func TestOthersPollIfTheLeaderCannot(t *testing.T) {
 		s.policy(atOnce)
 		s.after(poll)
 		s.waits("1.1.0", "UpToDate")
-		if asked := s.site.Asked(".zip"); len(asked) != 1 || asked[0] == "m1" { // whoever has got through first
+		if asked := s.site.Asked(".zip"); len(asked) != 1 || asked[0] == "m1" { // the first member to reach the source
 			t.Errorf("%v have downloaded", asked)
 		}
 	})
 }
 
-// Nothing is written while a member might not have the library. To do less stays possible.
+// Nothing is written while a member might lack the library. Switching to a less automatic mode stays possible.
 func TestWritesOnlyOnceAllHaveAnswered(t *testing.T) {
 	play(t, three, nil, func(t *testing.T, s *scene) {
 		s.site.Publish("1.1.0")

@@ -354,7 +354,7 @@ func TestRequiredReleaseAwaitsItsRetry(t *testing.T) {
 	})
 }
 
-// Released binaries refuse a policy with an unknown field, and keep unknown fields next to it.
+// Older library versions refuse a policy with an unknown field, but preserve unknown fields next to it.
 func TestRetryPolicyIsReadableByReleasedBinaries(t *testing.T) {
 	play(t, one, nil, func(t *testing.T, s *scene) {
 		_, err := s.At("m1").Feed().SetPolicy(s.Ctx, api.FeedPolicy{Mode: api.AutoDownload, RetryRolledBack: true})
@@ -366,7 +366,7 @@ func TestRetryPolicyIsReadableByReleasedBinaries(t *testing.T) {
 		if strings.Contains(string(fields["policy"]), "retry") || !s.status("m1").Policy.RetryRolledBack {
 			t.Fatalf("%s", data)
 		}
-		fields["policy"] = json.RawMessage(`{"mode":"install"}`) // as a released binary sets it
+		fields["policy"] = json.RawMessage(`{"mode":"install"}`) // as an older library version sets it
 		data, _ = json.Marshal(fields)
 		_, err = s.Record.Swap(s.Ctx, "feed", rev, data)
 		if s.Must(err); s.status("m1").Policy.RetryRolledBack {

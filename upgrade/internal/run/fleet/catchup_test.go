@@ -30,7 +30,7 @@ func rollBack(f *Servers, at string) tracking.Run {
 	return f.Ends(tracking.Finished)
 }
 
-// wantDrift fails unless the member id shows as drift from the version want, for a reason that says why.
+// wantDrift fails the test unless the member id has drifted from the version want, with a reason that contains why.
 func wantDrift(f *Servers, id, want, why string) {
 	f.T.Helper()
 	m := f.Status("a", id)
@@ -281,7 +281,7 @@ func TestSharedData(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	var mu sync.Mutex
 	notices := map[string]string{}
-	// migrating has 1.1.0 change the data so that older programs cannot use them any more.
+	// migrating has 1.1.0 change the data so that older binaries can no longer use them.
 	migrating := func(t *testing.T) func(string, *upgrade.Config) {
 		return func(id string, c *upgrade.Config) {
 			if c.Started.InFleet(func() upgrade.Fleet { return c.Fleet }); c.Started.Identity.Version == "1.1.0" {
@@ -398,7 +398,8 @@ func TestSharedData(t *testing.T) {
 // named is a membership from which Site.Follow takes the ID.
 func named(id string) cluster.Membership { return cluster.Single(cluster.MemberID(id), "") }
 
-// Whoever can write the record can name any target. A late member still installs only what it would accept from anybody.
+// Anyone who can write the record can set any target. A member that catches up still verifies the release as it would
+// an upload.
 func TestForgedTarget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		site := NewSite(t)

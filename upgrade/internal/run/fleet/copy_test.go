@@ -63,7 +63,7 @@ func TestCopiedDiskIsANewMachine(t *testing.T) {
 	}
 }
 
-// NoWayBack was called in staging, which says nothing about the schema in production.
+// NoWayBack was called in staging, which proves nothing about the schema in production.
 func TestCopyAnnouncesNoForeignNoWayBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewServers(t, func(_ string, c *upgrade.Config) { c.Fleet = namedFleet{c.Fleet, "production"} }, "a", "b")

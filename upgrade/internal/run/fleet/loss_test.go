@@ -43,7 +43,7 @@ func TestLostRollback(t *testing.T) {
 		restore := f.Backend.Backup()
 		rollBack(f, "a")
 		lose(f, restore)
-		f.Replace("1.0.0", "a", "b", "c") // the record has the memory by now
+		f.Replace("1.0.0", "a", "b", "c") // the record has the remembered rollback by now
 		f.Add("old", "0.9.0")
 		f.Rest(20 * time.Second)
 		f.Have("a 1.0.0, b 1.0.0, c 1.0.0, old 0.9.0")

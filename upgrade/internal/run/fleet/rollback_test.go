@@ -153,7 +153,7 @@ func TestRollbackByArchive(t *testing.T) {
 		before := f.Run().Fleet.Target
 		f.Replace("1.3.0", "a", "b", "c")
 		f.Upgrade("a", "1.4.0")
-		forge(f, func(r *tracking.Run) { r.Fleet.Before = before }) // as a released leader sets it
+		forge(f, func(r *tracking.Run) { r.Fleet.Before = before }) // as a leader with an older library sets it
 		_, err := f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{})
 		wantContains(t, RefusedFor(t, err, reasons.NoPrevious).Message, "older than the binaries on this machine")
 		_, err = f.At("a").Rollback(f.Ctx, upgrade.RollbackOptions{To: "1.3.0"})

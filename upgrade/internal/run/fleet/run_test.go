@@ -47,7 +47,7 @@ func wantContains(t *testing.T, text string, wants ...string) {
 	}
 }
 
-// unreadyWhile makes a member say that it is not ready while ill is set.
+// unreadyWhile makes a member's Ready hook fail while unready is set.
 func unreadyWhile(member string, unready *atomic.Bool) func(string, *upgrade.Config) {
 	return func(id string, c *upgrade.Config) {
 		c.Ready = func(context.Context) error {
@@ -68,7 +68,7 @@ func TestMembersComeAndGo(t *testing.T) {
 		if got := f.Restarts(); got != "b c a" || r.Fleet.Target.Version != "1.1.0" || strings.Contains(r.FinalState, "skipped") {
 			t.Errorf("restarts %q, target %q: %s", got, r.Fleet.Target.Version, r.FinalState)
 		}
-		if took := time.Since(began); took > 40*time.Second { // in the bubble: nobody has waited for a poll
+		if took := time.Since(began); took > 40*time.Second { // no member has waited for a poll
 			t.Errorf("three turns of 11 s took %v", took)
 		}
 	})
@@ -123,7 +123,7 @@ func TestMembersComeAndGo(t *testing.T) {
 		f := NewServers(t, nil, "a", "b", "c", "d", "e")
 		f.Begin("a", "1.1.0")
 		f.Until(InState("b", tracking.Rejoining))
-		f.Rest(8 * time.Second) // its silence shows after the ten seconds
+		f.Rest(8 * time.Second) // its missed heartbeats are detected after the ten seconds
 		f.Kill("b")
 		if r := f.Ends(tracking.Failed); r.Reason != reasons.Vanished {
 			t.Error(r.FinalState)
@@ -183,7 +183,7 @@ func TestMembersComeAndGo(t *testing.T) {
 		f.Begin("a", "1.1.0")
 		f.Until(InState("b", tracking.Rejoining))
 		f.Rest(7 * time.Second)
-		f.Link("c").SetAway(true) // it does not see its grant, and is not silent yet
+		f.Link("c").SetAway(true) // it does not see its grant, but still counts as healthy
 		f.Until(InState("c", tracking.Granted))
 		f.Backend.SetAway(true)
 		f.Rest(time.Minute)

@@ -134,7 +134,7 @@ func TestOneBadMachine(t *testing.T) {
 
 func TestAutomaticUpgradeSkipsBadMachines(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
-	// fleetOf has members that are not ready while their IDs are in ill.
+	// fleetOf returns a fleet whose members are not ready while their IDs are in unready.
 	fleetOf := func(t *testing.T, unready *sync.Map, ids string) *published {
 		return newPublished(t, func(id string, c *upgrade.Config) {
 			c.FeedOptions.Interval, c.MinAvailable = 20*time.Second, "1"

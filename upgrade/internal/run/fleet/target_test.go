@@ -19,7 +19,7 @@ func pauseAtCanary(f *Servers, version string) string {
 	return f.Until(func(r tracking.Run) bool { return r.Wish == tracking.Pause }).LastMember
 }
 
-// unreadyAs makes a version say that it is not ready while ill is set.
+// unreadyAs makes the Ready hook of version fail while unready is set.
 func unreadyAs(version string, unready *atomic.Bool) func(string, *upgrade.Config) {
 	return func(id string, c *upgrade.Config) {
 		if c.Started.Identity.Version == version {

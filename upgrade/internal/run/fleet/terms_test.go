@@ -64,7 +64,7 @@ func TestLateMemberSharesTheBakeTime(t *testing.T) {
 			must(f.T, f.At("a").Commit(f.Ctx, upgrade.CommitOptions{}))
 			f.Stage("a", "1.2.0") // the record no longer shows the commit
 		},
-		"but not that of an earlier run": func(f *Servers) { // as if a released leader had finished a later one
+		"but not that of an earlier run": func(f *Servers) { // as if an older library had finished a later run
 			forge(f, func(r *tracking.Run) { r.Fleet.SetBy = "LATER" })
 		},
 	} {
@@ -90,7 +90,7 @@ func TestLimitsHoldBackMembersThatServe(t *testing.T) {
 		rollout tracking.Rollout
 		commit  bool
 		first   string
-		waits   string // what the status says of l3y
+		waits   string // the status text of l3y
 	}{
 		{tracking.Rollout{}, false, "[l1x l2x l3y]", ""},
 		{tracking.Rollout{ByZone: true}, false, "[l1x l2x]", "which is in another zone"},

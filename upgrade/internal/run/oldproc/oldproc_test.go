@@ -47,7 +47,7 @@ func TestObsolete(t *testing.T) {
 	}
 }
 
-// Only the lock says that a process lives. A file that a crash has left, in whatever state, stops nobody.
+// Only the lock shows that a process is alive. A file left by a crash has no effect, whatever it contains.
 func TestOnlyLockedFilesCount(t *testing.T) {
 	p := binfile.Program{Path: filepath.Join(t.TempDir(), "app")}
 	for pid, text := range map[int]string{1: "", 2: `{"connections": 1`, 3: `{"state": "finishing", "jobs": 1}`} {

@@ -16,7 +16,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// withoutFeature makes the other members answer as released binaries do.
+// withoutFeature makes the other members respond like older library versions.
 type withoutFeature struct{ http.RoundTripper }
 
 func (w withoutFeature) RoundTrip(r *http.Request) (*http.Response, error) {

@@ -16,7 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// stageUntil stages 1.1.0, which expires after so long.
+// stageUntil stages 1.1.0 with the given time until it expires.
 func stageUntil(t *testing.T, p *Proc, life time.Duration) {
 	t.Helper()
 	manifest := archive.Manifest{Product: "kvd", Version: "1.1.0", Counter: 1, Expires: time.Now().Add(life)}
@@ -25,8 +25,8 @@ func stageUntil(t *testing.T, p *Proc, life time.Duration) {
 	}
 }
 
-// What has expired since it was staged is not started, whatever became of the process
-// that has verified it. It stays staged, and says why.
+// A release that has expired since it was staged is not started, whether or not the server has restarted. It stays
+// staged, and the refusal gives the reason.
 func TestExpiredWhileStaged(t *testing.T) {
 	for _, restarted := range []bool{false, true} {
 		InBubble(t, map[bool]string{false: "same process", true: "restarted"}[restarted], func(t *testing.T) {
@@ -57,8 +57,8 @@ func TestExpiredWhileStaged(t *testing.T) {
 	}
 }
 
-// A run that has begun goes on to its end, whatever expires meanwhile, and though its
-// members start anew and verify the release again.
+// A run that has begun completes even if the release expires, although its members restart and verify the release
+// again.
 func TestExpiresWhileWorking(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
@@ -77,8 +77,8 @@ func TestExpiresWhileWorking(t *testing.T) {
 			t.Fatal(err)
 		}
 		is(func(r tracking.Run) bool { return len(r.Turns) == 0 })
-		const day = 24 * time.Hour // for so long the start of a run counts
-		f.Away = day + time.Hour   // for which nobody is there
+		const day = 24 * time.Hour // how long the start time of a run counts
+		f.Away = day + time.Hour   // the downtime
 		for id := range f.Machines {
 			f.At(id).Kill(ErrKilled)
 		}
@@ -95,7 +95,7 @@ func TestExpiresWhileWorking(t *testing.T) {
 	})
 }
 
-// Each member asks for itself before anybody is touched: one refuses the counter by now.
+// Each member checks the release before any is changed. Here, one now refuses the counter.
 func TestAdmittedByEachMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
@@ -114,8 +114,8 @@ func TestAdmittedByEachMember(t *testing.T) {
 	})
 }
 
-// That a run has begun long ago is the word of the record, which anybody may have written:
-// a machine that has not admitted the release by itself does not install what has expired.
+// The record can be forged to claim that a run began long ago. A machine that has not admitted the release itself does
+// not install it after its expiry.
 func TestExpiredByTheRecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)

@@ -26,8 +26,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// A disk is a small file system with an archive store on it. It notes how little was
-// free while something was written there.
+// A disk is a small file system with an archive store. It records the lowest free space during writes.
 type disk struct {
 	archive.Store
 	t     testing.TB
@@ -36,10 +35,10 @@ type disk struct {
 	total int64
 	puts  atomic.Int64
 	opens atomic.Int64
-	lacks chan struct{} // has a value when its server has looked, and found no room
+	lacks chan struct{} // signalled when its server finds too little free space
 }
 
-// A noSpaceLog is the log of that server.
+// A noSpaceLog is the logger of that server, and signals disk.lacks.
 type noSpaceLog struct {
 	upgrade.Logger
 	d *disk
@@ -118,7 +117,7 @@ func (d *disk) wantReserve() {
 	}
 }
 
-// fill takes all but free bytes of the disk, until what it returns is called.
+// fill occupies all but free bytes of the disk, until the returned function is called.
 func (d *disk) fill(free int64) (empty func()) {
 	d.t.Helper()
 	path := filepath.Join(d.dir, "data")
@@ -133,7 +132,7 @@ func (d *disk) fill(free int64) (empty func()) {
 	}
 }
 
-// on gives the members with a disk in disks their stores there.
+// on puts the archive stores of the members in disks on those disks.
 func on(disks map[string]*disk) func(string, *upgrade.Config) {
 	return func(id string, c *upgrade.Config) {
 		if d := disks[id]; d != nil {
@@ -142,14 +141,14 @@ func on(disks map[string]*disk) func(string, *upgrade.Config) {
 	}
 }
 
-// compressible is an archive that is small, and unpacks to size bytes.
+// compressible returns a small archive that unpacks to size bytes.
 func compressible(c *Crowd, version string, size int) archivetest.Packed {
 	c.T.Helper()
 	return archivetest.Pack(c.T, archivetest.Spec{Product: "kvd", Program: "kvd", Version: version, Key: c.Key,
 		Files: map[string][]byte{"share/ballast": make([]byte, size)}})
 }
 
-// fullRefusal is the refusal for want of room on member.
+// fullRefusal checks for the refusal that member lacks free space.
 func fullRefusal(t testing.TB, err error, member string) {
 	t.Helper()
 	no := WantRefusal(t, err, upgrade.NoSpace, "StoreFull")
@@ -158,8 +157,8 @@ func fullRefusal(t testing.TB, err error, member string) {
 	}
 }
 
-// A server takes no archive that leaves less than the reserve on its disk, whether the
-// archive does, or what is in it; and nothing of it stays.
+// A server refuses an archive that, packed or unpacked, would leave less than the reserve on its disk, and keeps
+// nothing of it.
 func TestRoomIsLeftAlone(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	d := newDisk(t, "32m")
@@ -188,7 +187,7 @@ func TestRoomIsLeftAlone(t *testing.T) {
 	if err := m.Unstage(t.Context(), upgrade.UnstageOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	// Unless somebody says by name that it is his to judge.
+	// The operator can skip that check.
 	d.fill(1 << 20)
 	small := c.Release("1.1.0", 100<<10)
 	_, err = c.Stage("m1", small)
@@ -198,8 +197,8 @@ func TestRoomIsLeftAlone(t *testing.T) {
 	}
 }
 
-// A member without room is named before anything is written anywhere: for the archive
-// by its announced size, for what is in it by its head.
+// A member without free space is named before anything is written. The packed size comes from the request, and the
+// unpacked size from the archive's head.
 func TestRoomOnEveryMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDisk(t, "32m")
@@ -217,7 +216,7 @@ func TestRoomOnEveryMember(t *testing.T) {
 	})
 }
 
-// withoutSpaceReports has m ask others as an older release does, which hears nothing of their disks.
+// withoutSpaceReports hides the other members' free space from m, as in an older library version.
 func withoutSpaceReports(m *Member) {
 	m.Wire.Set(nil, func(r *http.Request, resp *http.Response) {
 		if !strings.HasSuffix(r.URL.Path, "/peer/report") {
@@ -231,13 +230,13 @@ func withoutSpaceReports(m *Member) {
 	})
 }
 
-// packs are archives of 30 MiB, and of little that unpacks to as much.
+// packs are an archive of 30 MiB, and a small one that unpacks to that size.
 var packs = map[string]func(*Crowd) archivetest.Packed{
 	"the archive":   func(c *Crowd) archivetest.Packed { return c.Release("1.1.0", 30<<20) },
 	"what is in it": func(c *Crowd) archivetest.Packed { return compressible(c, "1.1.0", 30<<20) },
 }
 
-// What a member lacks only once the archive is on record ends the staging, for all.
+// If a member turns out to lack space only after the archive is in the record, staging ends for all members.
 func TestRoomIsMissedLate(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for name, pack := range packs {
@@ -259,7 +258,7 @@ func TestRoomIsMissedLate(t *testing.T) {
 	}
 }
 
-// cancelOnStage is a record whose user goes away once a run is staged in it.
+// cancelOnStage is a record that ends the upload's request once the run is written.
 type cancelOnStage struct {
 	tracking.Store
 	gone func()
@@ -273,8 +272,8 @@ func (l cancelOnStage) Swap(ctx context.Context, key string, old tracking.Revisi
 	return rev, err
 }
 
-// Where nobody waits for the staging any more a member without room says what it lacks,
-// writes nothing until there is some, and goes on then.
+// If no request waits for the staging any more, a member without free space reports that, writes nothing, and continues
+// once there is space.
 func TestRoomIsWaitedFor(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for name, pack := range packs {
@@ -329,8 +328,8 @@ func TestRoomIsWaitedFor(t *testing.T) {
 	}
 }
 
-// An archive that was installed everywhere makes way for the next one, where the disk
-// has no room for both. That of a run which failed stays: it may be tried again.
+// If two archives do not fit, one that was installed everywhere is deleted for the next. The archive of a failed run is
+// kept for a retry.
 func TestRoomOfWhatWasStaged(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for _, status := range []tracking.Status{tracking.Finished, tracking.Failed} {
@@ -384,8 +383,7 @@ func end(c *Crowd, status tracking.Status) {
 	}
 }
 
-// What a record says of the size of an archive is held against the limit of the member
-// that is to fetch it, before it does.
+// Before fetching an archive, a member checks the size in the record against its own limit.
 func TestTooLargeForAMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := CrowdWith(t, func(id string, c *upgrade.Config) {

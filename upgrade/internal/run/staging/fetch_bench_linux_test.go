@@ -30,12 +30,10 @@ import (
 
 const ballast = 200 << 20
 
-// BenchmarkReplicate brings an archive of 200 MB from one member to all others,
-// over loopback, each hashing and flushing what it gets. Beside it, in turn: as
-// many receivers that copy the same file from a plain server, and hash and flush
-// it. Memory is that of the whole process, of all members together, above what
-// it was before. "staged" is a whole Stage of it: upload, verification and
-// unpacking included.
+// BenchmarkReplicate distributes a 200 MB archive from one member to all others over loopback, each hashing and syncing
+// what it receives. It alternates with a baseline, in which as many receivers copy, hash and sync the same file from a
+// plain server. Memory is the growth of the whole process, with all members. "staged" is a complete Stage, including
+// upload, verification and unpacking.
 //
 //	go test -run '^$' -bench Replicate -benchtime 5x ./upgrade/internal/run/staging
 func BenchmarkReplicate(b *testing.B) {
@@ -94,7 +92,7 @@ func BenchmarkReplicate(b *testing.B) {
 	}
 }
 
-// bigCrowd is a crowd that does not run, whose first member has taken an archive.
+// bigCrowd returns a cluster that is not running, and whose first member has an archive.
 func bigCrowd(b *testing.B, n int) (*Crowd, tracking.Run) {
 	b.Helper()
 	c := CrowdWith(b, func(id string, c *upgrade.Config) {
@@ -159,7 +157,7 @@ func write(c *Crowd, key string, encode func() ([]byte, error)) {
 	}
 }
 
-// pullAll has all members fetch the archive, and say so when they have it.
+// pullAll has all members fetch the archive, and report when they have it.
 func pullAll(c *Crowd, run tracking.Run) {
 	var all sync.WaitGroup
 	for id, m := range c.Members {
@@ -189,7 +187,7 @@ func emptyStores(c *Crowd) {
 	}
 }
 
-// bigFile is a copy of the archive outside of any store.
+// bigFile returns a copy of the archive outside any store.
 func bigFile(b *testing.B, c *Crowd) string {
 	b.Helper()
 	path := filepath.Join(b.TempDir(), "archive")
@@ -212,7 +210,7 @@ func bigFile(b *testing.B, c *Crowd) string {
 	return path
 }
 
-// copyAll is the yardstick: n receivers of one file.
+// copyAll is the baseline: n receivers copy one file.
 func copyAll(b *testing.B, file string, n int) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { http.ServeFile(w, r, file) }))
 	defer s.Close()

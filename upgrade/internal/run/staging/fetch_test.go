@@ -16,10 +16,10 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// corruptStore is a store that gives out other bytes than it was given.
+// A corruptStore returns different bytes than it was given.
 type corruptStore struct {
 	archive.Store
-	verifies bool // as a store should that reads its own disk
+	verifies bool // it detects the corruption, as a real store should
 }
 
 func (s corruptStore) Open(ctx context.Context, d archive.Digest) (io.ReadSeekCloser, int64, error) {
@@ -35,7 +35,7 @@ func (s corruptStore) Open(ctx context.Context, d archive.Digest) (io.ReadSeekCl
 	return &checked{raw: bytes.NewReader(b)}, size, err
 }
 
-// checked compares what is read from the start to the end, if it is to.
+// checked optionally verifies the data that is read from start to end.
 type checked struct {
 	raw    *bytes.Reader
 	verify io.Reader
@@ -55,7 +55,7 @@ func (c *checked) Seek(offset int64, whence int) (int64, error) {
 
 func (c *checked) Close() error { return nil }
 
-// Wrong bytes are noticed, said, and not kept; another holder is asked then.
+// A corrupt download is detected, reported and discarded, and another member is tried.
 func TestWrongBytes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		bad := make(chan struct{})
@@ -98,7 +98,7 @@ func TestWrongBytes(t *testing.T) {
 	})
 }
 
-// decayingStore rots once bad is closed.
+// A decayingStore becomes corrupt once bad is closed.
 type decayingStore struct {
 	archive.Store
 	bad <-chan struct{}
@@ -113,7 +113,7 @@ func (s decayingStore) Open(ctx context.Context, d archive.Digest) (io.ReadSeekC
 	}
 }
 
-// An archive that rots in the store of a member is fetched anew.
+// An archive that becomes corrupt in a member's store is fetched again.
 func TestRotsInTheStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewCrowd(t, "m1", "m2")
@@ -141,7 +141,7 @@ func TestRotsInTheStore(t *testing.T) {
 	})
 }
 
-// recoveringStore is rotten until the archive is deleted.
+// A recoveringStore is corrupt until the archive is deleted.
 type recoveringStore struct {
 	corruptStore
 	intact  archive.Store

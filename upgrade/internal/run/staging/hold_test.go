@@ -19,8 +19,8 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// Whoever takes the upload, every member has the archive and what is in it when
-// Stage returns, and has said so itself.
+// When Stage returns, every member has the archive and its contents, and has reported that, whichever member received
+// the upload.
 func TestEveryMemberHolds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewCrowd(t, "m1", "m2", "m3", "m4", "m5")
@@ -40,8 +40,8 @@ func TestEveryMemberHolds(t *testing.T) {
 				t.Errorf("%s reports %+v", id, r)
 			}
 		}
-		// The record is written for what happens, not for bytes: two words of each
-		// member at most, and a few of the run.
+		// Writes to the record do not depend on the archive's size: at most two reports per member, and a few writes of
+		// the run.
 		_, place, err := c.Record.Wait(t.Context(), "")
 		if n := 0; err == nil {
 			fmt.Sscan(string(place), &n)
@@ -52,7 +52,7 @@ func TestEveryMemberHolds(t *testing.T) {
 	})
 }
 
-// A member that the connection breaks for goes on where it was, with another.
+// After a broken connection, a member resumes its download from another member.
 func TestGoesOnElsewhere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewCrowd(t, "m1", "m2")
@@ -92,7 +92,7 @@ func TestGoesOnElsewhere(t *testing.T) {
 	})
 }
 
-// A holder gives to as many as it has slots for; who finds none comes later.
+// A member serves only as many downloads as it has slots. The other members retry later.
 func TestSlots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewCrowd(t, "m1", "m2", "m3", "m4")
@@ -129,7 +129,7 @@ func TestSlots(t *testing.T) {
 	})
 }
 
-// gated is a body that comes when open is closed.
+// gated is a body that blocks until open is closed.
 type gated struct {
 	io.ReadCloser
 	open <-chan struct{}
@@ -145,8 +145,7 @@ func (g *gated) Read(p []byte) (int, error) {
 	}
 }
 
-// An archive that one member does not take ends the staging, by its name, and is
-// not tried for ever.
+// If one member refuses the archive, staging fails and names that member, rather than retrying forever.
 func TestRefusedByOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		other, err := archive.GenerateKey()
@@ -199,9 +198,8 @@ func TestRunsItSoHoldsIt(t *testing.T) {
 	})
 }
 
-// What was held for an earlier staging of the same archive does not count: it
-// was removed since. The request gives up with the names, the members do not,
-// and the same archive again waits for them.
+// A report from an earlier staging of the same archive does not count, because the archive was removed since. The
+// request times out and names the members, which keep fetching. Uploading the same archive again waits for them.
 func TestLostOnTheWay(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
@@ -225,7 +223,7 @@ func TestLostOnTheWay(t *testing.T) {
 		}, nil)
 		_, err := c.Stage("m1", p)
 		no := WantRefusal(t, err, upgrade.Unavailable, "ReplicationIncomplete")
-		// Whom m3 asked in vain may stand behind its name.
+		// The name m3 may be followed by details of its failed requests.
 		if no.Member != "m3" || !strings.Contains(no.Message, "not reached m3 ") &&
 			!strings.Contains(no.Message, "not reached m3,") {
 			t.Errorf("names %q: %s", no.Member, no.Message)

@@ -9,7 +9,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// Each member keeps to its own limit, also for what it gets from another one.
+// Each member applies its own size limit, even to an archive from another member.
 func TestLimitOfOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := CrowdWith(t, func(id string, conf *upgrade.Config) {

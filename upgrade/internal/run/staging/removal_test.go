@@ -16,7 +16,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// A removal while members fetch ends that, and leaves nothing anywhere.
+// Unstaging cancels the members' downloads, and leaves no files behind.
 func TestRemovedMeanwhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewCrowd(t, "m1", "m2", "m3")
@@ -39,8 +39,7 @@ func TestRemovedMeanwhile(t *testing.T) {
 	})
 }
 
-// A member that was away when the archive was removed removes its copy when it
-// comes back.
+// A member that was down when the archive was unstaged deletes its copy when it returns.
 func TestAwayAtTheRemoval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewCrowd(t, "m1", "m2", "m3")
@@ -61,8 +60,8 @@ func TestAwayAtTheRemoval(t *testing.T) {
 	})
 }
 
-// What comes into the store after it was swept is swept as well: the bytes of an
-// archive that was on its way, and what was unpacked from one, when it is removed.
+// Blobs that reach the store after the sweep of an unstaged archive are deleted too, whether they were being downloaded
+// or unpacked.
 func TestRemovedWhileItIsWritten(t *testing.T) {
 	for _, what := range []string{"archive", "component"} {
 		InBubble(t, what, func(t *testing.T) {
@@ -77,7 +76,7 @@ func TestRemovedWhileItIsWritten(t *testing.T) {
 					c.Archives = slow
 				}
 			}, "m1", "m2")
-			// Of a tar everything is unpacked from one opening, so it can be removed meanwhile.
+			// A tar archive is opened only once for unpacking, so it can be removed meanwhile.
 			p := archivetest.Release(t, archivetest.Spec{Product: "kvd", Program: "kvd", Version: "1.1.0", Key: c.Key,
 				Format: archive.TarGzip})
 			slow.holdsUp = func(d archive.Digest) bool {
@@ -101,8 +100,8 @@ func TestRemovedWhileItIsWritten(t *testing.T) {
 	}
 }
 
-// delayedStore is a store that has taken in the blobs that holdsUp is true of, and writes
-// them once it may, whatever has become of the caller since.
+// A delayedStore reads the blobs for which holdsUp is true, and writes them when it is released, even if the caller has
+// cancelled.
 type delayedStore struct {
 	archive.Store
 	holdsUp func(archive.Digest) bool
@@ -128,7 +127,7 @@ func (s *delayedStore) Put(ctx context.Context, want archive.Digest, r io.Reader
 // emptyEverywhere waits until nothing is left in any store.
 func emptyEverywhere(c *Crowd) {
 	c.T.Helper()
-	for end := time.Now().Add(20 * time.Second); ; time.Sleep(time.Millisecond) { // a store tells nobody of a removal
+	for end := time.Now().Add(20 * time.Second); ; time.Sleep(time.Millisecond) { // a store does not signal deletions
 		left := ""
 		for id := range c.Members {
 			if !c.Empty(id) {

@@ -11,8 +11,8 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// A program that was installed under a key which has been taken out since is kept, and one
-// can go back to it. But the status names the key whenever that program is what is kept.
+// A binary whose signing key is no longer trusted remains a rollback target, but the status names that key while it is
+// the previous binary.
 func TestKeptUnderARemovedKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stolen, other := newKey(t), newKey(t)
@@ -44,7 +44,7 @@ func TestKeptUnderARemovedKey(t *testing.T) {
 		if r, err := p.EndOfRun(); err != nil || r.Status != tracking.Finished || m.Installed() != "1.1.0" {
 			t.Fatalf("%s, %s is installed: %v", r.FinalState, m.Installed(), err)
 		}
-		wantRevoked() // what is kept now the other one has signed
+		wantRevoked() // the other key has signed the previous binary now
 		p = install(t, m, p, "1.3.0", 3, other)
 		wantRevoked(stolen.ID())
 		p.End()

@@ -17,10 +17,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 )
 
-// Promises of SECURITY.md that a whole server has to keep. How an archive is judged is
-// tested in package archive.
+// These tests cover the guarantees of SECURITY.md that need a whole server. Package archive tests the verification of
+// archives.
 
-// A trusting server takes releases that key has signed, and for a trial unsigned ones.
+// A trusting server accepts releases that key has signed, and for testing also unsigned ones.
 func trusting(t *testing.T, key archive.PrivateKey) *Machine {
 	t.Helper()
 	m := NewMachine(t)
@@ -37,7 +37,7 @@ func newKey(t *testing.T) archive.PrivateKey {
 	return key
 }
 
-// upload stages a release signed by key, by nobody if that is zero.
+// upload stages a release signed by key, or an unsigned one if key is zero.
 func upload(t *testing.T, p *Proc, version string, counter uint64, key archive.PrivateKey) error {
 	t.Helper()
 	pack := archivetest.Pack(t, archivetest.Spec{
@@ -48,8 +48,7 @@ func upload(t *testing.T, p *Proc, version string, counter uint64, key archive.P
 	return err
 }
 
-// install has p install a release, and returns the process of the new program once
-// the run has ended.
+// install has p install a release, and returns the process of the new binary once the run has ended.
 func install(t *testing.T, m *Machine, p *Proc, version string, counter uint64, key archive.PrivateKey) *Proc {
 	t.Helper()
 	if err := upload(t, p, version, counter, key); err != nil {
@@ -66,7 +65,7 @@ func install(t *testing.T, m *Machine, p *Proc, version string, counter uint64, 
 	return next
 }
 
-// As many keys must have signed as the configuration says.
+// A release needs the configured number of signatures.
 func TestThreshold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		key := newKey(t)
@@ -80,7 +79,7 @@ func TestThreshold(t *testing.T) {
 	})
 }
 
-// Who may stage fills the space for one archive, up to the limits.
+// A caller who may stage can use only the space of one archive, within the size limits.
 func TestLimitsOfAnArchive(t *testing.T) {
 	for reason, edit := range map[string]func(*Config){
 		"ArchiveTooLarge": func(c *Config) { c.MaxArchive = 100 },
@@ -98,7 +97,7 @@ func TestLimitsOfAnArchive(t *testing.T) {
 	}
 }
 
-// Of an upload that does not end no more is read than an archive may have.
+// An endless upload is read only up to the size limit.
 func TestEndlessUpload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const most = 1 << 20
@@ -115,7 +114,7 @@ func TestEndlessUpload(t *testing.T) {
 	})
 }
 
-// zeros are as many as anybody reads, up to end.
+// zeros is a reader of zero bytes, up to end.
 type zeros struct{ read, end int }
 
 func (z *zeros) Read(p []byte) (int, error) {
@@ -127,8 +126,7 @@ func (z *zeros) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// A key that was removed signs nothing any more, not even what it has signed and was
-// staged before.
+// The signatures of a removed key no longer count, even on a release that is already staged.
 func TestRemovedKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stolen, other := newKey(t), newKey(t)
@@ -155,8 +153,7 @@ func TestRemovedKey(t *testing.T) {
 	})
 }
 
-// Once a release has the highest counter there is, lower ones are taken again by a machine
-// whose journal was moved away, and not before.
+// After a release with the maximum counter, a machine accepts lower counters only once its journal is moved away.
 func TestCounterUsedUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		key := newKey(t)
@@ -172,7 +169,7 @@ func TestCounterUsedUp(t *testing.T) {
 	})
 }
 
-// What a machine has learned to refuse it refuses after a way back, too.
+// A rollback does not weaken a machine's trust restrictions.
 func TestTrustStaysOnTheWayBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		key := newKey(t)
@@ -193,7 +190,7 @@ func TestTrustStaysOnTheWayBack(t *testing.T) {
 	})
 }
 
-// A release that is only staged, or did not get well, closes nothing.
+// A release that is only staged, or has not become healthy, does not set the latch.
 func TestLatchWaitsForTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		key := newKey(t)
@@ -206,7 +203,7 @@ func TestLatchWaitsForTheEnd(t *testing.T) {
 			t.Fatal(err)
 		}
 		<-p.Ended
-		q := m.Boot() // the new program, which takes part and is not accepted yet
+		q := m.Boot() // the new binary, which has joined but is not accepted yet
 		defer q.End()
 		if err := q.Until(t.Context(), func(r tracking.Run) bool {
 			return r.Turn(m.ID) != nil && r.Turn(m.ID).State == tracking.Rejoining

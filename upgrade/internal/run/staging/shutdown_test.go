@@ -16,12 +16,11 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// Nobody who waits holds up the end of a server: neither for news, nor as a
-// member that fetches the archive.
+// Shutdown is not delayed by a request that waits for changes, or by a member that fetches the archive.
 func TestNobodyHoldsUpTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, p := Begun(t, func(c *Config) { c.MinHealthy = time.Hour })
-		<-p.Ended // into the new program, which soaks
+		<-p.Ended // restarts into the new binary, which is on trial
 		p = m.Boot()
 		if err := p.Until(t.Context(), func(r tracking.Run) bool { return r.Waiting != nil && r.Waiting.Reason == "Soaking" }); err != nil {
 			t.Fatal(err)
@@ -50,7 +49,7 @@ func TestNobodyHoldsUpTheEnd(t *testing.T) {
 	})
 }
 
-// Nor does an upload that goes on: nobody would stage it any more.
+// An upload in progress does not delay shutdown.
 func TestUploadEndsWithTheServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewMachine(t).Boot()
@@ -86,8 +85,7 @@ func (s *stallingStore) Open(ctx context.Context, d archive.Digest) (io.ReadSeek
 	return s.Store.Open(ctx, d)
 }
 
-// Nor does a request for which an archive is being verified: that of the upload, or one
-// right after a restart.
+// Verifying an archive for a request does not delay shutdown, during an upload or right after a restart.
 func TestVerifyingEndsWithTheServer(t *testing.T) {
 	for name, staged := range map[string]bool{"stage": false, "start": true} {
 		t.Run(name, func(t *testing.T) {

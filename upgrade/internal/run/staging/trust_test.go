@@ -14,8 +14,8 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// Once a signed release was accepted here, unsigned ones are refused for good, though
-// the configuration goes on allowing them.
+// Once a machine has accepted a signed release, it permanently refuses unsigned ones, even if the configuration allows
+// them.
 func TestSignedOnceSignedForGood(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		key, err := archive.GenerateKey()
@@ -56,7 +56,7 @@ func TestSignedOnceSignedForGood(t *testing.T) {
 	})
 }
 
-// Who may only stage gets nothing executed: the new program is started by a Start.
+// Staging executes nothing. Only Start runs the new binary.
 func TestStagingExecutesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)

@@ -12,7 +12,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// A journal of one member that can be read while it is written.
+// lines is the log of one member. It can be read while it is written.
 type lines struct {
 	mu sync.Mutex
 	b  strings.Builder
@@ -30,8 +30,7 @@ func (l *lines) count(text string) int {
 	return strings.Count(l.b.String(), text)
 }
 
-// That unsigned archives are allowed stands in the log of every member from the start
-// on, and that it takes one, whoever it gets that from.
+// Every member logs at startup that unsigned archives are allowed, and logs each one that it accepts, from any source.
 func TestUnsignedIsLogged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		logs := map[string]*lines{"m1": {}, "m2": {}, "m3": {}}

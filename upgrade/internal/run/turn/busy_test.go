@@ -52,7 +52,7 @@ func wantBusy(t *testing.T, p func(string) *Proc, at, id string) *tracking.Waiti
 	return w
 }
 
-// olderLeader grants turns as a released binary does, which does not know Turn.Yields.
+// olderLeader grants turns like a library version that does not know Turn.Yields.
 type olderLeader struct{ tracking.Store }
 
 func (s olderLeader) Swap(ctx context.Context, key string, old tracking.Revision,

@@ -18,7 +18,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// hiddenReplacer keeps what it prepares where nobody else looks.
+// hiddenReplacer is a custom Replacer that prepares its file at a path unknown to the engine.
 type hiddenReplacer struct {
 	Replacer
 	p Program
@@ -46,8 +46,8 @@ func (h hiddenReplacer) Discard(ctx context.Context) error {
 	return h.Replacer.Discard(ctx)
 }
 
-// What an operator puts in the place of a new program stays, whatever became of that
-// one. A rename that did not last is made again.
+// A binary that an operator installs over the new one stays, whatever happened to the new one. A rename that was lost
+// is repeated.
 func TestRepairByHand(t *testing.T) {
 	starts := map[string]func(t *testing.T, m *Machine){
 		"it was never started": func(*testing.T, *Machine) {},
@@ -69,7 +69,7 @@ func TestRepairByHand(t *testing.T) {
 	previous := func(m *Machine) string { return filepath.Join(filepath.Dir(m.Path), ".kvd.previous") }
 	for name, c := range map[string]struct {
 		do   func(t *testing.T, m *Machine)
-		want string // lies at the path in the end
+		want string // the version that is installed in the end
 	}{
 		"the old one, by cp": {func(t *testing.T, m *Machine) {
 			if err := os.WriteFile(m.Path, []byte(Script("1.0.0")), 0o755); err != nil {
@@ -93,7 +93,7 @@ func TestRepairByHand(t *testing.T) {
 			for _, own := range []bool{false, true} {
 				cut := strings.HasPrefix(name, "a power cut")
 				if cut && (own || start != "it was never started") {
-					continue // the first word of the new program is durable after the rename
+					continue // the new binary's first write makes the rename durable
 				}
 				label := name + ", " + start
 				if own {
@@ -125,8 +125,8 @@ func TestRepairByHand(t *testing.T) {
 	}
 }
 
-// What is displaced is the program that ran when the run began, in whatever state the
-// turn is: any other one stays, started or not. The release itself counts as installed.
+// A turn replaces only the binary that was running when the run began. Any other binary stays, whether or not it was
+// started, and in any state of the turn. The release's own binary counts as installed.
 func TestForeignProgramStays(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	const release, same = "1.1.0", "1.0.0"
@@ -146,7 +146,8 @@ func TestForeignProgramStays(t *testing.T) {
 				if started {
 					name += ", started"
 				}
-				// Another copy of the program that runs is displaced only if it was there before the new one was prepared.
+				// Another copy of the running binary is replaced only if it was installed before the new one was
+				// prepared.
 				stays := version == "1.3.0" || version == same && !started && (when.name == "prepared" || when.name == "restarting")
 				InBubble(t, name, func(t *testing.T) {
 					f := NewCluster(t, "m1", "m2", "m3")
@@ -159,15 +160,15 @@ func TestForeignProgramStays(t *testing.T) {
 					})
 					f.Start("m1", StartOptions{})
 					r := f.Ends()
-					atLast := when.name == "restarting" && version != "1.3.0" // between the last look and Commit, or after that
-					// The member goes on while it is put there: by then it may have prepared the new one,
-					// or taken its last look.
+					atLast := when.name == "restarting" && version != "1.3.0" // after the turn's last check
+					// The member continues during the manual installation, and may already have prepared the new binary
+					// or made its last check.
 					late := !started && (when.name == "granted" || when.name == "claimed" || when.name == "prepared" && version == release)
 					late = late && version != "1.3.0"
 					if (atLast || late) && r.Status == tracking.Failed && m3.Installed() == version {
 						return
 					}
-					// What comes between the last look of Commit and its rename is not seen.
+					// A change between Commit's last check and its rename cannot be detected.
 					unseen := when.name == "restarting" && version == same && !started && r.Status == tracking.Finished
 					if !stays || unseen {
 						if r.Status != tracking.Finished || f.Versions() != "m1 1.1.0, m2 1.1.0, m3 1.1.0" {
@@ -175,7 +176,7 @@ func TestForeignProgramStays(t *testing.T) {
 						}
 						return
 					}
-					// At the last moment it is Commit that finds it.
+					// At the last moment, Commit detects the change.
 					named := r.Reason == "WrongDigest" || when.name == "restarting" && r.Reason == "RestartFailed"
 					if !named || r.FailedMember != "m3" || f.Versions() != "m1 1.0.0, m2 1.1.0, m3 "+version {
 						t.Errorf("%s %s: %s", r.Status, r.FinalState, f.Versions())
@@ -190,8 +191,7 @@ func TestForeignProgramStays(t *testing.T) {
 	}
 }
 
-// A member that had its turn and runs another program since is not said to run the
-// release when the run ends.
+// A member whose binary was replaced after its turn is not reported as running the release when the run ends.
 func TestForeignProgramAfterTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
@@ -207,8 +207,8 @@ func TestForeignProgramAfterTurn(t *testing.T) {
 	})
 }
 
-// The release itself, put there at the last moment, is not taken for a Commit that
-// failed half-way, after which an older program would be put back.
+// Installing the release manually at the last moment is not mistaken for a half-finished Commit, which would restore an
+// older binary.
 func TestReleaseByHandAtLastMoment(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)
@@ -218,7 +218,7 @@ func TestReleaseByHandAtLastMoment(t *testing.T) {
 			t.Fatal(err)
 		}
 		<-p.Ended
-		m.Live() // 1.0.0 is kept now
+		m.Live() // 1.0.0 is the previous binary now
 		m.Edit = func(c *Config) { c.Stop = func(context.Context) error { m.Put("1.2.0"); return nil } }
 		q := m.Boot()
 		Stage(t, q, "1.2.0")
@@ -232,7 +232,7 @@ func TestReleaseByHandAtLastMoment(t *testing.T) {
 	})
 }
 
-// copyHook has somebody act once while a program is prepared.
+// copyHook calls a function once while a binary is being prepared.
 type copyHook struct {
 	capabilities.File
 	act func()
@@ -246,8 +246,7 @@ func (m *copyHook) Copy(ctx context.Context, dst, src string) error {
 	return m.File.Copy(ctx, dst, src)
 }
 
-// A program that is put at the path while the new one is being prepared is treated as
-// one that was put there before.
+// A binary that is installed while the new one is being prepared is treated like one that was installed earlier.
 func TestForeignProgramWhilePreparing(t *testing.T) {
 	for version, want := range map[string]string{"1.3.0": "1.3.0 failed WrongDigest", "1.1.0": "1.1.0 finished ", "1.0.0": "1.1.0 finished "} {
 		InBubble(t, version, func(t *testing.T) {
@@ -260,7 +259,7 @@ func TestForeignProgramWhilePreparing(t *testing.T) {
 				t.Fatal(err)
 			}
 			r, err := p.EndOfRun()
-			if err != nil { // it makes way for the new program
+			if err != nil { // the process exits for the new binary
 				<-p.Ended
 				r = m.Live()
 			}
@@ -271,7 +270,7 @@ func TestForeignProgramWhilePreparing(t *testing.T) {
 	}
 }
 
-// A rollback displaces nothing else either.
+// A rollback does not replace a manually installed binary either.
 func TestForeignProgramStaysInRollback(t *testing.T) {
 	for _, started := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -280,7 +279,7 @@ func TestForeignProgramStaysInRollback(t *testing.T) {
 			f.Once(func(r tracking.Run) bool {
 				return r.Kind == tracking.KindRollback && len(r.Turns) > 0 && r.Turns[0].State == tracking.Claimed
 			}, func() {
-				// Whoever leads is the last.
+				// The leader goes last.
 				last = f.Leader()
 				f.Machines[last].Put("1.3.0")
 				if started {
@@ -298,8 +297,8 @@ func TestForeignProgramStaysInRollback(t *testing.T) {
 	}
 }
 
-// A program of an earlier version has looked, and left no note of what ran: its report
-// tells the one that somebody has put in its place.
+// An older library version runs the checks without recording its binary in the journal. A manually installed binary
+// then gets that information from the member's report.
 func TestForeignProgramAfterEarlierVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")

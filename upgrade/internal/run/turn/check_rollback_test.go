@@ -8,21 +8,21 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// Who goes back, and where, is decided by the journal of each member.
+// Each member's journal determines whether it rolls back, and to which binary.
 func TestWhoGoesBack(t *testing.T) {
 	by := func(run, old, now string) *journal.RollbackTarget {
 		return &journal.RollbackTarget{Run: run, Old: archive.Digest("d" + old), New: archive.Digest("d" + now),
 			OldVersion: old, NewVersion: now}
 	}
 	rollback := tracking.Run{Kind: tracking.KindRollback, RollbackOf: "R1", From: "2", Archive: tracking.Archive{Version: "1"}}
-	same := rollback // of a release that calls itself as the one before
+	same := rollback // from a release with the same version as its predecessor
 	same.Archive.Version = "2"
 	for _, c := range []struct {
 		name string
 		run  tracking.Run
-		runs string // version; its digest is that with a d before
+		runs string // the running version; its digest is that with the prefix d
 		way  *journal.RollbackTarget
-		to   string // version it goes to; "" if it stays
+		to   string // the target version; "" if the member does not roll back
 		why  string
 	}{
 		{"brought by that run", rollback, "2", by("R1", "1", "2"), "1", ""},

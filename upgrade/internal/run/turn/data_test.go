@@ -42,7 +42,7 @@ func dataFleet(t *testing.T, edit func(*Config), ids ...string) (f *Cluster, dat
 			edit(c)
 		}
 	}, ids...)
-	return f, func() string { // of m1: kind and text
+	return f, func() string { // returns the data outcome of m1: kind and text
 		var all []string
 		paths, _ := filepath.Glob(filepath.Join(dir, "m1.*"))
 		for _, path := range paths {
@@ -64,7 +64,7 @@ func refusesBack(f *Cluster, opt RollbackOptions, reason, member, remedy string)
 	}
 }
 
-// Each member goes back with its own copy, and status and the end of the run say so.
+// Each member restores its own copy of the data, which the status and the run's result report.
 func TestRollbackRestoresData(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, kept := dataFleet(t, nil, "m1", "m2", "m3")
@@ -110,7 +110,7 @@ func TestRestoreIsRefused(t *testing.T) {
 		reason, member string
 	}{
 		"over raft": {func(c *Config) {
-			if c.Started.Identity.Version != "1.0.0" { // a program of an earlier version does not say so
+			if c.Started.Identity.Version != "1.0.0" { // an older library version does not report this
 				c.Cluster = replica{c.Cluster}
 			}
 		}, "DataReplicated", "m1"},
@@ -130,7 +130,7 @@ func TestRestoreIsRefused(t *testing.T) {
 	}
 }
 
-// If the data are found unreadable only after Stop, or may still be open, the same program starts again on them.
+// If the data turn out to be unreadable only after Stop, or may still be open, the same binary starts again.
 func TestRollbackIsCalledOffAfterStop(t *testing.T) {
 	for want, restore := range map[string]bool{"1.0.0 cannot read the data": false, "may still be open: busy": true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -163,7 +163,7 @@ func TestDataFailTheTurn(t *testing.T) {
 	})
 }
 
-// A commit is the operator's yes to what it names. It does not count again when a backup of the record brings it back.
+// A commit applies only once. It does not apply again when a restored backup brings it back into the record.
 func TestRestoredCommitRemovesNoData(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, kept := dataFleet(t, func(c *Config) {
@@ -183,7 +183,7 @@ func TestRestoredCommitRemovesNoData(t *testing.T) {
 	})
 }
 
-// The record and the archives of a server that is wired by hand may lie among its data.
+// With manual wiring, the record and the archives may be stored in the data directory.
 func TestOwnFilesAreNoData(t *testing.T) {
 	m, dir := NewMachine(t), t.TempDir()
 	record, err := tracking.NewFile(filepath.Join(dir, "record.json"))

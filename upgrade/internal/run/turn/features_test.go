@@ -9,7 +9,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// Every process names its features, on record and when it is asked, as its own.
+// Every process reports its features with its own ID, in the record and on request.
 func TestReportsNameFeatures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")

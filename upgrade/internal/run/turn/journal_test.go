@@ -14,8 +14,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// A journal that cannot be read stops upgrades, not the server, and is not written
-// over: what it knows of trust would be lost without a word.
+// An unreadable journal blocks upgrades, but not the server. It is not overwritten, because its trust state would be
+// lost silently.
 func TestDamagedJournal(t *testing.T) {
 	for name, damage := range map[string]func(path string) error{
 		"garbage":   func(path string) error { return os.WriteFile(path, []byte("{"), 0o600) },
@@ -57,7 +57,7 @@ func TestDamagedJournal(t *testing.T) {
 	}
 }
 
-// Nor is it in the middle of a turn: the run ends, and says why.
+// A journal that becomes unreadable during a turn is not overwritten either. The run fails, and gives the reason.
 func TestDamagedJournalInTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)

@@ -12,8 +12,8 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// A member that comes back after it was given up changes nothing in the run that has
-// failed; a retry finds that it runs the new program, and leaves it alone.
+// A member that returns after its turn has timed out does not change the failed run. A retry finds that it runs the new
+// binary, and does not restart it.
 func TestClusterBackTooLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")

@@ -13,8 +13,8 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// What a probe writes that fails during a run is in the status of its member, and not on record, where a released member would
-// show it to everybody.
+// The output of a probe that fails during a run is in its member's status. It is not in the record, from which an older
+// library version would show it to every caller.
 func TestOutputOfAProbe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")

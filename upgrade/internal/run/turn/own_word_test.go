@@ -13,8 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// While a program puts back the one before, that is what the record says of it, and
-// not that its journal is closed for that.
+// During a local rollback, the record shows that rollback, rather than an unwritable journal.
 func TestSaysItPutsBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)

@@ -15,8 +15,8 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// Clients of a server alone may take longer to leave than a permission to restart lasts:
-// nobody else could have got it, and they leave once.
+// On a standalone server, the drain may outlast the permission to restart, since no other member competes for it.
+// Clients are drained only once.
 func TestDrainOutlastsLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		drained := 0
@@ -36,9 +36,8 @@ func TestDrainOutlastsLease(t *testing.T) {
 	})
 }
 
-// A server alone whose run is cancelled while its clients leave serves on, and lets them in
-// before it writes a word. Nothing of the upgrade is left, and the way back is the one from
-// before.
+// If the run is cancelled during the drain, a standalone server accepts clients again before it writes anything.
+// Nothing of the upgrade remains, and the rollback target is unchanged.
 func TestCancelledWhileClientsLeave(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)
@@ -98,7 +97,7 @@ func TestCancelledWhileClientsLeave(t *testing.T) {
 	})
 }
 
-// While the record does not answer a server alone is not replaced: its clients are let in.
+// While the record is unreachable, a standalone server does not restart, and accepts clients again.
 func TestRecordIsGoneWhileDrained(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var broken atomic.Bool

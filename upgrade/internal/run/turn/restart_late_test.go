@@ -11,8 +11,8 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// A Stop that outlasts the permission to restart puts nothing in place: by then
-// the run may have failed without this member. Its old program asks again.
+// If Stop outlasts the permission to restart, nothing is installed, because the run may have failed meanwhile. The old
+// binary requests permission again.
 func TestStopOutlastsLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)

@@ -12,7 +12,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// backup returns what puts the record back to how it is now.
+// backup returns a function that restores the record to its current state.
 func backup(f *Cluster) (restore func()) {
 	keys := []string{tracking.KeyPlan, tracking.KeyHistory}
 	for id := range f.Machines {
@@ -35,8 +35,7 @@ func backup(f *Cluster) (restore func()) {
 	}
 }
 
-// A run that comes back with a backup does not go on, wherever it stood, and whatever has
-// become of it since.
+// A run that a restored backup brings back does not continue, whatever its state and its later outcome.
 func TestRestoredRunIsEnded(t *testing.T) {
 	rollBack := func(f *Cluster) {
 		if _, err := f.At("m1").Rollback(f.Ctx, RollbackOptions{}); err != nil {
@@ -76,7 +75,7 @@ func TestRestoredRunIsEnded(t *testing.T) {
 			if strings.Count(f.Versions(), c.runs) != 3 || len(f.Out) != restarts {
 				t.Errorf("%s, after the restarts of %v", f.Versions(), f.Out)
 			}
-			// The next run is not taken for one that came back.
+			// The next run is not mistaken for a restored one.
 			Stage(t, f.At("m1"), "1.2.0")
 			if _, err := f.At("m1").Start(f.Ctx, StartOptions{}); err != nil {
 				t.Fatal(err)
@@ -88,7 +87,7 @@ func TestRestoredRunIsEnded(t *testing.T) {
 	}
 }
 
-// A member that has missed the end of its run knows it by the run that has taken its place.
+// A member that missed the end of its run infers it from the run that replaced it.
 func TestRestoredRunWasReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := Swapped(t)

@@ -24,19 +24,18 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// A failingServer is a machine whose new program is never ready, and how that leaves.
+// A failingServer is a machine whose new binary never becomes ready. It records how that binary shuts down.
 type failingServer struct {
 	*Machine
-	new func(c *Config, l *failingServer) // of the new program, more than that
+	new func(c *Config, l *failingServer) // further configures the new binary
 
 	mu   sync.Mutex
-	did  []string      // in this order
-	took time.Duration // from the first to the start
+	did  []string      // the steps, in order
+	took time.Duration // from the first step to the start of the previous binary
 	from time.Time
 }
 
-// does notes what the new program does, and what lies at the path and stands in the
-// journal by then.
+// does records a step of the new binary, with the installed binary and the state of the journal at that time.
 func (l *failingServer) does(s *Started, what string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -51,7 +50,7 @@ func (l *failingServer) does(s *Started, what string) {
 	}
 }
 
-// begin boots the new program, which is put back half an hour later.
+// begin boots the new binary, which is rolled back half an hour later.
 func (l *failingServer) begin(t *testing.T) *Proc {
 	l.Machine = Swapped(t)
 	l.Edit = func(c *Config) {
@@ -74,8 +73,8 @@ func (l *failingServer) begin(t *testing.T) *Proc {
 	return l.Boot()
 }
 
-// A program that is put back from within lets its clients finish and stops its host
-// before the old one starts; that it is put back is durable before.
+// A binary that rolls itself back first makes that durable. It then drains its clients and stops the application,
+// before the previous binary starts.
 func TestPutBackLeaves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &failingServer{}
@@ -90,7 +89,7 @@ func TestPutBackLeaves(t *testing.T) {
 	})
 }
 
-// Whatever of it hangs, the old program is started once the limits are over.
+// Whichever step hangs, the previous binary is started once the time limits expire.
 func TestPutBackLeavesWhatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		freed := make(chan struct{})
@@ -103,7 +102,7 @@ func TestPutBackLeavesWhatHangs(t *testing.T) {
 			c.Tracking = trackingtest.Faulty(c.Tracking, func(string, string) (bool, error) {
 				if hangs.Load() {
 					hung.Store(true)
-					<-freed // whatever becomes of the context
+					<-freed // ignores the context
 				}
 				return true, nil
 			})
@@ -130,8 +129,7 @@ func TestPutBackLeavesWhatHangs(t *testing.T) {
 	})
 }
 
-// A server that is asked to end meanwhile ends: whoever starts it next starts the
-// old program.
+// A server that is asked to stop during the rollback exits, and its next start runs the previous binary.
 func TestPutBackLeavesAskedToEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p *Proc
@@ -155,8 +153,8 @@ func TestPutBackLeavesAskedToEnd(t *testing.T) {
 	})
 }
 
-// Where the old program cannot be started, a host that was stopped ends, and one that
-// was not serves on.
+// If the previous binary cannot be started, the process exits if the application was stopped, and otherwise keeps
+// serving.
 func TestPutBackLeavesAndCannotStart(t *testing.T) {
 	for _, stops := range []bool{true, false} {
 		InBubble(t, fmt.Sprint("stops ", stops), func(t *testing.T) {
@@ -187,8 +185,8 @@ func TestPutBackLeavesAndCannotStart(t *testing.T) {
 	}
 }
 
-// The process becomes the next program by the way that passes its sockets on, if the
-// host has named one, and without them where that fails.
+// The process execs the next binary with the application's method for passing on sockets, if there is one, and without
+// the sockets if that fails.
 func TestStartOverBySockets(t *testing.T) {
 	refused := errors.New("a restart is already in progress")
 	var by string

@@ -10,8 +10,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// A member says for how long its new program may start before it leaves: nobody can ask
-// it then.
+// Before it restarts, a member records how long its new binary may take to start, because it cannot be asked later.
 func TestStartLimitIsOnRecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewClusterWith(t, func(c *Config) { c.ConfirmTimeout = 7 * time.Minute }, "m1", "m2", "m3")

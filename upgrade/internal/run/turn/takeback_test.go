@@ -52,8 +52,8 @@ func overlapping(t *testing.T, h *Handed) *Proc {
 	return p
 }
 
-// A successor that comes to nothing leaves the old process serving, without a
-// restart, and the old program at the path; the record and the journal say why.
+// If the new process fails, the old one keeps serving without a restart, and its binary is restored. The record and the
+// journal give the reason.
 func TestTakeBack(t *testing.T) {
 	unready := func(c *Config) { c.Ready = func(context.Context) error { return errors.New("no licence") } }
 	for name, c := range map[string]struct {
@@ -98,7 +98,7 @@ func TestTakeBack(t *testing.T) {
 	}
 }
 
-// A successor that is accepted tells the process that waits for it.
+// Once it is accepted, the new process notifies the old one.
 func TestTakeBackNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var r tracking.Run
@@ -114,9 +114,8 @@ func TestTakeBackNothing(t *testing.T) {
 	})
 }
 
-// Where the old process cannot serve on, what lies at the path is started in its
-// place: the new program if that closed the way back, and otherwise the old one,
-// which tells what has happened.
+// If the old process cannot keep serving, it execs the installed binary: the new one if that has made the upgrade
+// irreversible, and otherwise the old one, which reports the failure.
 func TestTakeBackAnew(t *testing.T) {
 	for _, closed := range []bool{true, false} {
 		t.Run(fmt.Sprint("no way back ", closed), func(t *testing.T) {

@@ -19,11 +19,11 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// A unreadyTrial is a cluster of three whose member m2 has 1.1.0 on trial, and is not ready
-// with it until it is cured.
+// An unreadyTrial is a cluster of three whose member m2 has 1.1.0 on trial. That binary is not ready until the test
+// sets ready.
 type unreadyTrial struct {
 	*Cluster
-	began     time.Time    // of the trial
+	began     time.Time    // the start of the trial
 	ready     atomic.Bool  // 1.1.0 is ready
 	cutOff    atomic.Bool  // 1.1.0 cannot read the record
 	confirms  atomic.Int32 // calls of Method.Confirm by 1.1.0
@@ -35,12 +35,12 @@ type unreadyTrial struct {
 
 const trialTime = time.Minute
 
-// newUnreadyTrial returns when m2 has said that it is not ready. edit changes all its processes.
+// newUnreadyTrial returns once m2 has reported that it is not ready. edit configures all its processes.
 func newUnreadyTrial(t *testing.T, edit func(*Config)) *unreadyTrial {
 	return newUnreadyTrialWith(t, nil, edit)
 }
 
-// newUnreadyTrialWith is newSickBay, whose members are all changed by all.
+// newUnreadyTrialWith is like newUnreadyTrial, and also configures every member with all.
 func newUnreadyTrialWith(t *testing.T, all, edit func(*Config)) *unreadyTrial {
 	b := &unreadyTrial{}
 	b.Cluster = NewClusterWith(t, func(c *Config) {
@@ -110,7 +110,7 @@ func (s staleMembers) Members(ctx context.Context) ([]cluster.Member, error) {
 	return all, err
 }
 
-// until waits until the run is as ok says, and returns it.
+// until waits until ok reports true for the run, and returns the run.
 func (b *unreadyTrial) until(ok func(tracking.Run) bool) tracking.Run {
 	b.T.Helper()
 	ctx, cancel := context.WithTimeout(b.Ctx, 10*trialTime)
@@ -134,14 +134,14 @@ func (b *unreadyTrial) cancel() {
 	}
 }
 
-// after lets d pass, and everybody come to rest.
+// after lets d pass, and waits until all members are idle.
 func (b *unreadyTrial) after(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
 }
 
-// want checks what m2 has installed, whether 1.1.0 has moved its floor, and whether it has
-// told the previous program that it may go.
+// want checks which version m2 has installed, whether 1.1.0 has raised its floor, and whether it has released the old
+// process.
 func (b *unreadyTrial) want(version string, accepted, confirmed bool) {
 	b.T.Helper()
 	m := b.Machines["m2"]
@@ -156,7 +156,7 @@ func (b *unreadyTrial) want(version string, accepted, confirmed bool) {
 	}
 }
 
-// However its run ends, a program on trial stays only if it gets healthy.
+// However its run ends, a binary on trial stays only if it becomes healthy.
 func TestTrialOutlivesItsRun(t *testing.T) {
 	for name, end := range map[string]func(*unreadyTrial){
 		"cancelled": (*unreadyTrial).cancel,
@@ -202,8 +202,7 @@ func TestTrialOutlivesItsRun(t *testing.T) {
 	}
 }
 
-// A program that the others have never let in may be the reason for that: it is put back,
-// however ready it says it is.
+// If the other members have never admitted a binary, it may be at fault. It is rolled back even if it is ready.
 func TestTrialOfAStranger(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &unreadyTrial{}
@@ -223,7 +222,7 @@ func TestTrialOfAStranger(t *testing.T) {
 	})
 }
 
-// A program that starts for the first time when its run is over is on trial all the same.
+// A binary that first starts after its run has ended is still on trial.
 func TestTrialBeginsAfterItsRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := Swapped(t)
@@ -259,7 +258,7 @@ func setRun(m *Machine, r tracking.Run) {
 	}
 }
 
-// The next run waits for the end of the trial and says so, whichever member has started it.
+// The next run waits for the end of the trial and reports that, whichever member has started it.
 func TestNoTurnDuringATrial(t *testing.T) {
 	for _, c := range []struct {
 		at    string
@@ -280,7 +279,7 @@ func TestNoTurnDuringATrial(t *testing.T) {
 			if r := b.Machines["m1"].Run(); r.LastMember != "" || !s.Members[1].OnTrial {
 				t.Fatalf("%q has had a turn; m2 is %+v", r.LastMember, s.Members[1])
 			}
-			// This is all that a coordinator of an earlier version goes by.
+			// A coordinator with an older library version uses only this.
 			data, _, _ := b.Record.Load(b.Ctx, tracking.MemberKey("m2"))
 			if r, err := tracking.DecodeReport(data); err != nil || r.Checked != nil && r.Checked.Run == s.Run.ID {
 				t.Fatalf("m2 has checked itself: %+v, %v", r.Checked, err)
@@ -295,7 +294,7 @@ func TestNoTurnDuringATrial(t *testing.T) {
 	}
 }
 
-// A run that is paused does not go on saying that it waits for a trial which is over.
+// A paused run stops reporting that it waits for a trial once the trial is over.
 func TestWaitForATrialEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newUnreadyTrial(t, nil)
@@ -311,7 +310,7 @@ func TestWaitForATrialEnds(t *testing.T) {
 	})
 }
 
-// A rollback does not wait for a trial, and does not accept its program.
+// A rollback does not wait for a trial, and does not accept the binary on trial.
 func TestRollbackEndsATrial(t *testing.T) {
 	for name, c := range map[string]struct {
 		at         string
@@ -344,7 +343,7 @@ func TestRollbackEndsATrial(t *testing.T) {
 	}
 }
 
-// The trial of a hotfix ends too, whose previous program is not where all go back to.
+// A rollback also ends the trial of a hotfix whose previous binary is not the rollback target.
 func TestRollbackPastATrial(t *testing.T) {
 	for _, at := range []string{"m1", "m2"} {
 		InBubble(t, at, func(t *testing.T) {
@@ -386,13 +385,13 @@ func TestRefusedRollbackEndsNoTrial(t *testing.T) {
 	})
 }
 
-// A trial that can put nothing back ends when its time is up, so that a fix can be installed.
+// A trial that cannot roll back ends when its time is up, so that a fix can be installed.
 func TestTrialWithoutAWayBack(t *testing.T) {
 	for name, edit := range map[string]func(*Config){
 		"no guard": func(c *Config) { c.StartLimit = -1 },
 		"closed": func(c *Config) {
 			if c.Started.Identity.Version == "1.1.0" {
-				_ = c.Started.NoWayBack(context.Background()) // else it is put back, and the test fails
+				_ = c.Started.NoWayBack(context.Background()) // on error it is rolled back, and the test fails
 			}
 		},
 	} {
@@ -414,7 +413,7 @@ func TestTrialWithoutAWayBack(t *testing.T) {
 	}
 }
 
-// The way back is not given up while a trial may need it.
+// A commit does not delete the previous binary while a trial may need it.
 func TestNoCommitDuringATrial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, p := Unwell(t, new(atomic.Bool))

@@ -16,8 +16,8 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// A new program that does not find its way into a cluster whose members answer it
-// is put back; one that reaches nobody has lost contact, and is left alone.
+// A new binary is rolled back if it cannot join a cluster whose members respond. If it reaches no member, it has only
+// lost contact, and stays.
 func TestShutOut(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for name, cut := range map[string]bool{"others answer": false, "nobody answers": true} {
@@ -62,7 +62,7 @@ func TestShutOut(t *testing.T) {
 	}
 }
 
-// disconnectedWire reaches nobody.
+// disconnectedWire reaches no member.
 type disconnectedWire struct{}
 
 func (disconnectedWire) RoundTrip(*http.Request) (*http.Response, error) {

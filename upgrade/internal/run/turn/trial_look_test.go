@@ -17,12 +17,11 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// externalChanges is what somebody does beside a program on trial, and what is said of a
-// program that is left in place because of it.
+// externalChanges are changes to the files during a trial, each with the reason why the binary is then not rolled back.
 var externalChanges = map[string]struct {
 	does func(t *testing.T, m *Machine)
 	why  string
-	runs string // lies at the path in the end
+	runs string // the version that is installed in the end
 }{
 	"another program is installed": {func(t *testing.T, m *Machine) {
 		installExternally(t, m.Path, Script("1.2.0"))
@@ -42,7 +41,7 @@ var externalChanges = map[string]struct {
 
 func previousOf(m *Machine) string { return Program{Path: m.Path}.PreviousPath() }
 
-// installExternally puts a program at path as a package manager does.
+// installExternally puts a binary at path, as a package manager does.
 func installExternally(t *testing.T, path, text string) {
 	t.Helper()
 	next := filepath.Join(hosttest.FastDir(t), "next")
@@ -54,9 +53,8 @@ func installExternally(t *testing.T, path, text string) {
 	}
 }
 
-// What was put at the path by hand stays, and what is not whole is not put there:
-// a program on trial that is no good is left in place then, and its member fails
-// by name.
+// A rollback neither replaces a manually installed binary nor restores a damaged one. The failing binary is then left
+// in place, and its member's turn fails.
 func TestPutBackLooksAgain(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for name, c := range externalChanges {
@@ -81,7 +79,7 @@ func TestPutBackLooksAgain(t *testing.T) {
 	}
 }
 
-// A program that has not come to serve by then is put back once it can be.
+// A binary that is still unhealthy is rolled back as soon as that becomes possible.
 func TestPutBackLooksUntil(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := Swapped(t)
@@ -103,7 +101,7 @@ func TestPutBackLooksUntil(t *testing.T) {
 	})
 }
 
-// Nor does a process that serves on put anything else back after a hand-over.
+// The old process of a hand-over makes the same checks before it restores its binary.
 func TestTakeBackLooksAgain(t *testing.T) {
 	for name, c := range externalChanges {
 		t.Run(name, func(t *testing.T) {

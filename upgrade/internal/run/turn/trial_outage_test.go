@@ -51,8 +51,8 @@ func (s flakyStore) Swap(ctx context.Context, key string, old tracking.Revision,
 	return s.Store.Swap(ctx, key, old, value)
 }
 
-// While the record is out of reach for all members a trial stands still, with a turn or
-// without: the program is neither accepted nor put back, and has the rest of its time then.
+// While the record is unreachable for all members, a trial pauses, with or without a turn. The binary is neither
+// accepted nor rolled back, and gets its remaining time afterwards.
 func TestOutageStopsTheTrial(t *testing.T) {
 	for name, c := range map[string]struct{ cancelled, blocks, cured bool }{
 		"in its turn":                     {},
@@ -101,7 +101,7 @@ func TestHangingHookIsNoOutage(t *testing.T) {
 	})
 }
 
-// The journal adds up the time in which a program was not healthy, but for outages.
+// The journal adds up the time for which a binary was unhealthy, excluding outages.
 func TestOutageIsNotAddedUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := Swapped(t)

@@ -15,9 +15,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/peer"
 )
 
-// What the next program has to have is what its file will give, as far as the
-// process of this one had it at Boot: not what it was raised to have, nor what it
-// has given up since.
+// The next binary must have the capabilities that its file grants, as far as this process had them at Boot.
+// Capabilities that the process gained otherwise, or has dropped since, make no difference.
 func TestGuardCapabilities(t *testing.T) {
 	const (
 		lowPorts   = capabilities.Set(1 << 10)

@@ -14,8 +14,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/precheck"
 )
 
-// How long the next program has follows from what this one took, unless an operator
-// has said it.
+// The next binary's time limit is derived from this binary's startup time, unless an operator has set it.
 func TestConfirmTimeout(t *testing.T) {
 	const never = 24 * time.Hour
 	for name, c := range map[string]struct {
@@ -52,7 +51,7 @@ func TestConfirmTimeout(t *testing.T) {
 			}
 			<-p.Ended
 			got := p.Journal().Guard.Confirm
-			// It is asked now and then whether it is ready.
+			// Readiness is polled only periodically.
 			if got < c.want || got > c.want+c.want/8 {
 				t.Errorf("has %v, want %v", got, c.want)
 			}
@@ -60,8 +59,7 @@ func TestConfirmTimeout(t *testing.T) {
 	}
 }
 
-// What takes long once has time for as long as the host says that it goes on, and no
-// longer than that.
+// A slow start gets more time only for as long as the application reports progress.
 func TestStillStarting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)
@@ -95,7 +93,7 @@ func TestStillStarting(t *testing.T) {
 	})
 }
 
-// Whatever is put back for its time says which setting gives it more.
+// A rollback for a timeout names the setting that raises the limit.
 func TestTimeNamesItsSetting(t *testing.T) {
 	if !strings.Contains(guard.MoreTime, "confirm timeout") {
 		t.Fatal(guard.MoreTime)

@@ -24,7 +24,7 @@ func (l *fleetLog) Write(p []byte) (int, error) {
 	return l.text.Write(p)
 }
 
-// ends are the lines about an end in the middle of a turn.
+// ends returns the log lines about a shutdown during a turn.
 func (l *fleetLog) ends() (lines []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -40,8 +40,8 @@ func (l *fleetLog) logger() *slog.Logger {
 	return slog.New(slog.NewTextHandler(l, &slog.HandlerOptions{Level: slog.LevelWarn}))
 }
 
-// Who is sent to the log of a member that was stopped in its turn finds that there. The
-// restart that belongs to a turn is no such end.
+// A member that is stopped during its turn logs that, since the operator is referred to its log. The turn's own restart
+// is not logged that way.
 func TestEndInTurnIsLogged(t *testing.T) {
 	soaks := func(r tracking.Run) bool {
 		return r.Waiting != nil && r.Waiting.Reason == "Soaking" && r.Waiting.Member == "m2"
@@ -74,8 +74,8 @@ func TestEndInTurnIsLogged(t *testing.T) {
 	}
 }
 
-// A server that is asked to end while it leaves for the new program ends, says so, and has
-// not failed: the next start goes on.
+// A server that is asked to stop while it restarts into the new binary exits and logs that. This is no failure, and the
+// next start continues.
 func TestAskedToEndWhileItLeaves(t *testing.T) {
 	for _, at := range []string{"stop", "commit"} {
 		InBubble(t, at, func(t *testing.T) {

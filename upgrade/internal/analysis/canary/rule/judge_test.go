@@ -21,7 +21,7 @@ func steady(r routes) func(int) traffic.Sample {
 	return func(int) traffic.Sample { return traffic.Sample{Routes: r, Reached: len(r) > 0} }
 }
 
-// from is before until the second at, and then after.
+// from returns traffic that follows before until the second at, and then after.
 func from(at int, before, after func(int) traffic.Sample) func(int) traffic.Sample {
 	return func(second int) traffic.Sample {
 		if second < at {

@@ -46,7 +46,7 @@ const (
 	empties
 )
 
-// A world is one application in the usual climate.
+// A world is one simulated application, with its usual incidents.
 type world struct {
 	*rand.Rand
 	rate, errorRate  float64
@@ -86,7 +86,7 @@ func newWorld(r *rand.Rand, rate float64) *world {
 func (w *world) burstLength() float64  { return 3 * w.ExpFloat64() }
 func (w *world) outageLength() float64 { return 30 * math.Exp(1.3*w.NormFloat64()) }
 
-// incidents draws those of the 7,500 seconds after from. About half of them fail every request of their routes.
+// incidents draws the incidents of the 7,500 seconds after from. About half of them fail every request of their routes.
 func (w *world) incidents(from, perDay float64, length func() float64) (all []incident) {
 	for at := from + w.ExpFloat64()*day/perDay; at < from+7500; at += w.ExpFloat64() * day / perDay {
 		all = append(all, incident{
@@ -133,7 +133,7 @@ type server struct {
 	sample           traffic.Sample
 	judge            *Judge
 
-	// Of the running process.
+	// The state of the running process.
 	subscribed, registered int64
 	missed, learned        [registerRoute + 1]bool
 }
@@ -156,7 +156,7 @@ func (w *world) restartAt(at float64, served int, faults ...incident) *server {
 	return s
 }
 
-// start begins a process. What follows every start lasts up to a third longer or shorter each time.
+// start starts a process. Its warm-up varies by up to a third each time.
 func (s *server) start() {
 	s.subscribed, s.registered, s.trafficFrom = 0, 0, s.now+s.returnAfter
 	for _, i := range s.afterStart {
@@ -232,7 +232,7 @@ func (s *server) report(n int, name string, c traffic.Counts) {
 	s.sample.Routes[name] = c
 }
 
-// A trialKind says how long a trial lasts at least.
+// A trialKind determines the minimum length of a trial.
 type trialKind int
 
 const (
