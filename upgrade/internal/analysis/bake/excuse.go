@@ -34,7 +34,8 @@ func (m *Monitor) recordUnready(streak unreadyStreak, limit time.Duration) {
 		return
 	}
 	_ = s.Ledger.Note(func(j *journal.Journal) { // on error, the release cannot be excused
-		if j.Setback = (journal.Setback{}); fails {
+		j.Setback = journal.Setback{}
+		if fails {
 			j.NoteSetback(s.Identity.Version, journal.NotReady(streak.cause))
 		}
 	})
@@ -62,7 +63,8 @@ func (m *Monitor) excuseIfSameFailure(ctx context.Context) {
 		if !j.Setback.At.Equal(b.At) {
 			return
 		}
-		if j.Setback.Symptom = ""; same {
+		j.Setback.Symptom = ""
+		if same {
 			j.Excuse(b.Version)
 		}
 	})

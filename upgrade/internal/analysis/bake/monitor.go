@@ -207,7 +207,8 @@ func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
 func (m *Monitor) extendWatch(b journal.Bake) {
 	lapses, ending := time.Now().Add(Grace).UTC(), m.c.Started.Ending()
 	m.edit(b, func(b *journal.Bake) {
-		if b.Running = b.Running || !ending; b.Failed == "" && lapses.Sub(b.Lapses) > Grace/6 {
+		b.Running = b.Running || !ending
+		if b.Failed == "" && lapses.Sub(b.Lapses) > Grace/6 {
 			b.Lapses = lapses
 		}
 	})
@@ -230,7 +231,8 @@ func (m *Monitor) countDown(b journal.Bake, elapsed time.Duration) {
 	r := m.c.LastRun()
 	rolling := r.Chain() == b.Run && r.Status == tracking.Working
 	m.mu.Lock()
-	if m.spent += elapsed; rolling {
+	m.spent += elapsed
+	if rolling {
 		m.spent = 0
 	}
 	spent, due := m.spent, m.spent >= min(b.Time/10, time.Minute)
@@ -240,7 +242,8 @@ func (m *Monitor) countDown(b journal.Bake, elapsed time.Duration) {
 	m.mu.Unlock()
 	lapses, baking := time.Now().Add(b.Time+Grace).UTC(), m.c.Started.Baking()
 	m.edit(b, func(b *journal.Bake) {
-		switch b.Running = b.Running || baking && !m.c.Started.Ending(); {
+		b.Running = b.Running || baking && !m.c.Started.Ending()
+		switch {
 		case rolling && (b.Left != b.Time || lapses.Sub(b.Lapses) > time.Minute):
 			b.Left, b.Lapses = b.Time, lapses
 		case due:
@@ -315,7 +318,8 @@ func (m *Monitor) finish(b journal.Bake) {
 		m.c.Log.Warn("the bake time has ended with an alarm", "run", b.Run, "version", b.Version, "alarm", b.Alarm)
 	}
 	m.edit(b, func(b *journal.Bake) {
-		if b.Over = true; b.Failed == "" {
+		b.Over = true
+		if b.Failed == "" {
 			*b = journal.Bake{}
 		}
 	})

@@ -55,7 +55,8 @@ func (m *Monitor) handleFault(ctx context.Context, fault, flapping string, outag
 		return
 	}
 	m.edit(b, func(b *journal.Bake) {
-		if b.Alarm = fault; outcome != "" {
+		b.Alarm = fault
+		if outcome != "" {
 			b.Alarm += "; " + outcome
 		}
 	})
@@ -81,7 +82,8 @@ func (m *Monitor) findPeerRollback(ctx context.Context, b journal.Bake) string {
 	members, err := m.c.Cluster.Members(ctx)
 	i := slices.IndexFunc(members, func(member cluster.Member) bool { return string(member.ID) == m.c.Self })
 	// The members take turns, about three at a time, so that the work does not grow with the square of their number.
-	if m.peerChecks++; err != nil || len(members) < 2 || i < 0 || (m.peerChecks+i)%max(1, len(members)/3) != 0 {
+	m.peerChecks++
+	if err != nil || len(members) < 2 || i < 0 || (m.peerChecks+i)%max(1, len(members)/3) != 0 {
 		return ""
 	}
 	if r := m.c.LastRun(); r.Chain() != b.Run || r.Status == tracking.Working {
@@ -143,7 +145,8 @@ func (m *Monitor) rollBack(ctx context.Context, b journal.Bake, fault string) st
 		o := api.RollbackOptions{By: decide.ByBakeTime + what + ")", To: target.To, Now: r.Status == tracking.Working}
 		if ours {
 			o.Skip, o.AllowOutage, o.Forget = r.Overrides, r.Rules.AllowOutage, slices.DeleteFunc(slices.Clone(r.Forgotten), v.Healthy)
-			if o.Rollout = r.Rules.Rollout; v.Fleet {
+			o.Rollout = r.Rules.Rollout
+			if v.Fleet {
 				o.Forget = nil // they are skipped anyway, and may have been evicted
 			}
 		}

@@ -67,7 +67,8 @@ func (c *clients) send() {
 	for _, p := range c.current {
 		for i := 0; i < 5 && c.fails != nil; i++ {
 			var err error
-			if p.requests++; c.fails(p) {
+			p.requests++
+			if c.fails(p) {
 				err = errBroken
 			}
 			p.meter.Request(secretRoute)(err)
@@ -114,7 +115,8 @@ func (c *clients) noticesOf(kind string) (found []upgrade.Notice) {
 func (c *clients) cluster(edit func(*upgrade.Config), ids ...string) *enginetest.Cluster {
 	f := enginetest.NewClusterWith(c.t, func(config *upgrade.Config) {
 		c.attach(string(config.Cluster.Self()), config)
-		if config.MemberTimeout = 0; edit != nil {
+		config.MemberTimeout = 0
+		if edit != nil {
 			edit(config)
 		}
 	}, ids...)

@@ -51,7 +51,8 @@ func (a *Analyzer) updateComparison(j journal.Journal) {
 	restored := running == j.Analysis.Old && j.PutBack != ""
 	switch c := a.current; {
 	case a.off() || j.Analysis.ID == "" || running != j.Analysis.New && !restored || !a.c.Started.IsServer():
-		if a.current = nil; c != nil {
+		a.current = nil
+		if c != nil {
 			a.c.Meter.Watch(traffic.PreviousBinary, traffic.Routes{})
 		}
 		return
@@ -234,7 +235,8 @@ func (a *Analyzer) isOver() bool {
 // withdrawn, because nothing would ever clear it.
 func (a *Analyzer) end() (act func()) {
 	c := a.current
-	if c.judge = nil; c.verdict() == tracking.VerdictDegraded {
+	c.judge = nil
+	if c.verdict() == tracking.VerdictDegraded {
 		c.result = nil
 	}
 	a.c.Meter.Watch(traffic.PreviousBinary, traffic.Routes{})

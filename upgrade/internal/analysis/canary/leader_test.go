@@ -30,7 +30,8 @@ func TestChangeOfLeaderIsNoRegression(t *testing.T) {
 				rest(10 * time.Minute)
 				f.Sim.Lead("m1")
 			}
-			if f.Fixed = c.noTransfer; f.Fixed {
+			f.Fixed = c.noTransfer
+			if f.Fixed {
 				f.Sim.RefuseTransfers(errors.ErrUnsupported)
 			}
 			rest(time.Minute)

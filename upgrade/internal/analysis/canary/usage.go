@@ -28,7 +28,8 @@ func (u *usageSampler) next(read func() traffic.Usage, s traffic.Sample) *rule.R
 	for _, c := range s.Routes {
 		u.requests += c.Begun
 	}
-	if u.seconds++; u.seconds < rule.ResourceInterval {
+	u.seconds++
+	if u.seconds < rule.ResourceInterval {
 		return nil
 	}
 	now, elapsed := read(), time.Since(u.at)

@@ -49,7 +49,8 @@ func (m *Monitor) save() {
 	if err == nil {
 		err = durable.WriteFile(binfile.DamagePath(m.c.Started.Program), append(data, '\n'), 0o600)
 	}
-	if m.damage.unsaved = err != nil; err != nil {
+	m.damage.unsaved = err != nil
+	if err != nil {
 		m.c.Log.Error("cannot record that this replica may be damaged, so a restart forgets that", "error", err)
 	}
 }

@@ -69,7 +69,8 @@ func New(c Config) *Monitor {
 	if p, ok := c.Cluster.(replica.Provider); ok {
 		m.observer = p.Replica()
 	}
-	if m.sums = m.observer; c.Checksum != nil {
+	m.sums = m.observer
+	if c.Checksum != nil {
 		m.sums = hook{c, make(chan struct{}, 1)}
 		m.observer = cmp.Or(m.observer, replica.New(nil, false)) // sees no entries, and assumes a state on disk
 	}
@@ -233,10 +234,12 @@ func (m *Monitor) Rejections() *replica.Rejections {
 // Answer adds this member's rejected log entries, and its checksum if requested, to r, the reply to another member's
 // question q.
 func (m *Monitor) Answer(ctx context.Context, q peer.Question, r *peer.Reply) (err error) {
-	if r.Rejections = m.Rejections(); m.observer == nil {
+	r.Rejections = m.Rejections()
+	if m.observer == nil {
 		return nil
 	}
-	if r.Checksums = m.sums.Checksums(); q.Expect != "" {
+	r.Checksums = m.sums.Checksums()
+	if q.Expect != "" {
 		m.sums.Expect(q.Expect)
 	}
 	if q.Checksum != "" {

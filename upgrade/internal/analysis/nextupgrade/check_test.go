@@ -394,7 +394,8 @@ func TestKeyRotationPasses(t *testing.T) {
 func TestRunStopsWithoutARollback(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewClusterWith(t, func(c *upgrade.Config) {
-			if c.StartLimit = -1; c.Started.Identity.Version == "1.1.0" {
+			c.StartLimit = -1
+			if c.Started.Identity.Version == "1.1.0" {
 				c.Companions = []string{"plugins/auth"}
 			}
 		}, "m1", "m2", "m3")

@@ -74,10 +74,12 @@ func (p *Checker) Check(ctx context.Context) error {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.checked = time.Now(); err != nil || ctx.Err() != nil || p.stalled == (behind != nil) {
+	p.checked = time.Now()
+	if err != nil || ctx.Err() != nil || p.stalled == (behind != nil) {
 		return err
 	}
-	if p.stalled = behind != nil; p.stalled {
+	p.stalled = behind != nil
+	if p.stalled {
 		p.c.Log.Warn("this member has stopped applying the log", "error", behind)
 	}
 	p.c.Record.Wake()

@@ -176,7 +176,8 @@ func (m *Monitor) Observe(v *decide.View) {
 	v.Local.Leading = t.result
 	// During an alarm it also wins a tie, because only a pass as the leader ends the alarm of a leader.
 	asLeader, asMember := weight(t.result), weight(v.Local.Analysis)
-	if t.reported = asLeader > asMember || asLeader == asMember && r.Analyzed().Alarm != ""; t.reported {
+	t.reported = asLeader > asMember || asLeader == asMember && r.Analyzed().Alarm != ""
+	if t.reported {
 		v.Local.Analysis = t.result
 	}
 }
@@ -264,7 +265,8 @@ func (m *Monitor) Question(v decide.View, transfer bool) (q peer.Question) {
 	newer := baseline != nil && !m.final && (transfer || time.Since(m.sentAt) >= resendInterval)
 	if newer || m.sent.Run != v.Run.ID {
 		m.sent = journal.LeaderBaseline{Run: v.Run.ID, Length: v.Run.Rules.MinHealthy, Baseline: baseline, Before: before}
-		if m.sentAt, m.final = time.Now(), transfer; baseline != nil && !m.c.KeepsTiming {
+		m.sentAt, m.final = time.Now(), transfer
+		if baseline != nil && !m.c.KeepsTiming {
 			m.sent.Length = lengthUnderTraffic
 		}
 	}

@@ -46,7 +46,8 @@ func (i *Installation) Notify(hook func(context.Context, api.Notice) error) func
 	return func(ctx context.Context, n api.Notice) error {
 		id := n.ID
 		name, _ := first.LoadOrStore(id, i.name(ctx))
-		if n.Installation = name.(string); n.Run == "" {
+		n.Installation = name.(string)
+		if n.Run == "" {
 			n.ID = NoticeID(n.Installation, id)
 		}
 		err := hook(ctx, n)

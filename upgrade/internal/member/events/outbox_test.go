@@ -37,7 +37,8 @@ func (r *receiver) hooks(c *Config) {
 func (r *receiver) take(id, what, text string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.calls++; r.err == nil {
+	r.calls++
+	if r.err == nil {
 		r.taken, r.texts, r.ids = append(r.taken, what), append(r.texts, text), append(r.ids, id)
 	}
 	return r.err

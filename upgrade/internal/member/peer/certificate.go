@@ -49,7 +49,8 @@ func (p Client) Certificate(ctx context.Context, m cluster.Member, maxAge time.D
 		return last.Certificate, last.err
 	}
 	fresh := cachedCertificate{at: time.Now()}
-	if fresh.Certificate, fresh.err = p.inspectCertificate(ctx, u); fresh.err != nil {
+	fresh.Certificate, fresh.err = p.inspectCertificate(ctx, u)
+	if fresh.err != nil {
 		fresh.err = fmt.Errorf("upgrade: inspect the certificate of %s: %w", nameAndAddr(m), fresh.err)
 	}
 	if ctx.Err() == nil {

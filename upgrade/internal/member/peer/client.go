@@ -193,7 +193,8 @@ type stallReader struct {
 
 func (b *stallReader) Read(p []byte) (int, error) {
 	n, err := b.body.Read(p)
-	if b.n += n; b.n >= blobMinBytes {
+	b.n += n
+	if b.n >= blobMinBytes {
 		b.n = 0
 		b.timer.Reset(blobIdle)
 	}

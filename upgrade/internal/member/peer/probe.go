@@ -127,7 +127,8 @@ func (o *Others) Versions(ctx context.Context, v decide.View) map[string]api.Pee
 		}
 		r.Boot, r.Version, r.Program, r.Platform, r.Zone = a.Boot, a.Version, a.Program, a.Platform, a.Zone
 		r.Previous, r.Revoked, r.Features, r.FeaturesOf = a.Previous, a.Revoked, a.Features, a.Boot
-		if r.ProgramPath = a.ProgramPath; a.NoWayBack {
+		r.ProgramPath = a.ProgramPath
+		if a.NoWayBack {
 			r.NoWayBack = a.Boot
 		}
 		v.Reports[a.Member], answers[a.Member] = r, a

@@ -83,7 +83,8 @@ func (r *Record) EditRun(ctx context.Context, id string, edit func(*tracking.Run
 			return nil, errors.New("upgrade: the record has lost commits")
 		}
 		run := v.Draft()
-		if run.Waiting, found = v.Run.Waiting, run.ID == id; !found || !edit(&run) {
+		run.Waiting, found = v.Run.Waiting, run.ID == id
+		if !found || !edit(&run) {
 			return nil, nil
 		}
 		return &run, nil

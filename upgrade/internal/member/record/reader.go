@@ -107,7 +107,8 @@ func (c *Reader) read(ctx context.Context, allReports bool) (decide.View, error)
 	if err != nil {
 		return v, err
 	}
-	if v.Members, err = c.record.Members(ctx, v.Run); err != nil {
+	v.Members, err = c.record.Members(ctx, v.Run)
+	if err != nil {
 		return v, err
 	}
 	if v.Fleet {
@@ -139,12 +140,14 @@ func (c *Reader) readRun(ctx context.Context) (decide.View, error) {
 		case rev != "" && rev == writtenRev: // no need to decode our own write
 			c.run = written
 		default:
-			if c.run, err = c.codec.Decode(data); err != nil {
+			c.run, err = c.codec.Decode(data)
+			if err != nil {
 				c.runRev = ""
 				return v, err
 			}
 		}
-		if c.runRev, c.rewound = rev, v.Fleet && !seen.isAncestorOf(c.run); v.Fleet && !c.rewound {
+		c.runRev, c.rewound = rev, v.Fleet && !seen.isAncestorOf(c.run)
+		if v.Fleet && !c.rewound {
 			c.record.markSeen(c.run)
 		}
 		delete(c.stale, tracking.KeyRun)
@@ -178,7 +181,8 @@ func (c *Reader) readPlanAndReports(ctx context.Context, v *decide.View, allRepo
 		if err != nil {
 			return fmt.Errorf("upgrade: read the plan: %w", err)
 		}
-		if c.plan, err = tracking.DecodePlan(data); err != nil {
+		c.plan, err = tracking.DecodePlan(data)
+		if err != nil {
 			return err
 		}
 		delete(c.stale, tracking.KeyPlan)

@@ -89,7 +89,8 @@ func (r *Record) Swap(ctx context.Context, v decide.View, next tracking.Run) err
 		r.c.Leaving(ctx, old)
 	}
 	v.PassAlarm(&next)
-	if next.Rev = old.Rev + 1; r.c.Fleet != nil {
+	next.Rev = old.Rev + 1
+	if r.c.Fleet != nil {
 		next.Fleet.Outcomes = decide.NextOutcomes(old, next)
 		extendTrail(v, &next)
 	}

@@ -48,7 +48,8 @@ func (h *host) RoundTrip(r *http.Request) (*http.Response, error) {
 	w.Header().Set("ETag", `"e"`)
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(h.content))
 	a := w.Result()
-	if a.Request = r; h.edit != nil {
+	a.Request = r
+	if h.edit != nil {
 		h.edit(len(h.asked)-1, r, a)
 	}
 	a.Body = io.NopCloser(io.TeeReader(a.Body, h))
@@ -170,7 +171,8 @@ func TestArchive(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h, a := newHost()
 				path, began := filepath.Join(t.TempDir(), "part"), time.Now()
-				if h.edit = c.edit; c.have != nil {
+				h.edit = c.edit
+				if c.have != nil {
 					os.WriteFile(path, c.have(h.content), 0o600)
 				}
 				err := h.open(t, "https://site/kvd", Options{}).Archive(t.Context(), a, path, func(int64) {})

@@ -183,7 +183,8 @@ func fetchRefusal(reason, what, where string, err error) *api.Refusal {
 		Remedy:  "make sure that it exists and is reachable from this machine; to use a proxy, set HTTPS_PROXY"}
 	var f *sourceError
 	if errors.As(err, &f) {
-		if no.Until = f.retryAt; f.remedy != "" {
+		no.Until = f.retryAt
+		if f.remedy != "" {
 			no.Remedy = f.remedy
 		}
 	}

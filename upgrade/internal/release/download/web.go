@@ -166,7 +166,8 @@ func (w *webClient) get(ctx context.Context, u *url.URL, header http.Header) (*r
 	body.body = resp.Body
 	got, err := w.parseResponse(r, resp)
 	if err == nil {
-		if got.ReadCloser = body; strings.EqualFold(resp.Header.Get("Content-Encoding"), "gzip") {
+		got.ReadCloser = body
+		if strings.EqualFold(resp.Header.Get("Content-Encoding"), "gzip") {
 			err = got.decompress()
 		}
 	}
@@ -222,7 +223,8 @@ func (w *webClient) parseResponse(r *http.Request, resp *http.Response) (*respon
 	case code == http.StatusNotFound, code == http.StatusGone:
 		f.remedy, f.missing = "make sure that the address is right, and that the file was uploaded", true
 	}
-	if f.retryAt = retryAt(resp.Header.Get("Retry-After")); !f.retryAt.IsZero() {
+	f.retryAt = retryAt(resp.Header.Get("Retry-After"))
+	if !f.retryAt.IsZero() {
 		f.remedy, f.missing = "wait: the source has requested a delay", false
 		w.mu.Lock()
 		defer w.mu.Unlock()

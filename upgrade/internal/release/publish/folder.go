@@ -58,7 +58,8 @@ func Open(ctx context.Context, c Config) (_ *Folder, err error) {
 			Remedy: "if the feed is published, fetch it into that folder first. For the first release, publish with --new; " +
 				"that would replace a published feed, and lose its releases, withdrawals and required releases"}
 	}
-	if f.lock, err = lock(c.Dir); err != nil {
+	f.lock, err = lock(c.Dir)
+	if err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -159,8 +160,10 @@ func (f *Folder) Save() error {
 	if !f.Feed.Issued.IsZero() {
 		lifetime = f.Feed.Expires.Sub(f.Feed.Issued)
 	}
-	if f.Feed.Issued, f.Feed.Expires = now, f.c.Expires; f.c.Expires.IsZero() {
-		if f.Feed.Expires = now.Add(lifetime); lifetime < 7*24*time.Hour {
+	f.Feed.Issued, f.Feed.Expires = now, f.c.Expires
+	if f.c.Expires.IsZero() {
+		f.Feed.Expires = now.Add(lifetime)
+		if lifetime < 7*24*time.Hour {
 			f.warn("the feed keeps its previous validity period, which is less than a week: extend it with --expires")
 		}
 	}

@@ -52,7 +52,8 @@ func ReadDist(dir string, servers ...string) (d Dist, err error) {
 	if err := readJSON(filepath.Join(dir, "metadata.json"), &metadata); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return d, err
 	}
-	if d.Notes, err = ReadText(filepath.Join(dir, "CHANGELOG.md")); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	d.Notes, err = ReadText(filepath.Join(dir, "CHANGELOG.md"))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return d, err
 	}
 	d.Project, d.Version = metadata.Project, metadata.Version

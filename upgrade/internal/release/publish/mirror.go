@@ -35,7 +35,8 @@ func Mirror(ctx context.Context, source *download.Source, c Config, fetching fun
 		return nil, err
 	}
 	f := &Folder{Feed: signed.Feed, c: c}
-	if f.lock, err = lock(c.Dir); err != nil {
+	f.lock, err = lock(c.Dir)
+	if err != nil {
 		return nil, err
 	}
 	defer f.Close()

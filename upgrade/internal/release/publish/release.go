@@ -54,7 +54,8 @@ func (f *Folder) Add(ctx context.Context, d Draft) (r feed.Release, changed bool
 	if old != nil {
 		m.Version = old.Version // which may differ by a leading v
 	}
-	if m.Counter, err = f.Counter(m.Version, m.Counter); err != nil {
+	m.Counter, err = f.Counter(m.Version, m.Counter)
+	if err != nil {
 		return r, false, err
 	}
 	r = feed.Release{
@@ -69,7 +70,8 @@ func (f *Folder) Add(ctx context.Context, d Draft) (r feed.Release, changed bool
 		return r, false, err
 	}
 	defer os.RemoveAll(work)
-	if r.Archives, err = f.build(ctx, d, work); err != nil {
+	r.Archives, err = f.build(ctx, d, work)
+	if err != nil {
 		return r, false, err
 	}
 	same := func(a, b feed.Archive) bool { return a.Path == b.Path && a.SHA256 == b.SHA256 }
@@ -137,7 +139,8 @@ func (f *Folder) build(ctx context.Context, d Draft, work string) (all []feed.Ar
 			return err
 		}
 		a, err := f.describe(filepath.Join(work, name), d.Servers)
-		if a.Path = dir + "/" + name; d.ArchiveURL != "" {
+		a.Path = dir + "/" + name
+		if d.ArchiveURL != "" {
 			a.URL = strings.TrimRight(d.ArchiveURL, "/") + "/" + name
 		}
 		all = append(all, a)

@@ -49,7 +49,8 @@ func parse(words []string) (w Window, err error) {
 	if len(words) < 2 || len(words) > 3 {
 		return w, errors.New(example)
 	}
-	if w.days, err = parseDays(days); err != nil {
+	w.days, err = parseDays(days)
+	if err != nil {
 		return w, err
 	}
 	clock, err := time.Parse("15:04", words[0])
@@ -57,17 +58,20 @@ func parse(words []string) (w Window, err error) {
 		return w, fmt.Errorf("%q is not a time from 00:00 to 23:59; %s", words[0], example)
 	}
 	w.start = time.Duration(clock.Hour())*time.Hour + time.Duration(clock.Minute())*time.Minute
-	if w.length, err = time.ParseDuration(words[1]); err != nil || w.length < time.Minute || w.length > maxLength {
+	w.length, err = time.ParseDuration(words[1])
+	if err != nil || w.length < time.Minute || w.length > maxLength {
 		return w, fmt.Errorf("%q is not a duration from 1m to 168h; %s", words[1], example)
 	}
-	if w.zone = time.UTC; len(words) == 2 {
+	w.zone = time.UTC
+	if len(words) == 2 {
 		return w, nil
 	}
 	// Members may be in different zones, so Local would mean another window with each leader.
 	if name := path.Base(words[2]); strings.EqualFold(name, "Local") || strings.EqualFold(name, "localtime") {
 		return w, fmt.Errorf("the time zone %q can differ between members: use one such as Europe/Berlin", words[2])
 	}
-	if w.zone, err = time.LoadLocation(words[2]); err != nil {
+	w.zone, err = time.LoadLocation(words[2])
+	if err != nil {
 		return w, fmt.Errorf("the time zone %q is not known here: use one such as Europe/Berlin; "+
 			"a binary on a machine without zone files has to import time/tzdata", words[2])
 	}

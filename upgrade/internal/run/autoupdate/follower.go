@@ -105,7 +105,8 @@ func New(c Config) *Follower {
 		return f
 	}
 	var err error
-	if f.source, err = download.Open(c.Location, c.Product, c.Download); err != nil {
+	f.source, err = download.Open(c.Location, c.Product, c.Download)
+	if err != nil {
 		f.own.Problem = waiting(reasons.FeedUnreachable, "correct Feed, or "+c.Variable, "the feed cannot be read: %v", err)
 		f.own.Problem.Since, f.own.Failures = time.Now().UTC(), maxFailures
 	}

@@ -88,7 +88,8 @@ func (f *Follower) SetPolicy(ctx context.Context, p api.FeedPolicy) (api.FeedPol
 		stored := p
 		stored.RetryRolledBack, sh.RetryPolicy = false, nil
 		stored.Rollout.FetchByWave, sh.FetchPolicy = false, nil
-		if sh.Policy, _ = json.Marshal(stored); p.RetryRolledBack {
+		sh.Policy, _ = json.Marshal(stored)
+		if p.RetryRolledBack {
 			sh.RetryPolicy = sh.Policy
 		}
 		if p.Rollout.FetchByWave {

@@ -52,7 +52,8 @@ func (f *Follower) poll(ctx context.Context) {
 	defer f.mu.Unlock()
 	now, before := time.Now(), f.own.Problem
 	f.own.CheckedAt, f.nextPoll = now.UTC(), now.Add(jitter(f.c.Interval))
-	if f.own.CacheAge = f.source.CacheAge(); err == nil {
+	f.own.CacheAge = f.source.CacheAge()
+	if err == nil {
 		f.own.Problem, f.own.Failures, f.etag, f.local.CheckedAt = nil, 0, etag, now.UTC()
 		f.stored = f.stored && f.saveLocal() == nil
 		return
@@ -63,7 +64,8 @@ func (f *Follower) poll(ctx context.Context) {
 	if problem.Until.After(f.nextPoll) {
 		f.nextPoll = problem.Until
 	}
-	if problem.Until = f.nextPoll.UTC(); before != nil {
+	problem.Until = f.nextPoll.UTC()
+	if before != nil {
 		problem.Since = before.Since
 	}
 	f.own.Problem, f.own.Failures, f.etag = problem, f.own.Failures+1, ""
@@ -92,7 +94,8 @@ func (f *Follower) Report() *api.PeerFeed {
 	defer f.mu.Unlock()
 	f.loadLocal()
 	own := f.own
-	if own.Received = f.received.Load(); f.signed != nil {
+	own.Received = f.received.Load()
+	if f.signed != nil {
 		own.Serial = f.signed.Serial
 	}
 	return &own

@@ -42,7 +42,8 @@ func (x *facts) addAttempt(version string, c cause, ended time.Time) {
 	version = x.feedSpelling(version)
 	a := x.attempts[version]
 	a.corrected = latestOf(a.corrected, x.clock.Correct(ended))
-	if a.Cause = max(a.Cause, c); ended.After(a.Ended) {
+	a.Cause = max(a.Cause, c)
+	if ended.After(a.Ended) {
 		a.Ended = ended.UTC()
 	}
 	if len(a.Runs) == 0 {

@@ -56,7 +56,8 @@ func (f *Follower) loopSurvey(ctx context.Context) (*survey, error) {
 	if v.Leads() {
 		return f.survey(ctx)
 	}
-	if v.Run, err = f.c.Record.Run(ctx); err != nil {
+	v.Run, err = f.c.Record.Run(ctx)
+	if err != nil {
 		return nil, err
 	}
 	return f.buildSurvey(ctx, v, nil)
@@ -66,7 +67,8 @@ func (f *Follower) loopSurvey(ctx context.Context) (*survey, error) {
 // queries the leader and the downloading member if their reports are missing.
 func (f *Follower) buildSurvey(ctx context.Context, v decide.View, answers map[string]api.PeerReport) (s *survey, err error) {
 	s = &survey{view: v, answers: map[string]api.PeerReport{}}
-	if s.shared, err = f.loadShared(ctx); err != nil {
+	s.shared, err = f.loadShared(ctx)
+	if err != nil {
 		return nil, err
 	}
 	history, err := f.c.Record.History(ctx)
@@ -82,8 +84,10 @@ func (f *Follower) buildSurvey(ctx context.Context, v decide.View, answers map[s
 	s.answers[f.c.Self] = f.c.Report()
 	f.adoptNewestFeed(ctx, s)
 	s.now, s.clock, s.run = f.c.Clock.Now(), f.c.Clock, v.Run
-	if s.feed, s.seen = f.currentFeed(); v.Fleet {
-		if s.fleet, err = f.loadFleetState(ctx); err != nil {
+	s.feed, s.seen = f.currentFeed()
+	if v.Fleet {
+		s.fleet, err = f.loadFleetState(ctx)
+		if err != nil {
 			return nil, err
 		}
 		s.seen = s.fleet.Seen
@@ -127,7 +131,8 @@ func (s *survey) findSource(interval time.Duration) {
 	if s.leaderFeed() == nil {
 		first = s.view.Self
 	}
-	if s.problem = s.answers[first].Feed.Problem; s.problem == nil {
+	s.problem = s.answers[first].Feed.Problem
+	if s.problem == nil {
 		s.downloader = first
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.answers)) {
@@ -195,7 +200,8 @@ func (s *survey) collectAttempts(history []tracking.Ending) {
 		if e.CancelledBy == autoBy { // an objection has ended it before any member was changed
 			continue
 		}
-		if e.From, e.To = s.feedSpelling(e.From), s.feedSpelling(e.To); !e.Started.IsZero() {
+		e.From, e.To = s.feedSpelling(e.From), s.feedSpelling(e.To)
+		if !e.Started.IsZero() {
 			s.addRun(e)
 		}
 		switch {

@@ -82,7 +82,8 @@ func (f *Follower) runJob(ctx context.Context, j job) {
 	if ctx.Err() != nil {
 		return
 	}
-	if j.Run = run; err != nil {
+	j.Run = run
+	if err != nil {
 		j.Failed = asWaiting(err)
 		if again := time.Now().Add(backoff.Delay(j.Tries, f.c.Interval, 16*f.c.Interval)); again.After(j.Failed.Until) {
 			j.Failed.Until = again.UTC()

@@ -54,7 +54,8 @@ func (m *Member) syncArchivesLoop(ctx context.Context) {
 		}
 		v := m.lastView()
 		var err error
-		if v.Members, err = m.Members(ctx); err != nil || v.Self == "" {
+		v.Members, err = m.Members(ctx)
+		if err != nil || v.Self == "" {
 			continue
 		}
 		staging := v.Run.Status == tracking.Staging

@@ -45,7 +45,8 @@ func (m *Member) observeCatchUp(v *decide.View) {
 	l.CanCatchUp, l.CatchingUp = current && m.catchUp.ready, current && m.catchUp.stop != nil && m.catchUp.failures == 0
 	l.BelowFloor = m.belowFloor(*v)
 	l.Presence.Unready = l.Presence.Unready || m.beforeStart.Load() || l.Withheld && v.Outdated() != ""
-	if l.Presence.Behind = m.catchUp.why; l.CanCatchUp && v.MayCatchUp() {
+	l.Presence.Behind = m.catchUp.why
+	if l.CanCatchUp && v.MayCatchUp() {
 		l.Presence.Behind = cmp.Or(v.HeldBack(), m.catchUp.why)
 		if v.HeldBack() != "" && m.notReady != nil {
 			l.Presence.Behind += fmt.Sprintf(": %.300s", m.notReady)

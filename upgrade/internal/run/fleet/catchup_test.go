@@ -125,7 +125,8 @@ func TestCatchUp(t *testing.T) {
 	})
 	scene(t, "what it has put back is not tried again", func(t *testing.T) {
 		f := NewServers(t, func(id string, c *upgrade.Config) {
-			if c.ConfirmTimeout = time.Minute; id == "c" {
+			c.ConfirmTimeout = time.Minute
+			if id == "c" {
 				UnreadyAs(c, "1.1.0", "no licence")
 			}
 		}, "a", "b")
@@ -258,7 +259,8 @@ func TestArchives(t *testing.T) {
 		site := NewSite(t)
 		site.Publish("1.1.0")
 		f := NewServers(t, func(id string, c *upgrade.Config) {
-			if c.Cluster = named(id); id != "offline" {
+			c.Cluster = named(id)
+			if id != "offline" {
 				site.Follow(c)
 			}
 			c.Cluster, c.Keys = nil, []archive.PublicKey{site.Key.Public()}

@@ -38,7 +38,8 @@ func TestCopiedDiskIsANewMachine(t *testing.T) {
 			t.Run(fmt.Sprint(name, ", generated ID ", generated), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					f := NewServers(t, func(_ string, c *upgrade.Config) {
-						if c.Fleet = (namedFleet{c.Fleet, "production"}); generated {
+						c.Fleet = namedFleet{c.Fleet, "production"}
+						if generated {
 							c.MemberID = ""
 						}
 					}, "a", "b")

@@ -36,7 +36,8 @@ func newPublished(t *testing.T, edit func(string, *upgrade.Config), ids ...strin
 		version := c.Started.Identity.Version
 		c.Cluster, c.AllowUnsigned, c.MinHealthy, c.ConfirmTimeout = named(id), false, time.Second, time.Minute
 		p.site.Follow(c)
-		if c.Cluster = nil; Minor(version) >= 2 {
+		c.Cluster = nil
+		if Minor(version) >= 2 {
 			c.Keys = append(c.Keys, next.Public())
 		}
 		p.mu.Lock()

@@ -31,7 +31,8 @@ func Identify(started *guard.Started, backend Backend, configured string) (id st
 	if named, ok := backend.(interface{ Name() string }); ok {
 		here.Name = cmp.Or(named.Name(), here.Name)
 	}
-	if here.Host, _ = os.Hostname(); configured == "" {
+	here.Host, _ = os.Hostname()
+	if configured == "" {
 		name, _, _ := strings.Cut(here.Host, ".")
 		if cluster.MemberID(name).Check() != nil {
 			name = ""
@@ -63,7 +64,8 @@ func (m *Member) updateJournal(v decide.View) {
 	if next.Program != "" && next.Program != running && !upgraded {
 		next.Pinned = state.SetBy
 	}
-	if next.Program = running; !slices.Contains(next.Ran, running) {
+	next.Program = running
+	if !slices.Contains(next.Ran, running) {
 		next.Ran = append(slices.Clone(next.Ran[max(0, len(next.Ran)-maxRan+1):]), running)
 	}
 	seen := fmt.Sprint(state.SetBy, " ", state.Oldest, " ", state.HaltedAt.Unix(), " ", state.Requested, " ", v.Run.ID)

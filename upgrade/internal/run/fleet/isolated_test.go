@@ -32,7 +32,8 @@ func TestBinaryThatNeverReadsTheRecord(t *testing.T) {
 	// canary returns once b runs 1.1.0, whose start is changed by edit. ConfirmTimeout is a minute.
 	canary := func(t *testing.T, edit func(*upgrade.Config)) *Servers {
 		f := NewSignedServers(t, func(_ string, c *upgrade.Config) {
-			if c.MinHealthy = 20 * time.Second; c.Started.Identity.Version == "1.1.0" {
+			c.MinHealthy = 20 * time.Second
+			if c.Started.Identity.Version == "1.1.0" {
 				edit(c)
 			}
 		}, "a", "b")

@@ -25,7 +25,8 @@ func TestFailedMigration(t *testing.T) {
 	stranded := func(t *testing.T) *Servers {
 		var died atomic.Bool
 		f := NewSignedServers(t, func(_ string, c *upgrade.Config) {
-			if c.Rollout.MaxDown = "1"; c.Started.Identity.Version != "1.2.0" {
+			c.Rollout.MaxDown = "1"
+			if c.Started.Identity.Version != "1.2.0" {
 				return
 			}
 			if err := c.Started.NoWayBack(t.Context()); err != nil || !died.Swap(true) {

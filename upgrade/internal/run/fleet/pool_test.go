@@ -49,7 +49,8 @@ func TestExhaustedPoolAlarmsOnceAndRollsNothingBack(t *testing.T) {
 			var unready atomic.Bool
 			f := NewServers(t, func(id string, c *upgrade.Config) {
 				unreadyWhile("a", &unready)(id, c)
-				if c.BakeTime = bakeTime; id == "a" {
+				c.BakeTime = bakeTime
+				if id == "a" {
 					c.Fleet = pooled{c.Fleet}
 				}
 				c.Notify = func(_ context.Context, n upgrade.Notice) error {

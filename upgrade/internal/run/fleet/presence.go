@@ -63,7 +63,8 @@ func (m *Member) presenceLoop(ctx context.Context) {
 			err := m.Health.Ready(ctx)
 			unready, lastReadyCheck = err != nil, time.Now()
 			m.setPresence(func(p *tracking.Presence) {
-				if p.Unready = unready; err == nil || m.notReady == nil {
+				p.Unready = unready
+				if err == nil || m.notReady == nil {
 					m.notReady = err
 				}
 			})

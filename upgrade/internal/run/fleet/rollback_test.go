@@ -247,7 +247,8 @@ func TestFailingMemberGoesFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var unready atomic.Bool
 		f := NewSignedServers(t, func(id string, c *upgrade.Config) {
-			if c.MinAvailable = "2"; c.Started.Identity.Version != "1.1.0" {
+			c.MinAvailable = "2"
+			if c.Started.Identity.Version != "1.1.0" {
 				return
 			}
 			unreadyWhile("c", &unready)(id, c)
@@ -269,7 +270,8 @@ func TestBakeTimeRollsAFleetBack(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	baking := func(unready *atomic.Bool) func(string, *upgrade.Config) {
 		return func(id string, c *upgrade.Config) {
-			if c.BakeTime, c.Rollout.MaxDown = time.Minute, "1"; c.Started.Identity.Version == "1.2.0" {
+			c.BakeTime, c.Rollout.MaxDown = time.Minute, "1"
+			if c.Started.Identity.Version == "1.2.0" {
 				unreadyWhile("a", unready)(id, c)
 			}
 		}

@@ -257,7 +257,8 @@ func TestMinAvailable(t *testing.T) {
 func TestOperatorNeedsNoPeers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewServers(t, func(id string, c *upgrade.Config) {
-			if c.BakeTime = time.Hour; id == "c" {
+			c.BakeTime = time.Hour
+			if id == "c" {
 				c.SkipChecks, c.Startable = []string{"next-start"}, func(context.Context) error { return errors.New("its settings are gone") }
 			}
 		}, "a", "b", "c", "d")

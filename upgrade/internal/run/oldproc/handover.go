@@ -56,7 +56,8 @@ func (s *Self) Retired() <-chan struct{} { return s.retired }
 func (s *Self) Attach(m restart.Method) restart.Method {
 	check, warnings, start := m.Check, m.Warnings, m.Restart
 	settings := func(h *linger.Hooks) {
-		if h.StopTimeout, h.Data = s.StopTimeout, s.Data; s.File != nil {
+		h.StopTimeout, h.Data = s.StopTimeout, s.Data
+		if s.File != nil {
 			h.OwnLock = filepath.Base(s.File.Path()) + ".lock"
 		}
 	}
@@ -112,7 +113,8 @@ func (h *handOver) begin(holds func() linger.Work) (stopCtx context.Context, err
 	for _, other := range listEntries(p) {
 		h.entry.Order = other.Order + 1
 	}
-	if h.file, err = createEntry(p, h.entry); err != nil && !cutoff.InRollback(h.engine) {
+	h.file, err = createEntry(p, h.entry)
+	if err != nil && !cutoff.InRollback(h.engine) {
 		return nil, fmt.Errorf("register this process as an old one: %w", err)
 	}
 	h.stopCtx, h.requestStop = context.WithCancelCause(context.Background())
@@ -188,7 +190,8 @@ func (h *handOver) update(edit func()) {
 	} else {
 		work := h.terms.Holds()
 		e.Connections, e.Jobs, e.InStop = work.Connections, work.Jobs, work.InStop
-		if e.State, e.Until = api.OldFinishing, work.Until.UTC(); work.Hurried {
+		e.State, e.Until = api.OldFinishing, work.Until.UTC()
+		if work.Hurried {
 			e.State, e.Until = api.OldStopping, time.Time{}
 		}
 	}
@@ -252,7 +255,8 @@ func whyObsolete(j journal.Journal, running archive.Digest, own string) error {
 func (h *handOver) watchFleet() {
 	for wait.For(h.stopCtx, fleetInterval) == nil {
 		v, err := h.Fleet.ReadRun(h.stopCtx)
-		if v.Local.Version = h.Started.Identity.Version; err == nil && v.Outdated() != "" {
+		v.Local.Version = h.Started.Identity.Version
+		if err == nil && v.Outdated() != "" {
 			closed := func() bool { return true }
 			h.Started.Gate.Closed.Store(&closed)
 			h.requestStop(errors.New("its version cannot use the shared data any more"))

@@ -184,12 +184,14 @@ func TestRestart(t *testing.T) {
 						static.Peers = append(static.Peers, m)
 					}
 				}
-				if c.Cluster = static; strings.Contains(unready, string(self)) && strings.HasSuffix(c.Started.BootID, "boot1") {
+				c.Cluster = static
+				if strings.Contains(unready, string(self)) && strings.HasSuffix(c.Started.BootID, "boot1") {
 					c.Ready = func(context.Context) error { return errors.New("the password has expired") }
 				}
 			})
 			var opt RestartOptions
-			if f.Fixed = true; strings.Contains(unready, " ") {
+			f.Fixed = true
+			if strings.Contains(unready, " ") {
 				opt.Skip = []string{"server-ready"}
 			}
 			_, err := f.At("m2").Restart(f.Ctx, opt)
@@ -296,7 +298,8 @@ func TestBadSetting(t *testing.T) {
 	})
 	InBubble(t, "a second attempt begins with the member that has failed", func(t *testing.T) {
 		f, run := three(t, func(c *Config) {
-			if c.ConfirmTimeout = 20 * time.Second; !strings.HasSuffix(c.Started.BootID, "boot1") {
+			c.ConfirmTimeout = 20 * time.Second
+			if !strings.HasSuffix(c.Started.BootID, "boot1") {
 				c.Ready = func(context.Context) error { return bad }
 			}
 		})

@@ -63,7 +63,8 @@ func (r *Restarter) ask(ctx context.Context, v decide.View) error {
 		return nil
 	}
 	if err := r.drain(ctx); err != nil {
-		if r.failedDrains++; r.failedDrains >= decide.MaxAttempts {
+		r.failedDrains++
+		if r.failedDrains >= decide.MaxAttempts {
 			r.failure = r.waiting(reasons.DrainFailed,
 				"keeps running, because it could not drain its clients: "+err.Error(),
 				"let the long requests finish, or raise DrainTimeout; then run restart again")

@@ -80,7 +80,8 @@ func (s *Stager) checkSpace(rel *archive.Release, bytes, files int64) error {
 func (w storeWriter) verify(ctx context.Context, digest archive.Digest) (archive.Verified, archive.Unpacking, error) {
 	var need archive.Unpacking
 	p := w.stager.c.Trust.Policy()
-	if p.AnyTime = w.anyTime; w.allowOlder || w.noFloor {
+	p.AnyTime = w.anyTime
+	if w.allowOlder || w.noFloor {
 		p.Floor = 0
 	}
 	p.Room = func(ctx context.Context, u archive.Unpacking) error {
@@ -165,7 +166,8 @@ type reservingReader struct {
 func (s *reservingReader) Read(p []byte) (int, error) {
 	if s.left <= 0 {
 		var err error
-		if s.left, err = precheck.Spare(s.dir); err != nil {
+		s.left, err = precheck.Spare(s.dir)
+		if err != nil {
 			return 0, &api.Refusal{Kind: api.NoSpace, Reason: reasons.StoreFull, Member: s.member, Err: err,
 				Message: "the disk of the archive store is nearly full; nothing of the archive was kept",
 				Remedy:  "free space on this member and send it again"}

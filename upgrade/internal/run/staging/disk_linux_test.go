@@ -66,7 +66,8 @@ func newDisk(t testing.TB, size string) *disk {
 		}
 	})
 	var err error
-	if d.Store, err = archive.OpenDir(filepath.Join(d.dir, "archives")); err != nil {
+	d.Store, err = archive.OpenDir(filepath.Join(d.dir, "archives"))
+	if err != nil {
 		t.Fatal(err)
 	}
 	_, d.total = d.space()

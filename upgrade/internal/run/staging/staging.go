@@ -81,7 +81,8 @@ func (s *Stager) Observe(v *decide.View) {
 		l.Holds = string(s.verified.Release().Sums)
 	}
 	if p := s.progress; p.run == v.Run.ID {
-		if l.Lost, l.Lacks = p.lost, p.lacks; p.installed {
+		l.Lost, l.Lacks = p.lost, p.lacks
+		if p.installed {
 			l.Holds = v.Run.Archive.Sums
 		}
 	}

@@ -84,7 +84,8 @@ func (u *Upload) Store(ctx context.Context, previous tracking.Run) (archive.Dige
 	}
 	body := &limitedReader{r: u.body, left: u.stager.c.Trust.maxArchive(), announced: u.opt.Size}
 	var err error
-	if u.digest, err = w.store().Put(ctx, u.opt.Digest, body); err != nil {
+	u.digest, err = w.store().Put(ctx, u.opt.Digest, body)
+	if err != nil {
 		return "", refuseUpload(err)
 	}
 	return u.digest, nil
@@ -156,7 +157,8 @@ func (l *limitedReader) Read(p []byte) (int, error) {
 	}
 	n, err := l.r.Read(p)
 	l.read += int64(n)
-	if l.left -= int64(n); l.left < 0 {
+	l.left -= int64(n)
+	if l.left < 0 {
 		return 0, errTooLong
 	}
 	if err == io.EOF && l.announced > l.read {

@@ -63,7 +63,8 @@ func (t *Trial) updateWatch(ctx context.Context, v decide.View) {
 // accepted after the run. It is zero if no time is left.
 func (t *Trial) sharedBake(ctx context.Context, v decide.View) journal.Bake {
 	b := journal.Bake{Program: archive.Digest(v.Local.Program)}
-	if b.Run, b.Time, b.Left = v.SharedBake(); b.Left <= 0 {
+	b.Run, b.Time, b.Left = v.SharedBake()
+	if b.Left <= 0 {
 		return journal.Bake{}
 	}
 	return t.completeBake(ctx, b, v.TargetWaivesReadiness())

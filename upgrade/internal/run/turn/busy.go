@@ -71,7 +71,8 @@ func (t *Turn) pollBusy(ctx context.Context, b *tracking.Busy, end time.Time) {
 	for written := time.Now(); wait.For(ctx, min(BusyInterval, time.Until(end))) == nil && t.busy.Load() == b; {
 		copied := *b
 		next := &copied
-		if next.Reason, _ = t.CallBusy(ctx); next.Reason == "" || time.Until(end) <= 0 {
+		next.Reason, _ = t.CallBusy(ctx)
+		if next.Reason == "" || time.Until(end) <= 0 {
 			next = nil
 		} else if next.Reason == b.Reason || time.Since(written) < time.Minute {
 			continue

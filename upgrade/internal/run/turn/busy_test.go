@@ -213,7 +213,8 @@ func TestBusyInAFleet(t *testing.T) {
 	InBubble(t, "catching up", func(t *testing.T) {
 		var calls atomic.Int32
 		f := NewServers(t, func(id string, c *Config) {
-			if c.BusyTimeout = 5 * time.Minute; id == "c" { // it becomes busy while it prepares
+			c.BusyTimeout = 5 * time.Minute
+			if id == "c" { // it becomes busy while it prepares
 				c.Busy = func(context.Context) string { return strings.Repeat("job", min(1, int(calls.Add(1))-1)) }
 			}
 		}, "a", "b")

@@ -38,7 +38,8 @@ func (c *Checker) ForRequest(ctx context.Context, v decide.View, opt api.CheckOp
 	if err != nil {
 		return api.CheckReport{}, err
 	}
-	if report.Archive = rel; rel != nil {
+	report.Archive = rel
+	if rel != nil {
 		if f := c.Trust.ProgramIn(*rel); f.Name != "" { // the archive may have another name for it
 			report.Program = path.Base(f.Name)
 		}
@@ -69,7 +70,8 @@ func (c *Checker) ForSupply(v decide.View, opt api.CheckOptions) (report api.Che
 	if report = c.emptyReport(v); opt.Head != nil {
 		report.Archive, err = c.Trust.Supplies(v, *opt.Head)
 	}
-	if report.Ready = report.Archive != nil; report.Ready {
+	report.Ready = report.Archive != nil
+	if report.Ready {
 		report.Checks = []api.Check{{
 			ID: api.CheckCounter, Member: c.Self, Severity: api.Warning, Result: api.Fail, At: v.Now,
 			Title: report.Archive.Manifest.Version + " is below the counter floor, so its archive is only stored.",

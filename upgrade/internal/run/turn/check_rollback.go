@@ -150,7 +150,8 @@ func (c *Checker) checkData(ctx context.Context, v decide.View, to string, resto
 		return nil
 	}
 	no := c.refuse(reasons.DataNotReadable, fmt.Sprintf("has data that %s cannot read", to), rollForward)
-	if no.Err = err; c.Data.mayRestore(v, to, false) == nil {
+	no.Err = err
+	if c.Data.mayRestore(v, to, false) == nil {
 		no.Remedy = "roll back with the copy of the data, and move later writes aside: rollback --restore-data; or " + rollForward
 	}
 	return no

@@ -44,7 +44,8 @@ func (t *Turn) Report(ctx context.Context, v decide.View) error {
 		r.Checked = cmp.Or(t.c.Checker.result(v.Run.ID), r.Checked)
 		v.Local.OnTrial = t.Started.OnTrial() // it may have been accepted just now
 		v.ReportAnalysis(r)
-		if r.OnTrial = v.TrialBoot(); v.Local.Irreversible {
+		r.OnTrial = v.TrialBoot()
+		if v.Local.Irreversible {
 			r.NoWayBack = v.Boot
 		}
 		if c := r.Checked; c != nil && c.Text == "" && v.Local.OnTrial && v.Withholds(c.Run) {

@@ -46,7 +46,8 @@ func (t *Turn) Restart(ctx context.Context, v decide.View) error {
 	analysis := t.nextAnalysis(v)
 	if err := t.editJournal(func(j *journal.Journal) {
 		j.Analysis = analysis
-		if j.Phase, j.NewFile = journal.PhaseReplacing, binfile.StampOf(next); t.c.App.Restart.Overlaps {
+		j.Phase, j.NewFile = journal.PhaseReplacing, binfile.StampOf(next)
+		if t.c.App.Restart.Overlaps {
 			j.Waits = t.Started.BootID
 		}
 	}); err != nil {
@@ -286,7 +287,8 @@ func (t *Turn) restartUnchanged(ctx context.Context) error {
 // since become the leader. Otherwise it returns the zero step.
 func (t *Turn) checkPermission(ctx context.Context, v decide.View) (decide.Step, error) {
 	var err error
-	if v.Members, err = t.Record.Members(ctx, v.Run); err != nil {
+	v.Members, err = t.Record.Members(ctx, v.Run)
+	if err != nil {
 		return decide.Step{}, err
 	}
 	v.Local.Stale = t.leaseExpired()
@@ -308,7 +310,8 @@ func (t *Turn) renewPermission(ctx context.Context, v decide.View) error {
 	if err != nil {
 		return err
 	}
-	if v.Members, err = t.Record.Members(ctx, v.Run); err != nil {
+	v.Members, err = t.Record.Members(ctx, v.Run)
+	if err != nil {
 		return err
 	}
 	if rev != v.Rev || !v.Alone() || t.checkManualInstall(ctx, v).Do != decide.ActNothing {

@@ -99,7 +99,8 @@ func (t *Trial) diagnose(ctx context.Context, cause error) peer.Isolation {
 func (t *Trial) Observe(ctx context.Context, v *decide.View) (err error) {
 	t.Canary.Observe(canary.Facts{Program: v.Local.Program, Run: v.Run, Leads: v.Leads() && !v.Alone()})
 	t.Integrity.Observe(v)
-	if v.Local.Rejoin, err = t.observeRejoin(ctx, *v); err == nil {
+	v.Local.Rejoin, err = t.observeRejoin(ctx, *v)
+	if err == nil {
 		v.Local.Trial, err = t.observeWithoutTurn(ctx, *v)
 	}
 	v.Local.Analysis = t.Canary.Result()
@@ -139,7 +140,8 @@ func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rej
 		// versions do not set WasReady.
 		j := t.journal()
 		mustBeReady := !health.Waives(r) || j.Run == r.ID && j.WasReady
-		if e.Reason, problem, err = t.checkHealth(ctx, true, mustBeReady); err != nil {
+		e.Reason, problem, err = t.checkHealth(ctx, true, mustBeReady)
+		if err != nil {
 			return nil, err
 		}
 	}

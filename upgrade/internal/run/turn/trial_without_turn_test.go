@@ -210,7 +210,8 @@ func TestTrialOfAStranger(t *testing.T) {
 		b.cutOff.Store(true)
 		b.rejected.Store(true)
 		b.Cluster = NewClusterWith(t, func(c *Config) {
-			if c.ConfirmTimeout = trialTime; c.Started.Identity.Version == "1.1.0" {
+			c.ConfirmTimeout = trialTime
+			if c.Started.Identity.Version == "1.1.0" {
 				b.injectFaults(c)
 			}
 		}, "m1", "m2", "m3")

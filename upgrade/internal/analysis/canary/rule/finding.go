@@ -31,7 +31,8 @@ func (f Finding) Worse(other Finding) Finding {
 
 // atMost returns f with its verdict capped at v. Below Degraded, the cause is dropped.
 func (f Finding) atMost(v Verdict) Finding {
-	if f.Verdict = min(f.Verdict, v); f.Verdict < Degraded {
+	f.Verdict = min(f.Verdict, v)
+	if f.Verdict < Degraded {
 		return Finding{Verdict: f.Verdict}
 	}
 	return f

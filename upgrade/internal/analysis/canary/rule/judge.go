@@ -161,7 +161,8 @@ func (j *Judge) onsetEnd() int { return max(0, j.firstRequest-1) + onset }
 // judgePort detects that clients cannot reach the application at all, because connections are dropped or a port was
 // closed. It reports nothing once any request has arrived.
 func (j *Judge) judgePort(s traffic.Sample) (f Finding) {
-	if j.reached = j.reached || s.Reached; j.reached || !j.base.HasTraffic() {
+	j.reached = j.reached || s.Reached
+	if j.reached || !j.base.HasTraffic() {
 		return f
 	}
 	j.dropped.add(j.now, pseudoCounts(j.base.dropped(s), false), rareExpiry)

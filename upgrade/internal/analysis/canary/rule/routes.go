@@ -137,7 +137,8 @@ func (j *Judge) lossOf(streakOf func(*route) (*failureStreak, Profile)) (l loss)
 		}
 		switch v := j.judgeRoute(r, streak, old, "").Verdict; {
 		case v > Doubt:
-			if l.routes, l.share = append(l.routes, r), min(1, l.share+r.share); l.worst == nil || r.share > l.worst.share {
+			l.routes, l.share = append(l.routes, r), min(1, l.share+r.share)
+			if l.worst == nil || r.share > l.worst.share {
 				l.worst = r
 			}
 		case v == Doubt && (streak.failedSeconds > 1 || streak.lastGood == 0) && j.now-streak.last < minStreakLength:
@@ -204,7 +205,8 @@ func (j *Judge) judgeSubscribers() (f Finding) {
 			continue
 		}
 		found := Finding{Verdict: Doubt}
-		if r.lockedOut = r.lockedOut || j.now-streak.last >= 2*minStreakLength; r.lockedOut {
+		r.lockedOut = r.lockedOut || j.now-streak.last >= 2*minStreakLength
+		if r.lockedOut {
 			found = Finding{Verdict: Degraded, Text: fmt.Sprintf("has let none of %d streams reconnect", r.old.Streams)}
 		}
 		f = f.Worse(found.withRoute(r))

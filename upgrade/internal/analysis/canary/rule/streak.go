@@ -38,7 +38,8 @@ func (s *failureStreak) add(now int, c traffic.Counts, expiry int) {
 	case c.Works():
 		*s = failureStreak{lastGood: now}
 	case c.Begun > 0:
-		if s.failedSeconds++; s.failedSeconds == 1 {
+		s.failedSeconds++
+		if s.failedSeconds == 1 {
 			s.first = now
 		}
 		s.last = now

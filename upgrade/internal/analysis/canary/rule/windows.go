@@ -71,7 +71,8 @@ func (j *Judge) addToWindow(r *route, c traffic.Counts) {
 // scoreWindow is called at the end of each second. When the current window is full, it scores the error rate and
 // latency against the baseline, and starts a new window.
 func (j *Judge) scoreWindow() {
-	if j.current.seconds++; j.current.seconds < windowSeconds || j.current.Ended() < windowRequests {
+	j.current.seconds++
+	if j.current.seconds < windowSeconds || j.current.Ended() < windowRequests {
 		return
 	}
 	w := j.current

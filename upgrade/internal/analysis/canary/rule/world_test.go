@@ -169,7 +169,8 @@ func (s *server) second() traffic.Sample {
 	s.now++
 	s.load, s.errorDrift = 0.97*s.load+0.1*s.NormFloat64(), 0.97*s.errorDrift+0.12*s.NormFloat64()
 	clear(s.sample.Routes)
-	if s.sample.Reached, s.sample.Dropped = false, 0; s.scanned && s.Float64() < 0.1 {
+	s.sample.Reached, s.sample.Dropped = false, 0
+	if s.scanned && s.Float64() < 0.1 {
 		s.sample.Dropped = traffic.TLS
 	}
 	if s.now <= s.trafficFrom {
@@ -207,7 +208,8 @@ func (s *server) serve(route int, requests int64) traffic.Counts {
 	c := traffic.Counts{Begun: requests, Failed: s.hits(requests, min(1, chance[fails]))}
 	c.Unauthorized = s.hits(requests-c.Failed, chance[logsOut])
 	c.Rejected = c.Unauthorized + s.hits(requests-c.Ended()-c.Unauthorized, chance[rejects])
-	if c.Good = requests - c.Ended(); c.Good > 0 {
+	c.Good = requests - c.Ended()
+	if c.Good > 0 {
 		typical, good := time.Duration(slowdown*float64(20*time.Millisecond)), float64(c.Good)
 		c.LogLatency, c.Slowest = good*(traffic.Log(typical)+s.load/2)+0.7*math.Sqrt(good)*s.NormFloat64(), 5*typical
 		empty := s.hits(c.Good, chance[empties])
@@ -221,7 +223,8 @@ func (s *server) report(n int, name string, c traffic.Counts) {
 	if c == (traffic.Counts{}) {
 		return
 	}
-	switch s.sample.Reached = true; {
+	s.sample.Reached = true
+	switch {
 	case s.judge != nil, s.learned[n]:
 	case c.Good == 0:
 		s.missed[n] = true
