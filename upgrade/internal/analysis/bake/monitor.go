@@ -66,12 +66,8 @@ func New(c Config) *Monitor {
 
 // Wake signals that a bake time may have begun.
 func (m *Monitor) Wake() {
-	for _, wakeup := range []chan struct{}{m.wakeup, m.dataWakeup} {
-		select {
-		case wakeup <- struct{}{}:
-		default:
-		}
-	}
+	wait.Signal(m.wakeup)
+	wait.Signal(m.dataWakeup)
 }
 
 func (m *Monitor) bake() journal.Bake { return m.c.Started.Ledger.Now().Bake }

@@ -32,12 +32,6 @@ type comparison struct {
 	unanimous    bool     // those with a different checksum agree with each other
 }
 
-// differs reports whether no other member shares this member's checksum, and at least minWitnesses agree on a different
-// one.
-func (c comparison) differs(minWitnesses int) bool {
-	return len(c.equal) == 0 && len(c.other) >= minWitnesses && c.unanimous
-}
-
 // A verification is the last check of a binary on trial.
 type verification struct {
 	done    chan struct{}
@@ -103,7 +97,7 @@ func (m *Monitor) compareWithOldMembers(ctx context.Context) (warning string) {
 	case len(c.other) == 0:
 	case len(c.equal) > 0:
 		return "the state of " + others + " differs from that of the other members, and needs a repair"
-	case c.differs(2):
+	case c.unanimous && len(c.other) >= 2:
 		m.recordFinding(rule.Failed, "has computed another state than "+others, 0)
 	case c.unanimous:
 		m.recordFinding(rule.Degraded, "has another state than "+others+", and no second old member can show which is right", 0)

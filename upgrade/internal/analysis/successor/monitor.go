@@ -11,6 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/replica"
 	"github.com/leaderlast/leaderlast/internal/traffic"
+	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary"
 	"github.com/leaderlast/leaderlast/upgrade/internal/analysis/canary/rule"
@@ -92,10 +93,7 @@ func (m *Monitor) begin(run, chain string) {
 		m.editJournal(func(j *journal.Journal) { j.Bake.Leader = journal.Leadership{Run: run} })
 	}
 	m.applyReceived()
-	select {
-	case m.wakeup <- struct{}{}:
-	default:
-	}
+	wait.Signal(m.wakeup)
 }
 
 // end forgets the trial. m.mu is held.

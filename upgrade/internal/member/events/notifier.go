@@ -39,10 +39,7 @@ type Config struct {
 }
 
 // A Logger logs a message with alternating keys and values.
-type Logger interface {
-	Info(msg string, args ...any)
-	Warn(msg string, args ...any)
-}
+type Logger = record.Logger
 
 // A Notifier delivers the notifications about runs to the application's hooks. It uses its own goroutine, so that a
 // hanging hook delays nothing else.
@@ -124,12 +121,7 @@ func (n *Notifier) hasHook(m message) bool {
 	return m.End != nil && n.c.Ended != nil || m.Notice != nil && n.c.Notify != nil
 }
 
-func (n *Notifier) wake() {
-	select {
-	case n.wakeup <- struct{}{}:
-	default:
-	}
-}
+func (n *Notifier) wake() { wait.Signal(n.wakeup) }
 
 // Run delivers the messages in the outbox whenever this member is the coordinator, until ctx is done.
 func (n *Notifier) Run(ctx context.Context) {

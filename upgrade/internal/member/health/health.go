@@ -62,13 +62,11 @@ func (m *Monitor) ReadyWithin(ctx context.Context, limit time.Duration) error {
 	if err := m.c.Life.Running(); err != nil || m.c.Ready == nil {
 		return err
 	}
-	timeout := time.NewTimer(limit)
-	defer timeout.Stop()
 	call := m.sharedCall(ctx)
 	select {
 	case <-call.done:
 		return call.err
-	case <-timeout.C:
+	case <-time.After(limit):
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}

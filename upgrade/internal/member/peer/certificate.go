@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -64,10 +65,7 @@ func (p Client) Certificate(ctx context.Context, m cluster.Member, maxAge time.D
 // inspectCertificate makes a TLS handshake with the server at u, and returns the validity period of the certificate in
 // its chain that expires first.
 func (p Client) inspectCertificate(ctx context.Context, u *url.URL) (c Certificate, err error) {
-	port := u.Port()
-	if port == "" {
-		port = "443"
-	}
+	port := cmp.Or(u.Port(), "443")
 	name := u.Hostname() // the server may select its certificate by name
 	if p.HTTP != nil {
 		if t, ok := p.HTTP.Transport.(*http.Transport); ok {

@@ -86,12 +86,5 @@ func certificateCheck(member string, c Certificate, run time.Duration, now time.
 
 // formatDuration rounds d to seconds, and formats it without trailing zero units.
 func formatDuration(d time.Duration) string {
-	text := d.Round(time.Second).String()
-	if short, ok := strings.CutSuffix(text, "m0s"); ok {
-		text = short + "m"
-	}
-	if short, ok := strings.CutSuffix(text, "h0m"); ok {
-		text = short + "h"
-	}
-	return text
+	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(d.Round(time.Second).String())
 }

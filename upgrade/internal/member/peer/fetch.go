@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -120,8 +121,7 @@ func (p *archiveReader) rewind(corrupt bool) {
 	p.closeBody()
 	for id := range p.contributors {
 		if corrupt {
-			h := p.source(id)
-			h.suspect++
+			p.source(id).suspect++
 			p.backOff(id, archive.ErrDigest)
 		}
 	}
@@ -267,12 +267,7 @@ func earlier(a, b time.Time) time.Time {
 
 // suspects returns the space-separated IDs of the members that contributed to the current download.
 func (p *archiveReader) suspects() string {
-	var ids []string
-	for id := range p.contributors {
-		ids = append(ids, id)
-	}
-	slices.Sort(ids)
-	return strings.Join(ids, " ")
+	return strings.Join(slices.Sorted(maps.Keys(p.contributors)), " ")
 }
 
 // jitter returns a random duration below d.

@@ -3,7 +3,6 @@ package peer
 import (
 	"context"
 	"strings"
-	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -35,12 +34,8 @@ func (o *Others) Outputs(ctx context.Context, v decide.View, failed []cluster.Me
 		}
 	}
 	if len(ask) > 0 {
-		ctx, cancel := context.WithTimeout(ctx, time.Second)
-		defer cancel()
-		for _, a := range o.reports(ctx, ask) {
-			if a.err == nil {
-				take(a.report.Member, a.report.OutputOf, a.report.Output)
-			}
+		for id, r := range o.Ask(ctx, ask) {
+			take(id, r.OutputOf, r.Output)
 		}
 	}
 	return found

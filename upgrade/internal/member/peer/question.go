@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/replica"
@@ -49,7 +50,7 @@ type Reply struct {
 
 // Question sends q to the other members concurrently, and returns a Reply for each. It returns nil if there is no
 // client for direct requests.
-func (o *Others) Question(ctx context.Context, members []cluster.Member, q Question) (replies []Reply) {
+func (o *Others) Question(ctx context.Context, members []cluster.Member, q Question) []Reply {
 	if !o.Reachable() {
 		return nil
 	}
@@ -59,12 +60,7 @@ func (o *Others) Question(ctx context.Context, members []cluster.Member, q Quest
 		r.Member, r.Err = m, err
 		all[i] = r
 	})
-	for _, r := range all {
-		if r.Member.ID != "" {
-			replies = append(replies, r)
-		}
-	}
-	return replies
+	return slices.DeleteFunc(all, func(r Reply) bool { return r.Member.ID == "" })
 }
 
 // question sends q to m. If m has an older library version without that route, the Reply is built from its report and
@@ -91,11 +87,6 @@ func (p Client) question(ctx context.Context, m cluster.Member, q Question) (r R
 }
 
 // Voters returns the healthy voters among members.
-func Voters(members []cluster.Member) (voters []cluster.Member) {
-	for _, m := range members {
-		if m.Voter && m.Healthy {
-			voters = append(voters, m)
-		}
-	}
-	return voters
+func Voters(members []cluster.Member) []cluster.Member {
+	return slices.DeleteFunc(slices.Clone(members), func(m cluster.Member) bool { return !m.Voter || !m.Healthy })
 }

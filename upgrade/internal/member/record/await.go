@@ -113,10 +113,8 @@ func (c *Reader) awaitDebounce(ctx context.Context) bool {
 	if c.debounce == 0 {
 		return true
 	}
-	t := time.NewTimer(c.debounce)
-	defer t.Stop()
 	select {
-	case <-t.C:
+	case <-time.After(c.debounce):
 		return true
 	case <-c.record.wakeup:
 		c.InvalidateRun()
@@ -129,17 +127,11 @@ func (c *Reader) awaitDebounce(ctx context.Context) bool {
 // becomes the leader, or when a poll finds that the run has ended or involves this member.
 func (c *Reader) idle(ctx context.Context) {
 	defer c.Invalidate() // cheaper than processing all the missed changes
-	pollRun := time.NewTicker(c.idleFor)
-	defer pollRun.Stop()
-	var pollLeader <-chan time.Time
-	if c.pollInterval > 0 {
-		t := time.NewTicker(c.pollInterval)
-		defer t.Stop()
-		pollLeader = t.C
-	}
+	pollRun := time.Tick(c.idleFor)
+	pollLeader := time.Tick(c.pollInterval) // nil if there is no interval
 	for {
 		select {
-		case <-pollRun.C:
+		case <-pollRun:
 			if !c.staysIdle(ctx) {
 				return
 			}

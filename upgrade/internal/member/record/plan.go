@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
 	"github.com/leaderlast/leaderlast/tracking"
@@ -54,11 +53,7 @@ func (r *Record) ExcludeInPlan(ctx context.Context, run string, ids []string, al
 		return &api.Refusal{Kind: api.Unavailable, Reason: reasons.NotPlanned,
 			Message: "run " + run + " has only just begun, and has no plan yet", Remedy: "try again in a moment"}
 	}
-	for _, id := range ids {
-		if !slices.Contains(p.Forgotten, id) {
-			p.Forgotten = append(p.Forgotten, id)
-		}
-	}
+	p.Forgotten = decide.Union(p.Forgotten, ids)
 	p.Rules.AllowOutage = p.Rules.AllowOutage || allowOutage
 	if data, err = p.Encode(); err == nil {
 		_, err = r.c.Store.Swap(ctx, tracking.KeyPlan, rev, data)

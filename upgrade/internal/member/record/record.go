@@ -9,6 +9,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
@@ -135,9 +136,4 @@ func (r *Record) Until(ctx context.Context, ok func(tracking.Run) bool) error {
 }
 
 // Wake signals a local change to the control loop, by making its current or next Reader.Await return.
-func (r *Record) Wake() {
-	select {
-	case r.wakeup <- struct{}{}:
-	default:
-	}
-}
+func (r *Record) Wake() { wait.Signal(r.wakeup) }

@@ -62,8 +62,8 @@ func parse(words []string) (w Window, err error) {
 	if err != nil || w.length < time.Minute || w.length > maxLength {
 		return w, fmt.Errorf("%q is not a duration from 1m to 168h; %s", words[1], example)
 	}
-	w.zone = time.UTC
 	if len(words) == 2 {
+		w.zone = time.UTC
 		return w, nil
 	}
 	// Members may be in different zones, so Local would mean another window with each leader.

@@ -132,12 +132,7 @@ func (f *Follower) checkEnabled() error {
 }
 
 // Wake begins the next round at once.
-func (f *Follower) Wake() {
-	select {
-	case f.wakeup <- struct{}{}:
-	default:
-	}
-}
+func (f *Follower) Wake() { wait.Signal(f.wakeup) }
 
 // wakeAll starts a new round on this member and the others. It clears the last obstacle, so that a blocked step is
 // retried at once.
@@ -198,9 +193,7 @@ func (f *Follower) round(loop context.Context) (time.Duration, error) {
 		return 0, err
 	}
 	if f.behind.Swap(false) && s.shared.policy.Mode != api.AutoOff && f.mayPollAgain() {
-		limited, cancel := wait.Within(ctx, askTimeout)
-		f.poll(limited)
-		cancel()
+		f.pollWithin(ctx, askTimeout)
 		if s, err = f.loopSurvey(ctx); err != nil {
 			return 0, err
 		}

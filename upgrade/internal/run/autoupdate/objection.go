@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
-	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -24,9 +23,7 @@ func (f *Follower) Confirm(ctx context.Context, v decide.View) bool {
 	sh, err := f.loadShared(ctx)
 	if own := f.Report(); err == nil && v.Leads() && (len(v.Run.Turns) == 0 || v.Alone()) && own != nil &&
 		own.Problem == nil && time.Since(own.CheckedAt) >= confirmAge && sh.policy.Mode != api.AutoOff {
-		limited, cancel := wait.Within(ctx, confirmTimeout)
-		f.poll(limited)
-		cancel()
+		f.pollWithin(ctx, confirmTimeout)
 	}
 	stopped := false
 	if err == nil {

@@ -117,10 +117,15 @@ func (f *Follower) Signed(ctx context.Context, fresh bool) (api.SignedFeed, erro
 
 // pollNow polls the feed for a waiting caller, for at most askTimeout, and then wakes the loop.
 func (f *Follower) pollNow(ctx context.Context) {
-	ctx, cancel := wait.Within(ctx, askTimeout)
+	f.pollWithin(ctx, askTimeout)
+	f.Wake()
+}
+
+// pollWithin polls the feed for at most limit.
+func (f *Follower) pollWithin(ctx context.Context, limit time.Duration) {
+	ctx, cancel := wait.Within(ctx, limit)
 	defer cancel()
 	f.poll(ctx)
-	f.Wake()
 }
 
 // refresh has the leader poll the feed now, and returns a new survey. In a fleet, or if the leader fails, this member

@@ -74,10 +74,7 @@ func (m *Member) Follow(ctx context.Context, v decide.View) {
 	m.view, m.view.Reports, m.betterLeader = v, nil, v.FitterLeader()
 	newTarget, begun := m.catchUp.target != targetKey(v), m.catchUp.stop != nil
 	m.mu.Unlock()
-	select {
-	case m.viewChanged <- struct{}{}:
-	default:
-	}
+	wait.Signal(m.viewChanged)
 	if newTarget || !wants {
 		m.stopFetching()
 		m.mu.Lock()

@@ -48,10 +48,7 @@ func (n *nudges) add(keys ...string) {
 			n.keys = map[string]bool{}
 		}
 		n.keys[key] = true
-		select {
-		case n.added <- struct{}{}:
-		default:
-		}
+		wait.Signal(n.added)
 	}
 }
 
@@ -132,7 +129,7 @@ func (m *Member) sendNudges(ctx context.Context) {
 // is nudged, and answers other members' questions.
 func (m *Member) listen(ctx context.Context) {
 	var position tracking.Revision
-	answers := newAnswerer(m)
+	answers := &answerer{member: m}
 	defer answers.all.Wait()
 	for ctx.Err() == nil {
 		keys, now, err := m.backend.Record().Wait(ctx, position)

@@ -114,8 +114,6 @@ type answerer struct {
 	all    sync.WaitGroup
 }
 
-func newAnswerer(m *Member) *answerer { return &answerer{member: m} }
-
 // answerNew reads the questions in the record, and starts a goroutine to answer each new one.
 func (a *answerer) answerNew(ctx context.Context) error {
 	all, _, err := loadList[question](ctx, a.member.backend.Record(), keyAsk)

@@ -32,11 +32,9 @@ func (s *Stager) Serve(ctx context.Context, d archive.Digest) (io.ReadSeekCloser
 		return nil, 0, &api.Refusal{Kind: api.NotFound, Reason: reasons.NotOnRecord, Member: self,
 			Message: "the record names no such archive", Remedy: "look at the record again"}
 	}
-	timeout := time.NewTimer(slotTimeout)
-	defer timeout.Stop()
 	select {
 	case s.slots <- struct{}{}:
-	case <-timeout.C:
+	case <-time.After(slotTimeout):
 		return nil, 0, &api.Refusal{Kind: api.Busy, Reason: reasons.SlotsTaken, Member: self, Until: time.Now().Add(slotRetryAfter),
 			Message: fmt.Sprintf("%d members are fetching from %s already", s.c.Slots, self),
 			Remedy:  "ask another member, or this one later"}

@@ -32,12 +32,10 @@ func (s *Stager) FreeSpace(ctx context.Context) *api.PeerRoom {
 	}
 	m := s.space
 	s.mu.Unlock()
-	timeout := time.NewTimer(measureTimeout)
-	defer timeout.Stop()
 	select {
 	case <-m.done:
 		return m.space
-	case <-timeout.C:
+	case <-time.After(measureTimeout):
 	case <-ctx.Done():
 	}
 	return nil

@@ -53,11 +53,7 @@ type Parts struct {
 }
 
 // A Logger logs a message with alternating keys and values.
-type Logger interface {
-	Info(msg string, args ...any)
-	Warn(msg string, args ...any)
-	Error(msg string, args ...any)
-}
+type Logger = record.Logger
 
 func (p *Parts) journal() journal.Journal { return p.Started.Ledger.Now() }
 

@@ -256,18 +256,12 @@ func (t *Turn) startNext(ctx context.Context) error {
 
 // exec starts the installed binary in place of this process, using the application's restart method.
 func (t *Turn) exec(ctx context.Context) error {
-	t.setRestarting(true)
+	t.restarting.Store(true)
 	err := t.c.App.Restart.Restart(ctx, t.Started.Program.Path)
 	if err != nil {
-		t.setRestarting(false)
+		t.restarting.Store(false)
 	}
 	return err
-}
-
-func (t *Turn) setRestarting(restarting bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.restarting = restarting
 }
 
 // restartUnchanged starts the current binary again, when the application is already stopped but the permission to

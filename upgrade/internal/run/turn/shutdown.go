@@ -82,12 +82,10 @@ func (s *Shutdown) Park(ctx context.Context) error {
 
 // awaitParked reports whether the loop has parked or returned in time.
 func (s *Shutdown) awaitParked() bool {
-	timeout := time.NewTimer(parkTimeout)
-	defer timeout.Stop()
 	select {
 	case <-s.parked:
 	case <-s.life.Ended():
-	case <-timeout.C:
+	case <-time.After(parkTimeout):
 		return false
 	}
 	return true

@@ -32,7 +32,7 @@ func (t *Turn) Solo(ctx context.Context, shared decide.View, s Solo) error {
 	defer func() {
 		solo.Undrain()
 		t.traceRemoved = false
-		t.setRestarting(solo.Restarting())
+		t.restarting.Store(solo.Restarting())
 	}()
 	err := parts.Record.Swap(ctx, decide.View{}, s.Run)
 	for ctx.Err() == nil && (err == nil || errors.Is(err, tracking.ErrConflict)) {
@@ -73,11 +73,7 @@ func (t *Turn) ConfirmTimeout() time.Duration {
 }
 
 // Restarting reports whether this process is being replaced by another, rather than shutting down permanently.
-func (t *Turn) Restarting() bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.restarting || t.c.Shutdown.requested()
-}
+func (t *Turn) Restarting() bool { return t.restarting.Load() || t.c.Shutdown.requested() }
 
 // permitted calls Solo.Permitted, whose error cancels the restart. In an ordinary run it returns nil.
 func (t *Turn) permitted(ctx context.Context) error {

@@ -39,17 +39,17 @@ type Turn struct {
 	traceRemoved bool // no crashlog.Trace file exists; only the loop uses this
 	cutsCounted  bool // TakeCut has read Restart.Last; only the loop uses this
 
-	postponed postponement
-	busy      atomic.Pointer[tracking.Busy] // nil unless the application is busy now
+	postponed  postponement
+	busy       atomic.Pointer[tracking.Busy] // nil unless the application is busy now
+	restarting atomic.Bool                   // this process is being replaced by another
 
-	mu         sync.Mutex
-	lastSeen   tracking.Run // the run at the last Observe
-	cleanedUp  bool         // the files that earlier processes prepared have been removed
-	finalized  string       // decide.ForgetKey of the commit that is completed here
-	fetchFor   string       // ID of the rollback for which the archive must be fetched
-	restarting bool         // this process is being replaced by another
-	request    restartRequest
-	transfer   transferState
+	mu        sync.Mutex
+	lastSeen  tracking.Run // the run at the last Observe
+	cleanedUp bool         // the files that earlier processes prepared have been removed
+	finalized string       // decide.ForgetKey of the commit that is completed here
+	fetchFor  string       // ID of the rollback for which the archive must be fetched
+	request   restartRequest
+	transfer  transferState
 }
 
 // New returns a Turn that has done nothing yet.
@@ -116,7 +116,7 @@ func (t *Turn) fail(ctx context.Context, v decide.View, reason, text string) err
 // that it is unreachable, and refer the operator to its log.
 func (t *Turn) LogInterrupted() {
 	t.mu.Lock()
-	r, restarting := t.lastSeen, t.restarting
+	r, restarting := t.lastSeen, t.restarting.Load()
 	t.mu.Unlock()
 	if written, _ := t.Record.Written(); written.Rev > r.Rev {
 		r = written
