@@ -17,7 +17,7 @@ func TestChangeOfLeaderIsNoRegression(t *testing.T) {
 		ledBefore  cluster.MemberID
 		noTransfer bool
 	}{
-		"the leader hands over":           {},
+		"the leader transfers leadership": {},
 		"the leader restarts as leader":   {noTransfer: true},
 		"the canary has led a minute ago": {ledBefore: "m2"},
 	} {

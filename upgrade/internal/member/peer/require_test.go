@@ -23,7 +23,7 @@ func TestStageAsksEveryMember(t *testing.T) {
 		member string
 		text   string
 	}{
-		"away": {func(c *Crowd) { c.Members["m3"].Srv.Close() }, "MemberUnhealthy", "m3", "m3 does not answer"},
+		"unreachable": {func(c *Crowd) { c.Members["m3"].Srv.Close() }, "MemberUnhealthy", "m3", "m3 does not answer"},
 		"without the library": {func(c *Crowd) { c.Members["m2"].Face.Store(nil) },
 			"RecordFormat", "m2", "m2 does not read"},
 		"of an older format": {func(c *Crowd) {

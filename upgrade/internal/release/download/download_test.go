@@ -108,7 +108,7 @@ func TestArchive(t *testing.T) {
 		"whole":                {requests: 1, sent: size},
 		"from before":          {have: func(b []byte) []byte { return b[:1000] }, requests: 1, sent: size - 1000},
 		"complete from before": {have: func(b []byte) []byte { return b }},
-		"spoilt from before":   {have: func([]byte) []byte { return make([]byte, 1000) }, requests: 2},
+		"corrupt partial file": {have: func([]byte) []byte { return make([]byte, 1000) }, requests: 2},
 		"too long from before": {have: func(b []byte) []byte { return append(b[:size:size], 0) }, requests: 1},
 		"cut again and again":  {edit: func(_ int, _ *http.Request, a *http.Response) { cut(a, 10<<10, reset) }, requests: 30, sent: size},
 		"closed without a length": {requests: 3, sent: size, edit: func(_ int, _ *http.Request, a *http.Response) {

@@ -268,7 +268,7 @@ func TestWhoBeganADownloadFinishesIt(t *testing.T) {
 	}{
 		"it loses the lead": {func(s *scene) { s.Sim.Lead("m2") }, []string{"m1", "m1 bytes=600-"}},
 		"it restarts":       {func(s *scene) { s.At("m1").Kill(enginetest.ErrKilled) }, []string{"m1", "m1 bytes=600-"}},
-		"it stays away": {func(s *scene) {
+		"it stays unreachable": {func(s *scene) {
 			s.StayAway(5 * time.Minute)
 			s.At("m1").Kill(enginetest.ErrKilled)
 			s.after(time.Second)
@@ -383,7 +383,7 @@ func TestNeverAgain(t *testing.T) {
 			s.Back("1.0.0")
 			s.policy(atOnce)
 		}},
-		"put back": {edit: func(c *upgrade.Config) { enginetest.UnreadyAs(c, "1.1.0", "no licence") },
+		"rolled back locally": {edit: func(c *upgrade.Config) { enginetest.UnreadyAs(c, "1.1.0", "no licence") },
 			story: func(s *scene) { s.policy(atOnce) }},
 		"unstaged": {story: func(s *scene) {
 			s.policy(api.FeedPolicy{Mode: api.AutoDownload})

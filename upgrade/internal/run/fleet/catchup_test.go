@@ -123,7 +123,7 @@ func TestCatchUp(t *testing.T) {
 		f.Have("a 1.1.0, b 1.1.0, c 1.0.0")
 		wantDrift(f, "c", "1.1.0", "its upgrades are disabled: the package manager owns it") // before any download
 	})
-	scene(t, "what it has put back is not tried again", func(t *testing.T) {
+	scene(t, "a locally rolled-back release is not retried", func(t *testing.T) {
 		f := NewServers(t, func(id string, c *upgrade.Config) {
 			c.ConfirmTimeout = time.Minute
 			if id == "c" {
@@ -140,7 +140,7 @@ func TestCatchUp(t *testing.T) {
 			t.Errorf("restarts %q; the run is %s, slots %v", got, r.Status, r.Fleet.CatchingUp)
 		}
 	})
-	scene(t, "a program that was installed by hand stays, and so does a newer one", func(t *testing.T) {
+	scene(t, "a manually installed binary stays, and so does a newer one", func(t *testing.T) {
 		f := NewServers(t, nil, "a", "b", "c")
 		f.Upgrade("a", "1.2.0")
 		f.Terminate("b")
@@ -348,7 +348,7 @@ func TestSharedData(t *testing.T) {
 		f.Have("a 1.0.0, b 1.0.0, c 1.0.0")
 		must(t, f.At("b").Healthy(f.Ctx))
 	})
-	scene(t, "which works with healthy members too, and with one that is away", func(t *testing.T) {
+	scene(t, "which also works with healthy and unreachable members", func(t *testing.T) {
 		f := NewServers(t, nil, "a", "b", "c", "d", "e")
 		f.Upgrade("a", "1.1.0")
 		must(t, f.At("e").Config.Started.NoWayBack(f.Ctx))
@@ -359,7 +359,7 @@ func TestSharedData(t *testing.T) {
 		f.Rest(10 * time.Second)
 		must(t, f.At("a").Healthy(f.Ctx))
 	})
-	scene(t, "also if it keeps nothing, and is said before the fleet is known", func(t *testing.T) {
+	scene(t, "also without a previous binary, and before the fleet is known", func(t *testing.T) {
 		f := NewServers(t, func(id string, c *upgrade.Config) {
 			if id == "born" {
 				must(t, c.Started.NoWayBack(t.Context()))

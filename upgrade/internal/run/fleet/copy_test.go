@@ -28,11 +28,11 @@ func TestCopiedDiskIsANewMachine(t *testing.T) {
 		origin func(*journal.Fleet)
 		copied bool
 	}{
-		"another host":    {func(f *journal.Fleet) { f.Host = "builder" }, true},
-		"another fleet":   {func(f *journal.Fleet) { f.Name = "staging" }, true},
-		"another place":   {func(f *journal.Fleet) { f.Place = "elsewhere" }, true},
-		"same machine":    {func(*journal.Fleet) {}, false},
-		"released binary": {func(f *journal.Fleet) { f.Name, f.Place = "", "" }, false},
+		"another host":  {func(f *journal.Fleet) { f.Host = "builder" }, true},
+		"another fleet": {func(f *journal.Fleet) { f.Name = "staging" }, true},
+		"another place": {func(f *journal.Fleet) { f.Place = "elsewhere" }, true},
+		"same machine":  {func(*journal.Fleet) {}, false},
+		"older library": {func(f *journal.Fleet) { f.Name, f.Place = "", "" }, false},
 	} {
 		for _, generated := range []bool{true, false} {
 			t.Run(fmt.Sprint(name, ", generated ID ", generated), func(t *testing.T) {

@@ -174,7 +174,7 @@ func TestRollbackReturnsToWhatRanBefore(t *testing.T) {
 		rollBack(f, "a")
 		f.Have("a 1.3.0, b 1.3.0, c 1.3.0")
 	})
-	scene(t, "images alone", func(t *testing.T) {
+	scene(t, "only images", func(t *testing.T) {
 		f := fromImages(t)
 		rollBack(f, "a")
 		f.Have("a 1.2.0, b 1.2.0, c 1.2.0")

@@ -164,7 +164,7 @@ func TestFailedMigration(t *testing.T) {
 			}
 		}).Have("a 1.0.0, b 1.0.0")
 	})
-	scene(t, "a released binary migrates in spite of that rollback", func(t *testing.T) {
+	scene(t, "an older library migrates despite that rollback", func(t *testing.T) {
 		f := undone(t, cutOff)
 		forge(f, func(r *tracking.Run) { r.Fleet.Oldest = "1.1.0" })
 		f.Rest(time.Second)

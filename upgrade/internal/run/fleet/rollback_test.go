@@ -79,7 +79,7 @@ func TestRollbackByArchive(t *testing.T) {
 			}
 		})
 	}
-	scene(t, "a kept binary is damaged, and a member is away", func(t *testing.T) {
+	scene(t, "a previous binary is damaged, and a member is unreachable", func(t *testing.T) {
 		f := twiceUpgraded(t, nil)
 		f.Machine("b").Spoil(".kvd.previous", "damaged")
 		f.Machine("c").Spoil(".kvd.previous", "damaged")

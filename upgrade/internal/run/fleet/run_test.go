@@ -72,14 +72,14 @@ func TestMembersComeAndGo(t *testing.T) {
 			t.Errorf("three turns of 11 s took %v", took)
 		}
 	})
-	scene(t, "a member alone", func(t *testing.T) {
+	scene(t, "a single member", func(t *testing.T) {
 		f := NewServers(t, nil, "a")
 		f.Upgrade("a", "1.1.0")
 		f.Add("b", "1.0.0")
 		f.Rest(time.Minute)
 		f.Have("a 1.1.0, b 1.1.0")
 	})
-	scene(t, "a silent one is passed over and named, and catches up", func(t *testing.T) {
+	scene(t, "an unreachable member is skipped and named, and catches up", func(t *testing.T) {
 		f := NewServers(t, nil, "a", "b", "c")
 		f.Kill("b")
 		wantContains(t, f.Upgrade("c", "1.1.0").FinalState, "on a c in", "skipped: b does not answer")
@@ -110,7 +110,7 @@ func TestMembersComeAndGo(t *testing.T) {
 		f.Terminate("b")
 		wantContains(t, f.Ends(tracking.Failed).FinalState, "b was stopped while running 1.1.0", "no licence")
 	})
-	scene(t, "silent on trial", func(t *testing.T) {
+	scene(t, "unreachable on trial", func(t *testing.T) {
 		f := NewServers(t, nil, "a", "b", "c", "d", "e")
 		f.Begin("a", "1.1.0")
 		f.Until(InState("b", tracking.Rejoining))
@@ -129,7 +129,7 @@ func TestMembersComeAndGo(t *testing.T) {
 			t.Error(r.FinalState)
 		}
 	})
-	scene(t, "a program on trial that ends by itself says no goodbye", func(t *testing.T) {
+	scene(t, "a binary on trial that exits unasked does not leave the fleet", func(t *testing.T) {
 		f := NewServers(t, nil, "a", "b", "c")
 		f.Begin("a", "1.1.0")
 		f.Until(InState("b", tracking.Rejoining))
@@ -145,7 +145,7 @@ func TestMembersComeAndGo(t *testing.T) {
 		f.Kill("a")
 		wantContains(t, f.Ends(tracking.Finished).FinalState, "on b c d in", "a does not answer")
 	})
-	scene(t, "one that is not ready is passed over", func(t *testing.T) {
+	scene(t, "a member that is not ready is skipped", func(t *testing.T) {
 		var unready atomic.Bool
 		unready.Store(true)
 		f := NewServers(t, unreadyWhile("b", &unready), "a", "b", "c")
@@ -156,7 +156,7 @@ func TestMembersComeAndGo(t *testing.T) {
 		f.Rest(3 * time.Minute)
 		f.Have("a 1.1.0, b 1.1.0, c 1.1.0")
 	})
-	scene(t, "one whose disk hangs is passed over", func(t *testing.T) {
+	scene(t, "a member whose disk hangs is skipped", func(t *testing.T) {
 		hangs := make(chan struct{})
 		defer close(hangs)
 		f := NewServers(t, func(id string, c *upgrade.Config) {

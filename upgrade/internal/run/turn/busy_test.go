@@ -156,7 +156,7 @@ func TestBusy(t *testing.T) {
 			t.Error(f.Machines["m1"].Transcript())
 		}
 	})
-	InBubble(t, "released leader", func(t *testing.T) {
+	InBubble(t, "older leader", func(t *testing.T) {
 		j := busyOn("m2")
 		f := NewClusterWith(t, func(c *Config) { j.inCluster(c); c.Tracking = olderLeader{c.Tracking} },
 			"m1", "m2", "m3")

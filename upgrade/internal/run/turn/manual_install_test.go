@@ -81,7 +81,7 @@ func TestRepairByHand(t *testing.T) {
 				t.Fatal(err)
 			}
 		}, "1.0.0"},
-		"a mended one": {func(t *testing.T, m *Machine) { m.Put("1.2.0") }, "1.2.0"},
+		"a fixed one": {func(t *testing.T, m *Machine) { m.Put("1.2.0") }, "1.2.0"},
 		"a power cut takes the rename back": {func(t *testing.T, m *Machine) {
 			next := filepath.Join(filepath.Dir(m.Path), ".kvd.upgrade")
 			if err := errors.Join(os.Rename(m.Path, next), os.Link(previous(m), m.Path)); err != nil {

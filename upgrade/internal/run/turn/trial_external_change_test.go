@@ -23,16 +23,16 @@ var externalChanges = map[string]struct {
 	why  string
 	runs string // the version that is installed in the end
 }{
-	"another program is installed": {func(t *testing.T, m *Machine) {
+	"another binary is installed": {func(t *testing.T, m *Machine) {
 		installExternally(t, m.Path, Script("1.2.0"))
 	}, "was replaced externally, and is left in place", "1.2.0"},
-	"the kept program is cut short": {func(t *testing.T, m *Machine) {
+	"the previous binary is truncated": {func(t *testing.T, m *Machine) {
 		installExternally(t, previousOf(m), Script("1.0.0")[:5])
 	}, "is not the previous binary", "1.1.0"},
-	"the kept program is another": {func(t *testing.T, m *Machine) {
+	"the previous binary was replaced": {func(t *testing.T, m *Machine) {
 		installExternally(t, previousOf(m), Script("1.2.0"))
 	}, "is not the previous binary", "1.1.0"},
-	"the kept program is gone": {func(t *testing.T, m *Machine) {
+	"the previous binary is gone": {func(t *testing.T, m *Machine) {
 		if err := os.Remove(previousOf(m)); err != nil {
 			t.Fatal(err)
 		}

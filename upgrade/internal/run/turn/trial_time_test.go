@@ -26,7 +26,7 @@ func TestConfirmTimeout(t *testing.T) {
 		"seconds":            {20 * time.Second, Config{}, 200 * time.Second},
 		"minutes":            {20 * time.Minute, Config{}, 30 * time.Minute},
 		"not ready yet":      {never, Config{}, 30 * time.Minute},
-		"long to be well":    {0, Config{MinHealthy: 5 * time.Minute}, 7 * time.Minute},
+		"long MinHealthy":    {0, Config{MinHealthy: 5 * time.Minute}, 7 * time.Minute},
 		"longer than all":    {0, Config{MinHealthy: time.Hour}, time.Hour + 2*time.Minute},
 		"set":                {0, Config{ConfirmTimeout: time.Hour}, time.Hour},
 		"set for the member": {0, Config{MemberTimeout: time.Hour}, 30 * time.Minute},

@@ -170,7 +170,7 @@ func TestTrialOutlivesItsRun(t *testing.T) {
 			b.staleView.Store(true)
 			b.Sim.Remove("m2")
 		},
-		"removed and turned away": func(b *unreadyTrial) {
+		"removed and rejected": func(b *unreadyTrial) {
 			never := time.Now().Add(24 * time.Hour)
 			b.leaderless.Store(&never)
 			b.staleView.Store(true)
@@ -318,7 +318,7 @@ func TestRollbackEndsATrial(t *testing.T) {
 		now, ready bool
 	}{
 		"after the run": {at: "m1"}, "asked on trial": {at: "m2"},
-		"now": {at: "m1", now: true}, "now, of a healthy program": {at: "m1", now: true, ready: true},
+		"now": {at: "m1", now: true}, "now, of a healthy binary": {at: "m1", now: true, ready: true},
 	} {
 		InBubble(t, name, func(t *testing.T) {
 			b := newUnreadyTrial(t, nil)
