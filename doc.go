@@ -27,13 +27,13 @@
 // # Package index
 //
 // DESIGN.md explains the architecture, docs/glossary.md the terms, and each package's doc.go its rules. In comments,
-// "an earlier version" means an earlier release of this library; CHANGELOG.md lists them.
+// "older library versions" are earlier releases of this library; CHANGELOG.md lists them.
 //
 // Packages for applications and operators:
 //
 //	upgrade                       Config, its defaults and hooks (Ready, Stop, Ended); the control loop; operations
 //	upgrade/api                   the fields of requests, status, checks and refusals
-//	upgrade/httpapi               routes, permissions, limits, the client, the status page, the OpenAPI description
+//	upgrade/httpapi               routes, permissions, limits, the client, OpenAPI; the status page in internal/page
 //	upgrade/upgradecmd            commands and exit codes; output in internal/screen, releases in internal/release
 //	upgrade/httpserver            integration with net/http; the API on the application's port
 //	upgrade/daemon                integration with other servers: stop functions, frameworks that own main
@@ -52,47 +52,53 @@
 //	cluster/sqlcluster            a fleet in the application's PostgreSQL: membership, record and archives
 //	capabilities                  Linux file capabilities, setcap and sudo
 //
-// The engine, below upgrade/internal:
+// The engine, below upgrade/internal, from the top layer down:
 //
 //	service                       code shared by httpserver and daemon: directory, defaults, command socket, Health
-//	decide                        order, gates, waves, timeouts, cancellation, rollback target, drift, polling, features
-//	record                        reading, writing and polling the record; history; logging the transcript
-//	peer                          requests to other members: health, checks, versions, certificates, wake-ups, downloads
-//	staging                       which releases are accepted; receiving, serving and removing archives; free space
-//	turn                          the steps of this member's own turn, its report, and judging a binary on trial
-//	nextupgrade                   whether a new binary could be upgraded again
-//	canary                        canary analysis on this member: baseline, verdict, prolonging a trial
-//	canary/rule                   the thresholds of that analysis, and their simulation
-//	rolling                       rolling restarts without a new version
-//	successor                     the trial of this member as the first leader with the new binary
-//	integrity                     judging this member's replica: errors of Apply, checksums, snapshots, damage
-//	progress                      confirming that members still apply the log
-//	binaries                      which old binaries are kept; binaries installed manually; calling the Replacer
-//	health                        calling the Ready hook
-//	events                        calling the hooks Ended and Notify, with retries
-//	lifecycle                     handling requests before Run and during shutdown
-//	precheck                      the prerequisite checks of a machine, their texts and remedies
-//	swap                          writing the new binary, its owner and mode, the rename, and undoing it
-//	program                       the names of the files next to the binary
-//	journal                       local upgrade state, and recovery at startup
-//	guard                         detecting a failed trial; automatic rollback; the version probe
-//	guard/putback                 the manual rollback of one machine (put-back)
-//	output                        capturing the output of a failed binary
-//	watchdog                      the process that watches a server without a supervisor
-//	oldproc                       the old processes of hand-overs: one writer, when they stop, what they hold
-//	bake                          monitoring a binary after an upgrade, and requesting its rollback
-//	fleet                         joining and leaving a fleet, requests through the record, shared archives, catching up
-//	follow                        following the feed: polling, the policy, which release is next, one download
-//	feed                          the format of the feed, and its signatures
-//	download                      getting a feed or an archive from a URL or a directory: resuming, tokens, redirects
-//	page                          the status page: its markup, style and scripts; keeping its login over a reload
-//	rollout                       the table of run options; parsing wave sizes and limits
-//	situation                     what a status means, and what to do next
-//	window                        maintenance windows, including daylight saving time
-//	publish                       the published directory: GoReleaser's dist, counters, mirrors
-//	layout                        which files of an archive are binaries, variants, or never installed
-//	datafiles                     making and restoring copies of the application's data
-//	host                          operating system information on disks, mounts and processes
+//
+//	run/turn                      the steps of this member's own turn, its report, and judging a binary on trial
+//	run/staging                   which releases are accepted; receiving, serving and removing archives; free space
+//	run/rolling                   rolling restarts without a new version
+//	run/fleet                     joining and leaving a fleet, requests through the record, shared archives, catching up
+//	run/autoupdate                following the feed: polling, the policy, which release is next, one download
+//	run/oldproc                   the old processes of hand-overs: one writer, when they stop, what they hold
+//
+//	analysis/canary               canary analysis on this member: baseline, verdict, prolonging a trial
+//	analysis/canary/rule          the thresholds of that analysis, and their simulation
+//	analysis/nextupgrade          whether a new binary could be upgraded again
+//	analysis/successor            the trial of this member as the first leader with the new binary
+//	analysis/integrity            judging this member's replica: errors of Apply, checksums, snapshots, damage
+//	analysis/progress             confirming that members still apply the log
+//	analysis/bake                 monitoring a binary after an upgrade, and requesting its rollback
+//
+//	member/record                 reading, writing and polling the record; history; logging the transcript
+//	member/peer                   requests to other members: health, checks, versions, certificates, wake-ups, downloads
+//	member/health                 calling the Ready hook
+//	member/events                 calling the hooks Ended and Notify, with retries
+//	member/lifecycle              handling requests before Run and during shutdown
+//
+//	machine/journal               local upgrade state, and recovery at startup
+//	machine/guard                 detecting a failed trial; automatic rollback; the version probe
+//	machine/watchdog              the process that watches a server without a supervisor
+//	machine/putback               the manual rollback of one machine (put-back)
+//	machine/precheck              the prerequisite checks of a machine, their texts and remedies
+//	machine/binaries              which old binaries are kept; binaries installed manually; calling the Replacer
+//	machine/swap                  writing the new binary, its owner and mode, the rename, and undoing it
+//	machine/binfile               the running binary's file and digest; the names of the files next to it
+//	machine/datafiles             making and restoring copies of the application's data
+//	machine/crashlog              capturing the output of a failed binary
+//	machine/oldfile               the file in which an old process describes itself
+//	machine/sysinfo               operating system information on disks, mounts and processes
+//
+//	state/decide                  order, gates, waves, timeouts, cancellation, rollback target, drift, polling, features
+//	state/situation               what a status means, and what to do next
+//	state/rollout                 the table of run options; parsing wave sizes and limits
+//
+//	release/feed                  the format of the feed, and its signatures
+//	release/download              getting a feed or an archive from a URL or a directory: resuming, tokens, redirects
+//	release/publish               the published directory: GoReleaser's dist, counters, mirrors
+//	release/filekind              which files of an archive are binaries, variants, or never installed
+//	release/window                maintenance windows, including daylight saving time
 //
 // Shared helpers, below internal:
 //
@@ -108,9 +114,10 @@
 //	supervisor                    recognizing a supervisor by its process
 //	plaintext, certfile           reading files that people edit
 //	version                       comparing versions, and deriving release counters from them
+//	backoff, procstat, stable     exponential delays; /proc/PID/stat; sorting
 //	mtls                          mutual TLS between members
 //	localpg, localca              a temporary PostgreSQL and certificate authority for demos and tests
 //
-// The remaining internal packages are small or support tests: deptest enforces the import rules, surface lists the
-// public names, and tiertest assigns tests to tiers.
+// The remaining internal packages are small. Test support is below internal/testsupport: deptest enforces the import
+// rules, surface lists the public names, and tiertest assigns tests to tiers.
 package leaderlast

@@ -29,7 +29,7 @@ func TestModule(t *testing.T) {
 	}
 }
 
-// The name of the module in go.mod is the one that the rules go by.
+// The name of the module in go.mod is the one that the rules use.
 func TestModulePath(t *testing.T) {
 	data, err := os.ReadFile("../../../go.mod")
 	if err != nil {
@@ -40,7 +40,7 @@ func TestModulePath(t *testing.T) {
 	}
 }
 
-// Each of these breaks one rule, or none: "" is what is allowed.
+// Each case breaks at most one rule.
 func TestRules(t *testing.T) {
 	const m = Module + "/"
 	for _, tc := range []struct {
@@ -75,6 +75,18 @@ func TestRules(t *testing.T) {
 		{"tracking/x.go", m + "internal/reasons", ""},
 		{"examples/server/x.go", m + "internal/reasons", "examples/... may import of ours"},
 
+		// Layers, which also bind packages whose row allows the whole engine.
+		{"upgrade/x.go", m + engine + "run/turn", ""},
+		{"upgrade/x.go", m + engine + "service", "layer service is above layer upgrade"},
+		{"upgrade/x.go", m + engine + "newcomer", "in none of the layers"},
+		{engine + "service/x.go", m + "upgrade", ""},
+		{engine + "run/turn/x.go", m + engine + "service", "layer service is above layer run"},
+		{engine + "run/turn/x.go", m + "upgrade", "layer upgrade is above layer run"},
+		{engine + "machine/putback/x.go", m + engine + "run/oldproc", "layer run is above layer machine"},
+		{engine + "machine/putback/x_test.go", m + engine + "run/oldproc", ""},
+		{engine + "state/decide/x.go", m + engine + "machine/journal", "layer machine is above layer state"},
+		{engine + "state/decide/x.go", m + engine + "release/download", "decide may import of ours"},
+
 		// Suites.
 		{"tracking/x.go", m + "tracking/trackingtest", "only tests import a ...test package"},
 		{"examples/server/x.go", m + "upgrade/upgradetest", "only tests import a ...test package"},
@@ -84,7 +96,7 @@ func TestRules(t *testing.T) {
 		{"upgrade/upgradetest/x.go", m + "tracking/trackingtest", ""},
 		{"upgrade/upgradetest/x.go", m + "internal/durable", ""},
 
-		// Others' modules.
+		// Third-party modules.
 		{"archive/x.go", afero, ""},
 		{"archive/x.go", afero + "/mem", ""},
 		{"archive/x_test.go", afero, ""},
@@ -120,14 +132,14 @@ func TestRules(t *testing.T) {
 		{"cluster/x_test.go", "github.com/stretchr/testify/assert", "cluster may import of others"},
 		{"archive/x.go", "github.com/spf13/aferoid", "archive may import of others"},
 
-		// What tests alone use.
+		// Packages for tests only.
 		{"tracking/x.go", goCmp + "/cmp", "only tests and ...test packages import it"},
 		{"tracking/x_test.go", goCmp + "/cmp", ""},
 		{"tracking/trackingtest/x.go", goCmp + "/cmp", ""},
 		{"tracking/x.go", "testing", "only tests and ...test packages import it"},
 		{"upgrade/x.go", "testing/fstest", "only tests and ...test packages import it"},
 		{"upgrade/x.go", "net/http/httptest", "only tests and ...test packages import it"},
-		{"internal/testsupport/deptest/x.go", "testing", "only tests and ...test packages import it"},
+		{"internal/durable/x.go", m + "internal/testsupport/faultfs", "only tests import"},
 		{"tracking/trackingtest/x.go", "testing", ""},
 		{"tracking/x_test.go", "testing/synctest", ""},
 		{"upgrade/httpapi/x_test.go", openapi + "/openapi3", "upgrade/httpapi may import of others"},
@@ -135,7 +147,7 @@ func TestRules(t *testing.T) {
 		{"internal/testsupport/testtools/browser/x.go", chromedp + "/chromedp", ""},
 		{"internal/testsupport/testtools/browser/x.go", m + "internal/testsupport/browsertest", ""},
 
-		// Habits.
+		// Conventions.
 		{"tracking/x.go", "log", "is given a logger"},
 		{"tracking/trackingtest/x.go", "log", "is given a logger"},
 		{"tracking/x.go", "log/slog", ""},
@@ -151,7 +163,7 @@ func TestRules(t *testing.T) {
 		{"examples/server/x.go", "os;var x = os.Stderr", ""},
 		{"upgrade/upgradecmd/x.go", "os;var x = os.Stderr", "uses os.Stderr"},
 		{"upgrade/x.go", "os;var x = os.Stderr", "uses os.Stderr"},
-		{watcherFile, "os;var x = os.Stderr", ""},
+		{watchdogFile, "os;var x = os.Stderr", ""},
 		{"tracking/x.go", ";func init() {}", "has an init function"},
 		{"tracking/x.go", ";type t int; func (t) init() {}", ""},
 		{"tracking/x_test.go", ";func init() {}", ""},

@@ -1,7 +1,6 @@
-// Package deptest holds the rules about which package of this module may use
-// what, and checks them. They keep the contracts apart from each other, heavy
-// modules out of programs that do not need them, and test helpers out of all.
+// Package deptest defines and checks the import rules of this module: the layers of the engine (layers.go), and the
+// imports of each package (table.go). The rules keep the contracts independent of each other, large modules out of
+// applications that do not need them, and test helpers out of all applications.
 //
-// It reads source, for every operating system at once, and needs neither the
-// go command nor a network.
+// It parses the source for all operating systems at once, and needs neither the go command nor a network.
 package deptest

@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-// A File is what the rules look at in one Go file.
+// A File holds the facts about one Go file that the rules check.
 type File struct {
 	Package string // import path of its directory, relative to the module; "." for the root
 	Name    string
@@ -104,7 +104,7 @@ func parse(name string, data []byte) (File, error) {
 		return true
 	})
 	if osName == "." {
-		// Nothing would tell Stderr from a name of the package's own.
+		// After a dot import, Stderr cannot be distinguished from a local name.
 		f.Uses = append(f.Uses, "os.Stderr")
 	}
 	return f, nil

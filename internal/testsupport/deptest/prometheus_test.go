@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// The client of Prometheus adds four megabytes to a program: only those have it that ask
-// for it.
+// The Prometheus client adds four megabytes to a binary, so only applications that import metrics link it.
 func TestNoPrometheus(t *testing.T) {
 	files, err := Load(os.DirFS("../../.."))
 	if err != nil {

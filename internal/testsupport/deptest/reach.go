@@ -6,9 +6,8 @@ import (
 	"strings"
 )
 
-// Reach returns what a program links that imports a package of this module: the
-// packages of ours, relative to the module, and those of others that ours import.
-// What only tests import is not there.
+// Reach returns the packages that an application links by importing pkg: those of this module, as relative paths, and
+// the third-party packages that they import. Imports of tests do not count.
 func Reach(files []File, pkg string) (ours, others []string) {
 	ours = []string{pkg}
 	for i := 0; i < len(ours); i++ {
@@ -21,7 +20,7 @@ func Reach(files []File, pkg string) (ours, others []string) {
 				if rest, ok := strings.CutPrefix(imported+"/", Module+"/"); ok {
 					list, imported = &ours, path.Clean(rest)
 				} else if !strings.Contains(strings.Split(imported, "/")[0], ".") {
-					continue // of the standard library
+					continue // standard library
 				}
 				if !slices.Contains(*list, imported) {
 					*list = append(*list, imported)

@@ -10,8 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// A program that upgrades one server alone links nothing of raft, and so needs none
-// in its go.mod.
+// A standalone server links no raft package, and so needs none in its go.mod.
 func TestNoRaft(t *testing.T) {
 	files, err := Load(os.DirFS("../../.."))
 	if err != nil {
