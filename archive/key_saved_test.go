@@ -28,7 +28,7 @@ func TestKeysAsSaved(t *testing.T) {
 			t.Errorf("secret key, %s: %v, %v", name, back, err)
 		}
 	}
-	marred, marredSecret := texttest.Marred(k.Public().Text()), texttest.Marred(secret)
+	marred, marredSecret := texttest.Damaged(k.Public().Text()), texttest.Damaged(secret)
 	for name := range marred {
 		back, err := archive.ParsePublicKey(marred[name])
 		named := err != nil && strings.Contains(err.Error(), ": save ")

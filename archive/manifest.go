@@ -116,7 +116,7 @@ func checkSyntax(b []byte) error {
 		why = "there are quotes around every line, as a spreadsheet writes them"
 	default:
 		// The offset follows the first byte of the offending character up to Go 1.26, and its last byte since 1.27.
-		switch what := plaintext.Strange(string(runeAt(b, max(0, syntax.Offset-1)))); {
+		switch what := plaintext.DescribeOddChar(string(runeAt(b, max(0, syntax.Offset-1)))); {
 		case what == "a typographic quote":
 			why = `there is a typographic character; use plain quotes: "`
 		case what != "":

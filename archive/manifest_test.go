@@ -26,7 +26,7 @@ func TestManifestAsSaved(t *testing.T) {
 		"a fence of Markdown": "line 1: there is a Markdown code fence",
 		"non-breaking spaces": "line 2: there is a non-breaking space", "a word processor": "save it as plain text",
 		"a page from a browser": "a web page"}
-	for name, saved := range texttest.Marred(text) {
+	for name, saved := range texttest.Damaged(text) {
 		h.setManifest(t, saved)
 		r, err := h.policy.CheckHead(h.Head)
 		if wantText[name] == "" && (err != nil || r.Manifest != want) ||

@@ -53,8 +53,8 @@ func parseSignature(name string, b []byte) (minisign.Signature, error) {
 	}
 	b = bytes.ReplaceAll(b, []byte("\r\n"), []byte{'\n'})
 	switch {
-	case plaintext.Trace(b) != "":
-		return bad(plaintext.Trace(b)+" since it was made", nil)
+	case plaintext.DescribeEncoding(b) != "":
+		return bad(plaintext.DescribeEncoding(b)+" since it was made", nil)
 	case bytes.Count(b, []byte{'\n'}) != 4 || b[len(b)-1] != '\n':
 		return bad("is not the four lines of a minisign signature", nil)
 	}
@@ -97,7 +97,7 @@ func verifySignatures(sums []byte, signatures map[string][]byte, keys []PublicKe
 		}
 		if !prehashed(sums).Verify(key, b) {
 			detail := "was not made by the key " + id + " over this " + SumsName
-			if trace := plaintext.Trace(sums); trace != "" {
+			if trace := plaintext.DescribeEncoding(sums); trace != "" {
 				detail += ", which " + trace + " now: it was saved again after it was signed"
 			} else if _, err := parseSums(sums); err != nil {
 				if bad, ok := asError(err); ok && bad.Reason == BadSums {

@@ -26,8 +26,8 @@ func parseSums(b []byte) ([]sum, error) {
 		return nil, refuse(TooLarge, SumsName, fmt.Sprintf("has more than %d bytes", maxSums))
 	case len(b) == 0:
 		return nil, refuse(BadSums, SumsName, "is empty")
-	case plaintext.Trace(b) != "":
-		return nil, refuse(BadSums, SumsName, plaintext.Trace(b)+"; it has to be as sha256sum writes it")
+	case plaintext.DescribeEncoding(b) != "":
+		return nil, refuse(BadSums, SumsName, plaintext.DescribeEncoding(b)+"; it has to be as sha256sum writes it")
 	case b[len(b)-1] != '\n':
 		return nil, refuse(BadSums, SumsName, "has no line end after its last line: it was cut off, or an editor has saved it")
 	}
@@ -69,8 +69,8 @@ func describeBadLine(line string) string {
 	switch {
 	case strings.TrimSpace(line) == "":
 		return "is blank"
-	case plaintext.Strange(line) != "":
-		return "has " + plaintext.Strange(line) + " in it"
+	case plaintext.DescribeOddChar(line) != "":
+		return "has " + plaintext.DescribeOddChar(line) + " in it"
 	case line[0] == '"':
 		return "is in quotes, as a spreadsheet writes it" + want
 	case line[0] == ' ':

@@ -29,7 +29,7 @@ func TestSumsAsSaved(t *testing.T) {
 		"a page from a browser": "line 1 is not a digest, two spaces and a name",
 		"a fence of Markdown":   "line 1 is not a digest, two spaces and a name",
 	}
-	for _, forms := range []map[string]string{texttest.Saved(t, good), texttest.Marred(good)} {
+	for _, forms := range []map[string]string{texttest.Saved(t, good), texttest.Damaged(good)} {
 		for name, saved := range forms {
 			want, known := wantText[name]
 			if !known {

@@ -17,7 +17,7 @@ func TestPutLetsTheHostAnswer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := store.Put(t.Context(), "", schedtest.NewHost(t)); err != nil {
+	if _, err := store.Put(t.Context(), "", schedtest.NewApp(t)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -35,7 +35,7 @@ func TestTarLetsTheHostAnswer(t *testing.T) {
 	if err := errors.Join(w.Close(), z.Close()); err != nil {
 		t.Fatal(err)
 	}
-	app, c := schedtest.NewHost(t), tarContainer{size: int64(packed.Len()), unpacked: 1 << 20}
+	app, c := schedtest.NewApp(t), tarContainer{size: int64(packed.Len()), unpacked: 1 << 20}
 	err := c.each(bytes.NewReader(packed.Bytes()), func(entry, io.Reader) error {
 		app.Step()
 		return nil

@@ -60,8 +60,8 @@ func TestCountedOnce(t *testing.T) {
 		for n := range 3 {
 			probeOnly(m)
 			s, err := m.Start()
-			if err != nil || s.UpgradedFrom != "1.0.0" || GuardOf(s).Ledger.Now().Starts != n+1 {
-				t.Fatalf("start %d: %+v, %v", n, GuardOf(s).Ledger.Now(), err)
+			if err != nil || s.UpgradedFrom != "1.0.0" || GuardOf(s).Journal.Now().Starts != n+1 {
+				t.Fatalf("start %d: %+v, %v", n, GuardOf(s).Journal.Now(), err)
 			}
 			if os.Getenv(guard.BegunEnv) != "" {
 				t.Error("it would be inherited")
@@ -125,8 +125,8 @@ func TestSeenFromOutside(t *testing.T) {
 		{"", "3:1:" + self, true},
 	} {
 		t.Setenv(guard.WaitsEnv, c.waits)
-		t.Setenv(guard.LifeEnv, c.life)
-		if got := guard.SeenFromOutside(); got != c.want {
+		t.Setenv(guard.WatchdogEnv, c.life)
+		if got := guard.MonitoredExternally(); got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}
 	}

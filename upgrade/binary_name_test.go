@@ -57,7 +57,7 @@ func TestProgramUnderAnotherName(t *testing.T) {
 				t.Fatal(err)
 			}
 			<-p.Ended
-			if r := m.Live(); r.Status != "finished" || m.Installed() != "1.1.0" {
+			if r := m.RunToEnd(); r.Status != "finished" || m.Installed() != "1.1.0" {
 				t.Errorf("%s, and %s is installed:\n%s", r.Status, m.Installed(), m.Transcript())
 			}
 			synctest.Wait()

@@ -45,7 +45,7 @@ func TestBeginWhileCancelling(t *testing.T) {
 			}
 		})
 		f.Start("m3", StartOptions{})
-		f.Gone()
+		f.AwaitRemoved()
 		time.Sleep(time.Minute)
 	})
 }
@@ -81,7 +81,7 @@ func TestCancelledForAll(t *testing.T) {
 		if err := f.At("m3").Unstage(t.Context(), UnstageOptions{By: "jane"}); err != nil {
 			t.Fatal(err)
 		}
-		f.Gone()
+		f.AwaitRemoved()
 		s, err := f.At("m1").Status(t.Context())
 		if err != nil {
 			t.Fatal(err)

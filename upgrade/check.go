@@ -71,7 +71,7 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 		return c, err
 	}
 	opt.Skip = o.checker.Skipped(v, opt)
-	if err := v.Forgettable(opt.Forget); err != nil {
+	if err := v.CheckExcludable(opt.Forget); err != nil {
 		return CheckReport{}, err
 	}
 	quorum := checkQuorum(v, opt)

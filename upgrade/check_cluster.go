@@ -23,7 +23,7 @@ import (
 // has not run its own checks to the reason.
 func (o *Orchestrator) checkCluster(ctx context.Context, v decide.View, quorum []Check, unseen []string,
 	unchecked map[string]string) []Check {
-	if v.Alone() {
+	if v.Standalone() {
 		return checkDistinct(v) // clones count as one member
 	}
 	checks := []Check{v.MembersHealthy(), v.LeaderKnown()}
@@ -35,7 +35,7 @@ func (o *Orchestrator) checkCluster(ctx context.Context, v decide.View, quorum [
 	} else if k.Result == Fail {
 		var why []string
 		for _, m := range v.Members {
-			if text := o.peers.WhySilent(m); text != "" {
+			if text := o.peers.WhyUnreachable(m); text != "" {
 				why = append(why, string(m.ID)+": "+text)
 			}
 		}
@@ -86,7 +86,7 @@ func checkMembersChecked(v decide.View, unchecked map[string]string) Check {
 
 // checkQuorum checks that the cluster keeps its quorum while each member restarts. Members in opt.Forget count as down.
 func checkQuorum(v decide.View, opt CheckOptions) []Check {
-	checks := v.Sparable(opt.AllowOutage)
+	checks := v.QuorumChecks(opt.AllowOutage)
 	k := &checks[0]
 	if k.Result != Pass {
 		return checks
@@ -133,7 +133,7 @@ func (o *Orchestrator) checkLeadershipTransfer(ctx context.Context, v decide.Vie
 // probeLeadershipTransfer returns nil if the cluster supports leadership transfer. It tests that with a transfer to
 // this member itself, which changes nothing.
 func (o *Orchestrator) probeLeadershipTransfer(ctx context.Context, v decide.View) error {
-	if v.Unvoted() {
+	if v.HasNoSecondVoter() {
 		return fmt.Errorf("there is no other voter: %w", errors.ErrUnsupported)
 	}
 	ask, cancel := context.WithTimeoutCause(ctx, 2*time.Second, errors.New("no answer in time"))

@@ -15,14 +15,14 @@ import (
 // datacopy; applications call datacopy.Data.Prepare instead.
 func (s *Started) PrepareData(files *datafiles.Set) error {
 	g := s.ensureGuard()
-	j := g.Ledger.Now()
+	j := g.Journal.Now()
 	s.data = files
 	excludeCompanions(files, s.Program.Path, j.KnownCompanions())
 	err := files.Prepare(datafiles.Start{
 		Program: s.Program.Path, UpgradedFrom: s.UpgradedFrom, PutBackFrom: s.PutBackFrom,
 		Run: j.Run, Rollback: j.IsRollback() && s.UpgradedFrom != "",
-		Earlier: j.Run != "" && !j.KeepsCopies, Optional: j.CopyOptional,
-		Beside: errors.Is(j.Broken, fs.ErrExist), AtWork: s.StillStarting, Baked: g.BackFromBake(),
+		PreviousIsLegacy: j.Run != "" && !j.KeepsCopies, Optional: j.CopyOptional,
+		Beside: errors.Is(j.Broken, fs.ErrExist), Progress: s.StillStarting, Baked: g.BackFromBake(),
 	})
 	switch {
 	case g.BackFromBake() && errors.Is(err, datafiles.ErrUnreadable):

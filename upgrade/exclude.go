@@ -33,13 +33,13 @@ func (o *Orchestrator) exclude(ctx context.Context, v decide.View, opt RetryOpti
 		if len(gone) == 0 && !outage {
 			return nil, nil
 		}
-		if err := v.GiveUp(gone); err != nil {
+		if err := v.CheckExcludableInRun(gone); err != nil {
 			return nil, err
 		}
 		if next, ends := v.EndTurns(gone, opt.By); ends {
 			return &next, nil
 		}
-		next := v.WithoutThem(gone, outage, opt.By)
+		next := v.ExcludeMembers(gone, outage, opt.By)
 		return &next, o.record.ExcludeInPlan(ctx, v.Run.ID, gone, outage)
 	})
 }

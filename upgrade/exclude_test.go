@@ -30,7 +30,7 @@ func TestClusterWaitsForTheDeadNoLongerThanATurn(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
 		f := waitingForDeadMember(t)
-		f.StayAway(24 * time.Hour)
+		f.SetDowntime(24 * time.Hour)
 		f.At("m5").Dies() // or it would report that it has stalled, and be restarted
 		w := f.Machines["m1"].Run().Waiting
 		if left := time.Until(w.Until); w.Reason != "MemberUnhealthy" || left > time.Hour || left < 59*time.Minute || !strings.Contains(w.Do, "retry --forget m5") {
@@ -80,14 +80,14 @@ func TestClusterGivesUpWhoHasAGrant(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3", "m4", "m5")
 		f.Once(InState("m5", tracking.Granted), func() {
-			f.StayAway(24 * time.Hour)
+			f.SetDowntime(24 * time.Hour)
 			f.At("m5").Kill(ErrKilled)
 		})
 		f.Start("m1", StartOptions{})
 		if err := f.At("m1").Until(f.Ctx, func(r tracking.Run) bool { return r.Waiting != nil && r.Waiting.Member == "m5" }); err != nil {
 			t.Fatal(err)
 		}
-		f.StayAway(time.Second)
+		f.SetDowntime(time.Second)
 		f.TranscriptHas("member.revoked", "does not answer")
 		if _, err := f.At("m1").Retry(t.Context(), RetryOptions{By: "jane", Forget: []string{"m5"}}); err != nil {
 			t.Fatal(err)
@@ -105,7 +105,7 @@ func TestClusterGivesUpWhoHasItsTurn(t *testing.T) {
 		InBubble(t, string(state), func(t *testing.T) {
 			f := NewCluster(t, "m1", "m2", "m3", "m4", "m5")
 			f.Once(InState("m3", state), func() {
-				f.StayAway(24 * time.Hour)
+				f.SetDowntime(24 * time.Hour)
 				f.At("m3").Kill(ErrKilled)
 			})
 			f.Start("m1", StartOptions{})
@@ -114,7 +114,7 @@ func TestClusterGivesUpWhoHasItsTurn(t *testing.T) {
 			}); err != nil {
 				t.Fatal(err)
 			}
-			f.StayAway(time.Second)
+			f.SetDowntime(time.Second)
 			began := time.Now()
 			if _, err := f.At("m1").Retry(t.Context(), RetryOptions{By: "jane", Forget: []string{"m3"}}); err != nil {
 				t.Fatal(err)
@@ -139,7 +139,7 @@ func TestClusterAllowsAnOutageLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
 		f.Once(InState("m2", tracking.Accepted), func() {
-			f.StayAway(24 * time.Hour)
+			f.SetDowntime(24 * time.Hour)
 			f.At("m3").Kill(ErrKilled)
 		})
 		f.Start("m1", StartOptions{})
@@ -153,7 +153,7 @@ func TestClusterAllowsAnOutageLater(t *testing.T) {
 			return *f.Machines["m1"].Run().Waiting
 		}
 		waits("MemberUnhealthy")
-		f.StayAway(time.Second)
+		f.SetDowntime(time.Second)
 		if _, err := f.At("m1").Retry(t.Context(), RetryOptions{Forget: []string{"m3"}}); err != nil {
 			t.Fatal(err)
 		}
@@ -174,10 +174,10 @@ func TestClusterAllowsAnOutageLater(t *testing.T) {
 func TestRollbackTakesWhoIsBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")
-		f.StayAway(time.Hour)
+		f.SetDowntime(time.Hour)
 		f.At("m3").Kill(ErrKilled)
 		time.Sleep(10 * time.Second)
-		f.StayAway(time.Second)
+		f.SetDowntime(time.Second)
 		first, err := f.At("m1").Rollback(t.Context(), RollbackOptions{Forget: []string{"m3"}, AllowOutage: true})
 		if err != nil {
 			t.Fatal(err)

@@ -53,7 +53,7 @@ func TestClusterCancel(t *testing.T) {
 					if err := <-removed; err != nil {
 						t.Fatal(err)
 					}
-					f.Gone()
+					f.AwaitRemoved()
 					time.Sleep(time.Minute)
 					log := f.Machines["m1"].Transcript()
 					if got := "Now: " + f.Versions(); !strings.Contains(log, got) {

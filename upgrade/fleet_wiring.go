@@ -50,7 +50,7 @@ func (c *Config) wireFleet(asOld *oldproc.Self) (*fleet.Member, *record.Fleet) {
 		c.Logger.Warn("cannot save the identity of this member, its next start counts as a new machine",
 			"member", id, "error", err)
 	}
-	saved := started.Ledger.Now().Fleet
+	saved := started.Journal.Now().Fleet
 	if b, ok := backend.(interface{ ExpectRecord() }); ok && saved.Seen != "" {
 		if name := binfile.Variable(started.Identity.Product, "NEW_DATABASE"); setInEnv(name) {
 			c.Logger.Warn("this start creates the fleet's tables if they are missing, which spoils a restore",
@@ -80,7 +80,7 @@ func (o *Orchestrator) fleetParts(notices *events.Notices) fleet.Parts {
 		Record: o.record, Health: o.health, Staging: o.staging, Archives: o.c.Archives, Turn: o.turn, Notices: notices, Output: &o.output,
 		Life: o.life, Rules: o.c.rules(), Check: o.Check, EndBake: o.bake.End,
 		FromFeed: o.feed.Archive, Detours: o.feed.Detours, Disabled: o.c.disabledBy,
-		Look:    func() { _ = o.PeerLook(context.Background()) },
+		Reread:  func() { _ = o.PeerLook(context.Background()) },
 		Observe: o.observeOwn, ObserveAll: o.observe,
 		ObserveRun: func(ctx context.Context) (decide.View, error) { return o.observeBy(ctx, o.record.ReadRun) },
 		Report: func(ctx context.Context) PeerReport {

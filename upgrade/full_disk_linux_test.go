@@ -133,7 +133,7 @@ func wantRollbackReported(m *Machine, why string) {
 	}
 	synctest.Wait()
 	wantNoLeftovers(m)
-	if s, err := m.Start(); err != nil || s.PutBackFrom != "" || len(GuardOf(s).Ledger.Now().Failed) != 1 {
+	if s, err := m.Start(); err != nil || s.PutBackFrom != "" || len(GuardOf(s).Journal.Now().Failed) != 1 {
 		m.T.Errorf("the next start: %v: %+v", err, s)
 	}
 }
@@ -143,7 +143,7 @@ func TestTakeBackOnAFullDisk(t *testing.T) {
 	for _, names := range []bool{false, true} {
 		InBubble(t, fmt.Sprint("no more names ", names), func(t *testing.T) {
 			var fill func()
-			h := &Handed{After: func(*Proc) { fill(); time.Sleep(3 * time.Second); fill() }}
+			h := &HandOverScenario{After: func(*Proc) { fill(); time.Sleep(3 * time.Second); fill() }}
 			h.Machine = NewMachine(t)
 			fill = smallDisk(h.Machine, names)
 			h.Leaving = fill

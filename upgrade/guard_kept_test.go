@@ -16,7 +16,7 @@ import (
 func TestNotPutBackWithoutContact(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var away atomic.Bool
-		m, q := Unwell(t, &away)
+		m, q := UnhealthyOnTrial(t, &away)
 		away.Store(true)
 		time.Sleep(2 * time.Hour)
 		synctest.Wait()

@@ -63,7 +63,7 @@ func TestPutBackAfterDeaths(t *testing.T) {
 		if started != m.Path || m.Installed() != "1.0.0" {
 			t.Errorf("started %q, installed %s", started, m.Installed())
 		}
-		WantPutBack(t, m, "exited 3 times within 1m0s of its start")
+		WantRolledBack(t, m, "exited 3 times within 1m0s of its start")
 	})
 }
 
@@ -109,7 +109,7 @@ func TestPutBackHung(t *testing.T) {
 		if m.Installed() != "1.0.0" {
 			t.Fatalf("installed %s", m.Installed())
 		}
-		WantPutBack(t, m, "did not become ready within 30m0s")
+		WantRolledBack(t, m, "did not become ready within 30m0s")
 	})
 }
 
@@ -146,7 +146,7 @@ func TestPutBackNeverWell(t *testing.T) {
 					t.Fatalf("installed %s after its time:\n%s", m.Installed(), m.Transcript())
 				}
 				q.Dies()
-				WantPutBack(t, m, "")
+				WantRolledBack(t, m, "")
 			})
 		})
 	}
@@ -173,16 +173,16 @@ func TestPutBackToldUntilRun(t *testing.T) {
 				t.Fatalf("start %d: %+v, %v", i, s, err)
 			}
 			if i == 1 { // something else is noted meanwhile
-				if err := GuardOf(s).Ledger.Edit(func(j *journal.Journal) { j.Floor++ }); err != nil {
+				if err := GuardOf(s).Journal.Edit(func(j *journal.Journal) { j.Floor++ }); err != nil {
 					t.Fatal(err)
 				}
 			}
 		}
-		WantPutBack(t, m, "exited 3 times")
+		WantRolledBack(t, m, "exited 3 times")
 		s, err := m.Start()
 		if err != nil || s.PutBackFrom != "" {
 			t.Errorf("told again after Run: %+v, %v", s, err)
 		}
-		GuardOf(s).Trial.End() // the run that WantPutBack started may have installed the new binary
+		GuardOf(s).Trial.End() // the run that WantRolledBack started may have installed the new binary
 	})
 }

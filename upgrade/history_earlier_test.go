@@ -25,7 +25,7 @@ func simulateOlderLibrary(m *Machine, version string) {
 			edit(c)
 		}
 		if c.Started.Identity.Version == version {
-			c.Tracking = olderLibraryStore{c.Tracking, m, m.Beside()}
+			c.Tracking = olderLibraryStore{c.Tracking, m, m.ExtraFiles()}
 		}
 	}
 }
@@ -37,7 +37,7 @@ type olderLibraryStore struct {
 }
 
 func (f olderLibraryStore) Swap(ctx context.Context, key string, old tracking.Revision, value []byte) (tracking.Revision, error) {
-	for _, name := range f.m.Beside() {
+	for _, name := range f.m.ExtraFiles() {
 		if strings.HasPrefix(name, ".kvd.kept.") && !slices.Contains(f.were, name) {
 			os.Remove(filepath.Join(filepath.Dir(f.m.Path), name))
 		}
@@ -66,9 +66,9 @@ func TestRollbackPastEarlierPrograms(t *testing.T) {
 			}
 			time.Sleep(5 * time.Second)
 			synctest.Wait()
-			f.Stops("1.1.0")
-			f.Goes("1.2.0")
-			f.Back("1.0.0")
+			f.UpgradePartly("1.1.0")
+			f.MustUpgrade("1.2.0")
+			f.MustRollBackTo("1.0.0")
 		})
 	}
 	InBubble(t, "all ran it", func(t *testing.T) {
@@ -76,8 +76,8 @@ func TestRollbackPastEarlierPrograms(t *testing.T) {
 		for _, m := range f.Machines {
 			simulateOlderLibrary(m, "1.1.0")
 		}
-		f.Goes("1.1.0")
-		f.Stops("1.2.0")
-		f.Back("1.1.0")
+		f.MustUpgrade("1.1.0")
+		f.UpgradePartly("1.2.0")
+		f.MustRollBackTo("1.1.0")
 	})
 }

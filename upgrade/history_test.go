@@ -15,15 +15,15 @@ import (
 func TestRollbackPastAReleaseThatStopped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
-		f.Stops("1.1.0")
-		f.Goes("1.2.0")
-		f.Back("1.0.0")
+		f.UpgradePartly("1.1.0")
+		f.MustUpgrade("1.2.0")
+		f.MustRollBackTo("1.0.0")
 		if err := f.At("m2").Commit(t.Context(), CommitOptions{}); err != nil {
 			t.Error(err)
 		}
 		synctest.Wait()
 		for id, m := range f.Machines {
-			if left := m.Beside(); len(left) > 0 {
+			if left := m.ExtraFiles(); len(left) > 0 {
 				t.Errorf("left over at %s: %v", id, left)
 			}
 		}
@@ -34,14 +34,14 @@ func TestRollbackPastAReleaseThatStopped(t *testing.T) {
 func TestRollbackAfterReleasesThatFailed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")
-		f.Stops("1.2.0")
-		f.Back("1.1.0")
+		f.UpgradePartly("1.2.0")
+		f.MustRollBackTo("1.1.0")
 		f.Unstage()
-		f.Stops("1.2.0")
-		f.Stops("1.3.0")
-		f.Back("1.1.0")
+		f.UpgradePartly("1.2.0")
+		f.UpgradePartly("1.3.0")
+		f.MustRollBackTo("1.1.0")
 		f.Unstage()
-		f.Back("1.0.0")
+		f.MustRollBackTo("1.0.0")
 		f.Unstage()
 		_, err := f.At("m1").Rollback(t.Context(), RollbackOptions{})
 		RefusedFor(t, err, "NoPrevious") // 1.1.0 is kept, but was rolled back
@@ -61,7 +61,7 @@ func TestRollbackSkipsRejectedRelease(t *testing.T) {
 		_, err = f.At("m1").Start(t.Context(), StartOptions{})
 		f.Must(err)
 		f.Ends()
-		f.Back("1.0.0")
+		f.MustRollBackTo("1.0.0")
 	})
 }
 
@@ -99,6 +99,6 @@ func TestRollbackAfterPutBack(t *testing.T) {
 				t.Errorf("%s keeps %v", m.ID, m.Previous)
 			}
 		}
-		f.Back("1.0.0")
+		f.MustRollBackTo("1.0.0")
 	})
 }

@@ -13,11 +13,11 @@ import (
 // nameSender wraps the Ended and Notify hooks so that each event names the server, cluster or fleet that sends it.
 func (c *Config) nameSender(store tracking.Store) {
 	i := &events.Installation{
-		Name:    plaintext.Value(os.Getenv(binfile.Variable(c.Started.Identity.Product, "INSTALLATION"))),
-		Program: c.Started.Program.Path, Cluster: c.Cluster, Store: store,
+		Name:       plaintext.Value(os.Getenv(binfile.Variable(c.Started.Identity.Product, "INSTALLATION"))),
+		BinaryPath: c.Started.Program.Path, Cluster: c.Cluster, Store: store,
 	}
 	if c.Fleet != nil {
-		i.Fleet = cmp.Or(c.Started.ensureGuard().Ledger.Now().Fleet.Name, "fleet")
+		i.Fleet = cmp.Or(c.Started.ensureGuard().Journal.Now().Fleet.Name, "fleet")
 	}
 	c.Ended, c.Notify = i.Ended(c.Ended), i.Notify(c.Notify)
 }

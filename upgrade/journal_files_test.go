@@ -18,7 +18,7 @@ func TestJournalKnowsTheFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		GuardOf(s).Trial.End()
-		j := GuardOf(s).Ledger.Now()
+		j := GuardOf(s).Journal.Now()
 		for path, want := range map[string]binfile.Stamp{m.Path: j.NewFile, s.Program.PreviousPath(): j.OldFile} {
 			if info, err := (durable.OS{}).Lstat(path); err != nil || !want.File(info) {
 				t.Errorf("%s is %+v, the journal has %+v: %v", path, info, want, err)

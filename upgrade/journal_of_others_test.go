@@ -19,7 +19,7 @@ func TestJournalOfAnotherMember(t *testing.T) {
 			t.Fatalf("%+v, %v", c.Checks, err)
 		}
 		Stage(t, f.At("m1"), "1.1.0")
-		f.At("m3").Guard.Ledger.Refuse(errors.New("it is damaged"))
+		f.At("m3").Guard.Journal.Refuse(errors.New("it is damaged"))
 		c, err := f.At("m1").Check(t.Context(), CheckOptions{})
 		if k := CheckOf(c.Checks, "m3", "journal"); err != nil || c.Ready || k.Result != Fail ||
 			k.Seen != "it is damaged" || k.Fix.Text == "" {

@@ -44,15 +44,15 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, admit func(d
 	var nudge []cluster.Member // members that may not be watching the record
 	deadline := time.Now().Add(peer.UnseenFor)
 	err := o.update(ctx, func(v decide.View) (*tracking.Run, error) {
-		id, begun, nudge, v.Named = "", "", nil, l.To
+		id, begun, nudge, v.NamedTarget = "", "", nil, l.To
 		if v.Run.Wish == tracking.Cancel || v.Run.GoesBack() {
 			no := refuseCancelling(v.Run)
-			if !l.Back && !v.Run.GoesBack() {
+			if !l.Rollback && !v.Run.GoesBack() {
 				no.Remedy = "wait until it is removed, and then stage an archive again"
 			}
 			return nil, no
 		}
-		back := l.Back || l.Again && v.Run.Kind == tracking.KindRollback
+		back := l.Rollback || l.Retry && v.Run.Kind == tracking.KindRollback
 		var versionErr error
 		if back {
 			versionErr = requireVersions(v, o.askVersions(ctx, v), l.Forget)
@@ -131,15 +131,15 @@ func (o *Orchestrator) begin(ctx context.Context, v decide.View, l *decide.Launc
 	if err := v.WithinMaxDown(plan.Rules.Rollout, l.By); err != nil {
 		return r, err
 	}
-	l.RestoreData = l.RestoreData || l.Again && v.Run.Rules.RestoreData
+	l.RestoreData = l.RestoreData || l.Retry && v.Run.Rules.RestoreData
 	switch {
 	case r.Kind == tracking.KindRollback:
-	case l.Again:
+	case l.Retry:
 		l.BakeTime = v.Run.Rules.BakeTime
 	default:
 		l.BakeTime = cmp.Or(l.BakeTime, o.c.BakeTime)
 	}
-	l.Decide(&plan)
+	l.ApplyTo(&plan)
 	r.Rules = plan.Rules
 	if l.PauseAfter > 0 {
 		if err := o.peers.RequirePauseAfter(ctx, v.Without(l.Forget)); err != nil {
@@ -171,7 +171,7 @@ func (o *Orchestrator) begin(ctx context.Context, v decide.View, l *decide.Launc
 	if r.Archive.Version == "" || version.Same(r.Archive.Version, checked.Version) {
 		r.Archive.Version = checked.Version
 	}
-	r.Add(v.Now, "", "run.started", decide.Begun(r))
+	r.Add(v.Now, "", "run.started", decide.StartLine(r))
 	for _, text := range v.Staying(r) {
 		r.Add(v.Now, "", "run.note", text)
 	}
@@ -182,14 +182,14 @@ func (o *Orchestrator) begin(ctx context.Context, v decide.View, l *decide.Launc
 // install. A rollback has no release.
 func (o *Orchestrator) newRun(ctx context.Context, v decide.View, l decide.Launch) (r tracking.Run, rel archive.Verified, err error) {
 	old := v.Run
-	again := l.Again || l.Back && v.ResumesRollback() && v.WayBack().To == old.Archive.Version
+	again := l.Retry || l.Rollback && v.ResumesRollback() && v.RollbackPlan().To == old.Archive.Version
 	switch {
 	case again:
 		r = tracking.Run{
 			RetryOf: old.ID, Origin: old.Chain(), RollbackOf: old.RollbackOf, Kind: old.Kind, Archive: old.Archive, Staged: old.Staged,
 			From: old.From,
 		}
-	case l.Back:
+	case l.Rollback:
 		r = o.newRollbackRun(v)
 	default:
 		r = v.Draft()

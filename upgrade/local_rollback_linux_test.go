@@ -44,7 +44,7 @@ func beginsUpgrade(m *Machine, version string, skip ...string) {
 
 func endsWith(m *Machine, version string) {
 	m.T.Helper()
-	if r := m.Live(); r.Status != tracking.Finished || m.Installed() != version {
+	if r := m.RunToEnd(); r.Status != tracking.Finished || m.Installed() != version {
 		m.T.Fatalf("%s is installed, want %s:\n%s", m.Installed(), version, m.Transcript())
 	}
 }
@@ -105,7 +105,7 @@ func TestPutBackAccepted(t *testing.T) {
 		to    string
 	}{
 		"right after":              {since: func(*Machine) {}},
-		"after a hotfix":           {since: func(m *Machine) { hotfixFails(m); m.Live() }},
+		"after a hotfix":           {since: func(m *Machine) { hotfixFails(m); m.RunToEnd() }},
 		"never ran after a hotfix": {since: hotfixFails, to: "1.0.0"},
 		"died in the next turn": {since: func(m *Machine) {
 			m.Seen = func(r tracking.Run) {
@@ -187,9 +187,9 @@ func TestPutBackAcceptedRefused(t *testing.T) {
 		"committed": {want: putback.Committed, since: func(m *Machine) {
 			whileServing(m, func(p *Proc) { _ = p.Commit(m.T.Context(), CommitOptions{}); time.Sleep(time.Minute) })
 		}},
-		"kept file changed":  {want: putback.NoPrevious, since: func(m *Machine) { m.Spoil(".kvd.previous", Script("1.3.0")) }},
-		"kept file gone":     {want: putback.NoPrevious, since: func(m *Machine) { m.Spoil(".kvd.previous", "") }},
-		"installed manually": {want: putback.NoPrevious, since: func(m *Machine) { m.Spoil("kvd", Script("1.3.0")) }},
+		"kept file changed":  {want: putback.NoPrevious, since: func(m *Machine) { m.ReplaceFile(".kvd.previous", Script("1.3.0")) }},
+		"kept file gone":     {want: putback.NoPrevious, since: func(m *Machine) { m.ReplaceFile(".kvd.previous", "") }},
+		"installed manually": {want: putback.NoPrevious, since: func(m *Machine) { m.ReplaceFile("kvd", Script("1.3.0")) }},
 		"another version":    {want: putback.NoPrevious, to: "0.9.0", since: func(*Machine) {}},
 	} {
 		InBubble(t, name, func(t *testing.T) {
@@ -210,7 +210,7 @@ func TestPutBackAcceptedInCluster(t *testing.T) {
 		f.Start("m1", StartOptions{})
 		f.Ends()
 		time.Sleep(time.Minute)
-		f.StayAway(time.Minute)
+		f.SetDowntime(time.Minute)
 		f.At("m3").Kill(ErrKilled)
 		synctest.Wait()
 		m := f.Machines["m3"]
@@ -222,7 +222,7 @@ func TestPutBackAcceptedInCluster(t *testing.T) {
 		if got := f.Versions(); got != "m1 1.1.0, m2 1.1.0, m3 1.0.0" {
 			t.Fatal(got)
 		}
-		f.StayAway(time.Second)
+		f.SetDowntime(time.Second)
 		if _, err := f.At("m3").Rollback(t.Context(), RollbackOptions{}); err != nil {
 			t.Fatal(err)
 		}
@@ -266,11 +266,11 @@ func TestPutBackAcceptedDuringRun(t *testing.T) {
 		if m.Installed() != "1.1.0" {
 			t.Fatal(f.Versions())
 		}
-		f.StayAway(time.Minute)
+		f.SetDowntime(time.Minute)
 		f.At("m2").Kill(ErrKilled)
 		synctest.Wait()
 		putBackByOperator(m, "")
-		f.StayAway(time.Second)
+		f.SetDowntime(time.Second)
 		time.Sleep(10 * time.Minute)
 		_ = f.At("m1").Resume(t.Context(), PauseOptions{}) // refused if the run has ended
 		if r := f.Ends(); r.Status != tracking.Failed || f.Versions() != "m1 1.0.0, m2 1.0.0, m3 1.0.0" {

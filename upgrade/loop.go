@@ -117,7 +117,7 @@ func (o *Orchestrator) announce() {
 	if o.c.AllowUnsigned {
 		log.Warn("unsigned archives are allowed", "until", "a signed release was installed")
 	}
-	if err := s.Told(); err != nil {
+	if err := s.MarkNotified(); err != nil {
 		log.Warn("cannot acknowledge the automatic rollback in the journal, the next start reports it again", "error", err)
 	}
 }
@@ -232,18 +232,18 @@ func (o *Orchestrator) step(ctx context.Context, reader *record.Reader) (time.Du
 func (o *Orchestrator) decide(ctx context.Context, v *decide.View) decide.Step {
 	o.turn.ObserveBusy(v)
 	s := decide.Next(*v)
-	changes := s.Do == decide.ActPrepare || s.Do == decide.ActAsk && !v.Local.Drained
+	changes := s.Do == decide.ActPrepare || s.Do == decide.ActRequestRestart && !v.Local.Drained
 	// A server that is not ready gets no new binary.
 	if changes && !health.Waives(v.Run) && v.Outdated() == "" {
 		if err := o.health.Ready(ctx); err != nil {
-			v.Local.Unwell = err.Error()
+			v.Local.NotReadyReason = err.Error()
 			s = decide.Next(*v)
 		}
 	}
-	if (changes && v.Local.Unwell == "" || s.Do == decide.ActCatchUp) && o.turn.AskBusy(ctx, v) {
+	if (changes && v.Local.NotReadyReason == "" || s.Do == decide.ActCatchUp) && o.turn.AskBusy(ctx, v) {
 		s = decide.Next(*v)
 	}
-	restarts := s.Do == decide.ActPrepare || s.Do == decide.ActAsk && !v.Local.Drained || v.Permits(s)
+	restarts := s.Do == decide.ActPrepare || s.Do == decide.ActRequestRestart && !v.Local.Drained || v.Permits(s)
 	if v.Automatic() && restarts && !o.feed.Confirm(ctx, *v) {
 		return decide.Step{Wait: time.Second}
 	}
@@ -274,10 +274,10 @@ func (o *Orchestrator) do(ctx context.Context, v decide.View, s decide.Step) err
 		return o.staging.Sweep(ctx)
 	case decide.ActCatchUp:
 		return o.fleet.CatchUp(ctx, v)
-	case decide.ActShut:
-		return o.fleet.Shut(v)
-	case decide.ActReopen:
-		return o.fleet.Reopen()
+	case decide.ActForbidRollback:
+		return o.fleet.BarRollback(v)
+	case decide.ActAllowRollback:
+		return o.fleet.AllowRollback()
 	case decide.ActRestartSwap, decide.ActRestartAsk, decide.ActRestartUndrain, decide.ActRestart:
 		return o.rolling.Do(ctx, v, s)
 	}
@@ -293,7 +293,7 @@ func (o *Orchestrator) do(ctx context.Context, v decide.View, s decide.Step) err
 func (o *Orchestrator) noteShortage(err error) {
 	var remedy string
 	switch {
-	case durable.NoRoom(err):
+	case durable.IsNoSpace(err):
 		remedy = "free space on that disk"
 	case durable.NoDescriptor(err):
 		remedy = staging.FreeDescriptors

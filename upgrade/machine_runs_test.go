@@ -29,7 +29,7 @@ func TestUpgradeAlone(t *testing.T) {
 		if got := m.Installed(); got != "1.1.0" {
 			t.Fatalf("installed %s at the exec", got)
 		}
-		r := m.Live()
+		r := m.RunToEnd()
 		if r.Status != tracking.Finished || r.ID != run {
 			t.Fatalf("run %s ended %s: %s", r.ID, r.Status, r.FinalState)
 		}
@@ -116,7 +116,7 @@ func TestThreeUpgradesInOneLife(t *testing.T) {
 				t.Fatal(err)
 			}
 			<-p.Ended
-			if r := m.Live(); r.Status != tracking.Finished {
+			if r := m.RunToEnd(); r.Status != tracking.Finished {
 				t.Fatalf("%s: %s", version, r.FinalState)
 			}
 			if got := m.Installed(); got != version {

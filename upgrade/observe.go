@@ -36,16 +36,16 @@ func (o *Orchestrator) observeBy(ctx context.Context, read func(context.Context)
 		if err != nil {
 			return v, err
 		}
-		v.Local.Program = string(digest)
+		v.Local.Digest = string(digest)
 	}
 	v.Now = time.Now().UTC()
 	o.staging.Observe(&v)
 	o.turn.Observe(&v)
-	v.Local.OldRuns, v.Local.Standing = len(o.old.Running()) > 0, o.standing()
+	v.Local.OldProcessRunning, v.Local.Standing = len(o.old.Running()) > 0, o.standing()
 	o.timers.observe(&v)
 	o.peers.ObserveLeader(v)
 	o.health.Observe(v.Run)
-	v.Local.Waived, v.Local.Withheld = health.Waives(v.Run), o.fleet != nil && o.fleet.Withheld()
+	v.Local.ReadinessWaived, v.Local.Withheld = health.Waives(v.Run), o.fleet != nil && o.fleet.Withheld()
 	return v, nil
 }
 

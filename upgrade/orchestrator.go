@@ -139,7 +139,7 @@ func New(c Config) (*Orchestrator, error) {
 	o.life = lifecycle.New(o.self)
 	o.record = record.New(record.Config{
 		Self: o.self, Boot: started.BootID, Store: store, Cluster: c.Cluster, Life: o.life, Log: log, Fleet: inFleet,
-		Leaving: func(ctx context.Context, r tracking.Run) { o.events.Keep(ctx, r) },
+		BeforeReplace: func(ctx context.Context, r tracking.Run) { o.events.Keep(ctx, r) },
 	})
 	o.health = health.New(health.Config{Ready: c.Ready, Cluster: c.Cluster, Life: o.life})
 	o.peers = peer.NewOthers(o.self, client, relay, log)
@@ -149,7 +149,7 @@ func New(c Config) (*Orchestrator, error) {
 		Companions: c.Companions, Copier: c.Capabilities, Log: log,
 	})
 	o.data = turn.NewData(c.Started.data, started)
-	o.trust = staging.Trust{Configured: c.policy(started), Journal: started.Ledger}
+	o.trust = staging.Trust{Configured: c.policy(started), Journal: started.Journal}
 	if member != nil {
 		o.trust.OnDisk = o.binaries.OnDisk
 	}
@@ -187,7 +187,7 @@ func New(c Config) (*Orchestrator, error) {
 	})
 	o.successor = successor.New(successor.Config{
 		Self: o.self, Started: started, Cluster: c.Cluster, Peers: o.peers, Canary: o.canary, Meter: c.Restart.Traffic,
-		Rejections: o.integrity.Rejections, NoWayBack: o.checker.NoWayBack, KeepsTiming: c.minHealthySet,
+		Rejections: o.integrity.Rejections, WhyNoRollback: o.checker.WhyNoRollback, KeepsTiming: c.minHealthySet,
 		InFleet: member != nil, Wake: o.record.Wake, Log: log,
 	})
 	o.trial = turn.NewTrial(parts, turn.TrialConfig{
@@ -207,7 +207,7 @@ func New(c Config) (*Orchestrator, error) {
 	})
 	o.bake = bake.New(bake.Config{
 		Self: o.self, Started: started, LastRun: func() tracking.Run { return o.snapshot.Load().Run }, Observe: o.observe,
-		NoWayBack: o.checker.NoWayBack, Unreadable: o.checker.Unreadable, Rollback: o.Rollback, Disabled: c.StartLimit < 0,
+		WhyNoRollback: o.checker.WhyNoRollback, Unreadable: o.checker.Unreadable, Rollback: o.Rollback, Disabled: c.StartLimit < 0,
 		Cluster: c.Cluster, Record: o.record, Health: o.health, Peers: o.peers, Notices: o.notices, Log: log,
 	})
 	o.feed = o.newFollower(o.notices)
@@ -258,9 +258,9 @@ func (c Config) policy(s *guard.Started) archive.Policy {
 func (c Config) machine(s *guard.Started, customReplacer bool) precheck.Machine {
 	return precheck.Machine{
 		Member: string(c.Cluster.Self()), Program: s.Program, Names: c.alternateNames(), Platform: s.Platform(),
-		Companions: c.Companions, Own: customReplacer, Copier: c.Capabilities, Method: c.Restart, Store: c.StoreDir,
+		Companions: c.Companions, CustomReplacer: customReplacer, Copier: c.Capabilities, Method: c.Restart, Store: c.StoreDir,
 		Skip: c.SkipChecks, StartLimit: c.StartLimit, Watched: c.needsWatchdog(s), NoHook: c.Ready == nil,
-		Startable: c.Startable, Rights: s.Start.Rights, Disabled: c.disabledBy,
+		Startable: c.Startable, Privileges: s.Start.Privileges, Disabled: c.disabledBy,
 	}
 }
 

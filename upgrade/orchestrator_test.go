@@ -24,7 +24,7 @@ func TestNeverReady(t *testing.T) {
 			UnreadyAs(c, "1.1.0", "no database")
 		})
 		<-p.Ended
-		r := m.Live()
+		r := m.RunToEnd()
 		if r.Status != tracking.Failed || r.Reason != "MemberTimeout" || !strings.Contains(r.FinalState, "no database") {
 			t.Fatalf("%s %s %s", r.Status, r.Reason, r.FinalState)
 		}
@@ -48,7 +48,7 @@ func TestBudgetOutlivesProcesses(t *testing.T) {
 			time.Sleep(15 * time.Minute)
 			p.End()
 		}
-		m.Live()
+		m.RunToEnd()
 		if took := time.Since(begin); took < 55*time.Minute || took > 65*time.Minute {
 			t.Errorf("gave up after %v, the limit is 1h", took)
 		}
@@ -106,7 +106,7 @@ func TestTrustIsLocal(t *testing.T) {
 			t.Fatal(err)
 		}
 		<-p.Ended
-		m.Live()
+		m.RunToEnd()
 		q := m.Boot()
 		defer q.End()
 		if p := q.Trust.Policy(); p.Floor != 1 || !p.AllowUnsigned {
@@ -251,7 +251,7 @@ func TestStatusDocument(t *testing.T) {
 			t.Fatal(err)
 		}
 		<-p.Ended
-		m.Live()
+		m.RunToEnd()
 		p = m.Boot()
 		defer p.End()
 		s, err = p.Status(t.Context())

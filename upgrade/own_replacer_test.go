@@ -114,7 +114,7 @@ func TestNotesDirectory(t *testing.T) {
 		own := newHelper()
 		m := NewMachine(t)
 		m.Edit = func(c *Config) { c.Replacer = own(c.Started.Program) }
-		notes := binfile.NotesDir(binfile.Program{Path: m.Path})
+		notes := binfile.StateDir(binfile.Program{Path: m.Path})
 		if err := os.Mkdir(notes, 0o700); err != nil {
 			t.Fatal(err)
 		}
@@ -124,11 +124,11 @@ func TestNotesDirectory(t *testing.T) {
 			t.Fatal(err)
 		}
 		<-p.Ended
-		if r := m.Live(); r.Status != tracking.Finished {
+		if r := m.RunToEnd(); r.Status != tracking.Finished {
 			t.Fatal(r.FinalState)
 		}
 		_, inside := os.Stat(notes + "/upgrade.json")
-		_, beside := os.Stat(binfile.FirstJournalPath(binfile.Program{Path: m.Path}))
+		_, beside := os.Stat(binfile.DefaultJournalPath(binfile.Program{Path: m.Path}))
 		if inside != nil || !errors.Is(beside, os.ErrNotExist) {
 			t.Errorf("the journal: %v; beside the program: %v", inside, beside)
 		}

@@ -49,7 +49,7 @@ func (o *Orchestrator) PeerReport(ctx context.Context) (PeerReport, error) {
 // machineReport returns the fields of a PeerReport that seldom change. It does not call the Ready hook.
 func (o *Orchestrator) machineReport(ctx context.Context) (PeerReport, error) {
 	s, r := o.started, o.localReport()
-	if broken := s.Ledger.Now().Broken; broken != nil {
+	if broken := s.Journal.Now().Broken; broken != nil {
 		r.Journal = broken.Error()
 	}
 	r.Data = o.data.Status()
@@ -59,14 +59,14 @@ func (o *Orchestrator) machineReport(ctx context.Context) (PeerReport, error) {
 	digest, err := s.Program.Digest(ctx)
 	if err == nil {
 		r.Program, r.AtPath = string(digest), o.binaries.AtPath(ctx)
-		r.NoWayBack = o.fleet == nil && s.Ledger.Now().Irreversible(digest)
+		r.NoWayBack = o.fleet == nil && s.Journal.Now().Irreversible(digest)
 	}
 	return r, err
 }
 
 // localReport returns the fields of a PeerReport that this process already knows, without querying anything.
 func (o *Orchestrator) localReport() PeerReport {
-	s, j := o.started, o.started.Ledger.Now()
+	s, j := o.started, o.started.Journal.Now()
 	r := PeerReport{
 		Member: o.self, Zone: o.c.Zone, Boot: s.BootID, Version: s.Identity.Version, Platform: s.Platform().String(),
 		Previous: o.binaries.PreviousVersion(), Revoked: o.trust.Revoked(),

@@ -98,7 +98,7 @@ func TestPlainArchiveOfEarlierVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, p := Begun(t, nil)
 		<-p.Ended
-		m.Live()
+		m.RunToEnd()
 		r := m.Run()
 		r.Archive.Version = ""
 		data, err := r.Encode()
@@ -117,7 +117,7 @@ func TestPlainArchiveOfEarlierVersion(t *testing.T) {
 			t.Fatal(err)
 		}
 		<-q.Ended
-		if r := m.Live(); r.Status != tracking.Finished || m.Installed() != "1.0.0" {
+		if r := m.RunToEnd(); r.Status != tracking.Finished || m.Installed() != "1.0.0" {
 			t.Errorf("%s, with %s installed", r.FinalState, m.Installed())
 		}
 	})

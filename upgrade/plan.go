@@ -47,7 +47,7 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 	if c.Archive != nil {
 		p.To = c.Archive.Manifest.Version
 		if p.To == "" && v.Run.Archive.Sums == string(c.Archive.Sums) {
-			p.To = v.Brought() // an earlier start has probed the version
+			p.To = v.RunVersion() // an earlier start has probed the version
 		}
 		p.ID = o.plan(v, *c.Archive, rules.Rollout).ID
 	}
@@ -59,7 +59,7 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 	for _, m := range v.Order(rules.Rollout) {
 		s := v.StatusMember(m)
 		step := PlanStep{Member: s.ID, Addr: s.URL, Zone: s.Zone, From: s.Version, To: p.To, Now: s.Program,
-			Then: targetDigest(c, v.Reports[s.ID]), Because: v.Because(m, len(p.Steps) == 0, noTransfer)}
+			Then: targetDigest(c, v.Reports[s.ID]), Because: v.OrderReason(m, len(p.Steps) == 0, noTransfer)}
 		if w := v.Reports[s.ID].Last; w != nil {
 			step.Last = w.Took
 		}
@@ -85,10 +85,10 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 		p.Cost, p.WayBack = []string{"none: every member already runs this version, or is skipped"}, "as it is now"
 	case len(pending) == 0:
 		p.Cost, p.WayBack = []string{"none: every member already runs this version"}, "as it is now"
-	case v.Alone():
+	case v.Standalone():
 		p.Cost = o.standaloneCost()
 	default:
-		p.Cost = v.Cost(pending, atOnce, o.c.Restart.Name, noTransfer)
+		p.Cost = v.ClientImpact(pending, atOnce, o.c.Restart.Name, noTransfer)
 		p.WayBack += " on every member"
 		if !v.Fleet {
 			p.Cost = append(p.Cost, decide.LeaderPlan{
@@ -103,12 +103,12 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 		if opt.Head == nil && o.checker.StagedLacks(ctx, v.Run, decide.FleetRollbackMark) {
 			earlier = p.To
 		}
-		p.WayBack += v.EarlierInFleet(earlier)
+		p.WayBack += v.OlderLibraryWarning(earlier)
 	}
 	p.Data = o.data.Describe(p, peerReports)
 	if length := cmp.Or(opt.BakeTime, o.c.BakeTime); length > 0 {
-		earlier := opt.Head == nil && o.checker.StagedIsEarlier(ctx, v.Run)
-		p.Bake = bake.Plan{Length: length, To: p.To, Earlier: earlier, Copies: o.data.Copies(), Stays: o.c.StartLimit < 0}.Describe(v)
+		earlier := opt.Head == nil && o.checker.StagedHasOlderLibrary(ctx, v.Run)
+		p.Bake = bake.Plan{Length: length, To: p.To, OlderLibrary: earlier, Copies: o.data.Copies(), NoRollback: o.c.StartLimit < 0}.Describe(v)
 	}
 	for _, k := range c.Checks {
 		if k.Result == Fail {
@@ -154,7 +154,7 @@ func (o *Orchestrator) plan(v decide.View, rel archive.Release, r tracking.Rollo
 		p.Members = append(p.Members, string(m.ID))
 		digest := v.Reports[string(m.ID)].Program
 		if string(m.ID) == o.self {
-			digest = v.Local.Program
+			digest = v.Local.Digest
 		}
 		if !v.Fleet { // its members may change at any moment
 			json.NewEncoder(h).Encode([]any{m.ID, m.Voter, digest})

@@ -54,7 +54,7 @@ type Replacer interface {
 
 // restoreWith returns the function with which package guard restores the previous binary through a custom Replacer. It
 // returns nil if newReplacer is nil.
-func restoreWith(newReplacer func(Program) Replacer) guard.Back {
+func restoreWith(newReplacer func(Program) Replacer) guard.RestoreFunc {
 	if newReplacer == nil {
 		return nil
 	}

@@ -157,7 +157,7 @@ func (r *roll) boot(i int) *Proc {
 	running.Sum = func(context.Context) (archive.Digest, error) { return digest, nil }
 	own := guard.NewStarted(guard.Identity{Product: "kvd", Version: r.version[i]})
 	own.BootID = fmt.Sprintf("%s-boot%d", m.ID, m.Boots)
-	started, err := Hosted(own, own.BootAs(running))
+	started, err := WrapStarted(own, own.BootAs(running))
 	if err != nil {
 		r.t.Fatal(err)
 	}

@@ -55,7 +55,7 @@ import (
 // repeated call also rolls back any member that now runs a different version, such as an excluded member that has
 // returned.
 func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (string, error) {
-	l := decide.Launch{Forget: opt.Forget, Back: true, To: opt.To}
+	l := decide.Launch{Forget: opt.Forget, Rollback: true, To: opt.To}
 	l.StartOptions = StartOptions{By: opt.By, Note: opt.Note, Skip: opt.Skip, AllowOutage: opt.AllowOutage, Rollout: opt.Rollout}
 	l.RestoreData = opt.RestoreData
 	if opt.Now && opt.RestoreData {
@@ -72,7 +72,7 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (strin
 		}
 	}
 	return o.launch(ctx, l, func(v decide.View) (done bool, err error) {
-		r, target := v.Run, v.WayBack()
+		r, target := v.Run, v.RollbackPlan()
 		back := r.Kind == tracking.KindRollback
 		repeated := r.Status == tracking.Working || r.Status == tracking.Finished && (opt.To == "" || opt.To == r.Archive.Version)
 		switch {
@@ -90,7 +90,7 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (strin
 			return false, &Refusal{Kind: Conflict, Reason: reasons.Committed,
 				Message: fmt.Sprintf("the upgrade was committed%s at %s; no member keeps the previous binary", decide.By(r.CommittedBy), r.Committed.Format(time.RFC3339)),
 				Remedy:  "build the older code as a newer release, and install that"}
-		case back && repeated && v.AllBack(opt.Forget):
+		case back && repeated && v.AllOnTarget(opt.Forget):
 			return true, nil
 		case target.To == "" && len(target.ByName) > 0:
 			return false, &Refusal{Kind: NotReady, Reason: reasons.NoPrevious,
@@ -131,14 +131,14 @@ func refuseCancelling(r tracking.Run) *Refusal {
 
 // newRollbackRun returns the initial run for a rollback from the state v: its versions, and the run that it undoes.
 func (o *Orchestrator) newRollbackRun(v decide.View) tracking.Run {
-	to := v.WayBack().To
-	r := tracking.Run{Kind: tracking.KindRollback, From: v.Undone(to)}
+	to := v.RollbackPlan().To
+	r := tracking.Run{Kind: tracking.KindRollback, From: v.VersionUndoneBy(to)}
 	r.Archive = tracking.Archive{Product: o.started.Identity.Product, Version: to}
-	last, w := v.Run, o.started.Ledger.Now().Target()
+	last, w := v.Run, o.started.Journal.Now().Target()
 	switch {
-	case !last.Started.IsZero() && v.Brought() == r.From && (r.From != to || last.Reason == ""):
+	case !last.Started.IsZero() && v.RunVersion() == r.From && (r.From != to || last.Reason == ""):
 		r.RollbackOf = last.Chain()
-	case w != nil && string(w.New) == v.Local.Program && v.Local.Version == r.From:
+	case w != nil && string(w.New) == v.Local.Digest && v.Local.Version == r.From:
 		r.RollbackOf = w.Run // the recorded run installed nothing that is still running
 	}
 	return r
@@ -149,7 +149,7 @@ func (o *Orchestrator) refuseNoPrevious(ctx context.Context, v decide.View, why 
 	no := &Refusal{Kind: NotReady, Reason: reasons.NoPrevious, Member: o.self,
 		Message: "there is nothing to roll back to: " + why,
 		Remedy:  "build the older code as a newer release, and install that"}
-	if d, err := o.binaries.PreviousDigest(ctx); err == nil && string(d) == v.Local.Program {
+	if d, err := o.binaries.PreviousDigest(ctx); err == nil && string(d) == v.Local.Digest {
 		no.Reason, no.Message = reasons.PreviousIsRunning, fmt.Sprintf("%s keeps only the running binary: %s", o.self, why)
 	}
 	return no
@@ -167,7 +167,7 @@ func (o *Orchestrator) checkRollback(ctx context.Context, v decide.View, r track
 	if no != nil {
 		cannot = slices.Insert(cannot, 0, no)
 	}
-	return own, cmp.Or(v.Leavable(cannot, l.Forget), stuck)
+	return own, cmp.Or(v.CheckRollbackExclusions(cannot, l.Forget), stuck)
 }
 
 // requireVersions refuses a rollback if a failed upgrade seems to have reached no member, but a healthy member is
@@ -175,7 +175,7 @@ func (o *Orchestrator) checkRollback(ctx context.Context, v decide.View, r track
 // the rollback target. answers is nil if members cannot be queried.
 func requireVersions(v decide.View, answers map[string]PeerReport, excluded []string) error {
 	r := v.Run
-	if answers == nil || r.Kind == tracking.KindRollback || r.Status != tracking.Failed || v.AnyRuns(v.Brought()) {
+	if answers == nil || r.Kind == tracking.KindRollback || r.Status != tracking.Failed || v.AnyRuns(v.RunVersion()) {
 		return nil
 	}
 	for _, m := range v.Without(excluded).Members {

@@ -54,7 +54,7 @@ func TestClusterRollback(t *testing.T) {
 		}
 		synctest.Wait() // each member prunes its kept binaries
 		for id, m := range f.Machines {
-			if left := m.Beside(); len(left) > 0 {
+			if left := m.ExtraFiles(); len(left) > 0 {
 				t.Errorf("left over at %s: %v", id, left)
 			}
 		}

@@ -18,11 +18,11 @@ func TestRollbackThatLeadsForward(t *testing.T) {
 		before func(*Cluster)
 		left   string // by all members; "" if by one
 	}{
-		"upgrade":                  {func(f *Cluster) { f.Goes("1.1.0"); f.Back("1.0.0"); f.Unstage() }, "1.1.0"},
-		"and another is staged":    {func(f *Cluster) { f.Goes("1.1.0"); f.Back("1.0.0"); Stage(f.T, f.At("m1"), "1.2.0") }, "1.1.0"},
-		"a version without order":  {func(f *Cluster) { f.Goes("nightly"); f.Back("1.0.0"); f.Unstage() }, "nightly"},
-		"an older one, as upgrade": {func(f *Cluster) { f.Goes("0.9.0"); f.Back("1.0.0"); f.Unstage() }, "0.9.0"},
-		"canary":                   {func(f *Cluster) { f.Stops("1.1.0"); f.Back("1.0.0"); f.Unstage() }, ""},
+		"upgrade":                  {func(f *Cluster) { f.MustUpgrade("1.1.0"); f.MustRollBackTo("1.0.0"); f.Unstage() }, "1.1.0"},
+		"and another is staged":    {func(f *Cluster) { f.MustUpgrade("1.1.0"); f.MustRollBackTo("1.0.0"); Stage(f.T, f.At("m1"), "1.2.0") }, "1.1.0"},
+		"a version without order":  {func(f *Cluster) { f.MustUpgrade("nightly"); f.MustRollBackTo("1.0.0"); f.Unstage() }, "nightly"},
+		"an older one, as upgrade": {func(f *Cluster) { f.MustUpgrade("0.9.0"); f.MustRollBackTo("1.0.0"); f.Unstage() }, "0.9.0"},
+		"canary":                   {func(f *Cluster) { f.UpgradePartly("1.1.0"); f.MustRollBackTo("1.0.0"); f.Unstage() }, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

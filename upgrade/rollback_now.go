@@ -49,8 +49,8 @@ func (o *Orchestrator) rollbackNow(ctx context.Context, opt RollbackOptions) (ru
 			Forget:       decide.Union(r.Forgotten, opt.Forget),
 		}
 		plan := o.plan(v, archive.Release{}, rollout.Resolve(opt.Rollout, r.Rules.Rollout))
-		l.Decide(&plan)
-		next, err := v.WantBack(tracking.Back{
+		l.ApplyTo(&plan)
+		next, err := v.QueueRollback(tracking.Back{
 			Run: id, By: l.By, Plan: plan.ID, Rules: plan.Rules, Forgotten: plan.Forgotten, Overrides: l.Skip,
 		})
 		if err != nil {

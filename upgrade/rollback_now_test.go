@@ -146,7 +146,7 @@ func TestRollbackNowAfterCancel(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		f.Gone()
+		f.AwaitRemoved()
 		synctest.Wait()
 		run, err := f.At("m3").Rollback(t.Context(), RollbackOptions{Now: true})
 		time.Sleep(time.Minute)
@@ -236,12 +236,12 @@ func TestRollbackNowRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
 		run := upgradeAndRollBack(f, "m1", InState("m3", tracking.Restarting), func(*Proc) {
-			if err := f.At("m2").Journalize(func(j *journal.Journal) { *j = j.Forgotten() }); err != nil {
+			if err := f.At("m2").EditJournal(func(j *journal.Journal) { *j = j.WithoutTarget() }); err != nil {
 				t.Error(err)
 			}
-			for _, name := range f.Machines["m2"].Beside() {
+			for _, name := range f.Machines["m2"].ExtraFiles() {
 				if name == ".kvd.previous" || strings.HasPrefix(name, ".kvd.kept.") {
-					f.Machines["m2"].Spoil(name, "")
+					f.Machines["m2"].ReplaceFile(name, "")
 				}
 			}
 		})

@@ -58,9 +58,9 @@ func offers(f *Cluster, want string) {
 // replace moves a member to a new machine without a previous binary.
 func replace(f *Cluster, id string) {
 	f.T.Helper()
-	f.Must(f.At(id).Journalize(func(j *journal.Journal) { *j = journal.Journal{} }))
-	for _, name := range append(f.Machines[id].Beside(), ".kvd.previous") {
-		f.Machines[id].Spoil(name, "")
+	f.Must(f.At(id).EditJournal(func(j *journal.Journal) { *j = journal.Journal{} }))
+	for _, name := range append(f.Machines[id].ExtraFiles(), ".kvd.previous") {
+		f.Machines[id].ReplaceFile(name, "")
 	}
 	f.At(id).Kill(ErrKilled)
 	f.Rest()
@@ -96,7 +96,7 @@ func TestKeptProgramIsReached(t *testing.T) {
 				synctest.Wait()
 			})
 			f.Install("1.2.0")
-			f.Gone()
+			f.AwaitRemoved()
 		}, "1.1.0", "1.0.0"},
 		"a release failed the checks of a member": {true, func(f *Cluster) {
 			last := f.At(fmt.Sprint("m", len(f.Machines)))
@@ -296,7 +296,7 @@ type muteWire struct {
 
 func (w muteWire) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Host == w.deaf {
-		return nil, ErrAway
+		return nil, ErrUnreachable
 	}
 	return w.RoundTripper.RoundTrip(r)
 }

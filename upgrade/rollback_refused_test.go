@@ -103,9 +103,9 @@ func TestClusterRollbackRefused(t *testing.T) {
 		spoil  func(f *Cluster, m *Machine)
 		cause  string // the application's error
 	}{
-		{"NoPrevious", func(f *Cluster, m *Machine) { m.Spoil(".kvd.previous", "") }, ""},
-		{"PreviousIsRunning", func(f *Cluster, m *Machine) { m.Spoil(".kvd.previous", Script("1.1.0")) }, ""},
-		{"PreviousChanged", func(f *Cluster, m *Machine) { m.Spoil(".kvd.previous", Script("1.3.0")) }, ""},
+		{"NoPrevious", func(f *Cluster, m *Machine) { m.ReplaceFile(".kvd.previous", "") }, ""},
+		{"PreviousIsRunning", func(f *Cluster, m *Machine) { m.ReplaceFile(".kvd.previous", Script("1.1.0")) }, ""},
+		{"PreviousChanged", func(f *Cluster, m *Machine) { m.ReplaceFile(".kvd.previous", Script("1.3.0")) }, ""},
 		{"DataNotReadable", func(f *Cluster, m *Machine) {
 			if err := f.At(m.ID).Config.Started.NoWayBack(f.Ctx); err != nil {
 				f.T.Fatal(err)
@@ -161,7 +161,7 @@ func TestClusterRollbackPausedAndCancelled(t *testing.T) {
 		if err := f.At("m1").Unstage(t.Context(), UnstageOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		f.Gone()
+		f.AwaitRemoved()
 		if got := f.Versions(); got != "m1 1.1.0, m2 1.0.0, m3 1.1.0" {
 			t.Fatal(got)
 		}

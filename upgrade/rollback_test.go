@@ -34,10 +34,10 @@ func TestJournalKeepsTheWay(t *testing.T) {
 	if w := running.Target(); w == nil || w.Old != "b" || !w.Shut {
 		t.Errorf("once the next program runs: %+v", w)
 	}
-	if w := next.Returned(true).Target(); w != nil {
+	if w := next.RolledBack(true).Target(); w != nil {
 		t.Errorf("once it was put back: %+v", w)
 	}
-	if w := j.Forgotten().Target(); w != nil {
+	if w := j.WithoutTarget().Target(); w != nil {
 		t.Errorf("once it was forgotten: %+v", w)
 	}
 }
@@ -59,8 +59,8 @@ func TestRollbackChecksTheProgram(t *testing.T) {
 	InBubble(t, "does not start", func(t *testing.T) {
 		err := f(t, func(p *Proc, m *Machine) {
 			broken := "#!/bin/sh\nexit 3\n"
-			m.Spoil(".kvd.previous", broken)
-			if err := p.Journalize(func(j *journal.Journal) { j.Old = archive.DigestOf([]byte(broken)) }); err != nil {
+			m.ReplaceFile(".kvd.previous", broken)
+			if err := p.EditJournal(func(j *journal.Journal) { j.Old = archive.DigestOf([]byte(broken)) }); err != nil {
 				t.Fatal(err)
 			}
 		})
@@ -70,8 +70,8 @@ func TestRollbackChecksTheProgram(t *testing.T) {
 	})
 	InBubble(t, "failed before", func(t *testing.T) {
 		err := f(t, func(p *Proc, m *Machine) {
-			if err := p.Journalize(func(j *journal.Journal) {
-				j.Failed = append(j.Failed, journal.FailedProgram{Program: j.Old, Version: j.OldVersion, Why: "hung"})
+			if err := p.EditJournal(func(j *journal.Journal) {
+				j.Failed = append(j.Failed, journal.FailedBinary{Program: j.Old, Version: j.OldVersion, Why: "hung"})
 			}); err != nil {
 				t.Fatal(err)
 			}

@@ -75,7 +75,7 @@ func (o *Orchestrator) Snapshot() Snapshot {
 func (o *Orchestrator) localSnapshot() *Snapshot {
 	return &Snapshot{
 		Product: o.started.Identity.Product, Version: o.started.Identity.Version,
-		PutBack: o.started.PutBackAt(), Previous: o.binaries.PreviousVersion(), Rejected: len(o.started.Ledger.Now().Failed),
+		PutBack: o.started.RollbackDeadline(), Previous: o.binaries.PreviousVersion(), Rejected: len(o.started.Journal.Now().Failed),
 	}
 }
 

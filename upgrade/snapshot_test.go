@@ -20,7 +20,7 @@ func TestSnapshot(t *testing.T) {
 		if s := f.At("m2").Snapshot(); s.Product != "kvd" || s.Version != "1.0.0" || s.Run.ID != "" || s.Last != nil || s.Previous != "" {
 			t.Errorf("nothing is staged: %+v", s)
 		}
-		f.Goes("1.1.0")
+		f.MustUpgrade("1.1.0")
 		run := f.Machines["m1"].Run()
 		for id := range f.Machines {
 			s := f.At(id).Snapshot()

@@ -69,7 +69,7 @@ func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptio
 		}
 		return *done, nil
 	}
-	if err := v.Forgettable(opt.Forget); err != nil {
+	if err := v.CheckExcludable(opt.Forget); err != nil {
 		return Staged{}, err
 	}
 	v = v.Without(opt.Forget)
@@ -105,7 +105,7 @@ func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptio
 // suggestOtherMember adds to a refusal the advice to upload to another fleet member, if this member may be the cause.
 func suggestOtherMember(v decide.View, err error) error {
 	no := new(Refusal)
-	if v.Fleet && !v.Alone() && errors.As(err, &no) && (len(no.Checks) > 0 || v.BehindTarget(v.Self)) {
+	if v.Fleet && !v.Standalone() && errors.As(err, &no) && (len(no.Checks) > 0 || v.BehindTarget(v.Self)) {
 		no.Remedy = "Give the command on a healthy member that runs the target version. Otherwise: " + no.Remedy
 	}
 	return err

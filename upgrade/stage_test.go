@@ -144,7 +144,7 @@ func TestTrustMovesOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)
 		p := m.Boot()
-		if err := p.Journalize(func(j *journal.Journal) { j.Floor, j.Signed = 5, true }); err != nil {
+		if err := p.EditJournal(func(j *journal.Journal) { j.Floor, j.Signed = 5, true }); err != nil {
 			t.Fatal(err)
 		}
 		_, err := p.Stage(t.Context(), strings.NewReader(string(Packed(t, "1.1.0"))), StageOptions{Size: -1})

@@ -61,7 +61,7 @@ func (o *Orchestrator) Start(ctx context.Context, opt StartOptions) (string, err
 // With opt.Forget, Retry may also be called during a run, which then stops waiting for those members. If one of them
 // died during its turn, the run ends; call Retry again to continue without it.
 func (o *Orchestrator) Retry(ctx context.Context, opt RetryOptions) (string, error) {
-	l := decide.Launch{Forget: opt.Forget, Again: true}
+	l := decide.Launch{Forget: opt.Forget, Retry: true}
 	l.StartOptions = StartOptions{By: opt.By, Note: opt.Note, Skip: opt.Skip, AllowOutage: opt.AllowOutage}
 	return o.launch(ctx, l, func(v decide.View) (done bool, err error) {
 		switch {

@@ -28,7 +28,7 @@ func headIn(t *testing.T, text []byte) *archive.Head {
 func TestClusterStartsWithoutTheDead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3", "m4", "m5")
-		f.StayAway(24 * time.Hour)
+		f.SetDowntime(24 * time.Hour)
 		f.At("m5").Kill(ErrKilled)
 		synctest.Wait()
 		text := Packed(t, "1.1.0")
@@ -49,7 +49,7 @@ func TestClusterStartsWithoutTheDead(t *testing.T) {
 				t.Errorf("without %s: ready %v, %v\n%+v", forget, r.Ready, err, r.Checks)
 			}
 		}
-		f.StayAway(time.Second)
+		f.SetDowntime(time.Second)
 		if err := upload("m5"); err != nil {
 			t.Fatal(err)
 		}
@@ -69,7 +69,7 @@ func TestClusterStartForgets(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3", "m4", "m5")
 		Stage(t, f.At("m1"), "1.1.0")
 		f.Sim.SetHealthy("m5", false)
-		f.StayAway(24 * time.Hour)
+		f.SetDowntime(24 * time.Hour)
 		f.At("m5").Kill(ErrKilled)
 		synctest.Wait()
 		_, err := f.At("m1").Start(t.Context(), StartOptions{})
@@ -77,7 +77,7 @@ func TestClusterStartForgets(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error()+err.(*Refusal).Remedy, "start --forget m5") {
 			t.Errorf("no way out: %v", err)
 		}
-		f.StayAway(time.Second)
+		f.SetDowntime(time.Second)
 		if _, err := f.At("m1").Start(t.Context(), StartOptions{Forget: []string{"m5"}}); err != nil {
 			t.Fatal(err)
 		}

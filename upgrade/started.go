@@ -184,7 +184,7 @@ func (s *Started) ensureGuard() *guard.Started {
 func (s *Started) NoWayBack(ctx context.Context) error {
 	if s.fleet != nil && ctx.Err() == nil {
 		if f := s.fleet(); f != nil {
-			if err := fleet.NoWayBack(ctx, f, s.ensureGuard(), hclog.NewNullLogger()); err != nil {
+			if err := fleet.MarkIrreversible(ctx, f, s.ensureGuard(), hclog.NewNullLogger()); err != nil {
 				return err
 			}
 		}

@@ -35,7 +35,7 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	s := Status{
 		Schema: StatusSchema, ObservedAt: v.Now, ObservedBy: o.self, Revision: r.Rev,
 		Product: o.started.Identity.Product, Status: cmp.Or(string(r.Status), "none"),
-		Phase: decide.Some(decide.PhaseOf(r)), FinalState: decide.Some(r.FinalState), Waiting: v.Waiting(), Versions: map[string]int{},
+		Phase: decide.NilIfEmpty(decide.PhaseOf(r)), FinalState: decide.NilIfEmpty(r.FinalState), Waiting: v.Waiting(), Versions: map[string]int{},
 		Members:    []StatusMember{},
 		Paused:     decide.Paused(r),
 		Transcript: StatusTranscript{Total: r.Lines, Lines: append([]tracking.Line{}, r.Log...)},
@@ -49,11 +49,11 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 		s.StopTimeout = o.c.StopTimeout
 	}
 	s.Waiting = cmp.Or(localWait(o.life, o.shortage.Load(), r), s.Waiting, v.Unknown())
-	s.Unsigned = o.c.AllowUnsigned && !o.started.Ledger.Now().Signed
+	s.Unsigned = o.c.AllowUnsigned && !o.started.Journal.Now().Signed
 	if r.ID != "" {
 		s.Run = v.StatusRun()
 		if wasCancelled(r) { // even if it also failed
-			s.Run.Result = decide.Some("cancelled")
+			s.Run.Result = decide.NilIfEmpty("cancelled")
 		}
 	}
 	if r.Leader != "" {
@@ -74,10 +74,10 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 			sm.NotServing = reasons.CatchingUp // it responds, and the membership has had time to notice that
 		}
 		if string(m.ID) == o.self {
-			sm.Previous, sm.Revoked = decide.Some(o.binaries.PreviousVersion()), o.trust.Revoked()
+			sm.Previous, sm.Revoked = decide.NilIfEmpty(o.binaries.PreviousVersion()), o.trust.Revoked()
 			sm.ProgramPath = s.ProgramPath
 		}
-		sm.Certificate, sm.Silent = due()[sm.ID], o.peers.WhySilent(m)
+		sm.Certificate, sm.Silent = due()[sm.ID], o.peers.WhyUnreachable(m)
 		if !decide.UnderWay(r) {
 			sm.AtPath, sm.Damaged = peerReports[sm.ID].AtPath, peerReports[sm.ID].Damaged
 			if sm.ID == o.self {
@@ -131,7 +131,7 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 		s.Disabled = o.c.disabledBy.Error()
 		s.Actions = slices.DeleteFunc(s.Actions, func(verb string) bool { return verb == "stage" })
 	}
-	if w := v.LastWord(o.self); o.c.Restart.Last != nil && w != nil && v.Reports[o.self].Boot == v.Boot {
+	if w := v.TurnResult(o.self); o.c.Restart.Last != nil && w != nil && v.Reports[o.self].Boot == v.Boot {
 		if last := o.c.Restart.Last(); last != (restart.Report{}) {
 			s.Restart = &RestartReport{Waited: last.Waited, Away: last.Paused, Cut: last.Cut, Retired: last.Retired}
 		}
@@ -207,5 +207,5 @@ func (o *Orchestrator) Installed(ctx context.Context) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	return string(o.trust.ProgramIn(rel.Release()).Digest) == v.Local.Program, nil
+	return string(o.trust.BinaryIn(rel.Release()).Digest) == v.Local.Digest, nil
 }

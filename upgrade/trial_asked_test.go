@@ -25,13 +25,13 @@ func TestAskedToEndBy(t *testing.T) {
 			s, stop := start(ctx)
 			cancel()
 			stop()
-			if n := GuardOf(s).Ledger.Now().Starts; n != 0 {
+			if n := GuardOf(s).Journal.Now().Starts; n != 0 {
 				t.Fatalf("%d starts count that were asked to end", n)
 			}
 			stop()
 		}
 		s, stop := start(doneJustNow{t.Context()})
-		if stop(); GuardOf(s).Ledger.Now().Starts != 0 {
+		if stop(); GuardOf(s).Journal.Now().Starts != 0 {
 			t.Error("a start counts whose context was done a moment ago")
 		}
 		ctx, cancel := context.WithCancel(t.Context())
@@ -40,7 +40,7 @@ func TestAskedToEndBy(t *testing.T) {
 		stop() // an exit because of an error
 		cancel()
 		synctest.Wait()
-		if GuardOf(s).Ledger.Now().Starts != 1 {
+		if GuardOf(s).Journal.Now().Starts != 1 {
 			t.Error("a start does not count that ended by an error")
 		}
 	})

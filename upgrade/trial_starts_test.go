@@ -36,7 +36,7 @@ func TestStartsAddUp(t *testing.T) {
 						if n != c.most || m.Installed() != "1.0.0" {
 							t.Fatalf("put back after %d starts, want %d: %s is installed", n, c.most, m.Installed())
 						}
-						WantPutBack(t, m, "was unhealthy for a total of 30m0s")
+						WantRolledBack(t, m, "was unhealthy for a total of 30m0s")
 						return
 					}
 					if err != nil {

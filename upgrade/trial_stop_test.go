@@ -82,8 +82,8 @@ func TestStopPutsBack(t *testing.T) {
 			}
 			next, err := m.Start()
 			if c.why == "" {
-				if err != nil || m.Installed() != "1.1.0" || GuardOf(next).Ledger.Now().Starts != 1 {
-					t.Errorf("the stop counts: %v; %s is installed, %d starts count", err, m.Installed(), GuardOf(next).Ledger.Now().Starts)
+				if err != nil || m.Installed() != "1.1.0" || GuardOf(next).Journal.Now().Starts != 1 {
+					t.Errorf("the stop counts: %v; %s is installed, %d starts count", err, m.Installed(), GuardOf(next).Journal.Now().Starts)
 				}
 				GuardOf(next).Trial.End()
 				return
@@ -91,7 +91,7 @@ func TestStopPutsBack(t *testing.T) {
 			if !errors.Is(err, ErrKilled) || !strings.Contains(err.Error(), c.why) {
 				t.Errorf("the next start says %v; want %q", err, c.why)
 			}
-			WantPutBack(t, m, c.why)
+			WantRolledBack(t, m, c.why)
 		})
 	}
 }

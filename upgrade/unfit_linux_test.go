@@ -20,7 +20,7 @@ func TestRightsOf(t *testing.T) {
 	}
 	dir, nosuid := t.TempDir(), hosttest.Mount(t, "tmpfs", "tmpfs", unix.MS_NOSUID, "size=4k")
 	for path, want := range map[string]capabilities.Set{dir: now.Bounding, nosuid: 0, filepath.Join(dir, "none"): 0} {
-		if r := guard.RightsOf(binfile.Program{Path: path}); r == nil || r.Permitted != now.Permitted || r.Attainable != want {
+		if r := guard.PrivilegesOf(binfile.Program{Path: path}); r == nil || r.Permitted != now.Permitted || r.Attainable != want {
 			t.Errorf("%s: %+v, want %q of %+v", path, r, want, now)
 		}
 	}

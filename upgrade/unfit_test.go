@@ -23,7 +23,7 @@ const (
 // A firstStart describes the first start of a new binary that must have lowPorts and rawSockets.
 type firstStart struct {
 	calls   string // the version that it reports; 1.1.0 if ""
-	rights  *guard.Rights
+	rights  *guard.Privileges
 	freely  bool // without a guard
 	closed  bool // it has called NoWayBack
 	started bool // set if the installed binary was started in its place
@@ -50,9 +50,9 @@ func (c *firstStart) boot(t *testing.T, m *Machine) (*Started, error) {
 		c.calls = "1.1.0"
 	}
 	s := guard.NewStarted(guard.Identity{Product: "kvd", Version: c.calls})
-	s.Rights = c.rights
+	s.Privileges = c.rights
 	s.Process.Start = func(string) error { c.started = true; return ErrKilled }
-	return Hosted(s, s.BootAs(Inner(p)))
+	return WrapStarted(s, s.BootAs(Inner(p)))
 }
 
 // A start that can never succeed is rolled back immediately.
@@ -62,8 +62,8 @@ func TestUnfit(t *testing.T) {
 		why string
 	}{
 		"another version":      {firstStart{calls: "1.1.0-other"}, `reports version "1.1.0-other", not "1.1.0"`},
-		"one capability less":  {firstStart{rights: &guard.Rights{Permitted: every &^ rawSockets, Attainable: every}}, "runs without " + rawSockets.String() + ", which"},
-		"without capabilities": {firstStart{rights: &guard.Rights{Attainable: every}}, "runs without " + (lowPorts | rawSockets).String() + ", which the previous binary had"},
+		"one capability less":  {firstStart{rights: &guard.Privileges{Permitted: every &^ rawSockets, Attainable: every}}, "runs without " + rawSockets.String() + ", which"},
+		"without capabilities": {firstStart{rights: &guard.Privileges{Attainable: every}}, "runs without " + (lowPorts | rawSockets).String() + ", which the previous binary had"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -74,7 +74,7 @@ func TestUnfit(t *testing.T) {
 				if !c.started || m.Installed() != "1.0.0" {
 					t.Errorf("started %v, installed %s", c.started, m.Installed())
 				}
-				WantPutBack(t, m, c.why)
+				WantRolledBack(t, m, c.why)
 			})
 		})
 	}
@@ -104,7 +104,7 @@ func TestUnfitStays(t *testing.T) {
 
 // A process that lacks nothing through its binary's fault gets an ordinary trial.
 func TestFit(t *testing.T) {
-	for name, r := range map[string]*guard.Rights{
+	for name, r := range map[string]*guard.Privileges{
 		"all that it has to have": {Permitted: lowPorts | rawSockets, Attainable: every},
 		"more than that":          {Permitted: every, Attainable: every},
 		"less, as no file gives":  {Permitted: lowPorts, Attainable: lowPorts},

@@ -146,7 +146,7 @@ func (s *watchedServer) main() {
 		s.next()
 	case s.PutBackFrom != "":
 		s.say("put back from %s, which %s; %v", s.PutBackFrom, s.PutBackWhy, os.Args[1:])
-	case s.guard.Ledger.Now().Phase != journal.PhaseNone:
+	case s.guard.Journal.Now().Phase != journal.PhaseNone:
 		s.say("started again")
 	default:
 		s.leave()
@@ -191,7 +191,7 @@ func (s *watchedServer) beforeBoot() {
 
 // next plays the new binary on trial.
 func (s *watchedServer) next() {
-	k := s.guard.Life.Get()
+	k := s.guard.Watchdog.Get()
 	unwatched := func() {
 		<-k.Ended
 		kids, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/children", os.Getpid(), os.Getpid()))
@@ -216,7 +216,7 @@ func (s *watchedServer) next() {
 		s.confirm()
 		unwatched()
 	case "watcher is killed":
-		syscall.Kill(k.Watcher, syscall.SIGKILL)
+		syscall.Kill(k.PID, syscall.SIGKILL)
 		unwatched()
 		s.confirm()
 		s.say("goes on")
@@ -234,7 +234,7 @@ func (s *watchedServer) next() {
 		s.AskedToEnd()
 		os.Exit(1)
 	case "closes the way":
-		if s.guard.Ledger.Now().NoWayBack {
+		if s.guard.Journal.Now().NoWayBack {
 			s.say("again, stuck %q", s.Stuck)
 			return
 		}
@@ -242,8 +242,8 @@ func (s *watchedServer) next() {
 		os.Exit(3)
 	case "dies in its rollback":
 		// Record the start of a rollback, but do not perform it.
-		s.guard.Life.Say(guard.WordReturns)
-		s.must(s.guard.Ledger.Seal(func(j *journal.Journal) { j.Phase, j.Why = journal.PhaseReturning, "was never healthy" }))
+		s.guard.Watchdog.Say(guard.MsgRollingBack)
+		s.must(s.guard.Journal.Seal(func(j *journal.Journal) { j.Phase, j.Why = journal.PhaseReturning, "was never healthy" }))
 		syscall.Kill(os.Getpid(), syscall.SIGKILL)
 	}
 }
@@ -278,7 +278,7 @@ func (s *watchedServer) leave() {
 	if s.how == "never healthy" { // the watchdog allows a minute to reach Boot
 		become := method.Restart
 		method.Restart = func(ctx context.Context, path string) error {
-			s.must(s.guard.Ledger.Edit(func(j *journal.Journal) {
+			s.must(s.guard.Journal.Edit(func(j *journal.Journal) {
 				soon := *j.Guard
 				soon.Confirm = 3 * time.Second
 				j.Guard = &soon
@@ -306,7 +306,7 @@ func (s *watchedServer) leave() {
 	old, err := s.Program.Digest(ctx)
 	s.must(err)
 	r := swaptest.Release{"kvd": string(next)}
-	s.must(s.guard.Ledger.Edit(func(j *journal.Journal) {
+	s.must(s.guard.Journal.Edit(func(j *journal.Journal) {
 		j.Phase, j.Run, j.Attempt, j.Old, j.New, j.OldVersion, j.NewVersion = journal.PhaseClaimed, "R", 1, old, archive.DigestOf(next), "v1", "v2"
 		j.Guard = &journal.Guard{Limit: 3, Lasts: time.Minute, Confirm: c.ConfirmTimeout, MinHealthy: c.MinHealthy}
 	}))
@@ -323,5 +323,5 @@ func (s *watchedServer) leave() {
 		s.say("%d descriptors, %d before", len(after), len(before))
 	}
 	kids, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/children", os.Getpid(), os.Getpid()))
-	s.say("stays: %s; watched %v, children %q", s.guard.Ledger.Now().Trouble, s.guard.Life.Get() != nil, strings.TrimSpace(string(kids)))
+	s.say("stays: %s; watched %v, children %q", s.guard.Journal.Now().Trouble, s.guard.Watchdog.Get() != nil, strings.TrimSpace(string(kids)))
 }

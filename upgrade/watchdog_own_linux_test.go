@@ -37,7 +37,7 @@ func TestWatcherOwnProgramOnly(t *testing.T) {
 			t.Errorf("%s: %v", path, err)
 		}
 		if k != nil {
-			k.Say(guard.WordOver)
+			k.Say(guard.MsgDismiss)
 			<-k.Ended
 			k.File.Close()
 		}

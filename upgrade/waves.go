@@ -53,7 +53,7 @@ func (o *Orchestrator) planWaves(ctx context.Context, v decide.View, rules track
 	}
 	v, rules.AllowOutage = v.Without(opt.Forget), opt.AllowOutage
 	serial, unknown := "", false
-	if rules.Rollout.Waves != "" && !v.Alone() {
+	if rules.Rollout.Waves != "" && !v.Standalone() {
 		serial, unknown = v.RunsWithoutWaves(), opt.Head != nil
 		if serial == "" && !unknown && o.checker.StagedLacks(ctx, v.Run, decide.WavesMark) {
 			serial = p.To + " does not support waves"

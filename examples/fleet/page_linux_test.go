@@ -25,19 +25,19 @@ func TestPageOfAFailedCanary(t *testing.T) {
 	b.Open("http://" + f.members[20].addr + "/api/v3/system/upgrade/")
 	b.Type("#secret", settings.Token)
 	b.Click("Log in")
-	b.Says("21 of 21 members are serving", "All members run "+v0)
+	b.AwaitText("21 of 21 members are serving", "All members run "+v0)
 	start := func(version string) {
 		b.Choose("Upload a release", release(version))
 		b.Type("[name=waves]", "1,3,25%")
-		b.Says("21 members, in waves of 1, 3, ")
-		b.Keep("fleet-plan")
+		b.AwaitText("21 members, in waves of 1, 3, ")
+		b.SaveScreenshot("fleet-plan")
 		b.Click("Start")
 	}
 
 	start(v1)
-	b.Says("The upgrade to "+v1+" has failed on m", "a canary", "All members run "+v0, "failed: 1", "0 of 7 on "+v1)
-	b.Says("The last output of "+v1+" on m", dies.file(v1))
-	if b.Keep("fleet-canary"); b.Tone() != "waits" || b.Buttons()[0] != "Upload a release" {
+	b.AwaitText("The upgrade to "+v1+" has failed on m", "a canary", "All members run "+v0, "failed: 1", "0 of 7 on "+v1)
+	b.AwaitText("The last output of "+v1+" on m", dies.file(v1))
+	if b.SaveScreenshot("fleet-canary"); b.Tone() != "waits" || b.Buttons()[0] != "Upload a release" {
 		t.Errorf("the tone is %s, with the buttons %q", b.Tone(), b.Buttons())
 	}
 	touched := 0
@@ -49,7 +49,7 @@ func TestPageOfAFailedCanary(t *testing.T) {
 	}
 
 	start(nth(2))
-	b.Says("The upgrade to "+nth(2)+" has finished", "21 of 21 members done")
+	b.AwaitText("The upgrade to "+nth(2)+" has finished", "21 of 21 members done")
 	if errors := b.Errors(); len(errors) > 0 {
 		t.Errorf("the console says %q", errors)
 	}

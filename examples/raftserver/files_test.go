@@ -199,7 +199,7 @@ func saved(name string) form {
 }
 
 func marred(name string) form {
-	return func(_ testing.TB, good string) string { return texttest.Marred(good)[name] }
+	return func(_ testing.TB, good string) string { return texttest.Damaged(good)[name] }
 }
 
 func replaced(old, by string) form {
@@ -212,7 +212,7 @@ func texts(t testing.TB, more map[string]form) map[string]form {
 	for name := range texttest.Saved(t, "") {
 		forms[name] = saved(name)
 	}
-	for name := range texttest.Marred("") {
+	for name := range texttest.Damaged("") {
 		forms[name] = marred(name)
 	}
 	for name, f := range more {

@@ -37,7 +37,7 @@ func TestMembers(t *testing.T) {
 		}
 	}
 	for _, form := range []string{"indented", "a sign without width", "a spreadsheet", "a mark in the middle"} {
-		if got, err := parseMembers([]string{texttest.Marred("m1=h1:1,https://h1:2")[form]}); err != nil || got[0] != ms[0] {
+		if got, err := parseMembers([]string{texttest.Damaged("m1=h1:1,https://h1:2")[form]}); err != nil || got[0] != ms[0] {
 			t.Errorf("%s: %+v, %v", form, got, err)
 		}
 	}

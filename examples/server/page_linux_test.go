@@ -21,10 +21,10 @@ func TestPageOfAHang(t *testing.T) {
 		prepare: func(k *kvd, cmd *exec.Cmd) { cmd.Env = k.marked() }}) // another process serves in the end
 	b, archive := openPage(t, k)
 	b.Drop("Drop a signed archive here, or choose a file", archive(build{version: "1.1.0", fault: faults.Hangs}, 2))
-	b.Says("What to expect")
+	b.AwaitText("What to expect")
 	b.Click("Start")
-	b.Says("The server is not responding after its restart into 1.1.0", "upgrade put-back")
-	if b.Keep("server-hangs"); b.Tone() != "waits" {
+	b.AwaitText("The server is not responding after its restart into 1.1.0", "upgrade put-back")
+	if b.SaveScreenshot("server-hangs"); b.Tone() != "waits" {
 		t.Errorf("the tone is %s", b.Tone())
 	}
 	pasted := exec.Command("/bin/sh", "-c", browsertest.Eval[string](b, "document.querySelector('#advice code').textContent")+" --yes")
@@ -32,6 +32,6 @@ func TestPageOfAHang(t *testing.T) {
 	if out, err := pasted.CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v\n%s", pasted, err, out)
 	}
-	b.Says("The upgrade to 1.1.0 has failed", "The server runs 1.0.0")
-	b.Keep("server-failed")
+	b.AwaitText("The upgrade to 1.1.0 has failed", "The server runs 1.0.0")
+	b.SaveScreenshot("server-failed")
 }

@@ -17,7 +17,7 @@ func openPage(t *testing.T, k *kvd) (b *browsertest.Browser, archive func(b buil
 	b = browsertest.Start(t, browsertest.Config{User: user, Password: password})
 	b.Size(1200, 640, false)
 	b.Open(k.url + "/api/v3/system/upgrade")
-	b.Says("The server runs 1.0.0")
+	b.AwaitText("The server runs 1.0.0")
 	k.http.CloseIdleConnections() // else a restart waits for this one
 	return b, func(of build, counter uint64) string {
 		file := filepath.Join(t.TempDir(), "kvd-"+of.version+".zip")
@@ -40,16 +40,16 @@ func TestPage(t *testing.T) {
 	user, _ := k.login()
 	b, archive := openPage(t, k)
 	b.Choose("Upload a release", archive(build{version: "1.1.0"}, 2))
-	b.Says("Start the upgrade to 1.1.0?", "What to expect")
+	b.AwaitText("Start the upgrade to 1.1.0?", "What to expect")
 	b.Type("#reason", "ticket <4711>")
-	b.Keep("server-plan")
+	b.SaveScreenshot("server-plan")
 	b.Click("Start")
-	b.Says("The upgrade to 1.1.0 has finished", "started by "+user+": “ticket <4711>”")
+	b.AwaitText("The upgrade to 1.1.0 has finished", "started by "+user+": “ticket <4711>”")
 	const phases = "[...document.querySelectorAll('.turn i')].map(i => i.className).join()"
 	if got := browsertest.Eval[string](b, phases); got != "preparing,away,trial" {
 		t.Errorf("the timeline has %q", got)
 	}
-	b.Keep("server-finished")
+	b.SaveScreenshot("server-finished")
 	k.finish("1.1.0")
 
 	b.Focus("#actions button")
@@ -57,14 +57,14 @@ func TestPage(t *testing.T) {
 		t.Fatalf("the second button is %q", b.Focused())
 	}
 	b.Press(browsertest.Enter)
-	b.Says("Type 1.0.0 to confirm")
+	b.AwaitText("Type 1.0.0 to confirm")
 	b.Press("1.0.0")
 	b.Press(browsertest.Tab)
 	if at := b.Focused(); at != "Roll back" {
 		t.Errorf("after the word the focus is on %q", at)
 	}
 	b.Press(browsertest.Enter)
-	b.Says("The rollback to 1.0.0 has finished")
+	b.AwaitText("The rollback to 1.0.0 has finished")
 	k.finish("1.0.0")
 	if at := b.Focused(); at == "BODY" || strings.Contains(at, "Roll back") {
 		t.Errorf("the button is gone, and the focus on %q", at)

@@ -54,7 +54,7 @@ func TestAsSaved(t *testing.T) {
 	cert, key := made(t)
 	certs, keys := texttest.Saved(t, inPEM("CERTIFICATE", cert)), texttest.Saved(t, inPEM("PRIVATE KEY", key))
 	for _, form := range []string{"indented", "a spreadsheet", "a comment line", "a sign without width", "a fence of Markdown"} {
-		certs[form], keys[form] = texttest.Marred(inPEM("CERTIFICATE", cert))[form], texttest.Marred(inPEM("PRIVATE KEY", key))[form]
+		certs[form], keys[form] = texttest.Damaged(inPEM("CERTIFICATE", cert))[form], texttest.Damaged(inPEM("PRIVATE KEY", key))[form]
 	}
 	certs["DER"], keys["DER"] = string(cert), string(key)
 	certs["openssl pkcs12"] = "Bag Attributes\n    friendlyName: m1\n" + inPEM("CERTIFICATE", cert)
@@ -88,7 +88,7 @@ func TestRefused(t *testing.T) {
 			"\x30\x82\x0a\x00\x02\x01\x03\x30\x82\x09\xc6\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x01"),
 			goodKey, "openssl pkcs12"},
 		"a web page": {write(t, "<html>"), goodKey, ", which is a web page"},
-		"a word processor": {write(t, texttest.Marred(inPEM("CERTIFICATE", cert))["a word processor"]), goodKey,
+		"a word processor": {write(t, texttest.Damaged(inPEM("CERTIFICATE", cert))["a word processor"]), goodKey,
 			", which is a word processor document"},
 	} {
 		if _, err := certfile.Pair(c.cert, c.key); err == nil || !strings.Contains(err.Error(), c.message) {

@@ -19,8 +19,8 @@ type Transport struct {
 	Base *http.Transport // cloned, never modified
 	File string
 
-	// Besides holds additional trusted CAs. It may be nil.
-	Besides *x509.CertPool
+	// ExtraCAs holds additional trusted CAs. It may be nil.
+	ExtraCAs *x509.CertPool
 
 	// Optional allows File to be missing. The system's CAs are trusted until it exists.
 	Optional bool
@@ -63,8 +63,8 @@ func (t *Transport) reload() (*http.Transport, error) {
 	var pool *x509.CertPool
 	if !missing {
 		certs, err := readCertificates(t.File)
-		if pool = x509.NewCertPool(); t.Besides != nil {
-			pool = t.Besides.Clone()
+		if pool = x509.NewCertPool(); t.ExtraCAs != nil {
+			pool = t.ExtraCAs.Clone()
 		}
 		if err == nil && !pool.AppendCertsFromPEM(certs) {
 			err = fmt.Errorf("the certificate in %s is damaged: %w", t.File, fs.ErrInvalid)
@@ -89,9 +89,9 @@ func (t *Transport) reload() (*http.Transport, error) {
 	return next, nil
 }
 
-// Plain returns the http.Transport that underlies t, or nil if t has an unknown type. A nil t means
+// Underlying returns the http.Transport that underlies t, or nil if t has an unknown type. A nil t means
 // http.DefaultTransport.
-func Plain(t http.RoundTripper) *http.Transport {
+func Underlying(t http.RoundTripper) *http.Transport {
 	switch t := t.(type) {
 	case nil:
 		plain, _ := http.DefaultTransport.(*http.Transport)

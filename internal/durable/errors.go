@@ -5,8 +5,8 @@ import (
 	"syscall"
 )
 
-// NoRoom reports whether err means that the disk is full or a disk quota is exceeded.
-func NoRoom(err error) bool {
+// IsNoSpace reports whether err means that the disk is full or a disk quota is exceeded.
+func IsNoSpace(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 

@@ -22,8 +22,8 @@ type Hooks struct {
 	// stands by. When the returned context is done, this process stops promptly and reports the cause.
 	Begin func(holds func() Work) (unwanted context.Context, err error)
 
-	// LetGo is called when this process stops standing by, and so can no longer replace a failed successor.
-	LetGo func(Terms)
+	// EndStandby is called when this process stops standing by, and so can no longer replace a failed successor.
+	EndStandby func(Terms)
 
 	// StopServers calls the stop functions of the application's servers together, without waiting for them.
 	StopServers func(context.Context)

@@ -34,9 +34,9 @@ func Debugged(pid int) (stopped, seen bool) {
 	return s.State == "t", s.State != ""
 }
 
-// Fate returns the exit status of the process with the given PID and pidfd, or [Unknown]. Before Linux 6.15, the status
+// ExitStatus returns the exit status of the process with the given PID and pidfd, or [Unknown]. Before Linux 6.15, the status
 // is only available until the parent has reaped the process.
-func Fate(pid, fd int) unix.WaitStatus {
+func ExitStatus(pid, fd int) unix.WaitStatus {
 	s := procstat.Of(pid)
 	if s.State != "Z" || s.ExitCode < 0 {
 		return reapedStatus(fd) // it was reaped, and the PID may have been reused

@@ -20,15 +20,15 @@ func Fault(b []byte) string {
 		return "is a web page: save what it shows, not the page"
 	}
 	for n, line := range strings.Split(string(Trimmed(b)), "\n") {
-		if what := Strange(line); what != "" {
+		if what := DescribeOddChar(line); what != "" {
 			return fmt.Sprintf("has %s in line %d: type that line again", what, n+1)
 		}
 	}
 	return ""
 }
 
-// Strange describes the first invisible or look-alike character in s, or returns "" if there is none.
-func Strange(s string) string {
+// DescribeOddChar describes the first invisible or look-alike character in s, or returns "" if there is none.
+func DescribeOddChar(s string) string {
 	for i, r := range s {
 		what := describeInvisible(r)
 		switch {

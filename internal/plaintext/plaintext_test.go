@@ -46,7 +46,7 @@ func TestTrace(t *testing.T) {
 		"PowerShell": "UTF-16", "UTF-16, big end first": "UTF-16", "old Mac": "old Macs",
 		"UTF-16 without a mark": "UTF-16",
 	} {
-		got := plaintext.Trace([]byte(texttest.Saved(t, "a text\nof two lines\n")[name]))
+		got := plaintext.DescribeEncoding([]byte(texttest.Saved(t, "a text\nof two lines\n")[name]))
 		if (got == "") != (want == "") || !strings.Contains(got, want) {
 			t.Errorf("%s: %q", name, got)
 		}
@@ -62,13 +62,13 @@ func TestFault(t *testing.T) {
 		}
 	}
 	for saved, want := range map[string]string{
-		texttest.Marred(text)["non-breaking spaces"]:   "a non-breaking space in line 1",
-		"a text\nof\xa0two":                            "a non-breaking space in line 2",
-		texttest.Marred(text)["a word processor"]:      "save it as plain text",
-		texttest.Marred(text)["a page from a browser"]: "a web page",
-		"a text\nof “two” lines\n":                     "a typographic quote in line 2",
-		"a\ufefftext":                                  "a byte-order mark in line 1",
-		"a text\n\x00of two lines\nand\x00a third":     "a NUL byte in line 3",
+		texttest.Damaged(text)["non-breaking spaces"]:   "a non-breaking space in line 1",
+		"a text\nof\xa0two":                             "a non-breaking space in line 2",
+		texttest.Damaged(text)["a word processor"]:      "save it as plain text",
+		texttest.Damaged(text)["a page from a browser"]: "a web page",
+		"a text\nof “two” lines\n":                      "a typographic quote in line 2",
+		"a\ufefftext":                                   "a byte-order mark in line 1",
+		"a text\n\x00of two lines\nand\x00a third":      "a NUL byte in line 3",
 		"a\x07text": "the control character 0x07",
 	} {
 		if got := plaintext.Fault([]byte(saved)); !strings.Contains(got, want) {

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Rights holds the privileges of a process that an exec does not restore once they are dropped.
-type Rights struct {
+// Privileges holds the privileges of a process that an exec does not restore once they are dropped.
+type Privileges struct {
 	UID, GID int // effective IDs
 	Groups   []int
 
@@ -15,9 +15,9 @@ type Rights struct {
 	Bounding, Ambient, Seccomp string
 }
 
-// CurrentRights returns the current privileges of this process.
-func CurrentRights() *Rights {
-	r := &Rights{UID: os.Geteuid(), GID: os.Getegid()}
+// CurrentPrivileges returns the current privileges of this process.
+func CurrentPrivileges() *Privileges {
+	r := &Privileges{UID: os.Geteuid(), GID: os.Getegid()}
 	r.Groups, _ = os.Getgroups() // Windows has none
 	slices.Sort(r.Groups)
 	status, _ := os.ReadFile("/proc/self/status")

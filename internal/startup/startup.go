@@ -10,11 +10,11 @@ import (
 
 // A Start describes how a process was started. For the environment, see [Environ].
 type Start struct {
-	Args   []string
-	Dir    string
-	DirErr error   // why Dir is not known
-	Umask  *int    // nil leaves the umask unchanged
-	Rights *Rights // nil if they were not recorded; they are compared, never regained
+	Args       []string
+	Dir        string
+	DirErr     error       // why Dir is not known
+	Umask      *int        // nil leaves the umask unchanged
+	Privileges *Privileges // nil if they were not recorded; they are compared, never regained
 
 	currentDir string // the working directory when Get was called
 }
@@ -37,7 +37,7 @@ func Record() {
 		return
 	}
 	s := currentState()
-	s.Umask, s.Rights = readUmask(), CurrentRights()
+	s.Umask, s.Privileges = readUmask(), CurrentPrivileges()
 	process.start, process.env = &s, initialEnviron()
 	for _, c := range children.List() {
 		process.foreign = append(process.foreign, c.PID)

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// LastWords separates an error message from the quoted last output of the process that failed.
-const LastWords = "; last words "
+// OutputSeparator separates an error message from the quoted last output of the process that failed.
+const OutputSeparator = "; last words "
 
 // Failed reports whether err, a result of exec.Cmd.Wait, means that the command has failed. A command has not failed
 // if it exits with status 0 and its output stays open past WaitDelay, because of a child or a busy machine.

@@ -84,7 +84,7 @@ func TestPageShowsCanaryAnalysis(t *testing.T) {
 				"Next: cancel and roll back to 1.0.0"}},
 	} {
 		f.show(canaryStates()[c.state])
-		b.Says(c.wantText...)
+		b.AwaitText(c.wantText...)
 		if got := strings.Join(b.Buttons(), ", "); got != c.buttons || b.Tone() != c.tone {
 			t.Errorf("%s: the tone is %s with the buttons %s, want %s with %s", c.state, b.Tone(), got,
 				c.tone, c.buttons)
@@ -95,22 +95,22 @@ func TestPageShowsCanaryAnalysis(t *testing.T) {
 		look(t, b, "canary-"+c.state, check)
 	}
 	b.Click("Resume")
-	b.Says("Overrule canary analysis?")
+	b.AwaitText("Overrule canary analysis?")
 	if slices.Contains(f.seen(), "resume") {
 		t.Error("the alarm was overruled without a confirmation")
 	}
 	b.Click("Back")
 	f.show(canaryStates()["failed"])
-	b.Says("has failed on m3")
+	b.AwaitText("has failed on m3")
 	b.Click("Retry")
-	b.Says("also skip canary-analysis")
+	b.AwaitText("also skip canary-analysis")
 	b.Click("Back")
 	replaced := canaryStates()["alarm"]
 	replaced.Analysis.Degraded, replaced.Actions = nil, append(replaced.Actions, "resume")
 	f.show(replaced)
-	b.Says("no member has shown a recovery")
+	b.AwaitText("no member has shown a recovery")
 	b.Click("End the alarm")
-	b.Says("Overrule canary analysis?")
+	b.AwaitText("Overrule canary analysis?")
 	quiet(t, b)
 }
 

@@ -134,7 +134,7 @@ func withCAFile(t http.RoundTripper, file string) (http.RoundTripper, error) {
 	if _, err := certfile.Pool(file); err != nil {
 		return nil, err
 	}
-	base := certfile.Plain(t)
+	base := certfile.Underlying(t)
 	if base == nil {
 		return nil, fmt.Errorf("the Transport is a %T, which has to be told of %s in its own way: %w", t, file, errors.ErrUnsupported)
 	}

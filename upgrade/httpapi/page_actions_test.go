@@ -26,15 +26,15 @@ func TestPageTellsWhyNot(t *testing.T) {
 		Fix: upgrade.Fix{Text: "Set Restart=always.", Command: "systemctl edit raftkvd", Where: "m2"}}}}, nil)
 	b := openPage(t, showing(t, f))
 	b.Click("Start")
-	b.Says("The upgrade cannot start yet", "m2: systemd does not start the server again <b>ever</b>", "On m2:", "systemctl edit raftkvd")
+	b.AwaitText("The upgrade cannot start yet", "m2: systemd does not start the server again <b>ever</b>", "On m2:", "systemctl edit raftkvd")
 	look(t, b, "not-ready", func(string) {})
 	b.Click("Back")
 	f.setPlan(upgrade.PlanReport{ID: "p2", To: "1.1.0", Ready: true},
 		&upgrade.Refusal{Kind: upgrade.Conflict, Reason: "PlanChanged", Message: "the plan is another one by now", Remedy: "look at it again"})
 	b.Click("Start")
-	b.Says("What to expect")
+	b.AwaitText("What to expect")
 	b.Click("Start")
-	b.Says("The plan is another one by now", "To do: look at it again")
+	b.AwaitText("The plan is another one by now", "To do: look at it again")
 }
 
 // The dialog names the target version and the excluded members, and the request matches it.
@@ -46,9 +46,9 @@ func TestPageRollsBackAsItSays(t *testing.T) {
 	status.Feed = &api.StatusFeed{WithdrawnReleases: map[string]string{"1.0.0": "corrupts data"}}
 	f := newShown(status)
 	b := openPage(t, showing(t, f))
-	b.Says("m3 runs 1.2.0, but should run 1.1.0")
+	b.AwaitText("m3 runs 1.2.0, but should run 1.1.0")
 	b.Click("Roll back")
-	b.Says("Roll back to 1.0.0?", "m3 cannot roll back to 1.0.0, and stays on 1.2.0.", "by its maintainer: corrupts data")
+	b.AwaitText("Roll back to 1.0.0?", "m3 cannot roll back to 1.0.0, and stays on 1.2.0.", "by its maintainer: corrupts data")
 	b.Type("#word", "1.0.0")
 	b.Click("Roll back")
 	b.Await(`!$('ask').open`)
@@ -69,9 +69,9 @@ func TestPageStartsWithOptions(t *testing.T) {
 		{ID: "restart-policy", Member: "m2", Severity: upgrade.Blocker, Title: "nothing starts it again", Skippable: true}}}, nil)
 	b := openPage(t, showing(t, f))
 	b.Click("Start")
-	b.Says("The upgrade cannot start yet")
+	b.AwaitText("The upgrade cannot start yet")
 	b.Tick("Skip the check restart-policy")
-	b.Says("What to expect")
+	b.AwaitText("What to expect")
 	b.Type("#reason", "ticket 12, 5% über")
 	b.Tick("Pause after the first")
 	b.Type("[name=waves]", "1,25%")
@@ -140,7 +140,7 @@ func TestPagePausesOnADoubleClick(t *testing.T) {
 	t.Parallel()
 	f := newShown(pageStates()["working"])
 	b := openPage(t, showing(t, f))
-	b.Says("The upgrade to 1.1.0 is in progress")
+	b.AwaitText("The upgrade to 1.1.0 is in progress")
 	// The server answers at once, and the second click comes as soon as the page has nothing more to wait for but its timer.
 	asked := browsertest.Eval[[]string](b, `(async (asked = []) => {
 		request = async path => asked.push(path)
@@ -162,9 +162,9 @@ func TestPageWithdrawsAQuestion(t *testing.T) {
 	f := newShown(pageStates()["staged"])
 	b := openPage(t, showing(t, f))
 	b.Click("Discard")
-	b.Says("Discard 1.1.0?")
+	b.AwaitText("Discard 1.1.0?")
 	f.show(pageStates()["working"])
-	b.Says("The run has changed while the dialog was open")
+	b.AwaitText("The run has changed while the dialog was open")
 	if browsertest.Eval[bool](b, "$('ask').open") {
 		t.Error("the question is still open")
 	}
@@ -196,7 +196,7 @@ func TestPageCancelsDuringATurn(t *testing.T) {
 	<-asked
 	status.Phase = some("cancelling")
 	f.show(status)
-	b.Says("is being cancelled")
+	b.AwaitText("is being cancelled")
 	b.Await("!$('ask').open")
 	quiet(t, b)
 }
@@ -214,12 +214,12 @@ func TestPageUploads(t *testing.T) {
 	f := &uploads{pageFake: newShown(pageStates()["none"]), got: make(chan string), answer: make(chan error)}
 	b := openPage(t, showing(t, f))
 	b.Choose("Upload a release", file("huge.zip", 2<<20))
-	b.Says("huge.zip has 2 MiB, and this server accepts archives of up to 1 MiB")
+	b.AwaitText("huge.zip has 2 MiB, and this server accepts archives of up to 1 MiB")
 	b.Drop("Drop a signed archive here, or choose a file", file("<b>.zip", 3<<10))
 	if got := <-f.got; got != "3072 bytes, skip []" {
 		t.Errorf("the first upload: %s", got)
 	}
-	b.Says("Verifying <b>.zip", "3 KiB of 3 KiB")
+	b.AwaitText("Verifying <b>.zip", "3 KiB of 3 KiB")
 	f.answer <- &upgrade.Refusal{Kind: upgrade.NotReady, Reason: "PrerequisiteFailed", Message: "a check fails",
 		Checks: []upgrade.Check{{ID: "next-start", Severity: upgrade.Blocker, Title: "it would not start", Skippable: true}}}
 	b.Tick("Skip the check next-start")
@@ -229,7 +229,7 @@ func TestPageUploads(t *testing.T) {
 	}
 	f.show(pageStates()["staged"])
 	f.answer <- nil
-	b.Says("Start the upgrade to", "What to expect")
+	b.AwaitText("Start the upgrade to", "What to expect")
 	quiet(t, b)
 }
 
@@ -260,7 +260,7 @@ func TestPageOffersARelease(t *testing.T) {
 	const notes = "Faster <img src=x>\n\n- and smaller"
 	f := &offering{newShown(pageStates()["offered"]), offer{notes: notes, fetched: make(chan string, 1)}}
 	b := openPage(t, showing(t, f))
-	b.Says("1.1.0 is available", notes)
+	b.AwaitText("1.1.0 is available", notes)
 	look(t, b, "notes", func(string) {})
 	b.Click("Download release")
 	b.Click("Download")

@@ -22,7 +22,7 @@ func BenchmarkPageDraw(b *testing.B) {
 			page := browsertest.Start(b, browsertest.Config{})
 			page.Size(1200, 900, false)
 			page.Open(s.URL + pageAt)
-			page.Says("members done")
+			page.AwaitText("members done")
 			ms := 0.0
 			for b.Loop() {
 				ms += browsertest.Eval[float64](page, `(() => {

@@ -101,7 +101,7 @@ func TestPageStates(t *testing.T) {
 		{"finished", "good", "Upload a release, Roll back, Commit, Dismiss", []string{"The upgrade to 1.1.0 has finished", "1.0.0 is kept for a rollback"}},
 	} {
 		f.show(pageStates()[c.state])
-		b.Says(c.wantText...)
+		b.AwaitText(c.wantText...)
 		if got := strings.Join(b.Buttons(), ", "); got != c.buttons || b.Tone() != c.tone {
 			t.Errorf("%s: the tone is %s with the buttons %s, want %s with %s", c.state, b.Tone(), got, c.tone, c.buttons)
 		}
@@ -111,7 +111,7 @@ func TestPageStates(t *testing.T) {
 		look(t, b, c.state, stays)
 	}
 	b.Click("Commit")
-	b.Says("Commit this version?")
+	b.AwaitText("Commit this version?")
 	look(t, b, "dialog", check)
 	quiet(t, b)
 }
@@ -136,7 +136,7 @@ func look(t *testing.T, b *browsertest.Browser, state string, check func(where s
 			t.Errorf("%s, %s: the page is %d wide, and the window %d", state, s.name, wide, s.width)
 		}
 		check(state + ", " + s.name)
-		b.Keep(state + "-" + s.name)
+		b.SaveScreenshot(state + "-" + s.name)
 	}
 }
 
@@ -188,12 +188,12 @@ func TestPageForWhoLooks(t *testing.T) {
 	b.Open(s.URL + pageAt)
 	b.Type("#secret", "t0ken")
 	b.Click("Log in")
-	b.Says("m3: the new binary failed, and was rolled back")
+	b.AwaitText("m3: the new binary failed, and was rolled back")
 	if buttons := b.Buttons(); len(buttons) > 0 || strings.Contains(b.Text(), "panic") || strings.Contains(b.Text(), "Drop a") {
 		t.Errorf("there are the buttons %q, and it says\n%s", buttons, b.Text())
 	}
 	f.show(pageStates()["hangs"])
-	b.Says("m2 is not responding after its restart")
+	b.AwaitText("m2 is not responding after its restart")
 	if buttons := b.Buttons(); len(buttons) > 0 || strings.Contains(b.Text(), "put-back") {
 		t.Errorf("there are the buttons %q, and it says\n%s", buttons, b.Text())
 	}
@@ -222,10 +222,10 @@ func TestPageWithoutAnAnswer(t *testing.T) {
 			s := serve(t, showing(t, newShown(status)))
 			b := browser(t)
 			b.Open(s.URL + pageAt)
-			b.Says("Connected to m1")
+			b.AwaitText("Connected to m1")
 			s.Listener.Close()
 			s.CloseClientConnections()
-			b.Says(append(c.wantText, "No connection for")...)
+			b.AwaitText(append(c.wantText, "No connection for")...)
 			if n := browsertest.Eval[int](b, "$('actions').querySelectorAll('[aria-disabled=false]').length"); n > 0 {
 				t.Errorf("nobody answers, and %d buttons can be pressed", n)
 			}
@@ -241,16 +241,16 @@ func TestPageTellsOfData(t *testing.T) {
 	status.Members[1].Data = &api.StatusData{Outcome: "unchecked", Text: "the data were changed by <b>1.1.0</b>", Rest: "/srv/db.saved",
 		Copies: []api.DataFile{{Path: "/srv/db.saved", Version: "1.1.0"}}, Aside: []api.DataFile{{Path: "/srv/db.aside"}}}
 	b := openPage(t, showing(t, newShown(status)))
-	b.Says("The data were changed by <b>1.1.0</b>", "put-back --restore-data")
+	b.AwaitText("The data were changed by <b>1.1.0</b>", "put-back --restore-data")
 	b.Click("Commit")
-	b.Says("nowhere else, is removed on m2: /srv/db.aside", "removed on m2: /srv/db.saved")
+	b.AwaitText("nowhere else, is removed on m2: /srv/db.aside", "removed on m2: /srv/db.saved")
 }
 
 // The timeline has the members in the order of their turns, and each phase as long as it was.
 func TestPageTimeline(t *testing.T) {
 	t.Parallel()
 	b := openPage(t, showing(t, newShown(pageStates()["failed"])))
-	b.Says("has failed on m3")
+	b.AwaitText("has failed on m3")
 	got := browsertest.Eval[string](b, `[...$('members').children].map(tr => tr.key + ':' + [...tr.querySelectorAll('i')].map(i =>
 		' ' + i.className + ' ' + Math.round(parseFloat(i.style.left) * .21) + '+' + Math.round(parseFloat(i.style.width || 0) * .21))).join()`)
 	// In seconds: the two turns have taken 21.
@@ -264,17 +264,17 @@ func TestPageOfALargeFleet(t *testing.T) {
 	t.Parallel()
 	f := newShown(fleetState(1000, 400, 40))
 	b := openPage(t, showing(t, f))
-	b.Says("400 of 1000 members done", "334 of 334 on 1.1.0", "0 of 333 on 1.1.0", "upgrading: 40", "8 of 40 shown")
+	b.AwaitText("400 of 1000 members done", "334 of 334 on 1.1.0", "0 of 333 on 1.1.0", "upgrading: 40", "8 of 40 shown")
 	look(t, b, "fleet-1000", axe(t, b))
 	browsertest.Eval[bool](b, `window.touched = new Set, new MutationObserver(all => all.forEach(r => touched.add(r.target)))
 		.observe($('zones'), { subtree: true, attributes: true, childList: true }), true`)
 	f.show(fleetState(1000, 405, 40))
-	b.Says("405 of 1000 members done")
+	b.AwaitText("405 of 1000 members done")
 	if n := browsertest.Eval[int](b, "[...touched].filter(e => e.tagName === 'I' || e.className === 'cells').length"); n > 13 || n < 10 {
 		t.Errorf("10 members in 3 zones have changed, and %d cells and zones were touched", n)
 	}
 	b.Type("#find", "m977")
-	b.Says("1 found", "m977")
+	b.AwaitText("1 found", "m977")
 	quiet(t, b)
 }
 
@@ -290,7 +290,7 @@ func TestPageWithAnOlderServer(t *testing.T) {
 			t.Log(err)
 		}
 	}))
-	b.Says("Status: failed", "1.1.0 ended 3 times on m3", "reload it")
+	b.AwaitText("Status: failed", "1.1.0 ended 3 times on m3", "reload it")
 	if !slices.Contains(b.Buttons(), "Roll back") || b.Tone() != "bad" {
 		t.Errorf("the tone is %s with the buttons %q", b.Tone(), b.Buttons())
 	}
@@ -303,8 +303,8 @@ func TestPageShowsARestart(t *testing.T) {
 	status.RollingRestart = &tracking.Restart{ID: "s1", Status: tracking.Working, Done: 1, Total: 3}
 	f := newShown(status)
 	b := openPage(t, showing(t, f))
-	b.Says("A rolling restart is in progress, 1 of 3 done")
+	b.AwaitText("A rolling restart is in progress, 1 of 3 done")
 	status.RollingRestart = &tracking.Restart{ID: "s1", Status: tracking.Finished, Result: "restarted <b>3</b>"}
 	f.show(status)
-	b.Says("The last rolling restart finished", "Restarted <b>3</b>")
+	b.AwaitText("The last rolling restart finished", "Restarted <b>3</b>")
 }

@@ -50,7 +50,7 @@ func TestPageKeepsTheLogin(t *testing.T) {
 	}
 	b.Type("#secret", "another")
 	b.Click("Log in")
-	b.Says("Wrong password")
+	b.AwaitText("Wrong password")
 	b.Type("#secret", password)
 	b.Click("Log in")
 	<-deposited
@@ -63,7 +63,7 @@ func TestPageKeepsTheLogin(t *testing.T) {
 	}
 	reload := func() {
 		b.Open(s.URL + pageAt)
-		b.Says("All members run 1.1.0")
+		b.AwaitText("All members run 1.1.0")
 	}
 	reload()
 	<-deposited
@@ -81,7 +81,7 @@ func TestPageKeepsTheLogin(t *testing.T) {
 	if got := text(t, do(*process.Load(), "GET", pageAt+"login", "", "Upgrade-Login", id)); got != `{"share":null}` {
 		t.Errorf("after logging out the server has %s", got)
 	}
-	b.Says("Log in to see")
+	b.AwaitText("Log in to see")
 	if stored := browsertest.Eval[string](b, everything); strings.Contains(stored, "pad") || strings.Contains(b.Text(), "1.1.0") {
 		t.Errorf("after logging out the browser has %s, and shows\n%s", stored, b.Text())
 	}

@@ -301,5 +301,5 @@ func TestPageAmongTooMany(t *testing.T) {
 	status.Run = &upgrade.StatusRun{ID: "r2", Kind: "upgrade", From: "1.0.0", To: "1.2.0"}
 	f.show(status)
 	close(goOn)
-	b.Says("1.2.0")
+	b.AwaitText("1.2.0")
 }

@@ -26,7 +26,7 @@ func confirmRollout(c *call, rep reply) reply {
 
 // explainRollout returns a clearer error if err is an older server's rejection of rollout options, and otherwise err.
 func explainRollout(err error) error {
-	if no := refusalOf(err); no != nil && situation.KnowsNoRollout(no) {
+	if no := refusalOf(err); no != nil && situation.RolloutUnsupported(no) {
 		return rolloutUnsupported()
 	}
 	return err

@@ -29,7 +29,7 @@ func (c *cause) Unwrap() error { return c.err }
 
 // proxyFor returns the host of the proxy that r goes through, or "" if there is none.
 func (c *Client) proxyFor(r *http.Request) string {
-	t := certfile.Plain(c.http.Transport)
+	t := certfile.Underlying(c.http.Transport)
 	if t == nil || t.Proxy == nil {
 		return ""
 	}

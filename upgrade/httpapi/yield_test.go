@@ -14,7 +14,7 @@ func TestSendingLetsTheHostAnswer(t *testing.T) {
 	src := struct {
 		io.ReadCloser
 		io.Seeker
-	}{ReadCloser: io.NopCloser(schedtest.NewHost(t))}
+	}{ReadCloser: io.NopCloser(schedtest.NewApp(t))}
 	s := &streamBody{src: src, size: schedtest.Steps}
 	new(Handler).stream(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil), s)
 }

@@ -22,7 +22,7 @@ func TestHangAlertsThroughAnotherMember(t *testing.T) {
 			f := enginetest.NewClusterWith(t, func(c *upgrade.Config) {
 				c.MinHealthy, c.ConfirmTimeout, c.MemberTimeout = 5*time.Minute, 10*time.Minute, time.Hour
 			}, "m1", "m2", "m3")
-			f.StayAway(away)
+			f.SetDowntime(away)
 			f.Start("m1", upgrade.StartOptions{})
 			time.Sleep(time.Minute)
 			synctest.Wait()

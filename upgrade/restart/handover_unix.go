@@ -304,8 +304,8 @@ func (h *handOver) finishAndExit(ctx context.Context) {
 		g.acceptor.Close() // otherwise clients would hang in the queue if the successor exited now
 	}
 	r := h.retire(ctx)
-	if h.hooks.LetGo != nil {
-		h.hooks.LetGo(linger.Terms{Limit: h.c.MaxOld, Holds: h.remainingWork})
+	if h.hooks.EndStandby != nil {
+		h.hooks.EndStandby(linger.Terms{Limit: h.c.MaxOld, Holds: h.remainingWork})
 	}
 	h.child.send([]byte{msgReleased})
 	h.awaitRetirement()

@@ -129,7 +129,7 @@ func (d *drill) RoundTrip(r *http.Request) (*http.Response, error) {
 	h, err := httpapi.New(httpapi.Config{Upgrader: p.Orchestrator,
 		Authorize: func(*http.Request, httpapi.Right) error { return nil }})
 	if err != nil || p.Ctx.Err() != nil {
-		return nil, errors.Join(err, enginetest.ErrAway)
+		return nil, errors.Join(err, enginetest.ErrUnreachable)
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
@@ -139,7 +139,7 @@ func (d *drill) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	w := httptest.NewRecorder()
 	if h.ServeHTTP(w, r); ctx.Err() != nil {
-		return nil, enginetest.ErrAway
+		return nil, enginetest.ErrUnreachable
 	}
 	return w.Result(), nil
 }

@@ -147,7 +147,7 @@ func trustScenes(t *testing.T) []adviceScene {
 			}},
 		{reason: reasons.RolledBack, code: CodeFailed, advice: "FILE; unstage",
 			enter: func(d *drill) {
-				d.must(d.process("m3").Journalize(func(j *journal.Journal) { j.Floor = 4 }))
+				d.must(d.process("m3").EditJournal(func(j *journal.Journal) { j.Floor = 4 }))
 				d.try("stage", d.release("1.1.0"))
 			}},
 		{reason: reasons.Expired, code: CodeFailed, advice: "FILE; unstage",
@@ -165,7 +165,7 @@ func trustScenes(t *testing.T) []adviceScene {
 				d.exits(CodeOK, "start")
 				// All members share one clock here, so the record gets the start time that a slow clock would write.
 				// m3 judges the archive again by that time.
-				d.must(d.process("m3").Journalize(func(j *journal.Journal) { j.Admitted = false }))
+				d.must(d.process("m3").EditJournal(func(j *journal.Journal) { j.Admitted = false }))
 				d.editRun(func(r *tracking.Run) { r.Started = r.Started.Add(-time.Hour) })
 				d.settle()
 			}},

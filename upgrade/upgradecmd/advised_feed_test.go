@@ -106,7 +106,7 @@ func feedScenes() []adviceScene {
 			enter: func(d *drill) {
 				d.site.Publish("1.2.0")
 				d.site.Edit("1.2.0", func(r *feed.Release) {
-					d.must(d.process("m1").Journalize(func(j *journal.Journal) { j.Floor = r.Counter + 1 }))
+					d.must(d.process("m1").EditJournal(func(j *journal.Journal) { j.Floor = r.Counter + 1 }))
 				})
 				automatic(d)
 				d.onFix(func() { d.site.Publish("1.3.0"); d.exits(CodeOK, "available") })

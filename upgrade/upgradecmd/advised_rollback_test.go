@@ -66,7 +66,7 @@ func irreversibleScenes() []adviceScene {
 
 // corruptPrevious replaces the previous binary of a member. An empty content removes it.
 func corruptPrevious(id, content string) func(*drill) {
-	return func(d *drill) { d.machine(id).Spoil(".kvd.previous", content) }
+	return func(d *drill) { d.machine(id).ReplaceFile(".kvd.previous", content) }
 }
 
 // rollbackScenes are those of a rollback that has started.

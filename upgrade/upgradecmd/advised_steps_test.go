@@ -179,7 +179,7 @@ func (d *drill) finishesOn(version string) {
 // putBack runs a put-back step. The command cannot see the servers of a drill, which are not processes. So the drill
 // stops the server, and the command reports that it has not been restarted.
 func (d *drill) putBack(step situation.Step, version string) {
-	d.cluster.StayAway(10 * time.Second)
+	d.cluster.SetDowntime(10 * time.Second)
 	d.process(step.Member).Dies()
 	d.exits(CodeNeedsHands, strings.Join(step.Command, " "), "--program", d.machine(step.Member).Path)
 	if got := d.machine(step.Member).Installed(); got != version {

@@ -70,10 +70,10 @@ func waitScenes() []adviceScene {
 			}},
 		{reason: reasons.NotBackYet, code: CodeStalled, advice: "put-back; status --watch",
 			enter: func(d *drill) {
-				d.cluster.StayAway(30 * time.Second)
+				d.cluster.SetDowntime(30 * time.Second)
 				d.begin("1.1.0")
 				d.sleep(20 * time.Second)
-				d.cluster.StayAway(time.Second)
+				d.cluster.SetDowntime(time.Second)
 			}},
 		{reason: reasons.CatchingUp, code: CodeWaiting, advice: "status --watch; rollback --now",
 			config: withFaultySync, watched: CodeFailed, enter: func(d *drill) {
@@ -88,7 +88,7 @@ func waitScenes() []adviceScene {
 		{reason: reasons.PuttingBack, code: CodeWaiting, advice: "put-back; status --watch",
 			watched: CodeFailed, enter: func(d *drill) {
 				beginUnready(d)
-				d.must(d.process("m2").Guard.Ledger.Seal(func(j *journal.Journal) { j.Phase = journal.PhaseReturning }))
+				d.must(d.process("m2").Guard.Journal.Seal(func(j *journal.Journal) { j.Phase = journal.PhaseReturning }))
 			}},
 		{reason: reasons.OnTrial, code: CodeWaiting, advice: "status --watch; rollback --now",
 			enter: func(d *drill) {

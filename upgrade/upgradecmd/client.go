@@ -133,7 +133,7 @@ func (t *tree) clientConfig(ctx context.Context, o options, target Target) (http
 // supportsCAFile reports whether --ca-file can be applied to the transport of c. With any other transport, the
 // application has to apply Target.CAFile itself.
 func supportsCAFile(c *http.Client) bool {
-	return c == nil || c.Transport == nil || certfile.Plain(c.Transport) != nil
+	return c == nil || c.Transport == nil || certfile.Underlying(c.Transport) != nil
 }
 
 func deref(text *string) string { return *cmp.Or(text, new(string)) }

@@ -203,7 +203,7 @@ func starterText(p *putback.Plan) string {
 	switch p.Starter {
 	case putback.Supervisor:
 		return cmp.Or(term.Clean(p.Name), "Its supervisor") + " starts " + to + " then."
-	case putback.Watcher:
+	case putback.Watchdog:
 		return fmt.Sprintf("The watchdog (process %d) then starts %s.", p.By, to)
 	case putback.Parent:
 		return fmt.Sprintf("%s still runs (process %d), and resumes serving.", to, p.By)
@@ -267,7 +267,7 @@ func startedText(p *putback.Plan, out putback.Outcome) string {
 		return text
 	}
 	who := map[putback.Starter]string{
-		putback.Supervisor: "its supervisor has started it", putback.Watcher: "the watchdog has started it",
+		putback.Supervisor: "its supervisor has started it", putback.Watchdog: "the watchdog has started it",
 		putback.Parent: "it never stopped", putback.Command: "this command has started it",
 	}[out.Starter]
 	if out.Starter == putback.Supervisor && p.Name != "" {

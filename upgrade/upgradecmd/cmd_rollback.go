@@ -132,7 +132,7 @@ func (s *session) confirmRollback(ctx context.Context, before api.Status) error 
 	}
 	s.warnOfTarget(before)
 	means := b.text(before)
-	if situation.LeadsForward(before) {
+	if situation.MayRestoreRejected(before) {
 		means = append(means, b.to+" may be a release that was rolled back: it is not known to be older than the running version.")
 	}
 	if flags := rollout.Flags(s.runOptions.Rollout); flags != "" {

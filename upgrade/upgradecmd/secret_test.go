@@ -30,7 +30,7 @@ func TestTokenAsSaved(t *testing.T) {
 	}
 	wantText := map[string]string{"a comment line": "a comment in line 1", "a fence of Markdown": "more than one line", "a word processor": "save it as plain text",
 		"a page from a browser": "a web page"}
-	for name, saved := range texttest.Marred(token) {
+	for name, saved := range texttest.Damaged(token) {
 		got, err := readToken(secretFile(t, saved))
 		if wantText[name] == "" && got != token || wantText[name] != "" && (err == nil || !strings.Contains(err.Error(), wantText[name])) {
 			t.Errorf("%s: want %q, have %q, %v", name, wantText[name], got, err)

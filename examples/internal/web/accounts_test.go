@@ -57,7 +57,7 @@ func TestUsersAsSaved(t *testing.T) {
 			t.Errorf("%s: logs in as %q, %q, %v", name, user, password, err)
 		}
 	}
-	bad := texttest.Marred("admin:a b#c\nguest:g\n")
+	bad := texttest.Damaged("admin:a b#c\nguest:g\n")
 	for _, fine := range []string{"a comment line", "indented", "a sign without width", "a mark in the middle", "a fence of Markdown",
 		"non-breaking spaces"} {
 		delete(bad, fine)

@@ -101,7 +101,7 @@ func trustTransport(dir, ca string, base *http.Transport) http.RoundTripper {
 	}
 	t := &certfile.Transport{Base: base, File: filepath.Join(dir, "server.crt"), Optional: true}
 	if os.Getenv("SSL_CERT_FILE") != "" || os.Getenv("SSL_CERT_DIR") != "" {
-		t.Besides, _ = x509.SystemCertPool() // nil if the system has no pool
+		t.ExtraCAs, _ = x509.SystemCertPool() // nil if the system has no pool
 	}
 	return t
 }

@@ -26,7 +26,7 @@ func TrimSetting(text string) string { return plaintext.Value(text) }
 
 // CheckAddress returns an error with a suggested correction if address is not a valid host:port.
 func CheckAddress(address string) error {
-	if what := plaintext.Strange(address); what != "" {
+	if what := plaintext.DescribeOddChar(address); what != "" {
 		return fmt.Errorf("%q has %s in it: type it again", address, what)
 	}
 	if u, err := url.Parse(address); err == nil && u.Scheme != "" && u.Host != "" {
@@ -47,7 +47,7 @@ func CheckAddress(address string) error {
 
 // CheckURL returns an error with a suggested correction if text is not a server URL with the given scheme.
 func CheckURL(text, scheme string) error {
-	if what := plaintext.Strange(text); what != "" {
+	if what := plaintext.DescribeOddChar(text); what != "" {
 		return fmt.Errorf("%q has %s in it: type it again", text, what)
 	}
 	host := strings.TrimPrefix(strings.TrimPrefix(text, "http://"), "https://")

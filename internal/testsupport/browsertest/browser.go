@@ -134,8 +134,8 @@ func (b *Browser) Await(condition string) {
 	}
 }
 
-// Says waits until the page has shown each of the texts.
-func (b *Browser) Says(texts ...string) {
+// AwaitText waits until the page has shown each of the texts.
+func (b *Browser) AwaitText(texts ...string) {
 	b.t.Helper()
 	for _, text := range texts {
 		b.Await(fmt.Sprintf("document.body.innerText.includes(%s)", quote(text)))
@@ -235,8 +235,8 @@ func (b *Browser) Size(width, height int64, dark bool) {
 	b.call("set the size", "Resize", Window{Width: width, Height: height, Dark: dark}, nil)
 }
 
-// Keep saves a screenshot as name.png in the directory $LEADERLAST_PICTURES. It does nothing if that is not set.
-func (b *Browser) Keep(name string) {
+// SaveScreenshot saves a screenshot as name.png in the directory $LEADERLAST_PICTURES. It does nothing if that is not set.
+func (b *Browser) SaveScreenshot(name string) {
 	b.t.Helper()
 	if !Pictures() {
 		return

@@ -27,7 +27,7 @@ func TestErrorsAndPicturesArrive(t *testing.T) {
 	b := Start(t, Config{})
 	b.Open(server.URL)
 	b.Click("Go")
-	b.Says("Done")
+	b.AwaitText("Done")
 
 	b.Size(800, 600, true)
 	if size, err := png.DecodeConfig(bytes.NewReader(b.Picture())); err != nil || size.Width != 800 {

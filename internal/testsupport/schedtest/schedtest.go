@@ -15,8 +15,8 @@ import (
 // Steps is the minimum number of steps that the loop under test must take.
 const Steps = 32
 
-// A Host simulates an application that receives requests while a loop occupies its only processor.
-type Host struct {
+// A App simulates an application that receives requests while a loop occupies its only processor.
+type App struct {
 	t        *testing.T
 	client   *os.File
 	steps    int
@@ -25,9 +25,9 @@ type Host struct {
 	lastStep time.Time // when the last step ended
 }
 
-// NewHost starts a simulated application, and sets GOMAXPROCS to 1 for the test, which must not be parallel. The test
+// NewApp starts a simulated application, and sets GOMAXPROCS to 1 for the test, which must not be parallel. The test
 // fails unless requests are answered after at least half of the steps.
-func NewHost(t *testing.T) *Host {
+func NewApp(t *testing.T) *App {
 	t.Helper()
 	if runtime.GOOS == "windows" {
 		t.Skip("sched.Yield does not poll the network on Windows")
@@ -36,7 +36,7 @@ func NewHost(t *testing.T) *Host {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := &Host{t: t, client: client, lastStep: time.Now()}
+	h := &App{t: t, client: client, lastStep: time.Now()}
 	procs, ended := runtime.GOMAXPROCS(1), make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -61,7 +61,7 @@ func NewHost(t *testing.T) *Host {
 
 // Step sends a request if the last one was answered. Then it keeps the processor until any
 // time slice is over, however slow the machine is. After Steps calls it does nothing.
-func (h *Host) Step() {
+func (h *App) Step() {
 	if h.steps == Steps {
 		return
 	}
@@ -79,7 +79,7 @@ func (h *Host) Step() {
 }
 
 // Read calls Step and returns one zero byte. After [Steps] steps it returns io.EOF.
-func (h *Host) Read(p []byte) (int, error) {
+func (h *App) Read(p []byte) (int, error) {
 	if h.steps == Steps {
 		return 0, io.EOF
 	}

@@ -18,9 +18,9 @@ func InBubble(t *testing.T, name string, f func(t *testing.T)) {
 	t.Run(name, func(t *testing.T) { synctest.Test(t, f) })
 }
 
-// WantPutBack boots m and checks that it has rolled back from 1.1.0 to 1.0.0 for a reason that contains why. It also
+// WantRolledBack boots m and checks that it has rolled back from 1.1.0 to 1.0.0 for a reason that contains why. It also
 // checks that the run has failed, and that 1.1.0 starts again only if the failed-before check is skipped.
-func WantPutBack(t *testing.T, m *Machine, why string) {
+func WantRolledBack(t *testing.T, m *Machine, why string) {
 	t.Helper()
 	p := m.Boot()
 	defer p.End()

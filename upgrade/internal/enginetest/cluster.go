@@ -119,8 +119,8 @@ func (f *Cluster) supervise(m *Machine) {
 	}
 }
 
-// StayAway sets how long members that exit from now on stay down.
-func (f *Cluster) StayAway(d time.Duration) {
+// SetDowntime sets how long members that exit from now on stay down.
+func (f *Cluster) SetDowntime(d time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.Away = d
@@ -202,8 +202,8 @@ func (f *Cluster) TranscriptHas(typ, text string) {
 	f.T.Errorf("no line %s with %q:\n%s", typ, text, log)
 }
 
-// Gone waits until the run has been removed from the record.
-func (f *Cluster) Gone() {
+// AwaitRemoved waits until the run has been removed from the record.
+func (f *Cluster) AwaitRemoved() {
 	f.T.Helper()
 	for since := tracking.Revision(""); f.Machines["m1"].Run().Status != tracking.None; {
 		_, now, err := f.Record.Wait(f.Ctx, since)

@@ -30,20 +30,20 @@ func (f *Cluster) Restart() {
 	synctest.Wait()
 }
 
-// Pastless is a store that refuses to load the history, to simulate an older library version that has none.
-type Pastless struct{ tracking.Store }
+// WithoutHistory is a store that refuses to load the history, to simulate an older library version that has none.
+type WithoutHistory struct{ tracking.Store }
 
 var errPastless = errors.New("an earlier program does not do this")
 
-func (p Pastless) Load(ctx context.Context, key string) ([]byte, tracking.Revision, error) {
+func (p WithoutHistory) Load(ctx context.Context, key string) ([]byte, tracking.Revision, error) {
 	if key == tracking.KeyHistory {
 		return nil, "", errPastless
 	}
 	return p.Store.Load(ctx, key)
 }
 
-// Goes upgrades the cluster to version, and fails unless that finishes.
-func (f *Cluster) Goes(version string) {
+// MustUpgrade upgrades the cluster to version, and fails unless that finishes.
+func (f *Cluster) MustUpgrade(version string) {
 	f.T.Helper()
 	Stage(f.T, f.At("m1"), version)
 	_, err := f.At("m1").Start(f.T.Context(), upgrade.StartOptions{})
@@ -54,8 +54,8 @@ func (f *Cluster) Goes(version string) {
 	synctest.Wait()
 }
 
-// Stops starts an upgrade to version and cancels it during the turn of m2, which keeps the new version.
-func (f *Cluster) Stops(version string) {
+// UpgradePartly starts an upgrade to version and cancels it during the turn of m2, which keeps the new version.
+func (f *Cluster) UpgradePartly(version string) {
 	f.T.Helper()
 	f.Sim.Lead("m1")
 	Stage(f.T, f.At("m1"), version)
@@ -64,15 +64,15 @@ func (f *Cluster) Stops(version string) {
 	})
 	_, err := f.At("m1").Start(f.T.Context(), upgrade.StartOptions{})
 	f.Must(err)
-	f.Gone()
+	f.AwaitRemoved()
 	synctest.Wait()
 	if got := f.Machines["m2"].Installed(); got != version {
 		f.T.Fatalf("m2 has %s, not %s: %s", got, version, f.Versions())
 	}
 }
 
-// Back rolls the cluster back, and fails the test unless all members and the record then have version.
-func (f *Cluster) Back(version string) {
+// MustRollBackTo rolls the cluster back, and fails the test unless all members and the record then have version.
+func (f *Cluster) MustRollBackTo(version string) {
 	f.T.Helper()
 	_, err := f.At("m3").Rollback(f.T.Context(), upgrade.RollbackOptions{})
 	f.Must(err)

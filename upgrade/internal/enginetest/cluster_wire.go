@@ -19,15 +19,15 @@ import (
 // sockets, so it works in a synctest bubble.
 type clusterWire struct{ f *Cluster }
 
-// ErrAway is the error of a request to a member that is down.
-var ErrAway = errors.New("connection refused")
+// ErrUnreachable is the error of a request to a member that is down.
+var ErrUnreachable = errors.New("connection refused")
 
 func (w clusterWire) RoundTrip(r *http.Request) (*http.Response, error) {
 	w.f.mu.Lock()
 	p := w.f.alive[r.URL.Host]
 	w.f.mu.Unlock()
 	if p == nil || p.Ctx.Err() != nil {
-		return nil, ErrAway
+		return nil, ErrUnreachable
 	}
 	reply := func(status int, body io.ReadCloser, header http.Header) (*http.Response, error) {
 		return &http.Response{StatusCode: status, Status: fmt.Sprint(status), Body: body, Header: header, ContentLength: -1, Request: r}, nil

@@ -55,15 +55,15 @@ type Crowd struct {
 // A Member is one server of a Crowd.
 type Member struct {
 	*upgrade.Orchestrator
-	id    string
-	Path  string // path of its binary
-	Srv   *httptest.Server
-	Blobs archive.Store
-	Wire  *Wire // its requests to others
-	Face  atomic.Pointer[httpapi.Handler]
-	Stop  func()
-	done  chan struct{}
-	boots int
+	id      string
+	Path    string // path of its binary
+	Srv     *httptest.Server
+	Blobs   archive.Store
+	Wire    *Wire // its requests to others
+	Handler atomic.Pointer[httpapi.Handler]
+	Stop    func()
+	done    chan struct{}
+	boots   int
 }
 
 // NewCrowd starts a Crowd with the given members.
@@ -99,10 +99,10 @@ func CrowdWith(t testing.TB, edit func(id string, c *upgrade.Config), ids ...str
 func (c *Crowd) Join(id string, leads bool) *Member {
 	c.T.Helper()
 	m := &Member{id: id, Path: filepath.Join(hosttest.FastDir(c.T), "kvd"), Blobs: &archivetest.Memory{}, Wire: &Wire{}}
-	WriteProgram(c.T, m.Path, "old")
+	WriteBinary(c.T, m.Path, "old")
 	m.Wire.next = c.transport
 	m.Srv = c.serve(id, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if h := m.Face.Load(); h != nil {
+		if h := m.Handler.Load(); h != nil {
 			h.ServeHTTP(w, r)
 			return
 		}
@@ -157,7 +157,7 @@ func (c *Crowd) Boot(m *Member) *Member {
 	if err != nil {
 		c.T.Fatal(err)
 	}
-	m.Face.Store(face)
+	m.Handler.Store(face)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	m.done = done
@@ -242,8 +242,8 @@ func (c *Crowd) Empty(id string) bool {
 	return true
 }
 
-// WriteProgram writes a fake binary for this platform to path. text distinguishes it from others.
-func WriteProgram(t testing.TB, path, text string) {
+// WriteBinary writes a fake binary for this platform to path. text distinguishes it from others.
+func WriteBinary(t testing.TB, path, text string) {
 	t.Helper()
 	if err := os.WriteFile(path, archivetest.Program(Platform(), text), 0o755); err != nil {
 		t.Fatal(err)

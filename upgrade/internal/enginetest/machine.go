@@ -92,12 +92,12 @@ func (m *Machine) Installed() string {
 
 // Leftovers returns the files next to the binary that should not remain after a turn.
 func (m *Machine) Leftovers() []string {
-	return slices.DeleteFunc(m.Beside(), func(name string) bool { return strings.HasPrefix(name, ".kvd.kept.") })
+	return slices.DeleteFunc(m.ExtraFiles(), func(name string) bool { return strings.HasPrefix(name, ".kvd.kept.") })
 }
 
-// Beside returns the files in the binary's directory, other than the binary, the previous binary and the journal. They
+// ExtraFiles returns the files in the binary's directory, other than the binary, the previous binary and the journal. They
 // include additional rollback targets unless all members run one version.
-func (m *Machine) Beside() []string {
+func (m *Machine) ExtraFiles() []string {
 	entries, err := os.ReadDir(filepath.Dir(m.Path))
 	if err != nil {
 		m.T.Fatal(err)
@@ -140,7 +140,7 @@ func (m *Machine) Boot() *Proc {
 		p.Kill(ErrKilled)
 		return m.Boot()
 	}
-	started, _ := Hosted(own, nil)
+	started, _ := WrapStarted(own, nil)
 	if err != nil && !m.Damaged {
 		m.T.Fatal(err)
 	}
@@ -228,8 +228,8 @@ func (m *Machine) membership() cluster.Membership {
 	return cluster.Single(cluster.MemberID(m.ID), "http://"+m.ID)
 }
 
-// Live boots the machine after each exit until the run has ended. It then stops the last process and returns the run.
-func (m *Machine) Live() tracking.Run {
+// RunToEnd boots the machine after each exit until the run has ended. It then stops the last process and returns the run.
+func (m *Machine) RunToEnd() tracking.Run {
 	m.T.Helper()
 	for range 20 {
 		p := m.Boot()
@@ -271,8 +271,8 @@ func (m *Machine) Transcript() string {
 	return b.String()
 }
 
-// Spoil replaces the file name in the binary's directory with content, or removes it if content is empty.
-func (m *Machine) Spoil(name, content string) {
+// ReplaceFile replaces the file name in the binary's directory with content, or removes it if content is empty.
+func (m *Machine) ReplaceFile(name, content string) {
 	m.T.Helper()
 	path := filepath.Join(filepath.Dir(m.Path), name)
 	if err := os.Remove(path); err != nil {

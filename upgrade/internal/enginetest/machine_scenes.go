@@ -23,9 +23,9 @@ func (m *Machine) Put(version string) {
 	}
 }
 
-// Unwell returns a machine and its process, whose new binary is on trial and never becomes ready. The record is
+// UnhealthyOnTrial returns a machine and its process, whose new binary is on trial and never becomes ready. The record is
 // unreachable for it while away is true.
-func Unwell(t *testing.T, away *atomic.Bool) (*Machine, *Proc) {
+func UnhealthyOnTrial(t *testing.T, away *atomic.Bool) (*Machine, *Proc) {
 	m := NewMachine(t)
 	m.Edit = func(c *upgrade.Config) {
 		if c.Started.Identity.Version != "1.1.0" {
@@ -75,7 +75,7 @@ func (m *Machine) Start() (*upgrade.Started, error) {
 	if err != nil {
 		m.T.Fatal(err)
 	}
-	return Hosted(s, s.BootAs(Inner(p)))
+	return WrapStarted(s, s.BootAs(Inner(p)))
 }
 
 // Begun returns a machine and its first process, which has staged 1.1.0 and started the upgrade.
@@ -113,17 +113,17 @@ func (m *Machine) DiesAtEachStart() {
 	}
 }
 
-// A Handed configures and observes a simulated hand-over, in which the old process keeps serving while its successor
+// A HandOverScenario configures and observes a simulated hand-over, in which the old process keeps serving while its successor
 // starts.
-type Handed struct {
+type HandOverScenario struct {
 	*Machine
-	Next  func(*upgrade.Config) // edits the successor's Config
-	After func(*Proc)           // runs while the successor lives; the successor dies when it returns
-	Fails error                 // an additional error for Restart to return
-	Heard int                   // the successor's calls of Confirm
-	Hooks int                   // the old binary's calls of Drain and Stop
-	Over  string                // path of the binary that replaced the old process, if any
-	Left  bool                  // the successor has rolled itself back
+	Next     func(*upgrade.Config) // edits the successor's Config
+	After    func(*Proc)           // runs while the successor lives; the successor dies when it returns
+	Fails    error                 // an additional error for Restart to return
+	Confirms int                   // the successor's calls of Confirm
+	Hooks    int                   // the old binary's calls of Drain and Stop
+	Over     string                // path of the binary that replaced the old process, if any
+	Left     bool                  // the successor has rolled itself back
 }
 
 // Rewrite edits the journal on disk, as if another binary had written it.

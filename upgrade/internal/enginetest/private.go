@@ -26,8 +26,8 @@ func Private[T any](owner any) *T {
 // GuardOf returns the guard behind s.
 func GuardOf(s *upgrade.Started) *guard.Started { return *Private[*guard.Started](s) }
 
-// Hosted wraps the guard g, which a test has booted, as upgrade.Boot would. It passes err through.
-func Hosted(g *guard.Started, err error) (*upgrade.Started, error) {
+// WrapStarted wraps the guard g, which a test has booted, as upgrade.Boot would. It passes err through.
+func WrapStarted(g *guard.Started, err error) (*upgrade.Started, error) {
 	s := &upgrade.Started{
 		Identity: upgrade.Identity(g.Identity), Program: upgrade.Program{Path: g.Program.Path, Info: g.Program.Info},
 		BootID: g.BootID, At: g.At, UpgradedFrom: g.UpgradedFrom,

@@ -95,10 +95,10 @@ func (p *Proc) Until(ctx context.Context, ok func(tracking.Run) bool) error {
 	return p.record().Until(ctx, ok)
 }
 
-func (p *Proc) Journal() journal.Journal { return p.Guard.Ledger.Now() }
+func (p *Proc) Journal() journal.Journal { return p.Guard.Journal.Now() }
 
-// Journalize edits and saves the journal of the process.
-func (p *Proc) Journalize(edit func(*journal.Journal)) error { return p.Guard.Ledger.Edit(edit) }
+// EditJournal edits and saves the journal of the process.
+func (p *Proc) EditJournal(edit func(*journal.Journal)) error { return p.Guard.Journal.Edit(edit) }
 
 // Dies simulates a crash of the process, and waits for its exit.
 func (p *Proc) Dies() {

@@ -81,7 +81,7 @@ func startedBefore(dir string) bool {
 func unavailable(err error) bool {
 	var errno syscall.Errno
 	return errors.As(err, &errno) &&
-		(errno.Is(fs.ErrPermission) || errno.Is(fs.ErrNotExist) || errno == syscall.EROFS || durable.NoRoom(errno))
+		(errno.Is(fs.ErrPermission) || errno.Is(fs.ErrNotExist) || errno == syscall.EROFS || durable.IsNoSpace(errno))
 }
 
 // noStore stands in for an archive store or a record that could not be opened. It is empty, and refuses writes.

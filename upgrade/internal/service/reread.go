@@ -36,7 +36,7 @@ func (c *Config) addStartupChecks(u *upgrade.Config, dir string, more []func() e
 	method, start := u.Restart, startup.Get()
 	// A supervisor starts the next binary with any privileges that this process has dropped.
 	regains := func() bool {
-		return !method.InPlace && !method.Overlaps && start.Rights != nil && start.Rights.UID != startup.CurrentRights().UID
+		return !method.InPlace && !method.Overlaps && start.Privileges != nil && start.Privileges.UID != startup.CurrentPrivileges().UID
 	}
 	// A rollback target serves without these files, unless it has an older library version. If upgrades are disabled,
 	// another check already reports the cause, except in a rolling restart.

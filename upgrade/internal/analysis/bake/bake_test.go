@@ -53,7 +53,7 @@ func play(t *testing.T, ids []string, story func(*testing.T, *scene)) {
 				c.Readable = func(context.Context, string) error { return s.fault("unreadable " + id) }
 			}
 		}, ids...)
-		s.Goes("1.1.0")
+		s.MustUpgrade("1.1.0")
 		s.after(time.Minute)
 		story(t, s)
 	})
@@ -152,7 +152,7 @@ func TestCrashesAgainAndAgain(t *testing.T) {
 				s.alarmed("1.1.0 crashed 3 times in its bake time on " + members[0] + ", which rolled back to 1.0.0")
 				s.crash("m2", 4) // the rollback has no bake time
 				s.runs(allOld, 1)
-				s.Goes("1.2.0")
+				s.MustUpgrade("1.2.0")
 				if s.alarms() != "" {
 					t.Error(s.alarms())
 				}
@@ -223,7 +223,7 @@ func TestOnlyTheAlarm(t *testing.T) {
 		"1.0.0 cannot read the data any more":       func(s *scene) { s.Must(s.At("m2").Guard.NoWayBack(s.Ctx)) },
 		"1.0.0 cannot read the data: unreadable m2": func(s *scene) { s.faults.Store("unreadable m2", true) },
 		"signed by STOLEN, which is not trusted any more": func(s *scene) {
-			s.Must(s.At("m2").Journalize(func(j *journal.Journal) {
+			s.Must(s.At("m2").EditJournal(func(j *journal.Journal) {
 				j.Install(archive.DigestOf([]byte(enginetest.Script("1.0.0"))), []string{"STOLEN"})
 			}))
 		},
@@ -261,10 +261,10 @@ func TestRolledBackOnce(t *testing.T) {
 
 func TestCommitEndsIt(t *testing.T) {
 	play(t, three, func(t *testing.T, s *scene) {
-		s.StayAway(10 * time.Minute)
+		s.SetDowntime(10 * time.Minute)
 		s.crash("m3", 1)
 		enginetest.RefusedFor(t, s.At("m1").Commit(s.Ctx, upgrade.CommitOptions{}), "Baking")
-		s.StayAway(time.Second)
+		s.SetDowntime(time.Second)
 		s.after(10 * time.Minute)
 		if !s.At("m2").Guard.Baking() {
 			t.Fatal("a commit that was refused has ended the bake time")
@@ -292,7 +292,7 @@ func TestNextUpgrade(t *testing.T) {
 		s.Ends()
 		s.crash("m2", 4)
 		s.runs("m1 1.2.0, m2 1.2.0, m3 1.2.0", 0)
-		s.Goes("1.3.0")
+		s.MustUpgrade("1.3.0")
 		s.crash("m2", 3)
 		s.after(10 * time.Minute)
 		s.runs("m1 1.2.0, m2 1.2.0, m3 1.2.0", 1)
@@ -303,7 +303,7 @@ func TestNextUpgrade(t *testing.T) {
 func TestAfterTheWatcherWentBack(t *testing.T) {
 	play(t, three[:1], func(t *testing.T, s *scene) {
 		s.crash("m1", 3)
-		s.Must(s.At("m1").Journalize(func(j *journal.Journal) { j.Bake.Running = false }))
+		s.Must(s.At("m1").EditJournal(func(j *journal.Journal) { j.Bake.Running = false }))
 		s.after(5 * time.Minute)
 		s.runs("m1 1.0.0", 0)
 		s.alarmed("rolled back to 1.0.0")
@@ -313,7 +313,7 @@ func TestAfterTheWatcherWentBack(t *testing.T) {
 func TestCrashesWhileTheNextTurnPrepares(t *testing.T) {
 	play(t, three[:1], func(t *testing.T, s *scene) {
 		for range 3 {
-			s.Must(s.At("m1").Journalize(func(j *journal.Journal) { *j = j.Closed(); j.Phase = journal.PhaseClaimed }))
+			s.Must(s.At("m1").EditJournal(func(j *journal.Journal) { *j = j.Closed(); j.Phase = journal.PhaseClaimed }))
 			s.crash("m1", 1)
 		}
 		s.runs("m1 1.0.0", 0)
@@ -322,7 +322,7 @@ func TestCrashesWhileTheNextTurnPrepares(t *testing.T) {
 
 func TestCanaryAfterAnEarlierRollback(t *testing.T) {
 	play(t, three, func(t *testing.T, s *scene) {
-		s.Back("1.0.0")
+		s.MustRollBackTo("1.0.0")
 		enginetest.Stage(t, s.At("m1"), "1.1.0")
 		_, err := s.At("m1").Start(s.Ctx, upgrade.StartOptions{PauseAfter: 1})
 		s.Must(err)

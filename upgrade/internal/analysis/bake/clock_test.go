@@ -16,7 +16,7 @@ func TestClockStepDoesNotEndIt(t *testing.T) {
 		defer enginetest.Skew.Store(0)
 		enginetest.Skew.Store(int64(step))
 		// The journal reads the real clock, so its deadline moves instead.
-		s.Must(s.At("m1").Guard.Ledger.Edit(func(j *journal.Journal) { j.Bake.Lapses = j.Bake.Lapses.Add(-step) }))
+		s.Must(s.At("m1").Guard.Journal.Edit(func(j *journal.Journal) { j.Bake.Lapses = j.Bake.Lapses.Add(-step) }))
 		s.after(time.Minute)
 		s.crash("m1", 3)
 		if got := s.Versions(); got != "m1 1.0.0" {
@@ -28,7 +28,7 @@ func TestClockStepDoesNotEndIt(t *testing.T) {
 func TestClockStepDoesNotAllowACommit(t *testing.T) {
 	play(t, three, func(t *testing.T, s *scene) {
 		defer enginetest.Skew.Store(0)
-		s.StayAway(10 * time.Minute)
+		s.SetDowntime(10 * time.Minute)
 		s.crash("m3", 1)
 		enginetest.Skew.Store(int64(step))
 		enginetest.RefusedFor(t, s.At("m1").Commit(s.Ctx, upgrade.CommitOptions{}), "Baking")
@@ -38,7 +38,7 @@ func TestClockStepDoesNotAllowACommit(t *testing.T) {
 // A machine that resumes sees a step of the clock, and must not continue a bake time that a commit has outwaited.
 func TestMissedCommitEndsIt(t *testing.T) {
 	play(t, three[:1], func(t *testing.T, s *scene) {
-		ledger := s.At("m1").Guard.Ledger
+		ledger := s.At("m1").Guard.Journal
 		before := ledger.Now().Bake
 		s.Must(s.At("m1").Commit(s.Ctx, upgrade.CommitOptions{}))
 		s.Must(ledger.Edit(func(j *journal.Journal) { j.Bake = before }))

@@ -17,7 +17,7 @@ func (m *Monitor) End() error {
 	if !m.c.Started.Baking() {
 		return nil
 	}
-	return m.c.Started.Ledger.Edit(func(j *journal.Journal) { j.Bake = journal.Bake{} })
+	return m.c.Started.Journal.Edit(func(j *journal.Journal) { j.Bake = journal.Bake{} })
 }
 
 // EndAll ends the bake time on all members of v, and reports whether any was still in it. answers are the other

@@ -17,7 +17,7 @@ const (
 
 // Setback reports the last automatic rollback of this member.
 func (m *Monitor) Setback() api.PeerSetback {
-	b := m.c.Started.Ledger.Now().Setback
+	b := m.c.Started.Journal.Now().Setback
 	pending := b.Monitors(m.c.Started.Identity.Version, journal.Unready) ||
 		b.Symptom == "" && !b.Excused && time.Since(b.At) < settleTime
 	return api.PeerSetback{Version: b.Version, At: b.At, Excused: b.Excused, Pending: pending}
@@ -28,12 +28,12 @@ func (m *Monitor) Setback() api.PeerSetback {
 // fails in the same way.
 func (m *Monitor) recordUnready(streak unreadyStreak, limit time.Duration) {
 	s := m.c.Started
-	noted := s.Ledger.Now().Setback.Version == s.Identity.Version
+	noted := s.Journal.Now().Setback.Version == s.Identity.Version
 	fails := streak.blamable >= limit || noted && streak.cause != nil
 	if noted == fails {
 		return
 	}
-	_ = s.Ledger.Note(func(j *journal.Journal) { // on error, the release cannot be excused
+	_ = s.Journal.Note(func(j *journal.Journal) { // on error, the release cannot be excused
 		j.Setback = journal.Setback{}
 		if fails {
 			j.NoteSetback(s.Identity.Version, journal.NotReady(streak.cause))
@@ -46,12 +46,12 @@ func (m *Monitor) recordUnready(streak unreadyStreak, limit time.Duration) {
 // start, so for those it only ends the observation period.
 func (m *Monitor) excuseIfSameFailure(ctx context.Context) {
 	s := m.c.Started
-	b, same := s.Ledger.Now().Setback, false
+	b, same := s.Journal.Now().Setback, false
 	switch version := s.Identity.Version; {
 	case b.Monitors(version, journal.Unready):
 		same = m.staysUnready(ctx, b)
 	case b.Monitors(version, journal.Crashes):
-		for time.Since(b.At) < b.Within && s.Ledger.Now().Setback.At.Equal(b.At) && wait.For(ctx, maxTick) == nil {
+		for time.Since(b.At) < b.Within && s.Journal.Now().Setback.At.Equal(b.At) && wait.For(ctx, maxTick) == nil {
 		}
 	default:
 		return
@@ -59,7 +59,7 @@ func (m *Monitor) excuseIfSameFailure(ctx context.Context) {
 	if ctx.Err() != nil {
 		return
 	}
-	_ = s.Ledger.Note(func(j *journal.Journal) { // on error, the next start compares again
+	_ = s.Journal.Note(func(j *journal.Journal) { // on error, the next start compares again
 		if !j.Setback.At.Equal(b.At) {
 			return
 		}

@@ -37,9 +37,9 @@ type Config struct {
 	LastRun func() tracking.Run // returns the run that the control loop last saw
 	Observe func(context.Context) (decide.View, error)
 	// Both are methods of turn.Checker.
-	NoWayBack, Unreadable func(context.Context) (why string, known bool)
-	Rollback              func(context.Context, api.RollbackOptions) (string, error)
-	Disabled              bool // the application has turned automatic rollback off
+	WhyNoRollback, Unreadable func(context.Context) (why string, known bool)
+	Rollback                  func(context.Context, api.RollbackOptions) (string, error)
+	Disabled                  bool // the application has turned automatic rollback off
 
 	Cluster cluster.Membership
 	Record  *record.Record
@@ -70,7 +70,7 @@ func (m *Monitor) Wake() {
 	wait.Signal(m.dataWakeup)
 }
 
-func (m *Monitor) bake() journal.Bake { return m.c.Started.Ledger.Now().Bake }
+func (m *Monitor) bake() journal.Bake { return m.c.Started.Journal.Now().Bake }
 
 // Status returns the state of this member's bake time, or nil if none is running or has failed.
 func (m *Monitor) Status() *api.StatusBake {
@@ -102,7 +102,7 @@ func (m *Monitor) edit(b journal.Bake, change func(*journal.Bake)) {
 	if change(&next); next == b {
 		return
 	}
-	err := m.c.Started.Ledger.Note(func(j *journal.Journal) {
+	err := m.c.Started.Journal.Note(func(j *journal.Journal) {
 		if j.Bake.Run == b.Run {
 			change(&j.Bake)
 		}
@@ -120,7 +120,7 @@ func (m *Monitor) Run(ctx context.Context) {
 	background.Go(func() { m.pollReadable(ctx) })
 	var compared time.Time
 	for ctx.Err() == nil {
-		if b := m.c.Started.Ledger.Now().Setback; !b.At.Equal(compared) {
+		if b := m.c.Started.Journal.Now().Setback; !b.At.Equal(compared) {
 			compared = b.At
 			background.Go(func() { m.excuseIfSameFailure(ctx) })
 		}
@@ -155,7 +155,7 @@ func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
 	stepped := m.c.Started.Clock.Stepped()
 	for n := 0; ctx.Err() == nil; n++ {
 		stepped = m.adjustForClockStep(stepped)
-		j, elapsed := m.c.Started.Ledger.Now(), min(time.Since(last), 3*maxTick) // the process may have been frozen
+		j, elapsed := m.c.Started.Journal.Now(), min(time.Since(last), 3*maxTick) // the process may have been frozen
 		last = time.Now()
 		b, r := j.Bake, m.c.LastRun()
 		switch {

@@ -9,21 +9,21 @@ import (
 
 // A Plan holds the facts about a planned upgrade that affect its bake time.
 type Plan struct {
-	Length  time.Duration // the bake time
-	To      string        // the new version
-	Earlier bool          // the new binary has an older library version, without a bake time
-	Copies  bool          // the library keeps copies of the data
-	Stays   bool          // StartLimit disables automatic rollback
+	Length       time.Duration // the bake time
+	To           string        // the new version
+	OlderLibrary bool          // the new binary has an older library version, without a bake time
+	Copies       bool          // the library keeps copies of the data
+	NoRollback   bool          // StartLimit disables automatic rollback
 }
 
 // Describe returns the sentences of an upgrade plan that explain the bake time, and its limitations for the members of
 // v.
 func (p Plan) Describe(v decide.View) []string {
-	if p.Earlier {
+	if p.OlderLibrary {
 		return []string{p.To + " has an earlier version of the library, without bake time support: it is not monitored after the run"}
 	}
 	watched := "after the run " + p.To + " is monitored for " + p.Length.String()
-	if p.Stays {
+	if p.NoRollback {
 		return []string{watched + "; a failure only raises the alarm, since the server's start limit turns automatic rollback off"}
 	}
 	text := []string{watched + ", and rolled back once if it keeps crashing or stays unhealthy"}

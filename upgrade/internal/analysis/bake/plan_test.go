@@ -25,8 +25,8 @@ func TestPlanSaysWhatCannotBeDone(t *testing.T) {
 		want []string // a part of each sentence
 	}{
 		"plain":                        {bake.Plan{Copies: true}, current, []string{"1.1.0 is monitored for 1h0m0s, and " + rolledBack}},
-		"to an earlier library":        {bake.Plan{Earlier: true}, current, []string{"is not monitored"}},
-		"a negative StartLimit":        {bake.Plan{Stays: true}, released, []string{alarm + ", since the server's start limit"}},
+		"to an earlier library":        {bake.Plan{OlderLibrary: true}, current, []string{"is not monitored"}},
+		"a negative StartLimit":        {bake.Plan{NoRollback: true}, released, []string{alarm + ", since the server's start limit"}},
 		"an earlier member":            {bake.Plan{}, released, []string{rolledBack, earlier}},
 		"an earlier member and copies": {bake.Plan{Copies: true}, released, []string{rolledBack, earlier, alarm}},
 	} {

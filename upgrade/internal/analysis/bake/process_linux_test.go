@@ -158,7 +158,7 @@ func (a *app) serves(version, before string) (answer string) {
 	a.t.Helper()
 	a.until(version+" serves", func() bool {
 		answer = a.get("/")
-		_, err := os.Stat(fmt.Sprintf("/proc/%d/fd/128", a.journal().Bake.Watcher))
+		_, err := os.Stat(fmt.Sprintf("/proc/%d/fd/128", a.journal().Bake.WatchdogPID))
 		return strings.HasPrefix(answer, version) && answer != before && (err == nil || !a.watched || version == "1.0.0")
 	})
 	return answer

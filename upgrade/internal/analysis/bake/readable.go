@@ -18,14 +18,14 @@ const readableInterval = 2 * time.Second
 func (m *Monitor) pollReadable(ctx context.Context) {
 	s := m.c.Started
 	for ctx.Err() == nil {
-		switch j := s.Ledger.Now(); {
+		switch j := s.Journal.Now(); {
 		case s.Ending(): // the application may have closed its data
 			return
 		case s.OnTrial() && !j.IsRollback():
 			m.recordReadable(ctx)
 		case s.Baking() && j.Idle() && (j.Bake.IsWatch() || decide.Continues(m.c.LastRun(), j.Bake.Run)):
-			if why, known := m.c.NoWayBack(ctx); known {
-				m.edit(j.Bake, func(b *journal.Bake) { b.NoWay = why })
+			if why, known := m.c.WhyNoRollback(ctx); known {
+				m.edit(j.Bake, func(b *journal.Bake) { b.NoRollback = why })
 			}
 		default:
 			select {
@@ -41,7 +41,7 @@ func (m *Monitor) pollReadable(ctx context.Context) {
 // recordReadable checks, during a trial, whether the previous binary could read the data, and writes a changed answer
 // to the journal.
 func (m *Monitor) recordReadable(ctx context.Context) {
-	ledger := m.c.Started.Ledger
+	ledger := m.c.Started.Journal
 	why, known := m.c.Unreadable(ctx)
 	if j := ledger.Now(); !known || j.Migrated() || (why == "") == (j.Unreadable == "") {
 		return

@@ -27,12 +27,12 @@ func (m *Monitor) handleFault(ctx context.Context, fault, flapping string, outag
 	defer cancel()
 	b := m.bake()
 	if b.Failed == "" {
-		obstacle, known := m.c.NoWayBack(ctx)
+		obstacle, known := m.c.WhyNoRollback(ctx)
 		if ctx.Err() != nil {
 			return
 		}
 		if known || !decide.Continues(m.c.LastRun(), b.Run) { // see pollReadable
-			m.edit(b, func(b *journal.Bake) { b.NoWay = obstacle })
+			m.edit(b, func(b *journal.Bake) { b.NoRollback = obstacle })
 		}
 		b = m.bake()
 	}
@@ -40,7 +40,7 @@ func (m *Monitor) handleFault(ctx context.Context, fault, flapping string, outag
 		fault = m.findPeerRollback(ctx, b)
 	}
 	outcome := ""
-	switch obstacle := cmp.Or(b.NoWay, b.Barred); {
+	switch obstacle := cmp.Or(b.NoRollback, b.Barred); {
 	case fault == "" && flapping != "":
 		fault, outcome = flapping, "it is not rolled back, because it is ready in between"
 	case fault == "" || !b.Active():
@@ -65,7 +65,7 @@ func (m *Monitor) handleFault(ctx context.Context, fault, flapping string, outag
 // needsArchive reports whether this member would roll back from the release of b by installing the fleet's archive,
 // rather than its previous binary. The state of that binary is then no obstacle, and the rollback has its own checks.
 func (m *Monitor) needsArchive(b journal.Bake) bool {
-	fleet, previous := m.c.LastRun().Fleet, m.c.Started.Ledger.Now().Target()
+	fleet, previous := m.c.LastRun().Fleet, m.c.Started.Journal.Now().Target()
 	to := fleet.Target
 	if to.Version == b.Version {
 		to = fleet.Before
@@ -119,7 +119,7 @@ func (m *Monitor) rollBack(ctx context.Context, b journal.Bake, fault string) st
 	answers, r := m.c.Peers.Versions(ctx, v), v.Run
 	ours := r.Chain() == b.Run
 	unanswered := func(o cluster.Member) bool { return string(o.ID) != m.c.Self && answers[string(o.ID)].Member == "" }
-	switch target := v.WayBack(); {
+	switch target := v.RollbackPlan(); {
 	case r.Kind == tracking.KindRollback && r.Status == tracking.Working || r.GoesBack():
 		return "it is being rolled back"
 	case !v.AnyRuns(b.Version) && r.Fleet.Target.Version != b.Version: // new machines would install the target

@@ -67,7 +67,7 @@ func TestWatchLastsUntilTheRunEnds(t *testing.T) {
 		c.WantEnd(reasons.PutBack, text, onlyM3)
 	})
 	watched(t, "and no longer", enginetest.App{}, func(t *testing.T, c *enginetest.Replicated) {
-		c.Goes("1.1.0")
+		c.MustUpgrade("1.1.0")
 		c.After(time.Second)
 		crash(c, "m3", 4)
 		if strings.Contains(c.Versions(), "1.0.0") {
@@ -123,7 +123,7 @@ func TestReadableCounts(t *testing.T) {
 	answer := new(atomic.Int32)
 	watched(t, "but does not close the rollback for good", with(answer), func(t *testing.T, c *enginetest.Replicated) {
 		answer.Store(1)
-		c.Goes("1.1.0")
+		c.MustUpgrade("1.1.0")
 		answer.Store(0)
 		c.RollsBack("m1", upgrade.RollbackOptions{})
 	})

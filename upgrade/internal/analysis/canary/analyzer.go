@@ -35,9 +35,9 @@ type Config struct {
 
 // Facts are the parts of the control loop's latest view that the Analyzer needs.
 type Facts struct {
-	Program string // digest of the running binary
-	Run     tracking.Run
-	Leads   bool // this member is the leader, and not the only member
+	Binary string // digest of the running binary
+	Run    tracking.Run
+	Leads  bool // this member is the leader, and not the only member
 }
 
 // An Analyzer measures the traffic and resource use of this process, and compares them with the previous binary's. It
@@ -60,7 +60,7 @@ type Analyzer struct {
 // New returns an Analyzer that has measured nothing yet.
 func New(c Config) *Analyzer {
 	a := &Analyzer{c: c, hadRequests: make(chan struct{}, 1), observed: make(chan struct{}, 1)}
-	base, found := rule.Decode(c.Started.Ledger.Now().Analysis.Baseline)
+	base, found := rule.Decode(c.Started.Journal.Now().Analysis.Baseline)
 	c.Meter.Watch(traffic.PreviousBinary, base.Watched()) // from the first request on, which may be a stream
 	if found && c.Started.PutBackFrom != "" {
 		a.history = rule.Resume(base)
@@ -144,7 +144,7 @@ func (a *Analyzer) tick(s traffic.Sample) (act func()) {
 
 // Observe updates the Analyzer from the control loop's latest view, and starts or stops the comparison as needed.
 func (a *Analyzer) Observe(f Facts) {
-	j := a.c.Started.Ledger.Now()
+	j := a.c.Started.Journal.Now()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.setLeads(f.Leads)

@@ -47,7 +47,7 @@ type comparison struct {
 // updateComparison starts comparing this process with the baseline in j, if it runs the new binary of that analysis, or
 // the previous one after a rollback. Otherwise it stops any comparison. The caller holds a.mu.
 func (a *Analyzer) updateComparison(j journal.Journal) {
-	running := archive.Digest(a.facts.Program)
+	running := archive.Digest(a.facts.Binary)
 	restored := running == j.Analysis.Old && j.PutBack != ""
 	switch c := a.current; {
 	case a.off() || j.Analysis.ID == "" || running != j.Analysis.New && !restored || !a.c.Started.IsServer():
@@ -189,7 +189,7 @@ func (a *Analyzer) logRoute() {
 	a.mu.Lock()
 	c := a.current
 	if c != nil && c.isBad() && c.Route != c.logged &&
-		(a.c.Cluster != nil || c.restored || a.c.Started.Ledger.Now().Confirmed) {
+		(a.c.Cluster != nil || c.restored || a.c.Started.Journal.Now().Confirmed) {
 		route, c.logged = c.Route, c.Route
 	}
 	a.mu.Unlock()
@@ -251,7 +251,7 @@ func (a *Analyzer) end() (act func()) {
 // store applies edit to the journal, unless the journal's analysis is no longer c. During a hand-over, even a write
 // without changes would overwrite the journal of the next process.
 func (a *Analyzer) store(c *comparison, edit func(*journal.Journal)) {
-	ledger := a.c.Started.Ledger
+	ledger := a.c.Started.Journal
 	if ledger.Now().Analysis.ID != c.ID {
 		return
 	}
@@ -275,7 +275,7 @@ func (a *Analyzer) publish() bool {
 		return false // an alarm clears only when no doubt is left, so that it does not flap
 	case !c.degradedUntil.IsZero() && c.hasTraffic && !c.judge.Served():
 		return false // nothing has shown that the restart has helped
-	case onTrial && c.holding && c.judge.Silent() && after.Requests == 0:
+	case onTrial && c.holding && c.judge.AwaitsTraffic() && after.Requests == 0:
 		wait := min(c.judge.MaxSilence(), rule.MaxTrial, max(c.Limit, c.Wait))
 		verdict = tracking.VerdictPending
 		text = fmt.Sprintf("is waiting for client requests, and is accepted without them after %v", wait)

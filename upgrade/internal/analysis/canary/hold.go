@@ -29,7 +29,7 @@ func (a *Analyzer) Hold(canary bool, limit time.Time) time.Time {
 	if c.verdict() == tracking.VerdictFailed { // the rollback has begun
 		return until
 	}
-	lacksEvidence := c.judge.Silent() || canary && c.Limit > 0 && c.hasTraffic && (c.Automatic || !c.judge.Enough())
+	lacksEvidence := c.judge.AwaitsTraffic() || canary && c.Limit > 0 && c.hasTraffic && (c.Automatic || !c.judge.Enough())
 	undecided := c.verdict() != tracking.VerdictDegraded && (c.finding.Verdict == rule.Doubt || lacksEvidence)
 	c.holding = undecided && now.Before(until)
 	if a.publish(); !c.holding {

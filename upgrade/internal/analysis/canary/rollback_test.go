@@ -113,9 +113,9 @@ func TestFailuresThatCauseNoRollback(t *testing.T) {
 func TestRollbackIsNotJudged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newClients(t, func(p *process) bool { return !p.isNew() && p.start > 1 }).cluster(nil, "m1", "m2", "m3")
-		f.Goes(newVersion)
+		f.MustUpgrade(newVersion)
 		rest(time.Minute)
-		f.Back(oldVersion)
+		f.MustRollBackTo(oldVersion)
 		rest(time.Minute)
 		if a := status(t, f.At("m1")).Analysis; a != nil {
 			t.Errorf("analysis: %+v", a)
@@ -150,7 +150,7 @@ func TestCancelledCanaryFinishesItsTrial(t *testing.T) {
 			rest(5 * time.Second)
 			asked := time.Now()
 			go f.At("m1").Unstage(t.Context(), upgrade.UnstageOptions{})
-			if f.Gone(); time.Since(asked) > 5*time.Second {
+			if f.AwaitRemoved(); time.Since(asked) > 5*time.Second {
 				t.Errorf("the cancellation took %v", time.Since(asked))
 			}
 			rest(20 * time.Second)

@@ -185,7 +185,7 @@ func TestLastingDamage(t *testing.T) {
 
 			c.Sim.Lead("m1")
 			c.Must(c.At("m1").Unstage(t.Context(), upgrade.UnstageOptions{}))
-			c.Gone()
+			c.AwaitRemoved()
 			c.Start("m1", upgrade.StartOptions{Skip: []string{api.CheckCanary, "failed-before"}})
 			c.Ends()
 			if c.Leader() != "m3" {

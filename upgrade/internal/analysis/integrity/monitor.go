@@ -83,7 +83,7 @@ func New(c Config) *Monitor {
 func (m *Monitor) Observe(v *decide.View) {
 	own := v.Run.Turn(v.Self)
 	m.mu.Lock()
-	m.binary, m.working, m.awaitsLeader = v.Local.Program, decide.Judges(v.Run), own != nil && v.AwaitsLeader(*own)
+	m.binary, m.working, m.awaitsLeader = v.Local.Digest, decide.AnalyzesCanaries(v.Run), own != nil && v.AwaitsLeader(*own)
 	v.Local.Diverged = m.causedDamage()
 	m.mu.Unlock()
 	m.postponeSnapshots()
@@ -96,7 +96,7 @@ func (m *Monitor) postponeSnapshots() {
 		return
 	}
 	s := m.c.Started
-	onTrial := s.OnTrial() && !s.Ledger.Now().IsRollback()
+	onTrial := s.OnTrial() && !s.Journal.Now().IsRollback()
 	_, failed := m.observer.Counts()
 	m.mu.Lock()
 	defer m.mu.Unlock()

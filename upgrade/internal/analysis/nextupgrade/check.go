@@ -56,7 +56,7 @@ type Check struct {
 // New returns the Check of the process c.Started. Call it before automatic updates start, because they may replace the
 // stored feed.
 func New(c Config) *Check {
-	k, j := &Check{c: c}, c.Started.Ledger.Now()
+	k, j := &Check{c: c}, c.Started.Journal.Now()
 	if !c.Started.OnTrial() || j.IsRollback() || c.BeforeStart {
 		return k
 	}
@@ -226,7 +226,7 @@ func (k *Check) keysFault(file []byte, keys []archive.PublicKey, newerSigners []
 // signersFault returns a warning if the running binary trusts none of the keys that signed its own release. That is no
 // failure, because a maintainer may sign a last release with the key that it drops.
 func (k *Check) signersFault() string {
-	j := k.c.Started.Ledger.Now()
+	j := k.c.Started.Journal.Now()
 	signers := j.SignedBy(j.New)
 	trusted := func(key archive.PublicKey) bool { return slices.Contains(signers, key.ID()) }
 	if len(signers) == 0 || slices.ContainsFunc(k.c.ArchiveKeys, trusted) {

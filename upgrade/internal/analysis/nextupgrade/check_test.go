@@ -76,7 +76,7 @@ func (s *scene) restart(skip ...string) {
 // wantAccepted fails unless the run finishes with exactly one warning that contains warning, or none if that is "".
 func (s *scene) wantAccepted(warning string) {
 	s.T.Helper()
-	r := s.Live()
+	r := s.RunToEnd()
 	notes := slices.DeleteFunc(r.Log, func(l tracking.Line) bool { return l.Type != decide.LineWarning })
 	if r.Status != tracking.Finished || s.Installed() != "1.1.0" || len(notes) != min(len(warning), 1) ||
 		warning != "" && !strings.Contains(notes[0].Text, warning) {
@@ -129,7 +129,7 @@ func TestDeadEndIsRolledBack(t *testing.T) {
 	eachDeadEnd(t, func(s *scene, why string) {
 		s.restart()
 		began := time.Now()
-		r := s.Live()
+		r := s.RunToEnd()
 		if r.Reason != reasons.PutBack || s.Installed() != "1.0.0" || !strings.Contains(r.FinalState, why) ||
 			!strings.Contains(r.FinalState, "next-upgrade") || time.Since(began) > 5*time.Second {
 			s.T.Fatalf("after %v:\n%s", time.Since(began), s.Transcript())
@@ -149,7 +149,7 @@ func TestDeadEndIsRolledBack(t *testing.T) {
 		}
 		s.site.Publish("1.1.1")
 		s.restart()
-		if s.Live(); s.Installed() != "1.1.1" {
+		if s.RunToEnd(); s.Installed() != "1.1.1" {
 			s.T.Errorf("the corrected release is not installed:\n%s", s.Transcript())
 		}
 	})
@@ -219,7 +219,7 @@ func (s *scene) rollBack() {
 		s.T.Fatal(err)
 	}
 	<-p.Ended
-	r := s.Live()
+	r := s.RunToEnd()
 	if r.Status != tracking.Finished || s.Installed() != "1.0.0" || strings.Contains(s.Transcript(), "warning") {
 		s.T.Errorf("the rollback has not simply finished:\n%s", s.Transcript())
 	}
@@ -332,7 +332,7 @@ func TestKeyRotationPasses(t *testing.T) {
 			}
 		}
 		s.restart()
-		if s.Live(); s.Installed() != "1.2.0" || strings.Contains(s.Transcript(), "warning") {
+		if s.RunToEnd(); s.Installed() != "1.2.0" || strings.Contains(s.Transcript(), "warning") {
 			t.Error(s.Transcript())
 		}
 	})
@@ -377,7 +377,7 @@ func TestKeyRotationPasses(t *testing.T) {
 				t.Fatal(err)
 			}
 			<-p.Ended
-			if s.Live(); s.Installed() != c.want {
+			if s.RunToEnd(); s.Installed() != c.want {
 				t.Error(s.Transcript())
 			}
 		})

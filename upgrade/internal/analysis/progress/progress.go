@@ -95,7 +95,7 @@ func (p *Checker) Observe(ctx context.Context, v decide.View) {
 	// A stalled member keeps polling until a pending rollback has begun, since it may get no nudge for that.
 	active := decide.UnderWay(v.Run) || v.Run.GoesBack()
 	p.mu.Lock()
-	if !active || v.Fleet || v.Alone() || v.Leads() {
+	if !active || v.Fleet || v.Standalone() || v.Leads() {
 		p.stalled, p.checked = false, time.Time{}
 	} else if p.checked.IsZero() {
 		p.checked = time.Now()

@@ -78,7 +78,7 @@ func TestStalledMemberRestarts(t *testing.T) {
 	})
 	for name, unhealthy := range map[string]bool{"in a rollback": false, "also if it fails its health probes": true} {
 		play(t, name, App{}, func(t *testing.T, c *Replicated) {
-			c.Goes("1.1.0")
+			c.MustUpgrade("1.1.0")
 			c.With("m3", stall)
 			c.Sim.SetHealthy("m3", !unhealthy)
 			c.RollsBack("m1", upgrade.RollbackOptions{})

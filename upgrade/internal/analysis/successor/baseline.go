@@ -15,7 +15,7 @@ import (
 func (m *Monitor) Baseline(run string) *journal.LeaderBaseline {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, b := range []journal.LeaderBaseline{m.sent, m.received, m.c.Started.Ledger.Now().OldLeader} {
+	for _, b := range []journal.LeaderBaseline{m.sent, m.received, m.c.Started.Journal.Now().OldLeader} {
 		if b.Run == run && b.Baseline != nil {
 			return &b
 		}

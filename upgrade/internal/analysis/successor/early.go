@@ -29,10 +29,10 @@ type upcomingTrial struct {
 func (m *Monitor) updateUpcoming(v *decide.View) {
 	r := v.Run
 	m.upcoming = upcomingTrial{
-		exempt:   r.Status == tracking.Working && !decide.Judges(r),
+		exempt:   r.Status == tracking.Working && !decide.AnalyzesCanaries(r),
 		caughtUp: m.upcoming.caughtUp || v.Local.Rejoin != nil && v.Local.Rejoin.Trouble == "",
 	}
-	if self, _ := v.MemberOf(v.Self); decide.Judges(r) && self.Voter && !v.Alone() && r.Turn(v.Self) != nil {
+	if self, _ := v.MemberOf(v.Self); decide.AnalyzesCanaries(r) && self.Voter && !v.Standalone() && r.Turn(v.Self) != nil {
 		m.upcoming.run, m.upcoming.chain = r.ID, r.Chain()
 	}
 }
@@ -42,7 +42,7 @@ func (m *Monitor) updateUpcoming(v *decide.View) {
 // again before an election.
 func (m *Monitor) guardOwnTrial(ctx context.Context) {
 	s := m.c.Started
-	if m.c.InFleet || !s.OnTrial() || s.Ledger.Now().IsRollback() {
+	if m.c.InFleet || !s.OnTrial() || s.Journal.Now().IsRollback() {
 		return
 	}
 	var p poller

@@ -157,7 +157,7 @@ var (
 // setMayLead notes in the journal whether the next crash counts as that of a leader. m.mu is held.
 func (m *Monitor) setMayLead(may bool) {
 	s := m.c.Started
-	if l := s.Ledger.Now().Bake.Leader; l.Leads != may && l.Run == m.trial.run && s.Baking() {
+	if l := s.Journal.Now().Bake.Leader; l.Leads != may && l.Run == m.trial.run && s.Baking() {
 		m.editJournal(func(j *journal.Journal) { j.Bake.Leader.Leads = may })
 	}
 }
@@ -167,7 +167,7 @@ func (m *Monitor) setMayLead(may bool) {
 // back, the failure only raises the alarm.
 func (m *Monitor) fail(ctx context.Context, t *trial, why string, members []cluster.Member, hangs bool) {
 	old, diverged := m.oldVoters(ctx, members)
-	barred, known := m.c.NoWayBack(ctx)
+	barred, known := m.c.WhyNoRollback(ctx)
 	if ctx.Err() != nil {
 		return
 	}

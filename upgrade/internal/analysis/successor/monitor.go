@@ -38,8 +38,8 @@ type Config struct {
 	Meter   *traffic.Meter // may be nil
 
 	// The entries that this member has rejected; may return nil.
-	Rejections func() *replica.Rejections
-	NoWayBack  func(context.Context) (why string, known bool) // turn.Checker.NoWayBack
+	Rejections    func() *replica.Rejections
+	WhyNoRollback func(context.Context) (why string, known bool) // turn.Checker.NoWayBack
 
 	InFleet     bool
 	KeepsTiming bool   // the application has set MinHealthy
@@ -73,7 +73,7 @@ type Monitor struct {
 // New returns a Monitor. It resumes any trial in the journal, since the record may be unreadable.
 func New(c Config) *Monitor {
 	m := &Monitor{c: c, wakeup: make(chan struct{}, 1)}
-	if b := c.Started.Ledger.Now().Bake; b.Leader.Run != "" && c.Started.Baking() {
+	if b := c.Started.Journal.Now().Bake; b.Leader.Run != "" && c.Started.Baking() {
 		m.begin(b.Leader.Run, b.Run)
 	}
 	return m
@@ -82,7 +82,7 @@ func New(c Config) *Monitor {
 // begin starts or resumes this member's trial as the leader in run. chain identifies the run across retries. The caller
 // holds m.mu.
 func (m *Monitor) begin(run, chain string) {
-	j := m.c.Started.Ledger.Now()
+	j := m.c.Started.Journal.Now()
 	m.trial = &trial{run: run, chain: chain, limit: rule.MaxTrial}
 	if j.OldLeader.Run == run {
 		m.trial.setBaseline(j.OldLeader, m.c.Meter)
@@ -104,7 +104,7 @@ func (m *Monitor) end() {
 
 // editJournal applies edit to the journal, unless this member has begun another turn. It only logs errors.
 func (m *Monitor) editJournal(edit func(*journal.Journal)) {
-	ledger := m.c.Started.Ledger
+	ledger := m.c.Started.Journal
 	if !ledger.Now().Idle() {
 		return
 	}
@@ -122,21 +122,21 @@ func (m *Monitor) blame() {
 	m.trial.blamed = true
 	m.editJournal(func(j *journal.Journal) {
 		if b := j.Bake; b.Program != "" {
-			j.Blame(journal.FailedProgram{Program: b.Program, Version: b.Version, Why: "did not work as the leader"})
+			j.Blame(journal.FailedBinary{Program: b.Program, Version: b.Version, Why: "did not work as the leader"})
 		}
 	})
 }
 
 // Observe starts, updates or ends the leader's trial according to the control loop's view. It stores the trial's result
-// in v.Local.Leading, and also in v.Local.Analysis if it is more significant than the result there.
+// in v.Local.LeaderTrial, and also in v.Local.Analysis if it is more significant than the result there.
 func (m *Monitor) Observe(v *decide.View) {
 	r := v.Run
 	self, _ := v.MemberOf(v.Self)
 	// After a local rollback, the report is at first still that of the new binary.
-	finished := v.Finished(v.Self) && v.Reports[v.Self].Program == v.Local.Program
+	finished := v.Finished(v.Self) && v.Reports[v.Self].Program == v.Local.Digest
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.upgraded = decide.Judges(r) && !v.Fleet && !v.Alone() && finished && !v.Local.OnTrial
+	m.upgraded = decide.AnalyzesCanaries(r) && !v.Fleet && !v.Standalone() && finished && !v.Local.OnTrial
 	m.coordinator = r.Leader
 	if v.Local.OnTrial {
 		m.updateUpcoming(v)
@@ -171,7 +171,7 @@ func (m *Monitor) Observe(v *decide.View) {
 	}
 	t.overruled = r.Analyzed().Held && r.PausedBy == ""
 	m.publish()
-	v.Local.Leading = t.result
+	v.Local.LeaderTrial = t.result
 	// During an alarm it also wins a tie, because only a pass as the leader ends the alarm of a leader.
 	asLeader, asMember := weight(t.result), weight(v.Local.Analysis)
 	t.reported = asLeader > asMember || asLeader == asMember && r.Analyzed().Alarm != ""
@@ -228,7 +228,7 @@ func (m *Monitor) Route() string {
 
 // Report sets the fields of s that concern leadership and rollback.
 func (m *Monitor) Report(s *tracking.Standing) {
-	j := m.c.Started.Ledger.Now()
+	j := m.c.Started.Journal.Now()
 	if l := j.Bake.Leader; l.Crashes > 0 || l.Failure != "" { // also after its rollback
 		s.Run, s.LeaderCrashes, s.LeaderFailure = l.Run, l.Crashes, l.Failure
 	}
@@ -241,7 +241,7 @@ func (m *Monitor) Report(s *tracking.Standing) {
 	case target.Shut:
 		s.NoRollback = target.OldVersion + " cannot read the data any more"
 	default:
-		s.NoRollback = fmt.Sprintf("%.200s", cmp.Or(j.Bake.NoWay, j.Bake.Barred))
+		s.NoRollback = fmt.Sprintf("%.200s", cmp.Or(j.Bake.NoRollback, j.Bake.Barred))
 	}
 }
 
@@ -252,7 +252,7 @@ func (m *Monitor) Question(v decide.View, transfer bool) (q peer.Question) {
 	if transfer {
 		q.Transfer = v.Self
 	}
-	if !decide.Judges(v.Run) || v.Finished(v.Self) {
+	if !decide.AnalyzesCanaries(v.Run) || v.Finished(v.Self) {
 		return q
 	}
 	baseline, before := m.c.Canary.LeaderTraffic()
@@ -291,7 +291,7 @@ func (m *Monitor) Answer(q peer.Question) {
 // applyReceived updates the trial and the journal with the baseline and the transfer announcement from the old leader.
 // The baseline is not replaced once this member has led. The caller holds m.mu.
 func (m *Monitor) applyReceived() {
-	t, b, stored := m.trial, m.received, m.c.Started.Ledger.Now().OldLeader
+	t, b, stored := m.trial, m.received, m.c.Started.Journal.Now().OldLeader
 	isNew := stored.Run != b.Run || b.Baseline != nil && !bytes.Equal(b.Baseline, stored.Baseline)
 	if b.Run == t.run && isNew && t.led == 0 {
 		t.setBaseline(b, m.c.Meter)

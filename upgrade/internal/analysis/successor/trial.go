@@ -98,7 +98,7 @@ func (t *trial) verdict(after tracking.Traffic) (verdict, text string) {
 		was = t.result.Verdict
 	}
 	doubt := t.finding.Verdict == rule.Doubt && t.led < t.limit || t.finding.Verdict == rule.Failed
-	waits := t.judge != nil && (t.seconds < minSeconds || t.judge.Silent())
+	waits := t.judge != nil && (t.seconds < minSeconds || t.judge.AwaitsTraffic())
 	short := t.led < t.length || !t.applies || waits && t.led < t.limit
 	switch {
 	case t.failure != "":

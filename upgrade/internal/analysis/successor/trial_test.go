@@ -198,9 +198,9 @@ func TestBriefLossOfLeadershipKeepsTheEvidence(t *testing.T) {
 	}
 	app := App{Request: failsIfNew, Edit: minHealthy(time.Second)}
 	play(t, "of the old leader", app, func(t *testing.T, c *Replicated) {
-		c.StayAway(15 * time.Second) // so that newer figures are due
+		c.SetDowntime(15 * time.Second) // so that newer figures are due
 		c.AwaitLine("m2", "member.rejoining")
-		c.StayAway(time.Second)
+		c.SetDowntime(time.Second)
 		interrupt(c, "m1")
 		c.WantEnd(reasons.LeaderFailed, "", AllOld)
 	})
@@ -252,7 +252,7 @@ func TestLocalRollbackDoesNotStopTheOthers(t *testing.T) {
 			crash(c, "m3")
 		},
 		"a rollback that has not restarted yet": func(c *Replicated) {
-			c.Must(c.At("m3").Journalize(revoke))
+			c.Must(c.At("m3").EditJournal(revoke))
 			c.After(5 * time.Second)
 			c.Want(ButM1) // the leader's trial continues
 			stall(c)

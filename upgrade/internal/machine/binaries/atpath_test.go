@@ -49,7 +49,7 @@ func TestFinishedWithoutAnAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
 		f.Once(InState("m1", tracking.Accepted), func() {
-			f.StayAway(1 << 40)
+			f.SetDowntime(1 << 40)
 			f.At("m2").Kill(ErrKilled)
 		})
 		f.Start("m3", StartOptions{})

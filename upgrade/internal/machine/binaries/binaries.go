@@ -56,7 +56,7 @@ type Set struct {
 func New(c Config) *Set {
 	p := c.Started.Program
 	// An invalid name refuses upgrades, and must not prevent a rollback.
-	all := swap.ValidCompanions(p, slices.Concat(c.Companions, c.Started.Ledger.Now().KnownCompanions()))
+	all := swap.ValidCompanions(p, slices.Concat(c.Companions, c.Started.Journal.Now().KnownCompanions()))
 	if e := c.Builtin; e == nil {
 		c.Replacer = Bounded(c.Replacer)
 	} else {
@@ -124,7 +124,7 @@ func (s *Set) RemoveLeftovers() {
 	if shared, err := lock.Shared(); err != nil || shared {
 		return
 	}
-	err := s.started.Ledger.Sweep()
+	err := s.started.Journal.Sweep()
 	s.oldProbe.Do(func() { err = errors.Join(err, binfile.RemoveOwn(binfile.ProbePath(s.started.Program))) })
 	if err != nil {
 		s.log.Warn("cannot remove leftover files next to the binary", "error", err)

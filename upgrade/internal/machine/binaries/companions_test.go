@@ -64,7 +64,7 @@ func (b bundle) finish(p *Proc, err error, server, helper string) {
 		b.T.Fatal(err)
 	}
 	<-p.Ended
-	r := b.Live()
+	r := b.RunToEnd()
 	got, _ := os.ReadFile(b.helper())
 	if r.Status != tracking.Finished || b.Installed() != server || string(got) != helper {
 		b.T.Fatalf("%s with kvctl %s, want %s with %s:\n%s", b.Installed(), got, server, helper, b.Transcript())

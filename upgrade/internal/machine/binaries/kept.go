@@ -19,7 +19,7 @@ import (
 
 // PreviousVersion returns the version of the previous binary according to the journal, or "" if there is none.
 func (s *Set) PreviousVersion() string {
-	if target := s.started.Ledger.Now().Target(); target != nil {
+	if target := s.started.Journal.Now().Target(); target != nil {
 		return target.OldVersion
 	}
 	return ""
@@ -54,7 +54,7 @@ func (s *Set) OnDisk() []string {
 // KeepBoth preserves the running binary, whose digest is running, and the previous binary under versioned file names.
 // Call it before this member's turn. A failure is only logged, since it merely costs a rollback target.
 func (s *Set) KeepBoth(ctx context.Context, running archive.Digest) {
-	j, p := s.started.Ledger.Now(), s.started.Program
+	j, p := s.started.Journal.Now(), s.started.Program
 	if !j.Idle() || p.Path == "" {
 		return
 	}
@@ -85,7 +85,7 @@ func (s *Set) KeepBoth(ctx context.Context, running archive.Digest) {
 // Prune makes the rollback target the previous binary once the run r has ended, and deletes the binaries that can no
 // longer be rollback targets.
 func (s *Set) Prune(ctx context.Context, r tracking.Run) error {
-	if r.Status == tracking.Working || !s.started.Ledger.Now().Idle() {
+	if r.Status == tracking.Working || !s.started.Journal.Now().Idle() {
 		return nil
 	}
 	all, err := binfile.Versions(s.started.Program)
@@ -156,7 +156,7 @@ func (s *Set) makePrevious(ctx context.Context, version string) error {
 	if err != nil || i < 0 {
 		return err
 	}
-	kept, was := all[i], s.started.Ledger.Now().Target()
+	kept, was := all[i], s.started.Journal.Now().Target()
 	if was != nil && was.New != running {
 		was = nil
 	}
@@ -200,7 +200,7 @@ func (s *Set) isPrevious(v binfile.Version) bool {
 // adoptManualInstall makes version the rollback target of a manually installed binary with the digest running. Until
 // then, the journal associates that target with the binary that was overwritten.
 func (s *Set) adoptManualInstall(version string, running archive.Digest) error {
-	was := s.started.Ledger.Now().Target()
+	was := s.started.Journal.Now().Target()
 	if was == nil || was.OldVersion != version || was.New == running {
 		return nil
 	}
@@ -210,7 +210,7 @@ func (s *Set) adoptManualInstall(version string, running archive.Digest) error {
 }
 
 func (s *Set) setTarget(target journal.RollbackTarget) error {
-	return s.started.Ledger.Edit(func(j *journal.Journal) { *j = j.Keeping(&target) })
+	return s.started.Journal.Edit(func(j *journal.Journal) { *j = j.WithTarget(&target) })
 }
 
 // whileIdle calls f with exclusive access to the binaries. It skips f and returns nil if a turn is in progress.
@@ -218,7 +218,7 @@ func (s *Set) whileIdle(f func() error) error {
 	defer s.Reserve()()
 	s.started.Files.Hold(context.Background())
 	defer s.started.Files.Release()
-	if !s.started.Ledger.Now().Idle() {
+	if !s.started.Journal.Now().Idle() {
 		return nil
 	}
 	return f()

@@ -47,7 +47,7 @@ func TestSweepLeftovers(t *testing.T) {
 			t.Fatal(err)
 		}
 		<-p.Ended
-		if r := m.Live(); r.Status != tracking.Finished {
+		if r := m.RunToEnd(); r.Status != tracking.Finished {
 			t.Fatal(r.FinalState)
 		}
 		for _, name := range foreign {
@@ -127,7 +127,7 @@ func TestRemovedBeforeTheTurnIsClosed(t *testing.T) {
 				if err := p.Unstage(t.Context(), UnstageOptions{}); err != nil {
 					t.Error(err)
 				}
-				early = m.Beside()
+				early = m.ExtraFiles()
 			}
 		}
 		p = m.Boot()
@@ -137,8 +137,8 @@ func TestRemovedBeforeTheTurnIsClosed(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
-		if synctest.Wait(); len(early) == 0 || len(m.Beside()) > 0 {
-			t.Errorf("the request has left %q, and the loop %q\n%s", early, m.Beside(), m.Transcript())
+		if synctest.Wait(); len(early) == 0 || len(m.ExtraFiles()) > 0 {
+			t.Errorf("the request has left %q, and the loop %q\n%s", early, m.ExtraFiles(), m.Transcript())
 		}
 	})
 }

@@ -13,10 +13,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// RunsByHand reports whether the running binary, whose digest is running, was installed manually during the run
+// InstalledManually reports whether the running binary, whose digest is running, was installed manually during the run
 // recorded in j. t is this member's turn, or nil if it has none.
-func (s *Set) RunsByHand(j journal.Journal, running archive.Digest, t *tracking.Turn) bool {
-	return t != nil && j.ReplacedByHand(running, func() bool {
+func (s *Set) InstalledManually(j journal.Journal, running archive.Digest, t *tracking.Turn) bool {
+	return t != nil && j.ReplacedManually(running, func() bool {
 		switch t.State {
 		case tracking.Granted, tracking.Claimed, tracking.Prepared:
 			return true // no rename was permitted in this turn
@@ -96,7 +96,7 @@ func (s *Set) Installed(ctx context.Context, digest archive.Digest) bool {
 // returns "".
 func (s *Set) AtPath(ctx context.Context) string {
 	p := s.started.Program
-	if !s.started.Ledger.Now().Idle() || p.Path == "" {
+	if !s.started.Journal.Now().Idle() || p.Path == "" {
 		return ""
 	}
 	info, err := durable.OS{}.Lstat(p.Path)

@@ -58,7 +58,7 @@ func TestPassesOverThePrograms(t *testing.T) {
 				t.Fatal(err)
 			}
 			<-p.Ended
-			if r := m.Live(); r.Status != tracking.Finished {
+			if r := m.RunToEnd(); r.Status != tracking.Finished {
 				t.Fatal(r.FinalState)
 			}
 		})

@@ -82,7 +82,7 @@ func (s *Set) Restore(ctx context.Context, rollback bool) (kept bool, err error)
 
 // ForGuard returns the function with which package guard restores the previous binary through a custom Replacer. It
 // returns nil for the built-in Replacer.
-func (s *Set) ForGuard() guard.Back {
+func (s *Set) ForGuard() guard.RestoreFunc {
 	if s.builtin != nil {
 		return nil
 	}

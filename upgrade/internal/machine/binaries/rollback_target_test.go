@@ -79,7 +79,7 @@ func TestRollbackKeepsItsTarget(t *testing.T) {
 				t.Errorf("put back from %q: %q", s.PutBackFrom, s.PutBackWhy)
 			}
 			wantTarget(t, m, p)
-			if r := m.Live(); r.Status != tracking.Finished || m.Installed() != "1.0.0" {
+			if r := m.RunToEnd(); r.Status != tracking.Finished || m.Installed() != "1.0.0" {
 				t.Errorf("installed %s: %s\n%s", m.Installed(), r.FinalState, m.Transcript())
 			}
 		})
@@ -154,10 +154,10 @@ func TestRollbackTargetLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := rollingBack(t)
 		m.DiesAtEachStart()
-		m.Spoil(".kvd.previous", "")
-		for _, name := range m.Beside() {
+		m.ReplaceFile(".kvd.previous", "")
+		for _, name := range m.ExtraFiles() {
 			if strings.Contains(name, ".kept.") {
-				m.Spoil(name, "")
+				m.ReplaceFile(name, "")
 			}
 		}
 		p := m.Boot()
@@ -177,7 +177,7 @@ func TestRollbackTargetLost(t *testing.T) {
 func TestTakeBackKeepsTheTarget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := Swapped(t)
-		if r := m.Live(); r.Status != tracking.Finished {
+		if r := m.RunToEnd(); r.Status != tracking.Finished {
 			t.Fatal(r.FinalState)
 		}
 		bad := true

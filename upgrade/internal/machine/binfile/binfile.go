@@ -135,17 +135,17 @@ func Original(path string) string {
 	return path
 }
 
-// NotesDir returns the optional directory for the journal and other files that the server writes itself. An operator
+// StateDir returns the optional directory for the journal and other files that the server writes itself. An operator
 // creates it if a privileged helper installs binaries and the server cannot write to their directory.
-func NotesDir(p Program) string { return siblingPath(p, "upgrade.d") }
+func StateDir(p Program) string { return siblingPath(p, "upgrade.d") }
 
-// FirstJournalPath returns the path that the journal has when [NotesDir] does not exist.
-func FirstJournalPath(p Program) string { return siblingPath(p, "upgrade.json") }
+// DefaultJournalPath returns the path that the journal has when [StateDir] does not exist.
+func DefaultJournalPath(p Program) string { return siblingPath(p, "upgrade.json") }
 
-// statePath returns the path of a file that the server, rather than the Replacer, writes. The file is in [NotesDir] if
+// statePath returns the path of a file that the server, rather than the Replacer, writes. The file is in [StateDir] if
 // that directory exists, and otherwise next to the binary.
 func statePath(p Program, suffix string) string {
-	if dir := NotesDir(p); p.Path != "" {
+	if dir := StateDir(p); p.Path != "" {
 		if info, err := os.Lstat(dir); err == nil && info.IsDir() {
 			return filepath.Join(dir, suffix)
 		}

@@ -78,12 +78,12 @@ func Suffix(lines []string) string {
 	if len(lines) == 0 {
 		return ""
 	}
-	return subprocess.LastWords + strconv.Quote(strings.Join(lines, "\n"))
+	return subprocess.OutputSeparator + strconv.Quote(strings.Join(lines, "\n"))
 }
 
 // Cut splits the Seen text of a check into the message and the output lines that [Suffix] encoded.
 func Cut(seen string) (rest string, lines []string) {
-	rest, quoted, _ := strings.Cut(seen, subprocess.LastWords)
+	rest, quoted, _ := strings.Cut(seen, subprocess.OutputSeparator)
 	text, _ := strconv.Unquote(quoted)
 	return rest, head([]byte(text))
 }

@@ -63,7 +63,7 @@ func texts(path string) string {
 func TestCopySurvivesPowerCuts(t *testing.T) {
 	afterPowerCuts(t, func(dir string) error {
 		return errors.Join(writeFiles(dir, "kv", "good", "kv-wal", "wal", "kv-journal", "journal"),
-			in(dir, "2").Prepare(Start{UpgradedFrom: "1", AtWork: func() {}}))
+			in(dir, "2").Prepare(Start{UpgradedFrom: "1", Progress: func() {}}))
 	}, func(dir string, final bool) {
 		if path, found := in(dir, "2").CopyFor("1"); (found || final) && texts(path) != "good|wal|journal" {
 			t.Errorf("the copy is %q", texts(path))
@@ -84,7 +84,7 @@ func TestLeftCopySurvivesPowerCuts(t *testing.T) {
 			return
 		}
 		hosttest.WriteFile(t, dir, "kv", "broken")
-		err := in(dir, "2").Prepare(Start{UpgradedFrom: "1", AtWork: func() {}})
+		err := in(dir, "2").Prepare(Start{UpgradedFrom: "1", Progress: func() {}})
 		if got := texts(filepath.Join(dir, "kv.copy.1")); err != nil || got != "good||" {
 			t.Errorf("the copy is %q: %v", got, err)
 		}

@@ -128,7 +128,7 @@ func (s *site) as(version string) *Set {
 
 func (s *site) try(version string, start Start) (*Set, error) {
 	d := s.as(version)
-	start.Program, start.AtWork = s.program, func() {}
+	start.Program, start.Progress = s.program, func() {}
 	return d, d.Prepare(start)
 }
 
@@ -142,7 +142,7 @@ func (s *site) start(version string, start Start) *Set {
 // upgrade starts version on trial after from, and lets it write text.
 func (s *site) upgrade(from *Set, version, text string) *Set {
 	s.Helper()
-	s.must(from.MakeWay(false))
+	s.must(from.BeginTurn(false))
 	d := s.start(version, Start{UpgradedFrom: from.Version, Run: version})
 	s.put(text)
 	return d

@@ -34,7 +34,7 @@ func (s *site) failAndRollBack() {
 	if need := old.Needs(); need.Obstacle != nil || need.Bytes == 0 {
 		s.Errorf("the check finds %+v", need)
 	}
-	s.must(errors.Join(old.Announce(false), old.MakeWay(false)))
+	s.must(errors.Join(old.Announce(false), old.BeginTurn(false)))
 	s.start("2", Start{UpgradedFrom: "1"})
 	s.overwrite("bad")
 	d := s.start("1", Start{PutBackFrom: "2"})

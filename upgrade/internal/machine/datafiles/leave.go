@@ -68,10 +68,10 @@ func (s *Set) clearOwnCopy(l layout) error {
 	return l.dateAll(only(s.Version))
 }
 
-// MakeWay prepares for the replacement of the binary while the server is still serving. It clears the last rollback's
+// BeginTurn prepares for the replacement of the binary while the server is still serving. It clears the last rollback's
 // outcome, frees the path for a new copy, and reserves space for a restore. If the next binary has an older library
-// version (legacy), MakeWay also dates all copies, which that binary would otherwise remove.
-func (s *Set) MakeWay(legacy bool) error {
+// version (legacy), BeginTurn also dates all copies, which that binary would otherwise remove.
+func (s *Set) BeginTurn(legacy bool) error {
 	l := s.layout()
 	n, err := l.readNote()
 	if err == nil && s.trial.Load() { // a rollback ends the trial

@@ -31,8 +31,8 @@ type location struct {
 // preserves the copies of other versions. A compressed binary is assumed not to.
 const Mark = `json:"replicated_data`
 
-// KnownTo reports whether the binary at path includes this package, by searching it for [Mark].
-func KnownTo(path string) bool { return scan.File(path, Mark) }
+// SupportedBy reports whether the binary at path includes this package, by searching it for [Mark].
+func SupportedBy(path string) bool { return scan.File(path, Mark) }
 
 // file returns the path of the JSON file in which w is stored.
 func (w location) file() string { return binfile.DataPath(binfile.Program{Path: w.binary}) + ".json" }

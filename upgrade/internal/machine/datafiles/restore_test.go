@@ -13,7 +13,7 @@ func (s *site) migrated() *Set {
 	s.put("good a")
 	d := s.upgrade(s.start("1", Start{}), "2", "bad b")
 	d.Confirmed()
-	s.must(d.MakeWay(false))
+	s.must(d.BeginTurn(false))
 	return d
 }
 

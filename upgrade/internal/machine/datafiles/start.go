@@ -15,14 +15,14 @@ type Start struct {
 	UpgradedFrom string // the previous version, if this one is on trial
 	PutBackFrom  string // the failed version, if this one was restored by a local rollback
 
-	Run      string // ID of the trial's run
-	Rollback bool   // the trial belongs to a rollback
-	Earlier  bool   // the previous binary has an older library version
-	Optional bool   // the operator has agreed to a trial without a copy
-	Baked    bool   // PutBackFrom failed in its bake time, so the copy must not be restored
-	Beside   bool   // another process is using the data
+	Run              string // ID of the trial's run
+	Rollback         bool   // the trial belongs to a rollback
+	PreviousIsLegacy bool   // the previous binary has an older library version
+	Optional         bool   // the operator has agreed to a trial without a copy
+	Baked            bool   // PutBackFrom failed in its bake time, so the copy must not be restored
+	Beside           bool   // another process is using the data
 
-	AtWork func() // called while a copy makes progress
+	Progress func() // called while a copy makes progress
 }
 
 // ErrNoCopy is wrapped by the error of Prepare if the data could not be copied.
@@ -39,7 +39,7 @@ func (s *Set) Prepare(start Start) error {
 		return nil
 	}
 	l := s.layout()
-	l.progress = start.AtWork
+	l.progress = start.Progress
 	n, err := l.resume(s.Version, start.Rollback)
 	if err != nil {
 		return err
@@ -110,7 +110,7 @@ func (l layout) resume(version string, rollback bool) (note, error) {
 // copyForPrevious copies the data for a rollback to the previous version. It copies only once per trial, since an
 // earlier start may have damaged the data. The previous binary has ensured that no older copy is at the path.
 func (s *Set) copyForPrevious(l layout, n note, start Start) (note, error) {
-	if start.Earlier {
+	if start.PreviousIsLegacy {
 		return s.copyForLegacy(l, n, start)
 	}
 	path := l.copyPath(start.UpgradedFrom)

@@ -68,7 +68,7 @@ func TestRollbackChecks(t *testing.T) {
 		s.put("good a")
 		d := s.upgrade(s.start("1", Start{}), "2", c.data)
 		d.Confirmed()
-		s.must(d.MakeWay(false))
+		s.must(d.BeginTurn(false))
 		d, err := s.try("1", Start{UpgradedFrom: "2", Rollback: true, Run: "back"})
 		if c.outcome != "" {
 			s.must(err)
@@ -98,7 +98,7 @@ func TestBackAndForth(t *testing.T) {
 	for range 3 {
 		d = s.upgrade(d, "2", "good, more")
 		d.Confirmed()
-		s.must(d.MakeWay(false))
+		s.must(d.BeginTurn(false))
 		d = s.start("1", Start{UpgradedFrom: "2", Rollback: true, Run: "back"})
 		d.Confirmed()
 		s.wantKept("good, more; copy.2: good, more")
@@ -108,7 +108,7 @@ func TestBackAndForth(t *testing.T) {
 // An older library version removes its copy after a rollback, and all other copies during its trial.
 func TestEarlierPrograms(t *testing.T) {
 	each(t, func(t *testing.T, form string) {
-		s, trial := newSite(t, form), Start{UpgradedFrom: "1", Earlier: true, Run: "a"}
+		s, trial := newSite(t, form), Start{UpgradedFrom: "1", PreviousIsLegacy: true, Run: "a"}
 		s.put("good")
 		s.start("2", trial)
 		s.put("broken")
@@ -116,7 +116,7 @@ func TestEarlierPrograms(t *testing.T) {
 		s.wantKept("broken; saved.1: good; copy.1: good")
 		d.Confirmed()
 		s.wantKept("broken; copy.1: good")
-		s.must(d.MakeWay(true))
+		s.must(d.BeginTurn(true))
 		s.wantKept("broken; saved.1: good")
 	})
 }

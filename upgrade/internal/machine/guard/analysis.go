@@ -40,8 +40,8 @@ func (s *Started) keepCount() bool {
 	s.Trial.mu.Lock()
 	prolonged := !s.Trial.prolonged.IsZero()
 	s.Trial.mu.Unlock()
-	if prolonged && !s.Ledger.Now().Analysis.Prolonged {
-		_ = s.Ledger.Edit(func(j *journal.Journal) { j.Analysis.Prolonged = true }) // it affects only a message
+	if prolonged && !s.Journal.Now().Analysis.Prolonged {
+		_ = s.Journal.Edit(func(j *journal.Journal) { j.Analysis.Prolonged = true }) // it affects only a message
 	}
 	return prolonged
 }
@@ -49,7 +49,7 @@ func (s *Started) keepCount() bool {
 // MayReject reports whether the binary is on trial and can be rolled back automatically, so that Reject would take
 // effect.
 func (s *Started) MayReject() bool {
-	j := s.Ledger.Now()
+	j := s.Journal.Now()
 	return s.OnTrial() && j.Guard != nil && !j.NoWayBack && (s.hasStandby(j) || s.checkRollback() == nil)
 }
 

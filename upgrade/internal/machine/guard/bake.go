@@ -14,7 +14,7 @@ import (
 
 // Baking reports whether this process is the server, and its binary is in its bake time.
 func (s *Started) Baking() bool {
-	return !s.duplicate && s.Ledger.Now().Bake.Watches(s.Identity.Version)
+	return !s.duplicate && s.Journal.Now().Bake.Watches(s.Identity.Version)
 }
 
 // IsServer reports whether this process is the server, rather than a duplicate started during the server's bake time.
@@ -27,7 +27,7 @@ func (s *Started) Ending() bool { return s.ending.Load() }
 // process, if there was one, and rolls back when the limit is reached. It reports whether the start was recorded in the
 // journal.
 func (s *Started) startServing() (bool, error) {
-	j := s.Ledger.Now()
+	j := s.Journal.Now()
 	if !j.Bake.Watches(s.Identity.Version) || !j.Bakes() {
 		return s.countRelapse(), nil
 	}
@@ -38,15 +38,15 @@ func (s *Started) startServing() (bool, error) {
 	counted, err := s.interceptStop(), error(nil)
 	if exec := s.continues(j.Bake.Process); !s.counted {
 		if exec {
-			stopWatchdog(j.Bake.Watcher)
+			stopWatchdog(j.Bake.WatchdogPID)
 		}
-		err = s.Ledger.Note(func(j *journal.Journal) {
+		err = s.Journal.Note(func(j *journal.Journal) {
 			if j.Bake.Running && !exec {
 				j.Bake.CountCrash()
 			}
 			j.Bake.Running, j.Bake.Process = true, s.ProcessID
-			if !s.Life.Watched() {
-				j.Bake.Watcher = 0
+			if !s.Watchdog.Watched() {
+				j.Bake.WatchdogPID = 0
 			}
 		})
 	}
@@ -63,7 +63,7 @@ func (s *Started) startServing() (bool, error) {
 // FailBake begins a rollback in the journal if the binary has crashed too often in its bake time and can be rolled
 // back. It returns the reason, or the zero Failure if the binary stays. The caller restores the files.
 func (s *Started) FailBake(ctx context.Context) (why journal.Failure, err error) {
-	return s.failBake(ctx, s.Ledger.Now().Bake.Crashing())
+	return s.failBake(ctx, s.Journal.Now().Bake.Crashing())
 }
 
 // Abandon rolls back the accepted binary in its bake time or watch, for a process that hangs. It calls neither Drain
@@ -78,21 +78,21 @@ func (s *Started) Abandon(ctx context.Context, why string) error {
 // mayFailBake reports whether the journal permits an automatic rollback in the bake time.
 func mayFailBake(j journal.Journal) bool {
 	target := j.Target()
-	return cmp.Or(j.Bake.NoWay, j.Bake.Barred) == "" && target != nil && !target.Shut
+	return cmp.Or(j.Bake.NoRollback, j.Bake.Barred) == "" && target != nil && !target.Shut
 }
 
 // failBake begins a rollback of the accepted binary in the journal, and returns why. It returns the zero Failure if why
 // is zero or a rollback is impossible.
 func (s *Started) failBake(ctx context.Context, why journal.Failure) (journal.Failure, error) {
-	j := s.Ledger.Now()
+	j := s.Journal.Now()
 	b, target := j.Bake, j.Target()
 	if why.Why == "" || !mayFailBake(j) {
 		return journal.Failure{}, nil
 	}
 	if err := s.checkDigests(ctx, b.Program, target.Old); err != nil {
-		return journal.Failure{}, s.Ledger.Edit(func(j *journal.Journal) { j.Bake.Barred = err.Error() })
+		return journal.Failure{}, s.Journal.Edit(func(j *journal.Journal) { j.Bake.Barred = err.Error() })
 	}
-	err := s.Ledger.Edit(func(j *journal.Journal) {
+	err := s.Journal.Edit(func(j *journal.Journal) {
 		*j = j.Revoked(*target, why)
 		j.NewFile = binfile.StampOf(binfile.Info(s.Program))
 		j.Bake.Fail(why.Why)
@@ -118,7 +118,7 @@ func (s *Started) checkDigests(ctx context.Context, running, previous archive.Di
 
 // BackFromBake reports whether this binary was restored because its successor failed in the bake time.
 func (s *Started) BackFromBake() bool {
-	b := s.Ledger.Now().Bake
+	b := s.Journal.Now().Bake
 	return b.Failed != "" && !b.Over && b.Version == s.PutBackFrom
 }
 
@@ -126,7 +126,7 @@ func (s *Started) BackFromBake() bool {
 // Clients have been writing that data for a long time, so only an operator may replace it with a copy. UndoBakeFailure
 // returns only on failure.
 func (s *Started) UndoBakeFailure(cause error) error {
-	ctx, b := context.Background(), s.Ledger.Now().Bake
+	ctx, b := context.Background(), s.Journal.Now().Bake
 	own, err := s.Program.Digest(ctx)
 	if err == nil {
 		err = s.checkDigests(ctx, own, b.Program)
@@ -135,7 +135,7 @@ func (s *Started) UndoBakeFailure(cause error) error {
 		return err
 	}
 	why := journal.CauseOther.Failure("cannot read the data: %v", cause)
-	err = s.Ledger.Edit(func(j *journal.Journal) {
+	err = s.Journal.Edit(func(j *journal.Journal) {
 		*j = j.Revoked(journal.RollbackTarget{Old: b.Program, OldVersion: b.Version, New: own, NewVersion: s.Identity.Version}, why)
 		j.Kept = &journal.RollbackTarget{Run: b.Run, Old: own, OldVersion: s.Identity.Version, New: b.Program, NewVersion: b.Version}
 		j.Excused, j.Tell = true, nil
@@ -149,9 +149,9 @@ func (s *Started) UndoBakeFailure(cause error) error {
 
 // ExpectExit records that this process is exiting on request. If that write fails, the exit counts as a crash.
 func (s *Started) ExpectExit() {
-	if b := s.Ledger.Now().Setback; s.Baking() {
-		_ = s.Ledger.Edit(func(j *journal.Journal) { j.Bake.Running = false })
+	if b := s.Journal.Now().Setback; s.Baking() {
+		_ = s.Journal.Edit(func(j *journal.Journal) { j.Bake.Running = false })
 	} else if b.Monitors(s.Identity.Version, journal.Crashes) && b.Process == s.ProcessID {
-		_ = s.Ledger.Edit(func(j *journal.Journal) { j.Setback.Running = false })
+		_ = s.Journal.Edit(func(j *journal.Journal) { j.Setback.Running = false })
 	}
 }

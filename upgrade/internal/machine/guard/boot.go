@@ -40,13 +40,13 @@ type Started struct {
 	PutBackFrom, PutBackWhy string
 	Stuck                   string
 
-	Ledger  *journal.Store
-	Trial   *trial
-	Process Process
-	Files   FileLock // held while the files next to the binary change
-	Rights  *Rights  // capabilities at Boot; nil if unknown
-	Gate    Gate
-	Clock   *steady.Clock // for the safety times of this process
+	Journal    *journal.Store
+	Trial      *trial
+	Process    Process
+	Files      FileLock    // held while the files next to the binary change
+	Privileges *Privileges // capabilities at Boot; nil if unknown
+	Gate       Gate
+	Clock      *steady.Clock // for the safety times of this process
 
 	Start   startup.Start // how the process was started
 	waits   string        // value of WaitsEnv, set by the old process of a hand-over
@@ -60,11 +60,11 @@ type Started struct {
 	joining   atomic.Bool   // the process is in a fleet and has not used the record yet
 	unreached time.Duration // how long earlier starts of this trial were isolated
 
-	Lock   *sysinfo.ProgramLock // held for the life of the process; nil if locking failed
-	lockFD int                  // descriptor of the lock that Probe has taken, or -1
-	Life   WatchdogConn
+	Lock     *sysinfo.ProgramLock // held for the life of the process; nil if locking failed
+	lockFD   int                  // descriptor of the lock that Probe has taken, or -1
+	Watchdog WatchdogConn
 
-	Back Back // restores the previous binary; nil selects the built-in Replacer
+	Back RestoreFunc // restores the previous binary; nil selects the built-in Replacer
 
 	Exit   func(code int) // os.Exit, except in tests
 	Parent func() int     // os.Getppid, except in tests
@@ -77,9 +77,9 @@ type Gate struct {
 	Used   atomic.Bool                 // the application or a load balancer consults the gate
 }
 
-// Back restores the previous binary in place of p, using the application's custom Replacer. rollback is true if p was
+// RestoreFunc restores the previous binary in place of p, using the application's custom Replacer. rollback is true if p was
 // itself installed by a rollback.
-type Back func(ctx context.Context, p binfile.Program, rollback bool) error
+type RestoreFunc func(ctx context.Context, p binfile.Program, rollback bool) error
 
 // Process mirrors upgrade.Process.
 type Process struct {
@@ -89,12 +89,12 @@ type Process struct {
 
 // Boot finds and locks the running binary, reads its journal, and continues any trial or rollback. It implements
 // upgrade.Boot, which documents the contract.
-func Boot(id Identity, back Back) (*Started, error) {
+func Boot(id Identity, back RestoreFunc) (*Started, error) {
 	s := NewStarted(id)
 	s.Back = back
 	p, err := binfile.Find()
 	if err == nil {
-		s.Rights, s.Booted, s.ProcessID = RightsOf(p), true, processID()
+		s.Privileges, s.Booted, s.ProcessID = PrivilegesOf(p), true, processID()
 		s.lockBinary(p)
 		sysinfo.AwaitStart(p)
 		untilBoot.end(p)
@@ -119,7 +119,7 @@ func BootAt(path string, id Identity, process Process) (*Started, error) {
 
 // Complete gives s an empty journal, a new trial and the default hooks, and returns s.
 func Complete(s *Started) *Started {
-	s.Ledger, s.Trial, s.Files = journal.NewStore(s.Program), newTrial(), NewFileLock()
+	s.Journal, s.Trial, s.Files = journal.NewStore(s.Program), newTrial(), NewFileLock()
 	s.Exit, s.Parent, s.Dial, s.Clock = os.Exit, os.Getppid, dial, steady.New(nil)
 	return s
 }
@@ -132,7 +132,7 @@ func NewStarted(id Identity) *Started {
 	s := Complete(&Started{Identity: id, BootID: NewID(8), At: time.Now(), Start: startup.Get(), waits: waits})
 	s.lockFD, s.counted = countedByProbe()
 	startup.Unsetenv(BegunEnv)
-	s.Life.inherit()
+	s.Watchdog.inherit()
 	return s
 }
 
@@ -140,7 +140,7 @@ func NewStarted(id Identity) *Started {
 // or rolling back. Tests call it directly with their own binary.
 func (s *Started) BootAs(p binfile.Program) error {
 	s.Program = p
-	j, err := s.Ledger.Open(p)
+	j, err := s.Journal.Open(p)
 	if err != nil {
 		return err
 	}
@@ -171,15 +171,15 @@ func (s *Started) BootAs(p binfile.Program) error {
 		return err
 	case journal.StartDuplicate:
 		err := fmt.Errorf("upgrade: another process of %s %s is on trial; this additional process is not counted, and takes no part in upgrades: %w", p.Base(), s.Identity.Version, fs.ErrExist)
-		s.Ledger.Refuse(err)
+		s.Journal.Refuse(err)
 		return err
 	case journal.StartStuck:
-		s.Stuck = failureOf(j, unfit).Why + ", and " + f.NoWay()
+		s.Stuck = failureOf(j, unfit).Why + ", and " + f.WhyNoRollback()
 		_ = durable.SyncDir(p.Dir()) // normally, counting the start makes the binary's rename durable
 	case journal.StartRolledBack:
 		s.countRelapse()
 		// This is saved only when Run is called, so that the next start reports the rollback if this one dies first.
-		s.Ledger.Settle(s.Ledger.Now().Returned(s.keepsTarget(j)))
+		s.Journal.Settle(s.Journal.Now().RolledBack(s.keepsTarget(j)))
 		s.PutBackFrom, s.PutBackWhy = j.NewVersion, j.Why
 	}
 	if t := j.Tell; t != nil && t.To == s.Identity.Version {
@@ -188,12 +188,12 @@ func (s *Started) BootAs(p binfile.Program) error {
 	return err
 }
 
-// Told records that the application has been notified of a rollback, so that later starts do not report it again.
-func (s *Started) Told() error {
-	if s.Ledger.Now().Tell == nil {
+// MarkNotified records that the application has been notified of a rollback, so that later starts do not report it again.
+func (s *Started) MarkNotified() error {
+	if s.Journal.Now().Tell == nil {
 		return nil
 	}
-	return s.Ledger.Edit(func(j *journal.Journal) { j.Tell = nil })
+	return s.Journal.Edit(func(j *journal.Journal) { j.Tell = nil })
 }
 
 // Look gathers the facts from which [journal.Found.Recovery] decides the action at startup, reading files only when
@@ -206,7 +206,7 @@ func (s *Started) Look(j journal.Journal, unfit bool) (journal.Found, error) {
 	}
 	ctx := context.Background()
 	var err error
-	f.Runs, err = j.Programs().Origin(binfile.Info(s.Program), func() (archive.Digest, error) { return s.Program.Digest(ctx) })
+	f.Runs, err = j.Binaries().Origin(binfile.Info(s.Program), func() (archive.Digest, error) { return s.Program.Digest(ctx) })
 	if err != nil {
 		return f, err
 	}
@@ -214,7 +214,7 @@ func (s *Started) Look(j journal.Journal, unfit bool) (journal.Found, error) {
 	if !f.Spent && !f.Unfit && f.Phase != journal.PhaseReturning || f.Phase == journal.PhaseReturning && f.Runs != swap.NewBinary {
 		return f, nil
 	}
-	f.Previous, err = swap.OriginOfPrevious((&swap.Executable{Program: s.Program}), ctx, j.Programs())
+	f.Previous, err = swap.OriginOfPrevious((&swap.Executable{Program: s.Program}), ctx, j.Binaries())
 	return f, err
 }
 
@@ -235,18 +235,18 @@ func failureOf(j journal.Journal, unfit string) journal.Failure {
 // restoreAndRestart restores the previous binary and execs it. If the old process of a hand-over is standing by, it
 // exits instead. It returns only on failure.
 func (s *Started) restoreAndRestart(why journal.Failure) error {
-	if s.hasStandby(s.Ledger.Now()) {
+	if s.hasStandby(s.Journal.Now()) {
 		return s.yieldToStandby(why)
 	}
-	s.Life.Say(WordReturns)
-	err := s.Ledger.Seal(func(j *journal.Journal) { j.Phase, j.Failure = journal.PhaseReturning, why })
+	s.Watchdog.Say(MsgRollingBack)
+	err := s.Journal.Seal(func(j *journal.Journal) { j.Phase, j.Failure = journal.PhaseReturning, why })
 	if err == nil {
-		j := s.Ledger.Now()
+		j := s.Journal.Now()
 		s.Files.Hold(context.Background())
 		if back := s.customRestore(); back != nil {
 			err = back(context.Background(), s.Program, j.Back)
 		} else {
-			err = swap.RestoreSoon(j.Executable(s.Program), context.Background(), j.Programs(), j.Back)
+			err = swap.RestoreSoon(j.Executable(s.Program), context.Background(), j.Binaries(), j.Back)
 		}
 		s.Files.Release()
 	}
@@ -254,7 +254,7 @@ func (s *Started) restoreAndRestart(why journal.Failure) error {
 		return s.restartToRollBack(why)
 	}
 	if err != nil {
-		s.Life.Over()
+		s.Watchdog.Over()
 		return fmt.Errorf("upgrade: %s, and the rollback failed: %w", s.describeFailure(why), err)
 	}
 	return fmt.Errorf("upgrade: %s; the previous binary was restored, but could not be started: %w; start the server again", s.describeFailure(why), s.reexec(why))
@@ -262,37 +262,37 @@ func (s *Started) restoreAndRestart(why journal.Failure) error {
 
 // customRestore returns the function that restores the previous binary through the application's own Replacer, or nil
 // if there is none.
-func (s *Started) customRestore() Back {
+func (s *Started) customRestore() RestoreFunc {
 	if h := s.Trial.server(); s.Back == nil && h != nil {
 		return h.Back
 	}
 	return s.Back
 }
 
-// PutFilesBack durably restores the previous binary without starting it. It is for the watchdog and put-back, which act
+// RestoreFiles durably restores the previous binary without starting it. It is for the watchdog and put-back, which act
 // from outside the server. No other process may write the journal meanwhile.
-func (s *Started) PutFilesBack(ctx context.Context, why journal.Failure) error {
-	err := s.Ledger.Seal(func(j *journal.Journal) {
+func (s *Started) RestoreFiles(ctx context.Context, why journal.Failure) error {
+	err := s.Journal.Seal(func(j *journal.Journal) {
 		j.Phase, j.Failure = journal.PhaseReturning, cmp.Or(j.Failure, why)
 		j.NoteReadable("") // only the command put-back gets here in spite of the hook
 	})
 	if err != nil {
 		return err
 	}
-	j := s.Ledger.Now()
+	j := s.Journal.Now()
 	if s.Back != nil {
 		return s.Back(ctx, s.Program, j.Back)
 	}
 	e := j.Executable(s.Program)
 	if j.Back {
-		return swap.Exchange(e, ctx, j.Programs())
+		return swap.Exchange(e, ctx, j.Binaries())
 	}
 	return e.Restore(ctx)
 }
 
 // describeFailure returns a message with the binary's name, the version that it was installed as, and why it failed.
 func (s *Started) describeFailure(why journal.Failure) string {
-	return fmt.Sprintf("%s %s %s", s.Program.Base(), cmp.Or(s.Ledger.Now().NewVersion, s.Identity.Version), why.Why)
+	return fmt.Sprintf("%s %s %s", s.Program.Base(), cmp.Or(s.Journal.Now().NewVersion, s.Identity.Version), why.Why)
 }
 
 // StartOver replaces this process with the installed binary, passing on the sockets that the application has
@@ -301,7 +301,7 @@ func (s *Started) StartOver() error {
 	if s.Process.Start != nil {
 		return s.Process.Start(s.Program.Path)
 	}
-	defer s.Life.Hand()()
+	defer s.Watchdog.Hand()()
 	var err error
 	if execFunc := s.Trial.execFunc(); execFunc != nil {
 		err = execFunc(context.Background(), s.Program.Path)
@@ -314,14 +314,14 @@ func (s *Started) NoWayBack(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("upgrade: disable rollback: %w", context.Cause(ctx))
 	}
-	j := s.Ledger.Now()
+	j := s.Journal.Now()
 	if j.New == "" && j.Kept == nil {
 		s.noWayBack.Store(true)
 		return nil
 	}
 	d, err := s.Program.Digest(ctx)
 	if err == nil && (d == j.New || j.Kept != nil && d == j.Kept.New) {
-		err = s.Ledger.Edit(func(j *journal.Journal) {
+		err = s.Journal.Edit(func(j *journal.Journal) {
 			if d == j.New {
 				j.NoWayBack, j.Unreadable = true, ""
 			}
@@ -339,8 +339,8 @@ func (s *Started) NoWayBack(ctx context.Context) error {
 	return nil
 }
 
-// SaidNoWayBack reports whether NoWayBack has succeeded in this process.
-func (s *Started) SaidNoWayBack() bool { return s.noWayBack.Load() }
+// CalledNoWayBack reports whether NoWayBack has succeeded in this process.
+func (s *Started) CalledNoWayBack() bool { return s.noWayBack.Load() }
 
 // Platform returns the platform that the running binary was built for.
 func (s *Started) Platform() archive.Platform { return PlatformOf(s.Identity) }
@@ -365,7 +365,7 @@ func (s *Started) keepsTarget(j journal.Journal) bool {
 	}
 	s.Files.Hold(context.Background())
 	defer s.Files.Release()
-	kept, err := swap.KeepTarget(j.Executable(s.Program), context.Background(), j.Programs())
+	kept, err := swap.KeepTarget(j.Executable(s.Program), context.Background(), j.Binaries())
 	return err == nil && kept
 }
 

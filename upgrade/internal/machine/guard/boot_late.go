@@ -34,11 +34,11 @@ func (w *bootWait) begin(p binfile.Program) {
 			return
 		}
 		s := Complete(&Started{Program: p})
-		j, err := s.Ledger.Open(p)
-		if err != nil || j.Guard == nil || j.Confirmed || j.NoWayBack || j.Why != "" || !s.majorityReachable(j.Guard.Others) || s.Returnable(context.Background()) != nil {
+		j, err := s.Journal.Open(p)
+		if err != nil || j.Guard == nil || j.Confirmed || j.NoWayBack || j.Why != "" || !s.majorityReachable(j.Guard.Others) || s.CheckRestorable(context.Background()) != nil {
 			return
 		}
-		w.noted = s.Ledger.Edit(func(j *journal.Journal) {
+		w.noted = s.Journal.Edit(func(j *journal.Journal) {
 			j.Failure = journal.CauseUnready.Failure(
 				"had not become ready when it was stopped, more than %v after its start (%s took %v)",
 				limit, j.OldVersion, j.Guard.Took.Round(time.Millisecond))

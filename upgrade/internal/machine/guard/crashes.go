@@ -23,7 +23,7 @@ func (s *Started) continues(process string) bool { return process != "" && proce
 // countRelapse counts a crash of this binary after it was restored in place of a crashing release. Once it has crashed
 // as often as that release, the release is excused. It reports whether this start is monitored.
 func (s *Started) countRelapse() bool {
-	next := s.Ledger.Now()
+	next := s.Journal.Now()
 	if next.Phase == journal.PhaseReturning {
 		next.NoteReturn()
 	}
@@ -39,7 +39,7 @@ func (s *Started) countRelapse() bool {
 		b.CrashesLeft--
 	}
 	b.Running, b.Process = time.Since(b.At) < b.Within, s.ProcessID
-	return nil == s.Ledger.Note(func(j *journal.Journal) {
+	return nil == s.Journal.Note(func(j *journal.Journal) {
 		j.Setback = b
 		if b.CrashesLeft <= 0 {
 			j.Excuse(b.Version)

@@ -6,15 +6,15 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// PutBackAt returns the time at which this binary will be rolled back unless it is confirmed or healthy by then. It
+// RollbackDeadline returns the time at which this binary will be rolled back unless it is confirmed or healthy by then. It
 // returns zero if the binary is not on trial, cannot be rolled back, or is already past that deadline.
-func (s *Started) PutBackAt() time.Time {
+func (s *Started) RollbackDeadline() time.Time {
 	select {
 	case <-s.Trial.Over:
 		return time.Time{}
 	default:
 	}
-	j := s.Ledger.Now()
+	j := s.Journal.Now()
 	if s.UpgradedFrom == "" || j.Guard == nil || j.Confirmed || j.NoWayBack {
 		return time.Time{}
 	}

@@ -48,7 +48,7 @@ func (s *Started) lacksDescriptors(err error) bool {
 // checkRollback returns an error if the previous binary cannot be restored. Unlike Returnable, it ignores a lack of
 // file descriptors, which rollBack handles.
 func (s *Started) checkRollback() error {
-	if err := s.Returnable(context.Background()); !s.lacksDescriptors(err) {
+	if err := s.CheckRestorable(context.Background()); !s.lacksDescriptors(err) {
 		return err
 	}
 	return nil
@@ -57,7 +57,7 @@ func (s *Started) checkRollback() error {
 // rollBack restores and starts the previous binary, restarting this binary first if it is out of file descriptors. It
 // returns only on failure.
 func (s *Started) rollBack(why journal.Failure) error {
-	if !s.hasStandby(s.Ledger.Now()) && s.OutOfDescriptors() {
+	if !s.hasStandby(s.Journal.Now()) && s.OutOfDescriptors() {
 		return s.restartToRollBack(why)
 	}
 	return s.restoreAndRestart(why)
@@ -66,8 +66,8 @@ func (s *Started) rollBack(why journal.Failure) error {
 // restartToRollBack execs this binary again to free its file descriptors, so that the new start can roll back. It
 // returns only on failure.
 func (s *Started) restartToRollBack(why journal.Failure) error {
-	s.Life.Say(WordReturns)
-	if err := s.Ledger.SealInMemory(func(j *journal.Journal) { j.Failure = why }); err != nil {
+	s.Watchdog.Say(MsgRollingBack)
+	if err := s.Journal.SealInMemory(func(j *journal.Journal) { j.Failure = why }); err != nil {
 		return fmt.Errorf("upgrade: %s, and the rollback failed: %w", s.describeFailure(why), err)
 	}
 	defer s.passOnFailure(why)()
@@ -90,7 +90,7 @@ func (s *Started) passOnFailure(why journal.Failure) (undo func()) {
 
 // finishRollback performs the rollback for which this process restarted itself after running out of file descriptors.
 // If there is none or it fails, finishRollback returns and startup continues normally.
-func finishRollback(id Identity, back Back) {
+func finishRollback(id Identity, back RestoreFunc) {
 	var why journal.Failure
 	pid, encoded, _ := strings.Cut(startup.Getenv(failedEnv), ":")
 	if startup.Unsetenv(failedEnv); pid != strconv.Itoa(os.Getpid()) || json.Unmarshal([]byte(encoded), &why) != nil {
@@ -103,7 +103,7 @@ func finishRollback(id Identity, back Back) {
 	defer p.Close()
 	sysinfo.AwaitStart(p)
 	s := Complete(&Started{Identity: id, Program: p, Back: back, Start: startup.Get()})
-	j, err := s.Ledger.Open(p)
+	j, err := s.Journal.Open(p)
 	if err != nil {
 		return
 	}
@@ -120,13 +120,13 @@ func finishRollback(id Identity, back Back) {
 // watchDescriptors rolls back a binary that has no free descriptor for ConfirmTimeout, in its trial or bake time. It
 // may look healthy, but can write no record, so it would be neither accepted nor rolled back.
 func (s *Started) watchDescriptors() {
-	limit := s.Ledger.Now().ConfirmTimeout()
+	limit := s.Journal.Now().ConfirmTimeout()
 	why := journal.CauseOther.Failure("%s for %v", whyExhausted, limit)
 	for exhausted := time.Duration(0); limit > 0 && (s.OnTrial() || s.Baking()) && !s.Ending(); time.Sleep(time.Second) {
 		if exhausted += time.Second; !s.OutOfDescriptors() {
 			exhausted = 0
 		}
-		switch j := s.Ledger.Now(); {
+		switch j := s.Journal.Now(); {
 		case exhausted <= limit:
 		case s.MayReject():
 			s.Reject(why)

@@ -76,7 +76,7 @@ func replaceIn(t *testing.T, dir, version string, lost bool) error {
 	if _, err := e.PrepareFiles(t.Context(), r.Files(), r.Open); err != nil {
 		return err
 	}
-	if err := old.Ledger.Edit(func(j *journal.Journal) {
+	if err := old.Journal.Edit(func(j *journal.Journal) {
 		j.Phase, j.Run, j.OldVersion, j.NewVersion = journal.PhaseReplacing, "R", "1", "2"
 		j.Old, j.New = archive.DigestOf([]byte("old")), archive.DigestOf([]byte("new"))
 		j.Guard = &journal.Guard{Limit: 3, Lasts: time.Minute, Confirm: time.Hour}
@@ -87,7 +87,7 @@ func replaceIn(t *testing.T, dir, version string, lost bool) error {
 	if err != nil {
 		return err
 	}
-	old.Ledger.Foresee()
+	old.Journal.Precount()
 	if err := half.Replace(t.Context()); err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ func (s *Started) Isolated() bool {
 	if !s.joining.Load() {
 		return false
 	}
-	j := s.Ledger.Now()
+	j := s.Journal.Now()
 	return s.OnTrial() && !j.Reached && !j.NoWayBack && !j.IsRollback()
 }
 
@@ -26,7 +26,7 @@ func (s *Started) Isolated() bool {
 func (s *Started) UsedRecord() {
 	isolated := s.Isolated()
 	if s.joining.Store(false); isolated { // if the write fails, the next start checks again
-		_ = s.Ledger.Note(func(j *journal.Journal) { j.Reached, j.Unreached = true, 0 })
+		_ = s.Journal.Note(func(j *journal.Journal) { j.Reached, j.Unreached = true, 0 })
 	}
 }
 
@@ -51,14 +51,14 @@ func (s *Started) firstCheck(g journal.Guard) time.Duration {
 func (s *Started) noteIsolation() {
 	if s.Isolated() {
 		// If the write fails, the binary gets more time.
-		_ = s.Ledger.Edit(func(j *journal.Journal) { j.Unreached = s.unreached + time.Since(s.At) })
+		_ = s.Journal.Edit(func(j *journal.Journal) { j.Unreached = s.unreached + time.Since(s.At) })
 	}
 }
 
 // excuseIsolation marks this binary as suspect rather than failed, since the database may really be down. The previous
 // binary decides after the rollback, which also retries a failed write of the journal.
 func (s *Started) excuseIsolation() {
-	_ = s.Ledger.Note(func(j *journal.Journal) {
-		j.Excused, j.Fleet.Suspect = true, journal.FailedProgram{Program: j.New, Version: j.NewVersion, Why: whyIsolated}
+	_ = s.Journal.Note(func(j *journal.Journal) {
+		j.Excused, j.Fleet.Suspect = true, journal.FailedBinary{Program: j.New, Version: j.NewVersion, Why: whyIsolated}
 	})
 }

@@ -24,7 +24,7 @@ func TestWatcherIsToldOfAnOutage(t *testing.T) {
 	const limits = 10
 	synctest.Test(t, func(t *testing.T) {
 		s := Complete(&Started{At: time.Now()})
-		s.Life.link = &Link{File: writeEnd}
+		s.Watchdog.link = &Link{File: writeEnd}
 		defer s.Trial.End()
 		s.Trial.Runs()
 		s.Trial.ShutOut(time.Now(), "")

@@ -96,7 +96,7 @@ func AskAsServer(ctx context.Context, start startup.Start, path string, limit ti
 		a, err := Ask(ctx, path, limit)
 		return Answer{Answer: a}, err
 	}
-	env := startup.Without(startup.Environ(), probeEnv, LifeEnv, WaitsEnv, BegunEnv,
+	env := startup.Without(startup.Environ(), probeEnv, WatchdogEnv, WaitsEnv, BegunEnv,
 		"NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID", "LISTEN_PID", "LISTEN_FDS", "LISTEN_FDNAMES")
 	a, err := ask(ctx, path, rootDir(), env, limit)
 	var exit *exec.ExitError
@@ -188,14 +188,14 @@ func startProbe(ctx context.Context, path, dir string, env []string, w *os.File,
 	}
 }
 
-// Fits returns an error if the probe's answer a shows that the binary must not be installed as the given product,
+// CheckAnswer returns an error if the probe's answer a shows that the binary must not be installed as the given product,
 // version and variant.
-func Fits(a api.Answer, product, version, variant string) error {
+func CheckAnswer(a api.Answer, product, version, variant string) error {
 	return matches(a, "the binary in the archive", "its manifest says", product, version, variant)
 }
 
-// Returns is like [Fits] for the previous binary: it checks the probe's answer before a rollback.
-func Returns(a api.Answer, product, version string) error {
+// CheckPreviousAnswer is like [CheckAnswer] for the previous binary: it checks the probe's answer before a rollback.
+func CheckPreviousAnswer(a api.Answer, product, version string) error {
 	return matches(a, "the previous binary", "the journal says", product, version, "")
 }
 

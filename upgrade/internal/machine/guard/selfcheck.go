@@ -9,19 +9,19 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
 )
 
-// Rights holds the Linux capabilities of this process at Boot, before the application may have dropped any.
-type Rights struct {
+// Privileges holds the Linux capabilities of this process at Boot, before the application may have dropped any.
+type Privileges struct {
 	Permitted  capabilities.Set
 	Attainable capabilities.Set // capabilities that a file could grant, given how the process was started
 }
 
-// RightsOf returns the capabilities of this process, which runs the binary p, or nil if they are unknown.
-func RightsOf(p binfile.Program) *Rights {
+// PrivilegesOf returns the capabilities of this process, which runs the binary p, or nil if they are unknown.
+func PrivilegesOf(p binfile.Program) *Privileges {
 	now, err := capabilities.OfProcess()
 	if err != nil {
 		return nil
 	}
-	r := &Rights{Permitted: now.Permitted, Attainable: now.Bounding}
+	r := &Privileges{Permitted: now.Permitted, Attainable: now.Bounding}
 	if ignored, err := sysinfo.IgnoresCapabilities(p.Path); err != nil || ignored || now.NoGain {
 		r.Attainable = 0
 	}
@@ -30,7 +30,7 @@ func RightsOf(p binfile.Program) *Rights {
 
 // Expected returns the capabilities that the next process must have: the file capabilities of path that this process
 // also had at Boot. The set is empty if either is unknown.
-func (r *Rights) Expected(path string) capabilities.Set {
+func (r *Privileges) Expected(path string) capabilities.Set {
 	if r == nil {
 		return 0
 	}
@@ -43,7 +43,7 @@ func (r *Rights) Expected(path string) capabilities.Set {
 
 // lacks returns the expected capabilities that this process is missing, except those that its environment makes
 // unattainable.
-func (r *Rights) lacks(expected capabilities.Set) capabilities.Set {
+func (r *Privileges) lacks(expected capabilities.Set) capabilities.Set {
 	if r == nil {
 		return 0
 	}
@@ -59,7 +59,7 @@ func (s *Started) unfit(j journal.Journal) string {
 	if v := s.Identity.Version; v != j.NewVersion && j.NewVersion != "" {
 		return fmt.Sprintf("reports version %q, not %q", v, j.NewVersion)
 	}
-	if lost := s.Rights.lacks(j.Guard.Capabilities); lost != 0 {
+	if lost := s.Privileges.lacks(j.Guard.Capabilities); lost != 0 {
 		return fmt.Sprintf("runs without %v, which the previous binary had", lost)
 	}
 	return ""

@@ -25,18 +25,18 @@ type Server struct {
 		Warn(msg string, args ...any)
 		Error(msg string, args ...any)
 	}
-	Leave  func()                                       // asks Run to stop participating in upgrades
-	Parks  func() bool                                  // waits for Leave to take effect, and reports whether it has
-	Drain  func(context.Context) (undo func())          // undo is never nil
-	Stop   func(context.Context)                        // stops the application
-	Stops  bool                                         // the application cannot resume after Stop
-	Dead   func(why error)                              // makes Run return why
-	Become func(ctx context.Context, path string) error // execs path with the sockets; may be nil
-	Back   Back                                         // nil without a custom Replacer
+	Leave       func()                                       // asks Run to stop participating in upgrades
+	AwaitParked func() bool                                  // waits for Leave to take effect, and reports whether it has
+	Drain       func(context.Context) (undo func())          // undo is never nil
+	Stop        func(context.Context)                        // stops the application
+	Stops       bool                                         // the application cannot resume after Stop
+	Dead        func(why error)                              // makes Run return why
+	Exec        func(ctx context.Context, path string) error // execs path with the sockets; may be nil
+	Back        RestoreFunc                                  // nil without a custom Replacer
 }
 
-// Hosted registers the application's shutdown hooks.
-func (t *trial) Hosted(h *Server) {
+// SetServer registers the application's shutdown hooks.
+func (t *trial) SetServer(h *Server) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.app = h
@@ -60,7 +60,7 @@ func (t *trial) running() *Server {
 // execFunc returns the function that execs a binary with the application's sockets, or nil if there is none.
 func (t *trial) execFunc() func(ctx context.Context, path string) error {
 	if h := t.server(); h != nil {
-		return h.Become
+		return h.Exec
 	}
 	return nil
 }
@@ -71,13 +71,13 @@ func (t *trial) execFunc() func(ctx context.Context, path string) error {
 func (s *Started) reexec(why journal.Failure) error {
 	undo, err := s.stopApplication(why)
 	if err != nil {
-		s.Life.Over()
+		s.Watchdog.Over()
 		return err
 	}
 	err = s.StartOver()
 	h := s.Trial.running()
 	if h == nil || !h.Stops {
-		s.Life.Over()
+		s.Watchdog.Over()
 		undo()
 		if h != nil {
 			h.Log.Error("the previous binary was restored, but could not be started; start the server again", "error", err)
@@ -86,7 +86,7 @@ func (s *Started) reexec(why journal.Failure) error {
 	}
 	// Leave the watchdog running, so that it starts the installed binary when this process exits.
 	h.Dead(fmt.Errorf("the previous binary was restored and the application stopped, but the binary could not be started: %w; start the server again", err))
-	if !h.Parks() {
+	if !h.AwaitParked() {
 		s.Exit(1)
 	}
 	return err
@@ -104,7 +104,7 @@ func (s *Started) stopApplication(why journal.Failure) (undo func(), err error) 
 	defer cancel(nil)
 	go s.heartbeat(ctx, cancel)
 	h.Leave()
-	h.Parks() // Run may be in the middle of its own Drain
+	h.AwaitParked() // Run may be in the middle of its own Drain
 	undo = h.Drain(ctx)
 	if s.exiting() {
 		return undo, errEnding // the application stops itself
@@ -140,7 +140,7 @@ func (s *Started) heartbeat(ctx context.Context, cancel context.CancelCauseFunc)
 	for {
 		select {
 		case <-again.C:
-			s.Life.Say(WordReturns)
+			s.Watchdog.Say(MsgRollingBack)
 		case <-s.Trial.Over:
 			cancel(errEnding)
 		case <-s.Process.Gone:
@@ -168,9 +168,9 @@ func (s *Started) hasStandby(j journal.Journal) bool {
 // sees the exit and performs the rollback.
 func (s *Started) yieldToStandby(why journal.Failure) error {
 	fail := func(j *journal.Journal) { j.Failure = why }
-	err := s.Ledger.Seal(fail)
+	err := s.Journal.Seal(fail)
 	if s.lacksDescriptors(err) { // the exit is enough, and the log has the reason
-		err = s.Ledger.SealInMemory(fail)
+		err = s.Journal.SealInMemory(fail)
 	}
 	if err != nil {
 		return fmt.Errorf("upgrade: %s, and the previous process could not be notified: %w", s.describeFailure(why), err)

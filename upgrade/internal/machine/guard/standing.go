@@ -9,7 +9,7 @@ import (
 // OnTrial reports whether this binary has yet to be confirmed or rolled back. A failed attempt to roll back also ends
 // the trial.
 func (s *Started) OnTrial() bool {
-	j, t := s.Ledger.Now(), s.Trial
+	j, t := s.Journal.Now(), s.Trial
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return s.UpgradedFrom != "" && !t.settled && !j.Confirmed
@@ -33,11 +33,11 @@ func (t *trial) Settle() {
 // Standing evaluates the trial against the limits g. passed means that the binary has been healthy for MinHealthy.
 // stays means that it has not, and has missed its deadline, but cannot be rolled back.
 func (s *Started) Standing(g journal.Guard) (passed, stays bool) {
-	j, t, now := s.Ledger.Now(), s.Trial, time.Now()
+	j, t, now := s.Journal.Now(), s.Trial, time.Now()
 	if j.Phase == journal.PhaseReturning {
 		return false, false
 	}
-	stays = (j.Guard == nil || j.NoWayBack || t.Sticks() != "") && !now.Before(t.deadline(g, s.At, now))
+	stays = (j.Guard == nil || j.NoWayBack || t.StuckReason() != "") && !now.Before(t.deadline(g, s.At, now))
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	passed = !t.healthySince.IsZero() && t.healthyFor(now) >= g.MinHealthy

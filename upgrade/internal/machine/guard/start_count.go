@@ -37,7 +37,7 @@ func countedByProbe() (lock int, ok bool) {
 //
 // Begin counts nothing if a watchdog or the old process of a hand-over monitors this start. It leaves errors for Boot
 // to report.
-func Begin(id Identity, back Back) {
+func Begin(id Identity, back RestoreFunc) {
 	finishRollback(id, back)
 	at, j, guarded := guardedStart(os.Args)
 	if !guarded {
@@ -54,7 +54,7 @@ func Begin(id Identity, back Back) {
 		return
 	}
 	untilBoot.begin(p)
-	if _, ok := countedByProbe(); ok || SeenFromOutside() {
+	if _, ok := countedByProbe(); ok || MonitoredExternally() {
 		return
 	}
 	s := NewStarted(id)
@@ -64,11 +64,11 @@ func Begin(id Identity, back Back) {
 	s.BeginAs(p)
 }
 
-// SeenFromOutside reports whether a watchdog or the old process of a hand-over monitors this process. It ignores
+// MonitoredExternally reports whether a watchdog or the old process of a hand-over monitors this process. It ignores
 // environment variables that were meant for another process.
-func SeenFromOutside() bool {
+func MonitoredExternally() bool {
 	waits, _, _ := strings.Cut(startup.Getenv(WaitsEnv), ":")
-	life := startup.Getenv(LifeEnv)
+	life := startup.Getenv(WatchdogEnv)
 	return waits == strconv.Itoa(os.Getppid()) || life[strings.LastIndexByte(life, ':')+1:] == strconv.Itoa(os.Getpid())
 }
 
@@ -99,7 +99,7 @@ func (s *Started) BeginAs(p binfile.Program) {
 // countEarly counts this start before Boot, or rolls back if the journal calls for that. It reports whether the start
 // was counted.
 func (s *Started) countEarly() bool {
-	j, err := s.Ledger.Open(s.Program)
+	j, err := s.Journal.Open(s.Program)
 	if err != nil {
 		return false
 	}
@@ -136,7 +136,7 @@ func (s *Started) count() error {
 	if s.counted {
 		return nil
 	}
-	if err := s.Ledger.Count(); err != nil {
+	if err := s.Journal.Count(); err != nil {
 		return fmt.Errorf("upgrade: count this start: %w", err)
 	}
 	return nil
@@ -155,7 +155,7 @@ func (s *Started) startupTimeout(limit time.Duration) {
 // The next start rolls back if that total reaches ConfirmTimeout, since each start may be stopped before its own
 // deadline. It also does if stopped, the result of overdue, is not zero.
 func (s *Started) markSurvived(stopped journal.Failure) {
-	j := s.Ledger.Now()
+	j := s.Journal.Now()
 	if s.UpgradedFrom == "" || j.Confirmed {
 		return
 	}
@@ -165,15 +165,15 @@ func (s *Started) markSurvived(stopped journal.Failure) {
 		return
 	}
 	// If the write fails, this start stays counted, and the binary may be rolled back one start early.
-	_ = s.Ledger.Edit(func(j *journal.Journal) {
+	_ = s.Journal.Edit(func(j *journal.Journal) {
 		if first {
 			j.Starts = max(0, j.Starts-1)
 		}
-		j.Ill += unhealthy
-		if g := j.Guard; g != nil && (stopped.Why != "" || j.Ill >= g.Confirm) {
+		j.Unhealthy += unhealthy
+		if g := j.Guard; g != nil && (stopped.Why != "" || j.Unhealthy >= g.Confirm) {
 			j.Starts = max(j.Starts, g.Limit)
 			j.Failure = cmp.Or(j.Failure, stopped, journal.CauseUnready.Failure(
-				"was unhealthy for a total of %v during its trial%s", j.Ill.Round(time.Second), MoreTime))
+				"was unhealthy for a total of %v during its trial%s", j.Unhealthy.Round(time.Second), MoreTime))
 		}
 	})
 }

@@ -26,13 +26,13 @@ func overdueAfter(g journal.Guard) time.Duration { return max(overdueFactor*g.To
 // overdue returns the failure to record if the binary on trial is stopped at now, long after it should have become
 // healthy. It returns the zero Failure if the stop is early, the binary is healthy, or the cause may lie elsewhere.
 func (s *Started) overdue(now time.Time) journal.Failure {
-	j := s.Ledger.Now()
+	j := s.Journal.Now()
 	g, age := j.Guard, now.Sub(s.At)
 	if g == nil || g.Took == 0 || j.Confirmed || j.NoWayBack || j.Why != "" || age-s.Trial.outageTotal(now) < overdueAfter(*g) {
 		return journal.Failure{}
 	}
 	fault := s.Trial.fault(*g, now)
-	if fault.Why == "" || !s.majorityReachable(g.Others) || s.Returnable(context.Background()) != nil {
+	if fault.Why == "" || !s.majorityReachable(g.Others) || s.CheckRestorable(context.Background()) != nil {
 		return journal.Failure{}
 	}
 	return fault.Reword("was stopped %v after its start, and %s (%s took %v)",

@@ -184,11 +184,11 @@ func (s *Started) watch(g journal.Guard) {
 			lasts.Reset(g.Lasts)
 		case <-confirm.C:
 			if left := time.Until(s.deadline(g)); left > 0 {
-				s.Life.Say(MsgExtend) // restart the watchdog's countdown
+				s.Watchdog.Say(MsgExtend) // restart the watchdog's countdown
 				confirm.Reset(max(left, minRecheck))
 				continue
 			}
-			why, j := s.Trial.verdict(g, time.Now()), s.Ledger.Now()
+			why, j := s.Trial.verdict(g, time.Now()), s.Journal.Now()
 			advice, isolated := MoreTime, s.Isolated() && s.Trial.hasRun()
 			if isolated {
 				why, advice = journal.CauseOther.Failure(whyIsolated), ""
@@ -204,7 +204,7 @@ func (s *Started) watch(g journal.Guard) {
 				}
 			}
 			if !rollsBack {
-				s.Life.Say(MsgExtend)
+				s.Watchdog.Say(MsgExtend)
 				confirm.Reset(max(g.Confirm/10, time.Second))
 				continue
 			}
@@ -239,7 +239,7 @@ func (t *trial) Failure() error {
 // implements upgrade.Started.AskedToEnd.
 func (s *Started) AskedToEnd() {
 	s.ending.Store(true)
-	s.Life.Over()
+	s.Watchdog.Over()
 	s.ExpectExit()
 	if s.UpgradedFrom == "" {
 		return
@@ -247,7 +247,7 @@ func (s *Started) AskedToEnd() {
 	s.Trial.End()
 	why := s.overdue(time.Now())
 	s.markSurvived(why)
-	if why.Why != "" && s.Ledger.Now().Failure == why {
+	if why.Why != "" && s.Journal.Now().Failure == why {
 		s.logStop(why.Why)
 	}
 }
@@ -285,11 +285,11 @@ func (t *trial) ShutOut(now time.Time, why string) {
 	t.shutOutWhy = why
 }
 
-// Returnable returns an error if the previous binary must not be restored now. It inspects the files again, because
+// CheckRestorable returns an error if the previous binary must not be restored now. It inspects the files again, because
 // since Boot another binary may have been installed manually, or the previous one damaged. In both cases the installed
 // file stays.
-func (s *Started) Returnable(ctx context.Context) error {
-	j := s.Ledger.Now()
+func (s *Started) CheckRestorable(ctx context.Context) error {
+	j := s.Journal.Now()
 	p, err := binfile.At(s.Program.Path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist): // there is nothing to overwrite
@@ -297,7 +297,7 @@ func (s *Started) Returnable(ctx context.Context) error {
 		return err
 	default:
 		defer p.Close()
-		runs, err := j.Programs().Origin(binfile.Info(p), func() (archive.Digest, error) { return p.Digest(ctx) })
+		runs, err := j.Binaries().Origin(binfile.Info(p), func() (archive.Digest, error) { return p.Digest(ctx) })
 		if err != nil {
 			return err
 		}
@@ -305,9 +305,9 @@ func (s *Started) Returnable(ctx context.Context) error {
 			return fmt.Errorf("%s was replaced externally, and is left in place: %w", s.Program.Path, swap.ErrChanged)
 		}
 	}
-	previous, err := swap.OriginOfPrevious((&swap.Executable{Program: s.Program}), ctx, j.Programs())
+	previous, err := swap.OriginOfPrevious((&swap.Executable{Program: s.Program}), ctx, j.Binaries())
 	if err == nil && previous != swap.OldBinary {
-		err = errors.New(journal.Found{Previous: previous}.NoWay())
+		err = errors.New(journal.Found{Previous: previous}.WhyNoRollback())
 	}
 	return err
 }
@@ -319,8 +319,8 @@ func (t *trial) setStuck(why string) {
 	t.stuck = why
 }
 
-// Sticks returns why the binary is left in place although it has failed its trial, or "" if that is not the case.
-func (t *trial) Sticks() string {
+// StuckReason returns why the binary is left in place although it has failed its trial, or "" if that is not the case.
+func (t *trial) StuckReason() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.stuck

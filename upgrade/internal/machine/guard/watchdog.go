@@ -2,18 +2,18 @@ package guard
 
 import "time"
 
-// LifeEnv passes the link to the watchdog across an exec: "<descriptor>:<watchdog's pid>:<server's pid>".
-const LifeEnv = "LEADERLAST_LIFE"
+// WatchdogEnv passes the link to the watchdog across an exec: "<descriptor>:<watchdog's pid>:<server's pid>".
+const WatchdogEnv = "LEADERLAST_LIFE"
 
 // A Message is a byte that a server sends to its watchdog.
 type Message byte
 
 const (
-	MsgExec     Message = 'g' // the server is about to exec the next binary
-	MsgBooted   Message = 'b' // the new binary has reached Boot, and now guards itself
-	MsgExtend   Message = 'w' // the guard has extended the deadline
-	WordReturns Message = 'r' // the server is rolling itself back
-	WordOver    Message = 'o' // the watchdog should exit
+	MsgExec        Message = 'g' // the server is about to exec the next binary
+	MsgBooted      Message = 'b' // the new binary has reached Boot, and now guards itself
+	MsgExtend      Message = 'w' // the guard has extended the deadline
+	MsgRollingBack Message = 'r' // the server is rolling itself back
+	MsgDismiss     Message = 'o' // the watchdog should exit
 
 	// In the bake time, MsgHeartbeatsOn announces a MsgHeartbeat every BeatInterval, until MsgExec.
 	MsgHeartbeatsOn Message = 'a'
@@ -57,12 +57,12 @@ const (
 func (s *Started) reportBoot() {
 	endProbeSignals()
 	if s.UpgradedFrom == "" && !s.Baking() {
-		s.Life.Over()
+		s.Watchdog.Over()
 		return
 	}
-	s.Life.Say(MsgReportsClosed)
-	s.Life.Say(MsgBooted)
+	s.Watchdog.Say(MsgReportsClosed)
+	s.Watchdog.Say(MsgBooted)
 	if s.UpgradedFrom == "" {
-		s.Life.StartHeartbeats()
+		s.Watchdog.StartHeartbeats()
 	}
 }

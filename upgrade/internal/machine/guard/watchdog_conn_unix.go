@@ -28,9 +28,9 @@ type WatchdogConn struct {
 
 // A Link is the socket to a watchdog that is a child of this process.
 type Link struct {
-	fd      int
-	File    *os.File // wraps fd
-	Watcher int      // PID of the watchdog
+	fd   int
+	File *os.File // wraps fd
+	PID  int      // PID of the watchdog
 
 	// Lend is restart.Method.Lend. It is nil if this binary inherited the watchdog.
 	Lend func(pid, first int, give func(variable string, descriptors []int) error) error
@@ -39,9 +39,9 @@ type Link struct {
 
 	heartbeats sync.Once
 
-	Ready chan struct{}   // closed when the watchdog has started monitoring
-	Ended chan struct{}   // closed when the watchdog has exited and been reaped
-	Fate  unix.WaitStatus // the watchdog's exit status; valid once Ended is closed
+	Ready      chan struct{}   // closed when the watchdog has started monitoring
+	Ended      chan struct{}   // closed when the watchdog has exited and been reaped
+	ExitStatus unix.WaitStatus // the watchdog's exit status; valid once Ended is closed
 }
 
 // NewLink takes ownership of fd, the socket to the watchdog with the given PID. It reaps that process once it closes
@@ -49,7 +49,7 @@ type Link struct {
 func NewLink(fd, watchdog int) *Link {
 	unix.SetNonblock(fd, true) // so that deadlines work
 	k := &Link{
-		fd: fd, File: os.NewFile(uintptr(fd), "watcher"), Watcher: watchdog,
+		fd: fd, File: os.NewFile(uintptr(fd), "watcher"), PID: watchdog,
 		Ready: make(chan struct{}), Ended: make(chan struct{}),
 	}
 	go k.readReplies()
@@ -75,7 +75,7 @@ func (k *Link) readReplies() {
 		}
 	}
 	for {
-		if _, err := unix.Wait4(k.Watcher, &k.Fate, 0, nil); !errors.Is(err, unix.EINTR) {
+		if _, err := unix.Wait4(k.PID, &k.ExitStatus, 0, nil); !errors.Is(err, unix.EINTR) {
 			return
 		}
 	}
@@ -115,25 +115,25 @@ func (k *Link) awaitExit() {
 		return
 	case <-t.C:
 	}
-	_ = unix.Kill(k.Watcher, unix.SIGKILL) // not reaped yet, so the PID cannot have been reused
+	_ = unix.Kill(k.PID, unix.SIGKILL) // not reaped yet, so the PID cannot have been reused
 	<-k.Ended
 }
 
 // inherit adopts the link to the watchdog that was passed across the last exec, if any.
 func (l *WatchdogConn) inherit() {
 	fd, watchdog, ok := inheritedLink()
-	startup.Unsetenv(LifeEnv)
+	startup.Unsetenv(WatchdogEnv)
 	if ok {
 		unix.CloseOnExec(fd)
 		l.Set(NewLink(fd, watchdog))
 	}
 }
 
-// inheritedLink parses LifeEnv and returns the socket and PID of the watchdog. ok is false unless the value is valid
+// inheritedLink parses WatchdogEnv and returns the socket and PID of the watchdog. ok is false unless the value is valid
 // and meant for this process.
 func inheritedLink() (fd, watchdog int, ok bool) {
 	var n [3]int
-	for i, s := range strings.SplitN(startup.Getenv(LifeEnv), ":", len(n)) {
+	for i, s := range strings.SplitN(startup.Getenv(WatchdogEnv), ":", len(n)) {
 		var err error
 		if n[i], err = strconv.Atoi(s); err != nil {
 			return 0, 0, false
@@ -206,7 +206,7 @@ func (l *WatchdogConn) Over() {
 	if k == nil {
 		return
 	}
-	k.Say(WordOver)
+	k.Say(MsgDismiss)
 	k.awaitExit()
 	k.File.Close() // only now, so that the descriptor is not reused while it is being read
 }
@@ -219,14 +219,14 @@ func (l *WatchdogConn) Hand() (undo func()) {
 		return func() {}
 	}
 	if k.Lend != nil {
-		_ = k.Lend(k.Watcher, FirstSocketFD, k.lend) // on failure, clients are refused after a crash
+		_ = k.Lend(k.PID, FirstSocketFD, k.lend) // on failure, clients are refused after a crash
 	}
 	k.Say(MsgExec)
-	startup.Setenv(LifeEnv, strings.Join([]string{strconv.Itoa(k.fd), strconv.Itoa(k.Watcher), strconv.Itoa(os.Getpid())}, ":"))
+	startup.Setenv(WatchdogEnv, strings.Join([]string{strconv.Itoa(k.fd), strconv.Itoa(k.PID), strconv.Itoa(os.Getpid())}, ":"))
 	unix.FcntlInt(uintptr(k.fd), unix.F_SETFD, 0)
 	return func() {
 		unix.CloseOnExec(k.fd)
-		startup.Unsetenv(LifeEnv)
+		startup.Unsetenv(WatchdogEnv)
 	}
 }
 
@@ -267,7 +267,7 @@ func (l *WatchdogConn) Watched() bool {
 // Hand, it is for a server that keeps running.
 func (l *WatchdogConn) LendOnce(lend func(pid, first int, give func(variable string, descriptors []int) error) error) {
 	if k := l.Get(); k != nil && lend != nil && !k.lent.Swap(true) {
-		_ = lend(k.Watcher, FirstSocketFD, k.lend) // on failure, clients are refused after a crash
+		_ = lend(k.PID, FirstSocketFD, k.lend) // on failure, clients are refused after a crash
 		k.Say(MsgReportsClosed)
 		k.Say(MsgBooted)
 	}

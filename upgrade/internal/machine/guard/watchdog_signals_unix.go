@@ -64,7 +64,7 @@ func InterceptSignals() {
 		return
 	}
 	handle, end := intercept(func() {
-		_, _ = unix.Write(link, []byte{byte(WordOver)})
+		_, _ = unix.Write(link, []byte{byte(MsgDismiss)})
 		hungUp := []unix.PollFd{{Fd: int32(link)}}
 		for late := time.Now().Add(watchdogExitTimeout); hungUp[0].Revents == 0 && time.Now().Before(late); {
 			_, _ = unix.Poll(hungUp, int(watchdogExitTimeout.Milliseconds()))
@@ -82,9 +82,9 @@ func (s *Started) interceptStop() (counted func()) {
 	}
 	handle, end := intercept(func() {
 		if !s.Booted {
-			_ = s.Ledger.Reload() // Boot may have begun to write
+			_ = s.Journal.Reload() // Boot may have begun to write
 		}
-		s.Life.Over()
+		s.Watchdog.Over()
 		s.ExpectExit()
 	}, unix.SIGINT, unix.SIGTERM)
 	s.stopCatching = end

@@ -10,18 +10,18 @@ import (
 // Withdraw immediately rolls back a binary on trial that knows it cannot start. If excused is set, the binary is not
 // recorded as failed. Withdraw returns only if the rollback fails or does not apply.
 func (s *Started) Withdraw(why journal.Failure, excused bool) error {
-	j := s.Ledger.Now()
+	j := s.Journal.Now()
 	if s.UpgradedFrom == "" || j.Guard == nil || j.NoWayBack {
 		return nil // there is no automatic rollback
 	}
 	if !s.hasStandby(j) { // a standby process checks the files itself
-		if err := s.Returnable(context.Background()); err != nil {
+		if err := s.CheckRestorable(context.Background()); err != nil {
 			return err
 		}
 	}
 	var err error
 	if excused {
-		err = s.Ledger.Edit(func(j *journal.Journal) { j.Excused = true })
+		err = s.Journal.Edit(func(j *journal.Journal) { j.Excused = true })
 	}
 	return errors.Join(err, s.restoreAndRestart(why))
 }

@@ -22,18 +22,18 @@ type Bake struct {
 	ArgsSum  string `json:"args_sum"`
 	WasReady bool   `json:"was_ready,omitempty"` // the previous binary was ready, so this one must be too
 
-	Running bool `json:"running,omitempty"` // if still set at startup, the last process crashed
-	Watcher int  `json:"watcher,omitempty"` // PID of the server's watchdog
-	Crashes int  `json:"crashes,omitempty"`
+	Running     bool `json:"running,omitempty"` // if still set at startup, the last process crashed
+	WatchdogPID int  `json:"watcher,omitempty"` // PID of the server's watchdog
+	Crashes     int  `json:"crashes,omitempty"`
 
 	Process string `json:"process,omitempty"` // the process that set Running; its own exec is no crash
 
 	Leader Leadership `json:"leader,omitzero"`
 
-	// NoWay and Barred are reasons why the machine must not roll back. A starting process cannot ask the application,
-	// so the running server keeps NoWay up to date. Barred is found at startup and is permanent.
-	NoWay  string `json:"no_way,omitempty"`
-	Barred string `json:"barred,omitempty"`
+	// NoRollback and Barred are reasons why the machine must not roll back. A starting process cannot ask the application,
+	// so the running server keeps NoRollback up to date. Barred is found at startup and is permanent.
+	NoRollback string `json:"no_way,omitempty"`
+	Barred     string `json:"barred,omitempty"`
 
 	Failed   string `json:"failed,omitempty"` // why the machine rolled back automatically
 	Alarm    string `json:"alarm,omitempty"`

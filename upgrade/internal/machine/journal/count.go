@@ -16,15 +16,15 @@ import (
 // counted returns a copy of j that records one more start of the new binary.
 func (j Journal) counted() Journal {
 	j.Starts++
-	j.Placed()
-	j.Trouble = cmp.Or(j.Trouble, ByHand) // older library versions do not set it
+	j.NoteInstalled()
+	j.Trouble = cmp.Or(j.Trouble, ManualInstall) // older library versions do not set it
 	return j
 }
 
-// Foresee durably writes, to a temporary file, the journal that Count will store at the first start of the new binary.
+// Precount durably writes, to a temporary file, the journal that Count will store at the first start of the new binary.
 // Count then needs only a rename, which shortens the wait for clients. A failure is ignored, since it merely makes
 // Count slower.
-func (s *Store) Foresee() {
+func (s *Store) Precount() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	path := precountedPath(s.binary)

@@ -16,10 +16,10 @@ func TestCountForeseen(t *testing.T) {
 	at := func(dir string) binfile.Program { return binfile.Program{Path: filepath.Join(dir, "server")} }
 	log := crashtest.Trace(t, func(dir string) error {
 		old := NewStore(at(dir))
-		if err := old.Edit(func(j *Journal) { j.Phase, j.New, j.Trouble = PhaseReplacing, "sha256:new", ByHand }); err != nil {
+		if err := old.Edit(func(j *Journal) { j.Phase, j.New, j.Trouble = PhaseReplacing, "sha256:new", ManualInstall }); err != nil {
 			return err
 		}
-		old.Foresee()
+		old.Precount()
 		for n := range 2 {
 			next := &Store{} // as in another process
 			if _, err := next.Open(at(dir)); err != nil {

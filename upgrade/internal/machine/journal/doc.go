@@ -53,7 +53,7 @@
 // the nanosecond can also replace the binary. A mistake would lose no binary, since only complete files are restored
 // and the running file is never removed.
 //
-// For the same reason, the count of the first start is written in advance ([Store.Foresee]) and takes effect by one
+// For the same reason, the count of the first start is written in advance ([Store.Precount]) and takes effect by one
 // rename. If the journal has changed since, the new process writes it in the usual way.
 //
 // # On a full disk

@@ -16,7 +16,7 @@ func afterRollback(t *testing.T, f Failure) Setback {
 	if err = errors.Join(err, json.Unmarshal(stored, &j)); err != nil {
 		t.Fatal(err)
 	}
-	return j.Returned(false).Setback
+	return j.RolledBack(false).Setback
 }
 
 func TestCauseDecidesWhateverTheMessage(t *testing.T) {

@@ -37,7 +37,7 @@ type Fleet struct {
 	Waited bool `json:"waited,omitempty"`
 
 	// Suspect was rolled back because it never used the record. It is blamed if the previous binary does so at once.
-	Suspect FailedProgram `json:"suspect,omitzero"`
+	Suspect FailedBinary `json:"suspect,omitzero"`
 
 	// Rev is the revision of the run when this member last saw the fleet in the state Seen. A lower revision in the
 	// record means that the database has lost commits.

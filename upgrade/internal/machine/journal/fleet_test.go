@@ -8,7 +8,7 @@ import (
 func TestAdopt(t *testing.T) {
 	original := Journal{
 		Phase: PhaseRunning, Run: "r", Old: "old", New: "new", Starts: 1, Floor: 7, Signed: true,
-		Failed: []FailedProgram{{Version: "0.9"}}, Bake: Bake{Run: "r"}, Analysis: Analysis{Run: "r"},
+		Failed: []FailedBinary{{Version: "0.9"}}, Bake: Bake{Run: "r"}, Analysis: Analysis{Run: "r"},
 		Fleet: Fleet{Member: "a-1", Host: "a", Name: "staging", Place: "p", Program: "old", Pinned: "r",
 			Rev: 9, Seen: "s", Shared: "old", Oldest: "1.0", Migrated: "1.1"},
 	}
@@ -27,5 +27,5 @@ func TestAdopt(t *testing.T) {
 	adopt(original, Fleet{Member: "a-2", Host: "a", Name: "production", Place: "p"}, func(j *Journal) {
 		j.Bake, j.Analysis = Bake{}, Analysis{}
 	})
-	adopt(original.Looked("next", "new"), otherHost, func(j *Journal) { j.Run, j.Planned, j.Trouble = "", "", "" })
+	adopt(original.ForRun("next", "new"), otherHost, func(j *Journal) { j.Run, j.Planned, j.Trouble = "", "", "" })
 }

@@ -46,9 +46,9 @@ type Journal struct {
 	NewSigned  bool   `json:"new_signed,omitempty"` // the release of New was signed
 
 	Starts    int           `json:"starts,omitempty"` // short-lived starts of New during its trial
-	Ill       time.Duration `json:"ill,omitempty"`    // time for which New was unhealthy in its other starts
+	Unhealthy time.Duration `json:"ill,omitempty"`    // time for which New was unhealthy in its other starts
 	Confirmed bool          `json:"confirmed,omitempty"`
-	Trouble   string        `json:"trouble,omitempty"` // why the restart into New was abandoned, or ByHand
+	Trouble   string        `json:"trouble,omitempty"` // why the restart into New was abandoned, or ManualInstall
 
 	// The binary that ran when Run was first seen; cleared when a turn is claimed.
 	Planned archive.Digest `json:"planned,omitempty"`
@@ -104,13 +104,13 @@ type Journal struct {
 	// Commit names the last commit that was carried out here. The next turn moves it to Ended.
 	Commit string `json:"commit,omitempty"`
 
-	Failed []FailedProgram `json:"failed,omitempty"` // binaries that were rolled back here, oldest first
+	Failed []FailedBinary `json:"failed,omitempty"` // binaries that were rolled back here, oldest first
 
 	Setback Setback `json:"setback,omitzero"`
 
 	Cuts []Cut `json:"cuts,omitempty"` // aborted work that the next process must write to the record
 
-	Signers []SignedProgram `json:"signers,omitempty"` // signing keys of the binaries installed here, oldest first
+	Signers []SignedBinary `json:"signers,omitempty"` // signing keys of the binaries installed here, oldest first
 
 	Ended []string `json:"ended,omitempty"` // IDs of the runs known to have ended, oldest first
 
@@ -129,8 +129,8 @@ type Cut struct {
 	Text string `json:"text"`
 }
 
-// A FailedProgram is a binary that failed and was rolled back on this machine.
-type FailedProgram struct {
+// A FailedBinary is a binary that failed and was rolled back on this machine.
+type FailedBinary struct {
 	Program archive.Digest `json:"program"`
 	Version string         `json:"version"`
 	Why     string         `json:"why"`
@@ -157,8 +157,8 @@ type RollbackTarget struct {
 	Shut       bool           `json:"shut,omitempty"` // New has declared that Old cannot read its data
 }
 
-// Programs returns the digests and file stamps of the old and new binaries.
-func (j Journal) Programs() swap.Pair {
+// Binaries returns the digests and file stamps of the old and new binaries.
+func (j Journal) Binaries() swap.Pair {
 	return swap.Pair{Old: j.Old, New: j.New, OldFile: j.OldFile, NewFile: j.NewFile}
 }
 
@@ -186,33 +186,33 @@ func (j *Journal) NoteReadable(why string) {
 	}
 }
 
-// ByHand is the default value of Trouble, stored while nothing is wrong. Older library versions lack ReplacedByHand. If
+// ManualInstall is the default value of Trouble, stored while nothing is wrong. Older library versions lack ReplacedManually. If
 // such a binary is installed manually, it ends its turn with this message instead of overwriting itself.
-const ByHand = "another program was put in place by hand while the upgrade worked, and stays"
+const ManualInstall = "another program was put in place by hand while the upgrade worked, and stays"
 
-// Looked returns the journal for a newly seen run: the last turn is closed, and planned is recorded as the running
+// ForRun returns the journal for a newly seen run: the last turn is closed, and planned is recorded as the running
 // binary.
-func (j Journal) Looked(run string, planned archive.Digest) Journal {
+func (j Journal) ForRun(run string, planned archive.Digest) Journal {
 	n := j.Closed()
-	n.Run, n.Planned, n.Trouble = run, planned, ByHand
+	n.Run, n.Planned, n.Trouble = run, planned, ManualInstall
 	return n
 }
 
-// Placed records that a custom Replacer has installed the new binary. With the built-in Replacer it does nothing, since
+// NoteInstalled records that a custom Replacer has installed the new binary. With the built-in Replacer it does nothing, since
 // the prepared file shows whether the rename has happened.
-func (j *Journal) Placed() {
+func (j *Journal) NoteInstalled() {
 	if j.Phase == PhaseReplacing && j.NewFile == (binfile.Stamp{}) {
 		j.Phase = PhaseRunning
 	}
 }
 
-// ReplacedByHand reports whether the running binary, with the digest runs, was installed manually since j.Run was first
+// ReplacedManually reports whether the running binary, with the digest runs, was installed manually since j.Run was first
 // seen. If it is the old binary, renamePending must report whether the prepared file still exists, meaning that the
 // rename never happened or a power failure undid it.
-func (j Journal) ReplacedByHand(runs archive.Digest, renamePending func() bool) bool {
+func (j Journal) ReplacedManually(runs archive.Digest, renamePending func() bool) bool {
 	switch {
 	case j.Phase == PhaseNone:
-		return j.Trouble == ByHand && runs != j.Planned
+		return j.Trouble == ManualInstall && runs != j.Planned
 	case runs == j.New:
 		return false
 	case runs != j.Old:
@@ -229,7 +229,7 @@ func (j *Journal) Accept() {
 	j.Floor, j.Bake = max(j.Floor, j.Counter), Bake{}
 	j.Signed = j.Signed || j.NewSigned
 	// Acceptance clears an earlier failure of the same binary.
-	j.Failed = slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedProgram) bool { return f.Program == j.New })
+	j.Failed = slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedBinary) bool { return f.Program == j.New })
 	j.acceptAfterSetback()
 }
 
@@ -246,8 +246,8 @@ func (j Journal) Closed() Journal {
 	return n
 }
 
-// Forgotten returns a copy of j without the current turn and without a rollback target.
-func (j Journal) Forgotten() Journal {
+// WithoutTarget returns a copy of j without the current turn and without a rollback target.
+func (j Journal) WithoutTarget() Journal {
 	n := j.Closed()
 	n.Kept = nil
 	return n
@@ -258,8 +258,8 @@ func (j Journal) Idle() bool {
 	return j.Phase == PhaseNone || j.Phase == PhaseRunning && j.Confirmed
 }
 
-// Keeping returns a copy of the idle journal j with w as its rollback target.
-func (j Journal) Keeping(w *RollbackTarget) Journal {
+// WithTarget returns a copy of the idle journal j with w as its rollback target.
+func (j Journal) WithTarget(w *RollbackTarget) Journal {
 	if j.Phase == PhaseRunning {
 		j = j.Closed()
 	}
@@ -267,25 +267,25 @@ func (j Journal) Keeping(w *RollbackTarget) Journal {
 	return j
 }
 
-// Returned returns the journal after a local rollback has restored Old in place of New. It has no rollback target,
+// RolledBack returns the journal after a local rollback has restored Old in place of New. It has no rollback target,
 // unless New was itself the target of a failed rollback and its file was kept.
-func (j Journal) Returned(kept bool) Journal {
+func (j Journal) RolledBack(kept bool) Journal {
 	j.NoteReturn()
-	n := j.Forgotten()
+	n := j.WithoutTarget()
 	if w := j.Kept; kept && j.Back && w != nil && w.Old == j.New && w.New == j.Old {
 		n.Kept = w
 	}
 	n.Run, n.Attempt, n.PutBack = j.Run, j.Attempt, j.Why
 	n.Tell = &rollbackNotice{To: j.OldVersion, From: j.NewVersion, Why: j.Why}
 	if !j.Excused {
-		n.Blame(FailedProgram{Program: j.New, Version: j.NewVersion, Why: j.Why, Cause: j.Cause})
+		n.Blame(FailedBinary{Program: j.New, Version: j.NewVersion, Why: j.Why, Cause: j.Cause})
 	}
 	return n
 }
 
 // Blame notes that a binary has failed on this machine.
-func (j *Journal) Blame(p FailedProgram) {
-	others := slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedProgram) bool { return f.Program == p.Program })
+func (j *Journal) Blame(p FailedBinary) {
+	others := slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedBinary) bool { return f.Program == p.Program })
 	j.Failed = append(others[max(0, len(others)-maxFailed+1):], p)
 }
 
@@ -298,11 +298,11 @@ func (j Journal) IsRollback() bool { return j.Back || j.FromArchive }
 // application, records w.New as failed, and keeps its file. w.New does not become the rollback target, or a cluster
 // rollback would return to it rather than follow this member to w.Old.
 func (j Journal) Revoked(w RollbackTarget, why Failure) Journal {
-	n := j.Forgotten()
+	n := j.WithoutTarget()
 	n.Phase, n.Back, n.Failure, n.Guard = PhaseReturning, true, why, n.LastGuard
 	n.Run, n.Attempt = j.Run, j.Attempt // if that run is still active, it fails here rather than replace w.Old
 	n.Old, n.OldVersion, n.New, n.NewVersion = w.Old, w.OldVersion, w.New, w.NewVersion
-	n.Failed = slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedProgram) bool { return f.Program == w.Old })
+	n.Failed = slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedBinary) bool { return f.Program == w.Old })
 	return n
 }
 
@@ -322,8 +322,8 @@ func (j *Journal) load(p binfile.Program) error {
 	const todo = "move it away and start the server again; older and unsigned releases are then no longer refused"
 	path := binfile.JournalPath(p)
 	info, err := os.Lstat(path)
-	if errors.Is(err, fs.ErrNotExist) { // the journal may predate binfile.NotesDir
-		path = binfile.FirstJournalPath(p)
+	if errors.Is(err, fs.ErrNotExist) { // the journal may predate binfile.StateDir
+		path = binfile.DefaultJournalPath(p)
 		info, err = os.Lstat(path)
 	}
 	if errors.Is(err, fs.ErrNotExist) {

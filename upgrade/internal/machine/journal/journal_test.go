@@ -8,15 +8,15 @@ import (
 // A binary that is rolled back twice is recorded once, with its latest failure.
 func TestFailedOnce(t *testing.T) {
 	var j Journal
-	for _, was := range []FailedProgram{
+	for _, was := range []FailedBinary{
 		{Program: "a", Version: "2", Why: "hangs"},
 		{Program: "b", Version: "3", Why: "dies"},
 		{Program: "a", Version: "2", Why: "dies"},
 	} {
 		j.New, j.NewVersion, j.Why = was.Program, was.Version, was.Why
-		j = j.Returned(false)
+		j = j.RolledBack(false)
 	}
-	if want := []FailedProgram{{Program: "b", Version: "3", Why: "dies"}, {Program: "a", Version: "2", Why: "dies"}}; !slices.Equal(j.Failed, want) {
+	if want := []FailedBinary{{Program: "b", Version: "3", Why: "dies"}, {Program: "a", Version: "2", Why: "dies"}}; !slices.Equal(j.Failed, want) {
 		t.Errorf("remembered: %v, want %v", j.Failed, want)
 	}
 }

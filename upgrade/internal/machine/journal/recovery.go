@@ -87,8 +87,8 @@ func (f Found) Recovery() recovery {
 	return StartServes
 }
 
-// NoWay returns a message that explains why a rollback is impossible.
-func (f Found) NoWay() string {
+// WhyNoRollback returns a message that explains why a rollback is impossible.
+func (f Found) WhyNoRollback() string {
 	switch {
 	case f.NoWayBack:
 		return "the previous binary cannot read its data any more"

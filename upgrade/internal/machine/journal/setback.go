@@ -40,8 +40,8 @@ func (j *Journal) Excuse(version string) {
 }
 
 // Blamed returns the binaries that were rolled back here, except one whose failure was excused as not its fault.
-func (j Journal) Blamed() []FailedProgram {
-	return slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedProgram) bool {
+func (j Journal) Blamed() []FailedBinary {
+	return slices.DeleteFunc(slices.Clone(j.Failed), func(f FailedBinary) bool {
 		return j.Setback.Excused && f.Version == j.Setback.Version
 	})
 }

@@ -7,9 +7,9 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 )
 
-// A SignedProgram records which keys signed a binary's release. A rollback requires no signature, so this is used to
+// A SignedBinary records which keys signed a binary's release. A rollback requires no signature, so this is used to
 // warn the operator if a kept binary was signed by a key that has since been removed.
-type SignedProgram struct {
+type SignedBinary struct {
 	Program archive.Digest `json:"program"`
 	By      []string       `json:"by"` // ids of keys whose signatures were verified
 
@@ -22,9 +22,9 @@ const maxSigners = 8
 
 // Install records the IDs of the keys, if any, that signed the release of binary.
 func (j *Journal) Install(binary archive.Digest, by []string) {
-	j.Signers = slices.DeleteFunc(slices.Clone(j.Signers), func(s SignedProgram) bool { return s.Program == binary })
+	j.Signers = slices.DeleteFunc(slices.Clone(j.Signers), func(s SignedBinary) bool { return s.Program == binary })
 	if len(by) > 0 {
-		j.Signers = append(j.Signers, SignedProgram{Program: binary, By: slices.Clone(by)})
+		j.Signers = append(j.Signers, SignedBinary{Program: binary, By: slices.Clone(by)})
 	}
 	j.Signers = j.Signers[max(0, len(j.Signers)-maxSigners):]
 }
@@ -33,13 +33,13 @@ func (j *Journal) Install(binary archive.Digest, by []string) {
 func (j Journal) SignedBy(binary archive.Digest) []string { return j.signersOf(binary).By }
 
 // signersOf returns the entry of j.Signers for binary, or the zero value if there is none.
-func (j Journal) signersOf(binary archive.Digest) SignedProgram {
+func (j Journal) signersOf(binary archive.Digest) SignedBinary {
 	for _, s := range j.Signers {
 		if s.Program == binary {
 			return s
 		}
 	}
-	return SignedProgram{}
+	return SignedBinary{}
 }
 
 // maxHead is the size of the largest Head that is saved, in bytes of JSON. Clients wait for writes of the journal.
@@ -51,7 +51,7 @@ func (j *Journal) Cosign(binary archive.Digest, by []string, head *archive.Head)
 	if text, err := json.Marshal(head); err != nil || len(text) > maxHead {
 		head = nil
 	}
-	if i := slices.IndexFunc(j.Signers, func(s SignedProgram) bool { return s.Program == binary }); i >= 0 {
+	if i := slices.IndexFunc(j.Signers, func(s SignedBinary) bool { return s.Program == binary }); i >= 0 {
 		j.Signers = slices.Clone(j.Signers)
 		j.Signers[i].By, j.Signers[i].Head = by, head
 	}

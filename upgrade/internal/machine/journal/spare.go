@@ -39,7 +39,7 @@ func (j Journal) write(p binfile.Program, data []byte) (err error) {
 		}
 	}
 	err = durable.WriteFile(path, data, 0o600)
-	if durable.NoRoom(err) && !errors.Is(err, durable.ErrUnsynced) {
+	if durable.IsNoSpace(err) && !errors.Is(err, durable.ErrUnsynced) {
 		switch e := durable.WriteSpare(path, spare, data); {
 		case e == nil:
 			err = nil

@@ -34,8 +34,8 @@ func (s *Store) Open(p binfile.Program) (Journal, error) {
 	return s.j, err
 }
 
-// ErrReturning is returned for a change to the journal after [Store.Seal].
-var ErrReturning = errors.New("a rollback to the previous binary is in progress: start the server again")
+// ErrRollingBack is returned for a change to the journal after [Store.Seal].
+var ErrRollingBack = errors.New("a rollback to the previous binary is in progress: start the server again")
 
 // errConfirmed is returned if a rollback loses the race with the binary's confirmation.
 var errConfirmed = errors.New("it was confirmed at the same moment, and stays installed")
@@ -141,7 +141,7 @@ func (s *Store) Edit(change func(*Journal)) error {
 func (s *Store) writable() error {
 	switch {
 	case s.sealed:
-		return ErrReturning
+		return ErrRollingBack
 	case s.lent:
 		return errLent
 	}

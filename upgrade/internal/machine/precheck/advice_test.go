@@ -30,7 +30,7 @@ func TestAdviceForAnotherProgram(t *testing.T) {
 	} {
 		p := healthyMachine(t)
 		p.Probe = func(context.Context) error {
-			return &OtherProgram{Err: errors.New("it says so"), Says: c.answer, Product: "provd", Version: "1.1.0"}
+			return &MismatchError{Err: errors.New("it says so"), Answer: c.answer, Product: "provd", Version: "1.1.0"}
 		}
 		k := p.RunOne(t.Context(), "new-program-starts")
 		if k.Result != api.Fail || strings.Contains(k.Title, "start") || !strings.Contains(k.Fix.Text, c.want) || strings.Contains(k.Fix.Text, "upgrade.Probe is") {

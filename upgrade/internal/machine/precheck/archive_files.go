@@ -42,7 +42,7 @@ func inBin(name string) bool { return strings.HasPrefix(name, "bin/") }
 // unusedFiles returns the names of the files that are neither installed here nor part of another build. A custom
 // Replacer may install anything.
 func (p Machine) unusedFiles() (names []string) {
-	if p.Release == nil || p.Own {
+	if p.Release == nil || p.CustomReplacer {
 		return nil
 	}
 	binary, ok := p.releaseBinary()

@@ -165,7 +165,7 @@ func (p Machine) dirWritable(context.Context) finding {
 			sysinfo.ShellLine("df", "-h", dir)+" && "+sysinfo.ShellLine("df", "-i", dir))
 	}
 	seen := fmt.Sprintf("%s; the server runs as %s", owned, sysinfo.CurrentUser())
-	if notes := binfile.NotesDir(p.Program); p.Own && dir != notes {
+	if notes := binfile.StateDir(p.Program); p.CustomReplacer && dir != notes {
 		return fails(title, seen, "Create a directory there for the server's upgrade journal, and restart the server: its custom Replacer installs the binaries.",
 			sysinfo.ShellLine("sudo", "install", "-d", "-m", "0700", "-o", fmt.Sprint(os.Geteuid()), "-g", fmt.Sprint(os.Getegid()), notes))
 	}
@@ -180,7 +180,7 @@ func (p Machine) dirWritable(context.Context) finding {
 // writableDir returns the directory that the server must be able to write: the binary's or, with a custom Replacer, the
 // journal's.
 func (p Machine) writableDir() string {
-	if p.Own {
+	if p.CustomReplacer {
 		return filepath.Dir(binfile.JournalPath(p.Program))
 	}
 	return p.Program.Dir()

@@ -46,7 +46,7 @@ func (p Machine) canCopy(need datafiles.Needs) finding {
 	if need.Files > 0 {
 		f = p.spaceForData(need)
 	}
-	if f.Result == api.Fail || need.EarlierCopies && need.EarlierRestores || p.Earlier == nil || !p.Earlier() {
+	if f.Result == api.Fail || need.EarlierCopies && need.EarlierRestores || p.NextIsLegacy == nil || !p.NextIsLegacy() {
 		return f
 	}
 	if !need.EarlierCopies {
@@ -70,7 +70,7 @@ func (p Machine) spaceForData(need datafiles.Needs) finding {
 	if space, err := sysinfo.SpaceAt(need.Dir); err == nil {
 		more, files = p.binaryDirNeedsOn(space.Dev)
 	}
-	f := RoomFor(need.Bytes+more, need.Files+files, need.Dir)
+	f := CheckSpace(need.Bytes+more, need.Files+files, need.Dir)
 	if f.Result != api.Fail {
 		return f
 	}

@@ -13,7 +13,7 @@ func TestDataCopyWarnsOfALink(t *testing.T) {
 	need := datafiles.Needs{Links: []string{"/srv/store/db"}, EarlierCopies: true}
 	m := Machine{Data: func() datafiles.Needs { return need }}
 	for _, earlier := range []bool{false, true} {
-		m.Earlier = func() bool { return earlier }
+		m.NextIsLegacy = func() bool { return earlier }
 		f := m.dataCopy(t.Context())
 		if f.Result != api.Fail || !f.Warns || !strings.Contains(f.Seen, `"/srv/store/db"`) ||
 			strings.Contains(f.Seen, "earlier version") != earlier {

@@ -37,8 +37,8 @@ func (p Machine) nextStart(ctx context.Context) finding {
 		return passes("its Startable hook succeeded")
 	}
 	dropped := ""
-	if p.Rights != nil && (p.Method.InPlace || p.Method.Overlaps) { // otherwise the supervisor starts the next binary
-		dropped = droppedPrivileges(p.Rights, startup.CurrentRights())
+	if p.Privileges != nil && (p.Method.InPlace || p.Method.Overlaps) { // otherwise the supervisor starts the next binary
+		dropped = droppedPrivileges(p.Privileges, startup.CurrentPrivileges())
 	}
 	if dropped == "" {
 		return notRun("the server has no Startable hook to check whether its settings would load")
@@ -78,7 +78,7 @@ func (p Machine) askStartable(ctx context.Context) (err error) {
 }
 
 // droppedPrivileges describes how the process's privileges differ between was and now. It returns "" if they do not.
-func droppedPrivileges(was, now *startup.Rights) string {
+func droppedPrivileges(was, now *startup.Privileges) string {
 	var changes []string
 	note := func(changed bool, format string, args ...any) {
 		if changed {

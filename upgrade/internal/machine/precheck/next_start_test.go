@@ -21,16 +21,16 @@ func TestDroppedRights(t *testing.T) {
 		return restart.Method{InPlace: true, Alone: func() bool { return alone }}
 	}
 	returning := func(err error) func(context.Context) error { return func(context.Context) error { return err } }
-	user := func(r *startup.Rights) { r.UID++ }
+	user := func(r *startup.Privileges) { r.UID++ }
 	for name, c := range map[string]struct {
-		was      func(*startup.Rights)
+		was      func(*startup.Privileges)
 		method   restart.Method
 		hook     func(context.Context) error
 		result   api.Result
 		severity api.Severity
 		want     string
 	}{
-		"nothing dropped": {func(*startup.Rights) {}, exec(true), nil, api.NotRun, api.Blocker, "no Startable hook"},
+		"nothing dropped": {func(*startup.Privileges) {}, exec(true), nil, api.NotRun, api.Blocker, "no Startable hook"},
 		"alone":           {user, exec(true), nil, api.Fail, api.Warning, "Nothing would restart the server"},
 		"supervised":      {user, exec(false), nil, api.Fail, api.Warning, "The supervisor"},
 		"hand-over":       {user, restart.Method{Overlaps: true}, nil, api.Fail, api.Warning, "keeps serving"},
@@ -40,12 +40,12 @@ func TestDroppedRights(t *testing.T) {
 		"a panic":         {user, exec(true), func(context.Context) error { panic("line 3") }, api.Fail, api.Blocker, "panics: line 3"},
 		"a hang": {user, exec(true), func(context.Context) error { time.Sleep(time.Minute); return nil },
 			api.Fail, api.Blocker, "what its Startable hook waits for"},
-		"a group": {func(r *startup.Rights) { r.Groups = append(r.Groups, 54321) }, exec(true), nil,
+		"a group": {func(r *startup.Privileges) { r.Groups = append(r.Groups, 54321) }, exec(true), nil,
 			api.Fail, api.Warning, "groups [54321]"},
-		"capabilities": {func(r *startup.Rights) { r.Ambient = "400" }, exec(true), nil, api.Fail, api.Warning, "capabilities"},
+		"capabilities": {func(r *startup.Privileges) { r.Ambient = "400" }, exec(true), nil, api.Fail, api.Warning, "capabilities"},
 	} {
-		p := Machine{Program: binfile.Program{Path: "/app"}, Method: c.method, Startable: c.hook, Rights: startup.CurrentRights()}
-		c.was(p.Rights)
+		p := Machine{Program: binfile.Program{Path: "/app"}, Method: c.method, Startable: c.hook, Privileges: startup.CurrentPrivileges()}
+		c.was(p.Privileges)
 		var k api.Check
 		synctest.Test(t, func(t *testing.T) {
 			k = p.RunOne(t.Context(), api.CheckNextStart)

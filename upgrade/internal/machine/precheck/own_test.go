@@ -27,7 +27,7 @@ func TestOwnReplacer(t *testing.T) {
 	}
 	results := func(own bool) map[string]api.Check {
 		all := map[string]api.Check{}
-		for _, c := range (Machine{Program: p, Own: own}).Run(t.Context()) {
+		for _, c := range (Machine{Program: p, CustomReplacer: own}).Run(t.Context()) {
 			all[c.ID] = c
 		}
 		return all
@@ -44,7 +44,7 @@ func TestOwnReplacer(t *testing.T) {
 			t.Errorf("asked of another one: %+v", c)
 		}
 	}
-	notes := binfile.NotesDir(p)
+	notes := binfile.StateDir(p)
 	if err := os.Mkdir(notes, 0o700); err != nil {
 		t.Fatal(err)
 	}

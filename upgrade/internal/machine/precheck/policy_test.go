@@ -36,7 +36,7 @@ func TestRestartPolicy(t *testing.T) {
 		{"unknown", errors.New("no bus"), "", nil, api.NotRun, api.Blocker, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			p := Machine{Program: binfile.Program{Path: "/opt/app/app"}, Back: tt.back, Skip: tt.skip}
+			p := Machine{Program: binfile.Program{Path: "/opt/app/app"}, RollbackDigest: tt.back, Skip: tt.skip}
 			p.Method.Policy = func(context.Context) error { return tt.policyErr }
 			c := p.RunOne(t.Context(), "restart-policy")
 			if c.Result != tt.result || c.Severity != tt.severity || !strings.Contains(c.Fix.Command, tt.fix) || tt.fix == "" && c.Fix.Command != "" {

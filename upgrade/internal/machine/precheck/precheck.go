@@ -46,30 +46,30 @@ const (
 // A Machine checks whether an upgrade of the local member can succeed. Apart from side effects of the probe, checks
 // leave no lasting changes. They may run at any time, including concurrently.
 type Machine struct {
-	Member     string
-	Program    binfile.Program // the running binary; zero if it was not found
-	Names      []string        // other names that the binary may have in an archive
-	Platform   archive.Platform
-	Companions []string // base names of files next to the binary that are replaced with it
-	Own        bool     // a custom Replacer installs binaries, so checks for the built-in one do not apply
-	Copier     capabilities.Copier
-	Method     restart.Method
-	Store      string                  // directory of the archive store; "" if that is not on a local disk
-	Staged     bool                    // Release is already in the store
-	Release    *archive.Release        // the release to install; nil if there is none yet
-	Skip       []string                // IDs of checks to skip, as accepted by ValidateSkip
-	Lock       *sysinfo.ProgramLock    // from sysinfo.Hold; nil if locking failed
-	Journal    error                   // why the journal could not be read when the server was started
-	Disabled   error                   // why the server refuses upgrades; nil if it does not
-	Rollback   bool                    // set for a rollback; Back implies it
-	Failed     []journal.FailedProgram // binaries that were rolled back on this machine
-	Back       archive.Digest          // digest of the previous binary, if it is installed instead of a release
+	Member         string
+	Program        binfile.Program // the running binary; zero if it was not found
+	Names          []string        // other names that the binary may have in an archive
+	Platform       archive.Platform
+	Companions     []string // base names of files next to the binary that are replaced with it
+	CustomReplacer bool     // a custom Replacer installs binaries, so checks for the built-in one do not apply
+	Copier         capabilities.Copier
+	Method         restart.Method
+	Store          string                 // directory of the archive store; "" if that is not on a local disk
+	Staged         bool                   // Release is already in the store
+	Release        *archive.Release       // the release to install; nil if there is none yet
+	Skip           []string               // IDs of checks to skip, as accepted by ValidateSkip
+	Lock           *sysinfo.ProgramLock   // from sysinfo.Hold; nil if locking failed
+	Journal        error                  // why the journal could not be read when the server was started
+	Disabled       error                  // why the server refuses upgrades; nil if it does not
+	Rollback       bool                   // set for a rollback; Back implies it
+	Failed         []journal.FailedBinary // binaries that were rolled back on this machine
+	RollbackDigest archive.Digest         // digest of the previous binary, if it is installed instead of a release
 
-	Startable func(context.Context) error // the application's hook that checks whether it could start again; may be nil
-	Rights    *startup.Rights             // the privileges of the process at startup; nil if unknown
+	Startable  func(context.Context) error // the application's hook that checks whether it could start again; may be nil
+	Privileges *startup.Privileges         // the privileges of the process at startup; nil if unknown
 
-	Data    func() datafiles.Needs // inspects the application's data; nil if the library does not copy it
-	Earlier func() bool            // reports whether the next binary has an older library version; may be nil
+	Data         func() datafiles.Needs // inspects the application's data; nil if the library does not copy it
+	NextIsLegacy func() bool            // reports whether the next binary has an older library version; may be nil
 
 	Withdrawn func(version string) string // returns why the feed withdrew a release, or ""; nil without a feed
 
@@ -264,7 +264,7 @@ func (p Machine) runWithTimeout(ctx context.Context, q prereq) finding {
 	if needsNoBinary := q.id == ServerReady || q.id == Journal && p.Journal != nil; p.Program.Path == "" && q.id != "binary-path" && !needsNoBinary {
 		return notRun("the server's own binary was not found")
 	}
-	if p.Own && slices.Contains([]string{"file-writable", "dir-space", "capability-method"}, q.id) {
+	if p.CustomReplacer && slices.Contains([]string{"file-writable", "dir-space", "capability-method"}, q.id) {
 		return notRun("this server uses a custom Replacer, which is responsible for that")
 	}
 	if ctx.Err() != nil {
@@ -338,4 +338,4 @@ func Refuse(checks []api.Check) error {
 // unsupported reports whether err means that this operating system does not support a query.
 func unsupported(err error) bool { return errors.Is(err, errors.ErrUnsupported) }
 
-func (p Machine) rollsBack() bool { return p.Rollback || p.Back != "" }
+func (p Machine) rollsBack() bool { return p.Rollback || p.RollbackDigest != "" }

@@ -88,7 +88,7 @@ func failingPrereqs() map[string]failing {
 		}},
 		"failed-before": {seen: "9.9.9 ended 3 times", make: func(t *testing.T) Machine {
 			p := healthyMachine(t)
-			p.Failed = []journal.FailedProgram{{Program: p.Release.For(p.Platform)[p.Program.Base()].Digest, Version: "9.9.9", Why: "ended 3 times"}}
+			p.Failed = []journal.FailedBinary{{Program: p.Release.For(p.Platform)[p.Program.Base()].Digest, Version: "9.9.9", Why: "ended 3 times"}}
 			return p
 		}},
 		Enabled: {seen: "no key", make: func(t *testing.T) Machine {

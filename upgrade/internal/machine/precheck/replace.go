@@ -105,7 +105,7 @@ func (p Machine) irreplaceable(path string, err error) finding {
 // previousKept checks that no directory, link or special file occupies a path that the upgrade needs.
 func (p Machine) previousKept(context.Context) finding {
 	paths := []string{binfile.ProbePath(p.Program), binfile.JournalPath(p.Program), binfile.SparePath(p.Program)}
-	if !p.Own {
+	if !p.CustomReplacer {
 		paths = append(paths, p.Program.NextPath(), p.Program.PreviousPath(), binfile.KeptPath(p.Program),
 			binfile.ListPath(p.Program), binfile.RetiredPath(p.Program))
 	}

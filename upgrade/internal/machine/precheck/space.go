@@ -27,12 +27,12 @@ func margin(need, total int64) int64 {
 // binaryDirNeeds returns the bytes that the upgrade needs in the binary's directory, and the number of files that it
 // replaces.
 func (p Machine) binaryDirNeeds() (need int64, files int) {
-	if p.Own {
+	if p.CustomReplacer {
 		return 0, 0
 	}
 	current := p.Program.Info.Size()
 	next := current // by default, assume the size of the running binary
-	if kept, err := os.Lstat(p.Program.PreviousPath()); p.Back != "" && err == nil {
+	if kept, err := os.Lstat(p.Program.PreviousPath()); p.RollbackDigest != "" && err == nil {
 		next = kept.Size()
 	}
 	if p.Release != nil {
@@ -63,7 +63,7 @@ func (p Machine) binaryDirNeeds() (need int64, files int) {
 // dirSpace checks that the new binary and a copy of the old one fit into the binary's directory.
 func (p Machine) dirSpace(context.Context) finding {
 	need, files := p.binaryDirNeeds()
-	return RoomFor(need, prereqInodes(files), p.Program.Dir())
+	return CheckSpace(need, prereqInodes(files), p.Program.Dir())
 }
 
 // storeSpace checks that the archive and its unpacked files fit into the archive store.
@@ -76,18 +76,18 @@ func (p Machine) storeSpace(context.Context) finding {
 	case p.Staged:
 		return passes("the archive is there already").titled("The archive needs no more space in the store.")
 	}
-	return p.RoomInStore(p.Release.Size+p.Release.Unpacked, int64(len(p.Release.Files)+2))
+	return p.CheckStoreSpace(p.Release.Size+p.Release.Unpacked, int64(len(p.Release.Files)+2))
 }
 
-// RoomInStore checks that the given numbers of bytes and files fit into the archive store. If the binary is on the same
+// CheckStoreSpace checks that the given numbers of bytes and files fit into the archive store. If the binary is on the same
 // disk, the space for replacing it must remain free too.
-func (p Machine) RoomInStore(need, files int64) finding {
+func (p Machine) CheckStoreSpace(need, files int64) finding {
 	store, err := sysinfo.SpaceAt(p.Store)
 	if err != nil {
 		return spaceUnknown(p.Store, err)
 	}
 	more, n := p.binaryDirNeedsOn(store.Dev)
-	f := RoomFor(need+more, files+n, p.Store)
+	f := CheckSpace(need+more, files+n, p.Store)
 	if f.Result == api.Fail && more > 0 {
 		f.Seen += "; the binary is on the same disk, so this includes what dir-space needs"
 	}
@@ -107,9 +107,9 @@ func (p Machine) binaryDirNeedsOn(dev uint64) (need, files int64) {
 	return need, prereqInodes(n)
 }
 
-// StoreRoom returns the free bytes on the archive store's disk, and the largest size that RoomInStore would accept
+// StoreCapacity returns the free bytes on the archive store's disk, and the largest size that CheckStoreSpace would accept
 // after reclaimable bytes have been deleted.
-func (p Machine) StoreRoom(reclaimable int64) (free, most int64, err error) {
+func (p Machine) StoreCapacity(reclaimable int64) (free, most int64, err error) {
 	have, err := sysinfo.SpaceAt(p.Store)
 	if err != nil {
 		return 0, 0, err
@@ -137,8 +137,8 @@ func Spare(dir string) (next int64, err error) {
 
 const maxUncheckedWrite = 256 << 10
 
-// RoomFor checks that the given numbers of bytes and files fit into dir, with a reserve for other writers.
-func RoomFor(need, files int64, dir string) finding {
+// CheckSpace checks that the given numbers of bytes and files fit into dir, with a reserve for other writers.
+func CheckSpace(need, files int64, dir string) finding {
 	have, err := sysinfo.SpaceAt(dir)
 	if err != nil {
 		return spaceUnknown(dir, err)

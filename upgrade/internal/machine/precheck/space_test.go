@@ -112,20 +112,20 @@ func TestShellLine(t *testing.T) {
 	}
 }
 
-// RoomInStore accepts the size that StoreRoom reports as available.
+// CheckStoreSpace accepts the size that StoreCapacity reports as available.
 func TestStoreRoom(t *testing.T) {
 	p := healthyMachine(t)
 	const slack = 16 << 20
 	for range 100_000 {
-		free, most, err := p.StoreRoom(0)
+		free, most, err := p.StoreCapacity(0)
 		if unsupported(err) {
 			return
 		}
 		if err != nil || most <= 0 || most >= free {
 			t.Fatalf("%d of %d free bytes: %v", most, free, err)
 		}
-		less, more := p.RoomInStore(most-slack, 1), p.RoomInStore(most+slack, 1)
-		after, with, err := p.StoreRoom(1 << 30)
+		less, more := p.CheckStoreSpace(most-slack, 1), p.CheckStoreSpace(most+slack, 1)
+		after, with, err := p.StoreCapacity(1 << 30)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -2,9 +2,9 @@ package precheck
 
 import "slices"
 
-// LeftToStart returns the IDs of the checks to skip while an archive is staged: skip, plus every skippable check, since
+// SkippedInStaging returns the IDs of the checks to skip while an archive is staged: skip, plus every skippable check, since
 // the operator decides on those when starting the run. The exception is store-space, which staging itself needs.
-func LeftToStart(skip []string) []string {
+func SkippedInStaging(skip []string) []string {
 	ids := slices.Clone(skip)
 	for _, q := range (Machine{}).list() {
 		if q.skippable && q.id != "store-space" {

@@ -153,7 +153,7 @@ func (p Machine) RestartFault(ctx context.Context) string {
 		run: func(ctx context.Context) finding {
 			err := p.checkMethod(ctx, func(err error) bool {
 				var anyBuild interface{ Unstartable() }
-				return err == nil || errors.Is(err, restart.ErrDraining) || durable.NoRoom(err) || errors.As(err, &anyBuild)
+				return err == nil || errors.Is(err, restart.ErrDraining) || durable.IsNoSpace(err) || errors.As(err, &anyBuild)
 			})
 			if err == nil || ctx.Err() != nil {
 				return finding{}
@@ -173,11 +173,11 @@ func (p Machine) newBinaryStarts(ctx context.Context) finding {
 		return notRun("the new binary is only probed during a run")
 	}
 	err := p.Probe(ctx)
-	var other *OtherProgram
+	var other *MismatchError
 	switch {
 	case errors.As(err, &other):
 		return fails("The binary in the archive does not match what the archive declares.", err.Error(), other.fix(), "")
-	case err != nil && p.Back != "":
+	case err != nil && p.RollbackDigest != "":
 		return fails("The previous binary does not start on this machine any more.", err.Error(),
 			"Fix the error shown above, or install a release that starts.", "")
 	case err != nil:
@@ -214,7 +214,7 @@ func (p Machine) withdrawn(context.Context) finding {
 // failedBefore checks that the binary to be installed has not already been rolled back on this machine.
 func (p Machine) failedBefore(context.Context) finding {
 	todo := "Build another release. If the binary did not cause the failure, skip this check."
-	next := p.Back
+	next := p.RollbackDigest
 	switch {
 	case next != "":
 		todo = "Install a release that works. If the binary did not cause the failure, skip this check."
@@ -239,25 +239,25 @@ func (p Machine) failedBefore(context.Context) finding {
 	return passes("%s", next)
 }
 
-// OtherProgram is the error for a new binary whose answer to the probe does not match its archive.
-type OtherProgram struct {
+// MismatchError is the error for a new binary whose answer to the probe does not match its archive.
+type MismatchError struct {
 	Err              error
-	Says             api.Answer
+	Answer           api.Answer
 	Product, Version string // as declared in the manifest
 }
 
-func (e *OtherProgram) Error() string { return e.Err.Error() }
-func (e *OtherProgram) Unwrap() error { return e.Err }
+func (e *MismatchError) Error() string { return e.Err.Error() }
+func (e *MismatchError) Unwrap() error { return e.Err }
 
 // fix returns advice for the operator, depending on which property of the binary is wrong.
-func (e *OtherProgram) fix() string {
+func (e *MismatchError) fix() string {
 	const again = " Then upgrade with the new archive."
 	switch {
-	case e.Says.Product != e.Product:
+	case e.Answer.Product != e.Product:
 		return fmt.Sprintf("Pack the binary of %s, or set that product in the Identity that it passes to upgrade.Probe.", e.Product) + again
-	case e.Version != "" && !version.Same(e.Says.Version, e.Version):
-		return fmt.Sprintf("Build it as version %s (-ldflags, if its version is a variable), or pack it with its actual version: upgrade pack --version %s.", e.Version, sysinfo.ShellLine(e.Says.Version)) + again
-	case e.Says.OS != runtime.GOOS || e.Says.Arch != runtime.GOARCH:
+	case e.Version != "" && !version.Same(e.Answer.Version, e.Version):
+		return fmt.Sprintf("Build it as version %s (-ldflags, if its version is a variable), or pack it with its actual version: upgrade pack --version %s.", e.Version, sysinfo.ShellLine(e.Answer.Version)) + again
+	case e.Answer.OS != runtime.GOOS || e.Answer.Arch != runtime.GOARCH:
 		return fmt.Sprintf("Put a binary built for that platform under bin/%s/%s.", runtime.GOOS, runtime.GOARCH) + again
 	}
 	return "First install an intermediate release that is compatible with both the running binary and the new one."

@@ -51,7 +51,7 @@ type keptBinary struct {
 // readInventory hashes the installed and kept binaries. It omits a kept file that does not match its name or the
 // journal.
 func readInventory(ctx context.Context, s *guard.Started, f journal.Found) (*inventory, error) {
-	j := s.Ledger.Now()
+	j := s.Journal.Now()
 	st := &inventory{files: &swap.Executable{Program: s.Program}}
 	if g := cmp.Or(j.Guard, j.LastGuard); g != nil {
 		st.files.Companions = g.Companions
@@ -66,7 +66,7 @@ func readInventory(ctx context.Context, s *guard.Started, f journal.Found) (*inv
 		return nil, err
 	}
 	if f.Recovery() == journal.StartRolledBack {
-		st.version, j = j.OldVersion, j.Returned(j.Back && previous == j.New)
+		st.version, j = j.OldVersion, j.RolledBack(j.Back && previous == j.New)
 	}
 	st.journal = j
 	if w := j.Target(); w != nil && w.New == st.digest {
@@ -93,7 +93,7 @@ func readInventory(ctx context.Context, s *guard.Started, f journal.Found) (*inv
 
 // add adds k unless it is already listed, noting whether it has failed here before.
 func (st *inventory) add(k keptBinary) {
-	k.failed = slices.ContainsFunc(st.journal.Failed, func(f journal.FailedProgram) bool { return f.Program == k.digest })
+	k.failed = slices.ContainsFunc(st.journal.Failed, func(f journal.FailedBinary) bool { return f.Program == k.digest })
 	if !slices.ContainsFunc(st.kept, func(other keptBinary) bool { return other.digest == k.digest }) {
 		st.kept = append(st.kept, k)
 	}
@@ -198,13 +198,13 @@ func (p *Plan) replaceAccepted(ctx context.Context, by string) (keptAt string, e
 	if err := j.Save(s.Program); err != nil {
 		return "", err
 	}
-	if err := swap.Exchange(st.files, ctx, j.Programs()); err != nil {
+	if err := swap.Exchange(st.files, ctx, j.Binaries()); err != nil {
 		if p.inPlace() { // restore the journal, so that the frozen server can resume
 			return "", errors.Join(err, st.journal.Save(s.Program))
 		}
 		return "", err
 	}
-	if kept, _ := swap.KeepTarget(st.files, ctx, j.Programs()); kept {
+	if kept, _ := swap.KeepTarget(st.files, ctx, j.Binaries()); kept {
 		keptAt = s.Program.PreviousPath()
 		// If a later run has kept the failed binary under a versioned name, it must not become a rollback target.
 		_ = swap.DropVersions(st.files, func(v binfile.Version) bool { return !v.Is(st.digest) })
@@ -221,7 +221,7 @@ func (st *inventory) makePrevious(ctx context.Context, target journal.RollbackTa
 		}
 	}
 	// Update the journal first: after an interruption, the next call still finds the kept file and finishes the job.
-	st.journal = st.journal.Keeping(&target)
+	st.journal = st.journal.WithTarget(&target)
 	if err := st.journal.Save(st.files.Program); err != nil {
 		return err
 	}

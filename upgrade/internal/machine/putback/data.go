@@ -31,7 +31,7 @@ func (p *Plan) openData(restore bool) (err error) {
 // planDataOnly decides whether to restore only the data and keep the installed binary. It sets p.DataOnly if to names
 // that binary, a rollback has left its data unchecked, or it has a copy but no rollback target.
 func (p *Plan) planDataOnly(ctx context.Context, s *guard.Started, f journal.Found, to string) error {
-	j := s.Ledger.Now()
+	j := s.Journal.Now()
 	switch f.Recovery() {
 	case journal.StartServes:
 	case journal.StartRolledBack:
@@ -98,7 +98,7 @@ func (p *Plan) changeData() error {
 	if p.data == nil || !p.Accepted {
 		return nil
 	}
-	if err := p.data.Withhold(p.From, p.To); err != nil && !durable.NoRoom(err) { // a put-back has to work on a full disk
+	if err := p.data.Withhold(p.From, p.To); err != nil && !durable.IsNoSpace(err) { // a put-back has to work on a full disk
 		return fmt.Errorf("keep the copy of the data for %s: %w", p.To, err)
 	}
 	return nil
@@ -116,7 +116,7 @@ func (p *Plan) dataAfter(ctx context.Context, seen bool) (d *api.StatusData, ref
 	}
 	ctx, cancel := context.WithTimeout(ctx, dataCheckTimeout)
 	defer cancel()
-	judges := seen && datafiles.KnownTo(p.Program) // older library versions record no decision
+	judges := seen && datafiles.SupportedBy(p.Program) // older library versions record no decision
 	judged, refused := p.data.Judged(p.To)
 	for judges && !judged && wait.For(ctx, 20*time.Millisecond) == nil {
 		judged, refused = p.data.Judged(p.To)

@@ -12,7 +12,7 @@ import (
 
 // A binary that refuses its data can exit before the command has seen its process.
 func TestRefusalOfAnUnseenStart(t *testing.T) {
-	for _, starter := range []Starter{Command, Supervisor, Watcher} {
+	for _, starter := range []Starter{Command, Supervisor, Watchdog} {
 		dir := t.TempDir()
 		path := filepath.Join(dir, "server")
 		if err := errors.Join(os.WriteFile(path, []byte("#!/bin/sh\nexit 1\n"), 0o755),

@@ -119,13 +119,13 @@ func (p *process) starter(j journal.Journal) (who Starter, name string, by int) 
 			return Parent, "", standby
 		}
 	}
-	if life := strings.Split(p.getenv(guard.LifeEnv), ":"); len(life) == 3 && life[2] == strconv.Itoa(p.pid) {
+	if life := strings.Split(p.getenv(guard.WatchdogEnv), ":"); len(life) == 3 && life[2] == strconv.Itoa(p.pid) {
 		if watchdog, err := strconv.Atoi(life[1]); err == nil && (&process{pid: watchdog}).parent() == p.pid {
-			return Watcher, "", watchdog
+			return Watchdog, "", watchdog
 		}
 	}
-	if watchdog := j.Bake.Watcher; j.Bake.Active() && watchdog != 0 && (&process{pid: watchdog}).parent() == p.pid {
-		return Watcher, "", watchdog
+	if watchdog := j.Bake.WatchdogPID; j.Bake.Active() && watchdog != 0 && (&process{pid: watchdog}).parent() == p.pid {
+		return Watchdog, "", watchdog
 	}
 	if name := p.supervisor(); name != "" {
 		return Supervisor, name, 0
@@ -333,7 +333,7 @@ const socketsEnv = "LEADERLAST_SOCKETS"
 // inheritedVars are the environment variables that describe state passed from one server process to the next. A fresh
 // process inherits none of that state.
 var inheritedVars = []string{
-	guard.LifeEnv, guard.WaitsEnv, guard.BegunEnv, socketsEnv,
+	guard.WatchdogEnv, guard.WaitsEnv, guard.BegunEnv, socketsEnv,
 	"LISTEN_PID", "LISTEN_PIDFDID", "LISTEN_FDS", "LISTEN_FDNAMES",
 }
 

@@ -24,7 +24,7 @@ type Starter string
 
 const (
 	Supervisor Starter = "supervisor" // the server's supervisor
-	Watcher    Starter = "watcher"    // the server's watchdog
+	Watchdog   Starter = "watcher"    // the server's watchdog
 	Parent     Starter = "parent"     // the old process of a hand-over, which resumes serving
 	Command    Starter = "command"    // this process
 	Operator   Starter = "operator"   // no server runs, and how it is started is not known
@@ -126,7 +126,7 @@ func Look(ctx context.Context, path, to string, restore bool) (*Plan, error) {
 		return nil, err
 	}
 	defer s.Program.Close()
-	j := s.Ledger.Now()
+	j := s.Journal.Now()
 	p := &Plan{Program: path, Starter: Operator, guard: cmp.Or(j.Guard, j.LastGuard), file: binfile.StampOf(binfile.Info(s.Program))}
 	if err = p.openData(restore); err == nil && restore {
 		err = p.planDataOnly(ctx, s, f, to)
@@ -153,7 +153,7 @@ func Look(ctx context.Context, path, to string, restore bool) (*Plan, error) {
 
 // planBinary determines which version is removed and which is restored.
 func (p *Plan) planBinary(ctx context.Context, s *guard.Started, f journal.Found, to string) (err error) {
-	p.Accepted, err = isAccepted(p.Program, s.Ledger.Now(), f, to)
+	p.Accepted, err = isAccepted(p.Program, s.Journal.Now(), f, to)
 	if err != nil {
 		return err
 	}
@@ -173,7 +173,7 @@ func inspect(path string) (*guard.Started, journal.Found, error) {
 		return nil, journal.Found{}, err
 	}
 	var f journal.Found
-	spent, err := s.Ledger.Open(s.Program)
+	spent, err := s.Journal.Open(s.Program)
 	if err == nil {
 		spent.Guard, spent.Starts = &journal.Guard{Limit: 1}, 1
 		spent.NoteReadable("") // the operator overrules the hook, which may be what is broken
@@ -288,7 +288,7 @@ func (p *Plan) whileFrozen(change func() error) error {
 	switch {
 	case err == nil:
 		defer unlock()
-	case !durable.NoRoom(err): // a put-back has to work on a full disk
+	case !durable.IsNoSpace(err): // a put-back has to work on a full disk
 		return err
 	}
 	if err = p.freeze(); err == nil {

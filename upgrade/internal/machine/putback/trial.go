@@ -15,7 +15,7 @@ import (
 
 // planTrial sets p.From and p.To for a binary on trial, or for a rollback that has already begun.
 func (p *Plan) planTrial(ctx context.Context, s *guard.Started, f journal.Found, to string) error {
-	j := s.Ledger.Now()
+	j := s.Journal.Now()
 	if err := trialRefusal(j, f); err != nil {
 		return err
 	}
@@ -41,7 +41,7 @@ func trialRefusal(j journal.Journal, f journal.Found) error {
 	case journal.StartRollsBack, journal.StartRolledBack:
 		return nil
 	case journal.StartStuck:
-		no := &Obstacle{Reason: NoPrevious, Why: fmt.Sprintf("%s is on trial, and %s", j.NewVersion, f.NoWay())}
+		no := &Obstacle{Reason: NoPrevious, Why: fmt.Sprintf("%s is on trial, and %s", j.NewVersion, f.WhyNoRollback())}
 		if f.NoWayBack {
 			no.Reason = NoWayBack
 		}
@@ -61,17 +61,17 @@ func (p *Plan) replaceOnTrial(ctx context.Context, by string) error {
 		return err
 	}
 	defer s.Program.Close()
-	j, why := s.Ledger.Now(), journal.CauseOperator.Failure("%s%s", journal.EndedBy, by)
+	j, why := s.Journal.Now(), journal.CauseOperator.Failure("%s%s", journal.EndedBy, by)
 	if err := trialRefusal(j, f); err != nil {
 		return err
 	}
 	if p.Starter == Parent {
-		return s.Ledger.Edit(func(j *journal.Journal) { j.Failure = cmp.Or(j.Failure, why) })
+		return s.Journal.Edit(func(j *journal.Journal) { j.Failure = cmp.Or(j.Failure, why) })
 	}
 	if f.Recovery() == journal.StartRolledBack {
 		return nil // the server hung after restoring the files
 	}
-	if err := s.PutFilesBack(ctx, why); err != nil {
+	if err := s.RestoreFiles(ctx, why); err != nil {
 		// Restore the journal, so that the frozen server can resume.
 		return errors.Join(err, j.Save(s.Program))
 	}

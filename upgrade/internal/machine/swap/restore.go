@@ -82,7 +82,7 @@ func (s *swap) restoreFile(ctx context.Context, p binfile.Program, from string) 
 		err = s.copyFile(ctx, p, from, p.NextPath())
 	}
 	second := p.NextPath()
-	if durable.NoRoom(err) {
+	if durable.IsNoSpace(err) {
 		second, err = from, nil
 	}
 	if err == nil {

@@ -9,14 +9,14 @@ import (
 )
 
 func TestCopyLetsTheHostAnswer(t *testing.T) {
-	if _, err := copyAndHash(t.Context(), io.Discard, schedtest.NewHost(t), schedtest.Steps); err != nil {
+	if _, err := copyAndHash(t.Context(), io.Discard, schedtest.NewApp(t), schedtest.Steps); err != nil {
 		t.Fatal(err)
 	}
 }
 
 func TestComparisonLetsTheHostAnswer(t *testing.T) {
 	zeros := bytes.NewReader(make([]byte, schedtest.Steps))
-	if same, err := sameBytes(t.Context(), schedtest.NewHost(t), zeros); !same || err != nil {
+	if same, err := sameBytes(t.Context(), schedtest.NewApp(t), zeros); !same || err != nil {
 		t.Fatalf("same: %v, %v", same, err)
 	}
 }

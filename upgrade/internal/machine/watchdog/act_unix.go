@@ -60,7 +60,7 @@ func (w *watchdog) inspect() (*guard.Started, journal.Found, error) {
 		return s, journal.Found{}, err
 	}
 	s.Program = p
-	j, err := s.Ledger.Open(p)
+	j, err := s.Journal.Open(p)
 	if err != nil {
 		return s, journal.Found{}, err
 	}
@@ -94,7 +94,7 @@ func (w *watchdog) recoverServer(why journal.Failure, killed bool) int {
 	}
 	w.log(fmt.Sprintf("it %s; %s", why.Why, what))
 	if r == journal.StartRollsBack {
-		if err := s.PutFilesBack(context.Background(), why); err != nil {
+		if err := s.RestoreFiles(context.Background(), why); err != nil {
 			// If the journal was written, the next start retries the rollback.
 			w.logError(fmt.Errorf("it %s, and the rollback failed: %w", why.Why, err))
 		}

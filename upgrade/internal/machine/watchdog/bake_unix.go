@@ -55,13 +55,13 @@ func (w *watchdog) restart(how string, killed bool) int {
 	if err != nil {
 		return w.logError(fmt.Errorf("it died after its trial, and is not started again: %w; start it", err))
 	}
-	j := s.Ledger.Now()
+	j := s.Journal.Now()
 	if !j.Bake.Active() && !killed || w.stoppedOnRequest() {
 		return 0
 	}
 	var why journal.Failure
 	if j.Bakes() { // otherwise a turn or put-back has changed the files, and the next start handles that
-		err = s.Ledger.Note(func(j *journal.Journal) {
+		err = s.Journal.Note(func(j *journal.Journal) {
 			j.Bake.CountCrash()
 			j.Bake.Running = false
 		})
@@ -71,7 +71,7 @@ func (w *watchdog) restart(how string, killed bool) int {
 	}
 	if why.Why != "" {
 		w.log("it " + why.Why + "; the watchdog rolls back to the previous binary and starts it")
-		err = s.PutFilesBack(ctx, why)
+		err = s.RestoreFiles(ctx, why)
 	} else {
 		w.log(fmt.Sprintf("it died %s (%s); the watchdog restarts the server", j.Bake.Period(), how))
 	}
@@ -89,17 +89,17 @@ func (w *watchdog) restart(how string, killed bool) int {
 		if next, err := Start(ctx, s, w.Config); err != nil {
 			w.logError(fmt.Errorf("its next start has no watchdog: %w", err))
 		} else {
-			_ = s.Ledger.Note(func(j *journal.Journal) { j.Bake.Watcher = next.Watcher }) // put-back reads this PID
-			s.Life.Set(next)
-			s.Life.Hand()
-			env = append(env, guard.LifeEnv+"="+startup.Getenv(guard.LifeEnv))
+			_ = s.Journal.Note(func(j *journal.Journal) { j.Bake.WatchdogPID = next.PID }) // put-back reads this PID
+			s.Watchdog.Set(next)
+			s.Watchdog.Hand()
+			env = append(env, guard.WatchdogEnv+"="+startup.Getenv(guard.WatchdogEnv))
 		}
 	}
 	if w.stoppedOnRequest() {
-		s.Life.Over()
+		s.Watchdog.Over()
 		return 0
 	}
 	err = s.ExecAgain(append(env, w.lent.passOnExec()...))
-	s.Life.Over()
+	s.Watchdog.Over()
 	return w.logError(fmt.Errorf("%s could not be started again: %w; start it", w.binary, err))
 }

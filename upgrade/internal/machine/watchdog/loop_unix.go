@@ -95,13 +95,13 @@ func (w *watchdog) handleMessage(m message) (over bool) {
 		w.allow(w.Confirm + w.margin())
 	case guard.MsgExtend:
 		w.allow(w.Confirm + w.margin())
-	case guard.WordReturns:
+	case guard.MsgRollingBack:
 		w.allow(guard.RollbackTimeout)
 	case guard.MsgHeartbeatsOn, guard.MsgHeartbeat:
 		if w.Bake {
 			w.beats, w.left = w.beats || m.Message == guard.MsgHeartbeatsOn, w.frozenLimit()
 		}
-	case guard.WordOver:
+	case guard.MsgDismiss:
 		w.lent.release() // first, because the server may exit as soon as the link closes
 		return true
 	default:

@@ -62,7 +62,7 @@ func (p *parent) kill() bool {
 
 // exitStatus returns the wait status of the dead server. Before Linux 6.15, it is unknown once the server has been
 // reaped.
-func (p *parent) exitStatus() unix.WaitStatus { return pidfd.Fate(p.pid, p.fd) }
+func (p *parent) exitStatus() unix.WaitStatus { return pidfd.ExitStatus(p.pid, p.fd) }
 
 func (p *parent) exiting() bool { return pidfd.Exiting(p.pid) }
 

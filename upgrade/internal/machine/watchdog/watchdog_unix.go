@@ -63,7 +63,7 @@ func Start(ctx context.Context, s *guard.Started, c Config) (*guard.Link, error)
 	if c.Bake {
 		until = "through its bake time"
 	}
-	if c.Bake && s.Ledger.Now().Bake.IsWatch() {
+	if c.Bake && s.Journal.Now().Bake.IsWatch() {
 		until = "until all members are upgraded"
 	}
 	start.Args = []string{start.Args[0], "(watches process " + pid + " " + until + ")"}
@@ -90,7 +90,7 @@ func Start(ctx context.Context, s *guard.Started, c Config) (*guard.Link, error)
 			return k, nil
 		}
 	case <-k.Ended:
-		err = fmt.Errorf("it exited immediately (%s); %s", exitText(k.Fate), mainHint)
+		err = fmt.Errorf("it exited immediately (%s); %s", exitText(k.ExitStatus), mainHint)
 	case <-t.C:
 		err = fmt.Errorf("it did not start monitoring within %v: %w; %s", readyTimeout, os.ErrDeadlineExceeded, mainHint)
 	case <-ctx.Done():
@@ -104,7 +104,7 @@ func Start(ctx context.Context, s *guard.Started, c Config) (*guard.Link, error)
 
 // Run runs the watchdog and never returns, if this process was started as one. Otherwise it calls
 // [guard.InterceptSignals] and returns.
-func Run(id guard.Identity, back guard.Back) {
+func Run(id guard.Identity, back guard.RestoreFunc) {
 	spec := startup.Getenv(WatchEnv)
 	if spec == "" {
 		guard.InterceptSignals()
@@ -121,7 +121,7 @@ type watchdog struct {
 	start  startup.Start // how the server was started
 	env    []string
 	id     guard.Identity
-	back   guard.Back
+	back   guard.RestoreFunc
 	pid    int // PID of the server
 	link   *os.File
 	server *parent
@@ -147,7 +147,7 @@ type message struct {
 
 // watch is the watchdog's main function. It reads its setup from the socket named in spec, the value of WatchEnv,
 // monitors the server, and returns an exit status.
-func watch(id guard.Identity, back guard.Back, spec string) int {
+func watch(id guard.Identity, back guard.RestoreFunc, spec string) int {
 	signals := newSignalLog() // first, since a signal that stops the server may reach this process at any time
 	sched.ReserveThreads()
 	text, pidText, _ := strings.Cut(spec, ":")

@@ -170,7 +170,7 @@ func TestEndedCancelled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := endedRecorder{refuse: 3}
 		f := NewClusterWith(t, e.hook, "m1", "m2", "m3")
-		f.Stops("1.1.0")
+		f.UpgradePartly("1.1.0")
 		before := f.Machines["m1"].Run()
 		time.Sleep(time.Hour)
 		synctest.Wait()
@@ -231,7 +231,7 @@ func TestEndedBesideEarlierPrograms(t *testing.T) {
 		var e endedRecorder
 		f := NewClusterWith(t, func(c *Config) {
 			if c.Cluster.Self() == "m1" {
-				c.Tracking = Pastless{Store: olderLibraryStore{c.Tracking}}
+				c.Tracking = WithoutHistory{Store: olderLibraryStore{c.Tracking}}
 				return
 			}
 			e.hook(c)

@@ -25,11 +25,11 @@ const (
 
 // An Installation adds the name of its server, cluster or fleet to notifications. It is safe for concurrent use.
 type Installation struct {
-	Name    string // set by the operator; derived if ""
-	Fleet   string // "" outside a fleet
-	Program string // path of the binary
-	Cluster cluster.Membership
-	Store   tracking.Store
+	Name       string // set by the operator; derived if ""
+	Fleet      string // "" outside a fleet
+	BinaryPath string // path of the binary
+	Cluster    cluster.Membership
+	Store      tracking.Store
 
 	mu     sync.Mutex
 	shared string // the name in the record, once it is known
@@ -83,7 +83,7 @@ func (i *Installation) name(ctx context.Context) string {
 	}
 	host, _ := os.Hostname()
 	machine, _ := os.ReadFile("/etc/machine-id")
-	return cmp.Or(i.Name, i.shared, i.last, deriveName(host, string(machine), i.Program))
+	return cmp.Or(i.Name, i.shared, i.last, deriveName(host, string(machine), i.BinaryPath))
 }
 
 // loadSharedName reads the name of the cluster or fleet from the record, and stores a new one if there is none. A

@@ -31,7 +31,7 @@ func (m members) Members(context.Context) (all []cluster.Member, _ error) {
 
 // sender returns the name and the ID with which a new process sends a notice.
 func sender(t *testing.T, fleet, binary string, store tracking.Store, addrs ...string) (got [2]string) {
-	i := &events.Installation{Fleet: fleet, Program: binary, Store: store, Cluster: members{addrs: addrs}}
+	i := &events.Installation{Fleet: fleet, BinaryPath: binary, Store: store, Cluster: members{addrs: addrs}}
 	i.Notify(func(_ context.Context, n upgrade.Notice) error {
 		got = [2]string{n.Installation, n.ID}
 		return nil
@@ -92,7 +92,7 @@ func TestBothHooksNameTheInstallation(t *testing.T) {
 		enginetest.NewClusterWith(t, func(c *upgrade.Config) {
 			c.Notify = func(_ context.Context, n upgrade.Notice) error { names <- n.Installation; return nil }
 			c.Ended = func(_ context.Context, e upgrade.Ending) error { names <- e.Installation; return nil }
-		}, "m1").Goes("1.1.0")
+		}, "m1").MustUpgrade("1.1.0")
 		time.Sleep(time.Minute)
 		if len(names) < 2 {
 			t.Errorf("%d notifications", len(names))

@@ -69,10 +69,10 @@ func TestNoMessageIsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := receiver{err: errors.New("away")}
 		f := NewClusterWith(t, r.hooks, "m1", "m2", "m3")
-		f.Goes("1.1.0")
-		f.Back("1.0.0")
+		f.MustUpgrade("1.1.0")
+		f.MustRollBackTo("1.0.0")
 		f.Unstage()
-		f.Stops("1.2.0")
+		f.UpgradePartly("1.2.0")
 		f.Restart()
 		f.Sim.Lead("m3")
 		time.Sleep(time.Minute)
@@ -97,7 +97,7 @@ func TestWhoRemovesARunKeepsItsEnd(t *testing.T) {
 			}
 			c.Notify = nil
 		}, "m1", "m2", "m3")
-		f.Goes("1.1.0") // m1 was the leader, and has transferred leadership
+		f.MustUpgrade("1.1.0") // m1 was the leader, and has transferred leadership
 		f.Unstage()
 		r.want(t, time.Minute)
 		f.Sim.Lead("m1")
@@ -109,8 +109,8 @@ func TestNewHookGetsNoFlood(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var r receiver
 		f := NewCluster(t, "m1")
-		f.Goes("1.1.0")
-		f.Goes("1.2.0")
+		f.MustUpgrade("1.1.0")
+		f.MustUpgrade("1.2.0")
 		if data, _, _ := f.Record.Load(f.Ctx, "outbox"); len(data) > 0 {
 			t.Errorf("written without a hook: %s", data)
 		}
@@ -125,7 +125,7 @@ func TestEndToldByAnEarlierVersionLeavesTheOutbox(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := receiver{err: errors.New("away")}
 		f := NewClusterWith(t, r.hooks, "m1")
-		f.Goes("1.1.0")
+		f.MustUpgrade("1.1.0")
 		data, rev, err := f.Record.Load(f.Ctx, tracking.KeyRun)
 		f.Must(err)
 		notified := fmt.Appendf(nil, `{"told":%q,`, f.Machines["m1"].Run().ID)
@@ -193,7 +193,7 @@ func TestRetryAfterHoldsAllMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := receiver{err: slowDown(24 * time.Hour)}
 		f := NewClusterWith(t, r.hooks, "m1")
-		f.Goes("1.1.0")
+		f.MustUpgrade("1.1.0")
 		r.answer(nil)
 		Stage(t, f.At("m1"), "1.2.0") // without the requested delay, this change would cause a retry
 		r.want(t, 55*time.Minute)

@@ -70,7 +70,7 @@ func TestUnreadyBeforeAndAfter(t *testing.T) {
 				t.Fatal(err)
 			}
 			<-p.Ended
-			r := m.Live()
+			r := m.RunToEnd()
 			if failed := r.Status == tracking.Failed; failed != c.before || m.Installed() != c.want {
 				t.Errorf("%s: %s; %s is installed", r.Status, r.FinalState, m.Installed())
 			}
@@ -226,7 +226,7 @@ func TestUnreadyAfterAnEarlierVersion(t *testing.T) {
 		}
 		<-p.Ended
 		q := m.Boot()
-		if err := q.Journalize(func(j *journal.Journal) { j.WasReady = false }); err != nil {
+		if err := q.EditJournal(func(j *journal.Journal) { j.WasReady = false }); err != nil {
 			t.Fatal(err)
 		}
 		if r, err := q.EndOfRun(); err != nil || r.Status != tracking.Finished {

@@ -34,7 +34,7 @@ func (o *Others) Check(ctx context.Context, v decide.View, opt api.CheckOptions,
 	check := o.checker(ctx, v.Members, opt)
 	o.each(v.Members, func(i int, m cluster.Member) {
 		switch {
-		case !o.Reachable() && !o.Relayed():
+		case !o.HasClient() && !o.Relayed():
 			why[i] = "cannot be asked: Config.PeerClient of " + o.self + " is not set"
 			return
 		case !m.Healthy && !slices.Contains(unseen, string(m.ID)):
@@ -76,7 +76,7 @@ func (o *Others) checkOne(ctx context.Context, m cluster.Member, opt api.CheckOp
 // CheckReady uses the other members' reports to check that they are ready and can read their journals. Unreachable
 // members are reported by a different check.
 func (o *Others) CheckReady(ctx context.Context, members []cluster.Member, skip []string) []api.Check {
-	if !o.Reachable() {
+	if !o.HasClient() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, health.Timeout+time.Second)

@@ -28,10 +28,10 @@ const (
 	reportAfter   = 3 * time.Second // time without data before a failure is reported
 )
 
-// FullPause returns how long to wait before writing an archive again, after the disk was full although it seemed to
+// DiskFullDelay returns how long to wait before writing an archive again, after the disk was full although it seemed to
 // have space. failures is the number of earlier such failures. The delay is long, because each attempt fills the disk
 // again.
-func FullPause(failures int) time.Duration {
+func DiskFullDelay(failures int) time.Duration {
 	return backoff.Delay(failures, time.Minute, 16*time.Minute)
 }
 
@@ -45,8 +45,8 @@ type Fetcher struct {
 	Store   archive.Store
 	Log     interface{ Info(msg string, args ...any) }
 
-	Room    func(size int64) error   // returns nil if size bytes fit into the store
-	Explain func(error) *api.Refusal // converts an error of the store
+	CheckSpace func(size int64) error   // returns nil if size bytes fit into the store
+	Explain    func(error) *api.Refusal // converts an error of the store
 }
 
 // An archiveReader reads the archive of a run from any member that holds it. If one fails, it resumes at the same
@@ -283,7 +283,7 @@ func (f Fetcher) Fetch(ctx context.Context, run tracking.Run, note func(reason, 
 	p.rand = rand.New(rand.NewPCG(uint64(crc32.ChecksumIEEE([]byte(f.Self))), uint64(f.At.UnixNano())))
 	defer p.closeBody()
 	for failures := 0; ; {
-		err := f.Room(run.Archive.Size)
+		err := f.CheckSpace(run.Archive.Size)
 		fits := err == nil
 		if fits {
 			_, err = f.Store.Put(ctx, archive.Digest(run.Archive.Digest), p)
@@ -305,7 +305,7 @@ func (f Fetcher) Fetch(ctx context.Context, run tracking.Run, note func(reason, 
 		note(no.Reason, "cannot store the archive: "+err.Error())
 		delay := maxRetryDelay/2 + p.jitter(maxRetryDelay/2)
 		if fits && no.Kind == api.NoSpace {
-			delay = FullPause(failures)
+			delay = DiskFullDelay(failures)
 			failures++
 		}
 		p.rewind(false)

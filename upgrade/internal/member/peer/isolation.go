@@ -27,7 +27,7 @@ type Isolation struct {
 // member was removed. If they reject a new process, its credentials may be wrong instead.
 func (o *Others) Diagnose(ctx context.Context, members []cluster.Member, cause error, admittedBefore func() bool) Isolation {
 	self, listed := decide.View{Members: members}.MemberOf(o.self)
-	if !listed || !o.Reachable() {
+	if !listed || !o.HasClient() {
 		return Isolation{Removed: !listed}
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second+rereadTime)

@@ -36,8 +36,8 @@ func NewOthers(self string, client Client, relay Relay, log Logger) *Others {
 	return &Others{self: self, client: client, relay: relay, log: log}
 }
 
-// Reachable reports whether this member has an HTTP client for direct requests to other members.
-func (o *Others) Reachable() bool { return o.client.HTTP != nil }
+// HasClient reports whether this member has an HTTP client for direct requests to other members.
+func (o *Others) HasClient() bool { return o.client.HTTP != nil }
 
 // each calls ask concurrently for every member except this one, with its index in members, and waits for all calls.
 func (o *Others) each(members []cluster.Member, ask func(i int, m cluster.Member)) {
@@ -72,9 +72,9 @@ func (o *Others) reports(ctx context.Context, members []cluster.Member) []answer
 	return slices.DeleteFunc(answers, func(a answer) bool { return a.member.ID == "" })
 }
 
-// WhySilent explains why the unhealthy member m did not answer the last request for its report. It returns "" if m is
+// WhyUnreachable explains why the unhealthy member m did not answer the last request for its report. It returns "" if m is
 // healthy, has answered, or was not asked.
-func (o *Others) WhySilent(m cluster.Member) string {
+func (o *Others) WhyUnreachable(m cluster.Member) string {
 	if m.Healthy || string(m.ID) == o.self {
 		return ""
 	}

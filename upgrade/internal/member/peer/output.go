@@ -29,7 +29,7 @@ func (o *Others) Outputs(ctx context.Context, v decide.View, failed []cluster.Me
 			take(id, p.OutputOf, strings.Split(p.Output, "\n"))
 		case answered:
 			take(id, r.OutputOf, r.Output)
-		case m.Healthy && o.Reachable():
+		case m.Healthy && o.HasClient():
 			ask = append(ask, m)
 		}
 	}

@@ -37,7 +37,7 @@ func (o *Others) ProbeUnhealthy(ctx context.Context, v *decide.View, own func(co
 			continue
 		case string(m.ID) == o.self:
 			ask = own
-		case !o.Reachable():
+		case !o.HasClient():
 			continue
 		}
 		all.Go(func() {
@@ -104,7 +104,7 @@ func DescribeUnseen(v decide.View, unseen []string) (text, remedy string) {
 // runs it asks all, because no reports are written then, and a binary may have been replaced manually. A member that
 // does not respond within a second keeps its old report.
 func (o *Others) Versions(ctx context.Context, v decide.View) map[string]api.PeerReport {
-	if !o.Reachable() && !o.Relayed() {
+	if !o.HasClient() && !o.Relayed() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)

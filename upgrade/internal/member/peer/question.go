@@ -51,7 +51,7 @@ type Reply struct {
 // Question sends q to the other members concurrently, and returns a Reply for each. It returns nil if there is no
 // client for direct requests.
 func (o *Others) Question(ctx context.Context, members []cluster.Member, q Question) []Reply {
-	if !o.Reachable() {
+	if !o.HasClient() {
 		return nil
 	}
 	all := make([]Reply, len(members))

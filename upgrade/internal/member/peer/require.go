@@ -19,10 +19,10 @@ import (
 // RequireAnswer returns a refusal unless every other member of v responds, supports the format of the record, and has
 // need bytes free for an archive. Callers check this before they write to the record.
 func (o *Others) RequireAnswer(ctx context.Context, v decide.View, need int64) error {
-	if v.Alone() || v.Fleet { // a fleet continues without unreachable members
+	if v.Standalone() || v.Fleet { // a fleet continues without unreachable members
 		return nil
 	}
-	if !o.Reachable() {
+	if !o.HasClient() {
 		return noClient()
 	}
 	answers := o.reports(ctx, v.Members)
@@ -69,7 +69,7 @@ func (o *Others) RequireAnswer(ctx context.Context, v decide.View, need int64) e
 // RequireReports returns the reports of the other members, for a rolling restart. A member that does not answer causes
 // a refusal, except in a fleet, or if it is still in the cluster with an expired certificate, which a restart may fix.
 func (o *Others) RequireReports(ctx context.Context, v decide.View) (reports []api.PeerReport, err error) {
-	if !v.Alone() && !v.Fleet && !o.Reachable() {
+	if !v.Standalone() && !v.Fleet && !o.HasClient() {
 		return nil, noClient()
 	}
 	for _, a := range o.reports(ctx, v.Members) {
@@ -94,7 +94,7 @@ func (o *Others) RequireReports(ctx context.Context, v decide.View) (reports []a
 // RequireSpace returns a refusal if another member of v reports less than need bytes free. A member that reports no
 // value passes, and checks its own disk later.
 func (o *Others) RequireSpace(ctx context.Context, v decide.View, need int64) error {
-	if v.Alone() || !o.Reachable() {
+	if v.Standalone() || !o.HasClient() {
 		return nil
 	}
 	return requireSpace(o.reports(ctx, v.Members), need)
@@ -129,7 +129,7 @@ func (o *Others) RequirePauseAfter(ctx context.Context, v decide.View) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	for _, m := range v.Members {
-		if string(m.ID) == o.self || !o.Reachable() || v.Supports(string(m.ID), decide.FeaturePauseAfter) {
+		if string(m.ID) == o.self || !o.HasClient() || v.Supports(string(m.ID), decide.FeaturePauseAfter) {
 			continue
 		}
 		if o.client.hasCheckRoute(ctx, m) { // the route was added with that option, before features were reported

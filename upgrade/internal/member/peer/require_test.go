@@ -24,7 +24,7 @@ func TestStageAsksEveryMember(t *testing.T) {
 		text   string
 	}{
 		"unreachable": {func(c *Crowd) { c.Members["m3"].Srv.Close() }, "MemberUnhealthy", "m3", "m3 does not answer"},
-		"without the library": {func(c *Crowd) { c.Members["m2"].Face.Store(nil) },
+		"without the library": {func(c *Crowd) { c.Members["m2"].Handler.Store(nil) },
 			"RecordFormat", "m2", "m2 does not read"},
 		"of an older format": {func(c *Crowd) {
 			c.Members["m1"].Wire.Set(nil, func(r *http.Request, resp *http.Response) {
@@ -36,7 +36,7 @@ func TestStageAsksEveryMember(t *testing.T) {
 			})
 		}, "RecordFormat", "m2", "m2 m3 does not read"},
 		"another at the address": {func(c *Crowd) {
-			c.Members["m3"].Face.Store(c.Members["m2"].Face.Load())
+			c.Members["m3"].Handler.Store(c.Members["m2"].Handler.Load())
 		}, "MemberUnhealthy", "m3", "m3 does not answer"},
 		"other credentials": {func(c *Crowd) {
 			c.Members["m1"].Wire.Set(func(r *http.Request) error { r.URL.RawQuery = "forget=me"; return nil }, nil)

@@ -57,7 +57,7 @@ func (o *Others) CheckRollbackNow(ctx context.Context, v decide.View, b tracking
 			cannot = append(cannot, no)
 		}
 	}
-	if err := v.Leavable(cannot, excluded); err != nil {
+	if err := v.CheckRollbackExclusions(cannot, excluded); err != nil {
 		return err
 	}
 	only, found := v.MemberOf(v.OnlyVoter(b.Forgotten))

@@ -21,7 +21,7 @@ func (o *Others) Route(ctx context.Context, v decide.View, a tracking.Analysis, 
 		return ""
 	case a.Member == o.self:
 		return own()
-	case answered, !m.Healthy, !o.Reachable():
+	case answered, !m.Healthy, !o.HasClient():
 		return r.Route
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)

@@ -77,7 +77,7 @@ func TestServesButUnheard(t *testing.T) {
 		if err := f.At("m2").Unstage(t.Context(), UnstageOptions{}); err != nil {
 			t.Error(err)
 		}
-		f.Gone()
+		f.AwaitRemoved()
 		unheard.Store(true)
 		f.At("m3").Kill(ErrKilled)
 		<-f.At("m3").Ended

@@ -57,8 +57,8 @@ func TestHistory(t *testing.T) {
 		f.UpgradesTo("1.1.0")
 		synctest.Wait()
 		f.Unstage()
-		f.Stops("1.2.0")
-		f.Back("1.1.0")
+		f.UpgradePartly("1.2.0")
+		f.MustRollBackTo("1.1.0")
 		const want = "rollback 1.2.0 1.1.0 finished ; upgrade 1.1.0 1.2.0 cancelled ; upgrade 1.0.0 1.1.0 finished jane"
 		f.Restart()
 		for id := range f.Machines {
@@ -78,13 +78,13 @@ func TestHistoryBesideEarlierPrograms(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewClusterWith(t, func(c *Config) {
 			if c.Started.Identity.Version == "1.0.0" {
-				c.Tracking = Pastless{Store: c.Tracking}
+				c.Tracking = WithoutHistory{Store: c.Tracking}
 			}
 		}, "m1", "m2", "m3")
-		f.Goes("1.1.0")
-		f.Back("1.0.0") // ended by an older library version
-		f.Unstage()     // and removed by one
-		f.Goes("1.1.0") // staged by one, which loses the rollback's result
+		f.MustUpgrade("1.1.0")
+		f.MustRollBackTo("1.0.0") // ended by an older library version
+		f.Unstage()               // and removed by one
+		f.MustUpgrade("1.1.0")    // staged by one, which loses the rollback's result
 		time.Sleep(time.Minute)
 		const want = "upgrade 1.0.0 1.1.0 finished ; upgrade 1.0.0 1.1.0 finished "
 		if got := historyOf(t, f.At("m2")); got != want {

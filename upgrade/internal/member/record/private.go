@@ -14,7 +14,7 @@ import (
 func (r *Record) Private() *Record {
 	c := r.c
 	c.Store, c.Cluster, c.Fleet = &memoryStore{values: map[string]value{}}, cluster.Single(cluster.MemberID(c.Self), ""), nil
-	c.Leaving = nil // catching up sends no notifications about its run
+	c.BeforeReplace = nil // catching up sends no notifications about its run
 	return New(c)
 }
 

@@ -25,8 +25,8 @@ type Config struct {
 	Log     Logger
 	Fleet   *Fleet // nil outside a fleet
 
-	// Leaving is called with a run that this process is about to replace or remove.
-	Leaving func(context.Context, tracking.Run)
+	// BeforeReplace is called with a run that this process is about to replace or remove.
+	BeforeReplace func(context.Context, tracking.Run)
 }
 
 // A Logger logs a message with alternating keys and values.

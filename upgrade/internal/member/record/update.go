@@ -85,10 +85,10 @@ func (r *Record) Swap(ctx context.Context, v decide.View, next tracking.Run) err
 	if next.ID != old.ID { // the last chance to keep its result
 		r.AddToHistory(ctx, old)
 	}
-	if r.c.Leaving != nil && (next.ID != old.ID || next.Status == tracking.None && old.Status != tracking.None) {
-		r.c.Leaving(ctx, old)
+	if r.c.BeforeReplace != nil && (next.ID != old.ID || next.Status == tracking.None && old.Status != tracking.None) {
+		r.c.BeforeReplace(ctx, old)
 	}
-	v.PassAlarm(&next)
+	v.CarryAlarm(&next)
 	next.Rev = old.Rev + 1
 	if r.c.Fleet != nil {
 		next.Fleet.Outcomes = decide.NextOutcomes(old, next)
@@ -141,7 +141,7 @@ func (r *Record) logChange(old, next tracking.Run) {
 		}
 		log := r.c.Log.Info
 		switch l.Type {
-		case "run.failed", "fleet.halted", "member.failed", "member.tolerated", decide.LinePutBack:
+		case "run.failed", "fleet.halted", "member.failed", "member.tolerated", decide.LineRolledBack:
 			log = r.c.Log.Error
 		case decide.LineWarning, decide.LineCut:
 			log = r.c.Log.Warn

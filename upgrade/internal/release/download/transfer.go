@@ -214,7 +214,7 @@ func (t transfer) mismatch(text string) error {
 func writeRefusal(err error) error {
 	no := &api.Refusal{Kind: api.Unavailable, Reason: reasons.StoreFailed, Message: "the download cannot be written: " + err.Error(),
 		Remedy: "check that directory"}
-	if durable.NoRoom(err) {
+	if durable.IsNoSpace(err) {
 		no.Kind, no.Reason, no.Remedy = api.NoSpace, reasons.StoreFull, "free space there"
 	}
 	return no

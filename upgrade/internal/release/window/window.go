@@ -32,7 +32,7 @@ const (
 // ZONE is UTC if it is left out.
 func Parse(text string) (Window, error) {
 	w, err := parse(strings.Fields(strings.ReplaceAll(plaintext.Value(text), ", ", ",")))
-	if what := plaintext.Strange(text); err != nil && what != "" {
+	if what := plaintext.DescribeOddChar(text); err != nil && what != "" {
 		err = fmt.Errorf("it has %s in it", what)
 	}
 	if err != nil {

@@ -22,7 +22,7 @@ func stepClock(t *testing.T, d time.Duration) {
 }
 
 func (s *scene) stepWhileDown(d time.Duration) {
-	s.StayAway(time.Minute)
+	s.SetDowntime(time.Minute)
 	s.At("m1").Kill(enginetest.ErrKilled)
 	s.after(time.Second)
 	enginetest.Skew.Add(int64(d))

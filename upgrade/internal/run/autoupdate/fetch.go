@@ -108,7 +108,7 @@ func (f *Follower) requestDownload(ctx context.Context, s *survey, r feed.Releas
 		j.Run, j.Received = s.run.ID, j.Size
 		return j, nil
 	}
-	if err := cmp.Or(s.checkConflict(j), s.view.Forgettable(j.Forget)); err != nil {
+	if err := cmp.Or(s.checkConflict(j), s.view.CheckExcludable(j.Forget)); err != nil {
 		return j, err
 	}
 	if limit := cmp.Or(f.c.Policy().MaxSize, archive.DefaultMaxSize); a.Size > limit {

@@ -194,7 +194,7 @@ func TestBadFeed(t *testing.T) {
 				if !strings.Contains(s.sentNotices(), "feed.failing "+reason) || len(s.site.Asked(".zip")) > 0 {
 					t.Errorf("it told %q, and %v have downloaded", s.sentNotices(), s.site.Asked(".zip"))
 				}
-				s.Goes("1.2.0")
+				s.MustUpgrade("1.2.0")
 			})
 		})
 	}
@@ -203,10 +203,10 @@ func TestBadFeed(t *testing.T) {
 func TestExpiredFeed(t *testing.T) {
 	play(t, three[:1], func(c *upgrade.Config) { c.FeedOptions.Interval = 24 * time.Hour }, func(t *testing.T, s *scene) {
 		s.site.Publish("1.1.0")
-		s.StayAway(181 * 24 * time.Hour)
+		s.SetDowntime(181 * 24 * time.Hour)
 		s.At("m1").Kill(enginetest.ErrKilled)
 		s.after(181*24*time.Hour + time.Minute)
-		s.StayAway(time.Second)
+		s.SetDowntime(time.Second)
 		s.policy(atOnce)
 		s.after(poll)
 		s.waits("1.0.0", "FeedExpired")
@@ -269,10 +269,10 @@ func TestWhoBeganADownloadFinishesIt(t *testing.T) {
 		"it loses the lead": {func(s *scene) { s.Sim.Lead("m2") }, []string{"m1", "m1 bytes=600-"}},
 		"it restarts":       {func(s *scene) { s.At("m1").Kill(enginetest.ErrKilled) }, []string{"m1", "m1 bytes=600-"}},
 		"it stays unreachable": {func(s *scene) {
-			s.StayAway(5 * time.Minute)
+			s.SetDowntime(5 * time.Minute)
 			s.At("m1").Kill(enginetest.ErrKilled)
 			s.after(time.Second)
-			s.StayAway(time.Second)
+			s.SetDowntime(time.Second)
 		}, []string{"m1", "m1 bytes=600-", "m2"}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -318,7 +318,7 @@ func TestOthersPollIfTheLeaderCannot(t *testing.T) {
 func TestWritesOnlyOnceAllHaveAnswered(t *testing.T) {
 	play(t, three, nil, func(t *testing.T, s *scene) {
 		s.site.Publish("1.1.0")
-		s.StayAway(time.Hour)
+		s.SetDowntime(time.Hour)
 		s.At("m3").Kill(enginetest.ErrKilled)
 		s.after(time.Minute)
 		enginetest.RefusedFor(t, s.fetch("m2", ""), "MemberUnhealthy")
@@ -380,7 +380,7 @@ func TestNeverAgain(t *testing.T) {
 	}{
 		"rolled back": {story: func(s *scene) {
 			s.latest("m2", "")
-			s.Back("1.0.0")
+			s.MustRollBackTo("1.0.0")
 			s.policy(atOnce)
 		}},
 		"rolled back locally": {edit: func(c *upgrade.Config) { enginetest.UnreadyAs(c, "1.1.0", "no licence") },
@@ -431,7 +431,7 @@ func TestStopsForAPerson(t *testing.T) {
 	})
 	t.Run("mixed versions", func(t *testing.T) {
 		play(t, three, nil, func(t *testing.T, s *scene) {
-			s.Stops("1.1.0")
+			s.UpgradePartly("1.1.0")
 			s.site.Publish("1.2.0")
 			s.policy(atOnce)
 			s.after(poll)

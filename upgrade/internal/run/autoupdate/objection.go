@@ -21,7 +21,7 @@ const (
 // The leader first polls the source, unless other members are waiting for it. A source that fails stops no run.
 func (f *Follower) Confirm(ctx context.Context, v decide.View) bool {
 	sh, err := f.loadShared(ctx)
-	if own := f.Report(); err == nil && v.Leads() && (len(v.Run.Turns) == 0 || v.Alone()) && own != nil &&
+	if own := f.Report(); err == nil && v.Leads() && (len(v.Run.Turns) == 0 || v.Standalone()) && own != nil &&
 		own.Problem == nil && time.Since(own.CheckedAt) >= confirmAge && sh.policy.Mode != api.AutoOff {
 		f.pollWithin(ctx, confirmTimeout)
 	}

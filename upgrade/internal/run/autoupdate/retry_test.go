@@ -95,13 +95,13 @@ func (s *scene) awaits(n string) {
 // nextDay lets a day pass, and then d. The members are down for most of it, which is much faster to simulate.
 func (s *scene) nextDay(d time.Duration) {
 	const down = day - 2*time.Hour
-	s.StayAway(down)
+	s.SetDowntime(down)
 	for id := range s.Machines {
 		s.At(id).Guard.AskedToEnd()
 		s.At(id).Kill(enginetest.ErrKilled)
 	}
 	s.after(down - time.Minute)
-	s.StayAway(time.Second)
+	s.SetDowntime(time.Second)
 	s.after(day - down + time.Minute + d)
 }
 
@@ -241,7 +241,7 @@ func TestExcuseByTheJournal(t *testing.T) {
 	play(t, one, w.edit, func(t *testing.T, s *scene) {
 		s.begins(baked)
 		s.waits("1.0.0", "TriedBefore")
-		s.Must(s.At("m1").Journalize(func(j *journal.Journal) { j.Excuse("1.1.0") }))
+		s.Must(s.At("m1").EditJournal(func(j *journal.Journal) { j.Excuse("1.1.0") }))
 		s.awaits("2")
 		s.latest("m1", "") // an operator need not wait, name the version or skip a check
 	})

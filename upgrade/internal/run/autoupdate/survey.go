@@ -92,7 +92,7 @@ func (f *Follower) buildSurvey(ctx context.Context, v decide.View, answers map[s
 		}
 		s.seen = s.fleet.Seen
 	}
-	if !v.Fleet && v.Alone() {
+	if !v.Fleet && v.Standalone() {
 		s.machine = f.c.Machine
 	}
 	s.findSource(f.c.Interval)

@@ -175,7 +175,7 @@ func (f *Follower) prepareDownloadDir(path string, a feed.Archive, skip []string
 	if info, err := os.Stat(path); err == nil {
 		need -= min(info.Size(), a.Size)
 	}
-	if space := precheck.RoomFor(need, 2, f.c.Dir); space.Result == api.Fail && !skipsSpace(skip) {
+	if space := precheck.CheckSpace(need, 2, f.c.Dir); space.Result == api.Fail && !skipsSpace(skip) {
 		return &api.Refusal{Kind: api.NoSpace, Reason: reasons.StoreFull, Member: f.c.Self,
 			Message: fmt.Sprintf("%s has too little free space for the download in %s: %s", f.c.Self, f.c.Dir, space.Seen), Remedy: space.Fix.Text}
 	}

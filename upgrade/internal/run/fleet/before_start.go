@@ -52,12 +52,12 @@ func (m *Member) mustCatchUp(ctx context.Context) (bool, error) {
 		return false, err
 	}
 	m.updateJournal(v)
-	j, outdated := m.started.Ledger.Now(), v.Outdated() != ""
+	j, outdated := m.started.Journal.Now(), v.Outdated() != ""
 	v.Local.Withheld = true
 	wants, _ := m.shouldCatchUp(v)
 	try := !outdated && !j.Fleet.Waited && j.Idle() && wants && v.MayCatchUp()
 	if try != j.Fleet.Waited { // without this flag, a failed attempt would repeat forever
-		try = m.started.Ledger.Edit(func(j *journal.Journal) { j.Fleet.Waited = try }) == nil && try
+		try = m.started.Journal.Edit(func(j *journal.Journal) { j.Fleet.Waited = try }) == nil && try
 	}
 	return outdated || try, nil
 }
@@ -102,7 +102,7 @@ func (m *Member) awaitRecord(ctx context.Context) (decide.View, error) {
 // may not. ctx limits the wait, and running is the engine's context.
 func (m *Member) awaitCatchUp(ctx, running context.Context) error {
 	for wait.For(running, presenceInterval/10) == nil {
-		v, j := m.lastView(), m.started.Ledger.Now()
+		v, j := m.lastView(), m.started.Journal.Now()
 		m.mu.Lock()
 		why := m.catchUp.why
 		m.mu.Unlock()

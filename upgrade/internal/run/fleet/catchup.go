@@ -47,8 +47,8 @@ func (m *Member) observeCatchUp(v *decide.View) {
 	l.Presence.Unready = l.Presence.Unready || m.beforeStart.Load() || l.Withheld && v.Outdated() != ""
 	l.Presence.Behind = m.catchUp.why
 	if l.CanCatchUp && v.MayCatchUp() {
-		l.Presence.Behind = cmp.Or(v.HeldBack(), m.catchUp.why)
-		if v.HeldBack() != "" && m.notReady != nil {
+		l.Presence.Behind = cmp.Or(v.CatchUpDelayReason(), m.catchUp.why)
+		if v.CatchUpDelayReason() != "" && m.notReady != nil {
 			l.Presence.Behind += fmt.Sprintf(": %.300s", m.notReady)
 		}
 	}
@@ -66,8 +66,8 @@ func (m *Member) Follow(ctx context.Context, v decide.View) {
 	m.judgeSuspect(true)
 	m.updateJournal(v)
 	arrived := v.Local.Version == v.Run.Fleet.Target.Version && !v.Local.OnTrial
-	if arrived && m.started.Ledger.Now().Fleet.Via != "" {
-		_ = m.started.Ledger.Note(func(j *journal.Journal) { j.Fleet.Via = "" }) // retried with the next write
+	if arrived && m.started.Journal.Now().Fleet.Via != "" {
+		_ = m.started.Journal.Note(func(j *journal.Journal) { j.Fleet.Via = "" }) // retried with the next write
 	}
 	wants, why := m.shouldCatchUp(v)
 	m.mu.Lock()
@@ -88,17 +88,17 @@ func (m *Member) Follow(ctx context.Context, v decide.View) {
 
 // hasPreviousBinary reports whether the previous binary has that version.
 func (m *Member) hasPreviousBinary(version string) bool {
-	target := m.started.Ledger.Now().Target()
+	target := m.started.Journal.Now().Target()
 	return target != nil && target.OldVersion == version
 }
 
 // shouldCatchUp reports whether this member should install the fleet's target version. If the member is behind but
 // blocked, why gives the reason.
 func (m *Member) shouldCatchUp(v decide.View) (ok bool, why string) {
-	j, state, kind := m.started.Ledger.Now(), v.Run.Fleet, v.Late()
+	j, state, kind := m.started.Journal.Now(), v.Run.Fleet, v.CatchUpKind()
 	to, b := state.Target.Version, j.Setback
 	retries := b.Version == to && b.Excused && b.Repeats+1 < decide.MaxTries
-	failed := slices.IndexFunc(j.Failed, func(f journal.FailedProgram) bool { return f.Version == to })
+	failed := slices.IndexFunc(j.Failed, func(f journal.FailedBinary) bool { return f.Version == to })
 	switch {
 	case v.TargetRolledBack() && v.Drift(m.id) != "":
 		return false, "the database has lost the rollback of " + to + ": repeat it, or install a fixed release"
@@ -190,7 +190,7 @@ func (m *Member) recordFailure(version string, err error) time.Duration {
 func (m *Member) soloRun(v decide.View, a tracking.Archive) tracking.Run {
 	state := v.Run.Fleet
 	r := tracking.Run{
-		ID: "late-" + guard.NewID(4), Kind: v.Late(), Status: tracking.Working, Started: v.Now, Rules: m.Rules,
+		ID: "late-" + guard.NewID(4), Kind: v.CatchUpKind(), Status: tracking.Working, Started: v.Now, Rules: m.Rules,
 		Archive: a, From: v.Local.Version, By: "the fleet",
 		Overrides: slices.DeleteFunc(slices.Clone(state.Skip), func(id string) bool { return id == precheck.FailedBefore }),
 	}
@@ -208,7 +208,7 @@ func (m *Member) soloRun(v decide.View, a tracking.Archive) tracking.Run {
 // belowFloor reports whether the target's release counter is lower than the highest that this machine has installed.
 // Installing the target is then a rollback, even if the machine runs a still older binary after a local rollback.
 func (m *Member) belowFloor(v decide.View) bool {
-	return v.Run.Fleet.Target.Counter < m.started.Ledger.Now().Floor
+	return v.Run.Fleet.Target.Counter < m.started.Journal.Now().Floor
 }
 
 // checkRestart rereads the record, and returns an error if this member may not restart now to catch up. setBy is the ID
@@ -225,7 +225,7 @@ func (m *Member) checkRestart(ctx context.Context, setBy string, exact bool) err
 	if m.Observe(&now); now.Run.Fleet.SetBy != setBy {
 		return errors.New("the fleet has another target now")
 	}
-	return now.Permit()
+	return now.PermitCatchUp()
 }
 
 // CatchUp installs the target of v, or an intermediate release, and restarts the server. The only error that it returns
@@ -253,7 +253,7 @@ func (m *Member) CatchUp(ctx context.Context, v decide.View) error {
 	}
 	var err error
 	if r.Archive.Version != state.Target.Version {
-		err = m.started.Ledger.Edit(func(j *journal.Journal) { j.Fleet.Via = r.Archive.Version })
+		err = m.started.Journal.Edit(func(j *journal.Journal) { j.Fleet.Via = r.Archive.Version })
 	}
 	if err == nil {
 		m.log.Info("catching up with the fleet", "from", v.Local.Version, "to", r.Archive.Version,

@@ -53,7 +53,7 @@ func (m *Member) obtain(ctx context.Context, v decide.View) (catchUpStep, error)
 // runsIntermediate reports whether the running binary was installed only as a step toward the fleet's target, because
 // it has the keys to verify that release.
 func (m *Member) runsIntermediate() bool {
-	return version.Same(m.started.Ledger.Now().Fleet.Via, m.started.Identity.Version)
+	return version.Same(m.started.Journal.Now().Fleet.Via, m.started.Identity.Version)
 }
 
 // untrusted reports whether err means that too few of this binary's keys have signed an archive.

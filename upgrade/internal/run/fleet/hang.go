@@ -24,7 +24,7 @@ func (m *Member) detectHang(ctx context.Context) {
 		if err != nil {
 			outage = time.Now()
 		}
-		if min(m.Life.Overdue(), time.Since(outage)) < decide.Patience {
+		if min(m.Life.Overdue(), time.Since(outage)) < decide.SkipTimeout {
 			m.hung.Store(false)
 			continue
 		}
@@ -67,14 +67,14 @@ func (m *Member) stepDown(ctx context.Context, members []cluster.Member) {
 // leader. It runs until ctx is done. It acts on the second consecutive check, so that a member that has just started
 // has time to get ready and to catch up.
 func (m *Member) stepDownWhileUnfit(ctx context.Context) {
-	for unfit := false; wait.For(ctx, decide.Patience/2) == nil; {
+	for unfit := false; wait.For(ctx, decide.SkipTimeout/2) == nil; {
 		m.mu.Lock()
 		to := m.betterLeader
 		m.mu.Unlock()
 		if to != "" && unfit && m.TransferLeadership(ctx, cluster.MemberID(to)) == nil {
 			m.log.Info("transferred leadership, because this member is not ready or has not caught up", "to", to)
 			m.nudges.add(nudgeKey(to))
-			m.Look()
+			m.Reread()
 		}
 		unfit = to != ""
 	}

@@ -26,7 +26,7 @@ import (
 // which is saved in the journal. If the journal was copied from another member, Identify first clears that member's
 // state. After an error, the ID is valid for this process only.
 func Identify(started *guard.Started, backend Backend, configured string) (id string, err error) {
-	j := started.Ledger.Now()
+	j := started.Journal.Now()
 	was, here := j.Fleet, journal.Fleet{Name: j.Fleet.Name, Place: binfile.Place(started.Program, configured)}
 	if named, ok := backend.(interface{ Name() string }); ok {
 		here.Name = cmp.Or(named.Name(), here.Name)
@@ -41,7 +41,7 @@ func Identify(started *guard.Started, backend Backend, configured string) (id st
 	}
 	// An ordinary restart writes nothing, and neither does a server that cannot take a turn.
 	if j.Adopt(here); !reflect.DeepEqual(j.Fleet, was) && started.Program.Path != "" {
-		err = started.Ledger.Note(func(j *journal.Journal) { j.Adopt(here) })
+		err = started.Journal.Note(func(j *journal.Journal) { j.Adopt(here) })
 	}
 	return cmp.Or(configured, j.Fleet.Member), err
 }
@@ -58,8 +58,8 @@ const maxRan = 32
 // running binary, the revision of the record, the outcomes of releases, and the oldest allowed version. It writes only
 // if something has changed.
 func (m *Member) updateJournal(v decide.View) {
-	j, state := m.started.Ledger.Now(), v.Run.Fleet
-	next, running := j.Fleet, archive.Digest(v.Local.Program)
+	j, state := m.started.Journal.Now(), v.Run.Fleet
+	next, running := j.Fleet, archive.Digest(v.Local.Digest)
 	upgraded := j.New == running && !j.Back && j.Phase != journal.PhaseNone || m.started.PutBackFrom != ""
 	if next.Program != "" && next.Program != running && !upgraded {
 		next.Pinned = state.SetBy
@@ -86,7 +86,7 @@ func (m *Member) updateJournal(v decide.View) {
 		next.Migrated, next.Suspect = j.Fleet.Migrated, j.Fleet.Suspect // other goroutines write these
 		j.Fleet = next
 	}
-	if err := m.started.Ledger.Note(note); err != nil && !errors.Is(err, journal.ErrReturning) {
+	if err := m.started.Journal.Note(note); err != nil && !errors.Is(err, journal.ErrRollingBack) {
 		m.log.Warn("cannot record the state of the fleet in the journal", "error", err)
 	}
 }

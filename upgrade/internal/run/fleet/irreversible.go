@@ -14,9 +14,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// NoWayBack makes an upgrade irreversible: it writes to the fleet's record that no binary older than the running one
+// MarkIrreversible makes an upgrade irreversible: it writes to the fleet's record that no binary older than the running one
 // can use the shared data. It works without an engine, because applications migrate their data before they start one.
-func NoWayBack(ctx context.Context, backend Backend, started *guard.Started, log record.Logger) error {
+func MarkIrreversible(ctx context.Context, backend Backend, started *guard.Started, log record.Logger) error {
 	product, version := started.Identity.Product, started.Identity.Version
 	if err := claimForProduct(ctx, backend.Record(), product); err != nil {
 		return fmt.Errorf("upgrade: notify the fleet that rollback is no longer possible: %w", err)
@@ -29,12 +29,12 @@ func NoWayBack(ctx context.Context, backend Backend, started *guard.Started, log
 		v.Now, v.Local.Version = time.Now().UTC(), version
 		if no := v.MayMigrate(); no != nil {
 			// The application may exit before it runs the engine, and its next start must be able to roll back.
-			if previous := started.Ledger.Now().Barred(); previous != "" && v.Unshared(previous) {
-				no = errors.Join(no, started.Ledger.Edit((*journal.Journal).Reopen))
+			if previous := started.Journal.Now().Barred(); previous != "" && v.Unshared(previous) {
+				no = errors.Join(no, started.Journal.Edit((*journal.Journal).Reopen))
 			}
 			return nil, no
 		}
-		if s := v.ShareNoWayBack(); s.Do == decide.ActSwap {
+		if s := v.ShareIrreversible(); s.Do == decide.ActSwap {
 			return &s.Run, nil
 		}
 		return nil, nil
@@ -45,31 +45,31 @@ func NoWayBack(ctx context.Context, backend Backend, started *guard.Started, log
 	if err != nil {
 		return fmt.Errorf("upgrade: notify the fleet that rollback is no longer possible: %w", err)
 	}
-	if started.Program.Path != "" && started.Ledger.Now().Fleet.Migrated != version {
-		_ = started.Ledger.Note(func(j *journal.Journal) { j.Fleet.Migrated = version }) // the guard writes it again
+	if started.Program.Path != "" && started.Journal.Now().Fleet.Migrated != version {
+		_ = started.Journal.Note(func(j *journal.Journal) { j.Fleet.Migrated = version }) // the guard writes it again
 	}
 	return nil
 }
 
-// Shut bars a rollback to the previous binary in the journal, because another member has reported that this version
+// BarRollback bars a rollback to the previous binary in the journal, because another member has reported that this version
 // cannot read the shared data.
-func (m *Member) Shut(v decide.View) error {
-	return m.started.Ledger.Edit(func(j *journal.Journal) {
+func (m *Member) BarRollback(v decide.View) error {
+	return m.started.Journal.Edit(func(j *journal.Journal) {
 		j.Shut()
-		j.Fleet.Shared = archive.Digest(v.Local.Program) // don't mistake this for a NoWayBack call by this binary
+		j.Fleet.Shared = archive.Digest(v.Local.Digest) // don't mistake this for a NoWayBack call by this binary
 	})
 }
 
-// Reopen allows a rollback to the previous binary again, by recording in the journal that it can read the shared data.
-func (m *Member) Reopen() error { return m.started.Ledger.Edit((*journal.Journal).Reopen) }
+// AllowRollback allows a rollback to the previous binary again, by recording in the journal that it can read the shared data.
+func (m *Member) AllowRollback() error { return m.started.Journal.Edit((*journal.Journal).Reopen) }
 
 // mustShareIrreversible reports whether this binary has forbidden rollback by calling NoWayBack, and that still has to
 // be written to the fleet's record. It is written only once, because an operator may retract it, and versions that
 // cannot be ordered would overwrite each other forever. Only the control loop calls this method.
 func (m *Member) mustShareIrreversible(v decide.View) bool {
-	j, running := m.started.Ledger.Now(), archive.Digest(v.Local.Program)
-	recorded := v.ShareNoWayBack().Do == decide.ActNothing
-	pending := m.started.SaidNoWayBack() && !m.irreversibleShared
+	j, running := m.started.Journal.Now(), archive.Digest(v.Local.Digest)
+	recorded := v.ShareIrreversible().Do == decide.ActNothing
+	pending := m.started.CalledNoWayBack() && !m.irreversibleShared
 	m.irreversibleShared = m.irreversibleShared || pending && recorded
 	// An earlier process may have called NoWayBack, and exited before it ran the engine.
 	target := j.Target()
@@ -80,6 +80,6 @@ func (m *Member) mustShareIrreversible(v decide.View) bool {
 		return true
 	}
 	// On error, the next process shares it again.
-	_ = m.started.Ledger.Note(func(j *journal.Journal) { j.Fleet.Shared = running })
+	_ = m.started.Journal.Note(func(j *journal.Journal) { j.Fleet.Shared = running })
 	return pending
 }

@@ -51,7 +51,7 @@ type Parts struct {
 	Report     func(context.Context) api.PeerReport       // returns this member's report, without readiness
 	Check      func(context.Context, api.CheckOptions) (api.CheckReport, error)
 	EndBake    func() error
-	Look       func() // makes the engine read the record again
+	Reread     func() // makes the engine read the record again
 
 	FromFeed func(context.Context, archive.Digest) (io.ReadCloser, error)
 	Detours  func(ctx context.Context, from, to, platform string) ([]tracking.Archive, error) // see autoupdate.Follower
@@ -191,7 +191,7 @@ func (m *Member) exitIsDeliberate() bool {
 // leaveRun releases what this departing member holds in the run, such as its turn, and notifies the affected members.
 func (m *Member) leaveRun(ctx context.Context) error {
 	err := m.Record.Update(ctx, m.Parts.Observe, func(v decide.View) (*tracking.Run, error) {
-		if s := v.Goodbye(); s.Do == decide.ActSwap {
+		if s := v.LeaveFleet(); s.Do == decide.ActSwap {
 			return &s.Run, nil
 		}
 		return nil, nil

@@ -135,7 +135,7 @@ func (m *Member) listen(ctx context.Context) {
 		keys, now, err := m.backend.Record().Wait(ctx, position)
 		changed := func(key string) bool { return keys == nil || slices.Contains(keys, key) }
 		if err == nil && (changed(keyNudge) || changed(nudgeKey(m.id))) && position != "" {
-			m.Look()
+			m.Reread()
 		}
 		if err == nil && changed(keyAsk) {
 			err = answers.answerNew(ctx)
@@ -171,7 +171,7 @@ func (m *Member) pollDuringWaves(ctx context.Context) {
 		case v.ComesNext():
 			if _, rev, err := m.backend.Record().Load(ctx, nudgeKey(m.id)); err == nil && (seen == nil || *seen != rev) {
 				seen = &rev
-				m.Look()
+				m.Reread()
 			}
 		default:
 			seen = nil

@@ -33,17 +33,17 @@ func readinessInterval(v decide.View) time.Duration {
 
 // Observe sets the fields of v.Local that are about the fleet.
 func (m *Member) Observe(v *decide.View) {
-	l, j := &v.Local, m.started.Ledger.Now()
+	l, j := &v.Local, m.started.Journal.Now()
 	switch target := j.Target(); {
 	case l.OnTrial && !j.NoWayBack:
 		l.Fallback = j.OldVersion
 	case target != nil && !target.Shut && j.Idle():
 		l.Fallback = target.OldVersion
 	}
-	l.NoWayBack, l.Barred, l.Outcomes = m.mustShareIrreversible(*v), j.Barred(), j.Fleet.Outcomes
+	l.IrreversibleUnshared, l.BarredVersion, l.Outcomes = m.mustShareIrreversible(*v), j.Barred(), j.Fleet.Outcomes
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	l.Presence, l.Unshared = m.presence, m.shared != v.Run.ID
+	l.Presence, l.ArchiveUnshared = m.presence, m.shared != v.Run.ID
 	run, lines := m.Output.Get()
 	l.Presence.OutputOf, l.Presence.Output = run, strings.Join(lines, "\n")
 	m.observeCatchUp(v)
@@ -75,7 +75,7 @@ func (m *Member) presenceLoop(ctx context.Context) {
 		m.refreshPeerReport(ctx)
 		duplicate := m.Record.Contested()
 		m.setPresence(func(p *tracking.Presence) { p.Duplicate = duplicate })
-		if b := m.started.Ledger.Now().Setback; retryDue != (b.Excused && m.started.Clock.Since(b.At) >= decide.RetryGap) {
+		if b := m.started.Journal.Now().Setback; retryDue != (b.Excused && m.started.Clock.Since(b.At) >= decide.RetryGap) {
 			retryDue = !retryDue
 			m.Record.Wake() // an idle loop would not notice that it may catch up again
 		}
@@ -150,16 +150,16 @@ func (m *Member) Unreachable() {
 // reached is the result of the restored binary's first attempt. On success, the journal marks the release as failed.
 // Otherwise the cause was an outage, and the release is excused.
 func (m *Member) judgeSuspect(reached bool) {
-	if j := m.started.Ledger.Now(); j.Fleet.Suspect.Program == "" || !j.Idle() {
+	if j := m.started.Journal.Now(); j.Fleet.Suspect.Program == "" || !j.Idle() {
 		return
 	}
-	_ = m.started.Ledger.Note(func(j *journal.Journal) { // retried with the next write
+	_ = m.started.Journal.Note(func(j *journal.Journal) { // retried with the next write
 		if reached && j.New != j.Fleet.Suspect.Program { // if they are equal, a crash prevented the rollback
 			j.Blame(j.Fleet.Suspect)
 		} else if !reached {
 			j.Excuse(j.Fleet.Suspect.Version)
 		}
-		j.Fleet.Suspect = journal.FailedProgram{}
+		j.Fleet.Suspect = journal.FailedBinary{}
 	})
 	if !reached {
 		m.log.Warn("the database is unreachable for this binary too, so the rolled-back release is not marked as failed")

@@ -56,7 +56,7 @@ func (m *Member) ask(ctx context.Context, members []cluster.Member, q question) 
 	if len(open) == 0 {
 		return answers
 	}
-	ctx, cancel := wait.Within(ctx, decide.Patience)
+	ctx, cancel := wait.Within(ctx, decide.SkipTimeout)
 	defer cancel()
 	q.ID, q.By, q.At = rand.Text(), m.id, time.Now().UTC()
 	_, position, err := store.Wait(ctx, "")

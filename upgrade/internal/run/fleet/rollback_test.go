@@ -81,8 +81,8 @@ func TestRollbackByArchive(t *testing.T) {
 	}
 	scene(t, "a previous binary is damaged, and a member is unreachable", func(t *testing.T) {
 		f := twiceUpgraded(t, nil)
-		f.Machine("b").Spoil(".kvd.previous", "damaged")
-		f.Machine("c").Spoil(".kvd.previous", "damaged")
+		f.Machine("b").ReplaceFile(".kvd.previous", "damaged")
+		f.Machine("c").ReplaceFile(".kvd.previous", "damaged")
 		f.Terminate("c")
 		rollBack(f, "a")
 		f.Start("c")

@@ -65,7 +65,7 @@ func TestOneBadMachine(t *testing.T) {
 			unready.Store(true)
 			f := NewSignedServers(t, unreadyWhile(id, &unready), "a", "b", "c", "d")
 			passes(f, "1.1.0", tracking.Rollout{}, id+" will be skipped: it is not ready", "skipped: "+id+" is not ready")
-			if r := f.Run(); r.Ended.Sub(r.Started) >= decide.Patience {
+			if r := f.Run(); r.Ended.Sub(r.Started) >= decide.SkipTimeout {
 				t.Errorf("the run has waited for it: %s", r.FinalState)
 			}
 		})

@@ -139,7 +139,7 @@ func TestMemberThatIsNotReadyFollowsARollback(t *testing.T) {
 		f.Terminate("late")
 		rollBack(f, "a")
 		f.Machine("late").Put("1.0.0")
-		must(t, f.At("late").Journalize(func(j *journal.Journal) { j.Fleet.Program = "" })) // not a manual installation
+		must(t, f.At("late").EditJournal(func(j *journal.Journal) { j.Fleet.Program = "" })) // not a manual installation
 		unready.Store(true)
 		f.Start("late")
 		f.Rest(time.Minute)

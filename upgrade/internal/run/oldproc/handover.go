@@ -71,7 +71,7 @@ func (s *Self) Attach(m restart.Method) restart.Method {
 		h := &handOver{Self: s, engine: ctx}
 		err := start(linger.With(ctx, func(hooks *linger.Hooks) {
 			settings(hooks)
-			hooks.Begin, hooks.LetGo, hooks.End = h.begin, h.retire, h.end
+			hooks.Begin, hooks.EndStandby, hooks.End = h.begin, h.retire, h.end
 		}), path)
 		if failed := h.resume(); failed != nil {
 			return errors.Join(err, fmt.Errorf("%w: %w", restart.ErrNotReacquired, failed))
@@ -119,7 +119,7 @@ func (h *handOver) begin(holds func() linger.Work) (stopCtx context.Context, err
 	}
 	h.stopCtx, h.requestStop = context.WithCancelCause(context.Background())
 	h.fenced.Store(true)
-	h.Started.Ledger.Lend()
+	h.Started.Journal.Lend()
 	h.standby, h.resumed = holds, make(chan struct{})
 	h.update(func() {})
 	h.watching.Go(h.trackWork)
@@ -144,7 +144,7 @@ func (h *handOver) resume() (err error) {
 		}
 		h.file.Close()
 	}
-	_ = h.Started.Ledger.Reload() // the turn repeats this, and reports the error
+	_ = h.Started.Journal.Reload() // the turn repeats this, and reports the error
 	if h.File != nil {
 		err = h.File.Reopen()
 	}
@@ -203,7 +203,7 @@ func (h *handOver) update(edit func()) {
 // watch asks this old process to exit once its version is outdated or rolled back, or too many newer old processes
 // exist. running is the digest of its binary.
 func (h *handOver) watch(running archive.Digest) {
-	before := h.Started.Ledger.Now().New // a rolling restart leaves the journal, which may predate a manual installation
+	before := h.Started.Journal.Now().New // a rolling restart leaves the journal, which may predate a manual installation
 	for tooMany := false; wait.For(h.stopCtx, watchInterval) == nil; {
 		if j, err := journal.Load(h.Started.Program); err == nil && (h.entry.Restart == "" || j.New != before) {
 			if why := whyObsolete(j, running, h.Started.Identity.Version); why != nil {

@@ -36,7 +36,7 @@ func TestRefusals(t *testing.T) {
 		opt     RestartOptions
 	}{
 		reasons.RunInProgress: {prepare: func(f *Cluster) { f.Start("m1", StartOptions{PauseAfter: 1}); time.Sleep(time.Minute) }},
-		reasons.Baking:        {edit: func(c *Config) { c.BakeTime = time.Hour }, prepare: func(f *Cluster) { f.Goes("1.1.0") }},
+		reasons.Baking:        {edit: func(c *Config) { c.BakeTime = time.Hour }, prepare: func(f *Cluster) { f.MustUpgrade("1.1.0") }},
 		reasons.OnTrial: {edit: func(c *Config) { UnreadyAs(c, "1.1.0", "warming up") }, prepare: func(f *Cluster) {
 			f.Start("m1", StartOptions{})
 			f.Rest()
@@ -44,7 +44,7 @@ func TestRefusals(t *testing.T) {
 		}},
 		reasons.WrongDigest:     {prepare: func(f *Cluster) { f.Machines["m3"].Put("1.2.0") }},
 		reasons.EarlierVersion:  {edit: func(c *Config) { c.PeerClient.Transport = withoutFeature{c.PeerClient.Transport} }},
-		reasons.MemberUnhealthy: {prepare: func(f *Cluster) { f.StayAway(time.Hour); f.At("m3").Dies() }},
+		reasons.MemberUnhealthy: {prepare: func(f *Cluster) { f.SetDowntime(time.Hour); f.At("m3").Dies() }},
 		reasons.TwoVoters:       {prepare: func(f *Cluster) { f.Sim.Remove("m3") }},
 		reasons.NoSuchMember:    {opt: RestartOptions{Members: []string{"m2", ""}}},
 		reasons.CheckUnknown:    {opt: RestartOptions{Skip: []string{"bussy"}}},
@@ -107,7 +107,7 @@ func TestBesideRuns(t *testing.T) {
 	})
 	InBubble(t, "a rollback does not wait for a long MinHealthy", func(t *testing.T) {
 		f, _ := three(t, func(c *Config) { c.MinHealthy = time.Minute })
-		f.Goes("1.1.0")
+		f.MustUpgrade("1.1.0")
 		begin(t, f.At("m2"))
 		time.Sleep(time.Second / 2) // m1 is down
 		if r := f.RollsBack("m2", RollbackOptions{}); r.Status != tracking.Finished || f.Versions() != "m1 1.0.0, m2 1.0.0, m3 1.0.0" {

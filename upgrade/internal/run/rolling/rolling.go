@@ -101,7 +101,7 @@ func (r *Restarter) Observe(ctx context.Context, v *decide.View) (unproven bool)
 		r.check(ctx, current)
 		l.Obstacle, l.BusyLimit = r.askBusy(ctx, current), r.c.BusyTimeout
 	}
-	l.Nonce, l.Asked, l.Failure, l.Confirmed = r.nonce, r.sinceAsked(), r.failure, r.confirmed
+	l.Nonce, l.RequestAge, l.Failure, l.Confirmed = r.nonce, r.sinceAsked(), r.failure, r.confirmed
 	unproven = !r.confirmed && !r.c.BeforeStart && (l.Standby || own && isNew)
 	if unproven && l.Standby && (!own || v.GivesUpRestart() || time.Since(r.c.Started.At) >= t.Confirm) {
 		r.withdraw(cutoff.Restart(ctx, current.ID))

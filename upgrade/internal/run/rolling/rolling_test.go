@@ -68,7 +68,7 @@ func stored(f *Cluster) map[string]string {
 	f.Must(err)
 	all := map[string]string{"run": string(encoded), "history": string(keys[tracking.KeyHistory]), "plan": string(keys[tracking.KeyPlan])}
 	for id, m := range f.Machines {
-		for _, name := range append(m.Beside(), "kvd", ".kvd.previous", ".kvd.upgrade.json") {
+		for _, name := range append(m.ExtraFiles(), "kvd", ".kvd.previous", ".kvd.upgrade.json") {
 			content, _ := os.ReadFile(filepath.Join(filepath.Dir(m.Path), name))
 			all[id+"/"+name] = string(content)
 		}
@@ -134,7 +134,7 @@ func TestRestart(t *testing.T) {
 			ends(t, f.Machines["m1"].Run, "", "1 of 1 member")
 		}
 		wantOrder(f, "m1 m1")
-		f.Goes("1.1.0")
+		f.MustUpgrade("1.1.0")
 	})
 	InBubble(t, "a busy member is waited for beyond MemberTimeout, until BusyTimeout", func(t *testing.T) {
 		f, run := three(t, func(c *Config) {
@@ -220,7 +220,7 @@ func TestRestart(t *testing.T) {
 				return nil
 			}
 		})
-		f.Goes("1.1.0")
+		f.MustUpgrade("1.1.0")
 		before := stored(f)
 		cuts.Store(2)
 		begin(t, f.At("m1"), "m3")
@@ -264,7 +264,7 @@ func TestBadSetting(t *testing.T) {
 					edit(config)
 				}
 			})
-			f.StayAway(max(c.away, time.Second))
+			f.SetDowntime(max(c.away, time.Second))
 			before := stored(f)
 			begin(t, f.At("m1"))
 			if r := ends(t, run, c.reason, c.text); r.Do == "" || !strings.HasSuffix(r.Result, "not restarted: m1 m3") {
@@ -284,7 +284,7 @@ func TestBadSetting(t *testing.T) {
 				return nil
 			}
 		}, "m1")
-		f.Goes("1.1.0")
+		f.MustUpgrade("1.1.0")
 		before := stored(f)
 		begin(t, f.At("m1"))
 		for range 5 {

@@ -100,7 +100,7 @@ func TestAdmittedByEachMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
 		Stage(t, f.At("m1"), "1.1.0")
-		if err := f.At("m3").Journalize(func(j *journal.Journal) { j.Floor = 2 }); err != nil {
+		if err := f.At("m3").EditJournal(func(j *journal.Journal) { j.Floor = 2 }); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := f.At("m1").Start(f.Ctx, StartOptions{}); err != nil {
@@ -125,7 +125,7 @@ func TestExpiredByTheRecord(t *testing.T) {
 				return
 			}
 			time.Sleep(48 * time.Hour)
-			if err := p.Journalize(func(j *journal.Journal) { j.Admitted = false }); err != nil {
+			if err := p.EditJournal(func(j *journal.Journal) { j.Admitted = false }); err != nil {
 				t.Error(err)
 			}
 		}

@@ -61,7 +61,7 @@ func (t Trust) signersOf(binary archive.Digest, head *archive.Head) []string {
 	p := t.Configured
 	p.AllowUnsigned, p.Floor, p.AnyTime = false, 0, true
 	rel, err := p.CheckHead(*head)
-	if err != nil || t.ProgramIn(rel).Digest != binary {
+	if err != nil || t.BinaryIn(rel).Digest != binary {
 		return nil
 	}
 	return rel.SignedBy

@@ -86,7 +86,7 @@ func TestCosignedReleaseStaysATarget(t *testing.T) {
 				must(p.EndOfRun())
 				if p = install(t, m, p, "1.2.0", 2, keys['a']); c.edit != nil {
 					synctest.Wait()
-					must(nil, p.Guard.Ledger.Edit(c.edit))
+					must(nil, p.Guard.Journal.Edit(c.edit))
 				}
 				p.End()
 				p = boot(c.last, c.threshold)

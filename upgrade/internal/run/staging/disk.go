@@ -66,7 +66,7 @@ func (s *Stager) checkSpace(rel *archive.Release, bytes, files int64) error {
 		return nil
 	}
 	machine.Release = rel
-	f := machine.RoomInStore(bytes, files)
+	f := machine.CheckStoreSpace(bytes, files)
 	if f.Result != api.Fail {
 		return nil
 	}
@@ -128,7 +128,7 @@ func (w storeWriter) awaitSpace(ctx context.Context, need archive.Unpacking) {
 		times := s.progress.full
 		s.progress.full++
 		s.mu.Unlock()
-		wait.For(ctx, peer.FullPause(times))
+		wait.For(ctx, peer.DiskFullDelay(times))
 	}
 	for ctx.Err() == nil && w.ensureSpaceToUnpack(ctx, need) != nil {
 		wait.For(ctx, spaceInterval)

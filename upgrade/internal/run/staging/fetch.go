@@ -102,7 +102,7 @@ func (s *Stager) fetch(ctx context.Context, r tracking.Run) error {
 	f := peer.Fetcher{
 		Self: s.c.Self, At: s.c.StartedAt, Peers: s.c.Peers, Record: s.c.Tracking, Cluster: s.c.Cluster,
 		Store: w.store(), Log: s.c.Log, Explain: refuseUpload,
-		Room: func(size int64) error {
+		CheckSpace: func(size int64) error {
 			err := w.ensureSpace(ctx, nil, size, 1, archive.Digest(r.Archive.Digest))
 			if no := asNoSpace(err); no != nil {
 				no.Reason = reasons.NoSpace

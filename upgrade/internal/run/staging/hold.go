@@ -50,7 +50,7 @@ func (s *Stager) Hold(ctx context.Context, v decide.View) (rejected *tracking.La
 	}
 	missing := errors.Is(err, fs.ErrNotExist)
 	invalid := errors.As(err, new(*archive.Error)) || errors.Is(err, archive.ErrDigest)
-	fetchable := !v.Alone() || v.Fleet
+	fetchable := !v.Standalone() || v.Fleet
 	refetch := invalid && fetchable && s.isCorrupt(ctx, digest) // then the disk is at fault, not the archive
 
 	s.mu.Lock()
@@ -152,7 +152,7 @@ func (s *Stager) runsRelease(ctx context.Context, v decide.View) bool {
 		return false
 	}
 	binary := s.c.Trust.listedBinary(head)
-	return binary != "" && string(binary) == v.Local.Program
+	return binary != "" && string(binary) == v.Local.Digest
 }
 
 // readHead reads the manifest, checksums and signatures of the archive d in the store.
@@ -173,7 +173,7 @@ func (t Trust) listedBinary(head archive.Head) archive.Digest {
 	if err != nil {
 		return ""
 	}
-	return t.ProgramIn(rel).Digest
+	return t.BinaryIn(rel).Digest
 }
 
 // seekingAt adapts an io.ReadSeeker to io.ReaderAt. It is not safe for concurrent use.

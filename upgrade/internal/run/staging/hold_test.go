@@ -187,7 +187,7 @@ func TestRunsItSoHoldsIt(t *testing.T) {
 		}, "m1")
 		p := c.Release("1.1.0", 1000)
 		m := c.Join("m2", false)
-		WriteProgram(t, m.Path, "kvd 1.1.0")
+		WriteBinary(t, m.Path, "kvd 1.1.0")
 		c.Boot(m)
 		if _, err := c.Stage("m1", p); err != nil {
 			t.Fatal(err)

@@ -162,7 +162,7 @@ func TestCounterUsedUp(t *testing.T) {
 		WantRefusal(t, upload(t, p, "1.2.0", 2, key), Untrusted, archive.RolledBack)
 		p = install(t, m, p, "1.2.0", 1<<53, key)
 		p.End()
-		if err := os.Rename(binfile.FirstJournalPath(binfile.Program{Path: m.Path}), m.Path+".moved"); err != nil {
+		if err := os.Rename(binfile.DefaultJournalPath(binfile.Program{Path: m.Path}), m.Path+".moved"); err != nil {
 			t.Fatal(err)
 		}
 		install(t, m, m.Boot(), "1.3.0", 2, key).End()

@@ -35,7 +35,7 @@ func (s *Stager) fetchShared(ctx context.Context, r tracking.Run) error {
 		case full:
 			s.setLack(tracking.Lack{Run: r.ID, Reason: reasons.NoSpace, Text: "cannot store the archive: " + err.Error()})
 			if fits {
-				next, fulls = peer.FullPause(fulls), fulls+1
+				next, fulls = peer.DiskFullDelay(fulls), fulls+1
 			}
 		case time.Since(began) > 10*time.Second:
 			s.setLack(tracking.Lack{Run: r.ID, Reason: reasons.HoldersDoNotAnswer, Text: "cannot fetch the archive: " + err.Error()})

@@ -61,7 +61,7 @@ func (s *Stager) measure(m *measurement) {
 		}
 		reclaimable += info.Size
 	}
-	free, most, err := s.c.Machine.StoreRoom(reclaimable)
+	free, most, err := s.c.Machine.StoreCapacity(reclaimable)
 	m.at = time.Now()
 	if err == nil {
 		m.space = &api.PeerRoom{Free: free, Most: most}

@@ -78,17 +78,17 @@ func (s *Stager) Observe(v *decide.View) {
 	defer s.mu.Unlock()
 	l := &v.Local
 	if !s.verified.IsZero() {
-		l.Holds = string(s.verified.Release().Sums)
+		l.VerifiedSums = string(s.verified.Release().Sums)
 	}
 	if p := s.progress; p.run == v.Run.ID {
-		l.Lost, l.Lacks = p.lost, p.lacks
+		l.ArchiveMissing, l.FetchFailure = p.lost, p.lacks
 		if p.installed {
-			l.Holds = v.Run.Archive.Sums
+			l.VerifiedSums = v.Run.Archive.Sums
 		}
 	}
-	l.Pulling = s.task != nil
+	l.Fetching = s.task != nil
 	uploading := len(s.exclusive) > 0 // an upload sweeps for itself
-	l.StaleBlobs = s.sweptFor != key && !uploading && !l.Pulling
+	l.StaleBlobs = s.sweptFor != key && !uploading && !l.Fetching
 }
 
 // Verified returns the release that this process has verified last; zero if there is none.

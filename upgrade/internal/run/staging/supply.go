@@ -16,7 +16,7 @@ func (t Trust) Supplies(v decide.View, head archive.Head) (*archive.Release, err
 	floor := p.Floor
 	p.Floor, p.AllowUnsigned, p.AnyTime = 0, false, true
 	rel, err := p.CheckHead(head)
-	if err != nil || !v.Stores(rel.Manifest.Version, rel.Manifest.Counter, floor) {
+	if err != nil || !v.StoresOnly(rel.Manifest.Version, rel.Manifest.Counter, floor) {
 		return nil, nil
 	}
 	p.AnyTime = false

@@ -26,8 +26,8 @@ func (t Trust) Policy() archive.Policy {
 	return p
 }
 
-// ProgramIn returns the binary that r has for this machine; zero if it has none.
-func (t Trust) ProgramIn(r archive.Release) archive.File {
+// BinaryIn returns the binary that r has for this machine; zero if it has none.
+func (t Trust) BinaryIn(r archive.Release) archive.File {
 	p := t.Configured
 	f, _ := r.Program(p.Platforms[0], append([]string{p.Program}, p.Names...)...)
 	return f

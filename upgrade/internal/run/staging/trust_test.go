@@ -40,7 +40,7 @@ func TestSignedOnceSignedForGood(t *testing.T) {
 			t.Fatal(err)
 		}
 		<-p.Ended
-		if r := m.Live(); r.Status != tracking.Finished {
+		if r := m.RunToEnd(); r.Status != tracking.Finished {
 			t.Fatalf("%s: %s", r.Status, r.FinalState)
 		}
 		q := m.Boot()

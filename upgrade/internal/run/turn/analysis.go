@@ -27,7 +27,7 @@ func (t *Turn) nextAnalysis(v decide.View) journal.Analysis {
 	}
 	next := journal.Analysis{
 		ID: guard.NewID(4), Run: r.Chain(), Version: v.TargetVersion(t.Self), Automatic: r.By == decide.ByPolicy,
-		Old: archive.Digest(v.Local.Program), New: archive.Digest(r.Turn(t.Self).Digest),
+		Old: archive.Digest(v.Local.Digest), New: archive.Digest(r.Turn(t.Self).Digest),
 	}
 	next.Wait = withMargin(min(limits.ConfirmTimeout, r.Rules.MemberTimeout))
 	if handOver := t.c.App.Restart.ConfirmTimeout; handOver > 0 {

@@ -24,13 +24,13 @@ func (t *Trial) newBake(ctx context.Context, v decide.View) journal.Bake {
 	if r.Kind == tracking.KindRollback || r.Rules.BakeTime <= 0 && !t.watches(v) {
 		return journal.Bake{}
 	}
-	b := journal.Bake{Run: r.Chain(), Program: archive.Digest(v.Local.Program)}
+	b := journal.Bake{Run: r.Chain(), Program: archive.Digest(v.Local.Digest)}
 	b.Time, b.Left = r.Rules.BakeTime, r.Rules.BakeTime
 	return t.completeBake(ctx, b, health.Waives(r))
 }
 
 // watches reports whether upgraded members keep counting their crashes until the run of v ends.
-func (t *Trial) watches(v decide.View) bool { return decide.Judges(v.Run) && !v.Alone() }
+func (t *Trial) watches(v decide.View) bool { return decide.AnalyzesCanaries(v.Run) && !v.Standalone() }
 
 // updateWatch starts or stops this member's watch, the period in which crashes of its new binary still cause a
 // rollback. It stops the watch when the run has ended, and starts one if an earlier run has already upgraded the
@@ -42,7 +42,7 @@ func (t *Trial) updateWatch(ctx context.Context, v decide.View) {
 	case !j.Idle() || !s.IsServer() || s.Ending():
 		return
 	case s.Baking() && b.IsWatch() && !decide.Continues(v.Run, b.Run):
-	case !s.Baking() && t.watches(v) && v.Finished(t.Self) && target != nil && string(target.New) == v.Local.Program:
+	case !s.Baking() && t.watches(v) && v.Finished(t.Self) && target != nil && string(target.New) == v.Local.Digest:
 		next = t.completeBake(ctx, journal.Bake{Run: v.Run.Chain(), Program: target.New}, true)
 		if b.Program == next.Program {
 			next.Barred = b.Barred
@@ -50,11 +50,11 @@ func (t *Trial) updateWatch(ctx context.Context, v decide.View) {
 	default:
 		return
 	}
-	if err := s.Ledger.Note(func(j *journal.Journal) { j.Bake = next }); err != nil {
+	if err := s.Journal.Note(func(j *journal.Journal) { j.Bake = next }); err != nil {
 		t.Log.Warn("cannot record the watch in the journal", "error", err)
 	}
 	if next.Run == "" {
-		s.Life.Over()
+		s.Watchdog.Over()
 	}
 	t.WatchBake(ctx)
 }
@@ -62,7 +62,7 @@ func (t *Trial) updateWatch(ctx context.Context, v decide.View) {
 // sharedBake returns the journal entry that gives a fleet member the rest of the fleet's bake time, when its binary is
 // accepted after the run. It is zero if no time is left.
 func (t *Trial) sharedBake(ctx context.Context, v decide.View) journal.Bake {
-	b := journal.Bake{Program: archive.Digest(v.Local.Program)}
+	b := journal.Bake{Program: archive.Digest(v.Local.Digest)}
 	b.Run, b.Time, b.Left = v.SharedBake()
 	if b.Left <= 0 {
 		return journal.Bake{}
@@ -76,15 +76,15 @@ func (t *Trial) completeBake(ctx context.Context, b journal.Bake, waived bool) j
 	b.Version, b.Lapses = t.Started.Identity.Version, time.Now().Add(b.Left+bake.Grace).UTC()
 	b.Limit, b.ArgsSum = cmp.Or(max(t.c.Limits.StartLimit, 0), 3), journal.SumArgs(t.Started.Start.Args)
 	b.WasReady, b.Running, b.Process = t.journal().WasReady || !waived, true, t.Started.ProcessID
-	if why, known := t.c.Checker.NoWayBack(ctx); known || !b.IsWatch() {
-		b.NoWay = why
+	if why, known := t.c.Checker.WhyNoRollback(ctx); known || !b.IsWatch() {
+		b.NoRollback = why
 	}
 	return b
 }
 
-// NoWayBack returns why this machine must not roll back to the previous binary automatically, or "" if it may. known is
+// WhyNoRollback returns why this machine must not roll back to the previous binary automatically, or "" if it may. known is
 // false if the Readable hook gave no usable answer.
-func (c *Checker) NoWayBack(ctx context.Context) (why string, known bool) {
+func (c *Checker) WhyNoRollback(ctx context.Context) (why string, known bool) {
 	target := c.journal().Target()
 	switch revoked := c.Trust.Revoked(); {
 	case c.c.Machine.StartLimit < 0:
@@ -125,7 +125,7 @@ func (c *Checker) askReadable(ctx context.Context, version string) (why string, 
 	err := c.readable(ctx, version)
 	// The hook could not open the data, so its last answer stands.
 	if j := c.journal(); err != nil && c.Started.OutOfDescriptors() {
-		return cmp.Or(j.Unreadable, j.Bake.NoWay), false
+		return cmp.Or(j.Unreadable, j.Bake.NoRollback), false
 	}
 	if err != nil {
 		why = fmt.Sprintf("%s cannot read the data: %v", version, err)
@@ -133,9 +133,9 @@ func (c *Checker) askReadable(ctx context.Context, version string) (why string, 
 	return why, ctx.Err() == nil && !errors.Is(err, cutoff.ErrAbandoned) && !errors.Is(err, context.DeadlineExceeded)
 }
 
-// StagedIsEarlier reports whether the binary staged for r is known to have an older library version, which does not
+// StagedHasOlderLibrary reports whether the binary staged for r is known to have an older library version, which does not
 // manage copies of the data.
-func (c *Checker) StagedIsEarlier(ctx context.Context, r tracking.Run) bool {
+func (c *Checker) StagedHasOlderLibrary(ctx context.Context, r tracking.Run) bool {
 	rel, err := c.Staging.Release(ctx, r)
-	return err == nil && hasOlderLibrary(ctx, rel, c.Trust.ProgramIn(rel.Release()).Name)
+	return err == nil && hasOlderLibrary(ctx, rel, c.Trust.BinaryIn(rel.Release()).Name)
 }

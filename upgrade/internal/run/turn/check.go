@@ -89,7 +89,7 @@ func (c *Checker) machineFor(ctx context.Context, rel archive.Verified, skip []s
 	if !rel.IsZero() {
 		r := rel.Release()
 		m.Release, m.Staged = &r, true
-		m.Earlier = func() bool { return hasOlderLibrary(ctx, rel, c.Trust.ProgramIn(r).Name) }
+		m.NextIsLegacy = func() bool { return hasOlderLibrary(ctx, rel, c.Trust.BinaryIn(r).Name) }
 	}
 	return m
 }
@@ -97,7 +97,7 @@ func (c *Checker) machineFor(ctx context.Context, rel archive.Verified, skip []s
 // ForUpload returns a refusal if this machine could never install an upload. Skippable checks are deferred to the start
 // of the run. rel is zero before the upload is read.
 func (c *Checker) ForUpload(ctx context.Context, rel archive.Verified, skip []string) error {
-	return precheck.Refuse(c.runChecks(ctx, c.machineFor(ctx, rel, precheck.LeftToStart(skip))))
+	return precheck.Refuse(c.runChecks(ctx, c.machineFor(ctx, rel, precheck.SkippedInStaging(skip))))
 }
 
 // ForRun runs all checks for the run with that ID, and probes the binary of rel. Failures appear only in the returned
@@ -124,7 +124,7 @@ func (c *Checker) checkRelease(ctx context.Context, m precheck.Machine, run stri
 	rel archive.Verified) (tracking.Checked, []api.Check) {
 	result := tracking.Checked{Run: run, Traffic: c.Canary.HasTraffic()}
 	if !rel.IsZero() {
-		result.Target = string(c.Trust.ProgramIn(rel.Release()).Digest)
+		result.Target = string(c.Trust.BinaryIn(rel.Release()).Digest)
 	}
 	var probed atomic.Pointer[guard.Answer]
 	if result.Target != "" {
@@ -172,7 +172,7 @@ func (c *Checker) checkUpgrade(ctx context.Context, v decide.View) tracking.Chec
 	if errors.As(precheck.Refuse(checks), &no) {
 		result.Reason, result.Text, result.Check = no.Reason, no.Message, soleFailedCheck(no)
 	}
-	if errors.As(c.Trust.Admit(v.Run, rel), &no) && result.Target != v.Local.Program {
+	if errors.As(c.Trust.Admit(v.Run, rel), &no) && result.Target != v.Local.Digest {
 		result.Reason, result.Text, result.Check = no.Reason, staging.NotAccepted+no.Message, ""
 	}
 	return result
@@ -196,14 +196,14 @@ func supportsWaves(a api.Answer) bool {
 // feature. It searches the file without running it.
 func (c *Checker) StagedLacks(ctx context.Context, r tracking.Run, mark string) bool {
 	rel, err := c.Staging.Release(ctx, r)
-	return err == nil && lacksMark(ctx, rel, c.Trust.ProgramIn(rel.Release()).Name, mark)
+	return err == nil && lacksMark(ctx, rel, c.Trust.BinaryIn(rel.Release()).Name, mark)
 }
 
 // probe briefly starts the binary of rel, and verifies the product, version and variant that it reports. It runs a copy
 // next to the installed binary, since the archive store may be mounted noexec.
 func (c *Checker) probe(ctx context.Context, rel archive.Verified) (a guard.Answer, err error) {
 	r, product := rel.Release(), c.Started.Identity.Product
-	file := c.Trust.ProgramIn(r)
+	file := c.Trust.BinaryIn(r)
 	src, _, err := rel.Open(ctx, file.Name)
 	if err != nil {
 		return a, err
@@ -218,8 +218,8 @@ func (c *Checker) probe(ctx context.Context, rel archive.Verified) (a guard.Answ
 	if err != nil {
 		return a, err
 	}
-	if err := guard.Fits(a.Answer, product, r.Manifest.Version, file.Platform.Variant); err != nil {
-		return a, &precheck.OtherProgram{Err: err, Says: a.Answer, Product: product, Version: r.Manifest.Version}
+	if err := guard.CheckAnswer(a.Answer, product, r.Manifest.Version, file.Platform.Variant); err != nil {
+		return a, &precheck.MismatchError{Err: err, Answer: a.Answer, Product: product, Version: r.Manifest.Version}
 	}
 	return a, nil
 }

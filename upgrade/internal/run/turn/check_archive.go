@@ -20,7 +20,7 @@ import (
 // pass.
 func (c *Checker) checkRollbackFromArchive(ctx context.Context, v decide.View, r tracking.Run, a tracking.Archive,
 	skip []string) (tracking.Checked, *api.Refusal) {
-	result, rel := tracking.Checked{Run: r.ID, Target: v.Local.Program}, c.Release()
+	result, rel := tracking.Checked{Run: r.ID, Target: v.Local.Digest}, c.Release()
 	held := r.Status == tracking.Working && !rel.IsZero() && string(rel.Release().Sums) == a.Sums
 	var err error
 	if held {
@@ -34,7 +34,7 @@ func (c *Checker) checkRollbackFromArchive(ctx context.Context, v decide.View, r
 	}
 	if err != nil {
 		why := fmt.Sprintf("does not keep %s, and refuses its archive: %v", a.Version, err)
-		return result, c.refuse(reasons.NoPrevious, why, decide.ByHandOrForward(c.Self, a.Version))
+		return result, c.refuse(reasons.NoPrevious, why, decide.MissingTargetRemedy(c.Self, a.Version))
 	}
 	if no := c.checkData(ctx, v, a.Version, r.Rules.RestoreData); no != nil {
 		return result, no

@@ -40,7 +40,7 @@ func (c *Checker) ForRequest(ctx context.Context, v decide.View, opt api.CheckOp
 	}
 	report.Archive = rel
 	if rel != nil {
-		if f := c.Trust.ProgramIn(*rel); f.Name != "" { // the archive may have another name for it
+		if f := c.Trust.BinaryIn(*rel); f.Name != "" { // the archive may have another name for it
 			report.Program = path.Base(f.Name)
 		}
 	}

@@ -49,13 +49,13 @@ func (c *Checker) answerRollback(ctx context.Context, v decide.View, report api.
 // checkRollback selects the target version of r as the previous binary, and checks that this machine can roll back to
 // it. A refusal is also copied into the result. The result is zero if a fleet member has to fetch the archive first.
 func (c *Checker) checkRollback(ctx context.Context, v decide.View, r tracking.Run, skip []string) (tracking.Checked, *api.Refusal) {
-	running, to := archive.Digest(v.Local.Program), r.Archive.Version
+	running, to := archive.Digest(v.Local.Digest), r.Archive.Version
 	if v.Local.Version != to && c.journal().Idle() {
 		if err := c.Binaries.SelectTarget(ctx, to, running); err != nil {
 			c.Log.Warn("cannot make the rollback target the previous binary", "version", to, "error", err)
 		}
 	}
-	result := tracking.Checked{Run: r.ID, Target: v.Local.Program, Waves: true}
+	result := tracking.Checked{Run: r.ID, Target: v.Local.Digest, Waves: true}
 	var no *api.Refusal
 	switch target, why := rollbackTarget(c.journal(), r, running, v.Local.Version); {
 	case target != nil:
@@ -68,7 +68,7 @@ func (c *Checker) checkRollback(ctx context.Context, v decide.View, r tracking.R
 			result.Waves, no = c.checkMachine(ctx, *target, skip, r.Rules.RestoreData)
 		}
 	case why != "":
-		no = c.refuse(reasons.NoPrevious, why, decide.ByHandOrForward(c.Self, to))
+		no = c.refuse(reasons.NoPrevious, why, decide.MissingTargetRemedy(c.Self, to))
 	}
 	if a := decide.ArchiveOf(v.Run, to); no != nil && decide.LacksTarget(no.Reason) && c.c.InFleet && a.Digest != "" {
 		result, no = c.checkRollbackFromArchive(ctx, v, r, a, skip)
@@ -118,7 +118,7 @@ func (c *Checker) checkTarget(ctx context.Context, v decide.View, target journal
 		return c.refuse(reasons.NoPrevious, "does not keep "+to+" any more", rollForward)
 	case err != nil:
 		return c.refuse(reasons.PreviousChanged, "cannot read the previous binary: "+err.Error(), "check the file at "+path)
-	case string(d) == v.Local.Program:
+	case string(d) == v.Local.Digest:
 		return c.refuse(reasons.PreviousIsRunning, "keeps its running version, "+v.Local.Version+", and not "+to, rollForward)
 	case d != target.Old:
 		return c.refuse(reasons.PreviousChanged, fmt.Sprintf("keeps a binary that is not %s: %s has %s, not %s", to, path, d, target.Old),
@@ -162,9 +162,9 @@ func (c *Checker) checkData(ctx context.Context, v decide.View, to string, resto
 func (c *Checker) checkMachine(ctx context.Context, target journal.RollbackTarget, skip []string,
 	restore bool) (waves bool, no *api.Refusal) {
 	m := c.machine(skip)
-	m.Back = target.Old
+	m.RollbackDigest = target.Old
 	if c.Data != nil {
-		m.Earlier = c.Data.previousHasOlderLibrary
+		m.NextIsLegacy = c.Data.previousHasOlderLibrary
 	}
 	if restore { // an earlier failure of the target may have been caused by the data
 		m.Failed = nil
@@ -176,7 +176,7 @@ func (c *Checker) checkMachine(ctx context.Context, target journal.RollbackTarge
 			return err
 		}
 		supported.Store(supportsWaves(a.Answer))
-		return guard.Returns(a.Answer, c.Started.Identity.Product, target.OldVersion)
+		return guard.CheckPreviousAnswer(a.Answer, c.Started.Identity.Product, target.OldVersion)
 	}
 	errors.As(precheck.Refuse(c.runChecks(ctx, m)), &no)
 	return supported.Load(), no

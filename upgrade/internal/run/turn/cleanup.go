@@ -42,7 +42,7 @@ const hookTimeout = 10 * time.Second
 // Finalize carries out an operator's commit on this member: it deletes the previous binaries, and notifies the
 // application. The journal is updated after the deletion, because it must list every file that may still be on disk.
 func (t *Turn) Finalize(ctx context.Context, v decide.View) error {
-	key := decide.ForgetKey(v.Run)
+	key := decide.CommitKey(v.Run)
 	if j := t.journal(); !j.HasEnded(key) { // otherwise a restored backup has brought back an old commit
 		if !j.Idle() {
 			return fmt.Errorf("upgrade: the previous binary cannot be removed while the journal is in phase %q", j.Phase)
@@ -63,7 +63,7 @@ func (t *Turn) finalize(ctx context.Context, key string) error {
 		return fmt.Errorf("upgrade: remove the rollback target: %w", err)
 	}
 	err := t.editJournal(func(j *journal.Journal) {
-		*j = j.Forgotten()
+		*j = j.WithoutTarget()
 		j.Commit, j.Bake = key, journal.Bake{}
 	})
 	if err != nil || t.c.Committed == nil {
@@ -91,7 +91,7 @@ func (t *Turn) NoteEnded(r tracking.Run) {
 	if len(ended) == 0 || j.Broken != nil || t.Started.Program.Path == "" {
 		return
 	}
-	if err := t.Started.Ledger.Note(func(j *journal.Journal) {
+	if err := t.Started.Journal.Note(func(j *journal.Journal) {
 		for _, run := range ended {
 			j.NoteEnded(run)
 		}

@@ -26,7 +26,7 @@ func (t *Turn) CollectOutput(ctx context.Context, v decide.View) {
 	if t.traceRemoved || !t.Started.Booted {
 		return
 	}
-	failed := j.PutBack != "" || v.Local.Stuck != ""
+	failed := j.PutBack != "" || v.Local.CannotRollBack != ""
 	if failed && j.Run == v.Run.ID && v.Run.Status != tracking.None {
 		t.Output.Set(j.Run, t.trace().Read(ctx))
 	}

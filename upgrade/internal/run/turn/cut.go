@@ -105,7 +105,7 @@ func (a *App) describeStopCut(began time.Time, limit time.Duration, err error) s
 // loop calls it before each step, so the lines precede the end of the turn.
 func (t *Turn) ReportCuts(ctx context.Context) {
 	if text := t.TakeCut(); t.journal().Run != "" {
-		t.Started.Ledger.NoteCut(text)
+		t.Started.Journal.NoteCut(text)
 	}
 	for _, c := range t.journal().Cuts {
 		if !t.addLine(ctx, decide.View{Run: tracking.Run{ID: c.Run}}, decide.LineCut, c.Text) {

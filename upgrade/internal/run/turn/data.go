@@ -59,14 +59,14 @@ func (d *Data) Copies() bool { return d != nil && !d.files.NoCopy }
 // previousHasOlderLibrary reports whether there is a previous binary whose library version is too old to check or
 // restore the data at startup. The result is cached.
 func (d *Data) previousHasOlderLibrary() bool {
-	target := d.started.Ledger.Now().Target()
+	target := d.started.Journal.Now().Target()
 	if target == nil {
 		return false
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.scanned != target.Old {
-		d.scanned, d.olderLibrary = target.Old, !datafiles.KnownTo(d.started.Program.PreviousPath())
+		d.scanned, d.olderLibrary = target.Old, !datafiles.SupportedBy(d.started.Program.PreviousPath())
 	}
 	return d.olderLibrary
 }
@@ -77,8 +77,8 @@ func (d *Data) prepareCopies(v decide.View, next string) (notes []string, err er
 	if d == nil {
 		return nil, nil
 	}
-	olderLibrary, to := !datafiles.KnownTo(next), v.TargetVersion(v.Self)
-	if err := errors.Join(d.files.Announce(replicated(v)), d.files.MakeWay(olderLibrary)); err != nil {
+	olderLibrary, to := !datafiles.SupportedBy(next), v.TargetVersion(v.Self)
+	if err := errors.Join(d.files.Announce(replicated(v)), d.files.BeginTurn(olderLibrary)); err != nil {
 		return nil, fmt.Errorf("maintain the copies of the data: %w", err)
 	}
 	path, _ := d.files.CopyFor(to)
@@ -142,7 +142,7 @@ func (d *Data) prune(r tracking.Run) error {
 		return nil
 	}
 	named, err := binfile.Versions(d.started.Program)
-	j := d.started.Ledger.Now()
+	j := d.started.Journal.Now()
 	if err != nil || !j.Idle() || j.Target() == nil {
 		return err
 	}
@@ -164,7 +164,7 @@ func (d *Data) Describe(p api.PlanReport, answers map[string]api.PeerReport) []s
 		text[0] = d.files.Path + " is not copied"
 	}
 	const unchecked = "has an earlier version of the library, and does not check the data when a rollback starts it"
-	if target := d.started.Ledger.Now().Target(); target != nil && d.previousHasOlderLibrary() {
+	if target := d.started.Journal.Now().Target(); target != nil && d.previousHasOlderLibrary() {
 		text = append(text, target.OldVersion+", which is kept until this upgrade has finished, "+unchecked)
 	}
 	for _, step := range p.Steps {

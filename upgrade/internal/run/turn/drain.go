@@ -49,16 +49,16 @@ func (t *Turn) observeRequest(l *decide.Local, run string, own *tracking.Turn) {
 	if own == nil {
 		q.unanswered, q.unansweredNonce, q.retryAt = 0, "", time.Time{}
 	}
-	l.Drained, l.Nonce, l.Stale = q.drained, q.nonce, q.expired(t.c.RestartLease)
-	l.Silences, l.Unheard, l.Silent = q.unanswered, q.unansweredNonce, max(0, time.Until(q.retryAt))
+	l.Drained, l.Nonce, l.LeaseExpired = q.drained, q.nonce, q.expired(t.c.RestartLease)
+	l.UnansweredRequests, l.UnansweredNonce, l.RequestRetryIn = q.unanswered, q.unansweredNonce, max(0, time.Until(q.retryAt))
 	if q.nonce != "" {
-		l.Asked = time.Since(q.sentAt)
+		l.RequestAge = time.Since(q.sentAt)
 	}
 	if own != nil && own.State == tracking.Prepared && app.Drain == nil && !app.Restart.Overlaps {
 		if key := fmt.Sprint(run, own.Attempt); q.graceFor != key {
 			q.graceFor, q.graceEnd = key, time.Now().Add(t.c.GraceTime)
 		}
-		l.Grace = time.Until(q.graceEnd)
+		l.GraceLeft = time.Until(q.graceEnd)
 	}
 }
 
@@ -81,9 +81,9 @@ func (t *Turn) leaseExpired() bool {
 	return q.expired(t.c.RestartLease)
 }
 
-// Ask drains this member's clients, and asks the coordinator for permission to restart. A standalone server grants its
+// RequestRestart drains this member's clients, and asks the coordinator for permission to restart. A standalone server grants its
 // own permission, so it drains as late as possible, in Restart.
-func (t *Turn) Ask(ctx context.Context, v decide.View) error {
+func (t *Turn) RequestRestart(ctx context.Context, v decide.View) error {
 	if !v.Local.Drained {
 		// The checks of the run may be hours old, and nothing is stopped yet.
 		var no *api.Refusal
@@ -91,7 +91,7 @@ func (t *Turn) Ask(ctx context.Context, v decide.View) error {
 			return t.fail(ctx, v, no.Reason, "was not restarted: "+no.Message)
 		}
 		t.editRequest(func(q *restartRequest) { q.checkedAt = time.Now() })
-		if v.Alone() {
+		if v.Standalone() {
 			t.editRequest(func(q *restartRequest) { q.drained = true })
 		} else if ok, err := t.drain(ctx, v); !ok {
 			return err

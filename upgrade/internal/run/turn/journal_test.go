@@ -46,7 +46,7 @@ func TestDamagedJournal(t *testing.T) {
 				if !strings.Contains(no.Message, "journal on m1") || !strings.Contains(no.Message, binfile.JournalPath(Inner(here))) {
 					t.Errorf("the refusal does not name the journal: %s", no.Message)
 				}
-				if err := p.Journalize(func(j *journal.Journal) { j.Floor = 1 }); err == nil {
+				if err := p.EditJournal(func(j *journal.Journal) { j.Floor = 1 }); err == nil {
 					t.Error("it was written over")
 				}
 				if after, err := os.Lstat(binfile.JournalPath(Inner(here))); err != nil || !os.SameFile(before, after) {
@@ -78,7 +78,7 @@ func TestDamagedJournalInTurn(t *testing.T) {
 			t.Fatal(err)
 		}
 		<-p.Ended
-		r := m.Live()
+		r := m.RunToEnd()
 		if r.Status != tracking.Failed || !strings.Contains(r.FinalState, "journal") || !strings.Contains(r.FinalState, "damaged") {
 			t.Errorf("the run ends %s: %s", r.Status, r.FinalState)
 		}

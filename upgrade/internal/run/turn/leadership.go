@@ -25,12 +25,12 @@ type transferState struct {
 
 // observe copies the state of the leadership transfer into l.
 func (h *transferState) observe(l *decide.Local) {
-	l.Fixed, l.Handovers, l.Refused, l.Retry = h.unsupported, h.tries, h.failure, max(0, time.Until(h.retryAt))
+	l.TransferUnsupported, l.TransferAttempts, l.TransferError, l.TransferRetryIn = h.unsupported, h.tries, h.failure, max(0, time.Until(h.retryAt))
 }
 
-// HandOver asks the backend to transfer leadership to the member named to, and records the attempt for backoff. It does
+// TransferLeadership asks the backend to transfer leadership to the member named to, and records the attempt for backoff. It does
 // not rely on the result, because the next observation shows which member leads.
-func (t *Turn) HandOver(ctx context.Context, v decide.View, to string) error {
+func (t *Turn) TransferLeadership(ctx context.Context, v decide.View, to string) error {
 	for _, m := range v.Members {
 		if id := string(m.ID); id != t.Self && v.UnfitToLead(id) { // a backend may fall back to any healthy voter
 			ctx = cluster.Ignore(ctx, m.ID)

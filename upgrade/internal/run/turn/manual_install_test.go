@@ -115,7 +115,7 @@ func TestRepairByHand(t *testing.T) {
 					began(t, m)
 					synctest.Wait()
 					c.do(t, m)
-					r := m.Live()
+					r := m.RunToEnd()
 					if got := m.Installed(); got != c.want || cut != (r.Status == tracking.Finished) || !cut && r.Reason != "WrongDigest" {
 						t.Errorf("%s lies at the path, want %s; %s %s", got, c.want, r.Status, r.FinalState)
 					}
@@ -218,7 +218,7 @@ func TestReleaseByHandAtLastMoment(t *testing.T) {
 			t.Fatal(err)
 		}
 		<-p.Ended
-		m.Live() // 1.0.0 is the previous binary now
+		m.RunToEnd() // 1.0.0 is the previous binary now
 		m.Edit = func(c *Config) { c.Stop = func(context.Context) error { m.Put("1.2.0"); return nil } }
 		q := m.Boot()
 		Stage(t, q, "1.2.0")
@@ -226,7 +226,7 @@ func TestReleaseByHandAtLastMoment(t *testing.T) {
 			t.Fatal(err)
 		}
 		<-q.Ended
-		if r := m.Live(); m.Installed() != "1.2.0" || r.Status != tracking.Finished {
+		if r := m.RunToEnd(); m.Installed() != "1.2.0" || r.Status != tracking.Finished {
 			t.Errorf("%s lies at the path; %s %s", m.Installed(), r.Status, r.FinalState)
 		}
 	})
@@ -261,7 +261,7 @@ func TestForeignProgramWhilePreparing(t *testing.T) {
 			r, err := p.EndOfRun()
 			if err != nil { // the process exits for the new binary
 				<-p.Ended
-				r = m.Live()
+				r = m.RunToEnd()
 			}
 			if got := fmt.Sprintf("%s %s %s", m.Installed(), r.Status, r.Reason); got != want || by.act != nil {
 				t.Errorf("%s, want %s: %s", got, want, r.FinalState)
@@ -304,7 +304,7 @@ func TestForeignProgramAfterEarlierVersion(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
 		m3 := f.Machines["m3"]
 		f.Once(InState("m2", tracking.Claimed), func() {
-			m3.Spoil(".kvd.upgrade.json", "")
+			m3.ReplaceFile(".kvd.upgrade.json", "")
 			m3.Put("1.3.0")
 			f.At("m3").Kill(ErrKilled)
 		})

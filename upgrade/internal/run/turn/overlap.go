@@ -45,14 +45,14 @@ func (t *Turn) recoverFromHandOver(ctx context.Context, cause error) error {
 		t.noteInJournal(markAborted(errors.Join(cause, err)))
 		return nil
 	}
-	if err := t.Started.Ledger.Reload(); err != nil {
+	if err := t.Started.Journal.Reload(); err != nil {
 		return giveUp(err)
 	}
 	j, released := t.journal(), errors.Is(cause, restart.ErrNotReacquired)
 	if j.Confirmed || j.NoWayBack { // the new binary was accepted or has migrated the data, so this one must not serve
 		return t.restartByExec(ctx, cause)
 	}
-	if err := t.Started.Returnable(ctx); err != nil {
+	if err := t.Started.CheckRestorable(ctx); err != nil {
 		if err = fmt.Errorf("restore the previous binary: %w", err); released {
 			return t.restartByExec(ctx, errors.Join(cause, err))
 		}
@@ -74,7 +74,7 @@ func (t *Turn) recoverFromHandOver(ctx context.Context, cause error) error {
 		return t.restartByExec(ctx, cause)
 	}
 	if err := t.editJournal(func(j *journal.Journal) {
-		*j = j.Returned(targetKept)
+		*j = j.RolledBack(targetKept)
 		j.Tell = nil // the application kept serving with its data, so it needs no notification
 	}); err != nil {
 		return err
@@ -94,7 +94,7 @@ func (t *Turn) shouldRetryByExec() bool {
 // installed, and replaces this process with it.
 func (t *Turn) rollBackByExec(ctx context.Context, cause error) error {
 	t.Log.Warn("cannot hand over, restarting by exec", "error", cause)
-	t.noteInJournal(func(j *journal.Journal) { j.Waits, j.Failure, j.Starts, j.Ill = "", journal.Failure{}, 0, 0 })
+	t.noteInJournal(func(j *journal.Journal) { j.Waits, j.Failure, j.Starts, j.Unhealthy = "", journal.Failure{}, 0, 0 })
 	t.addLine(ctx, decide.View{Run: tracking.Run{ID: t.journal().Run}}, decide.LineWarning,
 		fmt.Sprintf("restarts by exec, because the hand-over failed: %.300s", cause.Error()))
 	if _, err := t.startWatchdog(ctx); err != nil {

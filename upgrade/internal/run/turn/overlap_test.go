@@ -17,13 +17,13 @@ import (
 )
 
 // overlapping starts the upgrade of h to 1.1.0 and returns its old process.
-func overlapping(t *testing.T, h *Handed) *Proc {
+func overlapping(t *testing.T, h *HandOverScenario) *Proc {
 	t.Helper()
 	h.Machine = NewMachine(t)
 	h.Edit = func(c *Config) {
 		c.Restart.Overlaps = true
 		if c.Started.Identity.Version == "1.1.0" {
-			c.Restart.Confirm = func() { h.Heard++ }
+			c.Restart.Confirm = func() { h.Confirms++ }
 			start := GuardOf(c.Started).Process.Start
 			GuardOf(c.Started).Process.Start = func(path string) error { h.Left = true; return start(path) }
 			if h.Next != nil {
@@ -57,12 +57,12 @@ func overlapping(t *testing.T, h *Handed) *Proc {
 func TestTakeBack(t *testing.T) {
 	unready := func(c *Config) { c.Ready = func(context.Context) error { return errors.New("no licence") } }
 	for name, c := range map[string]struct {
-		h   Handed
+		h   HandOverScenario
 		why string
 	}{
-		"does not start": {Handed{}, "exit status 2"},
-		"dies on trial":  {Handed{After: func(*Proc) { time.Sleep(3 * time.Second) }}, "the successor ended"},
-		"is never ready": {Handed{Next: unready, After: func(q *Proc) { <-q.Ended }}, "no licence, 30m0s after its start"},
+		"does not start": {HandOverScenario{}, "exit status 2"},
+		"dies on trial":  {HandOverScenario{After: func(*Proc) { time.Sleep(3 * time.Second) }}, "the successor ended"},
+		"is never ready": {HandOverScenario{Next: unready, After: func(q *Proc) { <-q.Ended }}, "no licence, 30m0s after its start"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -102,11 +102,11 @@ func TestTakeBack(t *testing.T) {
 func TestTakeBackNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var r tracking.Run
-		h := Handed{After: func(q *Proc) { r, _ = q.EndOfRun(); synctest.Wait() }}
+		h := HandOverScenario{After: func(q *Proc) { r, _ = q.EndOfRun(); synctest.Wait() }}
 		p := overlapping(t, &h)
 		<-p.Ended // the successor died after it, and has to be started again
-		if r.Status != tracking.Finished || h.Heard != 1 {
-			t.Errorf("%s, confirmed %d times", r.FinalState, h.Heard)
+		if r.Status != tracking.Finished || h.Confirms != 1 {
+			t.Errorf("%s, confirmed %d times", r.FinalState, h.Confirms)
 		}
 		if h.Installed() != "1.1.0" || h.Over != h.Path || p.Err == nil {
 			t.Errorf("installed %s, started over %q: %v", h.Installed(), h.Over, p.Err)
@@ -120,7 +120,7 @@ func TestTakeBackAnew(t *testing.T) {
 	for _, closed := range []bool{true, false} {
 		t.Run(fmt.Sprint("no way back ", closed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				h := Handed{Fails: restart.ErrNotReacquired, After: func(q *Proc) {
+				h := HandOverScenario{Fails: restart.ErrNotReacquired, After: func(q *Proc) {
 					if closed {
 						if err := q.Guard.NoWayBack(t.Context()); err != nil {
 							t.Error(err)

@@ -55,10 +55,10 @@ type Parts struct {
 // A Logger logs a message with alternating keys and values.
 type Logger = record.Logger
 
-func (p *Parts) journal() journal.Journal { return p.Started.Ledger.Now() }
+func (p *Parts) journal() journal.Journal { return p.Started.Journal.Now() }
 
 // editJournal changes the journal durably, or not at all.
-func (p *Parts) editJournal(edit func(*journal.Journal)) error { return p.Started.Ledger.Edit(edit) }
+func (p *Parts) editJournal(edit func(*journal.Journal)) error { return p.Started.Journal.Edit(edit) }
 
 // lineTimeout limits the write of a transcript line. It is short because clients may be waiting.
 const lineTimeout = 2 * time.Second

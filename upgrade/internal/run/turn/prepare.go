@@ -30,7 +30,7 @@ func (t *Turn) Hold(ctx context.Context, v decide.View) error {
 		return err
 	case v.Run.Turn(t.Self) != nil:
 		return t.fail(ctx, v, why.Reason, why.Text)
-	case v.Alone():
+	case v.Standalone():
 		return t.Apply(ctx, v, v.FailRun(v.Draft(), t.Self, why.Reason, t.Self+" "+why.Text))
 	case t.Staging.Reject(ctx, v, *why): // the failed check ends a run in progress
 		if v.Run.Kind == tracking.KindRollback { // a rollback continues without this member
@@ -38,7 +38,7 @@ func (t *Turn) Hold(ctx context.Context, v decide.View) error {
 		}
 		t.c.Checker.SetResult(tracking.Checked{Run: v.Run.ID, Reason: why.Reason, Text: why.Text})
 	default:
-		t.c.Checker.SetResult(tracking.Checked{Run: v.Run.ID, Target: v.Local.Program, Waves: true})
+		t.c.Checker.SetResult(tracking.Checked{Run: v.Run.ID, Target: v.Local.Digest, Waves: true})
 	}
 	return nil
 }
@@ -99,7 +99,7 @@ func (t *Turn) Prepare(ctx context.Context, v decide.View) error {
 			j.Bake = journal.Bake{}
 		}
 		j.Phase, j.Run, j.Origin, j.Attempt = journal.PhaseClaimed, v.Run.ID, v.Run.Origin, own.Attempt
-		j.Old, j.OldVersion = archive.Digest(v.Local.Program), v.Local.Version
+		j.Old, j.OldVersion = archive.Digest(v.Local.Digest), v.Local.Version
 		j.OldFile = binfile.StampOf(binfile.Info(t.Started.Program))
 		j.New, j.NewVersion = target, v.TargetVersion(t.Self)
 		if !usesPrevious {
@@ -108,7 +108,7 @@ func (t *Turn) Prepare(ctx context.Context, v decide.View) error {
 		}
 		j.Admitted, j.FromArchive, j.Companions = !usesPrevious, rollback && !usesPrevious, t.Binaries.Companions()
 		j.KeepsCopies, j.CopyOptional, j.Predecessor = true, slices.Contains(skipped, precheck.DataCopy), predecessor
-		j.Back, j.Guard, j.Trouble, j.WasReady = usesPrevious, rules, journal.ByHand, unready == nil
+		j.Back, j.Guard, j.Trouble, j.WasReady = usesPrevious, rules, journal.ManualInstall, unready == nil
 	})
 	var notes []string
 	if err == nil {
@@ -128,7 +128,7 @@ func (t *Turn) Prepare(ctx context.Context, v decide.View) error {
 	case replaced:
 		return t.Apply(ctx, v, t.failForManualInstall(v, own))
 	case changed:
-		return t.Apply(ctx, v, v.Again(own, "its binary was replaced manually while the new one was being prepared"))
+		return t.Apply(ctx, v, v.RetryTurn(own, "its binary was replaced manually while the new one was being prepared"))
 	case errors.Is(err, syscall.ENOSPC):
 		return t.fail(ctx, v, reasons.NoSpace, "has too little free space for the new binary: "+err.Error())
 	case err != nil:
@@ -195,7 +195,7 @@ func (t *Turn) checkManualInstall(ctx context.Context, v decide.View) decide.Ste
 	own := *v.Run.Turn(t.Self)
 	if t.Binaries.Installed(ctx, archive.Digest(own.Digest)) {
 		t.Undrain()
-		return v.Again(own, "the binary of this run was installed manually")
+		return v.RetryTurn(own, "the binary of this run was installed manually")
 	}
 	return t.failForManualInstall(v, own)
 }

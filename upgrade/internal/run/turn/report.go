@@ -22,23 +22,23 @@ func (t *Turn) Report(ctx context.Context, v decide.View) error {
 			}
 			r.Last = &tracking.LastWord{
 				Run: v.Run.ID, Attempt: own.Attempt, State: tracking.Done, Version: v.Local.Version,
-				Program: v.Local.Program, Took: v.Now.Sub(own.Began), Away: t.downtime(),
+				Program: v.Local.Digest, Took: v.Now.Sub(own.Began), Away: t.downtime(),
 				Began: own.Began, Left: own.Left, Back: own.Back,
 			}
 		}
 		r.Last = cmp.Or(v.LostBinary(), r.Last)
 		t.recordCheckedBinary(v, *r)
 		r.Member, r.Addr, r.Boot, r.Version, r.At = t.Self, v.Local.Addr, v.Boot, v.Local.Version, v.Now
-		r.Program, r.Platform, r.Zone = v.Local.Program, t.Started.Platform().String(), t.Zone
+		r.Program, r.Platform, r.Zone = v.Local.Digest, t.Started.Platform().String(), t.Zone
 		r.ProgramPath, r.FailedNextUpgrade = t.Started.Program.Path, t.journal().FailedWith(journal.CauseNextUpgrade)
 		r.Formats, r.Writes = []int{tracking.Format}, tracking.Format
 		r.Features, r.FeaturesOf = decide.Features(), v.Boot
-		r.Rejoin, r.Lacks, r.Busy, r.Standing = v.Local.Rejoin, v.Local.Lacks, v.Local.Busy, v.Local.Standing
+		r.Rejoin, r.Lacks, r.Busy, r.Standing = v.Local.Rejoin, v.Local.FetchFailure, v.Local.Busy, v.Local.Standing
 		r.Previous, r.Revoked = t.Binaries.PreviousVersion(), t.Trust.Revoked()
 		switch {
-		case v.Local.Holds != "":
-			r.Holds, r.HoldsFor = v.Local.Holds, v.Run.ID
-		case v.Local.Lost:
+		case v.Local.VerifiedSums != "":
+			r.Holds, r.HoldsFor = v.Local.VerifiedSums, v.Run.ID
+		case v.Local.ArchiveMissing:
 			r.Holds, r.HoldsFor = "", ""
 		}
 		r.Checked = cmp.Or(t.c.Checker.result(v.Run.ID), r.Checked)
@@ -53,7 +53,7 @@ func (t *Turn) Report(ctx context.Context, v decide.View) error {
 		}
 		if c := r.Checked; c != nil && c.Run == v.Run.ID && c.Text == "" && c.Target != r.Program &&
 			v.Run.Status == tracking.Working && own == nil { // its turn is still to come
-			t.Binaries.KeepBoth(ctx, archive.Digest(v.Local.Program))
+			t.Binaries.KeepBoth(ctx, archive.Digest(v.Local.Digest))
 		}
 		r.Keeps, r.Presence = t.Binaries.Kept(), v.Local.Presence
 		return nil
@@ -76,15 +76,15 @@ func (t *Turn) recordCheckedBinary(v decide.View, last tracking.Report) {
 	if j := t.journal(); v.Run.Status != tracking.Working || j.Run == v.Run.ID || !j.Idle() {
 		return
 	}
-	own, ran := t.c.Checker.result(v.Run.ID), v.Local.Program
+	own, ran := t.c.Checker.result(v.Run.ID), v.Local.Digest
 	if c := last.Checked; c != nil && c.Run == v.Run.ID {
 		ran = last.Program
 	} else if own == nil {
 		return
 	}
 	if err := t.editJournal(func(j *journal.Journal) {
-		*j = j.Looked(v.Run.ID, archive.Digest(ran))
-		j.Admitted = own != nil && own.Text == "" && own.Target != v.Local.Program
+		*j = j.ForRun(v.Run.ID, archive.Digest(ran))
+		j.Admitted = own != nil && own.Text == "" && own.Target != v.Local.Digest
 	}); err != nil {
 		t.Log.Warn("cannot record the running binary in the journal", "error", err)
 	}

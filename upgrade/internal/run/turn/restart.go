@@ -31,7 +31,7 @@ func (e *FatalError) Unwrap() error { return e.err }
 // writes that can be done early come first, because a standalone server still serves during them. The order of the
 // steps determines what a crash leaves behind; see package journal.
 func (t *Turn) Restart(ctx context.Context, v decide.View) error {
-	if v.Alone() && v.Run.Wish == tracking.Cancel { // its clients have not been drained yet
+	if v.Standalone() && v.Run.Wish == tracking.Cancel { // its clients have not been drained yet
 		const text = "did not use its permission to restart: the run was cancelled"
 		return t.Apply(ctx, v, v.TurnStep(t.Self, tracking.Prepared, text, func(own *tracking.Turn) { own.Asked, own.Answer = "", "" }))
 	}
@@ -115,8 +115,8 @@ func (t *Turn) installAndRestart(ctx context.Context, v decide.View, next durabl
 			stopWatchdog()
 			return t.restartUnchanged(ctx)
 		} else if expired {
-			v.Local.Stale = true
-			return t.Apply(ctx, v, v.Lapse(*v.Run.Turn(t.Self)))
+			v.Local.LeaseExpired = true
+			return t.Apply(ctx, v, v.ReturnPermission(*v.Run.Turn(t.Self)))
 		}
 		// From here on, a shutdown is handled like a crash: the next start determines how far the turn got.
 		if ctx.Err() != nil {
@@ -129,7 +129,7 @@ func (t *Turn) installAndRestart(ctx context.Context, v decide.View, next durabl
 	}
 	installed := err == nil
 	if installed && next.Inode == 0 {
-		if err := t.editJournal((*journal.Journal).Placed); err != nil {
+		if err := t.editJournal((*journal.Journal).NoteInstalled); err != nil {
 			t.Log.Warn("cannot record in the journal that the new binary is installed", "error", err)
 		}
 	}
@@ -174,7 +174,7 @@ func (t *Turn) beginInstall(ctx context.Context) (rest *swap.HalfCommit, err err
 		return nil, nil
 	}
 	if rest, err = t.Binaries.Advance(ctx); err == nil {
-		t.Started.Ledger.Foresee()
+		t.Started.Journal.Precount()
 	}
 	return rest, err
 }
@@ -195,7 +195,7 @@ func (t *Turn) stop(ctx context.Context, v decide.View) (err error) {
 	if err != nil {
 		t.Log.Warn(stopFailed, "error", err)
 	}
-	t.Started.Ledger.NoteCut(app.describeStopCut(began, limit, err)) // Stop may have closed the record
+	t.Started.Journal.NoteCut(app.describeStopCut(began, limit, err)) // Stop may have closed the record
 	return err
 }
 
@@ -247,7 +247,7 @@ func (t *Turn) startNext(ctx context.Context) error {
 		defer t.announceWait()()
 	}
 	t.trace().Leave()
-	defer t.Started.Life.Hand()()
+	defer t.Started.Watchdog.Hand()()
 	if err := t.exec(ctx); err != nil {
 		return fmt.Errorf("restart (%s): %w", t.c.App.Restart.Name, err)
 	}
@@ -285,9 +285,9 @@ func (t *Turn) checkPermission(ctx context.Context, v decide.View) (decide.Step,
 	if err != nil {
 		return decide.Step{}, err
 	}
-	v.Local.Stale = t.leaseExpired()
-	if own := *v.Run.Turn(t.Self); v.Local.Stale || v.MustHandOver(own) {
-		return v.Lapse(own), nil
+	v.Local.LeaseExpired = t.leaseExpired()
+	if own := *v.Run.Turn(t.Self); v.Local.LeaseExpired || v.MustTransferLeadership(own) {
+		return v.ReturnPermission(own), nil
 	}
 	return decide.Step{}, nil
 }
@@ -308,7 +308,7 @@ func (t *Turn) renewPermission(ctx context.Context, v decide.View) error {
 	if err != nil {
 		return err
 	}
-	if rev != v.Rev || !v.Alone() || t.checkManualInstall(ctx, v).Do != decide.ActNothing {
+	if rev != v.Rev || !v.Standalone() || t.checkManualInstall(ctx, v).Do != decide.ActNothing {
 		return fmt.Errorf("upgrade: the state changed while clients were draining: %w", tracking.ErrConflict)
 	}
 	t.editRequest(func(q *restartRequest) { q.sentAt = now })
@@ -323,7 +323,7 @@ func markAborted(why error) func(*journal.Journal) {
 // noteInJournal applies edit to the journal. If the write fails, it logs a warning, and the change still holds for this
 // process.
 func (t *Turn) noteInJournal(edit func(*journal.Journal)) {
-	if err := t.Started.Ledger.Note(edit); err != nil {
+	if err := t.Started.Journal.Note(edit); err != nil {
 		t.Log.Warn("cannot write the journal", "error", err)
 	}
 }

@@ -35,7 +35,7 @@ func TestStopOutlastsLease(t *testing.T) {
 		if got := m.Installed(); got != "1.0.0" {
 			t.Errorf("installed %s after the permission had lapsed", got)
 		}
-		if r := m.Live(); r.Status != tracking.Finished || m.Installed() != "1.1.0" || stops != 2 {
+		if r := m.RunToEnd(); r.Status != tracking.Finished || m.Installed() != "1.1.0" || stops != 2 {
 			t.Errorf("%s with %s after %d stops: %s", r.Status, m.Installed(), stops, r.FinalState)
 		}
 	})

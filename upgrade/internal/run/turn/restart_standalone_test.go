@@ -32,7 +32,7 @@ func TestDrainOutlastsLease(t *testing.T) {
 		if got := m.Installed(); got != "1.1.0" || drained != 1 || strings.Contains(m.Transcript(), "did not use its permission") {
 			t.Errorf("installed %s after %d drains:\n%s", got, drained, m.Transcript())
 		}
-		m.Live()
+		m.RunToEnd()
 	})
 }
 
@@ -122,7 +122,7 @@ func TestRecordIsGoneWhileDrained(t *testing.T) {
 		}
 		broken.Store(false)
 		<-p.Ended
-		if r := m.Live(); r.Status != tracking.Finished || drained != 2 {
+		if r := m.RunToEnd(); r.Status != tracking.Finished || drained != 2 {
 			t.Errorf("%s after %d drains: %s", r.Status, drained, r.FinalState)
 		}
 	})

@@ -64,7 +64,7 @@ func TestRestartRefusedAfterStop(t *testing.T) {
 		if got := m.Installed(); got != "1.0.0" {
 			t.Errorf("installed %s when the old program is started over", got)
 		}
-		r := m.Live()
+		r := m.RunToEnd()
 		if r.Status != tracking.Failed || r.Reason != "RestartFailed" {
 			t.Fatalf("%s %s %s", r.Status, r.Reason, r.FinalState)
 		}
@@ -168,7 +168,7 @@ func TestReplacedByAnother(t *testing.T) {
 			t.Fatal(err)
 		}
 		<-p.Ended
-		m.Live() // .previous is 1.0.0 now
+		m.RunToEnd() // .previous is 1.0.0 now
 		m.Edit = func(c *Config) {
 			c.Drain = func(context.Context) (func(), error) {
 				other := m.Path + ".new"

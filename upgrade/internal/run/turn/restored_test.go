@@ -97,7 +97,7 @@ func TestRestoredRunWasReplaced(t *testing.T) {
 		synctest.Wait()
 		p.Dies()
 		setRun(m, working)
-		if r := m.Live(); r.Reason != "RecordRestored" {
+		if r := m.RunToEnd(); r.Reason != "RecordRestored" {
 			t.Errorf("%s %s: %s", r.Status, r.Reason, r.FinalState)
 		}
 	})

@@ -31,7 +31,7 @@ func TestSaysItPutsBack(t *testing.T) {
 		q := m.Boot()
 		defer q.Dies()
 		time.Sleep(time.Minute)
-		if err := q.Guard.Ledger.Seal(func(j *journal.Journal) { j.Phase, j.Why = journal.PhaseReturning, "has no licence" }); err != nil {
+		if err := q.Guard.Journal.Seal(func(j *journal.Journal) { j.Phase, j.Why = journal.PhaseReturning, "has no licence" }); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)

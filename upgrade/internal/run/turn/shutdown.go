@@ -39,15 +39,15 @@ func NewShutdown(app App, life *lifecycle.State, log Logger) *Shutdown {
 
 // Register installs s as the means by which automatic rollbacks stop the server. back restores the previous binary with
 // the application's custom Replacer, and is nil if there is none.
-func (s *Shutdown) Register(started *guard.Started, back guard.Back) {
+func (s *Shutdown) Register(started *guard.Started, back guard.RestoreFunc) {
 	s.started = started
 	become := s.app.Restart.Become
 	if s.app.Restart.InPlace {
 		become = s.app.Restart.Restart
 	}
-	started.Trial.Hosted(&guard.Server{
-		Log: s.log, Back: back, Become: become,
-		Leave: func() { close(s.request) }, Parks: s.awaitParked, Dead: func(why error) { s.fatal <- why },
+	started.Trial.SetServer(&guard.Server{
+		Log: s.log, Back: back, Exec: become,
+		Leave: func() { close(s.request) }, AwaitParked: s.awaitParked, Dead: func(why error) { s.fatal <- why },
 		Drain: s.drain, Stop: s.stop, Stops: s.app.Stop != nil,
 	})
 }
@@ -101,7 +101,7 @@ func (s *Shutdown) drain(ctx context.Context) (undo func()) {
 	if overdue != "" {
 		s.log.Warn("cannot drain the clients before the restart", "error", overdue)
 	}
-	s.started.Ledger.NoteCut(overdue)
+	s.started.Journal.NoteCut(overdue)
 	return undo
 }
 
@@ -115,5 +115,5 @@ func (s *Shutdown) stop(ctx context.Context) {
 	if err != nil {
 		s.log.Warn(stopFailed, "error", err)
 	}
-	s.started.Ledger.NoteCut(s.app.describeStopCut(began, s.app.StopTimeout, err))
+	s.started.Journal.NoteCut(s.app.describeStopCut(began, s.app.StopTimeout, err))
 }

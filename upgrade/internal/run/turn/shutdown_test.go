@@ -85,7 +85,7 @@ func TestPutBackLeaves(t *testing.T) {
 		if !slices.Equal(l.did, want) || p.Err != nil {
 			t.Errorf("%q, %v; want %q", l.did, p.Err, want)
 		}
-		WantPutBack(t, l.Machine, "no licence")
+		WantRolledBack(t, l.Machine, "no licence")
 	})
 }
 
@@ -125,7 +125,7 @@ func TestPutBackLeavesWhatHangs(t *testing.T) {
 		if want := time.Minute + 20*time.Second + toPark + 2*hookGrace; len(l.did) != 3 || l.took > want {
 			t.Errorf("%q took %v, want at most %v", l.did, l.took, want)
 		}
-		WantPutBack(t, l.Machine, "no licence")
+		WantRolledBack(t, l.Machine, "no licence")
 	})
 }
 
@@ -149,7 +149,7 @@ func TestPutBackLeavesAskedToEnd(t *testing.T) {
 		if want := []string{"drain: 1.0.0, returning"}; !slices.Equal(l.did, want) || p.Err != nil {
 			t.Errorf("%q, %v; want %q", l.did, p.Err, want)
 		}
-		WantPutBack(t, l.Machine, "no licence")
+		WantRolledBack(t, l.Machine, "no licence")
 	})
 }
 
@@ -202,7 +202,7 @@ func TestStartOverBySockets(t *testing.T) {
 		s := guard.NewStarted(guard.Identity{})
 		s.Program = binfile.Program{Path: filepath.Join(t.TempDir(), "gone")}
 		if m != nil {
-			hosted, _ := Hosted(s, nil)
+			hosted, _ := WrapStarted(s, nil)
 			hosted.LeavesBy(*m)
 		}
 		if err := s.StartOver(); by != want || errors.Is(err, refused) != (m != nil) || !errors.Is(err, fs.ErrNotExist) {

@@ -46,14 +46,14 @@ func (t *Turn) Solo(ctx context.Context, shared decide.View, s Solo) error {
 		case tracking.Finished:
 			return fmt.Errorf("its binary is already that of %s, but reports version %s", s.Run.Archive.Version, shared.Local.Version)
 		}
-		v.Now, v.Local.Program, v.Local.Holds = time.Now().UTC(), shared.Local.Program, s.Run.Archive.Sums
+		v.Now, v.Local.Digest, v.Local.VerifiedSums = time.Now().UTC(), shared.Local.Digest, s.Run.Archive.Sums
 		solo.Observe(&v)
-		if step := decide.Next(v); step.Do == decide.ActAsk && !v.Local.Drained && t.AskBusy(ctx, &shared) {
+		if step := decide.Next(v); step.Do == decide.ActRequestRestart && !v.Local.Drained && t.AskBusy(ctx, &shared) {
 			return nil
 		} else if step.Do != decide.ActNothing {
 			err = solo.Do(ctx, v, step)
-		} else if v.Local.Grace > 0 {
-			_ = wait.For(ctx, v.Local.Grace)
+		} else if v.Local.GraceLeft > 0 {
+			_ = wait.For(ctx, v.Local.GraceLeft)
 		} else {
 			err = errors.New("its turn is making no progress") // no other member could advance it
 		}

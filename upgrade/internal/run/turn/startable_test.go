@@ -66,7 +66,7 @@ func TestUnstartableIsNotStopped(t *testing.T) {
 				t.Fatal(err)
 			}
 			<-p.Ended
-			if r := m.Live(); r.Status != tracking.Finished {
+			if r := m.RunToEnd(); r.Status != tracking.Finished {
 				t.Errorf("without the check: %s", r.FinalState)
 			}
 		})

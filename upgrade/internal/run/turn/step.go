@@ -12,11 +12,11 @@ import (
 // stepLimit returns how long the step s may take before the control loop counts as overdue.
 func (t *Turn) stepLimit(s decide.Step) time.Duration {
 	switch s.Do {
-	case decide.ActAsk, decide.ActLeave:
+	case decide.ActRequestRestart, decide.ActInstallAndRestart:
 		return t.c.App.DrainTimeout + t.c.App.StopTimeout + t.c.RestartLease
-	case decide.ActHold, decide.ActCheck, decide.ActPrepare:
+	case decide.ActFetchRelease, decide.ActCheck, decide.ActPrepare:
 		return filesLimit
-	case decide.ActForget:
+	case decide.ActDeletePrevious:
 		return hookTimeout
 	}
 	return 0
@@ -34,30 +34,30 @@ func (t *Turn) Do(ctx context.Context, v decide.View, s decide.Step) error {
 	switch s.Do {
 	case decide.ActSwap:
 		return t.Apply(ctx, v, s)
-	case decide.ActFreeze:
+	case decide.ActWritePlan:
 		return t.Record.FreezePlan(ctx, v)
 	case decide.ActReport:
 		return t.Report(ctx, v)
-	case decide.ActHold:
+	case decide.ActFetchRelease:
 		return t.Hold(ctx, v)
 	case decide.ActCheck:
 		return t.Check(ctx, v)
 	case decide.ActPrepare:
 		return t.Prepare(ctx, v)
-	case decide.ActAsk:
-		return t.Ask(ctx, v)
+	case decide.ActRequestRestart:
+		return t.RequestRestart(ctx, v)
 	case decide.ActUndrain:
 		if s.Wait > 0 {
 			t.Postpone(s.Wait)
 		}
 		t.Undrain()
-	case decide.ActHandOver:
-		return t.HandOver(ctx, v, s.To)
-	case decide.ActLeave:
+	case decide.ActTransferLeadership:
+		return t.TransferLeadership(ctx, v, s.To)
+	case decide.ActInstallAndRestart:
 		return t.Restart(ctx, v)
 	case decide.ActCleanUp:
 		return t.CleanUp(ctx)
-	case decide.ActForget:
+	case decide.ActDeletePrevious:
 		return t.Finalize(ctx, v)
 	case decide.ActAccept, decide.ActEndTrial:
 		return t.c.Trial.End(ctx, v, s.Do == decide.ActAccept)

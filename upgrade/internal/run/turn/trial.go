@@ -97,7 +97,7 @@ func (t *Trial) diagnose(ctx context.Context, cause error) peer.Isolation {
 // because it writes the journal and calls the application. It returns an error if the record cannot be read, or ctx is
 // done.
 func (t *Trial) Observe(ctx context.Context, v *decide.View) (err error) {
-	t.Canary.Observe(canary.Facts{Program: v.Local.Program, Run: v.Run, Leads: v.Leads() && !v.Alone()})
+	t.Canary.Observe(canary.Facts{Binary: v.Local.Digest, Run: v.Run, Leads: v.Leads() && !v.Standalone()})
 	t.Integrity.Observe(v)
 	v.Local.Rejoin, err = t.observeRejoin(ctx, *v)
 	if err == nil {
@@ -106,10 +106,10 @@ func (t *Trial) Observe(ctx context.Context, v *decide.View) (err error) {
 	v.Local.Analysis = t.Canary.Result()
 	t.updateWatch(ctx, *v)
 	if v.Local.OnTrial {
-		v.Local.Stuck = cmp.Or(v.Local.Stuck, t.stuck)
+		v.Local.CannotRollBack = cmp.Or(v.Local.CannotRollBack, t.stuck)
 	}
 	if e := v.Local.Rejoin; e != nil && e.Soaking && e.AnalyzedUntil.IsZero() {
-		v.Local.Soak = max(time.Millisecond, v.Run.Rules.MinHealthy-time.Since(t.healthyAt))
+		v.Local.SoakLeft = max(time.Millisecond, v.Run.Rules.MinHealthy-time.Since(t.healthyAt))
 	}
 	return err
 }
@@ -122,12 +122,12 @@ func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rej
 	if own == nil || own.State != tracking.Rejoining || own.NewBoot != boot {
 		return nil, nil
 	}
-	e := tracking.Rejoin{Run: r.ID, Attempt: own.Attempt, Boot: boot, Program: v.Local.Program}
+	e := tracking.Rejoin{Run: r.ID, Attempt: own.Attempt, Boot: boot, Program: v.Local.Digest}
 	limit, cancel := wait.Within(ctx, 5*time.Second)
 	defer cancel()
 	var problem journal.Failure
 	switch err := t.recordProgress(limit, *own, v); {
-	case errors.Is(err, journal.ErrReturning):
+	case errors.Is(err, journal.ErrRollingBack):
 		e.Reason = reasons.PuttingBack
 		problem = journal.CauseOther.Failure("is rolling back to the previous binary: %s %s",
 			v.TargetVersion(t.Self), t.journal().Why)
@@ -159,7 +159,7 @@ func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rej
 	if e.Trouble == "" {
 		soaked := time.Since(t.healthyAt) >= r.Rules.MinHealthy
 		e.AnalyzedUntil = t.extendForAnalysis(ctx, v, own, soaked).UTC().Truncate(time.Second)
-		e.Soaking = !soaked && (v.Fleet || !v.Alone()) || !e.AnalyzedUntil.IsZero()
+		e.Soaking = !soaked && (v.Fleet || !v.Standalone()) || !e.AnalyzedUntil.IsZero()
 	}
 	e.PutBackAt = t.reportedDeadline(v.Reports[t.Self].Rejoin)
 	return &e, ctx.Err()
@@ -208,14 +208,14 @@ func (t *Trial) reportedDeadline(last *tracking.Rejoin) time.Time {
 
 // deadline returns when the binary on trial will be rolled back unless it is accepted. It uses whole seconds in UTC, so
 // the value is unchanged when read back from the record.
-func (t *Trial) deadline() time.Time { return t.Started.PutBackAt().UTC().Truncate(time.Second) }
+func (t *Trial) deadline() time.Time { return t.Started.RollbackDeadline().UTC().Truncate(time.Second) }
 
 // recordProgress records in the journal that the new binary has joined the cluster, or has been accepted, according to
 // its turn own. Acceptance ends the trial, raises the machine's downgrade protection, and starts any bake time.
 func (t *Trial) recordProgress(ctx context.Context, own tracking.Turn, v decide.View) error {
 	j, r, accepted := t.journal(), v.Run, own.State == tracking.Accepted
 	if j.Phase == journal.PhaseReturning {
-		return journal.ErrReturning
+		return journal.ErrRollingBack
 	}
 	if j.Phase == journal.PhaseRunning && j.Run == r.ID && (j.Confirmed || !accepted) {
 		return nil
@@ -240,7 +240,7 @@ func (t *Trial) recordProgress(ctx context.Context, own tracking.Turn, v decide.
 		}
 	})
 	if err == nil && accepted {
-		t.Started.Life.Over()
+		t.Started.Watchdog.Over()
 		t.WatchBake(ctx)
 		t.finish(true)
 	}
@@ -254,7 +254,7 @@ func (t *Trial) finish(baking bool) {
 	t.Started.Trial.Settle()
 	t.Started.Trial.End()
 	if !baking {
-		t.Started.Life.Over()
+		t.Started.Watchdog.Over()
 	}
 	if t.c.Confirm != nil {
 		t.c.Confirm()

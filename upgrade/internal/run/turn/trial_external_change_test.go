@@ -97,7 +97,7 @@ func TestPutBackLooksUntil(t *testing.T) {
 		installExternally(t, previousOf(m), Script("1.0.0"))
 		time.Sleep(5 * time.Minute)
 		synctest.Wait()
-		WantPutBack(t, m, "did not become ready within 30m0s")
+		WantRolledBack(t, m, "did not become ready within 30m0s")
 	})
 }
 
@@ -106,7 +106,7 @@ func TestTakeBackLooksAgain(t *testing.T) {
 	for name, c := range externalChanges {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				h := Handed{}
+				h := HandOverScenario{}
 				h.After = func(*Proc) { c.does(t, h.Machine) }
 				p := overlapping(t, &h)
 				defer p.End()

@@ -119,8 +119,8 @@ func TestOutageIsNotAddedUp(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		s.AskedToEnd() // long after its start, and yet early in its trial
 		m.Rewrite(func(j *journal.Journal) {
-			if j.Ill != 5*time.Second || j.Why != "" {
-				t.Errorf("was not healthy for %v, want 5s; is put back because it %q", j.Ill, j.Why)
+			if j.Unhealthy != 5*time.Second || j.Why != "" {
+				t.Errorf("was not healthy for %v, want 5s; is put back because it %q", j.Unhealthy, j.Why)
 			}
 		})
 	})

@@ -43,7 +43,7 @@ func (t *Trial) nextRules(rollback bool) *journal.Guard {
 	rules := &journal.Guard{
 		Limit: l.StartLimit, Lasts: l.StartTime, Confirm: l.confirmTimeout(took), MinHealthy: l.MinHealthy, Took: took,
 		Companions: t.Binaries.Companions(), ArgsSum: journal.SumArgs(s.Start.Args),
-		Capabilities: s.Rights.Expected(capabilitiesOf), Others: t.otherVoters(),
+		Capabilities: s.Privileges.Expected(capabilitiesOf), Others: t.otherVoters(),
 	}
 	if dir, err := s.Start.WorkDir(); err == nil && s.Start.Umask != nil {
 		rules.Dir, rules.Umask = []byte(dir), s.Start.Umask
@@ -53,7 +53,7 @@ func (t *Trial) nextRules(rollback bool) *journal.Guard {
 
 // otherVoters returns the addresses of the other voters, as far as they are known.
 func (t *Trial) otherVoters() []string {
-	if !t.Peers.Reachable() { // there are none
+	if !t.Peers.HasClient() { // there are none
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)

@@ -23,8 +23,8 @@ func TestGuardCapabilities(t *testing.T) {
 		rawSockets = capabilities.Set(1 << 13)
 		every      = ^capabilities.Set(0)
 	)
-	rules := func(p binfile.Program, privileges *guard.Rights, startLimit int, rollback bool) *journal.Guard {
-		parts := Parts{Started: &guard.Started{Program: p, Rights: privileges}, Health: new(health.Monitor), Peers: new(peer.Others)}
+	rules := func(p binfile.Program, privileges *guard.Privileges, startLimit int, rollback bool) *journal.Guard {
+		parts := Parts{Started: &guard.Started{Program: p, Privileges: privileges}, Health: new(health.Monitor), Peers: new(peer.Others)}
 		parts.Binaries = binaries.New(binaries.Config{Started: guard.Complete(parts.Started)})
 		return NewTrial(parts, TrialConfig{Limits: Limits{StartLimit: startLimit}}).nextRules(rollback)
 	}
@@ -40,15 +40,15 @@ func TestGuardCapabilities(t *testing.T) {
 		}
 	}
 	for name, c := range map[string]struct {
-		privileges *guard.Rights
+		privileges *guard.Privileges
 		back       bool
 		want       capabilities.Set
 	}{
-		"of root":                  {&guard.Rights{Permitted: every}, false, lowPorts | rawSockets},
-		"of root, back":            {&guard.Rights{Permitted: every}, true, rawSockets},
-		"of a user":                {&guard.Rights{Permitted: lowPorts | rawSockets}, false, lowPorts | rawSockets},
-		"not all took effect here": {&guard.Rights{Permitted: lowPorts}, false, lowPorts},
-		"not those, back":          {&guard.Rights{Permitted: lowPorts}, true, 0},
+		"of root":                  {&guard.Privileges{Permitted: every}, false, lowPorts | rawSockets},
+		"of root, back":            {&guard.Privileges{Permitted: every}, true, rawSockets},
+		"of a user":                {&guard.Privileges{Permitted: lowPorts | rawSockets}, false, lowPorts | rawSockets},
+		"not all took effect here": {&guard.Privileges{Permitted: lowPorts}, false, lowPorts},
+		"not those, back":          {&guard.Privileges{Permitted: lowPorts}, true, 0},
 		"not known":                {nil, false, 0},
 	} {
 		if g := rules(p, c.privileges, 3, c.back); g.Capabilities != c.want {
@@ -56,7 +56,7 @@ func TestGuardCapabilities(t *testing.T) {
 		}
 	}
 	p.Path = p.NextPath() // without any
-	if g := rules(p, &guard.Rights{Permitted: every}, 3, false); g.Capabilities != 0 {
+	if g := rules(p, &guard.Privileges{Permitted: every}, 3, false); g.Capabilities != 0 {
 		t.Errorf("of a file without any: %q", g.Capabilities)
 	}
 	if g := rules(p, nil, -1, false); g != nil {

@@ -89,7 +89,7 @@ func TestStillStarting(t *testing.T) {
 		if m.Installed() != "1.0.0" {
 			t.Fatal("stays, and nothing goes on")
 		}
-		WantPutBack(t, m, "did not become ready within 2m10s after it last reported that it was still starting"+guard.MoreTime)
+		WantRolledBack(t, m, "did not become ready within 2m10s after it last reported that it was still starting"+guard.MoreTime)
 	})
 }
 
@@ -107,6 +107,6 @@ func TestTimeNamesItsSetting(t *testing.T) {
 		defer GuardOf(s).Trial.End()
 		time.Sleep(30*time.Minute + time.Second)
 		synctest.Wait()
-		WantPutBack(t, m, "did not become ready within 30m0s"+guard.MoreTime)
+		WantRolledBack(t, m, "did not become ready within 30m0s"+guard.MoreTime)
 	})
 }

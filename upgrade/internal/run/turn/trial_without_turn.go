@@ -46,7 +46,7 @@ func (t *Trial) evaluate(ctx context.Context, v decide.View, member bool) (decid
 	if j.Guard != nil {
 		rules = *j.Guard
 	}
-	state := decide.Trial{PutBackAt: t.deadline()}
+	state := decide.Trial{RollbackAt: t.deadline()}
 	state.Passed, state.Stays = t.Started.Standing(rules)
 	state.Passed = state.Passed && t.extendForAnalysis(ctx, v, nil, true).IsZero()
 	return state, nil
@@ -88,7 +88,7 @@ func (t *Trial) End(ctx context.Context, v decide.View, accepted bool) error {
 	} else {
 		t.Log.Warn("trial ended without acceptance: a rollback takes over, or none is possible", "version", version)
 	}
-	t.Started.Life.Over()
+	t.Started.Watchdog.Over()
 	t.WatchBake(ctx)
 	t.finish(true)
 	return nil

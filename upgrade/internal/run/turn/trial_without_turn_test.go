@@ -417,7 +417,7 @@ func TestTrialWithoutAWayBack(t *testing.T) {
 // A commit does not delete the previous binary while a trial may need it.
 func TestNoCommitDuringATrial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m, p := Unwell(t, new(atomic.Bool))
+		m, p := UnhealthyOnTrial(t, new(atomic.Bool))
 		defer p.Dies()
 		if err := p.Unstage(t.Context(), UnstageOptions{}); err != nil {
 			t.Fatal(err)

@@ -46,7 +46,7 @@ type Turn struct {
 	mu        sync.Mutex
 	lastSeen  tracking.Run // the run at the last Observe
 	cleanedUp bool         // the files that earlier processes prepared have been removed
-	finalized string       // decide.ForgetKey of the commit that is completed here
+	finalized string       // decide.CommitKey of the commit that is completed here
 	fetchFor  string       // ID of the rollback for which the archive must be fetched
 	request   restartRequest
 	transfer  transferState
@@ -55,21 +55,21 @@ type Turn struct {
 // New returns a Turn that has done nothing yet.
 func New(p Parts, c Config) *Turn { return &Turn{Parts: p, c: c} }
 
-// Observe sets the fields of v.Local that are about this machine and its turn. v.Local.Program must
+// Observe sets the fields of v.Local that are about this machine and its turn. v.Local.Digest must
 // be set.
 func (t *Turn) Observe(v *decide.View) {
 	l, r, j := &v.Local, v.Run, t.journal()
-	own, running := r.Turn(t.Self), archive.Digest(l.Program)
+	own, running := r.Turn(t.Self), archive.Digest(l.Digest)
 	l.Version, l.Addr, l.Zone = t.Started.Identity.Version, v.Addr(t.Self), t.Zone
-	l.OnTrial, l.Stuck = t.Started.OnTrial(), cmp.Or(t.Started.Stuck, t.Started.Trial.Sticks())
-	l.SawEnd, l.Irreversible = j.HasEnded(r.ID), !v.Fleet && j.Irreversible(running)
+	l.OnTrial, l.CannotRollBack = t.Started.OnTrial(), cmp.Or(t.Started.Stuck, t.Started.Trial.StuckReason())
+	l.RunEndedInJournal, l.Irreversible = j.HasEnded(r.ID), !v.Fleet && j.Irreversible(running)
 	if target := j.Target(); target != nil {
 		l.Previous, l.Rebuilt = target.OldVersion, target.OldVersion == l.Version && target.New == running
 	}
 	if j.Run == r.ID {
-		l.PutBack, l.ByHand = j.PutBack, t.Binaries.RunsByHand(j, running, own)
-		if j.Trouble != journal.ByHand {
-			l.Trouble = j.Trouble
+		l.RollbackReason, l.InstalledManually = j.PutBack, t.Binaries.InstalledManually(j, running, own)
+		if j.Trouble != journal.ManualInstall {
+			l.RestartError = j.Trouble
 		}
 	}
 	unfinished := j.Phase == journal.PhaseClaimed ||
@@ -78,8 +78,8 @@ func (t *Turn) Observe(v *decide.View) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.lastSeen = r
-	l.Fetch = t.fetchFor == r.ID || t.c.Checker.usesArchive(*v)
-	l.Forgot = t.finalized == decide.ForgetKey(r)
+	l.NeedsRollbackArchive = t.fetchFor == r.ID || t.c.Checker.usesArchive(*v)
+	l.CommitApplied = t.finalized == decide.CommitKey(r)
 	l.NeedsCleanup = !t.cleanedUp || t.request.drained || unfinished
 	t.observeRequest(l, r.ID, own)
 	t.transfer.observe(l)

@@ -104,7 +104,7 @@ func TestAskedToEndWhileItLeaves(t *testing.T) {
 			if p.Err != nil || m.Execs > 0 || len(log.ends()) != 1 {
 				t.Errorf("ended with %v, after %d restarts, and said %q", p.Err, m.Execs, log.ends())
 			}
-			if r := m.Live(); r.Status != tracking.Finished || m.Installed() != "1.1.0" {
+			if r := m.RunToEnd(); r.Status != tracking.Finished || m.Installed() != "1.1.0" {
 				t.Errorf("%s lies at the path; %s %s", m.Installed(), r.Status, r.FinalState)
 			}
 		})

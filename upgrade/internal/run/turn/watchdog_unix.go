@@ -15,7 +15,7 @@ import (
 // startWatchdog starts the watchdog process for the next binary, if one is needed, and waits until it is ready. stop
 // stops the watchdog, and may be called repeatedly.
 func (t *Turn) startWatchdog(ctx context.Context) (stop func(), err error) {
-	t.Started.Life.Over() // stop the watchdog of a bake time, which cannot monitor a trial
+	t.Started.Watchdog.Over() // stop the watchdog of a bake time, which cannot monitor a trial
 	// In a hand-over, this process acts as the watchdog.
 	if t.journal().Waits != "" || !t.c.Trial.c.Watched() {
 		return func() {}, nil
@@ -27,10 +27,10 @@ func (t *Turn) startWatchdog(ctx context.Context) (stop func(), err error) {
 		return nil, fmt.Errorf("start the watchdog for the new binary: %w", err)
 	}
 	w.Lend = app.Restart.Lend
-	s.Life.Set(w)
+	s.Watchdog.Set(w)
 	t.Log.Info("a watchdog process monitors the new binary until it is confirmed",
-		"pid", w.Watcher, "confirm_timeout", confirm)
-	return s.Life.Over, nil
+		"pid", w.PID, "confirm_timeout", confirm)
+	return s.Watchdog.Over, nil
 }
 
 // WatchBake keeps a watchdog process running during the bake time, if one is needed. Only the loop calls it, so it
@@ -40,7 +40,7 @@ func (t *Trial) WatchBake(ctx context.Context) {
 	if !s.Baking() || !t.journal().Idle() || s.Ending() {
 		return
 	}
-	if !s.Life.Watched() && t.c.Watched() && time.Since(t.watchdogFailedAt) >= time.Minute {
+	if !s.Watchdog.Watched() && t.c.Watched() && time.Since(t.watchdogFailedAt) >= time.Minute {
 		w, err := watchdog.Start(ctx, s, watchdog.Config{Bake: true, Confirm: t.bakeTimeout()})
 		if err != nil {
 			t.watchdogFailedAt = time.Now()
@@ -49,22 +49,22 @@ func (t *Trial) WatchBake(ctx context.Context) {
 				"error", err)
 			return
 		}
-		s.Life.Over()
-		s.Life.Set(w)
-		_ = t.editJournal(func(j *journal.Journal) { j.Bake.Watcher = w.Watcher }) // shown by the put-back command
+		s.Watchdog.Over()
+		s.Watchdog.Set(w)
+		_ = t.editJournal(func(j *journal.Journal) { j.Bake.WatchdogPID = w.PID }) // shown by the put-back command
 		period := "during its bake time"
 		if t.journal().Bake.IsWatch() {
 			period = "until all members are upgraded"
 		}
-		t.Log.Info("a watchdog process monitors this binary "+period, "pid", w.Watcher)
+		t.Log.Info("a watchdog process monitors this binary "+period, "pid", w.PID)
 	}
-	if k := s.Life.Get(); k != nil && k.Watcher != t.watchdogPID {
-		t.watchdogPID = k.Watcher
+	if k := s.Watchdog.Get(); k != nil && k.PID != t.watchdogPID {
+		t.watchdogPID = k.PID
 		go func() { <-k.Ended; t.Record.Wake() }() // an idle loop would not replace it
 	}
-	s.Life.StartHeartbeats()
-	if s.Life.LendOnce(t.c.Lend); s.Ending() {
-		s.Life.Over()
+	s.Watchdog.StartHeartbeats()
+	if s.Watchdog.LendOnce(t.c.Lend); s.Ending() {
+		s.Watchdog.Over()
 	}
 }
 

@@ -18,12 +18,12 @@ func TestBinaryLostInAnAcceptedTurn(t *testing.T) {
 		lost     string
 	}{
 		"runs the new binary":           {"new", LocalTurn{}, true, true, ""},
-		"rolled back":                   {"old", LocalTurn{PutBack: "crashed"}, true, false, reasons.PutBack},
-		"replaced manually":             {"other", LocalTurn{ByHand: true}, true, false, reasons.WrongDigest},
-		"rolled back before its result": {"old", LocalTurn{PutBack: "crashed"}, false, false, ""},
+		"rolled back":                   {"old", LocalTurn{RollbackReason: "crashed"}, true, false, reasons.PutBack},
+		"replaced manually":             {"other", LocalTurn{InstalledManually: true}, true, false, reasons.WrongDigest},
+		"rolled back before its result": {"old", LocalTurn{RollbackReason: "crashed"}, false, false, ""},
 	} {
 		v := three()
-		v.Self, v.Local = "m2", Local{LocalBinary: LocalBinary{Program: c.digest}, LocalTurn: c.turn}
+		v.Self, v.Local = "m2", Local{LocalBinary: LocalBinary{Digest: c.digest}, LocalTurn: c.turn}
 		v.turnOf2(tracking.Accepted, nil)
 		if c.lastWord {
 			v.report("m2", func(r *tracking.Report) {

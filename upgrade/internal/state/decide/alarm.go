@@ -122,9 +122,9 @@ func (v View) inUse(version string) bool {
 		v.anyMember(func(id string) bool { return v.runningVersion(id) == version })
 }
 
-// PassAlarm carries the canary alarm over to next, the run that replaces the current one, if next is a retry. For any
+// CarryAlarm carries the canary alarm over to next, the run that replaces the current one, if next is a retry. For any
 // other run, it adds a transcript line that the alarm has ended.
-func (v View) PassAlarm(next *tracking.Run) {
+func (v View) CarryAlarm(next *tracking.Run) {
 	switch a := v.Run.Analyzed(); {
 	case a.Alarm == "" || next.ID == v.Run.ID:
 	case next.RetryOf == v.Run.ID:

@@ -41,8 +41,8 @@ func TestMembersThatAreGoneKeepTheAlarm(t *testing.T) {
 func TestRetryInheritsTheAlarm(t *testing.T) {
 	v, retry, other := alarmed(1, 1), tracking.Run{ID: "r2", RetryOf: "r1"}, tracking.Run{ID: "r3"}
 	v.Run.Analysis.Held = true
-	v.PassAlarm(&retry)
-	v.PassAlarm(&other)
+	v.CarryAlarm(&retry)
+	v.CarryAlarm(&other)
 	if a := retry.Analyzed(); a.Alarm == "" || a.Held || len(a.Degraded) != 1 || len(retry.Log) > 0 {
 		t.Errorf("the retry: %+v", retry)
 	}

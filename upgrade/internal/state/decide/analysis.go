@@ -98,7 +98,7 @@ func (v View) countVerdicts() (t verdictCount) {
 		case a.Verdict == tracking.VerdictPassed:
 			t.judged++
 		}
-		if betterEvidence(a, t.first) && v.LastWord(id) != nil {
+		if betterEvidence(a, t.first) && v.TurnResult(id) != nil {
 			t.first = a
 		}
 	}
@@ -136,7 +136,7 @@ func (v View) judgedByClients() bool {
 	if e := v.Run.Analyzed().Evidence; e == nil || judged(e) {
 		return e != nil
 	}
-	return v.anyMember(func(id string) bool { return judged(v.analysisOf(id)) && v.LastWord(id) != nil })
+	return v.anyMember(func(id string) bool { return judged(v.analysisOf(id)) && v.TurnResult(id) != nil })
 }
 
 // nextCanary extends the first wave if it would end without a verdict based on client requests. It then moves a member
@@ -144,7 +144,7 @@ func (v View) judgedByClients() bool {
 // judged, and does not extend the wave.
 func (v View) nextCanary(due []string) (ordered []string, extends bool) {
 	w := v.wave()
-	if !v.InWaves() || w.Number != 1 || w.Ended < w.Size || len(v.Run.Turns) > 0 || !Judges(v.Run) ||
+	if !v.InWaves() || w.Number != 1 || w.Ended < w.Size || len(v.Run.Turns) > 0 || !AnalyzesCanaries(v.Run) ||
 		v.Run.Analyzed().Evidence == nil || v.judgedByClients() {
 		return due, false
 	}

@@ -25,7 +25,7 @@ func (v View) Postponable() string {
 	case v.Outdated() != "" || v.Local.Withheld:
 	case r.Status == tracking.Working && v.obeysBusy():
 		return r.ID
-	case r.Status != tracking.Working && v.Late() == tracking.KindUpgrade && !v.Local.BelowFloor &&
+	case r.Status != tracking.Working && v.CatchUpKind() == tracking.KindUpgrade && !v.Local.BelowFloor &&
 		!slices.Contains(r.Fleet.Skip, api.CheckBusy):
 		return r.Fleet.SetBy
 	}
@@ -85,7 +85,7 @@ func (v View) withoutBusy(due []string) (free []string, w *tracking.Waiting) {
 	}
 	for _, id := range due {
 		busy := v.busyWait(id)
-		if busy == nil || v.Local.Waits[""] >= v.Reports[id].Busy.Limit+v.Plan.Rules.MemberTimeout {
+		if busy == nil || v.Local.WaitedFor[""] >= v.Reports[id].Busy.Limit+v.Plan.Rules.MemberTimeout {
 			free = append(free, id)
 		} else {
 			w = cmp.Or(w, busy)

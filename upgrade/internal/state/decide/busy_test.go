@@ -15,11 +15,11 @@ func TestStaleBusyReport(t *testing.T) {
 		"another process": func(_ *View, r *tracking.Report) { r.Boot = "next" },
 		"another run":     func(v *View, _ *tracking.Report) { v.Run.ID = "next" },
 		"unreachable":     func(v *View, _ *tracking.Report) { v.Members[0].Healthy = false },
-		"hangs":           func(v *View, _ *tracking.Report) { v.Local.Waits[""] = 2 * time.Hour },
+		"hangs":           func(v *View, _ *tracking.Report) { v.Local.WaitedFor[""] = 2 * time.Hour },
 	} {
 		v := View{Self: "b", Run: tracking.Run{ID: "r", Status: tracking.Working},
 			Members: []cluster.Member{{ID: "a", Healthy: true}},
-			Local:   Local{LocalTimers: LocalTimers{Waits: map[string]time.Duration{"": time.Hour}}}}
+			Local:   Local{LocalTimers: LocalTimers{WaitedFor: map[string]time.Duration{"": time.Hour}}}}
 		v.Plan.Rules.MemberTimeout = time.Hour
 		r := tracking.Report{Boot: "boot",
 			Busy: tracking.Busy{Run: "r", Boot: "boot", Reason: "a job", Limit: time.Hour}}

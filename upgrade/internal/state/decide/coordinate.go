@@ -58,7 +58,7 @@ func (v View) Coordinate() Step {
 		return v.coordinateStaging()
 	}
 	if v.Plan.Run == "" {
-		return Step{Do: ActFreeze}
+		return Step{Do: ActWritePlan}
 	}
 	if s := v.updateAnalysis(); s.Do != ActNothing {
 		return s
@@ -123,7 +123,7 @@ const reasonGrace = 3 * time.Second
 // reasonGraceLeft returns how much longer to wait for the member of t to report why it restarted with the wrong binary.
 // It returns 0 if that has not happened, or the time is up.
 func (v View) reasonGraceLeft(t tracking.Turn) time.Duration {
-	since, back := v.Local.Back[t.Member]
+	since, back := v.Local.WrongBinaryFor[t.Member]
 	if !back {
 		return 0
 	}
@@ -191,12 +191,12 @@ func (v View) coordinateStaging() Step {
 	}
 	holds := func(id string) bool { return v.Holds(v.Reports[id]) }
 	holding := len(memberIDsWhere(v.Participants(), holds))
-	onlyCopy := holding == 1 && v.Local.Unshared
+	onlyCopy := holding == 1 && v.Local.ArchiveUnshared
 	switch from := v.Uploader(); {
-	case onlyCopy && v.Local.Waits[""] < sharedStoreTimeout:
+	case onlyCopy && v.Local.WaitedFor[""] < sharedStoreTimeout:
 		return Step{}
 	case holding == len(v.Participants()), v.Fleet && v.stagedInFleet():
-	case holding == 0 && v.uploaderLostArchive(from) && (!v.Fleet || v.Local.Waits[""] >= Patience):
+	case holding == 0 && v.uploaderLostArchive(from) && (!v.Fleet || v.Local.WaitedFor[""] >= SkipTimeout):
 		// In a fleet, wait before failing, because the shared store may have a copy.
 		return v.FailRun(v.Draft(), from, reasons.ArchiveLost,
 			"no member has the archive any more: "+from+", which received it, has lost it or left the cluster")
@@ -302,7 +302,7 @@ func (v View) coordinateTurn(t tracking.Turn) Step {
 		}
 		return v.healthGate(t)
 	case tracking.Accepted:
-		w := v.LastWord(t.Member)
+		w := v.TurnResult(t.Member)
 		if w == nil || w.Attempt != t.Attempt {
 			return Step{}
 		}

@@ -65,7 +65,7 @@ func (v View) nextByRole() Step {
 		case v.Local.StaleBlobs:
 			return Step{Do: ActSweep}
 		case v.mustFinalize():
-			return Step{Do: ActForget}
+			return Step{Do: ActDeletePrevious}
 		}
 		return v.updateAnalysis()
 	}

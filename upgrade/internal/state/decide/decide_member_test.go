@@ -28,56 +28,56 @@ func TestDecideMember(t *testing.T) {
 		"interrupted too often": {func(v *View) {
 			v.turnOf2(tracking.Claimed, func(t *tracking.Turn) { t.OldBoot, t.Attempt = "b0", MaxAttempts })
 		}, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:failed"}},
-		"claimed, runs the new one": {func(v *View) { v.turnOf2(tracking.Claimed, nil); v.Local.Program = "new" }, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:rejoining"}},
-		"prepared: asks":            {func(v *View) { v.turnOf2(tracking.Prepared, nil) }, outcome{Do: ActAsk}},
-		"prepared, in grace":        {func(v *View) { v.turnOf2(tracking.Prepared, nil); v.Local.Grace = time.Second }, outcome{}},
+		"claimed, runs the new one": {func(v *View) { v.turnOf2(tracking.Claimed, nil); v.Local.Digest = "new" }, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:rejoining"}},
+		"prepared: asks":            {func(v *View) { v.turnOf2(tracking.Prepared, nil) }, outcome{Do: ActRequestRestart}},
+		"prepared, in grace":        {func(v *View) { v.turnOf2(tracking.Prepared, nil); v.Local.GraceLeft = time.Second }, outcome{}},
 		"asked: waits": {func(v *View) {
 			v.turnOf2(tracking.Prepared, func(t *tracking.Turn) { t.Asked = "n" })
 			v.Local.Drained, v.Local.Nonce = true, "n"
 		}, outcome{}},
 		"asked too long ago: asks again": {func(v *View) {
 			v.turnOf2(tracking.Prepared, func(t *tracking.Turn) { t.Asked = "n" })
-			v.Local.Drained, v.Local.Nonce, v.Local.Stale = true, "n", true
-		}, outcome{Do: ActAsk}},
+			v.Local.Drained, v.Local.Nonce, v.Local.LeaseExpired = true, "n", true
+		}, outcome{Do: ActRequestRestart}},
 		"answered: restarts": {func(v *View) {
 			v.turnOf2(tracking.Restarting, func(t *tracking.Turn) { t.Asked, t.Answer = "n", "n" })
 			v.Local.Drained, v.Local.Nonce = true, "n"
-		}, outcome{Do: ActLeave}},
+		}, outcome{Do: ActInstallAndRestart}},
 		"answer is for an earlier process": {func(v *View) {
 			v.turnOf2(tracking.Restarting, func(t *tracking.Turn) { t.Asked, t.Answer = "n", "n" })
 		}, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:prepared"}},
 		"answered too late": {func(v *View) {
 			v.turnOf2(tracking.Restarting, func(t *tracking.Turn) { t.Asked, t.Answer = "n", "n" })
-			v.Local.Drained, v.Local.Nonce, v.Local.Stale = true, "n", true
+			v.Local.Drained, v.Local.Nonce, v.Local.LeaseExpired = true, "n", true
 		}, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:prepared"}},
 		"restart aborted": {func(v *View) {
 			v.turnOf2(tracking.Restarting, func(t *tracking.Turn) { t.OldBoot = "b0" })
-			v.Local.Trouble = "exec format error"
+			v.Local.RestartError = "exec format error"
 		}, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:failed"}},
 		"rolled back: reports that before any other work": {func(v *View) {
 			v.turnOf2(tracking.Restarting, func(t *tracking.Turn) { t.OldBoot = "b0" })
-			v.Local.PutBack, v.Local.Holds, v.Local.StaleBlobs = "ended 3 times", "", true
+			v.Local.RollbackReason, v.Local.VerifiedSums, v.Local.StaleBlobs = "ended 3 times", "", true
 		}, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:failed"}},
 		"cannot roll back: reports that first": {func(v *View) {
 			v.turnOf2(tracking.Restarting, func(t *tracking.Turn) { t.OldBoot = "b0" })
-			v.Local.Program, v.Local.Stuck, v.Local.StaleBlobs = "new", "ended 3 times, and no program is kept", true
+			v.Local.Digest, v.Local.CannotRollBack, v.Local.StaleBlobs = "new", "ended 3 times, and no program is kept", true
 		}, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:failed"}},
 		"installed manually: fails in any state": {func(v *View) {
 			v.turnOf2(tracking.Accepted, nil)
-			v.Local.ByHand = true
+			v.Local.InstalledManually = true
 		}, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:failed"}},
 		"installed manually before the claim": {func(v *View) {
 			v.turnOf2(tracking.Granted, nil)
-			v.Local.ByHand = true
+			v.Local.InstalledManually = true
 		}, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:failed"}},
 		"rejoining with the old binary": {func(v *View) { v.turnOf2(tracking.Rejoining, nil) }, outcome{Do: ActSwap, Status: tracking.Working, Turns: "m2:failed"}},
 		"rejoining: reports its health": {func(v *View) {
 			v.turnOf2(tracking.Rejoining, func(t *tracking.Turn) { t.NewBoot = "b2" })
-			v.Local.Program, v.Local.Rejoin = "new", &tracking.Rejoin{Run: "R", Boot: "b2"}
+			v.Local.Digest, v.Local.Rejoin = "new", &tracking.Rejoin{Run: "R", Boot: "b2"}
 		}, outcome{Do: ActReport}},
-		"accepted: reports its result":     {func(v *View) { v.turnOf2(tracking.Accepted, nil); v.Local.Program = "new" }, outcome{Do: ActReport}},
-		"lacks the release":                {func(v *View) { v.Local.Holds = "" }, outcome{Do: ActHold}},
-		"runs it, so it holds it":          {func(v *View) { v.turnOf2(tracking.Accepted, nil); v.Local.Program, v.Local.Holds = "new", "" }, outcome{Do: ActReport}},
+		"accepted: reports its result":     {func(v *View) { v.turnOf2(tracking.Accepted, nil); v.Local.Digest = "new" }, outcome{Do: ActReport}},
+		"lacks the release":                {func(v *View) { v.Local.VerifiedSums = "" }, outcome{Do: ActFetchRelease}},
+		"runs it, so it holds it":          {func(v *View) { v.turnOf2(tracking.Accepted, nil); v.Local.Digest, v.Local.VerifiedSums = "new", "" }, outcome{Do: ActReport}},
 		"not checked yet":                  {func(v *View) { v.report("m2", func(r *tracking.Report) { r.Checked = nil }) }, outcome{Do: ActCheck}},
 		"turn gone, something left behind": {func(v *View) { v.Local.NeedsCleanup = true }, outcome{Do: ActCleanUp}},
 	} {
@@ -124,7 +124,7 @@ func TestDecidePatience(t *testing.T) {
 		v := three()
 		v.turnOf2(tracking.Prepared, func(t *tracking.Turn) { t.Asked = "n" })
 		v.Self, v.Boot, v.Local.Addr = "m2", "b2", "http://m2"
-		v.Local.Drained, v.Local.Nonce, v.Local.Asked, v.Local.Silences = true, "n", c.asked, c.silences
+		v.Local.Drained, v.Local.Nonce, v.Local.RequestAge, v.Local.UnansweredRequests = true, "n", c.asked, c.silences
 		if s := Next(v); s.Do != c.want.Do || s.Wait != c.want.Wait {
 			t.Errorf("asked %v ago, after %d in vain: %q, wait %v; want %q, %v", c.asked, c.silences, s.Do, s.Wait, c.want.Do, c.want.Wait)
 		}

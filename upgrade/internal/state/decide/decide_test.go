@@ -27,8 +27,8 @@ func three() View {
 		Reports: map[string]tracking.Report{},
 		Local: Local{
 			Addr:         "http://m1",
-			LocalBinary:  LocalBinary{Program: "old", Version: "1"},
-			LocalRelease: LocalRelease{Holds: "sums"},
+			LocalBinary:  LocalBinary{Digest: "old", Version: "1"},
+			LocalRelease: LocalRelease{VerifiedSums: "sums"},
 			LocalTimers: LocalTimers{
 				InStateFor: map[string]time.Duration{"m1": time.Hour, "m2": time.Hour, "m3": time.Hour},
 			},
@@ -123,12 +123,12 @@ func TestDecide(t *testing.T) {
 		"no grant before all checks": {func(v *View) { v.report("m3", func(r *tracking.Report) { r.Checked = nil }) }, outcome{}},
 		"the wait for checks times out": {func(v *View) {
 			v.report("m3", func(r *tracking.Report) { r.Checked = nil })
-			v.Local.Waits = map[string]time.Duration{"m3": time.Hour}
+			v.Local.WaitedFor = map[string]time.Duration{"m3": time.Hour}
 		}, failed("PrerequisiteFailed")},
 		"the wait for a member that is down times out": {func(v *View) {
 			v.Members[2].Healthy = false
 			v.Run.Waiting = &tracking.Waiting{Gate: "A"}
-			v.Local.Waits = map[string]time.Duration{"": time.Hour}
+			v.Local.WaitedFor = map[string]time.Duration{"": time.Hour}
 		}, failed("MemberUnhealthy")},
 		"one member is not ready": {func(v *View) {
 			v.report("m3", func(r *tracking.Report) { r.Checked.Text, r.Checked.Reason = "no room", "PrerequisiteFailed" })
@@ -168,7 +168,7 @@ func TestDecide(t *testing.T) {
 		}, outcome{}},
 		"its successor is asked to lead": {func(v *View) {
 			v.Run.Turns = []tracking.Turn{{Member: "m1", Attempt: 1, State: tracking.Prepared, Budget: time.Hour, Digest: "new", OldBoot: "b1", To: "m2"}}
-		}, outcome{Do: ActHandOver}},
+		}, outcome{Do: ActTransferLeadership}},
 		"one that is done is the better successor": {func(v *View) {
 			v.done("m3")
 			v.Run.Turns = []tracking.Turn{{Member: "m1", Attempt: 1, State: tracking.Prepared, Budget: time.Hour, Digest: "new", OldBoot: "b1"}}
@@ -185,22 +185,22 @@ func TestDecide(t *testing.T) {
 			v.Run.Turns = []tracking.Turn{{Member: "m1", Attempt: 1, State: tracking.Prepared, Budget: time.Hour, Digest: "new", OldBoot: "b1", To: "m2"}}
 			v.lead("m2")
 			v.Run.Boot, v.Run.Leader = "b2", "m2"
-		}, outcome{Do: ActAsk}},
+		}, outcome{Do: ActRequestRestart}},
 		"leadership cannot be transferred: it asks last, while it leads": {func(v *View) {
 			v.done("m2")
 			v.done("m3")
 			v.Run.Turns = []tracking.Turn{{Member: "m1", Attempt: 1, State: tracking.Prepared, Budget: time.Hour, Digest: "new", OldBoot: "b1"}}
-			v.Local.Fixed = true
-		}, outcome{Do: ActAsk}},
+			v.Local.TransferUnsupported = true
+		}, outcome{Do: ActRequestRestart}},
 		"leadership cannot be transferred: pre-restart gate": {func(v *View) {
 			v.done("m2")
 			v.done("m3")
 			v.Run.Turns = []tracking.Turn{{Member: "m1", Attempt: 1, State: tracking.Prepared, Budget: time.Hour, Digest: "new", OldBoot: "b1", Asked: "n"}}
-			v.Local.Fixed, v.Local.Drained, v.Local.Nonce = true, true, "n"
+			v.Local.TransferUnsupported, v.Local.Drained, v.Local.Nonce = true, true, "n"
 		}, working("m1:restarting")},
 		"leadership cannot be transferred, and others are not done": {func(v *View) {
 			v.Run.Turns = []tracking.Turn{{Member: "m1", Attempt: 1, State: tracking.Prepared, Budget: time.Hour, Digest: "new", OldBoot: "b1"}}
-			v.Local.Fixed = true
+			v.Local.TransferUnsupported = true
 		}, working("")},
 		"permission given, and then it leads": {func(v *View) {
 			v.Run.Turns = []tracking.Turn{{Member: "m1", Attempt: 1, State: tracking.Restarting, Budget: time.Hour, Digest: "new", OldBoot: "b1", Asked: "n", Answer: "n"}}
@@ -233,7 +233,7 @@ func TestDecide(t *testing.T) {
 			v.done("m3")
 			v.Members[1].Voter, v.Members[2].Voter = false, false
 			v.Run.Turns = []tracking.Turn{{Member: "m1", Attempt: 1, State: tracking.Prepared, Budget: time.Hour, Digest: "new", OldBoot: "b1"}}
-		}, outcome{Do: ActAsk}},
+		}, outcome{Do: ActRequestRestart}},
 		"one is excluded": {func(v *View) {
 			v.Plan.Forgotten, v.Plan.Rules.AllowOutage = []string{"m3"}, true
 			v.Members[2].Healthy = false
@@ -249,7 +249,7 @@ func TestDecide(t *testing.T) {
 			v.Plan.Rules.AllowOutage = true
 		}, working("m2:granted")},
 		"two voters":               {func(v *View) { v.Members = v.Members[:2]; v.Plan.Members = v.Plan.Members[:2] }, waits("", "A QuorumAtRisk m2")},
-		"the plan is frozen first": {func(v *View) { v.Plan = tracking.Plan{} }, outcome{Do: ActFreeze}},
+		"the plan is frozen first": {func(v *View) { v.Plan = tracking.Plan{} }, outcome{Do: ActWritePlan}},
 		"pre-restart gate, cancelled": {func(v *View) {
 			v.turnOf2(tracking.Prepared, func(t *tracking.Turn) { t.Asked = "n" })
 			v.Run.Wish = tracking.Cancel
@@ -301,12 +301,12 @@ func TestDecide(t *testing.T) {
 		}, failed("MemberTimeout")},
 		"timed out on the old binary: waits for its reason": {func(v *View) {
 			v.turnOf2(tracking.Restarting, nil)
-			v.Local.Spent, v.Local.Back = map[string]time.Duration{"m2": time.Hour}, map[string]time.Duration{"m2": time.Second}
+			v.Local.Spent, v.Local.WrongBinaryFor = map[string]time.Duration{"m2": time.Hour}, map[string]time.Duration{"m2": time.Second}
 		}, outcome{}},
 		"timed out on the old binary, no reason reported": {func(v *View) {
 			v.turnOf2(tracking.Restarting, nil)
 			v.Now = v.Now.Add(time.Minute)
-			v.Local.Spent, v.Local.Back = map[string]time.Duration{"m2": time.Hour}, map[string]time.Duration{"m2": reasonGrace}
+			v.Local.Spent, v.Local.WrongBinaryFor = map[string]time.Duration{"m2": time.Hour}, map[string]time.Duration{"m2": reasonGrace}
 		}, failed("MemberTimeout")},
 		"time left is written down": {func(v *View) {
 			v.turnOf2(tracking.Claimed, nil)
@@ -317,7 +317,7 @@ func TestDecide(t *testing.T) {
 		}, failed("NoSpace")},
 		"a failed turn of a restarted member that is not seen yet": {func(v *View) {
 			v.turnOf2(tracking.TurnFailed, func(t *tracking.Turn) { t.Reason = "PutBack" })
-			v.Members[1].Healthy, v.Local.Back = false, map[string]time.Duration{"m2": time.Second}
+			v.Members[1].Healthy, v.Local.WrongBinaryFor = false, map[string]time.Duration{"m2": time.Second}
 		}, outcome{}},
 		"cancel revokes a grant": {func(v *View) { v.turnOf2(tracking.Granted, nil); v.Run.Wish = tracking.Cancel }, working("")},
 		"cancel lets a restart complete": {func(v *View) {

@@ -27,8 +27,8 @@ func TestBeginsWithoutTheDead(t *testing.T) {
 		launch Launch
 		way    string
 	}{
-		{Launch{Back: true}, "if m2 and m3 are permanently removed, rollback --forget m2 --forget m3"},
-		{Launch{Again: true}, "if m2 and m3 are permanently removed, retry --forget m2 --forget m3"},
+		{Launch{Rollback: true}, "if m2 and m3 are permanently removed, rollback --forget m2 --forget m3"},
+		{Launch{Retry: true}, "if m2 and m3 are permanently removed, retry --forget m2 --forget m3"},
 		{Launch{}, "if m2 and m3 are permanently removed, start --forget m2 --forget m3"},
 	} {
 		v := three()

@@ -21,9 +21,9 @@ import (
 //   - After the database has lost commits, turns without a permission to restart are revoked, and none is granted until
 //     an operator resumes.
 
-// Patience is how long a fleet waits for a member that sends heartbeats but makes no progress with the archive, its
+// SkipTimeout is how long a fleet waits for a member that sends heartbeats but makes no progress with the archive, its
 // checks, or a turn in which it has changed nothing yet.
-const Patience = 30 * time.Second
+const SkipTimeout = 30 * time.Second
 
 // sharedStoreTimeout is how long staging waits for the fleet's store if only one member has the archive. Without that copy,
 // the loss of that member leaves others unable to catch up. The limit keeps a broken store from blocking a fix.
@@ -45,7 +45,7 @@ func (v View) serves(m cluster.Member) bool {
 // fleetSkipTimeout returns how long to wait for a fleet member that makes no progress. That is Patience, or more in a
 // large fleet, where members learn of changes later.
 func (v View) fleetSkipTimeout() time.Duration {
-	return max(Patience, time.Duration(len(v.Members))*10*time.Millisecond)
+	return max(SkipTimeout, time.Duration(len(v.Members))*10*time.Millisecond)
 }
 
 // skipReason returns why the run skips the fleet member m for now, or "" if m may get a turn.
@@ -65,7 +65,7 @@ func (v View) skipReason(m cluster.Member) string {
 		return "is stranded on " + v.runningVersion(id)
 	case v.unready(id) && (c != nil || !slices.Contains(v.Run.Joined, id)), c != nil && c.Check == checkReady:
 		return "is not ready" // the run waits only for a member that has just joined, since it may be warming up
-	case c != nil || v.Local.Waits[id] < v.fleetSkipTimeout() || v.awaitsRollbackFetch(id) || v.awaitsDownload(id):
+	case c != nil || v.Local.WaitedFor[id] < v.fleetSkipTimeout() || v.awaitsRollbackFetch(id) || v.awaitsDownload(id):
 		return ""
 	case v.unready(id):
 		return "is not ready"
@@ -87,7 +87,7 @@ const checkReady = "server-ready"
 // unready reports whether a fleet member must become ready before it takes part in the run. A member that is too old
 // for the shared data is exempt, because it never would.
 func (v View) unready(id string) bool {
-	return v.Reports[id].Presence.Unready && !v.Local.Waived && !v.tooOld(v.runningVersion(id))
+	return v.Reports[id].Presence.Unready && !v.Local.ReadinessWaived && !v.tooOld(v.runningVersion(id))
 }
 
 // grantInFleet grants the next turns in a fleet, skipping members that cannot take one, or ends the run. It waits a
@@ -106,8 +106,8 @@ func (v View) grantInFleet() Step {
 			skipped = append(skipped, id)
 		case c == nil && v.FetchesByWave():
 			awaited = true
-		case c == nil && noTurnGranted(v.Run) && v.Local.Led < v.fleetSkipTimeout() && !slices.Contains(v.Run.Joined, id):
-			return Step{Wait: v.fleetSkipTimeout() - max(v.Local.Waits[id], v.Local.Led)}
+		case c == nil && noTurnGranted(v.Run) && v.Local.CoordinatedFor < v.fleetSkipTimeout() && !slices.Contains(v.Run.Joined, id):
+			return Step{Wait: v.fleetSkipTimeout() - max(v.Local.WaitedFor[id], v.Local.CoordinatedFor)}
 		case c == nil:
 			awaited = true
 		case c.Text != "":
@@ -163,10 +163,10 @@ func (v View) endStuckFleetTurn(t tracking.Turn) Step {
 		}
 		if !member && stands >= t.Confirm { // a live member would have rolled back by now
 			return v.handleFailedTurn(t, reasons.Vanished,
-				fmt.Sprintf("%s stopped sending heartbeats after its restart into %s, and was evicted; the release may have crashed it", t.Member, v.Brought()))
+				fmt.Sprintf("%s stopped sending heartbeats after its restart into %s, and was evicted; the release may have crashed it", t.Member, v.RunVersion()))
 		}
 	case tracking.Accepted:
-		if !member || v.unreachableInTurn(t) || stands >= Patience {
+		if !member || v.unreachableInTurn(t) || stands >= SkipTimeout {
 			return v.dropTurn(t.Member, "member.abandoned", "was accepted, then stopped reporting; no longer waited for")
 		}
 	case tracking.Granted, tracking.Claimed, tracking.Prepared:
@@ -177,7 +177,7 @@ func (v View) endStuckFleetTurn(t tracking.Turn) Step {
 			return v.revokeStalledTurn(t, "it hangs")
 		case v.Run.Fleet.Halted != "":
 			return v.dropTurn(t.Member, "member.revoked", "turn revoked: the fleet is halted")
-		case stands < Patience, t.State == tracking.Granted && stands < v.fleetSkipTimeout():
+		case stands < SkipTimeout, t.State == tracking.Granted && stands < v.fleetSkipTimeout():
 		case v.unready(t.Member):
 			return v.dropTurn(t.Member, "member.revoked", "skipped: it is not ready")
 		case v.restartRefused(t) && !v.alreadyOutOfService(t.Member) && slices.ContainsFunc(v.Participants(), v.downUntilItsTurn):
@@ -205,12 +205,12 @@ func (v View) revokeStalledTurn(t tracking.Turn, why string) Step {
 	return s
 }
 
-// Goodbye returns the write with which the local member releases its turn or catch-up slot before it leaves the fleet,
+// LeaveFleet returns the write with which the local member releases its turn or catch-up slot before it leaves the fleet,
 // or the zero Step if it has neither.
 //
 // If the new binary has been unhealthy for a while, the turn fails instead. Platforms shut such servers down gracefully
 // and replace them, which would otherwise let a bad release spread through the fleet.
-func (v View) Goodbye() Step {
+func (v View) LeaveFleet() Step {
 	t, e := v.Run.Turn(v.Self), v.Reports[v.Self].Rejoin
 	switch {
 	case t == nil && slices.Contains(v.Run.Fleet.CatchingUp, v.Self):
@@ -219,7 +219,7 @@ func (v View) Goodbye() Step {
 		return Step{}
 	case v.reportOwnFailure(*t).Do != ActNothing: // only this member knows of the failure
 		return v.reportOwnFailure(*t)
-	case t.State == tracking.Rejoining && v.hasRejoinReport(*t) && e.Trouble != "" && v.Local.InStateFor[v.Self] >= Patience:
+	case t.State == tracking.Rejoining && v.hasRejoinReport(*t) && e.Trouble != "" && v.Local.InStateFor[v.Self] >= SkipTimeout:
 		return v.FailTurn(*t, reasons.Vanished, fmt.Sprintf("was stopped while running %s, which %s", v.Local.Version, e.Trouble))
 	}
 	return v.dropTurn(v.Self, "member.discarded", fmt.Sprintf("leaves the fleet; it was %s", describeState(t.State)))
@@ -229,7 +229,7 @@ func (v View) Goodbye() Step {
 // has obtained it for a while. The rest keep fetching it.
 func (v View) stagedInFleet() bool {
 	answering, holding := v.countHolders()
-	return holding > 0 && (holding == answering || 2*holding >= answering && v.Local.Waits[""] >= Patience)
+	return holding > 0 && (holding == answering || 2*holding >= answering && v.Local.WaitedFor[""] >= SkipTimeout)
 }
 
 // countHolders returns the number of healthy members that are able to obtain the release, and how many of them have it.

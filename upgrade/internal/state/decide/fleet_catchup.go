@@ -22,9 +22,9 @@ const MaxCatchingUp = 3
 // slotPoll is how often a member that waits to catch up checks the health of the others.
 const slotPoll = 2 * time.Second
 
-// Late returns the kind of run that brings the local member to its fleet's target version: an upgrade if it runs an
+// CatchUpKind returns the kind of run that brings the local member to its fleet's target version: an upgrade if it runs an
 // older version, or a rollback if it runs a release that was rolled back. Otherwise it returns "".
-func (v View) Late() (kind string) {
+func (v View) CatchUpKind() (kind string) {
 	f, own := v.Run.Fleet, v.Local.Version
 	switch to := f.Target.Version; {
 	case to == "" || to == own || v.isRejected(to) || v.tooOld(to):
@@ -70,24 +70,24 @@ func (v View) outOfService() bool { return v.Outdated() != "" || v.Local.Presenc
 // since it has not passed its checks.
 func (v View) catchesUpInRun() bool {
 	c := v.checkResult(v.Self)
-	return v.Outdated() != "" && v.Late() == tracking.KindUpgrade && v.Run.Kind != tracking.KindRollback &&
-		v.Run.Turn(v.Self) == nil && v.LastWord(v.Self) == nil && (c == nil || c.Text != "")
+	return v.Outdated() != "" && v.CatchUpKind() == tracking.KindUpgrade && v.Run.Kind != tracking.KindRollback &&
+		v.Run.Turn(v.Self) == nil && v.TurnResult(v.Self) == nil && (c == nil || c.Text != "")
 }
 
 // MayCatchUp reports whether the local member is behind the fleet's target, and the record allows it to install the
 // target on its own. During a run, a serving member gets a turn instead.
 func (v View) MayCatchUp() bool {
 	r := v.Run
-	return v.Late() != "" && !v.Local.OnTrial && !v.Rewound && !r.GoesBack() && r.Fleet.Halted == "" &&
+	return v.CatchUpKind() != "" && !v.Local.OnTrial && !v.Rewound && !r.GoesBack() && r.Fleet.Halted == "" &&
 		(r.Status != tracking.Working || v.catchesUpInRun())
 }
 
-// HeldBack returns why the local member must wait before it catches up, or "" if it need not. This is an estimate from
+// CatchUpDelayReason returns why the local member must wait before it catches up, or "" if it need not. This is an estimate from
 // heartbeats, because followers do not read the other reports. Permit makes the exact check.
-func (v View) HeldBack() string {
+func (v View) CatchUpDelayReason() string {
 	slots := v.slots()
 	others := memberIDsWhere(v.Members, func(id string) bool { return id != v.Self && v.Healthy(id) && !slices.Contains(slots, id) })
-	rollsBack := v.Late() == tracking.KindRollback || v.Local.BelowFloor
+	rollsBack := v.CatchUpKind() == tracking.KindRollback || v.Local.BelowFloor
 	switch {
 	case v.Outdated() != "", v.Local.Presence.Unready && (rollsBack || v.TargetWaivesReadiness()):
 	case v.Local.Presence.Unready:
@@ -102,8 +102,8 @@ func (v View) HeldBack() string {
 	return ""
 }
 
-// Permit returns an error if the local member may not restart now to catch up with its fleet. It needs the reports.
-func (v View) Permit() error {
+// PermitCatchUp returns an error if the local member may not restart now to catch up with its fleet. It needs the reports.
+func (v View) PermitCatchUp() error {
 	place := slices.Index(v.Run.Fleet.CatchingUp, v.Self)
 	switch _, member := v.MemberOf(v.Self); {
 	case !member || !v.MayCatchUp() || place < 0 && !v.outOfService():
@@ -124,7 +124,7 @@ func (v View) Permit() error {
 // the limited slots, and frees it after its trial. The leader also frees expired slots.
 func (v View) catchUp() Step {
 	slots := v.slots()
-	holds, may := slices.Contains(slots, v.Self), v.Local.CanCatchUp && v.MayCatchUp() && v.HeldBack() == ""
+	holds, may := slices.Contains(slots, v.Self), v.Local.CanCatchUp && v.MayCatchUp() && v.CatchUpDelayReason() == ""
 	may = may && v.Local.Busy.Reason == ""
 	switch {
 	case holds && !v.Local.OnTrial && (!may || v.outOfService()):
@@ -186,16 +186,16 @@ func (v View) nextInFleet(next func() Step) Step {
 	if _, member := v.MemberOf(v.Self); !member {
 		return Step{Wait: slotPoll} // the member rejoins automatically
 	}
-	if v.Local.NoWayBack {
-		if s := v.ShareNoWayBack(); s.Do != ActNothing {
+	if v.Local.IrreversibleUnshared {
+		if s := v.ShareIrreversible(); s.Do != ActNothing {
 			return s
 		}
 	}
 	switch l := &v.Local; {
 	case v.tooOld(l.Fallback) && !v.tooOld(l.Version): // not on an outdated member: the limit may be retracted
-		return Step{Do: ActShut}
-	case l.Barred != "" && !v.tooOld(l.Barred) && len(v.Run.Fleet.Retracted) > 0 && l.Version != v.Run.Fleet.Oldest:
-		return Step{Do: ActReopen}
+		return Step{Do: ActForbidRollback}
+	case l.BarredVersion != "" && !v.tooOld(l.BarredVersion) && len(v.Run.Fleet.Retracted) > 0 && l.Version != v.Run.Fleet.Oldest:
+		return Step{Do: ActAllowRollback}
 	}
 	if own := v.Reports[v.Self]; own.Boot != v.Boot || own.Presence != v.Local.Presence {
 		return Step{Do: ActReport}

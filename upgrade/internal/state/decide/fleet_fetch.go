@@ -69,7 +69,7 @@ func (v View) StagedInStore() *tracking.Run {
 func (v View) defersFetch() bool {
 	r := v.Run
 	return v.FetchesByWave() && r.Fetch.Takeover == r.Takeover && !slices.Contains(r.Fetch.Members, v.Self) &&
-		r.Turn(v.Self) == nil && v.Local.Holds != r.Archive.Sums && !v.Local.Lost
+		r.Turn(v.Self) == nil && v.Local.VerifiedSums != r.Archive.Sums && !v.Local.ArchiveMissing
 }
 
 // fetchWindow returns how many members may fetch at a time. It admits only the first wave until a member of that wave
@@ -77,7 +77,7 @@ func (v View) defersFetch() bool {
 func (v View) fetchWindow() int {
 	window, turns := max(minFetchWindow, len(v.Members)/fetchShare), v.Run.Turns
 	rejoins := slices.ContainsFunc(turns, func(t tracking.Turn) bool { return t.State == tracking.Rejoining })
-	heldUp := v.Run.Waiting != nil || v.Local.Led >= v.fleetSkipTimeout()
+	heldUp := v.Run.Waiting != nil || v.Local.CoordinatedFor >= v.fleetSkipTimeout()
 	if w := v.wave(); rejoins || w.Number > 1 || w.Ended > 0 || heldUp {
 		return window
 	}
@@ -171,7 +171,7 @@ func (v View) fetchLimit(id string) time.Duration {
 
 // awaitsDownload reports whether a run that fetches by wave still waits for a member without checks.
 func (v View) awaitsDownload(id string) bool {
-	return v.FetchesByWave() && v.Local.Waits[id] < v.fetchLimit(id)
+	return v.FetchesByWave() && v.Local.WaitedFor[id] < v.fetchLimit(id)
 }
 
 // observeFetches updates the timers of the members that are admitted to fetch the release. A download may be queued

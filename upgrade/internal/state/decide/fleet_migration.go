@@ -10,10 +10,10 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// ShareNoWayBack returns the step that announces to the fleet that versions older than the local one cannot read the
+// ShareIrreversible returns the step that announces to the fleet that versions older than the local one cannot read the
 // shared data. It returns the zero Step if that limit is already recorded, is covered by a permanent one, or was
 // retracted.
-func (v View) ShareNoWayBack() Step {
+func (v View) ShareIrreversible() Step {
 	own, limits := v.Local.Version, v.limitHistory()
 	at := len(limits)
 	for at > 0 && v.precedes(own, limits[at-1]) { // this limit must survive the retraction of a higher one
@@ -166,7 +166,7 @@ func (v View) MayMigrate() error {
 	version, run := v.Local.Version, v.Run
 	leaves := run.GoesBack() && run.Archive.Version == version ||
 		run.Kind == tracking.KindRollback && run.Status == tracking.Working && run.From == version
-	if leaves && v.ShareNoWayBack().Do != ActNothing {
+	if leaves && v.ShareIrreversible().Do != ActNothing {
 		return &api.Refusal{Kind: api.Conflict, Reason: reasons.RunInProgress, Remedy: "abort the migration",
 			Message: version + " may not migrate while it is being rolled back"}
 	}

@@ -145,7 +145,7 @@ func (v View) awaitsRollbackFetch(id string) bool {
 	r, lack := v.Run, v.Reports[id].Lacks
 	return r.Kind == tracking.KindRollback && v.mayFetch(id, r.Archive.Version) &&
 		!slices.Contains(v.versionsOn(id), r.Archive.Version) && (lack == nil || lack.Run != r.ID) &&
-		v.Local.Waits[id] < v.Plan.Rules.MemberTimeout/4
+		v.Local.WaitedFor[id] < v.Plan.Rules.MemberTimeout/4
 }
 
 // unattended reports whether by requests a fleet's automatic rollback during the bake time. No operator is present to
@@ -157,7 +157,7 @@ func (v View) unattended(by string) bool { return v.Fleet && isBakeTime(by) }
 func (v View) exemptFromMaxDown() (n int) {
 	unattended, lost := v.unattended(v.Run.By), v.wave().Lost
 	for _, id := range v.outage().order {
-		untouched := v.LastWord(id) == nil && v.failure(id) == nil
+		untouched := v.TurnResult(id) == nil && v.failure(id) == nil
 		if !v.Healthy(id) && v.Run.Turn(id) == nil && (id == lost || unattended && untouched) {
 			n++
 		}
@@ -177,7 +177,7 @@ func (v View) lostMemberTimeLeft(t tracking.Turn) (left time.Duration, ok bool) 
 	if w := v.waitOf(t.Member); w != nil && !v.Leads() { // an estimate for the status: only the leader watches it
 		absent = max(absent, v.Now.Sub(w.Since))
 	}
-	left = min(v.turnEnds(t).Sub(v.Now), max(t.Confirm, Patience)-absent)
+	left = min(v.turnEnds(t).Sub(v.Now), max(t.Confirm, SkipTimeout)-absent)
 	if _, member := v.MemberOf(t.Member); !member {
 		left = min(left, t.Confirm-v.Local.InStateFor[t.Member])
 	}
@@ -192,7 +192,7 @@ func (v View) endLostTurn(t tracking.Turn) Step {
 	first, member := v.MemberOf(w.Lost)
 	if returned := member && v.serves(first); w.Lost != "" && w.Lost != t.Member && !returned {
 		return v.handleFailedTurn(t, reasons.Vanished, fmt.Sprintf("%s stopped sending heartbeats after its restart into %s, "+
-			"as %s did before; that binary may have crashed them", t.Member, v.Brought(), w.Lost))
+			"as %s did before; that binary may have crashed them", t.Member, v.RunVersion(), w.Lost))
 	}
 	s := v.dropTurn(t.Member, "member.abandoned", "stopped sending heartbeats after its restart; no longer waited for")
 	if v.Run.Kind == tracking.KindRollback {
@@ -202,9 +202,9 @@ func (v View) endLostTurn(t tracking.Turn) Step {
 	return s
 }
 
-// EarlierInFleet returns sentences that warn of the limitations of binaries without FeatureFleetRollback, or "" if the
+// OlderLibraryWarning returns sentences that warn of the limitations of binaries without FeatureFleetRollback, or "" if the
 // fleet has none. staged is the version of the staged binary if it lacks the feature, and otherwise "".
-func (v View) EarlierInFleet(staged string) string {
+func (v View) OlderLibraryWarning(staged string) string {
 	earlier := memberIDsWhere(v.Members, func(id string) bool {
 		return id != v.Self && v.Reports[id].Boot != "" && !v.Supports(id, FeatureFleetRollback)
 	})

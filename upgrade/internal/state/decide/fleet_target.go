@@ -35,7 +35,7 @@ func (v View) Outdated() string {
 	switch f, own := v.Run.Fleet, v.Local.Version; {
 	case v.tooOld(own):
 		return fmt.Sprintf("%s runs %s, and the shared data need %s or later", v.Self, own, f.Oldest)
-	case v.Local.Withheld && v.Late() != "":
+	case v.Local.Withheld && v.CatchUpKind() != "":
 		return fmt.Sprintf("%s runs %s, and stays out of service until it runs %s", v.Self, own, f.Target.Version)
 	}
 	return ""
@@ -58,9 +58,9 @@ func (v View) Unshared(version string) bool { return !v.tooOld(version) }
 func (v View) noteGrant(f *tracking.FleetState, from string) {
 	switch {
 	case v.Run.Kind != tracking.KindRollback:
-		f.Unfinished = withPast(f.Unfinished, v.Brought())
+		f.Unfinished = withPast(f.Unfinished, v.RunVersion())
 		f.Past = withPast(f.Past, from)
-		if f.Undone == v.Brought() && f.Undone != f.Target.Version {
+		if f.Undone == v.RunVersion() && f.Undone != f.Target.Version {
 			f.Undone = "" // the release is being reinstalled, even if this run does not finish
 		}
 	case v.Run.From == f.Target.Version: // stop catch-ups to this version, even if the rollback does not finish
@@ -71,8 +71,8 @@ func (v View) noteGrant(f *tracking.FleetState, from string) {
 // noteHealthy lowers the minimum version for the shared data in f to the run's release, once that has proved healthy on
 // a member. An operator who installs a release below the minimum is assumed to know better.
 func (v View) noteHealthy(f *tracking.FleetState) {
-	if v.Run.Kind != tracking.KindRollback && v.tooOld(v.Brought()) {
-		f.Oldest = v.Brought()
+	if v.Run.Kind != tracking.KindRollback && v.tooOld(v.RunVersion()) {
+		f.Oldest = v.RunVersion()
 	}
 }
 
@@ -117,10 +117,10 @@ func (v View) setTarget(r *tracking.Run) {
 	f.Past = slices.DeleteFunc(slices.Clone(f.Past), func(past string) bool { return past == f.Target.Version })
 }
 
-// Stores reports whether an uploaded archive should only be stored, rather than staged. That is so if the fleet may
+// StoresOnly reports whether an uploaded archive should only be stored, rather than staged. That is so if the fleet may
 // need it for a catch-up or rollback, and its counter is below some member's minimum, so that no upgrade could install
 // it. ownFloor is the local member's minimum counter.
-func (v View) Stores(version string, counter, ownFloor uint64) bool {
+func (v View) StoresOnly(version string, counter, ownFloor uint64) bool {
 	if !v.Fleet || UnderWay(v.Run) || v.Run.GoesBack() || v.WithStored(tracking.Archive{Version: version}) == nil {
 		return false
 	}
@@ -156,8 +156,8 @@ func (v View) WithStored(a tracking.Archive) *tracking.Run {
 	return &r
 }
 
-// Needed returns the digests of the archives that a member of a fleet may still have to fetch.
-func Needed(r tracking.Run) []string {
+// NeededArchives returns the digests of the archives that a member of a fleet may still have to fetch.
+func NeededArchives(r tracking.Run) []string {
 	return slices.DeleteFunc([]string{r.Archive.Digest, r.Fleet.Target.Digest, r.Fleet.Before.Digest},
 		func(d string) bool { return d == "" })
 }

@@ -64,7 +64,7 @@ func (v View) quorumWithout(gate, member string) *tracking.Waiting {
 	if v.Fleet {
 		return v.tooFewWithout(gate, member, len(v.Members), v.MinAvailable)
 	}
-	if v.Alone() {
+	if v.Standalone() {
 		return nil
 	}
 	err := cluster.SafeToStop(v.Members, cluster.MemberID(member))
@@ -89,7 +89,7 @@ func (v View) preRestartGate(t tracking.Turn) Step {
 		return Step{} // the member releases its turn itself
 	}
 	text := "restarting into " + v.TargetVersion(t.Member)
-	if v.isLeader(t.Member) && !v.Alone() {
+	if v.isLeader(t.Member) && !v.Standalone() {
 		if w := v.waitOf(t.Member); w != nil && w.Reason == reasons.HandOverRefused {
 			// Keep the more specific reason; two would overwrite each other forever.
 			return Step{Wait: v.nextTurnDeadline()}
@@ -118,10 +118,10 @@ func (v View) preRestartGate(t tracking.Turn) Step {
 // A fleet's leader waits neither for an unreachable successor nor for skipped members.
 func (v View) mayRestartAsLeader(t tracking.Turn) bool {
 	if v.Fleet {
-		return t.Member == v.Self && (v.Local.Fixed || len(v.successors(t.Member)) == 0)
+		return t.Member == v.Self && (v.Local.TransferUnsupported || len(v.successors(t.Member)) == 0)
 	}
 	onlyVoter := !slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Voter && string(m.ID) != t.Member })
-	return t.Member == v.Self && (v.Local.Fixed || onlyVoter) && v.othersDone(t.Member)
+	return t.Member == v.Self && (v.Local.TransferUnsupported || onlyVoter) && v.othersDone(t.Member)
 }
 
 // reportOverdue is how long after MinHealthy a member may take to report that it is still healthy.

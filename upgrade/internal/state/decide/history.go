@@ -23,14 +23,14 @@ func Before(ran []string, version string) string {
 	return ""
 }
 
-// BackTo returns the rollback target that follows from the version history, or "" if there is none. It ignores members
+// TargetFromHistory returns the rollback target that follows from the version history, or "" if there is none. It ignores members
 // that are unreachable or have not reported a version.
-func (v View) BackTo() string {
+func (v View) TargetFromHistory() string {
 	if to := v.recordedTarget(); to != "" {
 		return to
 	}
 	all := v.sharedVersion(v.reportingIDs())
-	if v.Run.Kind != tracking.KindRollback && v.Run.Status == tracking.Failed && all != v.Run.Archive.Version && v.AnyRuns(v.Brought()) {
+	if v.Run.Kind != tracking.KindRollback && v.Run.Status == tracking.Failed && all != v.Run.Archive.Version && v.AnyRuns(v.RunVersion()) {
 		return v.versionBeforeRun() // the upgraded members may be unreachable now
 	}
 	if all != "" {

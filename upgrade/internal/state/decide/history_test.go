@@ -43,7 +43,7 @@ func TestBackTo(t *testing.T) {
 					v.Local.Version, v.Local.Previous = all[0], ""
 				}
 			}
-			if to := v.BackTo(); to != c.to {
+			if to := v.TargetFromHistory(); to != c.to {
 				t.Errorf("%s, asked at another member (%d): back to %q, want %q", c.name, turn, to, c.to)
 			}
 		}
@@ -59,13 +59,13 @@ func TestBackToWhileOneIsSilent(t *testing.T) {
 	v.report("m2", func(r *tracking.Report) { r.Version, r.Previous = "2", "1" })
 	v.report("m3", func(r *tracking.Report) { r.Version, r.Previous = "1", "2" })
 	v.Members[1].Healthy = false
-	if to := v.BackTo(); to != "1" {
+	if to := v.TargetFromHistory(); to != "1" {
 		t.Errorf("back to %q", to)
 	}
 	// If all reachable members run the release, it is the current version: the last old member has left.
 	v.Run.Ran, v.Local.Version, v.Local.Previous = []string{"1", "2"}, "2", "1"
 	v.report("m3", func(r *tracking.Report) { r.Version, r.Previous = "2", "1" })
-	if to := v.BackTo(); to != "1" {
+	if to := v.TargetFromHistory(); to != "1" {
 		t.Errorf("all have the release: back to %q", to)
 	}
 }
@@ -76,7 +76,7 @@ func TestBackToWithoutAWord(t *testing.T) {
 	v.Run.Ran = []string{"0", "1"}
 	v.report("m2", func(r *tracking.Report) { r.Previous = "0" })
 	v.report("m3", func(r *tracking.Report) { r.Version = "" })
-	if to := v.BackTo(); to != "0" {
+	if to := v.TargetFromHistory(); to != "0" {
 		t.Errorf("back to %q", to)
 	}
 }
@@ -112,7 +112,7 @@ func TestRanOnAll(t *testing.T) {
 func TestRanOnAllButOne(t *testing.T) {
 	v := three()
 	v.Run.Ran = []string{"1"}
-	v.Local.Program, v.Local.Version = "new", "2"
+	v.Local.Digest, v.Local.Version = "new", "2"
 	for _, id := range []string{"m1", "m2"} {
 		v.done(id)
 		v.report(id, func(r *tracking.Report) { r.Version, r.Previous = "2", "1" })
@@ -135,7 +135,7 @@ func TestRollbackNamesWhoGoesElsewhere(t *testing.T) {
 	for _, where := range []string{"1.5", ""} {
 		v := three()
 		v.Run.Kind, v.Run.From, v.Run.Archive = tracking.KindRollback, "2", tracking.Archive{Product: "kvd", Version: "1"}
-		v.Local.Program, v.Local.Version = "new", "2"
+		v.Local.Digest, v.Local.Version = "new", "2"
 		for _, id := range v.Plan.Members {
 			v.report(id, func(r *tracking.Report) {
 				r.Program, r.Version, r.Last = "new", "2", nil

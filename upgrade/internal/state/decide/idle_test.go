@@ -32,9 +32,9 @@ func (l *loneMember) does(s Step) {
 	case ActSwap:
 		l.Run = s.Run
 	case ActReport:
-		report.Boot, report.Addr, report.Program, report.Version, report.Previous = l.Boot, l.Local.Addr, l.Local.Program, l.Local.Version, l.Local.Previous
-		report.Lacks, report.Rejoin = l.Local.Lacks, l.Local.Rejoin
-		report.Holds = l.Local.Holds
+		report.Boot, report.Addr, report.Program, report.Version, report.Previous = l.Boot, l.Local.Addr, l.Local.Digest, l.Local.Version, l.Local.Previous
+		report.Lacks, report.Rejoin = l.Local.FetchFailure, l.Local.Rejoin
+		report.Holds = l.Local.VerifiedSums
 		if report.Holds != "" {
 			report.HoldsFor = l.Run.ID
 		}
@@ -42,38 +42,38 @@ func (l *loneMember) does(s Step) {
 			report.Last = &tracking.LastWord{Run: l.Run.ID, Attempt: own.Attempt, State: tracking.Done}
 		}
 		report.Last = cmp.Or(l.LostBinary(), report.Last)
-	case ActHold:
+	case ActFetchRelease:
 		switch {
 		case own != nil:
-		case l.Alone():
+		case l.Standalone():
 			l.Run = l.FailRun(l.Draft(), l.Self, "ArchiveLost", "").Run
 		default:
-			l.Local.Lost, l.Local.Lacks = true, &tracking.Lack{Run: l.Run.ID, Reason: "ArchiveLost", Refused: true}
+			l.Local.ArchiveMissing, l.Local.FetchFailure = true, &tracking.Lack{Run: l.Run.ID, Reason: "ArchiveLost", Refused: true}
 		}
 		fail("ArchiveLost")
 	case ActCheck:
 		report.Checked = &tracking.Checked{Run: l.Run.ID, Reason: "ArchiveLost", Text: "does not have the release"}
-	case ActFreeze:
+	case ActWritePlan:
 		l.Plan = tracking.Plan{Run: l.Run.ID, Members: []string{l.Self}, Rules: three().Plan.Rules}
 	case ActPrepare:
 		fail("PrepareFailed")
-	case ActAsk:
-		l.Local.Drained, l.Local.Nonce, l.Local.Stale = true, "n2", false
+	case ActRequestRestart:
+		l.Local.Drained, l.Local.Nonce, l.Local.LeaseExpired = true, "n2", false
 		r := l.Draft()
 		r.Turn(l.Self).Asked, r.Turn(l.Self).Answer = "n2", ""
 		l.Run = r
 	case ActUndrain:
 		l.Local.Drained, l.Local.Nonce = false, ""
-	case ActHandOver:
-		l.Local.Handovers, l.Local.Retry = l.Local.Handovers+1, time.Minute
-	case ActLeave:
+	case ActTransferLeadership:
+		l.Local.TransferAttempts, l.Local.TransferRetryIn = l.Local.TransferAttempts+1, time.Minute
+	case ActInstallAndRestart:
 		l.leaves = true
 	case ActCleanUp:
 		l.Local.NeedsCleanup, l.Local.Drained, l.Local.Nonce = false, false, ""
 	case ActSweep:
 		l.Local.StaleBlobs = false
-	case ActForget:
-		l.Local.Forgot = true
+	case ActDeletePrevious:
+		l.Local.CommitApplied = true
 	}
 	l.Reports[l.Self] = report
 }
@@ -84,14 +84,14 @@ func TestEveryStateComesToRest(t *testing.T) {
 	const most = 12            // steps; a turn has nine
 	const leads, ofTurn = 8, 9 // in bits
 	bits := []func(v *View, own *tracking.Turn){
-		func(v *View, _ *tracking.Turn) { v.Local.Holds = "" },
+		func(v *View, _ *tracking.Turn) { v.Local.VerifiedSums = "" },
 		func(v *View, _ *tracking.Turn) { v.Local.NeedsCleanup = true },
 		func(v *View, _ *tracking.Turn) { v.Local.Drained, v.Local.Nonce = true, "n1" },
-		func(v *View, _ *tracking.Turn) { v.Local.Stale = true },
-		func(v *View, _ *tracking.Turn) { v.Local.PutBack = "hung" },
-		func(v *View, _ *tracking.Turn) { v.Local.Stuck = "hangs" },
-		func(v *View, _ *tracking.Turn) { v.Local.Trouble = "no such file" },
-		func(v *View, _ *tracking.Turn) { v.Local.Program, v.Local.Version = "new", "2" },
+		func(v *View, _ *tracking.Turn) { v.Local.LeaseExpired = true },
+		func(v *View, _ *tracking.Turn) { v.Local.RollbackReason = "hung" },
+		func(v *View, _ *tracking.Turn) { v.Local.CannotRollBack = "hangs" },
+		func(v *View, _ *tracking.Turn) { v.Local.RestartError = "no such file" },
+		func(v *View, _ *tracking.Turn) { v.Local.Digest, v.Local.Version = "new", "2" },
 		func(v *View, _ *tracking.Turn) { v.lead("m2") },
 		func(_ *View, own *tracking.Turn) { own.OldBoot = "b0" },
 		func(_ *View, own *tracking.Turn) { own.Asked, own.Answer = "n1", "n1" },

@@ -21,16 +21,16 @@ import (
 // turn takes the same steps. If the backend cannot transfer leadership (errors.ErrUnsupported), or there is no other
 // voter, the leader restarts as the leader, after all others, and the transcript notes that.
 
-// MustHandOver reports whether the local member must transfer leadership before it restarts. A standalone server need
+// MustTransferLeadership reports whether the local member must transfer leadership before it restarts. A standalone server need
 // not, nor does a leader that goes last and cannot transfer leadership.
-func (v View) MustHandOver(t tracking.Turn) bool {
-	return v.Leads() && !v.Alone() && !v.mayRestartAsLeader(t)
+func (v View) MustTransferLeadership(t tracking.Turn) bool {
+	return v.Leads() && !v.Standalone() && !v.mayRestartAsLeader(t)
 }
 
 // transferLeadership returns the leader's next step in transferring leadership: it records a successor in its turn t,
 // requests the transfer, or waits. At this point the new binary is prepared, and clients are not drained.
 func (v View) transferLeadership(t tracking.Turn) Step {
-	if v.Local.Fixed {
+	if v.Local.TransferUnsupported {
 		// This member became the leader during its turn, and the backend cannot transfer leadership.
 		return v.dropTurn(v.Self, "member.discarded", "released its turn: it is the leader, and goes last")
 	}
@@ -45,20 +45,20 @@ func (v View) transferLeadership(t tracking.Turn) Step {
 			Message: v.Self + " is the leader, and no other healthy voter can take over",
 			Do:      "bring another voter back, or repair it; the upgrade then continues automatically",
 		})
-	case v.Local.Retry > 0 && v.Local.Refused != "":
+	case v.Local.TransferRetryIn > 0 && v.Local.TransferError != "":
 		s := v.recordWait(&tracking.Waiting{
 			Reason: reasons.HandOverRefused, Member: v.Self,
-			Message: fmt.Sprintf("%s is the leader, and could not transfer leadership: %s", v.Self, v.Local.Refused),
+			Message: fmt.Sprintf("%s is the leader, and could not transfer leadership: %s", v.Self, v.Local.TransferError),
 			Do:      "nothing; it retries, with another member if there is one",
 		})
 		if s.Do == ActNothing {
-			s.Wait = Soonest(s.Wait, v.Local.Retry)
+			s.Wait = Soonest(s.Wait, v.Local.TransferRetryIn)
 		}
 		return s
-	case v.Local.Retry > 0:
-		return Step{Wait: v.Local.Retry}
+	case v.Local.TransferRetryIn > 0:
+		return Step{Wait: v.Local.TransferRetryIn}
 	}
-	next := to[v.Local.Handovers%len(to)]
+	next := to[v.Local.TransferAttempts%len(to)]
 	if v.AwaitsLeader(t) {
 		if v.rollbackBlocker() != "" {
 			return Step{} // Coordinate skips the trial
@@ -70,7 +70,7 @@ func (v View) transferLeadership(t tracking.Turn) Step {
 		}
 	}
 	if t.To == next {
-		return Step{Do: ActHandOver, To: next}
+		return Step{Do: ActTransferLeadership, To: next}
 	}
 	s := v.TurnStep(v.Self, tracking.Prepared, "hands over leadership to "+next, func(n *tracking.Turn) {
 		n.To, n.Since = next, t.Since

@@ -24,12 +24,12 @@ func (v View) AwaitsLeader(t tracking.Turn) bool {
 // beginLeaderTrial makes the turn that r has just granted to member wait for a leader's trial, if one is due.
 func (v View) beginLeaderTrial(r *tracking.Run, member string) {
 	switch {
-	case v.Fleet || !Judges(v.Run) || !v.isLastVoter(member):
+	case v.Fleet || !AnalyzesCanaries(v.Run) || !v.isLastVoter(member):
 	case v.Supports(member, FeatureWatch):
 		r.Turn(member).LeaderTrial = v.Run.Takeover
 	default:
 		why := "the last voter " + member + " has an earlier version of the library"
-		r.Add(v.Now, member, LineWarning, noLeaderTrial(v.Brought(), why))
+		r.Add(v.Now, member, LineWarning, noLeaderTrial(v.RunVersion(), why))
 	}
 }
 
@@ -61,7 +61,7 @@ func noLeaderTrial(version, why string) string {
 func (v View) leaderTrialAhead() bool {
 	leader := v.leader()
 	return slices.ContainsFunc(v.Run.Turns, v.AwaitsLeader) ||
-		Judges(v.Run) && !v.Fleet && !v.Unvoted() && v.Supports(leader, FeatureWatch) && !v.Finished(leader)
+		AnalyzesCanaries(v.Run) && !v.Fleet && !v.HasNoSecondVoter() && v.Supports(leader, FeatureWatch) && !v.Finished(leader)
 }
 
 // carryLeaderTrial keeps a pending leader's trial valid in r, the draft with which a new coordinator takes over. Older
@@ -77,7 +77,7 @@ func (v View) carryLeaderTrial(r *tracking.Run) {
 // judgeLeader returns the coordinator's step for the turn t, which waits until the new leader has passed its trial. The
 // step ends the trial, skips it, or records the wait. ok is false if the turn should be handled as usual.
 func (v View) judgeLeader(t tracking.Turn) (s Step, ok bool) {
-	own, alarm := v.Local.Leading, v.Run.Analyzed()
+	own, alarm := v.Local.LeaderTrial, v.Run.Analyzed()
 	switch barred := v.rollbackBlocker(); {
 	case v.Run.Wish == tracking.Cancel:
 		return Step{}, false
@@ -114,7 +114,7 @@ func (v View) endLeaderTrial(t tracking.Turn, member, typ, text string) Step {
 
 // skipLeaderTrial lets the turn t continue without a leader's trial, and adds a warning with the reason why.
 func (v View) skipLeaderTrial(t tracking.Turn, why string) Step {
-	return v.endLeaderTrial(t, t.Member, LineWarning, noLeaderTrial(v.Brought(), why))
+	return v.endLeaderTrial(t, t.Member, LineWarning, noLeaderTrial(v.RunVersion(), why))
 }
 
 // rollbackBlocker names a member whose new binary may not be rolled back, and the reason; "" if there is none.
@@ -140,7 +140,7 @@ func (v View) leaderFailure() *tracking.Failure {
 		case s.Run != v.Run.ID:
 		case s.LeaderFailure != "":
 			return &tracking.Failure{Member: id, Reason: reasons.LeaderFailed,
-				Text: fmt.Sprintf("did not work as the leader: %s %s", v.Brought(), s.LeaderFailure)}
+				Text: fmt.Sprintf("did not work as the leader: %s %s", v.RunVersion(), s.LeaderFailure)}
 		case s.LeaderCrashes > 0:
 			crashed, crashes = append(crashed, id), crashes+s.LeaderCrashes
 		}
@@ -150,7 +150,7 @@ func (v View) leaderFailure() *tracking.Failure {
 	}
 	return &tracking.Failure{Member: crashed[0], Reason: reasons.LeaderFailed,
 		Text: fmt.Sprintf("did not work as the leader: %s crashed %d times, on %s",
-			v.Brought(), crashes, list(crashed, " and "))}
+			v.RunVersion(), crashes, list(crashed, " and "))}
 }
 
 // leaderHasFailed reports whether the run has recorded that the new binary failed as the leader.
@@ -184,7 +184,7 @@ func (v View) undoFailedLeader(r *tracking.Run) string {
 	rules.PauseAfter, rules.BakeTime = 0, 0
 	r.Back = tracking.Back{
 		Of: r.ID, Run: LeaderRollback(r.ID), To: to, Plan: r.Plan, Rules: rules, Forgotten: r.Forgotten,
-		Overrides: r.Overrides, By: fmt.Sprintf("%s (%s failed as the leader on %s)", ByAnalysis, v.Brought(), leader),
+		Overrides: r.Overrides, By: fmt.Sprintf("%s (%s failed as the leader on %s)", ByAnalysis, v.RunVersion(), leader),
 	}
 	return "; all members roll back to " + to
 }

@@ -38,8 +38,8 @@ func TestTakeoverInTheLeadersTrial(t *testing.T) {
 	}{
 		"a leader that knows the trial":           {false, false, ActNothing},
 		"two leaders that know the trial":         {false, true, ActNothing},
-		"an older leader":                         {true, false, ActAsk},
-		"a later leader does not resume the wait": {true, true, ActAsk},
+		"an older leader":                         {true, false, ActRequestRestart},
+		"a later leader does not resume the wait": {true, true, ActRequestRestart},
 	} {
 		v := lastTurn()
 		if takeOver(&v, "m2", c.m2Released); c.thenM3 {
@@ -79,9 +79,9 @@ func TestDamagedMemberIsNoSuccessor(t *testing.T) {
 		if c.earlier {
 			tries = 1
 		}
-		for v.Local.Handovers = range tries {
+		for v.Local.TransferAttempts = range tries {
 			if got := outcomeOf(v); got != c.want {
-				t.Errorf("%s, try %d: %+v, want %+v", name, v.Local.Handovers+1, got, c.want)
+				t.Errorf("%s, try %d: %+v, want %+v", name, v.Local.TransferAttempts+1, got, c.want)
 			}
 		}
 	}

@@ -30,8 +30,8 @@ type Local struct {
 
 // LocalBinary describes the running binary, and the previous one that is kept for a rollback.
 type LocalBinary struct {
-	// Program is the digest of the running binary.
-	Program string
+	// Digest is the digest of the running binary.
+	Digest string
 	// Version is the version of the running binary.
 	Version string
 	// Previous is the version of the previous binary, or "" if none is known to be kept.
@@ -41,80 +41,80 @@ type LocalBinary struct {
 	// Irreversible reports whether the running binary has forbidden a rollback, because it migrates its data. It is
 	// false in a fleet, which records a shared minimum version instead.
 	Irreversible bool
-	// Forgot reports whether this process has applied the operator's recorded commit by deleting the previous binary.
-	Forgot bool
-	// OldRuns reports whether an old process is still running on this machine after a socket hand-over.
-	OldRuns bool
+	// CommitApplied reports whether this process has applied the operator's recorded commit by deleting the previous binary.
+	CommitApplied bool
+	// OldProcessRunning reports whether an old process is still running on this machine after a socket hand-over.
+	OldProcessRunning bool
 }
 
 // LocalRelease describes this member's copy of the release that the run installs.
 type LocalRelease struct {
-	// Holds identifies the release that this member has verified and stored, as Run.Archive.Sums does. It is "" if
+	// VerifiedSums identifies the release that this member has verified and stored, as Run.Archive.Sums does. It is "" if
 	// there is none.
-	Holds string
-	// Lost reports whether the archive was missing from the local store when last needed, or was rejected.
-	Lost bool
-	// Lacks explains why this member could not obtain the release. It is nil if nothing has failed.
-	Lacks *tracking.Lack
-	// Pulling reports whether the release is being fetched in the background.
-	Pulling bool
+	VerifiedSums string
+	// ArchiveMissing reports whether the archive was missing from the local store when last needed, or was rejected.
+	ArchiveMissing bool
+	// FetchFailure explains why this member could not obtain the release. It is nil if nothing has failed.
+	FetchFailure *tracking.Lack
+	// Fetching reports whether the release is being fetched in the background.
+	Fetching bool
 	// StaleBlobs reports whether the archive store may contain files that the record no longer refers to.
 	StaleBlobs bool
 }
 
 // LocalTurn describes what delays this member's turn, and how the turn has failed, if it has.
 type LocalTurn struct {
-	// Unwell is the error text of the application's Ready hook, or "". The control loop calls the hook only before
+	// NotReadyReason is the error text of the application's Ready hook, or "". The control loop calls the hook only before
 	// preparing or draining, and then decides again.
-	Unwell string
+	NotReadyReason string
 	// Busy is the application's request to postpone the turn, as the report should show it. It is set only in the
 	// control loop.
 	Busy tracking.Busy
-	// Trouble explains why this member's restart was aborted in this run. It is "" if it was not.
-	Trouble string
-	// PutBack explains why this run's binary was rolled back on this machine. It is "" if it was not.
-	PutBack string
-	// ByHand reports whether the running binary was installed manually during this run.
-	ByHand bool
+	// RestartError explains why this member's restart was aborted in this run. It is "" if it was not.
+	RestartError string
+	// RollbackReason explains why this run's binary was rolled back on this machine. It is "" if it was not.
+	RollbackReason string
+	// InstalledManually reports whether the running binary was installed manually during this run.
+	InstalledManually bool
 	// NeedsCleanup reports whether a turn may have left a drain, a prepared binary or an open journal entry behind.
 	NeedsCleanup bool
-	// SawEnd reports whether the journal shows that the recorded run has ended. If the record disagrees, it was
+	// RunEndedInJournal reports whether the journal shows that the recorded run has ended. If the record disagrees, it was
 	// restored from a backup.
-	SawEnd bool
+	RunEndedInJournal bool
 }
 
 // LocalTransfer describes this process's attempts to transfer leadership before it restarts.
 type LocalTransfer struct {
-	// Fixed reports whether the backend has answered that it does not support leadership transfers.
-	Fixed bool
-	// Handovers is the number of attempts so far. It selects the next successor to try.
-	Handovers int
-	// Refused is the error text of the last attempt, or "" if there was no error.
-	Refused string
-	// Retry is the time left until the next attempt is allowed.
-	Retry time.Duration
+	// TransferUnsupported reports whether the backend has answered that it does not support leadership transfers.
+	TransferUnsupported bool
+	// TransferAttempts is the number of attempts so far. It selects the next successor to try.
+	TransferAttempts int
+	// TransferError is the error text of the last attempt, or "" if there was no error.
+	TransferError string
+	// TransferRetryIn is the time left until the next attempt is allowed.
+	TransferRetryIn time.Duration
 }
 
 // LocalRequest describes this process's request for permission to restart. The member drains its clients and writes a
 // nonce to its turn, and the coordinator permits the restart by copying that nonce to Turn.Answer.
 type LocalRequest struct {
-	// Grace is the time left of the grace period that precedes the request if the application has no Drain hook.
-	Grace time.Duration
+	// GraceLeft is the time left of the grace period that precedes the request if the application has no Drain hook.
+	GraceLeft time.Duration
 	// Drained reports whether client requests have finished, and no new ones are admitted. A standalone server sets it
 	// with the request, but drains only when it restarts.
 	Drained bool
 	// Nonce identifies the pending request. It is "" if there is none.
 	Nonce string
-	// Asked is the time since the pending request was sent.
-	Asked time.Duration
-	// Stale reports whether the request is older than RestartLease, so that its permission must not be used.
-	Stale bool
-	// Silences is the number of consecutive requests that no coordinator answered in time.
-	Silences int
-	// Unheard is the nonce of the last request that was not answered in time.
-	Unheard string
-	// Silent is the time left until a new request may follow an unanswered one.
-	Silent time.Duration
+	// RequestAge is the time since the pending request was sent.
+	RequestAge time.Duration
+	// LeaseExpired reports whether the request is older than RestartLease, so that its permission must not be used.
+	LeaseExpired bool
+	// UnansweredRequests is the number of consecutive requests that no coordinator answered in time.
+	UnansweredRequests int
+	// UnansweredNonce is the nonce of the last request that was not answered in time.
+	UnansweredNonce string
+	// RequestRetryIn is the time left until a new request may follow an unanswered one.
+	RequestRetryIn time.Duration
 }
 
 // LocalTrial describes the trial of a newly installed binary.
@@ -124,12 +124,12 @@ type LocalTrial struct {
 	// Rejoin is the health that this process has just observed, for its report. It is nil unless its turn is in the
 	// rejoining state.
 	Rejoin *tracking.Rejoin
-	// Soak is the time left until the binary has been healthy for MinHealthy, or 0 if it is not waiting for that.
-	Soak time.Duration
+	// SoakLeft is the time left until the binary has been healthy for MinHealthy, or 0 if it is not waiting for that.
+	SoakLeft time.Duration
 	// Analysis is the latest result of canary analysis, or nil if there is none.
 	Analysis *tracking.Analysis
-	// Stuck explains why the running binary should be rolled back, but cannot be. It is "" otherwise.
-	Stuck string
+	// CannotRollBack explains why the running binary should be rolled back, but cannot be. It is "" otherwise.
+	CannotRollBack string
 	// Trial is the state of a trial that has outlived its turn. It is nil at all other times.
 	Trial *Trial
 }
@@ -145,24 +145,24 @@ type LocalTimers struct {
 	RequestedFor map[string]time.Duration
 	// HealthyFor is how long each rejoining member has been continuously healthy.
 	HealthyFor map[string]time.Duration
-	// Back is the time since a member in its turn was seen to have restarted with the wrong binary. Other members have
+	// WrongBinaryFor is the time since a member in its turn was seen to have restarted with the wrong binary. Other members have
 	// no entry.
-	Back map[string]time.Duration
+	WrongBinaryFor map[string]time.Duration
 	// AbsentFor is how long each fleet member that is restarting or catching up has missed its heartbeats.
 	AbsentFor map[string]time.Duration
-	// Waits is how long the coordinator has waited for each member's checks. The key "" holds the age of the run's own
+	// WaitedFor is how long the coordinator has waited for each member's checks. The key "" holds the age of the run's own
 	// wait: at a gate, or for a fleet's staging to make progress.
-	Waits map[string]time.Duration
-	// Led is how long this member has coordinated the run since the run was last paused.
-	Led time.Duration
+	WaitedFor map[string]time.Duration
+	// CoordinatedFor is how long this member has coordinated the run since the run was last paused.
+	CoordinatedFor time.Duration
 }
 
 // LocalReplica describes this member as a replica and as the leader. It is not used in fleets.
 type LocalReplica struct {
 	// Standing is this member's condition, such as being stalled or damaged, as the report should show it.
 	Standing tracking.Standing
-	// Leading is the state of this member's trial as the leader, or nil if it has none.
-	Leading *tracking.Analysis
+	// LeaderTrial is the state of this member's trial as the leader, or nil if it has none.
+	LeaderTrial *tracking.Analysis
 	// Diverged reports whether this member has rejected a log entry that an upgraded member has applied.
 	Diverged bool
 	// Unconfirmed explains, by member ID, why members that were just queried did not confirm their progress. See
@@ -174,12 +174,12 @@ type LocalReplica struct {
 type LocalFleet struct {
 	// Presence is the state that this member publishes to the fleet, as the report should show it.
 	Presence tracking.Presence
-	// Waived reports whether the run skips the readiness check, and so includes members that are not ready.
-	Waived bool
-	// Unshared reports whether this member has yet to see the staged archive in the fleet's store.
-	Unshared bool
-	// Fetch reports whether this member needs the archive of the rollback target.
-	Fetch bool
+	// ReadinessWaived reports whether the run skips the readiness check, and so includes members that are not ready.
+	ReadinessWaived bool
+	// ArchiveUnshared reports whether this member has yet to see the staged archive in the fleet's store.
+	ArchiveUnshared bool
+	// NeedsRollbackArchive reports whether this member needs the archive of the rollback target.
+	NeedsRollbackArchive bool
 
 	// CanCatchUp reports whether this member has everything that it needs to install the fleet's target, and may try
 	// now.
@@ -192,13 +192,13 @@ type LocalFleet struct {
 	// Withheld reports whether this member stays out of service until it has caught up.
 	Withheld bool
 
-	// NoWayBack reports whether the application has declared the running binary irreversible, and the fleet's record
+	// IrreversibleUnshared reports whether the application has declared the running binary irreversible, and the fleet's record
 	// does not show that yet.
-	NoWayBack bool
+	IrreversibleUnshared bool
 	// Fallback is the version that a local rollback would restore, or "" if there is none.
 	Fallback string
-	// Barred is the previous version if the journal records that it cannot read the data, and otherwise "".
-	Barred string
+	// BarredVersion is the previous version if the journal records that it cannot read the data, and otherwise "".
+	BarredVersion string
 	// Outcomes is the journal's copy of the fleet's installations and rollbacks, which outlasts lost database commits.
 	Outcomes []tracking.Outcome
 }

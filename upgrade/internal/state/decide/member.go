@@ -48,8 +48,8 @@ func (v View) memberStep() Step {
 	case tracking.Staging, tracking.Staged, tracking.Working:
 		switch {
 		case !v.needsRelease(t), v.defersFetch():
-		case !v.Local.Pulling:
-			return Step{Do: ActHold}
+		case !v.Local.Fetching:
+			return Step{Do: ActFetchRelease}
 		case t == nil || v.Run.Wish != tracking.Cancel:
 			return Step{} // wait for the download
 		}
@@ -58,7 +58,7 @@ func (v View) memberStep() Step {
 		return Step{Do: ActSweep}
 	}
 	if v.mustFinalize() {
-		return Step{Do: ActForget}
+		return Step{Do: ActDeletePrevious}
 	}
 	if r.Status != tracking.Working {
 		return Step{}
@@ -66,7 +66,7 @@ func (v View) memberStep() Step {
 	if t != nil {
 		return v.advanceTurn(*t)
 	}
-	switch unchecked := v.checkResult(v.Self) == nil && v.LastWord(v.Self) == nil; {
+	switch unchecked := v.checkResult(v.Self) == nil && v.TurnResult(v.Self) == nil; {
 	case unchecked && v.Local.Trial != nil:
 		return v.withholdCheck(*v.Local.Trial)
 	case unchecked && v.Fleet && v.unready(v.Self): // it may still be warming up, and its check would fail
@@ -83,13 +83,13 @@ func (v View) memberStep() Step {
 // needsRelease reports whether the local member, whose turn t may be nil, still has to fetch or verify the release. A
 // member that already runs the release does not, because the new binary may no longer trust the keys that signed it.
 func (v View) needsRelease(t *tracking.Turn) bool {
-	if v.Run.Kind == tracking.KindRollback && !v.Local.Fetch {
+	if v.Run.Kind == tracking.KindRollback && !v.Local.NeedsRollbackArchive {
 		return false
 	}
-	if v.Local.Holds == WithArchive(v.Run).Archive.Sums || v.LastWord(v.Self) != nil {
+	if v.Local.VerifiedSums == WithArchive(v.Run).Archive.Sums || v.TurnResult(v.Self) != nil {
 		return false
 	}
-	if l := v.Local.Lacks; l != nil && l.Refused && t == nil {
+	if l := v.Local.FetchFailure; l != nil && l.Refused && t == nil {
 		return false // this member has refused the release
 	}
 	if t == nil {
@@ -99,19 +99,19 @@ func (v View) needsRelease(t *tracking.Turn) bool {
 	case tracking.Rejoining, tracking.Accepted, tracking.TurnFailed:
 		return false // this turn installs nothing more
 	}
-	return t.Digest != v.Local.Program
+	return t.Digest != v.Local.Digest
 }
 
 // releaseUnreported reports whether own, the local member's report, is out of date about whether the member has the
 // release, or why it does not.
 func (v View) releaseUnreported(own tracking.Report) bool {
-	if v.Local.Holds != "" && v.Local.Holds == v.Run.Archive.Sums {
-		return own.Holds != v.Local.Holds || own.HoldsFor != v.Run.ID || own.Lacks != nil
+	if v.Local.VerifiedSums != "" && v.Local.VerifiedSums == v.Run.Archive.Sums {
+		return own.Holds != v.Local.VerifiedSums || own.HoldsFor != v.Run.ID || own.Lacks != nil
 	}
-	if v.Local.Lost && v.Holds(own) {
+	if v.Local.ArchiveMissing && v.Holds(own) {
 		return true
 	}
-	was, is := own.Lacks, v.Local.Lacks
+	was, is := own.Lacks, v.Local.FetchFailure
 	if was != nil && was.Run != v.Run.ID {
 		was = nil
 	}
@@ -125,8 +125,8 @@ func (v View) Holds(r tracking.Report) bool {
 	return r.Holds != "" && r.Holds == v.Run.Archive.Sums && r.HoldsFor == v.Run.ID
 }
 
-// LinePutBack is the type of the transcript line with which a member reports its local rollback, which fails its turn.
-const LinePutBack = "member.put-back"
+// LineRolledBack is the type of the transcript line with which a member reports its local rollback, which fails its turn.
+const LineRolledBack = "member.put-back"
 
 // LineWarning is the type of a transcript line that is repeated in the result of the run.
 const LineWarning = "member.warning"
@@ -138,23 +138,23 @@ const LineCut = "member.cut"
 // reportOwnFailure fails the local member's turn t for a cause that only this member knows: its binary was rolled back,
 // cannot be rolled back, was replaced manually, or could not be restarted. Otherwise it returns the zero Step.
 func (v View) reportOwnFailure(t tracking.Turn) Step {
-	runsTarget := t.Digest == v.Local.Program
+	runsTarget := t.Digest == v.Local.Digest
 	switch {
 	case t.State == tracking.TurnFailed:
-	case v.Local.PutBack != "" && v.deferred(v.Self) && (t.State == tracking.Granted || t.State == tracking.Claimed):
+	case v.Local.RollbackReason != "" && v.deferred(v.Self) && (t.State == tracking.Granted || t.State == tracking.Claimed):
 		// The rollback belongs to the member's first turn. Preparing the second one resets the journal.
-	case v.Local.PutBack != "" && !runsTarget:
-		what := fmt.Sprintf("%s: %s %s", v.Local.Version, v.TargetVersion(v.Self), v.Local.PutBack)
+	case v.Local.RollbackReason != "" && !runsTarget:
+		what := fmt.Sprintf("%s: %s %s", v.Local.Version, v.TargetVersion(v.Self), v.Local.RollbackReason)
 		s := v.FailTurn(t, reasons.PutBack, "put back "+what) // commands expect a line to begin with its type
-		s.Run.Log[len(s.Run.Log)-1].Type, s.Run.Turn(t.Member).Text = LinePutBack, "rolled back to "+what
+		s.Run.Log[len(s.Run.Log)-1].Type, s.Run.Turn(t.Member).Text = LineRolledBack, "rolled back to "+what
 		v.noteVerdict(&s.Run)
 		return s
-	case v.Local.Stuck != "" && runsTarget && t.State != tracking.Accepted:
-		return v.FailTurn(t, reasons.NoWayBack, fmt.Sprintf("runs %s, which %s", v.Local.Version, v.Local.Stuck))
-	case v.Local.ByHand && !runsTarget:
+	case v.Local.CannotRollBack != "" && runsTarget && t.State != tracking.Accepted:
+		return v.FailTurn(t, reasons.NoWayBack, fmt.Sprintf("runs %s, which %s", v.Local.Version, v.Local.CannotRollBack))
+	case v.Local.InstalledManually && !runsTarget:
 		return v.FailTurn(t, reasons.WrongDigest, v.manualInstallText())
-	case v.Local.Trouble != "" && !runsTarget:
-		return v.FailTurn(t, reasons.RestartFailed, "could not be restarted: "+v.Local.Trouble)
+	case v.Local.RestartError != "" && !runsTarget:
+		return v.FailTurn(t, reasons.RestartFailed, "could not be restarted: "+v.Local.RestartError)
 	}
 	return Step{}
 }
@@ -165,7 +165,7 @@ func (v View) manualInstallText() string {
 
 // advanceTurn returns the local member's next step in its own turn t, according to the turn's state.
 func (v View) advanceTurn(t tracking.Turn) Step {
-	runsTarget := t.Digest == v.Local.Program
+	runsTarget := t.Digest == v.Local.Digest
 	cancelled := v.Run.Wish == tracking.Cancel
 	switch t.State {
 	case tracking.Granted:
@@ -203,8 +203,8 @@ func (v View) advanceTurn(t tracking.Turn) Step {
 		case cancelled:
 			return v.dropTurn(v.Self, "member.discarded", "released its turn; nothing was replaced")
 		case t.OldBoot != v.Boot:
-			return v.Again(t, "the process exited before the new binary was installed")
-		case v.Local.Unwell != "":
+			return v.RetryTurn(t, "the process exited before the new binary was installed")
+		case v.Local.NotReadyReason != "":
 			return v.waitUntilReady()
 		}
 		return Step{Do: ActPrepare}
@@ -213,15 +213,15 @@ func (v View) advanceTurn(t tracking.Turn) Step {
 	case tracking.Restarting:
 		switch {
 		case t.OldBoot != v.Boot:
-			return v.Again(t, "came back as "+v.Local.Version+": the process exited before the new binary was installed")
-		case t.Answer == v.Local.Nonce && v.Local.Nonce != "" && !v.Local.Stale && !v.MustHandOver(t) && v.competingVoter(v.Self) == "":
-			return Step{Do: ActLeave}
+			return v.RetryTurn(t, "came back as "+v.Local.Version+": the process exited before the new binary was installed")
+		case t.Answer == v.Local.Nonce && v.Local.Nonce != "" && !v.Local.LeaseExpired && !v.MustTransferLeadership(t) && v.competingVoter(v.Self) == "":
+			return Step{Do: ActInstallAndRestart}
 		}
-		return v.Lapse(t)
+		return v.ReturnPermission(t)
 	case tracking.Rejoining:
 		return v.rejoiningStep(t)
 	case tracking.Accepted:
-		if w := v.LastWord(v.Self); w == nil || w.Attempt != t.Attempt {
+		if w := v.TurnResult(v.Self); w == nil || w.Attempt != t.Attempt {
 			return Step{Do: ActReport}
 		}
 	case tracking.TurnFailed: // the turn stays in the run until the others have ended
@@ -238,14 +238,14 @@ func (v View) restartRefused(t tracking.Turn) bool {
 	return t.Asked != "" && w != nil && w.Gate == "B"
 }
 
-// Lapse returns the step that gives up an unusable permission to restart. The turn returns to the prepared state, and
+// ReturnPermission returns the step that gives up an unusable permission to restart. The turn returns to the prepared state, and
 // the transcript explains why.
-func (v View) Lapse(t tracking.Turn) Step {
+func (v View) ReturnPermission(t tracking.Turn) Step {
 	why := "it was granted for an earlier request" // by another process, or before the drain was undone
 	switch {
-	case v.MustHandOver(t):
+	case v.MustTransferLeadership(t):
 		why = "this member became the leader"
-	case v.Local.Stale:
+	case v.Local.LeaseExpired:
 		why = "it was requested too long ago"
 	case v.competingVoter(t.Member) != "":
 		why = v.competingVoter(t.Member) + " is restarting, and is also a voter"
@@ -263,18 +263,18 @@ func (v View) Lapse(t tracking.Turn) Step {
 func (v View) preparedStep(t tracking.Turn) Step {
 	switch {
 	case t.OldBoot != v.Boot:
-		return v.Again(t, "the process exited before the new binary was installed")
+		return v.RetryTurn(t, "the process exited before the new binary was installed")
 	case v.Run.Wish == tracking.Cancel:
 		return v.dropTurn(v.Self, "member.discarded", "released its turn; nothing was replaced")
 	case v.AwaitsLeader(t) && v.Local.Diverged:
 		return v.skipLeaderTrial(t, v.Self+" rejects log entries that the upgraded members apply")
-	case v.MustHandOver(t) && v.Local.Drained:
+	case v.MustTransferLeadership(t) && v.Local.Drained:
 		return Step{Do: ActUndrain} // this member was elected after draining, and a transfer may take long
-	case v.MustHandOver(t):
+	case v.MustTransferLeadership(t):
 		return v.transferLeadership(t)
-	case v.Local.Drained && v.unanswered(t) && v.Local.Asked >= v.answerTimeout():
-		return Step{Do: ActUndrain, Wait: backoff.Delay(v.Local.Silences, baseAnswerTimeout, time.Minute)}
-	case !v.Alone() && v.Run.Boot == v.Boot && !v.Leads():
+	case v.Local.Drained && v.unanswered(t) && v.Local.RequestAge >= v.answerTimeout():
+		return Step{Do: ActUndrain, Wait: backoff.Delay(v.Local.UnansweredRequests, baseAnswerTimeout, time.Minute)}
+	case !v.Standalone() && v.Run.Boot == v.Boot && !v.Leads():
 		// This member has given up leadership, but no successor has taken over in the record yet. If none does,
 		// leadership returns here.
 		return Step{Wait: v.pollInterval()}
@@ -282,8 +282,8 @@ func (v View) preparedStep(t tracking.Turn) Step {
 		return Step{Do: ActUndrain}
 	case v.AwaitsLeader(t) && !v.Leads():
 		return Step{}
-	case v.Local.Grace > 0:
-		return Step{Wait: v.Local.Grace}
+	case v.Local.GraceLeft > 0:
+		return Step{Wait: v.Local.GraceLeft}
 	case v.restartRefused(t), v.competingVoter(v.Self) != "":
 		// Serve clients while the restart is blocked. Once the obstacle is gone, the coordinator answers the old
 		// request, and this member drains and asks again.
@@ -291,16 +291,16 @@ func (v View) preparedStep(t tracking.Turn) Step {
 			return Step{Do: ActUndrain}
 		}
 		return Step{}
-	case !v.Local.Drained && v.Local.Silent > 0:
-		return Step{Wait: v.Local.Silent}
-	case !v.Local.Drained && v.Local.Unheard != "" && t.Asked == v.Local.Unheard && t.Answer == "":
+	case !v.Local.Drained && v.Local.RequestRetryIn > 0:
+		return Step{Wait: v.Local.RequestRetryIn}
+	case !v.Local.Drained && v.Local.UnansweredNonce != "" && t.Asked == v.Local.UnansweredNonce && t.Answer == "":
 		return Step{} // wait for a late answer, which shows that a coordinator is active again
-	case !v.Local.Drained && v.Local.Unwell != "":
+	case !v.Local.Drained && v.Local.NotReadyReason != "":
 		return v.waitUntilReady()
-	case !v.Local.Drained || v.Local.Nonce == "" || t.Asked != v.Local.Nonce || v.Local.Stale:
-		return Step{Do: ActAsk}
+	case !v.Local.Drained || v.Local.Nonce == "" || t.Asked != v.Local.Nonce || v.Local.LeaseExpired:
+		return Step{Do: ActRequestRestart}
 	}
-	return Step{Wait: max(v.answerTimeout()-v.Local.Asked, time.Millisecond)} // wait for the coordinator
+	return Step{Wait: max(v.answerTimeout()-v.Local.RequestAge, time.Millisecond)} // wait for the coordinator
 }
 
 // baseAnswerTimeout is how long a drained member initially waits for the answer to its restart request. A working
@@ -310,7 +310,7 @@ const baseAnswerTimeout = 5 * time.Second
 // answerTimeout returns how long a drained member waits for the answer to its restart request: 5 seconds, then 10 and
 // 20 after unanswered requests. With a fixed timeout, a slow record would make every answer arrive too late.
 func (v View) answerTimeout() time.Duration {
-	return backoff.Delay(v.Local.Silences, baseAnswerTimeout, 4*baseAnswerTimeout)
+	return backoff.Delay(v.Local.UnansweredRequests, baseAnswerTimeout, 4*baseAnswerTimeout)
 }
 
 // unanswered reports whether t holds a restart request of this process that has no answer yet.
@@ -318,9 +318,9 @@ func (v View) unanswered(t tracking.Turn) bool {
 	return v.Local.Nonce != "" && t.Asked == v.Local.Nonce && t.Answer == ""
 }
 
-// Again returns the step that starts the turn t over after an exit of the process has interrupted it. After
+// RetryTurn returns the step that starts the turn t over after an exit of the process has interrupted it. After
 // MaxAttempts, the turn fails instead.
-func (v View) Again(t tracking.Turn, why string) Step {
+func (v View) RetryTurn(t tracking.Turn, why string) Step {
 	if t.Attempt >= MaxAttempts {
 		return v.FailTurn(t, reasons.RestartFailed, fmt.Sprintf("%s, %d times", why, t.Attempt))
 	}
@@ -333,7 +333,7 @@ func (v View) Again(t tracking.Turn, why string) Step {
 // rejoiningStep returns the local member's step after its restart: it keeps its health report current for the
 // coordinator, or fails the turn if the wrong binary is running.
 func (v View) rejoiningStep(t tracking.Turn) Step {
-	if t.Digest != v.Local.Program {
+	if t.Digest != v.Local.Digest {
 		return v.FailTurn(t, reasons.WrongDigest,
 			"runs "+v.Local.Version+" again, not the binary that this run installs")
 	}
@@ -344,7 +344,7 @@ func (v View) rejoiningStep(t tracking.Turn) Step {
 		return Step{Do: ActReport}
 	}
 	if e := v.Local.Rejoin; e != nil && e.Trouble == "" {
-		return Step{Wait: Soonest(v.healthPollInterval(), v.Local.Soak)} // check that it stays healthy
+		return Step{Wait: Soonest(v.healthPollInterval(), v.Local.SoakLeft)} // check that it stays healthy
 	}
 	// Poll often at first, so that a quick start is not delayed, and then back off.
 	return Step{Wait: min(max(v.Local.InStateFor[t.Member]/20, 50*time.Millisecond), time.Second)}

@@ -27,7 +27,7 @@ func TestMinAvailable(t *testing.T) {
 		v.Members, v.Plan.Members, v.Run.Joined = v.Members[:2], []string{"m1", "m2"}, nil
 		v.Members[0].MinAvailable, v.Members[1].MinAvailable = c.enough, c.others
 
-		checks := v.Sparable(false)
+		checks := v.QuorumChecks(false)
 		if passed := checks[0].Result == api.Pass; passed != c.spared || !strings.Contains(checks[0].Title, c.check) {
 			t.Errorf("%+v: check %+v", c, checks[0])
 		}
@@ -40,7 +40,7 @@ func TestMinAvailable(t *testing.T) {
 				t.Errorf("%+v: gate %s %+v", c, gate, w)
 			}
 		}
-		costs := strings.Join(v.Cost([]api.PlanStep{{Member: "m1"}, {Member: "m2"}}, 1, "exec", c.fixed), "\n")
+		costs := strings.Join(v.ClientImpact([]api.PlanStep{{Member: "m1"}, {Member: "m2"}}, 1, "exec", c.fixed), "\n")
 		if !strings.Contains(costs, c.cost) || strings.Contains(costs, "writes") == (c.enough > 0 && c.others > 0) {
 			t.Errorf("%+v: cost\n%s", c, costs)
 		}

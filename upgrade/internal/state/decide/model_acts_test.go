@@ -28,11 +28,11 @@ func (m *model) swap(w world, i int, d pend, e event, emit func(event, *world)) 
 func (m *model) freeze(w world, i int, d pend, e event, emit func(event, *world)) {
 	switch {
 	case !d.done && !m.planned(&w) && d.id == runNumber(m.runs.all[w.run].ID):
-		w.m[i].pend = m.pends.id(pend{do: ActFreeze, done: true, id: d.id, members: d.members, fresh: true})
+		w.m[i].pend = m.pends.id(pend{do: ActWritePlan, done: true, id: d.id, members: d.members, fresh: true})
 	case d.done && d.fresh:
 		w.plan, w.frozen = uint8(d.id)+1, d.members
 		for k := range m.n {
-			if p := m.pends.all[w.m[k].pend]; p.do == ActFreeze && p.done {
+			if p := m.pends.all[w.m[k].pend]; p.do == ActWritePlan && p.done {
 				p.fresh = false
 				w.m[k].pend = m.pends.id(p)
 			}
@@ -125,7 +125,7 @@ func (m *model) ask(w world, i int, d pend, e event, emit func(event, *world)) {
 		n.Asked, n.Answer = nonceName(nonce), ""
 		return r
 	})
-	m.then(w, i, pend{do: ActAsk, done: true, own: true, fresh: d.fresh, nonce: nonce, run: next}, e, emit)
+	m.then(w, i, pend{do: ActRequestRestart, done: true, own: true, fresh: d.fresh, nonce: nonce, run: next}, e, emit)
 }
 
 // transferLeadership emits each result of a transfer: leadership moves, stays, or becomes vacant.

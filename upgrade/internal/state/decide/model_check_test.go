@@ -39,7 +39,7 @@ func (m *model) stale(id uint32, own bool) uint32 {
 	to, ok := m.stales[id]
 	if !ok {
 		switch {
-		case d.do == ActFreeze:
+		case d.do == ActWritePlan:
 			to = id
 		case d.do == ActSwap || d.done:
 			to = 0
@@ -114,7 +114,7 @@ func (m *model) checkCancellation(w *world) string {
 		d := m.pends.all[p.pend]
 		switch {
 		case !w.in(i), p.returned, run >= firstBack && m.reports.all[p.report].checked != run+1:
-		case p.at == isLeaving || p.at == isGone || d.do == ActLeave && !p.late || p.file != p.bin:
+		case p.at == isLeaving || p.at == isGone || d.do == ActInstallAndRestart && !p.late || p.file != p.bin:
 			return fmt.Sprintf("14: cancelled, and %s still restarts", memberName(i))
 		case m.turn(w, i) != nil:
 			return fmt.Sprintf("14: cancelled, and the turn of %s is %s", memberName(i), m.turn(w, i).State)
@@ -173,7 +173,7 @@ func (m *model) kind(w *world) (k liveKind) {
 	for i := range m.n {
 		p := &w.m[i]
 		d := m.pends.all[p.pend]
-		if d.fresh && (d.do == ActSwap || d.done && d.do != ActFreeze) {
+		if d.fresh && (d.do == ActSwap || d.done && d.do != ActWritePlan) {
 			next := &m.runs.all[d.run]
 			if next.Status == tracking.Failed || next.Turn(memberName(i)) != nil && next.Turn(memberName(i)).State == tracking.TurnFailed {
 				k.mustFinish = false // a timeout has expired, and only has to be recorded
@@ -197,12 +197,12 @@ func (m *model) describe(e event) string {
 	if e.kind == "loads" || e.kind == "does" || e.kind == "fails" {
 		d := m.pends.all[e.aux]
 		s += ": " + string(d.do)
-		if d.do == ActFreeze {
+		if d.do == ActWritePlan {
 			s += " the plan of " + runName(d.id)
 		} else if d.do == ActSwap || d.done {
 			s += " -> " + m.describeRun(d.run)
 		}
-		if !d.fresh && (d.do == ActPrepare || d.do == ActAsk || d.do == ActLeave) {
+		if !d.fresh && (d.do == ActPrepare || d.do == ActRequestRestart || d.do == ActInstallAndRestart) {
 			s += " (as of an older run)"
 		}
 		if d.to != "" {

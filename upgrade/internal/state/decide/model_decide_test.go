@@ -137,10 +137,10 @@ func (m *model) interpret(w *world, i int, v View, s Step) (d decision) {
 				d.grants = memberIndex(next.Member) + 1
 			}
 		}
-	case ActReport, ActCheck, ActFreeze:
+	case ActReport, ActCheck, ActWritePlan:
 		pd.id, pd.fresh = runNumber(v.Run.ID), false
 		pd.withholds = v.Local.OnTrial && v.Withholds(v.Run.ID) && m.variant != "checks on trial"
-		if s.Do == ActFreeze {
+		if s.Do == ActWritePlan {
 			pd.members = (1<<m.n - 1) &^ w.out
 		} else {
 			pd.standing = w.m[i].standing()
@@ -154,14 +154,14 @@ func (m *model) interpret(w *world, i int, v View, s Step) (d decision) {
 		if v.Local.Rejoin != nil {
 			pd.rejoin, pd.unhealthy = v.Local.Rejoin.Attempt, v.Local.Rejoin.Trouble != ""
 		}
-	case ActPrepare, ActAsk, ActLeave:
+	case ActPrepare, ActRequestRestart, ActInstallAndRestart:
 		pd.run, pd.own = w.run, true
-		if s.Do == ActLeave && (t.State != tracking.Restarting || t.Answer != v.Local.Nonce) {
+		if s.Do == ActInstallAndRestart && (t.State != tracking.Restarting || t.Answer != v.Local.Nonce) {
 			d.leaves = i + 1
 		}
 	case ActAccept, ActEndTrial:
 		pd.id, pd.fresh = runNumber(v.Run.ID), false
-	case ActHandOver:
+	case ActTransferLeadership:
 		pd.to, pd.fresh = s.To, false
 	default:
 		pd.fresh = false

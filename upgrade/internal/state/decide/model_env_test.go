@@ -16,9 +16,9 @@ func (m *model) restart(w world, i int, d pend, readable bool, e event, emit fun
 	// The journal records that the binary is being replaced. Until it is, that is equivalent to the claimed phase.
 	w.m[i].phase = atClaimed
 	looks := t.State == tracking.Restarting && m.variant != "static leader" && m.variant != "no last look"
-	if looks && (v.Local.Stale || v.MustHandOver(*t)) {
+	if looks && (v.Local.LeaseExpired || v.MustTransferLeadership(*t)) {
 		if readable {
-			m.then(w, i, pend{do: ActSwap, own: true, fresh: d.fresh, run: m.next(nextKey{"lapse", d.run, i, 0}, func(v View) tracking.Run { return v.Lapse(*t).Run })}, e, emit)
+			m.then(w, i, pend{do: ActSwap, own: true, fresh: d.fresh, run: m.next(nextKey{"lapse", d.run, i, 0}, func(v View) tracking.Run { return v.ReturnPermission(*t).Run })}, e, emit)
 		}
 		return
 	}
@@ -221,7 +221,7 @@ func (m *model) requestsRollback(w world, emit func(event, *world)) {
 		}
 		next := w
 		e := event{kind: "is asked to go back now", who: i, by: byOthers}
-		then, err := m.view(&w, i, 0).WantBack(tracking.Back{Run: runName(max(runNumber(r.ID)+1, firstBack)), Rules: m.plan.Rules})
+		then, err := m.view(&w, i, 0).QueueRollback(tracking.Back{Run: runName(max(runNumber(r.ID)+1, firstBack)), Rules: m.plan.Rules})
 		if err != nil {
 			e.bad = "16: " + err.Error()
 		} else {
@@ -237,7 +237,7 @@ func (m *model) requestsRollback(w world, emit func(event, *world)) {
 // nextOfOlderLibrary imitates Next in a library version that preserves tracking.Back without acting on it, and whose
 // trials do not outlive their run.
 func nextOfOlderLibrary(v View) Step {
-	if v.Local.Program != modelDigest[oldBinary] {
+	if v.Local.Digest != modelDigest[oldBinary] {
 		return Next(v)
 	}
 	v.Reports = maps.Clone(v.Reports)
@@ -334,7 +334,7 @@ func (m *model) operators(w world, emit func(event, *world)) {
 			if m.variant == "no history" {
 				v.Run.Ran = nil
 			}
-			to := v.BackTo()
+			to := v.TargetFromHistory()
 			if !v.AnyRuns(r.Archive.Version) {
 				continue // refused: no member has reported anything to undo yet
 			}
@@ -359,7 +359,7 @@ func (m *model) operators(w world, emit func(event, *world)) {
 		emit(event{kind: fmt.Sprintf("operator at %s looks at what %s", memberName(i), what), who: -1, by: byOthers}, &next)
 	}
 	for i := range m.n {
-		if !w.healthy(i) || !w.in(i) || m.view(&w, i, 0).Startable(Launch{Again: true, StartOptions: api.StartOptions{AllowOutage: m.outage}}) != nil {
+		if !w.healthy(i) || !w.in(i) || m.view(&w, i, 0).Startable(Launch{Retry: true, StartOptions: api.StartOptions{AllowOutage: m.outage}}) != nil {
 			continue
 		}
 		if w.budget.retry > 0 && r.Status == tracking.Failed {

@@ -16,7 +16,7 @@ func (m *fleetModel) changesLimit(w fleetWorld, emit func(fleetEvent, fleetWorld
 			continue
 		}
 		v, leads, try := m.view(m.look(&w, i, moment)), int(w.leader) == i, eventEmitter(&w, i, emit)
-		shared := v.ShareNoWayBack()
+		shared := v.ShareIrreversible()
 		try(envChange{"calls NoWayBack", p.bin == newBinary && shared.Do == ActSwap, &w.budget.migrate}, func() {
 			w.run = m.intern(shared.Run)
 		})

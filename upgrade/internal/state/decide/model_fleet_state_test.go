@@ -114,7 +114,7 @@ const trialLimit = 5 * time.Minute
 
 func newFleetModel(c fleetConfig) *fleetModel {
 	m := &fleetModel{fleetConfig: c, n: c.members + int(c.budget.join), memo: map[fleetLook]fleetStep{}, edits: map[nextKey]uint32{}}
-	m.rules = tracking.Rules{MaxUnavailable: 1, MemberTimeout: time.Hour, RestartLease: Patience, MinHealthy: 10 * time.Second}
+	m.rules = tracking.Rules{MaxUnavailable: 1, MemberTimeout: time.Hour, RestartLease: SkipTimeout, MinHealthy: 10 * time.Second}
 	if c.waves != nil {
 		m.rules.Rollout, m.rules.PauseAfter, m.waits = c.waves.rollout, c.waves.pauseAfter, map[string]*tracking.Waiting{}
 		m.rules.AllowOutage = m.isCluster() && strings.Count(c.waves.votes, "v") < 3
@@ -248,12 +248,12 @@ func (m *fleetModel) view(l fleetLook) View {
 	}
 	v.Local = Local{
 		Addr:          "http://" + v.Self,
-		LocalBinary:   LocalBinary{Program: modelDigest[p.bin], Version: modelDigest[p.bin], Forgot: true},
+		LocalBinary:   LocalBinary{Digest: modelDigest[p.bin], Version: modelDigest[p.bin], CommitApplied: true},
 		LocalTurn:     LocalTurn{NeedsCleanup: p.prepared || p.drained},
-		LocalRequest:  LocalRequest{Drained: p.drained, Stale: p.stale},
+		LocalRequest:  LocalRequest{Drained: p.drained, LeaseExpired: p.stale},
 		LocalTrial:    LocalTrial{OnTrial: p.trial},
-		LocalTransfer: LocalTransfer{Fixed: p.fixed},
-		LocalTimers:   LocalTimers{Waits: waits, InStateFor: stands, HealthyFor: stands, RequestedFor: stands},
+		LocalTransfer: LocalTransfer{TransferUnsupported: p.fixed},
+		LocalTimers:   LocalTimers{WaitedFor: waits, InStateFor: stands, HealthyFor: stands, RequestedFor: stands},
 		LocalFleet:    LocalFleet{Presence: tracking.Presence{Unready: p.unready}, CanCatchUp: p.rolledBackIn == 0},
 	}
 	m.local(&v, l)
@@ -270,16 +270,16 @@ func (m *fleetModel) local(v *View, l fleetLook) {
 		own.Spent = own.InStateFor
 	}
 	if p.holds {
-		own.Holds = "sums"
+		own.VerifiedSums = "sums"
 	}
 	if p.nonce > 0 {
 		own.Nonce = nonceName(p.nonce)
 	}
 	if p.unready {
-		own.Unwell = "overloaded"
+		own.NotReadyReason = "overloaded"
 	}
 	if int(p.rolledBackIn) == runNumber(r.ID)+1 {
-		own.PutBack = "was not healthy"
+		own.RollbackReason = "was not healthy"
 	}
 	if t := r.Turn(v.Self); t != nil && t.State == tracking.Rejoining && t.NewBoot == v.Boot {
 		own.Rejoin = evidence(r.ID, t.Attempt, v.Boot, p.bin, p.unready)

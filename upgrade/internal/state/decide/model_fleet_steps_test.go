@@ -11,7 +11,7 @@ const moment = 10 * time.Second
 
 // limits returns the timeouts that expire, in order, while nothing else happens.
 func (m *fleetModel) limits() [4]time.Duration {
-	return [...]time.Duration{Patience, trialLimit, m.rules.MemberTimeout / 2, m.rules.MemberTimeout}
+	return [...]time.Duration{SkipTimeout, trialLimit, m.rules.MemberTimeout / 2, m.rules.MemberTimeout}
 }
 
 // successors calls emit for everything that may happen next in w. It reports whether the members have come to rest.
@@ -83,7 +83,7 @@ type fleetStep struct {
 	fails bool   // this step fails the run
 	idle  bool   // in waves: it changes only what turns wait for
 	named uint8  // the members that the final message names as skipped
-	to    string // ActHandOver
+	to    string // ActTransferLeadership
 	news  reportNews
 }
 
@@ -102,7 +102,7 @@ func (m *fleetModel) decide(l fleetLook) fleetStep {
 	v, next := m.view(l), m.next
 	switch {
 	case l.goodbye:
-		next = View.Goodbye
+		next = View.LeaveFleet
 	case !m.knows(l.who, l.own, l.own.bin):
 		next = nextOfRelease
 	}
@@ -137,9 +137,9 @@ func (m *fleetModel) act(w fleetWorld, i int, s fleetStep, by class, emit func(f
 			e.by = byTimeout
 		}
 		e.bad, p.rewound = m.setRun(&w, i, s), false
-	case ActFreeze:
+	case ActWritePlan:
 		w.planned = m.look(&w, i, 0).in
-	case ActHold:
+	case ActFetchRelease:
 		p.holds = true
 	case ActCheck:
 		p.checked = uint8(runNumber(m.run(&w).ID)) + 1
@@ -151,20 +151,20 @@ func (m *fleetModel) act(w fleetWorld, i int, s fleetStep, by class, emit func(f
 		w.run = m.edit(&w, nextKey{what: "prepared", who: i}, func(v View) tracking.Run {
 			return v.TurnStep(v.Self, tracking.Prepared, "prepared", nil).Run
 		})
-	case ActAsk:
+	case ActRequestRestart:
 		m.ask(&w, i)
 	case ActCleanUp:
 		p.prepared, p.drained, p.nonce, p.stale = false, false, 0, false
 	case ActUndrain:
 		p.drained, p.nonce, p.stale = false, 0, false
-	case ActHandOver:
+	case ActTransferLeadership:
 		p.fixed = m.fixed
 		if !m.fixed {
 			w.leader = int8(memberIndex(s.to))
 		}
 	case ActAccept, ActEndTrial:
 		p.trial, p.was = false, 0
-	case ActLeave:
+	case ActInstallAndRestart:
 		e.bad = m.judgeLeave(&w, i)
 		p.restart(targetOf(runNumber(m.run(&w).ID)), true)
 	case ActCatchUp:

@@ -55,7 +55,7 @@ func lastRun() tracking.Run {
 func (c restartSearch) view(w restartWorld, on *tracking.Restart, i int) View {
 	p := w.peers[i]
 	v := View{Self: memberName(i), Boot: fmt.Sprint("b", p.boot), Run: lastRun(), Fleet: c.fleet, MinAvailable: c.members - 1,
-		Reports: map[string]tracking.Report{}, Local: Local{LocalTransfer: LocalTransfer{Fixed: c.fixed}}}
+		Reports: map[string]tracking.Report{}, Local: Local{LocalTransfer: LocalTransfer{TransferUnsupported: c.fixed}}}
 	v.Run.Restart, v.Local.Restart = on, LocalRestart{Nonce: p.nonce, Confirmed: !c.bad}
 	for k, other := range w.peers[:c.members] {
 		id, boot := memberName(k), fmt.Sprint("b", other.boot)
@@ -105,7 +105,7 @@ func (c restartSearch) apply(w restartWorld, i int, v View, s Step) (restartWorl
 		w.peers[i].pending = s.Do
 	case ActRestartUndrain:
 		w.peers[i].nonce = ""
-	case ActHandOver:
+	case ActTransferLeadership:
 		w.leader = memberIndex(s.To)
 	case ActRestartSwap:
 		rest := s.Run
@@ -170,7 +170,7 @@ func (c restartSearch) successors(w restartWorld, on *tracking.Restart, next fun
 			next(v.Self+" has drained", byProtocol, n, "")
 		default:
 			try(w, byProtocol, Next(v))
-			v.Local.Restart.Asked = time.Hour
+			v.Local.Restart.RequestAge = time.Hour
 			if p.nonce != "" && w.faults < c.faults {
 				try(faulty, byOthers, Next(v))
 			}
@@ -255,7 +255,7 @@ func TestModelRestart(t *testing.T) {
 		}
 	}
 	for want, mislead := range map[string]func(*View){
-		"R1": func(v *View) { v.Local.Fixed = true },
+		"R1": func(v *View) { v.Local.TransferUnsupported = true },
 		"R2": func(v *View) { v.Members[2].Healthy = true },
 		"R4": func(v *View) { v.Run = v.Draft() },
 		"R5": func(v *View) { v.Local.Restart.Confirmed = true },

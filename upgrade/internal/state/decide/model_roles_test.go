@@ -109,17 +109,17 @@ func (m *model) replaced(w *world, i int) bool {
 func (m *model) observeRoles(w *world, i int, c choice, v *View) {
 	v.Local.Standing = w.m[i].standing().of(v.Boot)
 	if m.rolledBack(w, i) && m.variant != "silent rollback" {
-		v.Local.PutBack = "was rolled back"
+		v.Local.RollbackReason = "was rolled back"
 	}
-	if !Judges(v.Run) || !v.Finished(v.Self) || v.Local.OnTrial {
+	if !AnalyzesCanaries(v.Run) || !v.Finished(v.Self) || v.Local.OnTrial {
 		return
 	}
-	v.Local.Leading = &tracking.Analysis{Verdict: tracking.VerdictPending}
+	v.Local.LeaderTrial = &tracking.Analysis{Verdict: tracking.VerdictPending}
 	switch {
 	case w.m[i].watch.leaderFailed:
-		v.Local.Leading.Verdict = tracking.VerdictFailed
+		v.Local.LeaderTrial.Verdict = tracking.VerdictFailed
 	case c&minHealthyOver > 0 && !m.release.cannotLead():
-		v.Local.Leading.Verdict = tracking.VerdictNotJudged
+		v.Local.LeaderTrial.Verdict = tracking.VerdictNotJudged
 	}
 }
 
@@ -127,7 +127,7 @@ func (m *model) observeRoles(w *world, i int, c choice, v *View) {
 func (m *model) confirmed(w *world, v View) Step {
 	s := m.wraps(v)
 	witnesses, _ := v.Witnesses(s)
-	if len(witnesses) == 0 || m.earlier && v.Local.Program == modelDigest[oldBinary] {
+	if len(witnesses) == 0 || m.earlier && v.Local.Digest == modelDigest[oldBinary] {
 		return s
 	}
 	v.Local.Unconfirmed = map[string]string{}
@@ -262,7 +262,7 @@ func (m *model) electionOf(w *world, i int) class {
 // judgeRoles judges the decision d of member i by invariants 20 and 22 to 24.
 func (m *model) judgeRoles(w *world, i int, d decision) string {
 	pend := m.pends.all[d.pend]
-	if pend.do == ActHandOver && w.m[memberIndex(pend.to)].stall != applies && m.counts("23") {
+	if pend.do == ActTransferLeadership && w.m[memberIndex(pend.to)].stall != applies && m.counts("23") {
 		return "23: leadership is transferred to " + pend.to + ", which has stalled"
 	}
 	if m.runOf(w) >= firstBack {

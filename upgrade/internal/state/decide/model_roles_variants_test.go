@@ -61,7 +61,7 @@ func (m *model) brokenInRoles(v View) Step {
 			}
 		}
 	case "endless trial":
-		v.Local.Leading = nil
+		v.Local.LeaderTrial = nil
 	case "rollback waits":
 		if v.Run.Kind == tracking.KindRollback && slices.ContainsFunc(v.participantIDs(), v.stalled) {
 			return v.memberStep()

@@ -94,11 +94,11 @@ type pend struct {
 	fresh bool   // the run is still the one that was loaded: a swap would succeed
 	own   bool   // layout variant: what is swapped is the key of the member in turn
 	done  bool   // the local part of do is done; what is left is a swap of run
-	nonce uint8  // done, ActAsk: identifies the request
+	nonce uint8  // done, ActRequestRestart: identifies the request
 
-	members uint8 // ActFreeze: of the plan
+	members uint8 // ActWritePlan: of the plan
 
-	to        string // ActHandOver
+	to        string // ActTransferLeadership
 	id        int    // ActReport, ActCheck: number of the run loaded
 	last      int    // ActReport: attempt that the turn result is for, 0 for none
 	rejoin    int    // ActReport: attempt that the health report is for, 0 for none

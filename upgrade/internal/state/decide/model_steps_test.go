@@ -146,7 +146,7 @@ func (m *model) act(w world, i int, d pend, readable bool, emit func(event, *wor
 	p := &w.m[i]
 	p.pend = 0
 	switch {
-	case d.do == ActFreeze:
+	case d.do == ActWritePlan:
 		if readable {
 			m.freeze(w, i, d, e, emit)
 		}
@@ -162,7 +162,7 @@ func (m *model) act(w world, i int, d pend, readable bool, emit func(event, *wor
 			m.report(&w, i, d)
 			emit(e, &w)
 		}
-	case d.do == ActHold:
+	case d.do == ActFetchRelease:
 		p.holds = true
 		emit(e, &w)
 	case d.do == ActCleanUp:
@@ -178,13 +178,13 @@ func (m *model) act(w world, i int, d pend, readable bool, emit func(event, *wor
 		emit(e, &w)
 	case d.do == ActPrepare:
 		m.prepare(w, i, d, e, emit)
-	case d.do == ActAsk:
+	case d.do == ActRequestRestart:
 		m.ask(w, i, d, e, emit)
-	case d.do == ActHandOver:
+	case d.do == ActTransferLeadership:
 		if readable {
 			m.transferLeadership(w, i, d, e, emit)
 		}
-	case d.do == ActLeave:
+	case d.do == ActInstallAndRestart:
 		m.restart(w, i, d, readable, e, emit)
 	}
 }

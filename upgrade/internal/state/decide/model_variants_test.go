@@ -91,11 +91,11 @@ func (m *model) broken(v View) Step {
 	coordinates := v.Leads() && v.Run.Boot == v.Boot && v.Run.Status == tracking.Working
 	switch m.variant {
 	case "own view":
-		if own != nil && own.State == tracking.Granted && v.Local.Program == "old" && v.Run.Wish == tracking.Go {
+		if own != nil && own.State == tracking.Granted && v.Local.Digest == "old" && v.Run.Wish == tracking.Go {
 			if !v.Local.NeedsCleanup {
 				return Step{Do: ActPrepare}
 			}
-			return Step{Do: ActLeave}
+			return Step{Do: ActInstallAndRestart}
 		}
 	case "no quiescence":
 		v.Reports = maps.Clone(v.Reports)
@@ -131,14 +131,14 @@ func (m *model) broken(v View) Step {
 		}
 	case "no permission":
 		if own != nil && own.State == tracking.Prepared && own.OldBoot == v.Boot && v.Run.Wish == tracking.Go && !v.Leads() {
-			return Step{Do: ActLeave}
+			return Step{Do: ActInstallAndRestart}
 		}
 	case "blind":
 		if coordinates && len(v.Run.Turns) > 0 && v.Run.Turns[0].State == tracking.Restarting {
 			return v.TurnStep(v.Run.Turns[0].Member, tracking.Accepted, "", nil)
 		}
 	case "leader first":
-		if s := Next(v); coordinates && len(s.Run.Turns) > len(v.Run.Turns) && v.Local.Program == "old" {
+		if s := Next(v); coordinates && len(s.Run.Turns) > len(v.Run.Turns) && v.Local.Digest == "old" {
 			s.Run.Turns[0].Member = v.Self
 			return s
 		}

@@ -194,33 +194,33 @@ func (m *model) view(w *world, i int, c choice) View {
 	}
 	v.Local = Local{
 		Addr:          "http://" + v.Self,
-		LocalBinary:   LocalBinary{Program: modelDigest[p.bin], Version: modelDigest[p.bin]},
+		LocalBinary:   LocalBinary{Digest: modelDigest[p.bin], Version: modelDigest[p.bin]},
 		LocalTurn:     LocalTurn{NeedsCleanup: p.needsCleanup()},
-		LocalRequest:  LocalRequest{Drained: p.drained, Stale: c&leaseOver > 0 || p.late},
-		LocalTransfer: LocalTransfer{Fixed: p.fixed},
+		LocalRequest:  LocalRequest{Drained: p.drained, LeaseExpired: c&leaseOver > 0 || p.late},
+		LocalTransfer: LocalTransfer{TransferUnsupported: p.fixed},
 		LocalTimers: LocalTimers{
 			Spent: map[string]time.Duration{}, HealthyFor: map[string]time.Duration{}, RequestedFor: map[string]time.Duration{},
 		},
 	}
-	if v.Local.Stale {
-		v.Local.Asked = m.plan.Rules.RestartLease
+	if v.Local.LeaseExpired {
+		v.Local.RequestAge = m.plan.Rules.RestartLease
 	}
 	if p.holds {
-		v.Local.Holds = "sums"
+		v.Local.VerifiedSums = "sums"
 	}
-	v.Local.ByHand = m.installedManually(w, i)
+	v.Local.InstalledManually = m.installedManually(w, i)
 	if p.nonce > 0 {
 		v.Local.Nonce = nonceName(p.nonce)
 	}
 	if p.trouble {
-		v.Local.Trouble = "could not be started"
+		v.Local.RestartError = "could not be started"
 	}
 	if t := m.rejoins(w, i); t != nil {
 		v.Local.Rejoin = evidence(r.ID, t.Attempt, v.Boot, p.bin, p.unhealthy)
 	}
 	v.Local.OnTrial, v.Local.Trial = p.trial, m.trialView(w, i, c, v)
 	m.observeRoles(w, i, c, &v)
-	v.Local.InStateFor, v.Local.Waits = map[string]time.Duration{}, map[string]time.Duration{}
+	v.Local.InStateFor, v.Local.WaitedFor = map[string]time.Duration{}, map[string]time.Duration{}
 	since := 10 * time.Second // long enough to be missed, and less than a lease
 	switch {
 	case c&justNow > 0:
@@ -230,15 +230,15 @@ func (m *model) view(w *world, i int, c choice) View {
 		if v.Run.Waiting == nil { // restore the wait that the model omits
 			v.Run.Waiting = &tracking.Waiting{Gate: "A"}
 		}
-		v.Local.Waits[""] = since
+		v.Local.WaitedFor[""] = since
 		for _, x := range v.Members {
-			v.Local.Waits[string(x.ID)] = since
+			v.Local.WaitedFor[string(x.ID)] = since
 		}
 	}
 	for _, t := range v.Run.Turns {
 		v.Local.InStateFor[t.Member] = since
 	}
-	v.Local.Handovers = int(c >> tryShift)
+	v.Local.TransferAttempts = int(c >> tryShift)
 	for _, t := range r.Turns {
 		if c&budgetOver > 0 {
 			v.Local.Spent[t.Member] = t.Budget

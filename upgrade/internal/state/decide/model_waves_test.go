@@ -62,7 +62,7 @@ func (m *fleetModel) inWaves(v *View, l fleetLook) {
 	v.Fleet, v.Local.Zone, v.Local.CanCatchUp = !m.isCluster(), m.zone(l.who), false
 	v.Local.OnTrial = v.Local.OnTrial && m.knows(l.who, l.own, l.own.bin)
 	if v.Run.Kind == tracking.KindRollback {
-		v.Local.Waived, v.Local.Unwell = true, ""
+		v.Local.ReadinessWaived, v.Local.NotReadyReason = true, ""
 	}
 	for i := range v.Members {
 		member := &v.Members[i]
@@ -160,8 +160,8 @@ func (m *fleetModel) serverEventsInWaves(w fleetWorld, i int, emit func(fleetEve
 	}
 	do := m.decide(m.look(&w, i, moment)).do
 	try(envChange{"prepares, and its swap is lost", do == ActPrepare, &b.lost}, func() { p.prepared = true })
-	try(envChange{"drains, and its swap is lost", do == ActAsk, &b.lost}, func() { p.drained = true })
-	try(envChange{"asks, and the reply to its swap is lost", do == ActAsk, &b.lost}, func() {
+	try(envChange{"drains, and its swap is lost", do == ActRequestRestart, &b.lost}, func() { p.drained = true })
+	try(envChange{"asks, and the reply to its swap is lost", do == ActRequestRestart, &b.lost}, func() {
 		m.ask(&w, i)
 		p.drained, p.nonce = false, 0
 	})

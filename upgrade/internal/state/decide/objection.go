@@ -85,7 +85,7 @@ func (v View) awaitsRestart(m cluster.Member) bool {
 
 // migrated reports whether the release of the run has called NoWayBack. Outside a fleet it needs the reports.
 func (v View) migrated() bool {
-	release := v.Brought()
+	release := v.RunVersion()
 	return v.tooOld(v.Run.From) ||
 		v.anyMember(func(id string) bool { return v.irreversible(id) && v.runningVersion(id) == release })
 }
@@ -98,6 +98,6 @@ func (v View) resumeMigrated() Step {
 	}
 	r := v.Draft()
 	r.Wish, r.PausedBy, r.PausedAt = tracking.Go, "", time.Time{}
-	r.Add(v.Now, "", "run.resumed", "resumed"+By(ByPolicy)+": "+v.Brought()+" has called NoWayBack")
+	r.Add(v.Now, "", "run.resumed", "resumed"+By(ByPolicy)+": "+v.RunVersion()+" has called NoWayBack")
 	return writeRun(r)
 }

@@ -127,7 +127,7 @@ func (v View) DueRollback() tracking.Outcome {
 	switch {
 	case lost.Version == "", lost.BackTo == r.Fleet.Target.Version, r.Status == tracking.Working, r.GoesBack():
 	case r.Kind == tracking.KindRollback && r.From == lost.Version: // the rollback is recorded, but unfinished
-	case !v.tooOld(lost.BackTo) && v.rollbackTarget() == lost.BackTo && v.Undone(lost.BackTo) == lost.Version:
+	case !v.tooOld(lost.BackTo) && v.rollbackTarget() == lost.BackTo && v.VersionUndoneBy(lost.BackTo) == lost.Version:
 		return lost
 	}
 	return tracking.Outcome{}

@@ -10,7 +10,7 @@ import (
 func TestLapseSaysWhy(t *testing.T) {
 	for why, edit := range map[string]func(*View){
 		"this member became the leader":         func(v *View) { v.lead("m2"); v.Run.Leader, v.Run.Boot = "m2", "b2" },
-		"it was requested too long ago":         func(v *View) { v.Local.Stale = true },
+		"it was requested too long ago":         func(v *View) { v.Local.LeaseExpired = true },
 		"it was granted for an earlier request": func(v *View) { v.Local.Drained, v.Local.Nonce = false, "" },
 	} {
 		v := three()

@@ -31,15 +31,15 @@ func (v View) Order(r tracking.Rollout) []cluster.Member {
 	})
 }
 
-// Because explains the position of m in the turn order, for the plan. first adds the quorum figures, and fixed means
+// OrderReason explains the position of m in the turn order, for the plan. first adds the quorum figures, and fixed means
 // that leadership cannot be transferred.
-func (v View) Because(m cluster.Member, first, fixed bool) string {
+func (v View) OrderReason(m cluster.Member, first, fixed bool) string {
 	var voters, needed int
 	if first { // count the voters once, not for each member
 		voters, needed = v.Voters()
 	}
 	switch {
-	case v.Alone():
+	case v.Standalone():
 		return "it is alone"
 	case m.Leader && fixed:
 		return "is the leader, cannot transfer leadership: restarts last"
@@ -55,9 +55,9 @@ func (v View) Because(m cluster.Member, first, fixed bool) string {
 	return "not leading"
 }
 
-// Cost returns sentences for the plan that describe how the given turns affect clients. atOnce is the number of
+// ClientImpact returns sentences for the plan that describe how the given turns affect clients. atOnce is the number of
 // concurrent restarts, method names the restart method, and fixed means that leadership cannot be transferred.
-func (v View) Cost(turns []api.PlanStep, atOnce int, method string, fixed bool) []string {
+func (v View) ClientImpact(turns []api.PlanStep, atOnce int, method string, fixed bool) []string {
 	var ids []string
 	has := map[string]bool{}
 	var away time.Duration

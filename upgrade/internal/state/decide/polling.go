@@ -37,9 +37,9 @@ func (v View) Polling(s Step) (idleFor, pollInterval, debounce time.Duration) {
 	}
 	debounce = time.Duration(n) * debounceShare
 	idle := s.Do == ActNothing && v.Run.Status == tracking.Working && !v.Leads() && !v.Local.OnTrial &&
-		v.Run.Turn(v.Self) == nil && (v.checkResult(v.Self) != nil || v.LastWord(v.Self) != nil || v.Fleet && v.Reports[v.Self].Boot == v.Boot)
+		v.Run.Turn(v.Self) == nil && (v.checkResult(v.Self) != nil || v.TurnResult(v.Self) != nil || v.Fleet && v.Reports[v.Self].Boot == v.Boot)
 	if v.Run.Status != tracking.Working && len(v.Run.Fleet.CatchingUp) > 0 { // each late member swaps the run twice
-		idle = s.Do == ActNothing && !v.Leads() && !v.Local.OnTrial && v.Late() == "" && v.Reports[v.Self].Boot == v.Boot
+		idle = s.Do == ActNothing && !v.Leads() && !v.Local.OnTrial && v.CatchUpKind() == "" && v.Reports[v.Self].Boot == v.Boot
 	}
 	for _, t := range v.Run.Turns {
 		idle = idle && t.To != v.Self // this member may be about to become the leader
@@ -71,7 +71,7 @@ func (v View) pollInterval() time.Duration {
 		// After such a failure, the leader still has to start the rollback or remove the run.
 		r.Status == tracking.Failed && (r.GoesBack() || r.Wish == tracking.Cancel)
 	goesOn = goesOn || r.Status == tracking.Staged && v.Local.Standing.Stalled // a stalled store signals no change
-	if !goesOn || v.Alone() && v.Leads() && !v.Fleet {
+	if !goesOn || v.Standalone() && v.Leads() && !v.Fleet {
 		return 0
 	}
 	for _, t := range v.Run.Turns {

@@ -44,7 +44,7 @@ func (v View) Witnesses(s Step) (members []cluster.Member, transfer bool) {
 		return nil, false
 	}
 	var accepted []string
-	transfer, restart := s.Do == ActHandOver, false
+	transfer, restart := s.Do == ActTransferLeadership, false
 	for _, t := range s.Run.Turns {
 		was := cmp.Or(v.Run.Turn(t.Member), &tracking.Turn{})
 		transfer = transfer || t.To != "" && t.To != was.To

@@ -17,7 +17,7 @@ func (v View) waitUntilReady() Step {
 	}
 	return v.recordWait(&tracking.Waiting{
 		Reason: reasons.ServerNotReady, Member: v.Self,
-		Message: fmt.Sprintf("%s is not upgraded while it is not ready: %s", v.Self, v.Local.Unwell),
+		Message: fmt.Sprintf("%s is not upgraded while it is not ready: %s", v.Self, v.Local.NotReadyReason),
 		Do:      "fix the reported error; the upgrade then continues automatically",
 	})
 }

@@ -20,7 +20,7 @@ func (v View) remedyFor(member, reason string) string {
 		started = nil
 	}
 	return situation.Remedy(&api.StatusRun{Reason: &reason, FailedMember: &member,
-		FailedCheck: Some(v.failedCheck(member)), StartedAt: started})
+		FailedCheck: NilIfEmpty(v.failedCheck(member)), StartedAt: started})
 }
 
 // failedCheck returns the ID of the prerequisite check that member failed, or "" if it failed none or several.

@@ -191,7 +191,7 @@ func (v View) RestartWitnesses(s Step) (members []cluster.Member) {
 	}
 	was, is := v.Run.Restart.Turn, cmp.Or(s.Run.Restart, v.Run.Restart).Turn
 	grants, permits := was == nil && is != nil, !Permitted(was) && Permitted(is)
-	if !grants && !permits && s.Do != ActHandOver {
+	if !grants && !permits && s.Do != ActTransferLeadership {
 		return nil
 	}
 	for _, m := range v.Members {

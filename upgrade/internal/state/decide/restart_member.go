@@ -16,8 +16,8 @@ type LocalRestart struct {
 	Elapsed time.Duration              // Elapsed is the time since the restart last made progress.
 	Replies map[string]tracking.Report // Replies holds the condition of the voters that were just queried.
 
-	Nonce string        // Nonce identifies this process's restart request. It is "" unless clients are drained.
-	Asked time.Duration // Asked is the time since that request.
+	Nonce      string        // Nonce identifies this process's restart request. It is "" unless clients are drained.
+	RequestAge time.Duration // Asked is the time since that request.
 
 	Failure   *tracking.Waiting // Failure explains why this process could not be replaced.
 	Obstacle  *tracking.Waiting // Obstacle is set while the application is busy, or the new process is not ready.
@@ -41,8 +41,8 @@ func (v View) mustUndrain() bool {
 	if !r.InProgress() || r.Turn == nil || r.Turn.Asked != l.Nonce || r.Wish == tracking.Cancel {
 		return true
 	}
-	unanswered := r.Turn.State == tracking.Prepared && l.Asked >= backoff.Delay(r.Turn.Attempt, baseAnswerTimeout, time.Hour)
-	return unanswered || l.Asked >= r.Rules.RestartLease || v.mustTransfer(v.Self)
+	unanswered := r.Turn.State == tracking.Prepared && l.RequestAge >= backoff.Delay(r.Turn.Attempt, baseAnswerTimeout, time.Hour)
+	return unanswered || l.RequestAge >= r.Rules.RestartLease || v.mustTransfer(v.Self)
 }
 
 // ownRestart decides the local member's step in its turn t. A request that was withdrawn stays on record until the
@@ -84,24 +84,24 @@ func (v View) beforeDrain(t tracking.Turn) Step {
 		return Step{Wait: 50 * time.Millisecond}
 	case !v.mustTransfer(v.Self):
 		return Step{Do: ActRestartAsk}
-	case l.Retry > 0 && l.Refused == "":
-		return Step{Wait: l.Retry}
+	case l.TransferRetryIn > 0 && l.TransferError == "":
+		return Step{Wait: l.TransferRetryIn}
 	}
 	to := v.restartSuccessors()
-	if len(to) > 0 && v.Local.Retry == 0 {
-		return Step{Do: ActHandOver, To: to[v.Local.Handovers%len(to)]}
+	if len(to) > 0 && v.Local.TransferRetryIn == 0 {
+		return Step{Do: ActTransferLeadership, To: to[v.Local.TransferAttempts%len(to)]}
 	}
 	return v.reportWait(t, &tracking.Waiting{Reason: reasons.HandOverRefused, Member: v.Self,
-		Message: v.Self + " cannot transfer leadership: " + cmp.Or(v.Local.Refused, "no other voter is fit to lead"),
+		Message: v.Self + " cannot transfer leadership: " + cmp.Or(v.Local.TransferError, "no other voter is fit to lead"),
 		Do:      "check the other voters; it retries automatically"})
 }
 
 // mustTransfer reports whether member is the local one, and has to transfer leadership before it restarts.
 func (v View) mustTransfer(member string) bool {
-	if member != v.Self || !v.Leads() || v.Local.Fixed {
+	if member != v.Self || !v.Leads() || v.Local.TransferUnsupported {
 		return false
 	}
-	return !v.Unvoted() && (!v.Fleet || len(v.restartSuccessors()) > 0)
+	return !v.HasNoSecondVoter() && (!v.Fleet || len(v.restartSuccessors()) > 0)
 }
 
 // restartSuccessors returns the members that can take over leadership in a rolling restart.
@@ -117,7 +117,7 @@ func (v View) AskRestart(id, nonce string, limit time.Duration) *tracking.Run {
 		return nil
 	}
 	s := v.moveRestart(tracking.Prepared, func(t *tracking.Turn) {
-		t.Asked, t.OldBoot, t.Digest, t.Confirm = nonce, v.Boot, v.Local.Program, limit
+		t.Asked, t.OldBoot, t.Digest, t.Confirm = nonce, v.Boot, v.Local.Digest, limit
 	})
 	return &s.Run
 }
@@ -126,7 +126,7 @@ func (v View) AskRestart(id, nonce string, limit time.Duration) *tracking.Run {
 // the turn as accepted once it has stayed ready. A wrong binary or repeated exits fail the restart.
 func (v View) afterRestart(t tracking.Turn) Step {
 	switch l := v.Local.Restart; {
-	case t.Digest != v.Local.Program && (!v.Fleet || v.Local.Version != v.Run.Fleet.Target.Version):
+	case t.Digest != v.Local.Digest && (!v.Fleet || v.Local.Version != v.Run.Fleet.Target.Version):
 		return v.endRestart(reasons.WrongDigest, v.Self+" started another binary, of version "+v.Local.Version,
 			"find out who has replaced the file on "+v.Self+", and check the status")
 	case t.NewBoot == "":

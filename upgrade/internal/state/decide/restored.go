@@ -9,7 +9,7 @@ import (
 
 // restored reports whether the record was restored from a backup: its run is under way, although the local journal
 // shows that the run has ended.
-func (v View) restored() bool { return v.Local.SawEnd && UnderWay(v.Run) }
+func (v View) restored() bool { return v.Local.RunEndedInJournal && UnderWay(v.Run) }
 
 // endRestored fails a run that reappeared from a backup, and drops any pending pause, cancellation or rollback. Any
 // member that notices does this, because the coordinator may be a new machine or have an older library version. The

@@ -22,7 +22,7 @@ func (v View) TargetVersion(member string) string {
 	if c := v.checkResult(member); c != nil && c.Version != "" {
 		return c.Version
 	}
-	return v.Brought()
+	return v.RunVersion()
 }
 
 // Committable returns the previous versions that a commit would delete, separated by spaces. own is the local member's
@@ -97,13 +97,13 @@ func (v View) oneVersion() bool {
 // binary.
 func (v View) mustFinalize() bool {
 	ended := v.Run.Status == tracking.Finished || v.Run.Status == tracking.None
-	return ended && !v.Run.Committed.IsZero() && !v.Local.Forgot && !v.upgradedSinceCommit(v.Self) && !v.Local.OnTrial &&
-		!v.Local.OldRuns &&
+	return ended && !v.Run.Committed.IsZero() && !v.Local.CommitApplied && !v.upgradedSinceCommit(v.Self) && !v.Local.OnTrial &&
+		!v.Local.OldProcessRunning &&
 		(!v.Fleet || v.Local.Version == commonVersion(v.Run)) // a member may have started with any version
 }
 
-// ForgetKey returns a string that identifies the operator's commit in r, or "" if there is none.
-func ForgetKey(r tracking.Run) string {
+// CommitKey returns a string that identifies the operator's commit in r, or "" if there is none.
+func CommitKey(r tracking.Run) string {
 	if r.Committed.IsZero() {
 		return ""
 	}
@@ -113,7 +113,7 @@ func ForgetKey(r tracking.Run) string {
 // Tombstone returns the step that marks the run as removed by who. Its result and transcript remain readable.
 func (v View) Tombstone(who string) Step {
 	r := v.Draft()
-	r.Archive.Version = v.Brought()
+	r.Archive.Version = v.RunVersion()
 	what := fmt.Sprintf("archive of %s and the record", Title(r.Archive))
 	if r.Kind == tracking.KindRollback {
 		what = "the record of the rollback to " + Title(r.Archive)

@@ -15,7 +15,7 @@ func TestDecideRollback(t *testing.T) {
 		v := three()
 		v.Run.Kind, v.Run.RollbackOf, v.Run.From = tracking.KindRollback, "Q", "2"
 		v.Run.Archive = tracking.Archive{Product: "kvd", Version: "1"}
-		v.Local.Program, v.Local.Version, v.Local.Holds = "new", "2", ""
+		v.Local.Digest, v.Local.Version, v.Local.VerifiedSums = "new", "2", ""
 		for _, id := range v.Plan.Members {
 			v.report(id, func(r *tracking.Report) {
 				r.Program, r.Version, r.Holds = "new", "2", ""
@@ -58,15 +58,22 @@ func TestDecideForget(t *testing.T) {
 		edit func(*View)
 		want action
 	}{
-		"finished":           {func(v *View) {}, ActForget},
-		"not committed":      {func(v *View) { v.Run.Committed = time.Time{} }, ActNothing},
-		"an old process":     {func(v *View) { v.Local.OldRuns = true }, ActNothing},
-		"done":               {func(v *View) { v.Local.Forgot = true }, ActNothing},
-		"done and reported":  {func(v *View) { v.Local.Forgot = true; v.report("m1", func(r *tracking.Report) { r.Previous = "1" }) }, ActReport},
-		"not cleaned up":     {func(v *View) { v.Local.NeedsCleanup = true }, ActCleanUp},
-		"works":              {func(v *View) { v.Run.Status = tracking.Working; v.Local.Forgot = false; v.Run.Wish = tracking.Pause }, ActNothing},
+		"finished":       {func(v *View) {}, ActDeletePrevious},
+		"not committed":  {func(v *View) { v.Run.Committed = time.Time{} }, ActNothing},
+		"an old process": {func(v *View) { v.Local.OldProcessRunning = true }, ActNothing},
+		"done":           {func(v *View) { v.Local.CommitApplied = true }, ActNothing},
+		"done and reported": {func(v *View) {
+			v.Local.CommitApplied = true
+			v.report("m1", func(r *tracking.Report) { r.Previous = "1" })
+		}, ActReport},
+		"not cleaned up": {func(v *View) { v.Local.NeedsCleanup = true }, ActCleanUp},
+		"works": {func(v *View) {
+			v.Run.Status = tracking.Working
+			v.Local.CommitApplied = false
+			v.Run.Wish = tracking.Pause
+		}, ActNothing},
 		"failed":             {func(v *View) { v.Run.Status = tracking.Failed }, ActNothing},
-		"removed":            {func(v *View) { v.Run.Status = tracking.None }, ActForget},
+		"removed":            {func(v *View) { v.Run.Status = tracking.None }, ActDeletePrevious},
 		"removed, leftovers": {func(v *View) { v.Run.Status = tracking.None; v.Local.StaleBlobs = true }, ActSweep},
 		"not a member":       {func(v *View) { v.Members = v.Members[1:] }, ActNothing},
 	} {

@@ -21,9 +21,9 @@ import (
 //     leader. If no such member is left, all upgraded members have already rolled back.
 //   - The request applies only to its own run, so it lapses if an older library version stages another release first.
 
-// WantBack returns the current run, cancelled and with the rollback b queued to follow it. It returns a refusal if
+// QueueRollback returns the current run, cancelled and with the rollback b queued to follow it. It returns a refusal if
 // there is no usable rollback target.
-func (v View) WantBack(b tracking.Back) (tracking.Run, error) {
+func (v View) QueueRollback(b tracking.Back) (tracking.Run, error) {
 	r := v.Draft()
 	r.Waiting = v.Run.Waiting
 	b.To = v.versionBeforeRun()
@@ -71,12 +71,12 @@ func (v View) startQueuedRollback() Step {
 		Rejected: v.Rejected(),
 	}
 	if !v.cancelledBeforeAnyChange() {
-		r.Add(v.Now, "", "run.started", Begun(r))
+		r.Add(v.Now, "", "run.started", StartLine(r))
 		return writeRun(r)
 	}
 	r.Status, r.Phase, r.Ended, r.LastState = tracking.Finished, PhaseUntouched, v.Now, "done"
 	r.FinalState = "finished: cancelled before any member was upgraded: all run " + b.To
-	if v.Alone() {
+	if v.Standalone() {
 		r.FinalState = "finished: cancelled before the server was upgraded: it runs " + b.To
 	}
 	r.Add(v.Now, "", "run.finished", r.FinalState)
@@ -103,8 +103,8 @@ func (v View) cancelledBeforeAnyChange() bool {
 	return true
 }
 
-// Begun returns the transcript line that announces the start of r, with its options.
-func Begun(r tracking.Run) string {
+// StartLine returns the transcript line that announces the start of r, with its options.
+func StartLine(r tracking.Run) string {
 	verb := "started"
 	switch {
 	case r.RetryOf != "":

@@ -12,7 +12,7 @@ func TestGoBack(t *testing.T) {
 		t.Helper()
 		v := three()
 		edit(&v)
-		r, err := v.WantBack(tracking.Back{Run: "S", By: "jane", Rules: v.Plan.Rules})
+		r, err := v.QueueRollback(tracking.Back{Run: "S", By: "jane", Rules: v.Plan.Rules})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -88,7 +88,7 @@ func TestWantBackTo(t *testing.T) {
 	} {
 		v := three()
 		c.edit(&v)
-		if r, err := v.WantBack(tracking.Back{Run: "S"}); err != nil || r.Back.To != c.want || r.Wish != tracking.Cancel {
+		if r, err := v.QueueRollback(tracking.Back{Run: "S"}); err != nil || r.Back.To != c.want || r.Wish != tracking.Cancel {
 			t.Errorf("%s: to %q, want %q: %v", name, r.Back.To, c.want, err)
 		}
 	}

@@ -34,7 +34,7 @@ func (v View) LeadsForward(to string) bool {
 		return false
 	case to == lost.BackTo && v.precedes(to, lost.Version) && v.AnyRuns(to): // also if old images have joined since
 		return false
-	case to == r.From && (back || !r.Started.IsZero() && v.AnyRuns(v.Brought())):
+	case to == r.From && (back || !r.Started.IsZero() && v.AnyRuns(v.RunVersion())):
 		return back
 	}
 	newer := false
@@ -48,14 +48,14 @@ func (v View) LeadsForward(to string) bool {
 	return newer
 }
 
-// WayBack returns what a rollback would do now: its target, the members that would roll back, and those that cannot.
+// RollbackPlan returns what a rollback would do now: its target, the members that would roll back, and those that cannot.
 // Both the status and the rollback itself are built from this result, so they cannot disagree.
-func (v View) WayBack() api.StatusRollback {
+func (v View) RollbackPlan() api.StatusRollback {
 	r := v.Run
 	w := api.StatusRollback{To: v.rollbackTarget(), Members: []string{}, Cannot: []string{}}
 	w.ByName = v.explicitTargets(w.To)
-	if slices.Contains(w.ByName, v.Named) {
-		w.To = v.Named
+	if slices.Contains(w.ByName, v.NamedTarget) {
+		w.To = v.NamedTarget
 	}
 	if w.To == "" {
 		return w
@@ -85,7 +85,7 @@ func (v View) WayBack() api.StatusRollback {
 // PossibleRollback returns the result of WayBack, with members that made an irreversible migration listed as unable to
 // roll back. If no member is left, the result has no target.
 func (v View) PossibleRollback() api.StatusRollback {
-	w := v.WayBack()
+	w := v.RollbackPlan()
 	barred := slices.DeleteFunc(slices.Clone(w.Members), func(id string) bool { return !v.irreversible(id) })
 	w.Members, w.Cannot = slices.DeleteFunc(w.Members, v.irreversible), append(w.Cannot, barred...)
 	if len(barred) > 0 && len(w.Members) == 0 || v.tooOld(w.To) && len(w.Cannot) > 0 {
@@ -118,7 +118,7 @@ func (v View) rollbackTarget() string {
 	case r.Status == tracking.Working:
 		return v.versionBeforeRun()
 	case r.Status == tracking.Finished && back && !v.AnyOffTarget():
-		if to := v.BackTo(); to != r.From { // a repeated rollback does not undo itself
+		if to := v.TargetFromHistory(); to != r.From { // a repeated rollback does not undo itself
 			return to
 		}
 		return ""
@@ -126,7 +126,7 @@ func (v View) rollbackTarget() string {
 		_, before := v.aheadOfTarget()
 		return cmp.Or(before, r.Archive.Version) // for the members that are not there yet
 	}
-	to := v.BackTo()
+	to := v.TargetFromHistory()
 	if to == "" && v.Local.Rebuilt {
 		return v.Local.Previous
 	}
@@ -138,9 +138,9 @@ func (v View) ResumesRollback() bool {
 	return v.Run.Kind == tracking.KindRollback && v.Run.Status == tracking.Failed && v.anyHas(v.Run.Archive.Version)
 }
 
-// AllBack reports whether all reachable members, except those in without, run the current run's target version. It is
+// AllOnTarget reports whether all reachable members, except those in without, run the current run's target version. It is
 // false if there are none.
-func (v View) AllBack(without []string) bool {
+func (v View) AllOnTarget(without []string) bool {
 	rest := slices.DeleteFunc(v.reportingIDs(), func(id string) bool { return slices.Contains(without, id) })
 	return len(rest) > 0 && !slices.ContainsFunc(rest, func(id string) bool { return v.runningVersion(id) != v.Run.Archive.Version })
 }
@@ -166,8 +166,8 @@ func (v View) anyHas(version string) bool {
 		v.anyMember(func(id string) bool { return slices.Contains(v.versionsOn(id), version) })
 }
 
-// Undone returns the version that a rollback to version to would replace.
-func (v View) Undone(to string) string {
+// VersionUndoneBy returns the version that a rollback to version to would replace.
+func (v View) VersionUndoneBy(to string) string {
 	ahead, _ := v.aheadOfTarget()
 	switch f, lost := v.Run.Fleet, v.lostRollback(); {
 	case ahead != "" && ahead != to:
@@ -179,7 +179,7 @@ func (v View) Undone(to string) string {
 	case f.Undone != "" && f.Undone != to:
 		return f.Undone
 	}
-	if brought := v.Brought(); brought != to && !v.Run.Started.IsZero() && v.AnyRuns(brought) {
+	if brought := v.RunVersion(); brought != to && !v.Run.Started.IsZero() && v.AnyRuns(brought) {
 		return brought
 	}
 	for _, id := range v.reportingIDs() {
@@ -193,7 +193,7 @@ func (v View) Undone(to string) string {
 // KnownObstacle returns a refusal if a member's report shows that it cannot roll back to version to, and otherwise nil.
 // If checked is set, a check that the member failed in the recorded rollback counts too.
 func (v View) KnownObstacle(id, to string, checked bool) *api.Refusal {
-	refusal := &api.Refusal{Kind: api.NotReady, Reason: reasons.NoPrevious, Member: id, Remedy: ByHandOrForward(id, to),
+	refusal := &api.Refusal{Kind: api.NotReady, Reason: reasons.NoPrevious, Member: id, Remedy: MissingTargetRemedy(id, to),
 		Message: fmt.Sprintf("%s runs %s, and does not keep %s", id, v.runningVersion(id), to)}
 	if v.irreversible(id) && v.runningVersion(id) != to {
 		refusal.Reason, refusal.Remedy = reasons.DataNotReadable, "install a fixed release"
@@ -210,16 +210,16 @@ func (v View) KnownObstacle(id, to string, checked bool) *api.Refusal {
 	return nil
 }
 
-// ByHandOrForward returns the advice for a member that lacks the rollback target to.
-func ByHandOrForward(id, to string) string {
+// MissingTargetRemedy returns the advice for a member that lacks the rollback target to.
+func MissingTargetRemedy(id, to string) string {
 	return fmt.Sprintf("install %s on %s manually and start it, then try again; "+
 		"or install a newer release, which brings all members to one version", to, id)
 }
 
-// Leavable returns a refusal if a rollback cannot start. cannot has the refusals of the members that are unable to roll
+// CheckRollbackExclusions returns a refusal if a rollback cannot start. cannot has the refusals of the members that are unable to roll
 // back, and without lists the members that the operator excludes. A reachable member may be excluded only if it cannot
 // roll back, and still counts toward the quorum.
-func (v View) Leavable(cannot []*api.Refusal, without []string) error {
+func (v View) CheckRollbackExclusions(cannot []*api.Refusal, without []string) error {
 	if v.Fleet { // a fleet automatically skips members that lack the target
 		for _, refusal := range cannot {
 			if LacksTarget(refusal.Reason) {
@@ -241,10 +241,10 @@ func (v View) Leavable(cannot []*api.Refusal, without []string) error {
 	}
 	if first == nil {
 		if v.Fleet && len(without) > 0 { // whether these accept the archive shows only after they have fetched it
-			to := v.WayBack().To
+			to := v.RollbackPlan().To
 			stay = append(stay, memberIDsWhere(v.Members, func(id string) bool { return !slices.Contains(v.versionsOn(id), to) })...)
 		}
-		return v.Forgettable(slices.DeleteFunc(slices.Clone(without), func(id string) bool { return slices.Contains(stay, id) }))
+		return v.CheckExcludable(slices.DeleteFunc(slices.Clone(without), func(id string) bool { return slices.Contains(stay, id) }))
 	}
 	if !LacksTarget(first.Reason) {
 		return first
@@ -272,7 +272,7 @@ func LacksTarget(reason string) bool {
 // voters, and otherwise "". That voter can transfer leadership only to an excluded member.
 func (v View) OnlyVoter(without []string) string {
 	rest := v.Without(without)
-	if n, _ := rest.Voters(); n != 1 || v.Unvoted() {
+	if n, _ := rest.Voters(); n != 1 || v.HasNoSecondVoter() {
 		return ""
 	}
 	for _, m := range rest.Members {

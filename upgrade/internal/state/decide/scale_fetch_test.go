@@ -47,7 +47,7 @@ func (c *crowd) download(n *node, began time.Time) {
 func (c *crowd) readBatches(n *node, left int) {
 	if left == 0 {
 		c.link.reading--
-		n.local.Pulling, n.stored = false, true
+		n.local.Fetching, n.stored = false, true
 		c.wake(n, 0)
 		return
 	}
@@ -55,13 +55,13 @@ func (c *crowd) readBatches(n *node, left int) {
 	c.after(c.link.free.Sub(c.now)+roundTrip, func() { c.readBatches(n, left-1) })
 }
 
-// hold does ActHold.
+// hold does ActFetchRelease.
 func (c *crowd) hold(n *node) {
 	if n.stored {
-		n.local.Holds, n.local.Lost = "sums", false
+		n.local.VerifiedSums, n.local.ArchiveMissing = "sums", false
 		return
 	}
-	n.local.Pulling, n.local.Lost = true, true
+	n.local.Fetching, n.local.ArchiveMissing = true, true
 	c.download(n, c.now)
 }
 

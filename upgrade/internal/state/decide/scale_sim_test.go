@@ -87,7 +87,7 @@ func newCrowd(tb testing.TB, config crowdConfig) *crowd {
 		ID: "R0", Kind: tracking.KindUpgrade, Status: tracking.Working, Started: c.now, From: "1.0.0", Ran: []string{"1.0.0"},
 		Archive: tracking.Archive{Product: "shop", Version: "1.1.0", Sums: "sums"},
 		Rules: tracking.Rules{
-			MaxUnavailable: 1, MemberTimeout: 10 * time.Minute, RestartLease: Patience, MinHealthy: 10 * time.Second, Rollout: c.rollout,
+			MaxUnavailable: 1, MemberTimeout: 10 * time.Minute, RestartLease: SkipTimeout, MinHealthy: 10 * time.Second, Rollout: c.rollout,
 		},
 	}
 	if c.rollout.FetchByWave {
@@ -114,18 +114,18 @@ func (c *crowd) add() {
 	n := &node{id: id, boot: fmt.Sprintf("%016x", c.rng.Uint64())}
 	n.local = Local{
 		Addr:         "https://" + id + ":7001",
-		LocalBinary:  LocalBinary{Version: "1.0.0", Program: binaryDigest("1.0.0")},
-		LocalRelease: LocalRelease{Holds: "sums"},
+		LocalBinary:  LocalBinary{Version: "1.0.0", Digest: binaryDigest("1.0.0")},
+		LocalRelease: LocalRelease{VerifiedSums: "sums"},
 	}
 	n.local.Zone = fmt.Sprint("zone-", i%3)
 	r := tracking.Report{Zone: n.local.Zone, Holds: "sums", HoldsFor: c.run.ID}
 	if 0 < i && i <= c.done {
-		n.local.Version, n.local.Program = "1.1.0", binaryDigest("1.1.0")
-		r.Last = &tracking.LastWord{Run: c.run.ID, State: tracking.Done, Program: n.local.Program}
+		n.local.Version, n.local.Digest = "1.1.0", binaryDigest("1.1.0")
+		r.Last = &tracking.LastWord{Run: c.run.ID, State: tracking.Done, Program: n.local.Digest}
 	}
 	away := !c.cluster && i%100 == 99
 	if c.rollout.FetchByWave && i > 0 { // the first one has received the upload
-		n.local.Holds = ""
+		n.local.VerifiedSums = ""
 	} else if !away {
 		r.Checked = &tracking.Checked{Run: c.run.ID, Target: binaryDigest("1.1.0"), Waves: true}
 	}
@@ -200,7 +200,7 @@ func (c *crowd) view(n *node) View {
 	}
 	if t := c.run.Turn(n.id); t != nil && t.State == tracking.Rejoining && t.NewBoot == n.boot {
 		v.Local.Rejoin = &tracking.Rejoin{
-			Run: c.run.ID, Attempt: t.Attempt, Boot: n.boot, Program: n.local.Program,
+			Run: c.run.ID, Attempt: t.Attempt, Boot: n.boot, Program: n.local.Digest,
 			Soaking: n.bad || c.now.Sub(n.booted) < c.run.Rules.MinHealthy,
 		}
 	}
@@ -225,7 +225,7 @@ func (c *crowd) look(n *node) {
 		}
 		return
 	}
-	if s.Do == ActCheck || s.Do == ActHold && n.stored {
+	if s.Do == ActCheck || s.Do == ActFetchRelease && n.stored {
 		takes += checkTime
 	}
 	n.busy = true
@@ -241,13 +241,13 @@ func (c *crowd) do(n *node, v View, s Step) {
 	switch s.Do {
 	case ActSwap:
 		c.swap(v, s.Run)
-	case ActFreeze:
+	case ActWritePlan:
 		c.plan = tracking.Plan{Run: c.run.ID, Rules: c.run.Rules, Members: v.PlanMembers()}
 		c.measure("plan", c.plan)
 	case ActReport:
 		c.report(n, v)
 		c.hears(c.leader, turnPoll)
-	case ActHold:
+	case ActFetchRelease:
 		c.hold(n)
 	case ActCheck:
 		r := c.reports[n.id]
@@ -256,7 +256,7 @@ func (c *crowd) do(n *node, v View, s Step) {
 		c.hears(c.leader, turnPoll)
 	case ActPrepare:
 		c.swap(v, v.TurnStep(n.id, tracking.Prepared, "prepared 1.0.0 -> 1.1.0", nil).Run)
-	case ActAsk:
+	case ActRequestRestart:
 		r, nonce := v.Draft(), fmt.Sprintf("%016x", c.rng.Uint64())
 		t := r.Turn(n.id)
 		t.Asked, t.Answer, t.Confirm, n.local.Drained = nonce, "", trialLimit, true
@@ -265,9 +265,9 @@ func (c *crowd) do(n *node, v View, s Step) {
 		}
 	case ActUndrain:
 		n.local.Drained, n.local.Nonce = false, ""
-	case ActHandOver:
+	case ActTransferLeadership:
 		c.lead(s.To)
-	case ActLeave:
+	case ActInstallAndRestart:
 		c.restarts++
 		c.firstRestart = cmp.Or(c.firstRestart, c.now.Sub(modelNow))
 		n.bad = c.good > 0 && c.restarts > c.good
@@ -285,12 +285,12 @@ func (c *crowd) restart(n *node, version string) {
 		n.local = Local{
 			Addr:         n.local.Addr,
 			Zone:         n.local.Zone,
-			LocalRelease: LocalRelease{Holds: "sums"},
+			LocalRelease: LocalRelease{VerifiedSums: "sums"},
 		}
-		n.local.Version, n.local.Program, n.local.OnTrial = version, binaryDigest(version), version == "1.1.0"
+		n.local.Version, n.local.Digest, n.local.OnTrial = version, binaryDigest(version), version == "1.1.0"
 		switch {
 		case version == "1.0.0":
-			n.local.PutBack = "was not healthy: " + strings.Repeat("<a long answer> ", 100)
+			n.local.RollbackReason = "was not healthy: " + strings.Repeat("<a long answer> ", 100)
 		case n.bad:
 			c.after(startUp, func() { c.restart(n, "1.0.0") })
 		}
@@ -302,11 +302,11 @@ func (c *crowd) report(n *node, v View) {
 	r := c.reports[n.id]
 	if t := v.Run.Turn(n.id); t != nil && t.State == tracking.Accepted {
 		n.local.OnTrial = false
-		r.Last = &tracking.LastWord{Run: c.run.ID, Attempt: t.Attempt, State: tracking.Done, Version: "1.1.0", Program: n.local.Program}
+		r.Last = &tracking.LastWord{Run: c.run.ID, Attempt: t.Attempt, State: tracking.Done, Version: "1.1.0", Program: n.local.Digest}
 	}
-	r.Member, r.Addr, r.Boot, r.Version, r.Program = n.id, n.local.Addr, n.boot, n.local.Version, n.local.Program
+	r.Member, r.Addr, r.Boot, r.Version, r.Program = n.id, n.local.Addr, n.boot, n.local.Version, n.local.Digest
 	r.Features, r.FeaturesOf, r.Rejoin, r.OnTrial = Features(), n.boot, v.Local.Rejoin, ""
-	r.Holds = n.local.Holds
+	r.Holds = n.local.VerifiedSums
 	if n.local.OnTrial {
 		r.OnTrial = n.boot
 	}

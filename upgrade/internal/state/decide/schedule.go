@@ -224,7 +224,7 @@ func (v View) waitForAdmission(w *tracking.Waiting) Step {
 		who = w.Because[0]
 	}
 	if old := v.Run.Waiting; old != nil && old.Gate == w.Gate {
-		left -= v.Local.Waits[""]
+		left -= v.Local.WaitedFor[""]
 	}
 	if left > 0 {
 		w.Until, w.Owner = v.Now.Add(left), "the run's timeout for "+who
@@ -246,7 +246,7 @@ func (v View) AwaitsCheck(member string) bool {
 // waitForCheck waits for m to report its prerequisite checks, and fails the run after MemberTimeout.
 func (v View) waitForCheck(m cluster.Member) Step {
 	id := string(m.ID)
-	left := v.Plan.Rules.MemberTimeout - v.Local.Waits[id]
+	left := v.Plan.Rules.MemberTimeout - v.Local.WaitedFor[id]
 	switch {
 	case len(v.Run.Turns) > 0:
 		return Step{}
@@ -288,7 +288,7 @@ func (v View) finish(done int) Step {
 	}
 	r := v.Draft()
 	r.Wave.Next = nil
-	r.Status, r.Phase, r.Ended, r.Archive.Version = tracking.Finished, "", v.Now, v.Brought()
+	r.Status, r.Phase, r.Ended, r.Archive.Version = tracking.Finished, "", v.Now, v.RunVersion()
 	on := namesOrCount(memberIDsWhere(v.Participants(), v.reachedTarget))
 	if v.Fleet {
 		v.setTarget(&r)

@@ -80,7 +80,7 @@ func (c *scriptCluster) elect(id string) {
 // start replaces the process of a member with a new one that runs version.
 func (c *scriptCluster) start(id, version string) *scriptProcess {
 	p := &scriptProcess{boot: c.newID(), started: c.shared.Now}
-	p.Version, p.Program = version, version
+	p.Version, p.Digest = version, version
 	if version == scriptNew {
 		p.Previous = scriptOld
 	}
@@ -107,10 +107,10 @@ func (c *scriptCluster) view(id string) View {
 		v.Plan = tracking.Plan{}
 	}
 	l, passed := &v.Local, p.trouble == "" && v.Now.Sub(p.started) >= scriptRules.MinHealthy
-	l.Stale = p.Nonce != "" && v.Now.Sub(p.requested) >= scriptRules.RestartLease
-	l.CanCatchUp, l.Restart.Confirmed = v.Late() != "", passed
+	l.LeaseExpired = p.Nonce != "" && v.Now.Sub(p.requested) >= scriptRules.RestartLease
+	l.CanCatchUp, l.Restart.Confirmed = v.CatchUpKind() != "", passed
 	if t := v.Run.Turn(id); t != nil && t.State == tracking.Rejoining {
-		l.Rejoin = &tracking.Rejoin{Run: v.Run.ID, Attempt: t.Attempt, Boot: p.boot, Program: p.Program}
+		l.Rejoin = &tracking.Rejoin{Run: v.Run.ID, Attempt: t.Attempt, Boot: p.boot, Program: p.Digest}
 		if p.trouble != "" {
 			l.Rejoin.Trouble, l.Rejoin.Reason = p.trouble, reasons.ServerNotReady
 		}
@@ -119,7 +119,7 @@ func (c *scriptCluster) view(id string) View {
 		l.Trial = &Trial{Passed: passed}
 	}
 	if v.Leads() && v.Now.Sub(c.elected) >= scriptRules.MinHealthy {
-		l.Leading = &tracking.Analysis{Verdict: tracking.VerdictPassed}
+		l.LeaderTrial = &tracking.Analysis{Verdict: tracking.VerdictPassed}
 	}
 	p.timers.Observe(v.Now, &v)
 	return v
@@ -138,11 +138,11 @@ func (c *scriptCluster) step(id string) string {
 	case ActSwap, ActRestartSwap:
 		*run = s.Run
 		return describeWrite(v.Run, s.Run)
-	case ActFreeze:
+	case ActWritePlan:
 		c.shared.Plan = tracking.Plan{Run: run.ID, Rules: run.Rules, Members: v.PlanMembers()}
 		return "write plan"
-	case ActHold:
-		p.Holds = run.Archive.Sums
+	case ActFetchRelease:
+		p.VerifiedSums = run.Archive.Sums
 		return "fetch release"
 	case ActCheck:
 		checked := &tracking.Checked{Run: run.ID, Target: run.Archive.Version, Version: run.Archive.Version, Waves: true}
@@ -151,10 +151,10 @@ func (c *scriptCluster) step(id string) string {
 	case ActPrepare:
 		*run, p.NeedsCleanup = v.TurnStep(id, tracking.Prepared, "prepared", nil).Run, true
 		return describeWrite(v.Run, *run)
-	case ActHandOver:
+	case ActTransferLeadership:
 		c.elect(s.To)
 		return "transfer leadership to " + s.To
-	case ActAsk:
+	case ActRequestRestart:
 		*run, p.Drained, p.Nonce, p.requested = v.Draft(), true, c.newID(), v.Now
 		t := run.Turn(id)
 		t.Asked, t.Answer, t.Waiting = p.Nonce, "", nil
@@ -162,7 +162,7 @@ func (c *scriptCluster) step(id string) string {
 	case ActUndrain:
 		p.LocalRequest = LocalRequest{}
 		return "serve again"
-	case ActLeave:
+	case ActInstallAndRestart:
 		c.start(id, run.Archive.Version).OnTrial = true
 		return "restart into " + run.Archive.Version
 	case ActCleanUp:
@@ -194,11 +194,11 @@ func (c *scriptCluster) report(v View) {
 		if t := v.AcceptedTurn(); t != nil {
 			p.OnTrial, v.Local.OnTrial = false, false
 			r.Last = &tracking.LastWord{
-				Run: v.Run.ID, Attempt: t.Attempt, State: tracking.Done, Version: p.Version, Program: p.Program,
+				Run: v.Run.ID, Attempt: t.Attempt, State: tracking.Done, Version: p.Version, Program: p.Digest,
 			}
 		}
-		r.Boot, r.Version, r.Program, r.Previous = p.boot, p.Version, p.Program, p.Previous
-		r.Holds, r.HoldsFor, r.Rejoin, r.OnTrial = p.Holds, v.Run.ID, v.Local.Rejoin, v.TrialBoot()
+		r.Boot, r.Version, r.Program, r.Previous = p.boot, p.Version, p.Digest, p.Previous
+		r.Holds, r.HoldsFor, r.Rejoin, r.OnTrial = p.VerifiedSums, v.Run.ID, v.Local.Rejoin, v.TrialBoot()
 		r.Features, r.FeaturesOf = Features(), p.boot
 	})
 }

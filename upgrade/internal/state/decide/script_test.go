@@ -89,7 +89,7 @@ func (c *scriptCluster) execute(command, arg string) {
 	case "cancel":
 		run.Wish = tracking.Cancel
 	case "rollback":
-		next, err := c.view(c.shared.leader()).WantBack(tracking.Back{Run: "rollback", Rules: scriptRules})
+		next, err := c.view(c.shared.leader()).QueueRollback(tracking.Back{Run: "rollback", Rules: scriptRules})
 		c.must(err)
 		*run = next
 	case "join":
@@ -101,7 +101,7 @@ func (c *scriptCluster) execute(command, arg string) {
 	case "unready":
 		c.process(arg).trouble = "is not ready"
 	case "revert":
-		c.start(arg, c.process(arg).Previous).PutBack = "failed its trial"
+		c.start(arg, c.process(arg).Previous).RollbackReason = "failed its trial"
 	case "sleep":
 		d, err := time.ParseDuration(arg)
 		c.must(err)

@@ -60,10 +60,10 @@ func (v View) leader() string {
 	return ""
 }
 
-// Sparable returns the check that any one member can restart without an outage. It assumes that the others are up,
+// QuorumChecks returns the check that any one member can restart without an outage. It assumes that the others are up,
 // which another check verifies. If allowed is set, the operator accepts an outage, and a failure is reported as
 // skipped.
-func (v View) Sparable(allowed bool) []api.Check {
+func (v View) QuorumChecks(allowed bool) []api.Check {
 	voters, needed := v.Voters()
 	k := api.Check{ID: api.CheckQuorum, Severity: api.Blocker, Result: api.Pass,
 		Title: fmt.Sprintf("%d of %d voters are needed; any one can restart safely.", needed, voters),
@@ -146,8 +146,8 @@ func (v View) quorumless() bool {
 	return v.Fleet || voters > 0 && !slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Voter && m.MinAvailable == 0 })
 }
 
-// Unvoted reports whether the cluster has fewer than two voters, so that leadership cannot move.
-func (v View) Unvoted() bool {
+// HasNoSecondVoter reports whether the cluster has fewer than two voters, so that leadership cannot move.
+func (v View) HasNoSecondVoter() bool {
 	voters, _ := v.Voters()
 	return voters < 2
 }
@@ -155,17 +155,17 @@ func (v View) Unvoted() bool {
 // A Launch is a request to start an upgrade, a retry or a rollback.
 type Launch struct {
 	api.StartOptions
-	Again  bool // retry the failed run
-	Back   bool // roll back to the previous binary
-	Forget []string
+	Retry    bool // retry the failed run
+	Rollback bool // roll back to the previous binary
+	Forget   []string
 
 	RestoreData bool   // in a rollback, also restore the data
 	To          string // in a rollback, the target version that the caller names
 }
 
-// Decide copies the operator's options into p. Allowing an outage, excluding members or restoring data also changes the
+// ApplyTo copies the operator's options into p. Allowing an outage, excluding members or restoring data also changes the
 // plan's ID.
-func (l Launch) Decide(p *tracking.Plan) {
+func (l Launch) ApplyTo(p *tracking.Plan) {
 	p.Forgotten, p.Rules.AllowOutage, p.Rules.PauseAfter = l.Forget, l.AllowOutage, l.PauseAfter
 	p.Rules.RestoreData, p.Rules.BakeTime = l.RestoreData, max(l.BakeTime, 0)
 	if l.AllowOutage || len(l.Forget) > 0 || l.RestoreData {
@@ -179,10 +179,10 @@ func (l Launch) Decide(p *tracking.Plan) {
 // reachable or excluded, and each must be able to restart without an outage, unless the operator allows one. With two
 // voters, neither can.
 func (v View) Startable(l Launch) error {
-	if l.Back || l.Again && v.Run.Kind == tracking.KindRollback {
+	if l.Rollback || l.Retry && v.Run.Kind == tracking.KindRollback {
 		l.Forget = slices.DeleteFunc(slices.Clone(l.Forget), v.Healthy) // Leavable checks reachable members
 	}
-	if err := cmp.Or(v.checkMemberLimit(), v.Forgettable(l.Forget)); err != nil {
+	if err := cmp.Or(v.checkMemberLimit(), v.CheckExcludable(l.Forget)); err != nil {
 		return err
 	}
 	if v.Fleet {
@@ -202,16 +202,16 @@ func (v View) Startable(l Launch) error {
 			Message: nameMembers(down) + " does not answer; a run begins only when all members do",
 			Remedy:  "bring it back, or remove it from the cluster"}
 		switch {
-		case l.Back:
+		case l.Rollback:
 			refusal.Remedy += OrWithout("rollback", down...)
-		case l.Again:
+		case l.Retry:
 			refusal.Remedy += OrWithout("retry", down...)
 		default:
 			refusal.Remedy += OrWithout("start", down...)
 		}
 		return refusal
 	}
-	if l.AllowOutage || v.Alone() {
+	if l.AllowOutage || v.Standalone() {
 		return nil
 	}
 	safe := safeToStop(members)
@@ -251,8 +251,8 @@ func (v View) startableFleet(l Launch) error {
 		Remedy:  "bring back or add a server; or allow the outage (--allow-outage) if your clients can wait"}
 }
 
-// GiveUp returns a refusal if the given members cannot be excluded from the run in progress.
-func (v View) GiveUp(excluded []string) error {
+// CheckExcludableInRun returns a refusal if the given members cannot be excluded from the run in progress.
+func (v View) CheckExcludableInRun(excluded []string) error {
 	for _, id := range excluded {
 		if t := v.Run.Turn(id); t != nil && v.Healthy(id) {
 			return &api.Refusal{Kind: api.Conflict, Reason: reasons.InItsTurn, Member: id,
@@ -261,7 +261,7 @@ func (v View) GiveUp(excluded []string) error {
 					"or cancel the run; then retry without it"}
 		}
 	}
-	return v.Forgettable(excluded)
+	return v.CheckExcludable(excluded)
 }
 
 // EndTurns returns the run with the turns of the excluded members timed out. The run then fails, because those machines
@@ -277,9 +277,9 @@ func (v View) EndTurns(excluded []string, by string) (next tracking.Run, ends bo
 	return next, ends
 }
 
-// WithoutThem returns the run with the given members excluded by the operator by. If outage is set, it also allows an
+// ExcludeMembers returns the run with the given members excluded by the operator by. If outage is set, it also allows an
 // outage while one of the others restarts.
-func (v View) WithoutThem(excluded []string, outage bool, by string) tracking.Run {
+func (v View) ExcludeMembers(excluded []string, outage bool, by string) tracking.Run {
 	next := v.Draft()
 	next.Forgotten = append(slices.Clone(next.Forgotten), excluded...)
 	if len(excluded) > 0 {
@@ -292,8 +292,8 @@ func (v View) WithoutThem(excluded []string, outage bool, by string) tracking.Ru
 	return next
 }
 
-// Forgettable returns a refusal if a member in forget cannot be excluded, because it is reachable or unknown.
-func (v View) Forgettable(forget []string) error {
+// CheckExcludable returns a refusal if a member in forget cannot be excluded, because it is reachable or unknown.
+func (v View) CheckExcludable(forget []string) error {
 	for _, id := range forget {
 		m, found := v.MemberOf(id)
 		switch {

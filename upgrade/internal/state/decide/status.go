@@ -38,13 +38,13 @@ func Paused(r tracking.Run) *api.StatusPaused {
 func (v View) StatusRun() *api.StatusRun {
 	r := v.Run
 	s := &api.StatusRun{
-		ID: r.ID, Kind: r.Kind, Plan: r.Plan, From: r.From, To: v.Brought(),
+		ID: r.ID, Kind: r.Kind, Plan: r.Plan, From: r.From, To: v.RunVersion(),
 		Archive: r.Archive.Digest, ArchiveSize: r.Archive.Size, SignedBy: append([]string{}, r.Archive.SignedBy...),
 		Unsigned: r.Archive.Unsigned, Expires: someTime(r.Archive.Expires), Overrides: append([]string{}, r.Overrides...), StartedBy: r.By,
-		AllowOutage: r.Rules.AllowOutage, Forgotten: append([]string{}, r.Forgotten...), RetryOf: Some(r.RetryOf),
-		RollbackOf: Some(r.RollbackOf), Note: r.Note(), RestoreData: r.Rules.RestoreData, Cut: r.CutWork(),
+		AllowOutage: r.Rules.AllowOutage, Forgotten: append([]string{}, r.Forgotten...), RetryOf: NilIfEmpty(r.RetryOf),
+		RollbackOf: NilIfEmpty(r.RollbackOf), Note: r.Note(), RestoreData: r.Rules.RestoreData, Cut: r.CutWork(),
 		StartedAt: someTime(r.Started), FinishedAt: someTime(r.Ended),
-		Reason: Some(r.Reason), FailedMember: Some(r.FailedMember), BackTo: Some(v.PossibleRollback().To),
+		Reason: NilIfEmpty(r.Reason), FailedMember: NilIfEmpty(r.FailedMember), BackTo: NilIfEmpty(v.PossibleRollback().To),
 	}
 	if v.Committed() {
 		s.CommittedAt, s.CommittedBy = someTime(r.Committed), r.CommittedBy
@@ -54,11 +54,11 @@ func (v View) StatusRun() *api.StatusRun {
 	}
 	switch {
 	case r.Reason == reasons.Cancelled:
-		s.Result = Some("cancelled")
+		s.Result = NilIfEmpty("cancelled")
 	case finished(r):
-		s.Result = Some("finished")
+		s.Result = NilIfEmpty("finished")
 	case r.Status == tracking.Failed, r.Reason != "":
-		s.Result, s.FailedCheck, s.Message = Some("failed"), Some(v.failedCheck(r.FailedMember)), r.LastState
+		s.Result, s.FailedCheck, s.Message = NilIfEmpty("failed"), NilIfEmpty(v.failedCheck(r.FailedMember)), r.LastState
 		s.FailedNextUpgrade = slices.Contains(v.Reports[r.FailedMember].FailedNextUpgrade, r.Archive.Version)
 	}
 	return s
@@ -71,7 +71,7 @@ func (v View) StatusMember(m cluster.Member) api.StatusMember {
 	s := api.StatusMember{
 		ID: id, URL: m.Addr, Role: roleOf(m, len(v.Members)), Healthy: m.Healthy,
 		Version: rep.Version, Program: rep.Program, Boot: rep.Boot, State: string(tracking.Pending),
-		Previous: Some(rep.Previous), Revoked: rep.Revoked, Holds: v.Holds(rep), Expected: v.Drift(id),
+		Previous: NilIfEmpty(rep.Previous), Revoked: rep.Revoked, Holds: v.Holds(rep), Expected: v.Drift(id),
 		OnTrial: v.OnTrial(id) && r.Turn(id) == nil, Behind: rep.Presence.Behind, Zone: rep.Zone, ProgramPath: rep.ProgramPath,
 	}
 	s.Turn, s.NotServing, s.NoWayBack = v.statusTurn(id), v.notServing(m), v.irreversible(id)
@@ -85,53 +85,53 @@ func (v View) StatusMember(m cluster.Member) api.StatusMember {
 		s.Role = "member"
 	}
 	if id == v.Self {
-		s.Version, s.Program, s.Boot = v.Local.Version, v.Local.Program, v.Boot
+		s.Version, s.Program, s.Boot = v.Local.Version, v.Local.Digest, v.Boot
 		s.Zone = v.Local.Zone
 	}
 	w := cmp.Or(v.waitOf(id), r.Waiting)
 	if w != nil && !m.Healthy && slices.Contains(w.Because, id) {
 		s.Ill = someTime(w.Since)
 	}
-	switch t, last := r.Turn(id), v.LastWord(id); {
+	switch t, last := r.Turn(id), v.TurnResult(id); {
 	case t != nil:
 		s.State, s.Since, s.Attempt = string(t.State), someTime(t.Since), t.Attempt
-		s.Reason, s.Message = Some(t.Reason), Some(t.Text)
+		s.Reason, s.Message = NilIfEmpty(t.Reason), NilIfEmpty(t.Text)
 		s.NewBoot = t.OldBoot != "" && s.Boot != t.OldBoot
 		s.Until, s.PutBackAt = someTime(v.turnDeadline(*t)), someTime(v.autoRollbackAt(*t))
 		if t.State == tracking.Accepted {
 			s.State = string(tracking.Rejoining)
 		}
 	case r.Status == tracking.Failed && r.FailedMember == id:
-		s.State, s.Reason, s.Message = string(tracking.TurnFailed), Some(r.Reason), Some(r.LastState)
+		s.State, s.Reason, s.Message = string(tracking.TurnFailed), NilIfEmpty(r.Reason), NilIfEmpty(r.LastState)
 	case v.failure(id) != nil:
 		f := v.failure(id)
-		s.State, s.Reason, s.Message = string(tracking.TurnFailed), Some(f.Reason), Some(f.Text)
+		s.State, s.Reason, s.Message = string(tracking.TurnFailed), NilIfEmpty(f.Reason), NilIfEmpty(f.Text)
 	case last != nil:
-		s.State, s.Attempt, s.Reason, s.Message = string(last.State), last.Attempt, Some(last.Reason), Some(last.Text)
+		s.State, s.Attempt, s.Reason, s.Message = string(last.State), last.Attempt, NilIfEmpty(last.Reason), NilIfEmpty(last.Text)
 		s.Took, s.Away, s.NewBoot = last.Took.Seconds(), last.Away.Seconds(), true
 		return s
 	case slices.Contains(r.Forgotten, id):
-		s.State, s.Reason, s.Message = string(tracking.Skipped), Some(reasons.Forgotten),
-			Some("declared permanently removed by an operator")
+		s.State, s.Reason, s.Message = string(tracking.Skipped), NilIfEmpty(reasons.Forgotten),
+			NilIfEmpty("declared permanently removed by an operator")
 		if m.Healthy {
-			s.Message = Some("excluded by an operator")
+			s.Message = NilIfEmpty("excluded by an operator")
 		}
 	case v.atTarget(id, s.Program):
 		s.State = string(tracking.Skipped)
 	case v.Fleet && r.Status == tracking.Finished: // the member was skipped, or joined later
 		s.State = string(tracking.Skipped)
 	case rep.Lacks != nil && rep.Lacks.Run == r.ID:
-		s.Reason, s.Message = Some(rep.Lacks.Reason), Some(rep.Lacks.Text)
+		s.Reason, s.Message = NilIfEmpty(rep.Lacks.Reason), NilIfEmpty(rep.Lacks.Text)
 	case v.FetchesByWave() && !s.Holds && (r.Status == tracking.Staging || r.Status == tracking.Staged):
-		s.Reason, s.Message = Some(v.pendingReason(m)), Some("fetches it during the upgrade")
+		s.Reason, s.Message = NilIfEmpty(v.pendingReason(m)), NilIfEmpty("fetches it during the upgrade")
 	case r.Status == tracking.Staged || r.Status == tracking.Working:
-		s.Reason = Some(v.pendingReason(m))
+		s.Reason = NilIfEmpty(v.pendingReason(m))
 	}
 	if busy := v.busyWait(id); busy != nil {
-		s.Reason, s.Message, s.Until = Some(busy.Reason), Some(rep.Busy.Reason), someTime(busy.Until)
+		s.Reason, s.Message, s.Until = NilIfEmpty(busy.Reason), NilIfEmpty(rep.Busy.Reason), someTime(busy.Until)
 	}
 	if w != nil && w.Member == id && s.Reason == nil {
-		s.Reason, s.Message = Some(w.Reason), Some(w.Message)
+		s.Reason, s.Message = NilIfEmpty(w.Reason), NilIfEmpty(w.Message)
 	}
 	return s
 }
@@ -182,7 +182,7 @@ func rollbackDeadlineText(from string) string {
 // autoRollbackAt returns when the member of t rolls back automatically unless its new binary is healthy. It returns the
 // zero time if the deadline is unknown or has passed, or no rollback is possible.
 func (v View) autoRollbackAt(t tracking.Turn) time.Time {
-	leaves := t.State == tracking.Prepared && t.Asked != "" && v.Alone() // no other member can report the restart
+	leaves := t.State == tracking.Prepared && t.Asked != "" && v.Standalone() // no other member can report the restart
 	if !leaves && !isRestarting(t) || v.stopping(t) || v.tooOld(t.From) ||
 		v.irreversible(t.Member) && v.runningVersion(t.Member) != t.From {
 		return time.Time{}
@@ -229,7 +229,7 @@ func (v View) pendingReason(m cluster.Member) (reason string) {
 	switch r := v.Run; {
 	case r.Wish == tracking.Cancel:
 		return reasons.CancelPending
-	case m.Leader && !v.Alone():
+	case m.Leader && !v.Standalone():
 		return reasons.LeaderGoesLast
 	case r.Status == tracking.Working && r.Wish == tracking.Pause:
 		return reasons.Paused
@@ -302,8 +302,8 @@ func Actions(r tracking.Run, kept, moves bool) []string {
 	return all
 }
 
-// Some returns a pointer to s, or nil if s is empty.
-func Some(s string) *string {
+// NilIfEmpty returns a pointer to s, or nil if s is empty.
+func NilIfEmpty(s string) *string {
 	if s == "" {
 		return nil
 	}

@@ -16,7 +16,7 @@ import (
 func (v View) from(id string) View {
 	v.Self, v.Boot = id, strings.Replace(id, "m", "b", 1)
 	r := v.Reports[id]
-	v.Local.Program, v.Local.Version, v.Local.Addr = r.Program, r.Version, r.Addr
+	v.Local.Digest, v.Local.Version, v.Local.Addr = r.Program, r.Version, r.Addr
 	return v
 }
 

@@ -17,7 +17,7 @@ type Step struct {
 	Do action
 	// Run is the new value of the run, for ActSwap and ActRestartSwap.
 	Run tracking.Run
-	// To is the ID of the next leader, for ActHandOver.
+	// To is the ID of the next leader, for ActTransferLeadership.
 	To string
 	// Wait is the time after which to call Next again even if nothing has changed, or 0 if that is unnecessary. For
 	// ActUndrain, it is the delay before the next restart request.
@@ -28,33 +28,33 @@ type Step struct {
 type action string
 
 const (
-	ActNothing action = ""       // wait for a change, or for Step.Wait
-	ActSwap    action = "swap"   // write Step.Run to the record, by compare-and-swap
-	ActReport  action = "report" // write this member's report
-	ActFreeze  action = "freeze" // write the plan of the run that has just started
+	ActNothing   action = ""       // wait for a change, or for Step.Wait
+	ActSwap      action = "swap"   // write Step.Run to the record, by compare-and-swap
+	ActReport    action = "report" // write this member's report
+	ActWritePlan action = "freeze" // write the plan of the run that has just started
 
 	// The actions of an upgrade, in their usual order.
-	ActHold     action = "hold"      // fetch and verify the release
-	ActCheck    action = "check"     // check the prerequisites, probe the new binary, and report the result
-	ActPrepare  action = "prepare"   // update the journal, and write the new binary next to the old one
-	ActHandOver action = "hand-over" // transfer leadership to Step.To
-	ActAsk      action = "ask"       // drain clients, and request permission to restart
-	ActUndrain  action = "let-in"    // serve clients again, because the restart is delayed
-	ActLeave    action = "leave"     // stop the application, install the new binary, and restart
+	ActFetchRelease       action = "hold"      // fetch and verify the release
+	ActCheck              action = "check"     // check the prerequisites, probe the new binary, and report the result
+	ActPrepare            action = "prepare"   // update the journal, and write the new binary next to the old one
+	ActTransferLeadership action = "hand-over" // transfer leadership to Step.To
+	ActRequestRestart     action = "ask"       // drain clients, and request permission to restart
+	ActUndrain            action = "let-in"    // serve clients again, because the restart is delayed
+	ActInstallAndRestart  action = "leave"     // stop the application, install the new binary, and restart
 
 	// The actions after a turn or a run.
-	ActCleanUp  action = "tidy"      // undo the drain, discard a prepared binary, and close the journal
-	ActSweep    action = "sweep"     // delete stored archives that the record no longer refers to
-	ActForget   action = "forget"    // after a commit, delete the previous binary and notify the application
-	ActAccept   action = "accept"    // accept a binary whose trial has outlived its turn
-	ActEndTrial action = "end-trial" // end such a trial without accepting the binary
+	ActCleanUp        action = "tidy"      // undo the drain, discard a prepared binary, and close the journal
+	ActSweep          action = "sweep"     // delete stored archives that the record no longer refers to
+	ActDeletePrevious action = "forget"    // after a commit, delete the previous binary and notify the application
+	ActAccept         action = "accept"    // accept a binary whose trial has outlived its turn
+	ActEndTrial       action = "end-trial" // end such a trial without accepting the binary
 
 	// The actions of a fleet member.
-	ActCatchUp action = "catch-up" // install the fleet's target version, without a run
-	ActShut    action = "shut"     // forbid a rollback, since the previous binary cannot read the shared data
-	ActReopen  action = "reopen"   // allow it again, after the schema was declared unchanged
+	ActCatchUp        action = "catch-up" // install the fleet's target version, without a run
+	ActForbidRollback action = "shut"     // forbid a rollback, since the previous binary cannot read the shared data
+	ActAllowRollback  action = "reopen"   // allow it again, after the schema was declared unchanged
 
-	// The actions of a rolling restart, which also uses ActHandOver.
+	// The actions of a rolling restart, which also uses ActTransferLeadership.
 	ActRestartSwap    action = "restart-swap"    // write Step.Run
 	ActRestartAsk     action = "restart-ask"     // drain clients, and request permission to restart
 	ActRestartUndrain action = "restart-undrain" // serve clients again

@@ -29,7 +29,7 @@ func (v View) statusTurn(id string) *api.StatusTurn {
 	if len(v.Members) > maxTimed {
 		return nil
 	}
-	if w := v.LastWord(id); w != nil && !w.Began.IsZero() {
+	if w := v.TurnResult(id); w != nil && !w.Began.IsZero() {
 		return &api.StatusTurn{Began: w.Began, Left: w.Left, Back: w.Back, Ended: w.Began.Add(w.Took)}
 	}
 	return v.loggedTurn(id)

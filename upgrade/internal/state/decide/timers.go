@@ -48,9 +48,9 @@ func (t *Timers) Observe(now time.Time, v *View) {
 	t.observeWaits(now, v)
 	t.observeAbsent(now, v)
 	l := &v.Local
-	l.Spent, l.HealthyFor, l.Back = t.spent.read(now), t.healthy.read(now), t.wrongBinary.read(now)
-	l.RequestedFor, l.InStateFor, l.Waits = t.requests.read(now), t.inState.read(now), t.waits.read(now)
-	l.Led, l.AbsentFor = t.led.read(now)[""], t.absent.read(now)
+	l.Spent, l.HealthyFor, l.WrongBinaryFor = t.spent.read(now), t.healthy.read(now), t.wrongBinary.read(now)
+	l.RequestedFor, l.InStateFor, l.WaitedFor = t.requests.read(now), t.inState.read(now), t.waits.read(now)
+	l.CoordinatedFor, l.AbsentFor = t.led.read(now)[""], t.absent.read(now)
 }
 
 // observeAbsent times the missed heartbeats of fleet members that are catching up or restarting.

@@ -44,11 +44,11 @@ func TestCameBack(t *testing.T) {
 			v := timed(tracking.Turn{State: c.state}, c.r)
 			timers.Observe(second(0), &v)
 			timers.Observe(second(1), &v)
-			if d, got := v.Local.Back["m2"]; got != c.want || got && d != time.Second {
+			if d, got := v.Local.WrongBinaryFor["m2"]; got != c.want || got && d != time.Second {
 				t.Errorf("back for %v, %v; want %v", d, got, c.want)
 			}
 			v.Run.Turns = nil
-			if timers.Observe(second(2), &v); len(v.Local.Back)+len(v.Local.Spent)+len(v.Local.InStateFor) > 0 {
+			if timers.Observe(second(2), &v); len(v.Local.WrongBinaryFor)+len(v.Local.Spent)+len(v.Local.InStateFor) > 0 {
 				t.Errorf("timers outlive the turn: %+v", v.Local)
 			}
 		})
@@ -64,9 +64,9 @@ func TestTimersSkipAnOutage(t *testing.T) {
 	wants := func(at int, spent, steady time.Duration) {
 		t.Helper()
 		timers.Observe(second(at), &v)
-		if l := v.Local; l.Spent["m2"] != spent || l.Waits[""] != spent || l.HealthyFor["m2"] != steady {
+		if l := v.Local; l.Spent["m2"] != spent || l.WaitedFor[""] != spent || l.HealthyFor["m2"] != steady {
 			t.Errorf("at %d s: spent %v, waited %v, healthy for %v; want %v, %[5]v, %v",
-				at, l.Spent["m2"], l.Waits[""], l.HealthyFor["m2"], spent, steady)
+				at, l.Spent["m2"], l.WaitedFor[""], l.HealthyFor["m2"], spent, steady)
 		}
 	}
 	wants(0, 0, 0)
@@ -91,8 +91,8 @@ func TestTimersRestartAtGates(t *testing.T) {
 		stop(&between)
 		timers.Observe(second(10), &between)
 		timers.Observe(second(20), &v)
-		if timers.Observe(second(23), &v); v.Local.Waits[""] != 3*time.Second {
-			t.Errorf("%s: waited %v, want 3s", name, v.Local.Waits[""])
+		if timers.Observe(second(23), &v); v.Local.WaitedFor[""] != 3*time.Second {
+			t.Errorf("%s: waited %v, want 3s", name, v.Local.WaitedFor[""])
 		}
 	}
 }

@@ -25,9 +25,9 @@ import (
 
 // A Trial is the state of the local binary's trial after that trial has outlived its turn.
 type Trial struct {
-	Passed    bool      // the binary has been continuously healthy for MinHealthy
-	Stays     bool      // the trial has timed out, and a rollback is not possible
-	PutBackAt time.Time // when the binary is rolled back unless it is healthy; zero if unknown
+	Passed     bool      // the binary has been continuously healthy for MinHealthy
+	Stays      bool      // the trial has timed out, and a rollback is not possible
+	RollbackAt time.Time // when the binary is rolled back unless it is healthy; zero if unknown
 
 	// Checked is the unreported result of this process's checks for the current run, or nil.
 	Checked *tracking.Checked
@@ -79,7 +79,7 @@ func (v View) withholdCheck(t Trial) Step {
 			return Step{Do: ActCheck}
 		case c.Text != "": // the run fails, and the trial goes on
 			return Step{Do: ActReport}
-		case c.Target != v.Local.Program:
+		case c.Target != v.Local.Digest:
 			return Step{Do: ActEndTrial}
 		}
 	}
@@ -89,8 +89,8 @@ func (v View) withholdCheck(t Trial) Step {
 		return Step{}
 	}
 	w := trialWait(v.Self, v.Local.Version)
-	if !t.PutBackAt.IsZero() {
-		w.Until, w.Owner = t.PutBackAt, rollbackDeadlineText("")
+	if !t.RollbackAt.IsZero() {
+		w.Until, w.Owner = t.RollbackAt, rollbackDeadlineText("")
 	}
 	return v.recordWait(w)
 }

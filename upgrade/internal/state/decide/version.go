@@ -6,15 +6,15 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// Brought returns the version that the run installs, or "" while that is unknown. For an archive without manifest.json,
+// RunVersion returns the version that the run installs, or "" while that is unknown. For an archive without manifest.json,
 // the version comes from probing the new binary at the start. Older library versions do not record that result, so it
 // is then taken from a member that is done.
-func (v View) Brought() string {
+func (v View) RunVersion() string {
 	if v.Run.Archive.Version != "" {
 		return v.Run.Archive.Version
 	}
 	for _, m := range v.Members {
-		if w := v.LastWord(string(m.ID)); w != nil && w.State == tracking.Done {
+		if w := v.TurnResult(string(m.ID)); w != nil && w.State == tracking.Done {
 			return w.Version
 		}
 	}

@@ -42,8 +42,8 @@ type View struct {
 	// Rewound reports whether a fleet's database has lost a write of Run that this member has seen.
 	Rewound bool
 
-	// Named is the rollback target that the operator's request names, or "" if it names none.
-	Named string
+	// NamedTarget is the rollback target that the operator's request names, or "" if it names none.
+	NamedTarget string
 
 	// AsPlanned is true if PlannedMembers is already known to be true, which saves a scan of all members.
 	AsPlanned bool
@@ -57,8 +57,8 @@ type View struct {
 // Leads reports whether the local member is the leader, and therefore the coordinator.
 func (v View) Leads() bool { return v.isLeader(v.Self) }
 
-// Alone reports whether the cluster has exactly one member.
-func (v View) Alone() bool { return len(v.Members) == 1 }
+// Standalone reports whether the cluster has exactly one member.
+func (v View) Standalone() bool { return len(v.Members) == 1 }
 
 // MemberOf returns the member with the given ID, and whether it exists.
 func (v View) MemberOf(id string) (cluster.Member, bool) {
@@ -80,8 +80,8 @@ func (v View) Addr(member string) string {
 	return m.Addr
 }
 
-// LastWord returns the result that member has reported for its turn in this run, or nil if there is none.
-func (v View) LastWord(member string) *tracking.LastWord {
+// TurnResult returns the result that member has reported for its turn in this run, or nil if there is none.
+func (v View) TurnResult(member string) *tracking.LastWord {
 	w := v.Reports[member].Last
 	if w == nil || w.Run != v.Run.ID {
 		return nil
@@ -110,7 +110,7 @@ func (v View) describeVersion(id string) string {
 		return cmp.Or(v.Run.Turn(id).From, r.Previous, "?") // the member may keep several previous binaries
 	case !v.Healthy(id):
 		return r.Version + " (last known; it does not answer)"
-	case r.HoldsFor != v.Run.ID && v.LastWord(id) == nil && v.checkResult(id) == nil && !v.FetchesByWave():
+	case r.HoldsFor != v.Run.ID && v.TurnResult(id) == nil && v.checkResult(id) == nil && !v.FetchesByWave():
 		return r.Version + " (last known)"
 	}
 	return r.Version

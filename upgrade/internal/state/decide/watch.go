@@ -13,8 +13,8 @@ import (
 // A member is still watched after its acceptance. This file handles members whose new binary is then rolled back or
 // replaced.
 
-// Judges reports whether r is an upgrade in progress with canary analysis enabled.
-func Judges(r tracking.Run) bool {
+// AnalyzesCanaries reports whether r is an upgrade in progress with canary analysis enabled.
+func AnalyzesCanaries(r tracking.Run) bool {
 	return r.Status == tracking.Working && r.Kind != tracking.KindRollback &&
 		!slices.Contains(r.Overrides, api.CheckCanary)
 }
@@ -30,8 +30,8 @@ func Continues(r tracking.Run, chain string) bool {
 // its binary replaced since. It returns nil otherwise.
 func (v View) AcceptedTurn() *tracking.Turn {
 	t := v.Run.Turn(v.Self)
-	replaced := v.Local.PutBack != "" || v.Local.ByHand
-	if t == nil || t.State != tracking.Accepted || replaced && t.Digest != v.Local.Program {
+	replaced := v.Local.RollbackReason != "" || v.Local.InstalledManually
+	if t == nil || t.State != tracking.Accepted || replaced && t.Digest != v.Local.Digest {
 		return nil
 	}
 	return t
@@ -40,7 +40,7 @@ func (v View) AcceptedTurn() *tracking.Turn {
 // LostBinary returns the failed turn result that the local member must report if its new binary was rolled back or
 // replaced after it was done with the run. It returns nil otherwise, and once that is reported.
 func (v View) LostBinary() *tracking.LastWord {
-	r, last, c := v.Run, v.LastWord(v.Self), v.checkResult(v.Self)
+	r, last, c := v.Run, v.TurnResult(v.Self), v.checkResult(v.Self)
 	if r.Status != tracking.Working || r.Kind == tracking.KindRollback || v.failure(v.Self) != nil {
 		return nil
 	}
@@ -52,18 +52,18 @@ func (v View) LostBinary() *tracking.LastWord {
 	switch {
 	case last != nil:
 		w = *last
-	case c != nil && v.Local.PutBack != "" && !v.deferred(v.Self): // an earlier run has upgraded it
+	case c != nil && v.Local.RollbackReason != "" && !v.deferred(v.Self): // an earlier run has upgraded it
 		w = tracking.LastWord{Run: r.ID, Version: v.TargetVersion(v.Self), Program: c.Target}
 	default:
 		return nil
 	}
 	switch {
-	case w.State == tracking.TurnFailed, w.Program == v.Local.Program:
+	case w.State == tracking.TurnFailed, w.Program == v.Local.Digest:
 		return nil
-	case v.Local.PutBack != "":
+	case v.Local.RollbackReason != "":
 		w.Reason = reasons.PutBack
-		w.Text = fmt.Sprintf("rolled back to %s: %s %s", v.Local.Version, w.Version, v.Local.PutBack)
-	case v.Local.ByHand:
+		w.Text = fmt.Sprintf("rolled back to %s: %s %s", v.Local.Version, w.Version, v.Local.RollbackReason)
+	case v.Local.InstalledManually:
 		w.Reason, w.Text = reasons.WrongDigest, v.manualInstallText()
 	default: // a new machine under the same name, which gets a turn
 		return nil
@@ -75,7 +75,7 @@ func (v View) LostBinary() *tracking.LastWord {
 // reverted returns the failure of a member whose new binary was rolled back or replaced after its turn, or nil if it
 // was not.
 func (v View) reverted(id string) *tracking.Failure {
-	switch w := v.LastWord(id); {
+	switch w := v.TurnResult(id); {
 	case w == nil || v.Run.Kind == tracking.KindRollback:
 	case w.State == tracking.TurnFailed:
 		return &tracking.Failure{Member: id, Reason: w.Reason, Text: w.Text}
@@ -119,7 +119,7 @@ func (v View) noteLateFailure() Step {
 		return v.tolerate(*f)
 	}
 	if v.Run.Turn(f.Member) == nil {
-		last := cmp.Or(v.LastWord(f.Member), &tracking.LastWord{})
+		last := cmp.Or(v.TurnResult(f.Member), &tracking.LastWord{})
 		v.Run.Turns = append(slices.Clip(v.Run.Turns), tracking.Turn{
 			Member: f.Member, Addr: v.Addr(f.Member), Attempt: max(last.Attempt, 1), Began: v.Now,
 			Budget: v.Plan.Rules.MemberTimeout, Digest: last.Program, From: v.Run.From,

@@ -190,7 +190,7 @@ func (v View) beginWave(r *tracking.Run, first string, due, all int, serial stri
 	}
 	text := fmt.Sprintf("wave %d: %s", w.Number, humanize.Count(min(w.Size, due), "member", "members"))
 	switch {
-	case last && !v.Alone():
+	case last && !v.Standalone():
 		text = fmt.Sprintf("wave %d: the leader", w.Number)
 	case serial != "":
 		text += "; one at a time, since " + serial

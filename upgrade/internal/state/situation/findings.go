@@ -184,7 +184,7 @@ func (m *moment) runFinding() Finding {
 		}
 	case Working(s) && s.Paused != nil:
 		f.Severity, f.Headline = Warning, strings.TrimSuffix("Paused by "+s.Paused.By, " by ")
-	case Working(s) && NeedsPerson(s):
+	case Working(s) && NeedsIntervention(s):
 		f.Severity, f.Headline, f.Detail = Warning, title+" needs manual intervention", w.Message
 		f.Then, f.Deadline = "The wait times out", w.Until
 	case Working(s):

@@ -98,9 +98,9 @@ func Target(s api.Status) string {
 	return value(cmp.Or(s.Run, &api.StatusRun{}).BackTo)
 }
 
-// LeadsForward reports whether a rollback may bring back a release that was rolled back. If versions have no order,
+// MayRestoreRejected reports whether a rollback may bring back a release that was rolled back. If versions have no order,
 // that is noticed only while a rollback is on record.
-func LeadsForward(s api.Status) bool {
+func MayRestoreRejected(s api.Status) bool {
 	if s.Rollback != nil && s.Rollback.Forward {
 		return true
 	}
@@ -139,8 +139,8 @@ func ArchiveReason(c api.Check) string {
 	return cmp.Or(c.Reason, guess)
 }
 
-// KnowsNoRollout reports whether a server has refused a request because it is older than waves.
-func KnowsNoRollout(no *api.Refusal) bool {
+// RolloutUnsupported reports whether a server has refused a request because it is older than waves.
+func RolloutUnsupported(no *api.Refusal) bool {
 	return no.Reason == reasons.BadRequest && strings.Contains(no.Message, `unknown field "rollout"`)
 }
 

@@ -14,7 +14,7 @@ import (
 // Allows reports whether the server currently accepts the action verb. A rollback to a newer or rejected release does
 // not count.
 func Allows(s api.Status, verb string) bool {
-	return slices.Contains(s.Actions, verb) && (verb != "rollback" || !LeadsForward(s))
+	return slices.Contains(s.Actions, verb) && (verb != "rollback" || !MayRestoreRejected(s))
 }
 
 // PendingRollback returns the rollback that starts once the run is cancelled; nil if there is none.

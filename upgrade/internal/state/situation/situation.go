@@ -199,9 +199,9 @@ func HeldUp(s api.Status) bool {
 		(len(InFlightIDs(s)) == 0 || s.ObservedAt.Sub(w.Since) >= LongWait)
 }
 
-// NeedsPerson reports whether s waits for something that a person has to fix. A member that has just restarted can
+// NeedsIntervention reports whether s waits for something that a person has to fix. A member that has just restarted can
 // cause such a wait for a moment, so it has to last.
-func NeedsPerson(s api.Status) bool {
+func NeedsIntervention(s api.Status) bool {
 	w := s.Waiting
 	return w != nil && ReasonOf(w.Reason).Wait == Manual &&
 		(Halted(s) || w.Reason == reasons.UnknownState || s.ObservedAt.Sub(w.Since) >= MinStartTime)

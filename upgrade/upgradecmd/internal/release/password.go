@@ -51,7 +51,7 @@ func wrongPassword(path, password string) error {
 // password.
 func passwordFault(text string) string {
 	for _, whole := range []string{text, text + "\n"} { // trimming removed half of a UTF-16 newline
-		if plaintext.Trace([]byte(whole)) == "is in UTF-16" {
+		if plaintext.DescribeEncoding([]byte(whole)) == "is in UTF-16" {
 			return "is in UTF-16 without a byte-order mark: save it as UTF-8"
 		}
 	}
@@ -61,7 +61,7 @@ func passwordFault(text string) string {
 	}) {
 		return ""
 	}
-	if what := plaintext.Strange(text); what != "" {
+	if what := plaintext.DescribeOddChar(text); what != "" {
 		return "has " + what + " in it: type it again"
 	}
 	first, _, more := strings.Cut(text, "\n")

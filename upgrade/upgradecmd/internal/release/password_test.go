@@ -42,7 +42,7 @@ func TestPasswordAsSaved(t *testing.T) {
 		"a fence of Markdown":   "has more than one line, and all of them count",
 		"a page from a browser": "has more than one line, and all of them count",
 	}
-	for _, forms := range []map[string]string{texttest.Saved(t, password), texttest.Marred(password)} {
+	for _, forms := range []map[string]string{texttest.Saved(t, password), texttest.Damaged(password)} {
 		for name, saved := range forms {
 			file := secretFile(t, saved)
 			got, err := readSecret(file)

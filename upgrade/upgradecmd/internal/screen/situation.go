@@ -175,7 +175,7 @@ func rescueLines(v term.View, s api.Status) (lines []string) {
 func watchSteps(v term.View, s api.Status, sit situation.Situation) []string {
 	var manual []situation.Step
 	s.ObservedAt = v.Now
-	if situation.NeedsPerson(s) && len(sit.Next) > 0 && sit.Next[0].Command == nil {
+	if situation.NeedsIntervention(s) && len(sit.Next) > 0 && sit.Next[0].Command == nil {
 		manual = sit.Next[:1]
 	}
 	narrow, steps := v, rescueSteps(s, sit)

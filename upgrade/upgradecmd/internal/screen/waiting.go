@@ -30,7 +30,7 @@ func waitingLines(v term.View, s api.Status) []string {
 		text += ". No action is required"
 	case situation.Manual:
 		s.ObservedAt = v.Now
-		if situation.NeedsPerson(s) {
+		if situation.NeedsIntervention(s) {
 			text += ". This needs manual intervention"
 		}
 	case 0: // a reason of a newer server

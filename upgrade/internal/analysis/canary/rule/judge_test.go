@@ -307,7 +307,7 @@ func TestSilence(t *testing.T) {
 		"it had only streams":           {from(1, ok, steady(routes{"a": {Open: 1}})), silence, 60},
 	} {
 		j, waited := New(baselineOf(c.old, 120)), 0
-		for ; j.Silent(); waited++ {
+		for ; j.AwaitsTraffic(); waited++ {
 			j.Add(c.new(waited), false)
 		}
 		if waited != c.want {
