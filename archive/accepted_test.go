@@ -177,7 +177,7 @@ func damage(r *rand.Rand, b []byte) []byte {
 }
 
 // However a text file is saved, typed or pasted, it either keeps its meaning or is refused.
-func TestAcceptedTextsSayTheSame(t *testing.T) {
+func TestAcceptedTextsKeepTheirMeaning(t *testing.T) {
 	key, h := newKey(t), goodHead(t)
 	secret, err := key.Text("")
 	if err != nil {

@@ -89,7 +89,7 @@ func TestDirModes(t *testing.T) {
 }
 
 // A corrupt blob is detected when it is read to the end, and repaired by the next Put.
-func TestDirRot(t *testing.T) {
+func TestDirCorruptBlob(t *testing.T) {
 	root := t.TempDir()
 	d := newDir(t, afero.NewOsFs(), root)
 	content := strings.Repeat("fresh ", 100000)

@@ -12,7 +12,7 @@ import (
 
 // Policy.Room is called before anything is written, and counts each missing file once. It is not called if no file is
 // missing.
-func TestRoomIsAskedFirst(t *testing.T) {
+func TestFreeSpaceIsCheckedFirst(t *testing.T) {
 	files := map[string][]byte{"LICENSE": bytes.Repeat([]byte("free "), 1000), "COPY": bytes.Repeat([]byte("free "), 1000)}
 	for _, format := range []archive.Format{archive.Zip, archive.TarGzip} {
 		memory := &archivetest.Memory{}

@@ -12,7 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/schedtest"
 )
 
-func TestPutLetsTheHostAnswer(t *testing.T) {
+func TestPutYieldsToTheApplication(t *testing.T) {
 	store, err := OpenDir(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
@@ -23,7 +23,7 @@ func TestPutLetsTheHostAnswer(t *testing.T) {
 }
 
 // Reading a tar yields to the application even if no single file takes long.
-func TestTarLetsTheHostAnswer(t *testing.T) {
+func TestTarYieldsToTheApplication(t *testing.T) {
 	var packed bytes.Buffer
 	z := gzip.NewWriter(&packed)
 	w := tar.NewWriter(z)

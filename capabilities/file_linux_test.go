@@ -198,7 +198,7 @@ func TestCopyNative(t *testing.T) {
 	}
 }
 
-func TestCopyNowhereToKeepThem(t *testing.T) {
+func TestCopyWithoutAttributeSupport(t *testing.T) {
 	needsRoot(t)
 	dir := t.TempDir()
 	src := file(t, t.TempDir(), "src", raw(revision2, 1<<10, 0, true, 0))

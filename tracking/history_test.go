@@ -29,7 +29,7 @@ func TestHistoryRoundTrip(t *testing.T) {
 
 // Unknown fields are preserved in the history and in each of its runs. A newer format is not overwritten, and a damaged
 // value is not treated as empty.
-func TestHistoryOfOthers(t *testing.T) {
+func TestHistoryOfNewerVersions(t *testing.T) {
 	newer := `{"format":1,"runs":[{"id":"A","product":"kvd","kind":"upgrade","from":"1","to":"2","ended_at":"2026-11-22T12:02:41Z","result":"finished","text":"x","mood":"good"}],"pages":3}`
 	h, err := DecodeHistory([]byte(newer))
 	if err != nil {

@@ -33,7 +33,7 @@ func probeOnly(m *Machine) (started string) {
 }
 
 // A binary that exits between Probe and Boot is rolled back like one that exits later.
-func TestPutBackBeforeBoot(t *testing.T) {
+func TestAutoRollbackBeforeBoot(t *testing.T) {
 	t.Setenv(guard.BegunEnv, "")
 	synctest.Test(t, func(t *testing.T) {
 		m := Swapped(t)
@@ -80,7 +80,7 @@ func TestCountedOnce(t *testing.T) {
 }
 
 // A binary that hangs before Boot is rolled back at its deadline.
-func TestPutBackHungBeforeBoot(t *testing.T) {
+func TestAutoRollbackOfHangBeforeBoot(t *testing.T) {
 	t.Setenv(guard.BegunEnv, "")
 	synctest.Test(t, func(t *testing.T) {
 		m := Swapped(t)

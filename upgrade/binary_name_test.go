@@ -17,7 +17,7 @@ import (
 
 // A binary whose name differs from that in the archive is upgraded, and keeps its name. The archive is searched for the
 // file name, then ProgramName, then the product.
-func TestProgramUnderAnotherName(t *testing.T) {
+func TestBinaryUnderAnotherName(t *testing.T) {
 	const client = "#!/bin/sh\necho a client, no server\n"
 	for name, c := range map[string]struct {
 		set   string

@@ -86,7 +86,7 @@ func (b build) mark(marks map[string]bool, where string, v map[string]any) {
 
 // A cluster upgrades to a release with more fields in the record, and to one with fewer. Under either leader, each
 // release continues from the other's writes and drops no field.
-func TestBuildsWithFurtherFields(t *testing.T) {
+func TestBuildsWithExtraFields(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for _, later := range []string{"1.1.0", "1.0.0"} {
 		for _, state := range []tracking.State{"", tracking.Granted, tracking.Prepared, tracking.Rejoining} {
@@ -122,7 +122,7 @@ func TestBuildsWithFurtherFields(t *testing.T) {
 }
 
 // Members never modify a run in a format that they do not know. They report that, and continue once it is readable.
-func TestBuildsWithFurtherFormat(t *testing.T) {
+func TestBuildsWithNewerFormat(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for _, state := range []tracking.State{tracking.Granted, tracking.Prepared, tracking.Rejoining} {
 		InBubble(t, string(state), func(t *testing.T) {

@@ -215,7 +215,7 @@ func TestClusterPlanOfTwoVersions(t *testing.T) {
 }
 
 // Read-only callers cannot delay an upgrade, however many requests they make.
-func TestLookersHoldNothingUp(t *testing.T) {
+func TestReadOnlyCallersDelayNoUpgrade(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var checks atomic.Int32
 		m := NewMachine(t)

@@ -56,7 +56,7 @@ func TestClusterWaitsForTheDeadNoLongerThanATurn(t *testing.T) {
 }
 
 // A permanently removed member can be excluded during a run.
-func TestClusterGivesTheDeadUp(t *testing.T) {
+func TestClusterExcludesDeadMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := waitingForDeadMember(t)
 		before := f.Machines["m1"].Run().ID
@@ -76,7 +76,7 @@ func TestClusterGivesTheDeadUp(t *testing.T) {
 }
 
 // If a member dies before it claims its turn, the grant is revoked, and the member can be excluded as usual.
-func TestClusterGivesUpWhoHasAGrant(t *testing.T) {
+func TestClusterExcludesMemberWithGrant(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3", "m4", "m5")
 		f.Once(InState("m5", tracking.Granted), func() {
@@ -99,7 +99,7 @@ func TestClusterGivesUpWhoHasAGrant(t *testing.T) {
 }
 
 // Excluding a member that died in its turn ends the run immediately, and the next run proceeds without it.
-func TestClusterGivesUpWhoHasItsTurn(t *testing.T) {
+func TestClusterExcludesMemberInItsTurn(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for _, state := range []tracking.State{tracking.Claimed, tracking.Restarting} {
 		InBubble(t, string(state), func(t *testing.T) {
@@ -171,7 +171,7 @@ func TestClusterAllowsAnOutageLater(t *testing.T) {
 
 // A member that was excluded from a rollback returns with the newer version. It counts as a member again, and repeating
 // the rollback includes it.
-func TestRollbackTakesWhoIsBack(t *testing.T) {
+func TestRollbackIncludesReturnedMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")
 		f.SetDowntime(time.Hour)
@@ -200,7 +200,7 @@ func TestRollbackTakesWhoIsBack(t *testing.T) {
 }
 
 // Exclusions end when their run is removed, so Check must not call a cluster ready in which no run could start.
-func TestCheckSeesWhoWasGivenUp(t *testing.T) {
+func TestCheckCountsFormerlyExcludedMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := waitingForDeadMember(t)
 		if _, err := f.At("m1").Retry(t.Context(), RetryOptions{Forget: []string{"m5"}}); err != nil {

@@ -55,7 +55,7 @@ func TestClusterOnOnePort(t *testing.T) {
 }
 
 // A member that gets no permission to restart accepts clients again within seconds, and asks again later.
-func TestClusterNobodyAnswers(t *testing.T) {
+func TestClusterUndrainsWithoutPermission(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
 		closed, longest := onePort(f)

@@ -35,7 +35,7 @@ func TestUpgradeCluster(t *testing.T) {
 	})
 }
 
-func TestClusterLeaderCannotLetGo(t *testing.T) {
+func TestClusterWithoutLeadershipTransfer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
 		f.Fixed = true

@@ -71,7 +71,7 @@ func wantNoLeftovers(m *Machine) {
 
 // If the disk runs out of bytes or inodes after the binary is replaced, starts are still counted, and the rollback
 // still happens and is reported.
-func TestPutBackOnAFullDisk(t *testing.T) {
+func TestAutoRollbackOnAFullDisk(t *testing.T) {
 	for _, names := range []bool{false, true} {
 		InBubble(t, fmt.Sprint("dies, no more names ", names), func(t *testing.T) {
 			m := NewMachine(t)
@@ -139,7 +139,7 @@ func wantRollbackReported(m *Machine, why string) {
 }
 
 // A failed hand-over also rolls back on a full disk, while the old process keeps serving.
-func TestTakeBackOnAFullDisk(t *testing.T) {
+func TestFailedHandOverOnAFullDisk(t *testing.T) {
 	for _, names := range []bool{false, true} {
 		InBubble(t, fmt.Sprint("no more names ", names), func(t *testing.T) {
 			var fill func()

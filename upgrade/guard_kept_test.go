@@ -13,7 +13,7 @@ import (
 
 // Losing contact with the record causes no rollback. Once contact returns, an unhealthy binary is rolled back after the
 // rest of its time.
-func TestNotPutBackWithoutContact(t *testing.T) {
+func TestNoAutoRollbackWithoutContact(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var away atomic.Bool
 		m, q := UnhealthyOnTrial(t, &away)
@@ -39,7 +39,7 @@ func TestNotPutBackWithoutContact(t *testing.T) {
 }
 
 // A binary is not rolled back once it is accepted, or has called NoWayBack.
-func TestNotPutBack(t *testing.T) {
+func TestNoAutoRollbackIfAcceptedOrIrreversible(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := Swapped(t)
 		q := m.Boot() // is confirmed

@@ -17,7 +17,7 @@ import (
 )
 
 // A new binary is not read right after the restart, because the waiting clients need the CPU.
-func TestNewProgramIsNotRead(t *testing.T) {
+func TestNewBinaryIsNotRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := Swapped(t)
 		b, err := os.ReadFile(m.Path)
@@ -40,7 +40,7 @@ func TestNewProgramIsNotRead(t *testing.T) {
 
 // A binary that crashes at each start is rolled back at the fourth, and the previous binary reports that to the
 // cluster.
-func TestPutBackAfterDeaths(t *testing.T) {
+func TestAutoRollbackAfterCrashes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := Swapped(t)
 		for range 3 {
@@ -91,7 +91,7 @@ func TestStartsThatLast(t *testing.T) {
 }
 
 // A binary that hangs before it serves is rolled back at its deadline.
-func TestPutBackHung(t *testing.T) {
+func TestAutoRollbackOfHang(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := Swapped(t)
 		s, err := m.Start()
@@ -114,7 +114,7 @@ func TestPutBackHung(t *testing.T) {
 }
 
 // A binary that serves but is never ready for long enough is also rolled back.
-func TestPutBackNeverWell(t *testing.T) {
+func TestAutoRollbackIfNeverHealthy(t *testing.T) {
 	for name, ready := range map[string]func(age time.Duration) error{
 		"never ready": func(time.Duration) error { return errors.New("no licence") },
 		"flaps": func(age time.Duration) error {
@@ -154,7 +154,7 @@ func TestPutBackNeverWell(t *testing.T) {
 
 // A rollback is reported to the application at every start until one reaches Run, because a start that crashes earlier
 // may not have restored its data. Only then is the acknowledgement written.
-func TestPutBackToldUntilRun(t *testing.T) {
+func TestAutoRollbackIsReportedUntilRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := Swapped(t)
 		for range 3 {

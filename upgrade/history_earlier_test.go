@@ -56,7 +56,7 @@ func (f olderLibraryStore) Swap(ctx context.Context, key string, old tracking.Re
 }
 
 // Rollback works with binaries of the first library release, both as the initial version and as one in between.
-func TestRollbackPastEarlierPrograms(t *testing.T) {
+func TestRollbackPastOlderLibrary(t *testing.T) {
 	for _, version := range []string{"1.0.0", "1.1.0"} {
 		InBubble(t, version, func(t *testing.T) {
 			f := NewCluster(t, "m1", "m2", "m3")

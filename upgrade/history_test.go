@@ -66,7 +66,7 @@ func TestRollbackSkipsRejectedRelease(t *testing.T) {
 }
 
 // An automatic rollback preserves the earlier rollback target.
-func TestRollbackAfterPutBack(t *testing.T) {
+func TestRollbackAfterAutoRollback(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")
 		bad := func(c *Config) {

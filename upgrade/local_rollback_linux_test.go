@@ -95,7 +95,7 @@ func wantRolledBack(m *Machine, version, from string) {
 }
 
 // An accepted binary can be rolled back locally without a server, whatever has been tried since.
-func TestPutBackAccepted(t *testing.T) {
+func TestLocalRollbackOfAccepted(t *testing.T) {
 	hotfixFails := func(m *Machine) {
 		beginsUpgrade(m, "1.2.0")
 		m.DiesAtEachStart()
@@ -146,7 +146,7 @@ func TestPutBackAccepted(t *testing.T) {
 }
 
 // After a local rollback, the newer binary returns only at the operator's explicit request.
-func TestForwardAfterPutBack(t *testing.T) {
+func TestReinstallAfterLocalRollback(t *testing.T) {
 	back := func(t *testing.T) *Machine {
 		m := acceptedAndDead(t)
 		putBackByOperator(m, "")
@@ -176,7 +176,7 @@ func TestForwardAfterPutBack(t *testing.T) {
 	})
 }
 
-func TestPutBackAcceptedRefused(t *testing.T) {
+func TestLocalRollbackRefused(t *testing.T) {
 	for name, c := range map[string]struct {
 		since    func(m *Machine)
 		to, want string
@@ -204,7 +204,7 @@ func TestPutBackAcceptedRefused(t *testing.T) {
 }
 
 // A locally rolled back member keeps its version while the others run the release, until a rollback moves them too.
-func TestPutBackAcceptedInCluster(t *testing.T) {
+func TestLocalRollbackInCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
 		f.Start("m1", StartOptions{})
@@ -233,7 +233,7 @@ func TestPutBackAcceptedInCluster(t *testing.T) {
 }
 
 // Companions roll back with the binary, even long after the turn that installed them.
-func TestPutBackAcceptedCompanions(t *testing.T) {
+func TestLocalRollbackOfCompanions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := acceptedAndDead(t)
 		p, dir := binfile.Program{Path: m.Path}, filepath.Dir(m.Path)
@@ -257,7 +257,7 @@ func TestPutBackAcceptedCompanions(t *testing.T) {
 }
 
 // A run does not upgrade a member again that was rolled back locally after its turn.
-func TestPutBackAcceptedDuringRun(t *testing.T) {
+func TestLocalRollbackDuringRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
 		f.Start("m1", StartOptions{PauseAfter: 1})

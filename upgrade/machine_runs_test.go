@@ -12,7 +12,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-func TestUpgradeAlone(t *testing.T) {
+func TestUpgradeStandalone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)
 		begin := time.Now()

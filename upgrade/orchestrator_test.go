@@ -57,7 +57,7 @@ func TestBudgetOutlivesProcesses(t *testing.T) {
 
 // A cancellation does not wait for a binary that may never become ready, and a version that was never healthy does not
 // bar older ones.
-func TestCancelUnwell(t *testing.T) {
+func TestCancelWhileUnhealthy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, p := Begun(t, func(c *Config) {
 			c.StartLimit = -1 // disable automatic rollback

@@ -50,7 +50,7 @@ func (h *helper) Restore(ctx context.Context) error {
 }
 
 // Automatic rollback uses a custom Replacer, both after too many failed starts and for a binary that stays unhealthy.
-func TestOwnReplacerPutsBack(t *testing.T) {
+func TestCustomReplacerRollsBack(t *testing.T) {
 	InBubble(t, "at a start", func(t *testing.T) {
 		own := newHelper()
 		m := NewMachine(t)

@@ -37,7 +37,7 @@ func servedVersion(path string) (string, error) {
 // TestServed is the server of the benchmark, in a process of its own.
 func TestServed(t *testing.T) {
 	if os.Getenv(servedKey) == "" {
-		t.Skip("runs as a server of BenchmarkPutBack alone")
+		t.Skip("runs as a server of BenchmarkAutoRollback alone")
 	}
 	v, err := servedVersion("/proc/self/exe")
 	if err != nil {
@@ -133,9 +133,9 @@ func (s *served) start(b *testing.B) (time.Duration, string) {
 	return took, line
 }
 
-// BenchmarkPutBack measures the time from starting a binary that has used up its starts until the previous binary
+// BenchmarkAutoRollback measures the time from starting a binary that has used up its starts until the previous binary
 // serves, and compares it with a plain start. Both are copies of this binary.
-func BenchmarkPutBack(b *testing.B) {
+func BenchmarkAutoRollback(b *testing.B) {
 	s := newServed(b)
 	var bare, back []time.Duration
 	for b.Loop() {

@@ -104,7 +104,7 @@ func TestClusterRollbackPastWhatNeverBegan(t *testing.T) {
 }
 
 // If one member was rolled back manually, a rollback moves the others to the same version.
-func TestClusterRollbackAfterOneByHand(t *testing.T) {
+func TestClusterRollbackAfterManualDowngrade(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")
 		f.Machines["m2"].Put("1.0.0")

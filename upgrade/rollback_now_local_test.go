@@ -16,7 +16,7 @@ import (
 
 // If a member rolls back locally before a requested rollback begins, the result must not claim that nothing was
 // replaced, or suggest a commit that would delete the rollback target of an earlier upgrade.
-func TestRollbackNowAfterPutBack(t *testing.T) {
+func TestRollbackNowAfterLocalRollback(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3")
 		f.Sim.Lead("m1")

@@ -210,7 +210,7 @@ func TestRollbackNowAfterFailure(t *testing.T) {
 }
 
 // While a rollback is pending, other requests are refused with that reason.
-func TestBeginWhileGoingBack(t *testing.T) {
+func TestBeginWhileRollbackIsPending(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
 		run := upgradeAndRollBack(f, "m1", InState("m2", tracking.Restarting), func(p *Proc) {
@@ -260,7 +260,7 @@ func TestRollbackNowRefused(t *testing.T) {
 }
 
 // Binaries of the first library release do not know a pending rollback, but preserve it as leaders and as followers.
-func TestRollbackNowWithEarlierPrograms(t *testing.T) {
+func TestRollbackNowWithOlderLibrary(t *testing.T) {
 	for name, ids := range map[string][]string{"leader": {"m1"}, "all": {"m1", "m2", "m3"}} {
 		InBubble(t, name, func(t *testing.T) {
 			f := NewCluster(t, "m1", "m2", "m3")
@@ -297,7 +297,7 @@ func (u unaware) Swap(ctx context.Context, key string, old tracking.Revision, va
 }
 
 // Now also works on a standalone server.
-func TestRollbackNowAlone(t *testing.T) {
+func TestRollbackNowStandalone(t *testing.T) {
 	for state, want := range map[tracking.State]string{
 		tracking.Prepared:  "cancelled before the server was upgraded: it runs 1.0.0",
 		tracking.Rejoining: "rolled back from 1.1.0",

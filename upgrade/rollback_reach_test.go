@@ -67,7 +67,7 @@ func replace(f *Cluster, id string) {
 }
 
 // Whatever follows the upgrade from 1.0.0 to 1.1.0, the status names the kept binary, and a rollback restores it.
-func TestKeptProgramIsReached(t *testing.T) {
+func TestRollbackReachesKeptBinary(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	restored := func(before func(*Cluster), since ...string) func(*Cluster) {
 		return func(f *Cluster) {
@@ -184,7 +184,7 @@ func TestRollbackGoesFurtherByName(t *testing.T) {
 
 // The refusal names a replaced machine before anything is written. The others can roll back without it, and it counts
 // toward their quorum, so no outage is needed.
-func TestRollbackWithoutWhoKeepsNothing(t *testing.T) {
+func TestRollbackExcludesMemberWithoutPrevious(t *testing.T) {
 	for _, c := range []struct {
 		name, at, leader string
 		replaced         []string
@@ -231,7 +231,7 @@ func TestRollbackWithoutWhoKeepsNothing(t *testing.T) {
 }
 
 // With Now, a member without a previous binary is reported before the upgrade is cancelled.
-func TestRollbackNowWithoutWhoKeepsNothing(t *testing.T) {
+func TestRollbackNowExcludesMemberWithoutPrevious(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
 		f.Start("m1", StartOptions{PauseAfter: 2})

@@ -63,7 +63,7 @@ func TestRollbackAfterItsCommit(t *testing.T) {
 }
 
 // If all members have rolled back automatically, they run one version and there is nothing to commit.
-func TestCommitAfterPutBack(t *testing.T) {
+func TestCommitAfterAutoRollback(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
 		for _, m := range f.Machines {

@@ -15,7 +15,7 @@ import (
 )
 
 // The rollback target survives an aborted turn, and lasts until another target replaces it.
-func TestJournalKeepsTheWay(t *testing.T) {
+func TestJournalKeepsRollbackTarget(t *testing.T) {
 	j := journal.Journal{Phase: journal.PhaseRunning, Run: "R2", Origin: "R1", Old: "a", New: "b", OldVersion: "1", NewVersion: "2", Confirmed: true}
 	want := journal.RollbackTarget{Run: "R1", Old: "a", New: "b", OldVersion: "1", NewVersion: "2"}
 	if w := j.Target(); w == nil || *w != want {
@@ -43,7 +43,7 @@ func TestJournalKeepsTheWay(t *testing.T) {
 }
 
 // A rollback refuses a binary that no longer starts, or that has failed here before.
-func TestRollbackChecksTheProgram(t *testing.T) {
+func TestRollbackChecksTheBinary(t *testing.T) {
 	f := func(t *testing.T, spoil func(p *Proc, m *Machine)) error {
 		m := Swapped(t)
 		p := m.Boot()

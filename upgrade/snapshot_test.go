@@ -43,7 +43,7 @@ func unhealthyAs1_1(c *Config) {
 }
 
 // Every member reports the rollback deadline of a binary on trial to the second, and the rollback happens then.
-func TestPutBackAt(t *testing.T) {
+func TestRollbackDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewClusterWith(t, unhealthyAs1_1, "m1", "m2", "m3")
 		f.Start("m1", StartOptions{})
@@ -84,7 +84,7 @@ func TestPutBackAt(t *testing.T) {
 }
 
 // Each call of StillStarting extends the deadline. Other members learn of it at most once a minute.
-func TestPutBackAtMoves(t *testing.T) {
+func TestStillStartingExtendsRollbackDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewClusterWith(t, unhealthyAs1_1, "m1", "m2", "m3")
 		f.Start("m1", StartOptions{})

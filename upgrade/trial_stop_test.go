@@ -16,7 +16,7 @@ import (
 )
 
 // Stopping a binary that is long overdue to become healthy causes a rollback. Other requested shutdowns do not.
-func TestStopPutsBack(t *testing.T) {
+func TestStopOfOverdueBinaryRollsBack(t *testing.T) {
 	guarded := func(change func(*journal.Guard)) func(*Machine) {
 		return func(m *Machine) { m.Rewrite(func(j *journal.Journal) { change(j.Guard) }) }
 	}

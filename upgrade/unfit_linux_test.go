@@ -13,7 +13,7 @@ import (
 )
 
 // A binary is not blamed for missing capabilities on a file system that grants none.
-func TestRightsOf(t *testing.T) {
+func TestCapabilitiesOfProcess(t *testing.T) {
 	now, err := capabilities.OfProcess()
 	if err != nil {
 		t.Fatal(err)

@@ -200,7 +200,7 @@ func (w *watchedTest) end(version string) {
 }
 
 // The watchdog rolls back a failed binary, and clients wait until the previous one serves.
-func TestWatcherPutsBack(t *testing.T) {
+func TestWatchdogRollsBack(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel() // it waits most of the time
 	for how, why := range map[string]string{
@@ -236,7 +236,7 @@ func TestWatcherPutsBack(t *testing.T) {
 }
 
 // The watchdog exits when there is nothing left to monitor.
-func TestWatcherEnds(t *testing.T) {
+func TestWatchdogExits(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel() // it waits most of the time
 	t.Run("confirmed", func(t *testing.T) {
@@ -288,7 +288,7 @@ func TestWatcherEnds(t *testing.T) {
 }
 
 // After a requested shutdown in any state of the trial, the port is free for an immediate start.
-func TestWatcherLetsGo(t *testing.T) {
+func TestWatchdogReleasesSockets(t *testing.T) {
 	t.Parallel() // it waits most of the time
 	for how, state := range map[string]string{
 		"is asked to stop": "serves", // before Boot, and has no handler
@@ -312,7 +312,7 @@ func TestWatcherLetsGo(t *testing.T) {
 }
 
 // A port that the new binary closes is free, even during its trial.
-func TestWatcherLetsGoOfClosed(t *testing.T) {
+func TestWatchdogReleasesClosedSocket(t *testing.T) {
 	t.Parallel()
 	for _, how := range []string{"closes", "closes before Boot"} { // the latter does not notify the watchdog
 		t.Run(how, func(t *testing.T) {
@@ -335,7 +335,7 @@ func TestWatcherLetsGoOfClosed(t *testing.T) {
 }
 
 // Nothing is replaced if the watchdog fails to start.
-func TestWatcherDoesNotStart(t *testing.T) {
+func TestWatchdogDoesNotStart(t *testing.T) {
 	t.Parallel() // it waits most of the time
 	w := startWatched(t, "watcher dies")
 	if got := w.line("stays"); !strings.Contains(got, "start the watchdog for the new binary: it exited immediately (signal: killed)") ||
@@ -346,7 +346,7 @@ func TestWatcherDoesNotStart(t *testing.T) {
 }
 
 // After NoWayBack, the watchdog starts the new binary once more instead of rolling back.
-func TestWatcherNoWayBack(t *testing.T) {
+func TestWatchdogAfterIrreversibleUpgrade(t *testing.T) {
 	t.Parallel() // it waits most of the time
 	w := startWatched(t, "closes the way")
 	w.line("v2")

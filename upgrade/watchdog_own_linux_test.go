@@ -15,7 +15,7 @@ import (
 
 // A watchdog refuses to monitor a binary other than its own, because its file may have privileges that the caller
 // lacks.
-func TestWatcherOwnProgramOnly(t *testing.T) {
+func TestWatchdogOwnBinaryOnly(t *testing.T) {
 	t.Setenv(watchedKey, "watches") // the processes that are started begin with Probe
 	self, err := os.Executable()
 	if err != nil {

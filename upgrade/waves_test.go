@@ -203,7 +203,7 @@ func TestWavesGoAsPlanned(t *testing.T) {
 	})
 }
 
-func TestTheHostSetsTheDefaultRollout(t *testing.T) {
+func TestConfigSetsTheDefaultRollout(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	inWaveFleet(t, 7, func(n int, c *upgrade.Config) {
 		c.Rollout, c.Zone = tracking.Rollout{Waves: "1,100%", ByZone: true}, fmt.Sprint("zone-", n%2)

@@ -63,7 +63,7 @@ func (b *fakeCopier) setup(c capabilities.Copier) Setup {
 	return Setup{Copier: c, Give: b.give, Text: b.text}
 }
 
-func TestBook(t *testing.T) {
+func TestFakeCopier(t *testing.T) {
 	TestCopier(t, func(*testing.T) Setup {
 		b := &fakeCopier{map[string]string{}}
 		return b.setup(b)

@@ -102,7 +102,7 @@ func TestPeerClient(t *testing.T) {
 }
 
 // A client that is not a member gets no response, and raft keeps working.
-func TestStrangersAtThePort(t *testing.T) {
+func TestPortIgnoresNonMembers(t *testing.T) {
 	t.Parallel()
 	f := newJoined(t, 1)
 	s := f.servers[0]

@@ -78,7 +78,7 @@ func synced(t *testing.T, s *joiner) {
 
 // Until a release is staged, the log and snapshots are the same as without this package. Members that lack the package
 // keep working, whichever member leads.
-func TestNothingIsWrittenBefore(t *testing.T) {
+func TestNothingIsWrittenBeforeStaging(t *testing.T) {
 	t.Parallel()
 	f := newJoined(t, 3)
 	leader, away := f.servers[0], f.servers[2]
@@ -152,7 +152,7 @@ func TestNothingIsWrittenBefore(t *testing.T) {
 
 // Sync returns once the state machine has all committed commands, however it started. Plain snapshots do not contain
 // their index, and the last entries may be internal to raft.
-func TestSyncWithoutACount(t *testing.T) {
+func TestSyncWithoutAppliedIndex(t *testing.T) {
 	t.Parallel()
 	barrier := func(t *testing.T, s *joiner) {
 		if err := s.raft.Barrier(0).Error(); err != nil {

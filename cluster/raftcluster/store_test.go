@@ -231,7 +231,7 @@ func TestNewerCommand(t *testing.T) {
 }
 
 // A position from before a restart is unknown, because leader changes may have been missed.
-func TestWaitFromEarlierLife(t *testing.T) {
+func TestWaitFromEarlierProcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 1)
 		s := f.leader()
@@ -252,7 +252,7 @@ func TestWaitFromEarlierLife(t *testing.T) {
 }
 
 // The application's state machine does not return the result of Machine.Apply.
-func TestSilentHost(t *testing.T) {
+func TestApplicationDropsApplyResult(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 1)
 		s := f.leader()

@@ -50,7 +50,7 @@ func TestSyncAfterStart(t *testing.T) {
 }
 
 // Sync also waits on a standalone server, which leads before it has applied its log.
-func TestSyncAfterStartAlone(t *testing.T) {
+func TestSyncAfterStartStandalone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 1)
 		s := f.leader()

@@ -32,7 +32,7 @@ func (f *fleet) kill(s *server, frozen bool) {
 
 // If the preferred successor is dead or frozen, another voter gets leadership. A successor known to be unhealthy is not
 // tried.
-func TestTransferPastTheDead(t *testing.T) {
+func TestTransferSkipsDeadVoters(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		frozen bool
@@ -116,7 +116,7 @@ func TestTransferToNonvoter(t *testing.T) {
 }
 
 // If no voter responds, the error is temporary rather than errors.ErrUnsupported.
-func TestTransferToNobody(t *testing.T) {
+func TestTransferWithoutHealthyVoter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
 		leader := f.leader()

@@ -15,7 +15,7 @@ import (
 // The database is unreachable for 20 s, which exceeds the limits for a trial and for missed heartbeats. A binary that
 // is already on trial stays. One that starts during the outage is rolled back without blame, so a plain retry installs
 // it.
-func TestDatabaseAway(t *testing.T) {
+func TestDatabaseUnreachable(t *testing.T) {
 	t.Parallel()
 	for name, held := range map[string]fileFault{"on trial": notReady, "at the start": slowStart} {
 		t.Run(name, func(t *testing.T) {

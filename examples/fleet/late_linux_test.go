@@ -52,7 +52,7 @@ func TestCatchUpAfterRollback(t *testing.T) {
 
 // A late member on which the release fails rolls back and does not retry, even after a restart. A manually installed
 // binary also stays. Both members serve, and show as drift.
-func TestWhoDoesNotCatchUp(t *testing.T) {
+func TestMembersThatDoNotCatchUp(t *testing.T) {
 	f := startFleet(t, 2, quick)
 	f.members[0].roll(v1)
 	f.settled(v1, f.members...)
@@ -80,7 +80,7 @@ func TestWhoDoesNotCatchUp(t *testing.T) {
 
 // The data is shared. Once one member has called NoWayBack, older members go out of service and notify the application,
 // until they have had their turn. A rollback is refused.
-func TestNoWayBackHoldsForAll(t *testing.T) {
+func TestIrreversibleUpgradeAppliesToAllMembers(t *testing.T) {
 	f := startFleet(t, 2, quick)
 	for _, m := range f.members {
 		m.inject(irreversible, v1)

@@ -7,7 +7,7 @@ import (
 
 // Fleet members cannot query each other. Still, the first status that shows the run as failed includes the last output
 // of the failed binary, also at another member.
-func TestOutputOfAFailedProgram(t *testing.T) {
+func TestOutputOfAFailedBinary(t *testing.T) {
 	first, _, others := startFleet(t, 2, quick).firstToHit(dies, v1)
 	failed, _ := row(others[0].ends("failed"), first.ID)
 	if got := strings.Join(failed.Output, "\n"); !strings.HasSuffix(got, dies.file(v1)) {

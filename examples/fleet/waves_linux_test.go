@@ -11,7 +11,7 @@ import (
 
 // Waves stay within one zone and --max-down, although the leader is killed during a wave and the new binary crashes on
 // one member. That member rolls back and is reported, and the run finishes.
-func TestWavesThroughTrouble(t *testing.T) {
+func TestWavesSurviveFailures(t *testing.T) {
 	const maxDown = 3
 	t.Parallel()
 	settings := quick

@@ -66,7 +66,7 @@ func TestJudgeUpgrade(t *testing.T) {
 }
 
 // A standalone server is not checked for the order of turns.
-func TestJudgeAlone(t *testing.T) {
+func TestJudgeStandalone(t *testing.T) {
 	d := good()
 	d.size, d.sum.Members, d.sum.Handoffs = 1, d.sum.Members[2:], nil
 	d.watch.lines, d.watch.leaders = d.watch.lines[4:], d.watch.leaders[:1]
@@ -232,7 +232,7 @@ func TestStory(t *testing.T) {
 }
 
 // A line printed during a run stays above the redrawn table.
-func TestScreenSays(t *testing.T) {
+func TestScreenPrintLine(t *testing.T) {
 	var out bytes.Buffer
 	s := &screen{out: &out, width: 80, drawn: 3}
 	s.printLine("↻ m1")

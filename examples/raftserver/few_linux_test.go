@@ -8,25 +8,25 @@ import (
 	"github.com/leaderlast/leaderlast/internal/testsupport/tiertest"
 )
 
-var seed = flag.Uint64("raftserver.seed", 0, "choose the sample of TestProof and TestNoGood for the ci tier")
+var seed = flag.Uint64("raftserver.seed", 0, "choose the sample of TestProof and TestFaultyReleases for the ci tier")
 
 // few are the scenarios of the quick tier: one or two of each kind.
 var few = []string{
 	"TestProof/Killed3/handing/turn3",
 	"TestProof/Back3/next",
-	"TestNoGood/Exec/ends-at-once",
+	"TestFaultyReleases/Exec/ends-at-once",
 }
 
-// pinned are the scenarios of TestProof and TestNoGood that are in the sample of every seed.
+// pinned are the scenarios of TestProof and TestFaultyReleases that are in the sample of every seed.
 var pinned = []string{
 	"TestProof/KilledLate3/swapped/turn2",
 	"TestProof/Killed1/restarting/turn1",
 	"TestProof/Cancelled3/prepared/turn2",
 	"TestProof/Frozen3/permitted",
 	"TestProof/Away3/Joins",
-	"TestNoGood/Exit/start",
-	"TestNoGood/Watched/ends-at-once",
-	"TestNoGood/Exec/never-ready",
+	"TestFaultyReleases/Exit/start",
+	"TestFaultyReleases/Watched/ends-at-once",
+	"TestFaultyReleases/Exec/never-ready",
 }
 
 // The listed names refer to existing scenarios.
@@ -75,7 +75,7 @@ func TestSample(t *testing.T) {
 }
 
 func matrices() map[string][]*group {
-	return map[string][]*group{"TestProof": proofs(), "TestNoGood": faultyReleaseGroups()}
+	return map[string][]*group{"TestProof": proofs(), "TestFaultyReleases": faultyReleaseGroups()}
 }
 
 // chosen reports whether the variant name of a demo test runs in the selected tier. The demo
@@ -89,7 +89,7 @@ func chosen(t *testing.T, name string) bool {
 	return tiertest.Runs(t, tiertest.Proof)
 }
 
-// chosenOf returns the full names of the scenarios of TestProof or TestNoGood that are tried.
+// chosenOf returns the full names of the scenarios of TestProof or TestFaultyReleases that are tried.
 func chosenOf(t *testing.T, groups []*group) []string {
 	usual, rare := scenariosOf(t.Name(), groups)
 	switch {

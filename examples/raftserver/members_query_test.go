@@ -51,7 +51,7 @@ func membersHandler(by string, leads, inTouch bool, healthy ...string) http.Hand
 
 // A member that has just restarted does not know any member's health. The command must not report members as down for
 // that.
-func TestMembersFromOneThatIsBack(t *testing.T) {
+func TestMembersFromRestartedMember(t *testing.T) {
 	back := membersHandler("m1", true, false)
 	if out := runMembers(t, back, membersHandler("m2", true, true, "m1", "m2", "m3")); strings.Count(out, " up ") != 3 {
 		t.Errorf("the other one knows better:\n%s", out)

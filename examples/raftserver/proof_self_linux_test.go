@@ -13,7 +13,7 @@ import (
 
 // The monitor detects two members down at once, an exit that breaks the quorum, and binaries that are neither the old
 // nor the new one.
-func TestProofEye(t *testing.T) {
+func TestProofMonitor(t *testing.T) {
 	f := &fleet{t: t, d: &demo{size: 3}, breakpoints: &breakpointServer{}, record: &recorder{}, digests: map[int]string{}}
 	var logs []*os.File
 	for _, id := range []string{"m1", "m2", "m3"} {

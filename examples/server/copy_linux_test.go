@@ -122,7 +122,7 @@ func TestCheck(t *testing.T) {
 }
 
 // A version that cannot read its data reports the path and a remedy.
-func TestUnreadableSays(t *testing.T) {
+func TestUnreadableDataMessage(t *testing.T) {
 	for _, kept := range []string{"-", "{}\n"} {
 		s := &server{dir: t.TempDir(), format: 1, log: hclog.NewNullLogger()}
 		write(t, s.dataPath(), "spoilt\n")

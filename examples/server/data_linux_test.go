@@ -108,7 +108,7 @@ func TestFormat(t *testing.T) {
 
 // Once an upgrade is declared irreversible, a faulty release stays installed and the run names the failed member, even
 // after the supervisor gives up.
-func TestNoWayBack(t *testing.T) {
+func TestIrreversibleUpgrade(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("waits for starts that do not last")

@@ -73,7 +73,7 @@ func TestSecondStage(t *testing.T) {
 }
 
 // If the new binary fails its probe, the run is refused before anything changes.
-func TestProgramThatDoesNotStart(t *testing.T) {
+func TestBinaryThatDoesNotStart(t *testing.T) {
 	t.Parallel()
 	k := startKVD(t, kvdConfig{})
 	was := k.fresh()

@@ -95,7 +95,7 @@ func (e *earlier) featuresAreOwn(want bool) {
 
 // After an operator manually restores a binary with an older library version, because the release hangs, that binary
 // does not install the release again.
-func TestEarlierPutBackByHand(t *testing.T) {
+func TestEarlierManualRollback(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("builds an earlier version, and upgrades it")

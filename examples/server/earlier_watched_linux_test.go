@@ -14,7 +14,7 @@ import (
 // A rollback puts an older library version on trial, which may not know that its watchdog holds the sockets. A client
 // that connects right after it crashes is still served, by the restored binary. After a stop, the port is free for the
 // next start.
-func TestEarlierWatched(t *testing.T) {
+func TestEarlierWatchdog(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("builds an earlier version, and upgrades it")

@@ -9,10 +9,10 @@ import (
 	"github.com/leaderlast/leaderlast/examples/internal/faults"
 )
 
-// BenchmarkPutBack measures the time from the crash of a faulty release until the old version responds, for each
+// BenchmarkAutomaticRollback measures the time from the crash of a faulty release until the old version responds, for each
 // restart method. The baseline is a plain start of the old version. The time includes the supervisor's delay
 // (ms/backoff), but the ratio does not.
-func BenchmarkPutBack(b *testing.B) {
+func BenchmarkAutomaticRollback(b *testing.B) {
 	for _, method := range []string{"exec", "hand-over", "exit"} {
 		b.Run(method, func(b *testing.B) {
 			var back, bare time.Duration

@@ -44,7 +44,7 @@ func (h *deployment) begin(w faults.Kind) (log int) {
 }
 
 // Killing the process that is responsible for a rollback does not change the outcome.
-func TestSpoiltKilled(t *testing.T) {
+func TestFaultyReleaseKilled(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("waits for starts that do not last")

@@ -83,7 +83,7 @@ func (w faultCase) arguments() []string {
 }
 
 // With each fault and each restart method, the run fails, and the old version ends up installed and serving.
-func TestSpoilt(t *testing.T) {
+func TestFaultyRelease(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("builds a version for each way, and waits for each")

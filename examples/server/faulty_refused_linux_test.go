@@ -16,7 +16,7 @@ import (
 
 // Defects that show without serving are detected before anything changes, and refused with a reason, under every
 // restart method.
-func TestSpoiltRefused(t *testing.T) {
+func TestFaultyReleaseRefused(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	for _, method := range some(t, 1, [][]string{{"exec"}, {"hand-over"}, {"exit", "--supervised"}}) {

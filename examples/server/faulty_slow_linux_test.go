@@ -12,7 +12,7 @@ import (
 
 // A release is rolled back if each start outlasts StartTime, but exits or is stopped by its supervisor before it has
 // been healthy for long enough.
-func TestSpoiltSlowly(t *testing.T) {
+func TestFaultyReleaseFailsSlowly(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("waits for starts that last")

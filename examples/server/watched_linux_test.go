@@ -33,7 +33,7 @@ func startUnsupervised(t *testing.T, next faults.Kind, args ...string) (h *deplo
 }
 
 // Without a supervisor, a faulty release still ends with the old version installed and serving.
-func TestWatched(t *testing.T) {
+func TestWatchdogRollsBack(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("builds a version for each way, and waits for each")
@@ -91,7 +91,7 @@ func TestWatched(t *testing.T) {
 
 // The watchdog exits once a version is accepted, so a later crash causes no rollback. Nor does a requested stop during
 // the trial.
-func TestWatchedEnds(t *testing.T) {
+func TestWatchdogExits(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	needsRoot(t, "setcap")
@@ -157,7 +157,7 @@ func TestWatchedEnds(t *testing.T) {
 
 // A server that panics while stopping for an upgrade is restarted, even without a supervisor. After enough attempts the
 // run fails, and the server keeps serving.
-func TestWatchedPanic(t *testing.T) {
+func TestWatchdogAfterPanicInStop(t *testing.T) {
 	t.Parallel()
 	needsRoot(t, "setcap")
 	h := installWithAttributes(t, faults.None)

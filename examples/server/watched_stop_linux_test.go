@@ -9,7 +9,7 @@ import (
 )
 
 // Stopping and immediately starting a server, in any state of an upgrade, results in exactly one serving process.
-func TestWatchedStopped(t *testing.T) {
+func TestWatchdogWithStopAndStart(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	if testing.Short() {
 		t.Skip("upgrades a server for each state")

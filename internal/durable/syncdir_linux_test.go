@@ -6,7 +6,7 @@ import (
 )
 
 // SyncDir succeeds on a file system that cannot sync directories, such as /proc.
-func TestSyncDirThatCannot(t *testing.T) {
+func TestSyncDirUnsupported(t *testing.T) {
 	d, err := os.Open("/proc")
 	if err != nil {
 		t.Fatal(err)

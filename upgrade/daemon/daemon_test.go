@@ -293,7 +293,7 @@ func TestMainEnds(t *testing.T) {
 	}
 }
 
-func TestHostAsksTheFeed(t *testing.T) {
+func TestApplicationQueriesTheFeed(t *testing.T) {
 	s := booted(t)
 	if s.Orchestrator() != nil {
 		t.Error("there is an orchestrator before Run")

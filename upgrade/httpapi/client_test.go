@@ -160,7 +160,7 @@ func TestForeignAnswerToUnstage(t *testing.T) {
 }
 
 // One server's error response takes precedence over the next server's connection failure.
-func TestTroubleTellsMoreThanSilence(t *testing.T) {
+func TestErrorResponseOutranksConnectionFailure(t *testing.T) {
 	s := trips(func(r *http.Request) (*http.Response, error) {
 		if r.URL.Host == "a" {
 			return reply(r, 503, `{"Type":"Unavailable","Messages":["no quorum"],"Code":503,"Reason":"NoQuorum"}`), nil

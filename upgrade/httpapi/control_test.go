@@ -14,7 +14,7 @@ import (
 )
 
 // Retry and rollback take the same options.
-func TestOptionsOfRunsThatFollow(t *testing.T) {
+func TestRetryAndRollbackOptions(t *testing.T) {
 	f := staged()
 	h := handler(t, config(f))
 	for _, c := range []struct {
@@ -122,7 +122,7 @@ func TestAllowOutage(t *testing.T) {
 }
 
 // Pausing requires RightAbort or RightRun. Starting any run, or committing, requires RightRun.
-func TestRightsToSteer(t *testing.T) {
+func TestRunControlPermissions(t *testing.T) {
 	for has, want := range map[string][5]int{
 		"abort":        {204, 403, 403, 403, 403},
 		"run":          {204, 204, 202, 202, 204},
@@ -154,7 +154,7 @@ func TestRightsToSteer(t *testing.T) {
 	}
 }
 
-func TestClientWishes(t *testing.T) {
+func TestClientRunControl(t *testing.T) {
 	f := staged()
 	cfg := config(f)
 	cfg.Principal = func(*http.Request) string { return "jane" }

@@ -49,7 +49,7 @@ func (d *hangingServers) requestLog() string {
 }
 
 // A server that accepts the connection but hangs does not block a read.
-func TestAsksTheNextOfASilentServer(t *testing.T) {
+func TestReadFailsOverFromAHungServer(t *testing.T) {
 	const ever = time.Hour
 	for _, c := range []struct {
 		name   string
@@ -147,7 +147,7 @@ func TestChangesAreSentOnce(t *testing.T) {
 }
 
 // A watch leaves a server that hangs.
-func TestWatchLeavesASilentServer(t *testing.T) {
+func TestWatchFailsOverFromAHungServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &hangingServers{hangs: map[string]time.Duration{}}
 		c, _ := d.client(t)

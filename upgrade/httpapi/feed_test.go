@@ -59,7 +59,7 @@ func subscribed(t *testing.T, rights string) (*subscriber, http.Handler) {
 	}})
 }
 
-func TestRightsToTheFeed(t *testing.T) {
+func TestFeedPermissions(t *testing.T) {
 	for rights, want := range map[string]string{
 		"status":           "",
 		"status stage":     "",

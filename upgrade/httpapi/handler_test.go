@@ -18,7 +18,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-func TestNewRefusesToExist(t *testing.T) {
+func TestNewRejectsInvalidConfig(t *testing.T) {
 	allow := func(*http.Request, httpapi.Right) error { return nil }
 	for name, c := range map[string]httpapi.Config{
 		"no authoriser":   {Upgrader: &fake{}},

@@ -57,7 +57,7 @@ func TestHistory(t *testing.T) {
 }
 
 // An Upgrader without the History method still works, and the route explains what is missing.
-func TestHistoryOfEarlierHosts(t *testing.T) {
+func TestUpgraderWithoutHistory(t *testing.T) {
 	h := handler(t, config(staged()))
 	got := do(h, http.MethodGet, httpapi.DefaultPrefix+"/system/upgrade/history", "")
 	if got.StatusCode != http.StatusNotImplemented {

@@ -32,7 +32,7 @@ func TestOpenAPIRoutes(t *testing.T) {
 }
 
 // The validator must detect deviations from the specification, or the other tests would prove nothing.
-func TestOpenAPIWatched(t *testing.T) {
+func TestOpenAPIValidatorDetectsDeviations(t *testing.T) {
 	d := apitest.Load(t, openAPI, "")
 	for _, c := range []struct {
 		name, method, path, reply string

@@ -8,7 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/httpapi"
 )
 
-func TestNoOptionIsPassedOver(t *testing.T) {
+func TestNoOptionIsIgnored(t *testing.T) {
 	refused := func(request, body, names string) {
 		t.Helper()
 		f := staged()
@@ -39,7 +39,7 @@ func TestNoOptionIsPassedOver(t *testing.T) {
 	refused("POST /rollback?to=1.0.0", `{"to":"0.9.0"}`, "0.9.0")
 }
 
-func TestWhatClientsSendIsTaken(t *testing.T) {
+func TestRequestsOfKnownClientsAreAccepted(t *testing.T) {
 	h := handler(t, config(staged()))
 	for request, body := range map[string]string{
 		"POST /run?plan=a&skip=a&skip=b&forget=a&forget=b&allow-outage&token=x": "",

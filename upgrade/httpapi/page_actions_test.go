@@ -18,7 +18,7 @@ import (
 )
 
 // The page shows a refusal with its reason and remedy, including commands.
-func TestPageTellsWhyNot(t *testing.T) {
+func TestPageExplainsRefusals(t *testing.T) {
 	t.Parallel()
 	f := newShown(pageStates()["staged"])
 	f.setPlan(upgrade.PlanReport{ID: "p1", To: "1.1.0", Problems: []upgrade.Check{{
@@ -38,7 +38,7 @@ func TestPageTellsWhyNot(t *testing.T) {
 }
 
 // The dialog names the target version and the excluded members, and the request matches it.
-func TestPageRollsBackAsItSays(t *testing.T) {
+func TestPageRollbackMatchesItsDialog(t *testing.T) {
 	t.Parallel()
 	status := pageStates()["finished"]
 	status.Rollback = &upgrade.StatusRollback{To: "1.0.0", Members: []string{"m1", "m2"}, Cannot: []string{"m3"}}
@@ -100,7 +100,7 @@ func openForRetries(t *testing.T, f *pageFake) (*browsertest.Browser, <-chan str
 }
 
 // Retrying a binary that was rolled back requires skipping a check, which the page offers.
-func TestPageRetriesAfterAPutBack(t *testing.T) {
+func TestPageRetriesAfterALocalRollback(t *testing.T) {
 	t.Parallel()
 	b, asked := openForRetries(t, newShown(pageStates()["failed"]))
 	b.Click("Retry")
@@ -157,7 +157,7 @@ func TestPagePausesOnADoubleClick(t *testing.T) {
 }
 
 // Discarding and cancelling use the same request, so the dialog closes if another operator starts the run.
-func TestPageWithdrawsAQuestion(t *testing.T) {
+func TestPageClosesAnOutdatedDialog(t *testing.T) {
 	t.Parallel()
 	f := newShown(pageStates()["staged"])
 	b := openPage(t, showing(t, f))

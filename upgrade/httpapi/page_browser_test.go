@@ -169,7 +169,7 @@ func axe(t *testing.T, b *browsertest.Browser) func(where string) {
 }
 
 // Read-only callers see the status, but no buttons or commands that would be refused.
-func TestPageForWhoLooks(t *testing.T) {
+func TestPageForReadOnlyCallers(t *testing.T) {
 	t.Parallel()
 	f := newShown(pageStates()["failed"])
 	s := serve(t, handler(t, pageConfig(func(c *httpapi.Config) {
@@ -235,7 +235,7 @@ func TestPageWithoutAnAnswer(t *testing.T) {
 }
 
 // The page shows what happened to the data, and lists what a commit removes.
-func TestPageTellsOfData(t *testing.T) {
+func TestPageShowsDataOutcome(t *testing.T) {
 	t.Parallel()
 	status := pageStates()["finished"]
 	status.Members[1].Data = &api.StatusData{Outcome: "unchecked", Text: "the data were changed by <b>1.1.0</b>", Rest: "/srv/db.saved",

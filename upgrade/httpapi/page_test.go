@@ -88,7 +88,7 @@ func permittedVerbs(t *testing.T, lacks []httpapi.Right) []string {
 	return s.May
 }
 
-func TestStatusSaysWhatTheCallerMay(t *testing.T) {
+func TestStatusListsPermittedActions(t *testing.T) {
 	for _, c := range []struct {
 		lacks []httpapi.Right
 		want  string

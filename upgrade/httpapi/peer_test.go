@@ -81,7 +81,7 @@ func TestPeerTranscripts(t *testing.T) {
 }
 
 // Every peer route checks RightPeer first, returns errors as error objects, and refuses cross-origin requests.
-func TestPeerRights(t *testing.T) {
+func TestPeerPermissions(t *testing.T) {
 	f, _ := fakeWithBlob(strings.NewReader("PK"), 2)
 	c := config(f)
 	var asked []httpapi.Right
@@ -272,7 +272,7 @@ func TestPeerBlobIsCut(t *testing.T) {
 }
 
 // A client that disconnects frees its slot.
-func TestPeerBlobLeft(t *testing.T) {
+func TestPeerBlobClientDisconnects(t *testing.T) {
 	f, open := fakeWithBlob(&endless{size: 1 << 40}, 1<<40)
 	s := serve(t, handler(t, config(f)))
 	conn, err := net.Dial("tcp", s.Listener.Addr().String())

@@ -153,7 +153,7 @@ func TestWaitWakesAtOnce(t *testing.T) {
 	}
 }
 
-func TestWaitForWhatGoesAway(t *testing.T) {
+func TestWaitForARemovedResource(t *testing.T) {
 	f := staged()
 	answer := held(t, f, serve(t, handler(t, config(f))).URL, profilePath)
 	f.set("", func(r *tracking.Run) { r.Status = tracking.None })

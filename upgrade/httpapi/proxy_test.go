@@ -28,7 +28,7 @@ func nginx(status int) string {
 }
 
 // A proxy's response is attributed to the proxy, on one line, with the setting to change.
-func TestInFront(t *testing.T) {
+func TestProxyErrors(t *testing.T) {
 	for _, c := range []struct {
 		status       int
 		location     string

@@ -219,7 +219,7 @@ func TestManyCheck(t *testing.T) {
 }
 
 // A watch whose long polls are refused backs off, reports no outage, and follows the run to its end.
-func TestWatchAmongTooMany(t *testing.T) {
+func TestWatchAboveTheLongPollLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSlow()
 		h := s.handler(t)
@@ -270,7 +270,7 @@ func TestClientAsksAgainWhenBusy(t *testing.T) {
 }
 
 // A page whose long poll is refused retries after a pause, and reports no outage.
-func TestPageAmongTooMany(t *testing.T) {
+func TestPageAboveTheLongPollLimit(t *testing.T) {
 	t.Parallel()
 	status := pageStates()["staged"]
 	for i := range status.Members {

@@ -13,7 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 )
 
-func TestWhoLooksSeesNeitherPathNorOutputOfAMember(t *testing.T) {
+func TestReadOnlyCallersSeeNoMemberPathOrOutput(t *testing.T) {
 	s := api.Status{Members: []api.StatusMember{{ID: "m1", ProgramPath: "/opt/provd/provd", Output: []string{"password=secret"}}}}
 	if m := redactStatus(s).Members[0]; m.ProgramPath != "" || m.Output != nil || m.ID != "m1" {
 		t.Errorf("who may only look is told %+v", m)

@@ -16,7 +16,7 @@ import (
 )
 
 // Callers without RightRun learn what is wrong on a server, but not its paths, file owners or processes.
-func TestOnlyWhoRunsSeesTheMachine(t *testing.T) {
+func TestMachineDetailsRequireRunPermission(t *testing.T) {
 	check := upgrade.Check{ID: "dir-writable", Member: "m1", Result: upgrade.Fail, Title: "The server cannot create files beside its own program.",
 		Seen: "/opt/secret belongs to joe", Fix: upgrade.Fix{Text: "Move /opt/secret away.", Command: "mv /opt/secret /tmp", Where: "m1"}}
 	full := &os.PathError{Op: "write", Path: "/opt/secret/.tmp-1", Err: syscall.ENOSPC}
@@ -70,7 +70,7 @@ func TestOnlyWhoRunsSeesTheMachine(t *testing.T) {
 }
 
 // Read-only callers see why an archive is refused, since that reveals nothing about the server.
-func TestWhoLooksSeesWhyAnArchiveIsRefused(t *testing.T) {
+func TestReadOnlyCallersSeeWhyAnArchiveIsRefused(t *testing.T) {
 	f := staged()
 	f.checks = []upgrade.Check{{ID: "archive-expiry", Member: "m1", Severity: upgrade.Blocker, Result: upgrade.Fail, Title: "This server does not take the archive.",
 		Reason: "Expired", Seen: "it expired on 2026-01-02 (Expired)", Fix: upgrade.Fix{Text: "use a newer release", Where: "m1"}}}

@@ -31,7 +31,7 @@ func (f *frozenRecord) Wait(ctx context.Context, since tracking.Revision) (track
 }
 
 // A watch reports a full disk, even though the record cannot change then.
-func TestWatchTellsAShortage(t *testing.T) { watchReports(t, api.ReasonOutOfResources) }
+func TestWatchReportsAShortage(t *testing.T) { watchReports(t, api.ReasonOutOfResources) }
 
 func TestWatchReportsStalledEngine(t *testing.T) { watchReports(t, reasons.NotRunning) }
 

@@ -236,7 +236,7 @@ func TestClientGoneHalfWay(t *testing.T) {
 }
 
 // A stalled upload does not delay shutdown: its reader can abort it, even if the connection has no deadlines.
-func TestUploadIsGivenUp(t *testing.T) {
+func TestStalledUploadIsAborted(t *testing.T) {
 	for name, middleware := range map[string]func(http.Handler) http.Handler{
 		"deadlines": func(h http.Handler) http.Handler { return h },
 		"watchdog": func(h http.Handler) http.Handler {

@@ -162,7 +162,7 @@ func TestWatchThroughServersOfTheStatus(t *testing.T) {
 }
 
 // An unreachable address is tried less often, but never dropped.
-func TestWatchAsksDeafServersLess(t *testing.T) {
+func TestWatchTriesUnreachableServersLessOften(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet()
 		f.members["10.0.0.11:8092"] = "m1"

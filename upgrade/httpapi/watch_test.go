@@ -136,7 +136,7 @@ func TestWatchThroughAnotherServer(t *testing.T) {
 	}
 }
 
-func TestWatchMayBeLeft(t *testing.T) {
+func TestWatchCanBeStoppedAndResumed(t *testing.T) {
 	f := staged()
 	c := client(t, httpapi.ClientConfig{Servers: []string{serve(t, handler(t, config(f))).URL}})
 	for range c.Watch(t.Context(), httpapi.WatchOptions{}) {

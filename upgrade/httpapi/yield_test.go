@@ -10,7 +10,7 @@ import (
 )
 
 // A member that fetches as fast as the archive is read never makes the sender wait.
-func TestSendingLetsTheHostAnswer(t *testing.T) {
+func TestSendingYieldsToTheApplication(t *testing.T) {
 	src := struct {
 		io.ReadCloser
 		io.Seeker

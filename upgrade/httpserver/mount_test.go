@@ -15,7 +15,7 @@ import (
 )
 
 // An application can grant each permission separately, and mount the whole API next to its own routes.
-func TestRights(t *testing.T) {
+func TestPermissions(t *testing.T) {
 	s := config(t)
 	s.Mux = http.NewServeMux()
 	s.Mux.Handle(httpapi.DefaultPrefix+"/info", appHandler)

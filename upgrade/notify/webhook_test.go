@@ -161,7 +161,7 @@ func TestWebhookUnreached(t *testing.T) {
 	}
 }
 
-func TestWebhookIsGivenUpAfterADay(t *testing.T) {
+func TestWebhookRetriesStopAfterADay(t *testing.T) {
 	_, send := hook(t, "/", func(http.ResponseWriter, *http.Request) { t.Error("it was sent") })
 	e := ending()
 	e.Ended = e.Ended.Add(-25 * time.Hour)

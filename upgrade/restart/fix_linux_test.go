@@ -9,7 +9,7 @@ import (
 )
 
 // Each reason why an exec cannot work has its own remedy.
-func TestExecSaysWhatToDo(t *testing.T) {
+func TestExecErrorsHaveRemedies(t *testing.T) {
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

@@ -162,7 +162,7 @@ func TestClaimLink(t *testing.T) {
 	}
 }
 
-func TestWatchedBy(t *testing.T) {
+func TestSupervisorEvidence(t *testing.T) {
 	for _, tt := range []struct {
 		name                      string
 		e                         evidence

@@ -128,7 +128,7 @@ func TestHandOverReadsLate(t *testing.T) {
 }
 
 // With Release, idle connections are closed at once, because a request sent while the successor starts would be lost.
-func TestHandOverDismissesIdle(t *testing.T) {
+func TestHandOverClosesIdleConnections(t *testing.T) {
 	t.Parallel()
 	c := quick(serverConfig{Silent: true})
 	c.Store = filepath.Join(t.TempDir(), "store")
@@ -152,7 +152,7 @@ func TestHandOverDismissesIdle(t *testing.T) {
 }
 
 // A successor that ignores SIGTERM is killed.
-func TestHandOverEndsDeafSuccessor(t *testing.T) {
+func TestHandOverKillsSuccessorThatIgnoresSIGTERM(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	p := run(t, quick(serverConfig{}), nil)

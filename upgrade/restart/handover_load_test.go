@@ -59,7 +59,7 @@ func TestHandOverUnderLoad(t *testing.T) {
 }
 
 // However a faulty successor fails, the only requests lost are those that it accepted and had not answered.
-func TestHandOverToBadProgram(t *testing.T) {
+func TestHandOverToFaultyBinary(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	attempts := 2
 	if tiertest.Runs(t, tiertest.Proof) {

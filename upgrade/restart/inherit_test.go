@@ -40,7 +40,7 @@ func newWith(t *testing.T, env map[string]string) *Sockets {
 
 // Inherited state that is invalid or meant for another process is ignored, since its descriptor numbers belong to other
 // files here.
-func TestForeignLegacy(t *testing.T) {
+func TestForeignInheritedStateIsIgnored(t *testing.T) {
 	f, err := os.CreateTemp(t.TempDir(), "")
 	if err != nil {
 		t.Fatal(err)
@@ -189,7 +189,7 @@ func TestReadyClosesUnclaimed(t *testing.T) {
 	}
 }
 
-func TestAnswers(t *testing.T) {
+func TestActivatedSocketMatches(t *testing.T) {
 	listener := func(network, addr string) *inheritedFile {
 		return &inheritedFile{handoffFile: handoffFile{key: key{Kind: kindListener}}, name: "web", network: network, addr: addr}
 	}

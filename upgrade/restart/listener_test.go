@@ -148,7 +148,7 @@ func TestGatePauseFails(t *testing.T) {
 }
 
 // A wrapped connection keeps the optional methods that net/http and applications look for.
-func TestConnKeepsItsNature(t *testing.T) {
+func TestConnKeepsOptionalMethods(t *testing.T) {
 	g := openGate(t)
 	dial(t, g.Addr().String())
 	c, err := g.Accept()
@@ -261,7 +261,7 @@ func TestFreezeComesTooLate(t *testing.T) {
 
 // In the burst after a pause, an accepted client's data is read before all other clients are accepted, so its handshake
 // does not wait for theirs.
-func TestCrowdWaitsForWhoIsBeingServed(t *testing.T) {
+func TestAcceptYieldsAfterPause(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // no core is free to poll the network
 	const crowd = 20
 	g := openGate(t)

@@ -188,7 +188,7 @@ func TestCloseAfterEndsEarly(t *testing.T) {
 }
 
 // An event stream is cancelled through its context, and ends cleanly.
-func TestEventStreamIsTold(t *testing.T) {
+func TestEventStreamIsCancelled(t *testing.T) {
 	t.Parallel()
 	s, addr := local(t, Config{LameDuck: -1, CloseAfter: forever, DrainBound: forever, Quiet: forever}, streams)
 	resp := begin(t, addr, "text/event-stream")
@@ -199,7 +199,7 @@ func TestEventStreamIsTold(t *testing.T) {
 }
 
 // An event stream that ignores its context is closed after the grace period.
-func TestDeafEventStreamIsClosed(t *testing.T) {
+func TestEventStreamThatIgnoresContextIsClosed(t *testing.T) {
 	t.Parallel()
 	c := Config{LameDuck: -1, CloseAfter: time.Millisecond, DrainBound: forever}
 	s, addr := local(t, c, func(w http.ResponseWriter, _ *http.Request) {

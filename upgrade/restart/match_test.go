@@ -26,7 +26,7 @@ func boundTo(asked, addr string) *inheritedFile {
 	return h
 }
 
-func TestIs(t *testing.T) {
+func TestInheritedSocketMatches(t *testing.T) {
 	for _, c := range []struct {
 		before, bound, now string
 		want               bool

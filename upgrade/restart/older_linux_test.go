@@ -34,7 +34,7 @@ func ownPort(t *testing.T) string {
 
 // After a rollback, a binary built with an older library version can listen, however this one changed the address. It
 // gets its original socket, unless that was closed to free the address.
-func TestSocketGoesBackToEarlier(t *testing.T) {
+func TestSocketSurvivesRollbackToOlderLibrary(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	self, err := os.Executable()
 	if err != nil {

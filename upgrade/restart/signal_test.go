@@ -43,7 +43,7 @@ func TestSignalsWhileStarting(t *testing.T) {
 }
 
 // A server that is asked to stop exits, even in the middle of an exec.
-func TestEndWhileRestarting(t *testing.T) {
+func TestShutdownWhileRestarting(t *testing.T) {
 	t.Parallel()
 	if runtime.GOOS != "linux" {
 		skip(t, "needs Linux")

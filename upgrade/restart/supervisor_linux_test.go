@@ -228,7 +228,7 @@ func TestJudgeOthers(t *testing.T) {
 }
 
 // The variable of launchd is no evidence of supervision, since every shell on macOS has it.
-func TestLaunchdVariableAlone(t *testing.T) {
+func TestLaunchdVariableIsNoEvidence(t *testing.T) {
 	want := gatherEvidence().String()
 	for _, value := range []string{"0", "application.com.apple.Terminal.1.2", "org.example.sshd"} {
 		t.Setenv("XPC_SERVICE_NAME", value)

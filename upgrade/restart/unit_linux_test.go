@@ -9,7 +9,7 @@ import (
 )
 
 // systemd accepts the units in docs/systemd.md without a warning.
-func TestUnitsOfThePage(t *testing.T) {
+func TestDocumentedUnits(t *testing.T) {
 	if _, err := exec.LookPath("systemd-analyze"); err != nil {
 		skip(t, "needs systemd-analyze")
 	}

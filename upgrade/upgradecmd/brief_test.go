@@ -123,7 +123,7 @@ func TestEveryCommandFits(t *testing.T) {
 }
 
 // With many turns in flight the run always waits for one of them, and each time for another.
-func TestBriefWatchTellsOnlyWaitsThatLast(t *testing.T) {
+func TestBriefWatchReportsOnlyLongWaits(t *testing.T) {
 	c := crowd{n: 30, waves: "1,50%"}
 	r := run(t, crowdScreen{line: "status --watch", play: func(s *script) {
 		s.Begin, s.AtOnce = becomes("", c.status("working", 1, 15, false)), nil

@@ -68,7 +68,7 @@ func TestCAFile(t *testing.T) {
 }
 
 // A command in a server's message is expanded in full, and not wrapped.
-func TestCommandsOfServers(t *testing.T) {
+func TestCommandsInServerMessages(t *testing.T) {
 	v := term.View{Width: 40, Hint: func(words ...string) string { return "provd upgrade " + shellquote.Join(words...) }}
 	got := strings.Join(screen.Row(v, "do", screen.CommandsIn(v, "bring it back; or, if m3 is gone for good, retry --forget m3 --forget 'm 4'")), "\n")
 	if !strings.Contains(got, "provd upgrade retry --forget m3 --forget 'm 4'") {

@@ -11,7 +11,7 @@ import (
 )
 
 // An interrupt after a complete upload reports what the servers do with the archive.
-func TestLeftAfterTheUpload(t *testing.T) {
+func TestInterruptAfterTheUpload(t *testing.T) {
 	makeArchive(t)
 	data, err := os.ReadFile("provd-4.12.0.zip")
 	if err != nil {

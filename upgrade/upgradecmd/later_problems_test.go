@@ -5,7 +5,7 @@ import (
 )
 
 // Problems that arose after a run are reported before the operator commits it.
-func TestGoldenAmiss(t *testing.T) {
+func TestGoldenProblemsAfterARun(t *testing.T) {
 	status, watch, commit := []string{"upgrade", "status"}, []string{"upgrade", "status", "--watch"}, []string{"upgrade", "commit"}
 	for _, c := range []struct {
 		name string

@@ -88,7 +88,7 @@ func TestMoments(t *testing.T) {
 }
 
 // A slow response to a cancellation is not mistaken for clock skew.
-func TestSlowIsNoSkew(t *testing.T) {
+func TestSlowResponseIsNotClockSkew(t *testing.T) {
 	slow := func(s *script) { s.Slow = "5s" }
 	for _, progress := range []string{"--progress=tty", "--progress=plain"} {
 		r := run(t, setup{script: "cluster-working", width: 80, change: slow, args: []string{"upgrade", "unstage", "--yes", progress}})
@@ -338,7 +338,7 @@ func TestRestartAtOnce(t *testing.T) {
 
 // An archive that members are still fetching blocks other archives, and its own check. Uploading it again waits for
 // those members.
-func TestStagingGoesOn(t *testing.T) {
+func TestUploadWaitsForStagingInProgress(t *testing.T) {
 	makeArchive(t)
 	data, err := os.ReadFile("provd-4.12.0.zip")
 	if err != nil {

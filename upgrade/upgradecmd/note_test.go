@@ -33,7 +33,7 @@ func TestReasonIsSent(t *testing.T) {
 	}
 }
 
-func TestNoteThatNoServerTakes(t *testing.T) {
+func TestInvalidNote(t *testing.T) {
 	for reason, want := range map[string]string{strings.Repeat("x", 201): "has 201 bytes, and may have 200", "a\nb": "a line end"} {
 		r := run(t, setup{script: "alone-staged", args: []string{"upgrade", "start", "--reason", reason}})
 		if text := r.err.String(); r.code != CodeUsage || !strings.Contains(text, "--reason") ||

@@ -11,7 +11,7 @@ import (
 )
 
 // pack rejects binaries that every server would refuse, and notes likely mistakes.
-func TestPackTriesPrograms(t *testing.T) {
+func TestPackProbesBinaries(t *testing.T) {
 	here := "bin/" + runtime.GOOS + "/" + runtime.GOARCH + "/"
 	hosttest.Needs(t, runtime.GOOS != "windows", "a shell that runs programs of text")
 	elsewhere := "bin/linux/s390x/"

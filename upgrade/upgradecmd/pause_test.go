@@ -60,7 +60,7 @@ func TestFlagsOfARun(t *testing.T) {
 }
 
 // Starting a run in progress reports that nothing was started, and suggests the next command.
-func TestStartWhileItWorks(t *testing.T) {
+func TestStartDuringARun(t *testing.T) {
 	for _, c := range []struct {
 		change func(*script)
 		want   string
@@ -76,7 +76,7 @@ func TestStartWhileItWorks(t *testing.T) {
 }
 
 // Staging the archive of a run in progress reports that, and does not suggest start.
-func TestStageWhileItWorks(t *testing.T) {
+func TestStageDuringARun(t *testing.T) {
 	makeArchive(t)
 	already := func(s *script) { s.Already = true }
 	for _, c := range []struct {

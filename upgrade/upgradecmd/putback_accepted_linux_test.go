@@ -40,7 +40,7 @@ func refuseConnections(c *Config) {
 	}
 }
 
-func TestPutBackAcceptedSays(t *testing.T) {
+func TestPutBackOfAnAcceptedBinary(t *testing.T) {
 	const warning = "put-back does not check quorum"
 	committed := func(s *script) {
 		s.Begin.Run["committed_at"], s.Begin.Run["committed_by"] = "2026-11-22T12:30:00Z", "jane"
@@ -81,7 +81,7 @@ func TestPutBackAcceptedSays(t *testing.T) {
 }
 
 // The command does not suggest starting a binary that has just refused its data.
-func TestPutBackSaysThatTheBinaryHasExited(t *testing.T) {
+func TestPutBackReportsThatTheBinaryHasExited(t *testing.T) {
 	p := &putback.Plan{To: "4.11.2"}
 	for refused, want := range map[string]string{
 		"":                   "4.11.2, but it is not running yet; start the server",

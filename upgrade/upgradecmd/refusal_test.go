@@ -17,7 +17,7 @@ import (
 
 // Every error has a reason, kind and remedy in JSON, even if it does not come from a server. No reason has two exit
 // codes.
-func TestWhateverEndsACommandIsTold(t *testing.T) {
+func TestEveryErrorHasReasonKindAndRemedy(t *testing.T) {
 	ended := func(cause error) context.Context {
 		ctx, cancel := context.WithCancelCause(t.Context())
 		cancel(cause)
@@ -57,7 +57,7 @@ func TestWhateverEndsACommandIsTold(t *testing.T) {
 }
 
 // An interrupted upload and a missing login have a reason, kind and remedy.
-func TestLeftAndNoLoginAreTold(t *testing.T) {
+func TestInterruptAndMissingLoginInJSON(t *testing.T) {
 	makeArchive(t)
 	args := []string{"upgrade", "stage", "provd-4.12.0.zip", "-o", "json"}
 	synctest.Test(t, func(t *testing.T) {

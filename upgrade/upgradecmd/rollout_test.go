@@ -102,7 +102,7 @@ func TestPolicyIsShownAsItIsTyped(t *testing.T) {
 	operate(t, []string{"m1"}, func(o *operator) { o.expect(0, "auto install "+allLimits, allLimits) })
 }
 
-func TestSlipsInFlagsOfWaves(t *testing.T) {
+func TestTyposInWaveFlags(t *testing.T) {
 	makeArchive(t)
 	for _, command := range []string{"./provd-4.12.0.zip", "start", "latest", "plan", "rollback", "auto install"} {
 		for flags, want := range map[string]string{

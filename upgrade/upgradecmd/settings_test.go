@@ -86,7 +86,7 @@ func TestFlagError(t *testing.T) {
 }
 
 // A wrong URL scheme is a usage error, and an expired --timeout reports the last connection error.
-func TestNoAnswerSaysWhy(t *testing.T) {
+func TestConnectionErrorsAreExplained(t *testing.T) {
 	no := &api.Refusal{Kind: api.Unsupported, Reason: httpapi.ReasonScheme}
 	if code := codeOf(t.Context(), no); code != CodeUsage {
 		t.Errorf("exit code %d for the wrong scheme", code)

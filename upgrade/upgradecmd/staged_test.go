@@ -58,7 +58,7 @@ func TestExpiryOfToday(t *testing.T) {
 }
 
 // If the new binary cannot start, the advice is not to repeat the start.
-func TestStartOfWhatDoesNotStart(t *testing.T) {
+func TestAdviceForABinaryThatCannotStart(t *testing.T) {
 	for id, want := range map[string]string{
 		"new-program-starts": "with a fixed release:  provd upgrade FILE",
 		"dir-space":          "after the fix:  provd upgrade start",

@@ -11,7 +11,7 @@ import (
 )
 
 // After its run is removed, only the member's own report shows that it is on trial.
-func TestWhoIsStillOnTrial(t *testing.T) {
+func TestMemberStillOnTrial(t *testing.T) {
 	v := term.View{Now: time.Now(), Loc: time.UTC, Width: 200, Hint: func(words ...string) string { return strings.Join(words, " ") }}
 	s := api.Status{Status: "none", Run: &api.StatusRun{ID: "r1"}, Versions: map[string]int{"1": 1, "2": 1}, Members: []api.StatusMember{
 		{ID: "m1", Version: "1", Healthy: true}, {ID: "m2", Version: "2", Healthy: true, OnTrial: true},

@@ -13,7 +13,7 @@ import (
 )
 
 // Without a yes nothing is sent, whatever state the record is in.
-func TestNoWithoutYes(t *testing.T) {
+func TestNothingIsSentWithoutConfirmation(t *testing.T) {
 	for _, script := range []string{"cluster-finished", "cluster-retry", "cluster-committed", "cluster-working", "cluster-staged", "cluster", "alone-finished"} {
 		for _, verb := range []string{"rollback", "commit"} {
 			if script == "cluster-committed" && verb == "commit" {
@@ -83,7 +83,7 @@ func TestRollbackAfterItsCommit(t *testing.T) {
 }
 
 // The preview of a rollback is derived from the members' running and previous versions.
-func TestBackOf(t *testing.T) {
+func TestPreviewRollback(t *testing.T) {
 	member := func(id, version, kept string) upgrade.StatusMember {
 		m := upgrade.StatusMember{ID: id, Version: version}
 		if kept != "" {
@@ -252,7 +252,7 @@ func TestRollbackThroughARestart(t *testing.T) {
 }
 
 // Repeating a request whose run has already started reports that nothing was started, without a prompt.
-func TestFollowedAlready(t *testing.T) {
+func TestRetryOrRollbackAlreadyStarted(t *testing.T) {
 	again := func(s *script) {
 		s.Retry = nil
 		s.Begin.Run["id"], s.Begin.Run["retry_of"] = "01JD7Q8Y8A1C", "01JD7Q8Y7K3F"
@@ -290,7 +290,7 @@ func TestFollowedAlready(t *testing.T) {
 }
 
 // Excluded members, and those that a rollback left on another version, are not listed as done.
-func TestWhoIsDone(t *testing.T) {
+func TestMembersListedAsDone(t *testing.T) {
 	gone := func(s *script) {
 		isForgotten(s)
 		s.Begin.Status["actions"] = []any{"unstage"}

@@ -75,7 +75,7 @@ func refuseSkipped(s *script) {
 }
 
 // Without a terminal, starting an older release prints a warning.
-func TestStartOfOlderIsSaid(t *testing.T) {
+func TestStartOfAnOlderReleaseWarns(t *testing.T) {
 	for _, yes := range []bool{false, true} {
 		args := []string{"upgrade", "start"}
 		if yes {

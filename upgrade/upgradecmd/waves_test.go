@@ -89,7 +89,7 @@ func TestFailedMemberIsNamedOnce(t *testing.T) {
 	}
 }
 
-func TestSilentMemberIsNotSaidToHaveStaged(t *testing.T) {
+func TestUnreachableMemberIsNotListedAsStaged(t *testing.T) {
 	makeArchive(t)
 	s := thirty.status("none", 0, 0, false)
 	s.Members[5].Healthy = false

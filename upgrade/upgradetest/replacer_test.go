@@ -148,7 +148,7 @@ func TestClauses(t *testing.T) {
 	}
 }
 
-func TestClausesAreSaid(t *testing.T) {
+func TestClausesAreDescribed(t *testing.T) {
 	names := make(map[string]bool)
 	for _, c := range clauses {
 		if names[c.name] || c.contract == "" || strings.HasSuffix(c.contract, ".") {

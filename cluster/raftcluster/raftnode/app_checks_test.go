@@ -15,7 +15,7 @@ import (
 )
 
 // Both of the application's certificate checks run on the accepting and on the dialling side.
-func TestHostChecks(t *testing.T) {
+func TestApplicationCertificateChecks(t *testing.T) {
 	revoked := func(cert *x509.Certificate) error {
 		if id, _ := raftnode.CertificateID(cert); id != "b" {
 			return nil

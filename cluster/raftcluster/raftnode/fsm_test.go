@@ -62,7 +62,7 @@ func applied(t *testing.T, f *fsm, l *raft.Log) outcome {
 }
 
 // A repeated command gets its original result, also after a snapshot was restored.
-func TestAgain(t *testing.T) {
+func TestDuplicateCommand(t *testing.T) {
 	app := &tally{}
 	f := newFSM(app, hclog.NewNullLogger())
 	if o := applied(t, f, command(1, 7, 0, "x")); o.status != outcomeReply || string(o.reply) != "1" {
@@ -93,7 +93,7 @@ func TestAgain(t *testing.T) {
 }
 
 // The outcome cache is bounded, and a command that may have been evicted is refused.
-func TestForgotten(t *testing.T) {
+func TestEvictedCommandIsRefused(t *testing.T) {
 	app := &tally{}
 	f := newFSM(app, hclog.NewNullLogger())
 	for i := uint64(1); i <= rememberCommands+10; i++ {
@@ -129,7 +129,7 @@ func TestRememberedBytes(t *testing.T) {
 }
 
 // Unknown entries change nothing and do not panic.
-func TestForeign(t *testing.T) {
+func TestUnknownEntries(t *testing.T) {
 	app := &tally{}
 	f := newFSM(app, hclog.NewNullLogger())
 	for i, data := range []string{"", "\x00", "\xff whatever", string([]byte{tagApp}), string(make([]byte, 100)), string([]byte{tagApp, 1, 2})} {
@@ -144,7 +144,7 @@ func TestForeign(t *testing.T) {
 }
 
 // Without an application state machine, the node holds only the record.
-func TestNoHost(t *testing.T) {
+func TestWithoutApplicationFSM(t *testing.T) {
 	f := newFSM(nil, hclog.NewNullLogger())
 	if o := applied(t, f, command(1, 1, 0, "x")); o.status != outcomeError {
 		t.Errorf("%v", o.status)

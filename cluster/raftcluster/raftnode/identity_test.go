@@ -95,7 +95,7 @@ func TestCertificates(t *testing.T) {
 }
 
 // A dial fails if a different member answers at the configured address.
-func TestDialledIsWhoAnswers(t *testing.T) {
+func TestDialVerifiesMemberID(t *testing.T) {
 	s := prepare(t, nil, "a", "b", "c")
 	s.servers[1].Address, s.servers[2].Address = s.servers[2].Address, s.servers[1].Address
 	for _, m := range s.members {

@@ -89,7 +89,7 @@ func TestRecord(t *testing.T) {
 	})
 }
 
-func TestHostErrors(t *testing.T) {
+func TestApplicationErrors(t *testing.T) {
 	s := newSite(t, nil, "a", "b", "c")
 	for _, m := range s.members {
 		var refused *raftnode.FSMError

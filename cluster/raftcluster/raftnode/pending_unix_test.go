@@ -12,7 +12,7 @@ import (
 
 // A pooled connection may be taken after the peer has closed it, but before watch has noticed. It must not carry the
 // next call.
-func TestHeard(t *testing.T) {
+func TestHasPendingInput(t *testing.T) {
 	l := proctest.Listen(t)
 	for name, do := range map[string]func(net.Conn){
 		"closed": func(c net.Conn) { c.Close() },

@@ -7,7 +7,7 @@ import (
 )
 
 // A removed member can send no raft requests, even on existing connections.
-func TestRemovedFallsSilent(t *testing.T) {
+func TestRemovedMemberIsCutOff(t *testing.T) {
 	s := newSite(t, nil, "a", "b", "c", "d")
 	leader := s.leader()
 	var removed, witness *member

@@ -104,7 +104,7 @@ func TestDeletedArchiveGoesWithItsLastReader(t *testing.T) {
 	}
 }
 
-func TestRottenArchiveIsNoticedAndRepaired(t *testing.T) {
+func TestCorruptArchiveIsNoticedAndRepaired(t *testing.T) {
 	begin(t)
 	c := still()
 	f := sqlcluster.New(admin, c)

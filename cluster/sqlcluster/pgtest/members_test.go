@@ -51,7 +51,7 @@ func TestRowsGoWithTheirMember(t *testing.T) {
 	wantRows(1)
 }
 
-func TestOnlyTimeInTouchIsJudged(t *testing.T) {
+func TestTimeoutsCountOnlyConnectedTime(t *testing.T) {
 	begin(t)
 	c := still()
 	old := join(t, sqlcluster.New(admin, c), "old")
@@ -107,7 +107,7 @@ func TestSilentMemberComesBack(t *testing.T) {
 	a.wantView(t, "a* b")
 }
 
-func TestLeadershipGoesToTheMemberThatIsWishedFor(t *testing.T) {
+func TestLeadershipGoesToThePreferredMember(t *testing.T) {
 	begin(t)
 	c := still()
 	a := join(t, sqlcluster.New(admin, c), "a")

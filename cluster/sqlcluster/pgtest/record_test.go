@@ -31,7 +31,7 @@ func TestWaitNamesJustTheKeysThatHaveChanged(t *testing.T) {
 }
 
 // With a heartbeat of an hour, only the faster polls can report the change in time.
-func TestWhoHasSwappedOrComeToLeadHearsOfAnswersSoon(t *testing.T) {
+func TestPollsSpeedUpAfterSwapOrElection(t *testing.T) {
 	begin(t)
 	c := still()
 	leader, swapper := join(t, sqlcluster.New(admin, c), "leader"), join(t, sqlcluster.New(admin, c), "swapper")
@@ -42,7 +42,7 @@ func TestWhoHasSwappedOrComeToLeadHearsOfAnswersSoon(t *testing.T) {
 	wantChanged(t, swapper.Fleet, swapperSince, "answer")
 }
 
-func TestWhoIsBehindTheLogReadsAllAnew(t *testing.T) {
+func TestMemberBehindTheChangeLogRereadsAll(t *testing.T) {
 	begin(t)
 	c := still()
 	a := join(t, sqlcluster.New(admin, c), "a")

@@ -69,7 +69,7 @@ func start(t *testing.T, way Kind) (wrong []string) {
 }
 
 // Each fault takes effect at its documented stage, and at no other.
-func TestWays(t *testing.T) {
+func TestKinds(t *testing.T) {
 	want := map[Kind][]string{
 		None:            nil,
 		ExitsBeforeBoot: {"begin ends"},

@@ -14,7 +14,7 @@ import (
 )
 
 // After a local rollback, the operator can still choose to restore the data copy, also with the rollback command.
-func TestCopyAfterPutBack(t *testing.T) {
+func TestCopyAfterLocalRollback(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	s := newOperator(t, "notes.db", "")

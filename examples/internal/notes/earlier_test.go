@@ -19,7 +19,7 @@ func earlier(t *testing.T) string {
 }
 
 // After a rollback, an older library version removes the data copy that it knows of. Another copy remains.
-func TestReleasedProgramIsPutBack(t *testing.T) {
+func TestLocalRollbackToOlderLibrary(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for name, c := range map[string]struct{ data, hooks, serves string }{
 		"without a check":                 {"notes.db", "", "1.0.0 cannot read them"},
@@ -46,7 +46,7 @@ func TestReleasedProgramIsPutBack(t *testing.T) {
 
 // The outgoing binary restores the data, so that this also works for older library versions. If the rollback fails, the
 // newer binary gets its own data back, and the copy still exists.
-func TestRestoreForReleasedProgram(t *testing.T) {
+func TestRestoreForOlderLibrary(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	s := newOperator(t, "notes.db", "format")
@@ -72,7 +72,7 @@ func TestRestoreForReleasedProgram(t *testing.T) {
 
 // On trial, an older library version removes the copies of all other versions, and does not start if it cannot make its
 // own.
-func TestUpgradeToReleasedProgram(t *testing.T) {
+func TestUpgradeToOlderLibrary(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	s := newOperator(t, "notes.db", "format")

@@ -127,7 +127,7 @@ func TestNothingIsLost(t *testing.T) {
 }
 
 // Queries that a release has not read when it crashes or fails are answered after the rollback.
-func TestReleaseEnds(t *testing.T) {
+func TestReleaseExits(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for _, c := range []struct{ recipe, release, at string }{
 		{"udp", crashes, "crashes"},

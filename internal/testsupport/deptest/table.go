@@ -228,7 +228,7 @@ var table = []row{
 		"internal/freeport"},
 		Others: []string{hclog, raft, cobra, xterm, prometheus, shellquote}},
 	{Package: fleetModule, Ours: []string{"archive", "cluster", "cluster/sqlcluster", "tracking", "upgrade", "upgrade/...",
-		"examples/internal/show", "examples/internal/spoil", "internal/freeport", "internal/localpg"},
+		"examples/internal/show", "examples/internal/faults", "internal/freeport", "internal/localpg"},
 		Others: []string{cobra, pgx}},
 	{Package: fleetModule + "/handover"},
 	{Package: etcdModule, Ours: []string{"cluster", "tracking", "upgrade/api", "upgrade/httpserver",

@@ -23,7 +23,7 @@ var results = flag.String("prooftest.results", "", "directory with the output of
 // mayBeSkipped are the tests that no step of .ci/run has to run.
 var mayBeSkipped = []string{
 	"internal/testsupport/proctest.TestServers", // a child process of TestGuard
-	"upgrade.TestServed",                        // a child process of BenchmarkPutBack
+	"upgrade.TestServed",                        // a child process of BenchmarkAutoRollback
 	"upgrade/upgradetest.TestSoak",              // make soak
 	"internal/testsupport/prooftest.TestAllRan", // runs after all others
 }

@@ -137,7 +137,7 @@ func TestPasses(t *testing.T) {
 	})
 }
 
-func TestCrashesAgainAndAgain(t *testing.T) {
+func TestCrashLoop(t *testing.T) {
 	for name, members := range map[string][]string{"one": {"m2"}, "two": {"m1", "m3"}} {
 		t.Run(name, func(t *testing.T) {
 			play(t, three, func(t *testing.T, s *scene) {
@@ -161,7 +161,7 @@ func TestCrashesAgainAndAgain(t *testing.T) {
 	}
 }
 
-func TestGoesBackWithoutTheRecord(t *testing.T) {
+func TestRollsBackWithoutTheRecord(t *testing.T) {
 	play(t, three[:1], func(t *testing.T, s *scene) {
 		s.faults.Store("record", true)
 		s.crash("m1", 3)
@@ -300,7 +300,7 @@ func TestNextUpgrade(t *testing.T) {
 }
 
 // After a rollback by the watchdog, the previous binary continues the bake time from the journal.
-func TestAfterTheWatcherWentBack(t *testing.T) {
+func TestAfterRollbackByWatchdog(t *testing.T) {
 	play(t, three[:1], func(t *testing.T, s *scene) {
 		s.crash("m1", 3)
 		s.Must(s.At("m1").EditJournal(func(j *journal.Journal) { j.Bake.Running = false }))

@@ -11,7 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-func TestPlanSaysWhatCannotBeDone(t *testing.T) {
+func TestPlanListsLimitations(t *testing.T) {
 	const (
 		rolledBack = "rolled back once"
 		alarm      = "only raises the alarm"

@@ -26,7 +26,7 @@ func play(t *testing.T, name string, app App, story func(*testing.T, *Replicated
 func stall(r *Replica) { r.Stalled = true }
 
 // The member stalls in the very step after which the next one would rely on it.
-func TestNobodyReliesOnAStalledMember(t *testing.T) {
+func TestNoStepReliesOnAStalledMember(t *testing.T) {
 	for name, tc := range map[string]struct {
 		when     func(tracking.Run) bool
 		versions string

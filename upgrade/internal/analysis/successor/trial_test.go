@@ -464,7 +464,7 @@ func TestUrgentFixSkipsTheTrial(t *testing.T) {
 	})
 }
 
-func TestPlanSaysWhetherThereIsATrial(t *testing.T) {
+func TestPlanShowsLeaderTrial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewReplicated(t, App{}, "m1", "m2", "m3")
 		Stage(t, c.At("m1"), "1.1.0")

@@ -13,7 +13,7 @@ import (
 )
 
 // After a run, the status shows which members would start a different binary, and which already run one.
-func TestStatusAfterProgramsWereReplaced(t *testing.T) {
+func TestStatusAfterManualInstall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := Upgraded(t, "m1", "m2", "m3", "m4")
 		f.Machines["m1"].Put("1.1.0") // the same binary, installed again

@@ -86,7 +86,7 @@ func (b bundle) rollBack(version, helper string) {
 	b.finish(p, err, version, helper)
 }
 
-func TestCompanionsGoBackWithTheirRelease(t *testing.T) {
+func TestCompanionsRollBackWithTheirRelease(t *testing.T) {
 	named := []string{"kvctl"}
 	InBubble(t, "the new version drops the name", func(t *testing.T) {
 		b := newBundle(t, map[string][]string{"1.0.0": named})

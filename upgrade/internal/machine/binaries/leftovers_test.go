@@ -62,7 +62,7 @@ func TestSweepLeftovers(t *testing.T) {
 }
 
 // A non-regular file at one of the library's paths causes a refusal that names it, and is never removed.
-func TestSomethingElseByOurName(t *testing.T) {
+func TestNonRegularFileAtReservedPath(t *testing.T) {
 	for _, name := range []string{".kvd.probe", ".kvd.upgrade", ".kvd.upgrade.list", ".kvd.previous.next", ".kvd.upgrade.json.spare"} {
 		for kind, make := range map[string]func(path string) error{
 			"directory": func(path string) error { return os.Mkdir(path, 0o700) },

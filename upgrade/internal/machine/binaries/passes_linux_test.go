@@ -39,7 +39,7 @@ func passes(t *testing.T, size int, do func()) (read, written float64) {
 
 // During a run, the new binary is read once for its probe, and read and written once to prepare it. The old one is
 // never read.
-func TestPassesOverThePrograms(t *testing.T) {
+func TestBinaryReadAndWriteCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)
 		store, err := archive.OpenDir(hosttest.FastDir(t))

@@ -119,7 +119,7 @@ func wantTarget(t *testing.T, m *Machine, p *Proc) {
 }
 
 // The target may fail again. Once the run is removed, a commit deletes the target.
-func TestRollbackTargetGivenUp(t *testing.T) {
+func TestCommitDeletesFailedRollbackTarget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := rollingBack(t)
 		m.DiesAtEachStart()

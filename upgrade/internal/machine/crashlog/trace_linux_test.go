@@ -64,7 +64,7 @@ func live(t *testing.T, steps ...string) (dir string) {
 	return dir
 }
 
-func TestReadsOnlyWhatTheNewProgramWrote(t *testing.T) {
+func TestReadsOnlyOutputOfNewBinary(t *testing.T) {
 	for steps, want := range map[string]string{
 		"old start one start two end old end read": "one,two",
 		"old start one read":                       "one",

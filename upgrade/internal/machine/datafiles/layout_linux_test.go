@@ -59,7 +59,7 @@ func (s *site) mount(source, target, fstype string, flags uintptr) {
 	s.Cleanup(func() { unix.Unmount(target, unix.MNT_DETACH) })
 }
 
-func TestDataLieAnywhere(t *testing.T) {
+func TestDataLocations(t *testing.T) {
 	for name, c := range map[string]struct {
 		form string
 		lay  func(s *site)
@@ -119,7 +119,7 @@ func (s *site) unwritable(dir string) {
 }
 
 // The binary, its auxiliary files and the upgrade directory are excluded even if they are inside the data.
-func TestProgramAmongTheData(t *testing.T) {
+func TestBinaryInsideDataDirectory(t *testing.T) {
 	s := newSite(t, directory)
 	s.program = filepath.Join(s.Path, "bin", "server")
 	others := []string{"bin/server", "bin/.server.previous", "bin/..server.upgrade.json.tmp-0", "upgrades/record.json", "server.log"}
@@ -168,7 +168,7 @@ func TestNeedsFindsObstacles(t *testing.T) {
 }
 
 // The stored state supports paths that are not UTF-8, and does not apply to a copy of the installation.
-func TestOddPlaces(t *testing.T) {
+func TestUnusualPaths(t *testing.T) {
 	s := newSite(t, database)
 	s.Path, s.program = s.Path+" 100%41 b\xfcro", s.Path+"d\xfc"
 	s.must(s.migrated().Announce(false))

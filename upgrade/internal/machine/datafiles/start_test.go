@@ -24,7 +24,7 @@ func TestPrepareCopiesOnce(t *testing.T) {
 }
 
 // The copy for a kept binary survives later trials, each of which makes a fresh one.
-func TestCopiesLiveWithTheirPrograms(t *testing.T) {
+func TestCopiesAreKeptWithTheirBinaries(t *testing.T) {
 	each(t, func(t *testing.T, form string) {
 		s := newSite(t, form)
 		s.Check = nil
@@ -82,7 +82,7 @@ func TestRollbackChecks(t *testing.T) {
 }
 
 // Two builds may have the same version.
-func TestRebuiltProgram(t *testing.T) {
+func TestRebuiltBinary(t *testing.T) {
 	s := newSite(t, file)
 	s.put("good")
 	s.upgrade(s.start("1", Start{}), "1", "good, more").Confirmed()
@@ -106,7 +106,7 @@ func TestBackAndForth(t *testing.T) {
 }
 
 // An older library version removes its copy after a rollback, and all other copies during its trial.
-func TestEarlierPrograms(t *testing.T) {
+func TestOlderLibraryVersions(t *testing.T) {
 	each(t, func(t *testing.T, form string) {
 		s, trial := newSite(t, form), Start{UpgradedFrom: "1", PreviousIsLegacy: true, Run: "a"}
 		s.put("good")
@@ -143,7 +143,7 @@ func TestCopyFails(t *testing.T) {
 }
 
 // A second process changes nothing while another is on trial.
-func TestStartBeside(t *testing.T) {
+func TestDuplicateProcessChangesNothing(t *testing.T) {
 	s := newSite(t, file)
 	s.Check = func(string) error { t.Error("the data are open"); return nil }
 	s.put("newer")

@@ -63,7 +63,7 @@ func TestTakeBack(t *testing.T) {
 }
 
 // An I/O error is no evidence about the data, which stays in place.
-func TestTakeBackLeavesWhatItCannotJudge(t *testing.T) {
+func TestTakeBackKeepsDataAfterIOError(t *testing.T) {
 	s, broken := newSite(t, file), errors.New("input/output error")
 	s.Check = func(string) error { return broken }
 	s.put("bad")
@@ -134,7 +134,7 @@ func TestDamagedNote(t *testing.T) {
 }
 
 // Check is called even without a note, and on a restored copy. The error suggests a next step.
-func TestPutBackAlwaysChecks(t *testing.T) {
+func TestLocalRollbackAlwaysChecks(t *testing.T) {
 	s := newSite(t, database)
 	outside, back := s.as(""), Start{PutBackFrom: "2"}
 	refuses := func(remedy string) {

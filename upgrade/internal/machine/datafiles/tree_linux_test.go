@@ -12,7 +12,7 @@ import (
 )
 
 // A copy preserves permissions, times, links and holes, and omits sockets.
-func TestCopyIsLikeIt(t *testing.T) {
+func TestCopyPreservesMetadata(t *testing.T) {
 	from, to := filepath.Join(t.TempDir(), "db"), filepath.Join(t.TempDir(), "copy")
 	table, then := filepath.Join(from, "table"), time.Now().Add(-time.Hour).Truncate(time.Second)
 	if err := os.Mkdir(from, 0o750); err != nil {

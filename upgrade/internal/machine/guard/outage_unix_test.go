@@ -15,7 +15,7 @@ import (
 
 // The watchdog kills a server that sends nothing for Confirm plus a margin. The guard must therefore notify it at least
 // that often while an outage extends the deadline.
-func TestWatcherIsToldOfAnOutage(t *testing.T) {
+func TestWatchdogIsNotifiedOfOutage(t *testing.T) {
 	readEnd, writeEnd, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)

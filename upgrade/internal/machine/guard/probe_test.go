@@ -13,7 +13,7 @@ import (
 )
 
 // A failed probe is killed with all its children, and its last output is in the error.
-func TestAskNoGood(t *testing.T) {
+func TestAskFaultyBinary(t *testing.T) {
 	for name, c := range map[string]struct{ script, want string }{
 		"ends":   {"echo one; echo two >&2; exit 3", `exit status 3; last words "one\ntwo"`},
 		"silent": {"exit 3", "exit status 3"},

@@ -6,7 +6,7 @@ import (
 )
 
 // On a full disk the journal is written into a spare file of the size that it had before the restart.
-func TestBaselineLeavesRoomForTheRollback(t *testing.T) {
+func TestBaselineLeavesSpaceForRollback(t *testing.T) {
 	for size := 0; size < 2*paddedSize; size += 500 {
 		j := Journal{Phase: PhaseReplacing, Analysis: Analysis{Baseline: []byte(`"` + strings.Repeat("x", size) + `"`)}}
 		before, err := j.encode()

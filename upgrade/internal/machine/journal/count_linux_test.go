@@ -12,7 +12,7 @@ import (
 
 // A start counted in advance is as safe as any other. After any power failure the journal is intact and includes every
 // start for which Count has returned, and a sweep removes all temporary files.
-func TestCountForeseen(t *testing.T) {
+func TestPrecountedStart(t *testing.T) {
 	at := func(dir string) binfile.Program { return binfile.Program{Path: filepath.Join(dir, "server")} }
 	log := crashtest.Trace(t, func(dir string) error {
 		old := NewStore(at(dir))

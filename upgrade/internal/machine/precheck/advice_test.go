@@ -13,7 +13,7 @@ import (
 )
 
 // A binary that starts but does not match its archive gets advice about the mismatch, not about starting.
-func TestAdviceForAnotherProgram(t *testing.T) {
+func TestAdviceForMismatchedBinary(t *testing.T) {
 	answer := func(edit func(*api.Answer)) api.Answer {
 		a := api.Answer{Product: "provd", Version: "1.1.0", OS: runtime.GOOS, Arch: runtime.GOARCH}
 		edit(&a)
@@ -73,7 +73,7 @@ type fixableError struct {
 func (k fixableError) Fix() (text, command string) { return k.text, k.command }
 
 // A check that cannot be skipped is not reported as unknown.
-func TestSkipOfWhatIsFirm(t *testing.T) {
+func TestSkipMandatoryCheck(t *testing.T) {
 	for id, reason := range map[string]string{
 		"archive-signature": "CheckNotSkippable", "two-voters": "CheckNotSkippable", "binary-path": "CheckNotSkippable",
 		"nonsense": "CheckUnknown",

@@ -16,7 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
 
-func TestBinaryUnchangedSaysWhatHappened(t *testing.T) {
+func TestBinaryUnchangedReportsCause(t *testing.T) {
 	for name, test := range map[string]struct {
 		change   func(binfile.Program) error
 		wantText string
@@ -46,7 +46,7 @@ func TestBinaryUnchangedSaysWhatHappened(t *testing.T) {
 }
 
 // A process whose binary was deleted suggests a command that recovers the file.
-func TestDeletedProgramIsRecovered(t *testing.T) {
+func TestDeletedBinaryIsRecovered(t *testing.T) {
 	prereqNeedsTool(t, "sudo")
 	prereqNeedsRoot(t)
 	dir := prereqOpenDir(t)
@@ -121,7 +121,7 @@ func TestReadOnlyFileSystem(t *testing.T) {
 }
 
 // A binary that is itself a mount point cannot be replaced by a rename.
-func TestProgramMountedAlone(t *testing.T) {
+func TestBinaryIsMountPoint(t *testing.T) {
 	prereqNeedsRoot(t)
 	p := healthyMachine(t)
 	source := filepath.Join(t.TempDir(), "one")
@@ -157,7 +157,7 @@ func TestCompanionsAreReplaceable(t *testing.T) {
 	}
 }
 
-func TestCopierIsAskedWithTheNameOfTheNextProgram(t *testing.T) {
+func TestCopierIsCheckedAtNextPath(t *testing.T) {
 	p := withCaps(t)
 	var asked []string
 	p.Copier = prereqCopier{check: func(_ context.Context, dst, src string) error {

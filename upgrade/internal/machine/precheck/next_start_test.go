@@ -16,7 +16,7 @@ import (
 
 // Dropped privileges cause a warning that explains how the server would be restarted. With a Startable hook, the check
 // passes or fails instead.
-func TestDroppedRights(t *testing.T) {
+func TestDroppedPrivileges(t *testing.T) {
 	exec := func(alone bool) restart.Method {
 		return restart.Method{InPlace: true, Alone: func() bool { return alone }}
 	}

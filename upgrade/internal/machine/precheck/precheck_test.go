@@ -90,7 +90,7 @@ func checkIn(t *testing.T, checks []api.Check, id string) api.Check {
 	return api.Check{}
 }
 
-func TestPrereqsOfASoundMemberPass(t *testing.T) {
+func TestPrereqsOfHealthyMemberPass(t *testing.T) {
 	p := healthyMachine(t)
 	before := prereqListing(t, p.Program.Dir())
 	checks := p.Run(t.Context())
@@ -145,7 +145,7 @@ func TestPrereqsGoOnAfterAFailure(t *testing.T) {
 	}
 }
 
-func TestPrereqsWithoutAProgram(t *testing.T) {
+func TestPrereqsWithoutBinary(t *testing.T) {
 	p := healthyMachine(t)
 	p.Program = binfile.Program{}
 	for _, c := range p.Run(t.Context()) {

@@ -93,7 +93,7 @@ func TestServersOfOneFile(t *testing.T) {
 	}
 }
 
-func TestOwnProcessIsNoOther(t *testing.T) {
+func TestOthersRunningExcludesSelf(t *testing.T) {
 	p, err := binfile.Find()
 	if err != nil {
 		t.Fatal(err)
@@ -113,7 +113,7 @@ func TestOwnProcessIsNoOther(t *testing.T) {
 	}
 }
 
-func TestHoldOfAReplacedProgram(t *testing.T) {
+func TestHoldReplacedBinary(t *testing.T) {
 	p := healthyMachine(t)
 	if err := os.Rename(p.Program.Path, p.Program.Path+".old"); err != nil {
 		t.Fatal(err)

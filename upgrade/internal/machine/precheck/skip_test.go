@@ -81,7 +81,7 @@ func TestEveryCheckIsKnown(t *testing.T) {
 }
 
 // ValidateSkip recognizes every ID. A failed warning can be skipped, and is then reported as skipped.
-func TestSkipWhatWarns(t *testing.T) {
+func TestSkipWarnings(t *testing.T) {
 	for _, k := range allChecks() {
 		err := ValidateSkip([]string{k.id})
 		if unknown := err != nil && strings.Contains(err.Error(), "there is no check"); unknown || (err == nil) != k.skippable {

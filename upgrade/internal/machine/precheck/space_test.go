@@ -26,7 +26,7 @@ func TestMargin(t *testing.T) {
 
 // If the upgrade cannot fit at all, skipping the check is not suggested, but still works. The reported amount already
 // includes the binary's needs on the same disk.
-func TestNoRoomAtAll(t *testing.T) {
+func TestNoFreeSpace(t *testing.T) {
 	p := healthyMachine(t)
 	p.Store, p.Release.Size = p.Program.Dir(), 1<<60
 	c := p.RunOne(t.Context(), "store-space")
@@ -41,7 +41,7 @@ func TestNoRoomAtAll(t *testing.T) {
 
 // The binary's directory needs space for the new and old binaries, and for companions that are both installed and in
 // the release.
-func TestRoomBesideTheProgram(t *testing.T) {
+func TestSpaceInBinaryDirectory(t *testing.T) {
 	p := healthyMachine(t)
 	own := p.Program.Info.Size()
 	p.Companions = []string{"ctl", "missing", "unlisted"}
@@ -113,7 +113,7 @@ func TestShellLine(t *testing.T) {
 }
 
 // CheckStoreSpace accepts the size that StoreCapacity reports as available.
-func TestStoreRoom(t *testing.T) {
+func TestStoreCapacity(t *testing.T) {
 	p := healthyMachine(t)
 	const slack = 16 << 20
 	for range 100_000 {

@@ -266,7 +266,7 @@ func TestOrdinaryUserUnderNoNewPrivileges(t *testing.T) {
 }
 
 // A process finds its binary after a move to another directory.
-func TestMovedProgramIsFound(t *testing.T) {
+func TestMovedBinaryIsFound(t *testing.T) {
 	path, to := filepath.Join(prereqOpenDir(t), "provd"), filepath.Join(prereqOpenDir(t), "moved")
 	prereqCopySelf(t, path)
 	c := checkIn(t, runPrereqsElsewhere(t, prereqsElsewhere{Path: path, Self: true, MoveTo: to}), "binary-unchanged")
@@ -276,7 +276,7 @@ func TestMovedProgramIsFound(t *testing.T) {
 }
 
 // The advice never changes the owner of a shared system directory.
-func TestProgramInASystemDirectory(t *testing.T) {
+func TestBinaryInSystemDirectory(t *testing.T) {
 	prereqNeedsRoot(t)
 	path, err := filepath.EvalSymlinks("/usr/bin/env")
 	if err != nil {

@@ -72,7 +72,7 @@ func TestExecutableSequence(t *testing.T) {
 	}
 }
 
-func TestExecutableDiscardKeepsTheWayBack(t *testing.T) {
+func TestExecutableDiscardKeepsRollbackTarget(t *testing.T) {
 	in := install(t, v1)
 	in.upgrade(t, v2)
 	if _, err := in.exe.PrepareFiles(t.Context(), v3.Files(), v3.Open); err != nil {
@@ -94,7 +94,7 @@ func TestExecutableDiscardKeepsTheWayBack(t *testing.T) {
 	}
 }
 
-func TestExecutableReplacedByItself(t *testing.T) {
+func TestExecutableReinstallsSameBinary(t *testing.T) {
 	in := install(t, v1)
 	in.upgrade(t, v2)
 	in.upgrade(t, v2)

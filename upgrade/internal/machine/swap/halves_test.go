@@ -13,7 +13,7 @@ import (
 
 // A file that changes after its verification is not installed, whenever the change happens before the second half of a
 // Commit.
-func TestHalvesFindWhatHasChanged(t *testing.T) { eachAge(t, halvesDetectChanges) }
+func TestHalvesDetectChanges(t *testing.T) { eachAge(t, halvesDetectChanges) }
 
 func halvesDetectChanges(t *testing.T, disk quick) {
 	v1, v2 := swaptest.Release{"server": "v1"}, swaptest.Release{"server": "v2"}

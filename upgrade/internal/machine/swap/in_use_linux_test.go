@@ -12,7 +12,7 @@ import (
 
 // While another server runs the previous binary, a rollback installs a copy, so that the two servers do not share a
 // file.
-func TestExecutableBackWhileInUse(t *testing.T) {
+func TestExecutableRollbackWhileInUse(t *testing.T) {
 	for _, used := range []bool{false, true} {
 		in := install(t, v1)
 		in.upgrade(t, v2)

@@ -12,7 +12,7 @@ import (
 
 // A binary that is installed manually during Commit, at any point before the rename, stays in place with the old
 // companions.
-func TestExecutableCommitFindsWhatIsPutThere(t *testing.T) { eachAge(t, commitDetectsManualInstall) }
+func TestExecutableCommitDetectsManualInstall(t *testing.T) { eachAge(t, commitDetectsManualInstall) }
 
 func commitDetectsManualInstall(t *testing.T, disk quick) {
 	v1, v2 := swaptest.Release{"server": "v1", "tool": "v1"}, swaptest.Release{"server": "v2", "tool": "v2"}

@@ -12,7 +12,7 @@ import (
 )
 
 // A file that matches its stamp is not read, but a modified or replaced file is.
-func TestWhose(t *testing.T) {
+func TestPairOrigin(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "kvd")
 	write := func(name, content string) binfile.Stamp {

@@ -26,7 +26,7 @@ func (c *openCounter) Open(path string) (durable.File, error) {
 }
 
 // However fast the disk is, Commit rereads a large binary only if it was touched.
-func TestLargeProgramIsHashedOnce(t *testing.T) {
+func TestLargeBinaryIsHashedOnce(t *testing.T) {
 	large := swaptest.Release{"server": strings.Repeat("2", slowToRead)}
 	for _, touched := range []bool{false, true} {
 		in := install(t, swaptest.Release{"server": "v1"})

@@ -26,7 +26,7 @@ func noLinks() durable.FS {
 }
 
 // Repeated rollbacks install the previous binary unchanged, whether it is linked or copied.
-func TestExecutableGoesBack(t *testing.T) {
+func TestExecutableRollsBack(t *testing.T) {
 	for name, fsys := range map[string]durable.FS{"links": quick{}, "copies": noLinks()} {
 		t.Run(name, func(t *testing.T) {
 			in := running(t)
@@ -77,7 +77,7 @@ func TestExecutableGoesBack(t *testing.T) {
 }
 
 // If a rollback's Commit stops before its rotation, the replaced binary already counts as the previous one.
-func TestExecutablePreviousHalfWayBack(t *testing.T) {
+func TestExecutablePreviousAfterInterruptedRollback(t *testing.T) {
 	in := running(t)
 	if _, err := in.exe.PrepareBack(t.Context()); err != nil {
 		t.Fatal(err)
@@ -101,7 +101,7 @@ func TestExecutablePreviousHalfWayBack(t *testing.T) {
 }
 
 // The previous binary may be the installed one, for example after a Restore.
-func TestExecutableGoesBackToItself(t *testing.T) {
+func TestExecutableRollsBackToSameBinary(t *testing.T) {
 	in := running(t)
 	if err := in.exe.Restore(t.Context()); err != nil {
 		t.Fatal(err)
@@ -117,7 +117,7 @@ func TestExecutableGoesBackToItself(t *testing.T) {
 }
 
 // A companion without a previous file stays.
-func TestExecutableGoesBackWithoutTheTool(t *testing.T) {
+func TestExecutableRollsBackWithoutCompanion(t *testing.T) {
 	in := install(t, v1)
 	in.upgrade(t, swaptest.Release{"server": v2["server"]})
 	in.open(t, nil)
@@ -133,7 +133,7 @@ func TestExecutableGoesBackWithoutTheTool(t *testing.T) {
 }
 
 // A file prepared for a rollback is verified against its own mode.
-func TestExecutableGoesBackTouched(t *testing.T) {
+func TestExecutableRollbackDetectsChanges(t *testing.T) {
 	for name, touch := range map[string]func(path string) error{
 		"bytes": func(path string) error { return os.WriteFile(path, []byte("server ONE"), 0o755) },
 		"mode":  func(path string) error { return os.Chmod(path, 0o777) },

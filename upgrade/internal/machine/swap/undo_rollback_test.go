@@ -153,7 +153,7 @@ func TestExecutableExchangeFaults(t *testing.T) {
 }
 
 // Without space for another link, the target is not kept.
-func TestExecutableExchangeWithoutRoom(t *testing.T) {
+func TestExecutableExchangeOnFullDisk(t *testing.T) {
 	in, j := rolledBack(t)
 	full := &faultfs.FS{Under: quick{}, Before: func(o faultfs.Op) error {
 		if o.Name == "link" || o.Name == "create" {

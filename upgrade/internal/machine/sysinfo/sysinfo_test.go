@@ -50,7 +50,7 @@ func TestParseMounts(t *testing.T) {
 	}
 }
 
-func TestUnoctal(t *testing.T) {
+func TestUnescapeMountinfo(t *testing.T) {
 	for in, want := range map[string]string{`a\040b`: "a b", `\134`: `\`, `\1`: `\1`, `a\999`: `a\999`, "": ""} {
 		if got := unescapeMountinfo(in); got != want {
 			t.Errorf("%q: %q, want %q", in, got, want)
@@ -58,7 +58,7 @@ func TestUnoctal(t *testing.T) {
 	}
 }
 
-func TestHostName(t *testing.T) {
+func TestLookupName(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "passwd")
 	if err := os.WriteFile(file, []byte("root:x:0:0::/:\nbad\nprovd:x:997:997::/:\n"), 0o644); err != nil {
 		t.Fatal(err)

@@ -12,7 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 )
 
-func TestWhichEndsWereRequested(t *testing.T) {
+func TestWhichExitsWereRequested(t *testing.T) {
 	exit := func(status int) unix.WaitStatus { return unix.WaitStatus(status << 8) }
 	killed, segfault := unix.WaitStatus(unix.SIGKILL), unix.WaitStatus(unix.SIGSEGV)
 	for name, c := range map[string]struct {

@@ -65,7 +65,7 @@ func (e *endedRecorder) want(t *testing.T, want ...string) {
 
 // The coordinator delivers a run's result once. The delivery is recorded, so processes that start later do not repeat
 // it.
-func TestEndedIsToldOnce(t *testing.T) {
+func TestEndedIsDeliveredOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var e endedRecorder
 		f := NewClusterWith(t, e.hook, "m1", "m2", "m3")
@@ -83,7 +83,7 @@ func TestEndedIsToldOnce(t *testing.T) {
 }
 
 // While the hook fails, the current coordinator retries with backoff.
-func TestEndedIsToldInTheEnd(t *testing.T) {
+func TestEndedIsRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := endedRecorder{refuse: 1 << 30}
 		f := NewClusterWith(t, e.hook, "m1", "m2", "m3")
@@ -226,7 +226,7 @@ func (c olderLibraryStore) Swap(ctx context.Context, key string, old tracking.Re
 }
 
 // A stale Run.Told that an older library version has preserved does not suppress the result of the next run.
-func TestEndedBesideEarlierPrograms(t *testing.T) {
+func TestEndedWithOlderLibrary(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var e endedRecorder
 		f := NewClusterWith(t, func(c *Config) {

@@ -88,7 +88,7 @@ func TestNoMessageIsLost(t *testing.T) {
 }
 
 // The coordinator has no hook, so only the member that removes the run can queue its result.
-func TestWhoRemovesARunKeepsItsEnd(t *testing.T) {
+func TestRemovingARunQueuesItsResult(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var r receiver
 		f := NewClusterWith(t, func(c *Config) {
@@ -121,7 +121,7 @@ func TestNewHookGetsNoFlood(t *testing.T) {
 }
 
 // A leader with an older library version delivers the result without the outbox, and records that only in the run.
-func TestEndToldByAnEarlierVersionLeavesTheOutbox(t *testing.T) {
+func TestResultDeliveredByOlderLibraryLeavesOutbox(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := receiver{err: errors.New("away")}
 		f := NewClusterWith(t, r.hooks, "m1")
@@ -137,7 +137,7 @@ func TestEndToldByAnEarlierVersionLeavesTheOutbox(t *testing.T) {
 	})
 }
 
-func TestWaitsForYou(t *testing.T) {
+func TestNotifiesOfManualIntervention(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var r receiver
 		f := NewClusterWith(t, r.hooks, "m1", "m2", "m3")
@@ -160,7 +160,7 @@ func TestWaitsForYou(t *testing.T) {
 	})
 }
 
-func TestFailedTrialStartLeavesAMessage(t *testing.T) {
+func TestFailedProbeIsNotified(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var r receiver
 		f := NewClusterWith(t, r.hooks, "m1", "m2", "m3")

@@ -138,7 +138,7 @@ func TestChecksOfAllAtOnce(t *testing.T) {
 }
 
 // The check reports why a member is unreachable.
-func TestCheckSaysWhyOneIsSilent(t *testing.T) {
+func TestCheckExplainsUnreachableMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewCrowd(t, "m1", "m2", "m3")
 		c.Members["m3"].Srv.Close()
@@ -153,7 +153,7 @@ func TestCheckSaysWhyOneIsSilent(t *testing.T) {
 }
 
 // On request, a check probes the new binary on every member, so that a start does not refuse what the check has passed.
-func TestCheckStartsTheNewProgram(t *testing.T) {
+func TestCheckProbesTheNewBinary(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewCrowd(t, "m1", "m2", "m3")
 		if _, err := c.Stage("m1", c.Release("1.1.0", 1000)); err != nil { // its binary cannot run

@@ -47,7 +47,7 @@ func (p *pieces) Read(b []byte) (int, error) {
 func (*pieces) Close() error { return nil }
 
 // A download is abandoned if the member sends nothing or only a trickle, but not if the link is merely slow.
-func TestDrippingHolder(t *testing.T) {
+func TestStalledDownload(t *testing.T) {
 	for name, c := range map[string]struct {
 		from holder
 		want error

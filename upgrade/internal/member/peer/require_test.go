@@ -72,7 +72,7 @@ func TestNoPeerClient(t *testing.T) {
 }
 
 // A nudge wakes a member whose store reports no change, and has no other effect.
-func TestLook(t *testing.T) {
+func TestNudge(t *testing.T) {
 	c := NewCrowd(t, "m1", "m2")
 	if err := c.Members["m2"].PeerLook(context.Background()); err != nil {
 		t.Fatal(err)
@@ -83,7 +83,7 @@ func TestLook(t *testing.T) {
 }
 
 // Members serve only the archive that the record references.
-func TestOnlyWhatIsOnRecord(t *testing.T) {
+func TestServesOnlyTheRecordedArchive(t *testing.T) {
 	c := NewCrowd(t, "m1")
 	m := c.Members["m1"]
 	p := c.Release("1.1.0", 100)

@@ -32,7 +32,7 @@ func (d laggingMembership) Members(ctx context.Context) ([]cluster.Member, error
 
 // The cluster may take a while to notice that a member has recovered. A member that serves is not reported as down in
 // the run's result, in the status, or at the start of a run.
-func TestServesButUnheard(t *testing.T) {
+func TestRecoveredMemberIsNotReportedDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
 		var unheard atomic.Bool
@@ -103,7 +103,7 @@ func (a disconnectedMembership) Members(ctx context.Context) ([]cluster.Member, 
 }
 
 // A restarted member does not report itself as unreachable.
-func TestNotInTouchYet(t *testing.T) {
+func TestRestartedMemberWithoutContact(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
 		var yes atomic.Bool

@@ -74,7 +74,7 @@ func TestHistory(t *testing.T) {
 
 // Library versions without a history neither erase it nor keep their runs out of it. A history that cannot be written
 // blocks no upgrade.
-func TestHistoryBesideEarlierPrograms(t *testing.T) {
+func TestHistoryWithOlderLibrary(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewClusterWith(t, func(c *Config) {
 			if c.Started.Identity.Version == "1.0.0" {

@@ -24,7 +24,7 @@ func (f ignoring) Members(ctx context.Context) ([]cluster.Member, error) {
 
 // An excluded member that comes back counts for the quorum again. Otherwise the others would
 // wait for it without end.
-func TestForgottenReturns(t *testing.T) {
+func TestExcludedMemberReturns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sim := clustertest.NewSim()
 		for _, id := range []cluster.MemberID{"m1", "m2", "m3"} {

@@ -68,7 +68,7 @@ func TestEveryDayOfAYear(t *testing.T) {
 	}
 }
 
-func TestParseSaysWhatIsWrong(t *testing.T) {
+func TestParseErrors(t *testing.T) {
 	for text, want := range map[string]string{
 		"": "write it as", "Sat 02:00": "write it as", "Sat 02:00 2h UTC x": "write it as", "Sa 02:00 2h": `"Sa" is not a day`,
 		"Sat, 24:00 2h": "write it as", "Sat 24:00 2h": "not a time", "Sat 02:00 2": "not a duration", "Sat 02:00 -2h": "not a duration",

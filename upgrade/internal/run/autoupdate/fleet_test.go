@@ -218,7 +218,7 @@ func TestAgeAndNoticesOutliveMachines(t *testing.T) {
 	})
 }
 
-func TestFleetMemoryIsBoundedAndKeepsUnknownFields(t *testing.T) {
+func TestFleetStateIsBoundedAndKeepsUnknownFields(t *testing.T) {
 	playFleet(t, func(t *testing.T, s *fleetScene) {
 		var value struct {
 			Seen  map[string]time.Time `json:"seen"`

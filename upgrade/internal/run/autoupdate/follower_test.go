@@ -110,7 +110,7 @@ func (s *scene) latest(at, version string) {
 	s.Rest()
 }
 
-func TestTellingWritesNothing(t *testing.T) {
+func TestNotifyModeWritesNothing(t *testing.T) {
 	play(t, three, nil, func(t *testing.T, s *scene) {
 		s.site.Publish("1.1.0")
 		if s.after(50 * time.Second); len(s.site.Asked("")) > 0 {
@@ -260,7 +260,7 @@ func (s *scene) hold() (ranges func() []string, release func()) {
 	return func() []string { s.mu.Lock(); defer s.mu.Unlock(); return slices.Compact(slices.Clone(asked)) }, func() { held.Store(false) }
 }
 
-func TestWhoBeganADownloadFinishesIt(t *testing.T) {
+func TestAssignedMemberFinishesDownload(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for name, c := range map[string]struct {
 		event func(s *scene)
@@ -372,7 +372,7 @@ func TestWindowAndAge(t *testing.T) {
 	})
 }
 
-func TestNeverAgain(t *testing.T) {
+func TestReleaseIsNotRetried(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for name, c := range map[string]struct {
 		edit  func(*upgrade.Config)
@@ -418,7 +418,7 @@ func TestNeverAgain(t *testing.T) {
 	}
 }
 
-func TestStopsForAPerson(t *testing.T) {
+func TestStopsForAnOperator(t *testing.T) {
 	t.Run("what a person has staged", func(t *testing.T) {
 		play(t, three, nil, func(t *testing.T, s *scene) {
 			s.site.Publish("1.1.0")

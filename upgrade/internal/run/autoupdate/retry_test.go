@@ -355,7 +355,7 @@ func TestRequiredReleaseAwaitsItsRetry(t *testing.T) {
 }
 
 // Older library versions refuse a policy with an unknown field, but preserve unknown fields next to it.
-func TestRetryPolicyIsReadableByReleasedBinaries(t *testing.T) {
+func TestRetryPolicyIsReadableByOlderLibrary(t *testing.T) {
 	play(t, one, nil, func(t *testing.T, s *scene) {
 		_, err := s.At("m1").Feed().SetPolicy(s.Ctx, api.FeedPolicy{Mode: api.AutoDownload, RetryRolledBack: true})
 		enginetest.RefusedFor(t, err, "BadRequest")

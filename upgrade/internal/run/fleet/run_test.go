@@ -59,7 +59,7 @@ func unreadyWhile(member string, unready *atomic.Bool) func(string, *upgrade.Con
 	}
 }
 
-func TestMembersComeAndGo(t *testing.T) {
+func TestMembersJoinAndLeave(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	scene(t, "all take their turn, the leader last", func(t *testing.T) {
 		f := NewServers(t, nil, "a", "b", "c")

@@ -160,7 +160,7 @@ func fullRefusal(t testing.TB, err error, member string) {
 
 // A server refuses an archive that, packed or unpacked, would leave less than the reserve on its disk, and keeps
 // nothing of it.
-func TestRoomIsLeftAlone(t *testing.T) {
+func TestDiskReserveIsKept(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	d := newDisk(t, "32m")
 	c := CrowdWith(t, on(map[string]*disk{"m1": d}), "m1")
@@ -200,7 +200,7 @@ func TestRoomIsLeftAlone(t *testing.T) {
 
 // A member without free space is named before anything is written. The packed size comes from the request, and the
 // unpacked size from the archive's head.
-func TestRoomOnEveryMember(t *testing.T) {
+func TestFreeSpaceOnEveryMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDisk(t, "32m")
 		c := CrowdWith(t, on(map[string]*disk{"m3": d}), "m1", "m2", "m3")
@@ -238,7 +238,7 @@ var packs = map[string]func(*Crowd) archivetest.Packed{
 }
 
 // If a member turns out to lack space only after the archive is in the record, staging ends for all members.
-func TestRoomIsMissedLate(t *testing.T) {
+func TestNoSpaceAfterUpload(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for name, pack := range packs {
 		InBubble(t, "for "+name, func(t *testing.T) {
@@ -275,7 +275,7 @@ func (l cancelOnStage) Swap(ctx context.Context, key string, old tracking.Revisi
 
 // If no request waits for the staging any more, a member without free space reports that, writes nothing, and continues
 // once there is space.
-func TestRoomIsWaitedFor(t *testing.T) {
+func TestWaitsForFreeSpace(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for name, pack := range packs {
 		t.Run("for "+name, func(t *testing.T) {
@@ -331,7 +331,7 @@ func TestRoomIsWaitedFor(t *testing.T) {
 
 // If two archives do not fit, one that was installed everywhere is deleted for the next. The archive of a failed run is
 // kept for a retry.
-func TestRoomOfWhatWasStaged(t *testing.T) {
+func TestOldArchiveFreesSpace(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for _, status := range []tracking.Status{tracking.Finished, tracking.Failed} {
 		InBubble(t, string(status), func(t *testing.T) {
@@ -404,7 +404,7 @@ func TestTooLargeForAMember(t *testing.T) {
 }
 
 // The disk of an archive.Dir need not be named.
-func TestRoomOfADir(t *testing.T) {
+func TestFreeSpaceOfADir(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, err := archive.OpenDir(t.TempDir())
 		if err != nil {

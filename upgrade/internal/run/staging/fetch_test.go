@@ -114,7 +114,7 @@ func (s decayingStore) Open(ctx context.Context, d archive.Digest) (io.ReadSeekC
 }
 
 // An archive that becomes corrupt in a member's store is fetched again.
-func TestRotsInTheStore(t *testing.T) {
+func TestCorruptInTheStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewCrowd(t, "m1", "m2")
 		p := c.Release("1.1.0", 1<<20)

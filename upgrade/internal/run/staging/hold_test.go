@@ -53,7 +53,7 @@ func TestEveryMemberHolds(t *testing.T) {
 }
 
 // After a broken connection, a member resumes its download from another member.
-func TestGoesOnElsewhere(t *testing.T) {
+func TestResumesFromAnotherMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewCrowd(t, "m1", "m2")
 		p := c.Release("1.1.0", 2<<20)
@@ -200,7 +200,7 @@ func TestRunsItSoHoldsIt(t *testing.T) {
 
 // A report from an earlier staging of the same archive does not count, because the archive was removed since. The
 // request times out and names the members, which keep fetching. Uploading the same archive again waits for them.
-func TestLostOnTheWay(t *testing.T) {
+func TestRestagedArchiveIsFetchedAgain(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	synctest.Test(t, func(t *testing.T) {
 		c := CrowdWith(t, func(_ string, c *upgrade.Config) { c.StageTimeout = 3 * time.Second }, "m1", "m2", "m3")

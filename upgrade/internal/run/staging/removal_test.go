@@ -40,7 +40,7 @@ func TestRemovedMeanwhile(t *testing.T) {
 }
 
 // A member that was down when the archive was unstaged deletes its copy when it returns.
-func TestAwayAtTheRemoval(t *testing.T) {
+func TestDownDuringRemoval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewCrowd(t, "m1", "m2", "m3")
 		p := c.Release("1.1.0", 1<<20)

@@ -13,7 +13,7 @@ import (
 
 // A binary whose signing key is no longer trusted remains a rollback target, but the status names that key while it is
 // the previous binary.
-func TestKeptUnderARemovedKey(t *testing.T) {
+func TestPreviousBinaryWithRevokedKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stolen, other := newKey(t), newKey(t)
 		trusted := []archive.PublicKey{stolen.Public(), other.Public()}

@@ -170,7 +170,7 @@ func TestCounterUsedUp(t *testing.T) {
 }
 
 // A rollback does not weaken a machine's trust restrictions.
-func TestTrustStaysOnTheWayBack(t *testing.T) {
+func TestTrustSurvivesRollback(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		key := newKey(t)
 		m := trusting(t, key)

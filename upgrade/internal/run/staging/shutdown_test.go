@@ -17,7 +17,7 @@ import (
 )
 
 // Shutdown is not delayed by a request that waits for changes, or by a member that fetches the archive.
-func TestNobodyHoldsUpTheEnd(t *testing.T) {
+func TestWaitersDoNotDelayShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, p := Begun(t, func(c *Config) { c.MinHealthy = time.Hour })
 		<-p.Ended // restarts into the new binary, which is on trial

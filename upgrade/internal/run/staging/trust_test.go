@@ -16,7 +16,7 @@ import (
 
 // Once a machine has accepted a signed release, it permanently refuses unsigned ones, even if the configuration allows
 // them.
-func TestSignedOnceSignedForGood(t *testing.T) {
+func TestUnsignedRefusedAfterSigned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		key, err := archive.GenerateKey()
 		if err != nil {

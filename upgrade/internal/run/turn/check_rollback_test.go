@@ -9,7 +9,7 @@ import (
 )
 
 // Each member's journal determines whether it rolls back, and to which binary.
-func TestWhoGoesBack(t *testing.T) {
+func TestRollbackTargetFromJournal(t *testing.T) {
 	by := func(run, old, now string) *journal.RollbackTarget {
 		return &journal.RollbackTarget{Run: run, Old: archive.Digest("d" + old), New: archive.Digest("d" + now),
 			OldVersion: old, NewVersion: now}

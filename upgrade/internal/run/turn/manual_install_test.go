@@ -48,7 +48,7 @@ func (h hiddenReplacer) Discard(ctx context.Context) error {
 
 // A binary that an operator installs over the new one stays, whatever happened to the new one. A rename that was lost
 // is repeated.
-func TestRepairByHand(t *testing.T) {
+func TestManualRepair(t *testing.T) {
 	starts := map[string]func(t *testing.T, m *Machine){
 		"it was never started": func(*testing.T, *Machine) {},
 		"it hung, and was stopped": func(t *testing.T, m *Machine) {
@@ -127,7 +127,7 @@ func TestRepairByHand(t *testing.T) {
 
 // A turn replaces only the binary that was running when the run began. Any other binary stays, whether or not it was
 // started, and in any state of the turn. The release's own binary counts as installed.
-func TestForeignProgramStays(t *testing.T) {
+func TestManualInstallStays(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	const release, same = "1.1.0", "1.0.0"
 	for _, when := range []struct {
@@ -192,7 +192,7 @@ func TestForeignProgramStays(t *testing.T) {
 }
 
 // A member whose binary was replaced after its turn is not reported as running the release when the run ends.
-func TestForeignProgramAfterTurn(t *testing.T) {
+func TestManualInstallAfterTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
 		f.Once(InState("m3", tracking.Claimed), func() {
@@ -209,7 +209,7 @@ func TestForeignProgramAfterTurn(t *testing.T) {
 
 // Installing the release manually at the last moment is not mistaken for a half-finished Commit, which would restore an
 // older binary.
-func TestReleaseByHandAtLastMoment(t *testing.T) {
+func TestManualReleaseAtLastMoment(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)
 		p := m.Boot()
@@ -247,7 +247,7 @@ func (m *copyHook) Copy(ctx context.Context, dst, src string) error {
 }
 
 // A binary that is installed while the new one is being prepared is treated like one that was installed earlier.
-func TestForeignProgramWhilePreparing(t *testing.T) {
+func TestManualInstallWhilePreparing(t *testing.T) {
 	for version, want := range map[string]string{"1.3.0": "1.3.0 failed WrongDigest", "1.1.0": "1.1.0 finished ", "1.0.0": "1.1.0 finished "} {
 		InBubble(t, version, func(t *testing.T) {
 			m := NewMachine(t)
@@ -271,7 +271,7 @@ func TestForeignProgramWhilePreparing(t *testing.T) {
 }
 
 // A rollback does not replace a manually installed binary either.
-func TestForeignProgramStaysInRollback(t *testing.T) {
+func TestManualInstallStaysInRollback(t *testing.T) {
 	for _, started := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			f := Upgraded(t, "m1", "m2", "m3")
@@ -299,7 +299,7 @@ func TestForeignProgramStaysInRollback(t *testing.T) {
 
 // An older library version runs the checks without recording its binary in the journal. A manually installed binary
 // then gets that information from the member's report.
-func TestForeignProgramAfterEarlierVersion(t *testing.T) {
+func TestManualInstallAfterOlderLibrary(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := NewCluster(t, "m1", "m2", "m3")
 		m3 := f.Machines["m3"]

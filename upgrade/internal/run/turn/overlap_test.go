@@ -54,7 +54,7 @@ func overlapping(t *testing.T, h *HandOverScenario) *Proc {
 
 // If the new process fails, the old one keeps serving without a restart, and its binary is restored. The record and the
 // journal give the reason.
-func TestTakeBack(t *testing.T) {
+func TestFailedHandOverResumes(t *testing.T) {
 	unready := func(c *Config) { c.Ready = func(context.Context) error { return errors.New("no licence") } }
 	for name, c := range map[string]struct {
 		h   HandOverScenario
@@ -99,7 +99,7 @@ func TestTakeBack(t *testing.T) {
 }
 
 // Once it is accepted, the new process notifies the old one.
-func TestTakeBackNothing(t *testing.T) {
+func TestAcceptedHandOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var r tracking.Run
 		h := HandOverScenario{After: func(q *Proc) { r, _ = q.EndOfRun(); synctest.Wait() }}
@@ -116,7 +116,7 @@ func TestTakeBackNothing(t *testing.T) {
 
 // If the old process cannot keep serving, it execs the installed binary: the new one if that has made the upgrade
 // irreversible, and otherwise the old one, which reports the failure.
-func TestTakeBackAnew(t *testing.T) {
+func TestFailedHandOverRestarts(t *testing.T) {
 	for _, closed := range []bool{true, false} {
 		t.Run(fmt.Sprint("no way back ", closed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -38,7 +38,7 @@ func TestDrainOutlastsLease(t *testing.T) {
 
 // If the run is cancelled during the drain, a standalone server accepts clients again before it writes anything.
 // Nothing of the upgrade remains, and the rollback target is unchanged.
-func TestCancelledWhileClientsLeave(t *testing.T) {
+func TestCancelledDuringDrain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)
 		var leaving atomic.Bool

@@ -14,7 +14,7 @@ import (
 )
 
 // During a local rollback, the record shows that rollback, rather than an unwritable journal.
-func TestSaysItPutsBack(t *testing.T) {
+func TestReportsLocalRollback(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMachine(t)
 		m.Edit = func(c *Config) {

@@ -75,7 +75,7 @@ func (l *failingServer) begin(t *testing.T) *Proc {
 
 // A binary that rolls itself back first makes that durable. It then drains its clients and stops the application,
 // before the previous binary starts.
-func TestPutBackLeaves(t *testing.T) {
+func TestLocalRollbackShutsDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &failingServer{}
 		p := l.begin(t)
@@ -90,7 +90,7 @@ func TestPutBackLeaves(t *testing.T) {
 }
 
 // Whichever step hangs, the previous binary is started once the time limits expire.
-func TestPutBackLeavesWhatHangs(t *testing.T) {
+func TestLocalRollbackDespiteHang(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		freed := make(chan struct{})
 		var hangs, hung atomic.Bool
@@ -130,7 +130,7 @@ func TestPutBackLeavesWhatHangs(t *testing.T) {
 }
 
 // A server that is asked to stop during the rollback exits, and its next start runs the previous binary.
-func TestPutBackLeavesAskedToEnd(t *testing.T) {
+func TestLocalRollbackAskedToStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p *Proc
 		l := &failingServer{}
@@ -155,7 +155,7 @@ func TestPutBackLeavesAskedToEnd(t *testing.T) {
 
 // If the previous binary cannot be started, the process exits if the application was stopped, and otherwise keeps
 // serving.
-func TestPutBackLeavesAndCannotStart(t *testing.T) {
+func TestLocalRollbackCannotStart(t *testing.T) {
 	for _, stops := range []bool{true, false} {
 		InBubble(t, fmt.Sprint("stops ", stops), func(t *testing.T) {
 			l := &failingServer{new: func(c *Config, l *failingServer) {

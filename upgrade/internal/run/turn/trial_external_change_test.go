@@ -55,7 +55,7 @@ func installExternally(t *testing.T, path, text string) {
 
 // A rollback neither replaces a manually installed binary nor restores a damaged one. The failing binary is then left
 // in place, and its member's turn fails.
-func TestPutBackLooksAgain(t *testing.T) {
+func TestLocalRollbackRechecksFiles(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	for name, c := range externalChanges {
 		t.Run(name, func(t *testing.T) {
@@ -80,7 +80,7 @@ func TestPutBackLooksAgain(t *testing.T) {
 }
 
 // A binary that is still unhealthy is rolled back as soon as that becomes possible.
-func TestPutBackLooksUntil(t *testing.T) {
+func TestLocalRollbackIsRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := Swapped(t)
 		s, err := m.Start()
@@ -102,7 +102,7 @@ func TestPutBackLooksUntil(t *testing.T) {
 }
 
 // The old process of a hand-over makes the same checks before it restores its binary.
-func TestTakeBackLooksAgain(t *testing.T) {
+func TestFailedHandOverRechecksFiles(t *testing.T) {
 	for name, c := range externalChanges {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -203,7 +203,7 @@ func TestTrialOutlivesItsRun(t *testing.T) {
 }
 
 // If the other members have never admitted a binary, it may be at fault. It is rolled back even if it is ready.
-func TestTrialOfAStranger(t *testing.T) {
+func TestTrialOfARejectedBinary(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &unreadyTrial{}
 		b.ready.Store(true)
@@ -387,7 +387,7 @@ func TestRefusedRollbackEndsNoTrial(t *testing.T) {
 }
 
 // A trial that cannot roll back ends when its time is up, so that a fix can be installed.
-func TestTrialWithoutAWayBack(t *testing.T) {
+func TestTrialWithoutRollback(t *testing.T) {
 	for name, edit := range map[string]func(*Config){
 		"no guard": func(c *Config) { c.StartLimit = -1 },
 		"closed": func(c *Config) {

@@ -42,7 +42,7 @@ func (l *fleetLog) logger() *slog.Logger {
 
 // A member that is stopped during its turn logs that, since the operator is referred to its log. The turn's own restart
 // is not logged that way.
-func TestEndInTurnIsLogged(t *testing.T) {
+func TestShutdownInTurnIsLogged(t *testing.T) {
 	soaks := func(r tracking.Run) bool {
 		return r.Waiting != nil && r.Waiting.Reason == "Soaking" && r.Waiting.Member == "m2"
 	}
@@ -76,7 +76,7 @@ func TestEndInTurnIsLogged(t *testing.T) {
 
 // A server that is asked to stop while it restarts into the new binary exits and logs that. This is no failure, and the
 // next start continues.
-func TestAskedToEndWhileItLeaves(t *testing.T) {
+func TestAskedToStopDuringRestart(t *testing.T) {
 	for _, at := range []string{"stop", "commit"} {
 		InBubble(t, at, func(t *testing.T) {
 			m, log := NewMachine(t), &fleetLog{}

@@ -93,7 +93,7 @@ func TestDecideMember(t *testing.T) {
 }
 
 // A standalone server that is not the leader yet keeps polling, because its election does not change the record.
-func TestDecideAloneWithoutLeader(t *testing.T) {
+func TestDecideStandaloneWithoutLeader(t *testing.T) {
 	for _, leader := range []string{"m2", ""} {
 		v := three()
 		v.Self, v.Boot, v.Local.Addr, v.Members = "m2", "b2", "http://m2", v.Members[1:2]
@@ -109,7 +109,7 @@ func TestDecideAloneWithoutLeader(t *testing.T) {
 }
 
 // Drained clients wait only seconds for the coordinator's answer, and a little longer after each late answer.
-func TestDecidePatience(t *testing.T) {
+func TestAnswerTimeoutGrows(t *testing.T) {
 	for _, c := range []struct {
 		asked    time.Duration
 		silences int

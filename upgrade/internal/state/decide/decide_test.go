@@ -340,7 +340,7 @@ func TestDecide(t *testing.T) {
 }
 
 // A member that has rolled back runs the version from before its turn, whichever others it keeps.
-func TestVersionAfterPutBack(t *testing.T) {
+func TestVersionAfterLocalRollback(t *testing.T) {
 	v := three()
 	v.turnOf2(tracking.TurnFailed, func(t *tracking.Turn) { t.Reason, t.From = "PutBack", "1" })
 	v.report("m2", func(r *tracking.Report) { r.Program, r.Version, r.Previous = "new", "2", "0" })

@@ -11,7 +11,7 @@ import (
 )
 
 // The suggested command for excluding a member can be pasted into a shell, whatever the member's ID is.
-func TestGiveUpCommand(t *testing.T) {
+func TestExcludeCommandIsQuoted(t *testing.T) {
 	for _, id := range []string{"m1", "127.0.0.1:4112", "[::1]:4112", "rack 3's"} {
 		_, command, _ := strings.Cut(orRetryWithout(id), " is permanently removed, ")
 		words, err := shellquote.Split(command)
@@ -22,7 +22,7 @@ func TestGiveUpCommand(t *testing.T) {
 }
 
 // If a run is refused because members are down, the refusal explains how to exclude them, where that is possible.
-func TestBeginsWithoutTheDead(t *testing.T) {
+func TestRefusalSuggestsExclusion(t *testing.T) {
 	for _, c := range []struct {
 		launch Launch
 		way    string

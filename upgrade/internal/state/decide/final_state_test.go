@@ -9,7 +9,7 @@ import (
 )
 
 // A failed run records advice for the operator. A cancelled run needs none.
-func TestNextInRecord(t *testing.T) {
+func TestRemedyInRecord(t *testing.T) {
 	for reason, want := range map[string]string{
 		"PutBack":             "Next: stage a fixed release, or retry --skip-check failed-before.",
 		"NoWayBack":           "Next: check the log of m2; then stage a fixed release.",
@@ -30,7 +30,7 @@ func TestNextInRecord(t *testing.T) {
 
 // If the only obstacle is that the binary was rolled back before, the advice is to override that check. Checking again
 // would find nothing else.
-func TestNextAfterFailedBefore(t *testing.T) {
+func TestRemedyAfterFailedBefore(t *testing.T) {
 	for check, want := range map[string]string{
 		"failed-before": "Next: stage a fixed release, or retry --skip-check failed-before.",
 		"dir-space":     "Next: fix the failed check on m2; then retry.",
@@ -57,7 +57,7 @@ func TestNextAfterFailedBefore(t *testing.T) {
 
 // The final message has the version of a member that has rolled back, even if its report still describes the replaced
 // binary.
-func TestFinalLineAfterPutBack(t *testing.T) {
+func TestFinalLineAfterLocalRollback(t *testing.T) {
 	for bin, want := range map[string]string{"new": "m2 1", "old": "m2 1.9"} { // 1.9 is from its own report
 		v := three()
 		v.turnOf2(tracking.TurnFailed, func(t *tracking.Turn) { t.Reason, t.Digest = "PutBack", "new" })

@@ -9,7 +9,7 @@ import (
 
 // The rollback target follows from the cluster's version history. If that is missing, as after an older leader, it
 // follows from the members' binaries.
-func TestBackTo(t *testing.T) {
+func TestTargetFromHistory(t *testing.T) {
 	type has [3][]string // what each member runs, and then what it keeps
 	for _, c := range []struct {
 		name string
@@ -52,7 +52,7 @@ func TestBackTo(t *testing.T) {
 
 // After a partial upgrade, the upgraded members may be unreachable. That must not move the target one version further
 // back.
-func TestBackToWhileOneIsSilent(t *testing.T) {
+func TestTargetWithUnreachableMember(t *testing.T) {
 	v := three()
 	v.Run.Status, v.Run.Archive.Version, v.Run.Ran = tracking.Failed, "2", []string{"2", "1"} // it was rolled back before
 	v.Local.Version, v.Local.Previous = "1", "2"
@@ -71,7 +71,7 @@ func TestBackToWhileOneIsSilent(t *testing.T) {
 }
 
 // A member that has not reported its version does not count as running a different one.
-func TestBackToWithoutAWord(t *testing.T) {
+func TestTargetWithUnreportedVersion(t *testing.T) {
 	v := three()
 	v.Run.Ran = []string{"0", "1"}
 	v.report("m2", func(r *tracking.Report) { r.Previous = "0" })
@@ -131,7 +131,7 @@ func TestRanOnAllButOne(t *testing.T) {
 
 // An older library version rolls back to the binary that it replaced, or not at all. If that misses the target, the
 // rollback fails before any member is changed.
-func TestRollbackNamesWhoGoesElsewhere(t *testing.T) {
+func TestRollbackNamesMemberWithOtherTarget(t *testing.T) {
 	for _, where := range []string{"1.5", ""} {
 		v := three()
 		v.Run.Kind, v.Run.From, v.Run.Archive = tracking.KindRollback, "2", tracking.Archive{Product: "kvd", Version: "1"}

@@ -79,7 +79,7 @@ func (l *loneMember) does(s Step) {
 }
 
 // In every state of the record, a member becomes idle within a few steps, and makes no write that changes nothing.
-func TestEveryStateComesToRest(t *testing.T) {
+func TestEveryStateBecomesIdle(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	const most = 12            // steps; a turn has nine
 	const leads, ofTurn = 8, 9 // in bits
@@ -159,7 +159,7 @@ func stepsIfUnsettled(l *loneMember, most int) (way []string) {
 
 // A member is not notified of its election. Followers must therefore poll whenever a leader has work to do, since the
 // leader may be gone.
-func TestLooksWhoLeads(t *testing.T) {
+func TestFollowersPollLeadership(t *testing.T) {
 	acts := 0
 	for _, status := range []tracking.Status{tracking.Staging, tracking.Staged, tracking.Working, tracking.Finished, tracking.Failed} {
 		for _, wish := range []tracking.Wish{tracking.Go, tracking.Pause, tracking.Cancel} {

@@ -122,7 +122,7 @@ func TestLeaderPlanDescribe(t *testing.T) {
 }
 
 // After an election, the last voter may have an older library version, which would not wait for a trial.
-func TestReleasedLastVoterIsReported(t *testing.T) {
+func TestOlderLastVoterIsReported(t *testing.T) {
 	for _, released := range []bool{false, true} {
 		v := watching("m1", "m2")
 		if released {

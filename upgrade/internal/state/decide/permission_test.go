@@ -7,7 +7,7 @@ import (
 )
 
 // The transcript explains why a permission to restart was not used.
-func TestLapseSaysWhy(t *testing.T) {
+func TestUnusedPermissionIsExplained(t *testing.T) {
 	for why, edit := range map[string]func(*View){
 		"this member became the leader":         func(v *View) { v.lead("m2"); v.Run.Leader, v.Run.Boot = "m2", "b2" },
 		"it was requested too long ago":         func(v *View) { v.Local.LeaseExpired = true },

@@ -38,7 +38,7 @@ func TestRestartOfLargeFleet(t *testing.T) {
 }
 
 // A member with an older library version may join after the request, and ignores the restart.
-func TestRestartBesideReleasedBinary(t *testing.T) {
+func TestRestartBesideOlderBinary(t *testing.T) {
 	view := func(self int, turn *tracking.Turn) View {
 		on := &tracking.Restart{Status: tracking.Working, Pending: []string{memberName(2)}, Turn: turn,
 			Rules: tracking.Rules{MemberTimeout: time.Hour, RestartLease: time.Minute}}

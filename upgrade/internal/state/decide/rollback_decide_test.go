@@ -52,7 +52,7 @@ func TestDecideRollback(t *testing.T) {
 }
 
 // The previous binary is deleted exactly once, after the committed run has ended and all other work is done.
-func TestDecideForget(t *testing.T) {
+func TestCommitDeletesPreviousBinary(t *testing.T) {
 	at := time.Date(2026, 1, 2, 3, 5, 0, 0, time.UTC)
 	for name, c := range map[string]struct {
 		edit func(*View)

@@ -7,7 +7,7 @@ import (
 )
 
 // A queued rollback is stored in the run that it cancels, and applies to no other run.
-func TestGoBack(t *testing.T) {
+func TestQueuedRollback(t *testing.T) {
 	wants := func(edit func(*View)) View {
 		t.Helper()
 		v := three()
@@ -60,7 +60,7 @@ func TestGoBack(t *testing.T) {
 }
 
 // A queued rollback targets the last version that ran on all members before the run.
-func TestWantBackTo(t *testing.T) {
+func TestQueuedRollbackTarget(t *testing.T) {
 	for name, c := range map[string]struct {
 		edit func(*View)
 		want string

@@ -84,7 +84,7 @@ func BenchmarkTenThousandMembersFetchByWave(b *testing.B) {
 	}
 }
 
-func TestWhoCannotFetchByWave(t *testing.T) {
+func TestCannotFetchByWave(t *testing.T) {
 	c := newCrowd(t, crowdConfig{members: 3, cluster: true})
 	if why := c.view(c.leader).CannotFetchByWave(); !strings.Contains(why, "only a fleet") {
 		t.Errorf("a cluster: %q", why)
@@ -100,7 +100,7 @@ func TestWhoCannotFetchByWave(t *testing.T) {
 }
 
 // Four downloads together take 4.5 minutes, so members are queued for longer than a quarter of MemberTimeout.
-func TestSlowDownloadsSkipNobody(t *testing.T) {
+func TestSlowDownloadsSkipNoMember(t *testing.T) {
 	t.Parallel()
 	c := newCrowd(t, crowdConfig{members: 30, rollout: byWave, slower: 150})
 	c.run.Rules.MemberTimeout = 20 * time.Minute

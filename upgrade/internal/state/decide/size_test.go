@@ -37,7 +37,7 @@ func TestLimitOnMembers(t *testing.T) {
 }
 
 // A leader from before waves needs all members in the plan. So they are there, or the run is refused.
-func TestPlanListsMembersForEarlierPrograms(t *testing.T) {
+func TestPlanListsMembersForOlderBinaries(t *testing.T) {
 	for name, c := range map[string]struct {
 		members, listed          int
 		running, target, refused bool // whether the running and target binaries support waves; the result

@@ -155,7 +155,7 @@ func TestPhaseAndActions(t *testing.T) {
 }
 
 // Followers know a turn's deadline to within a minute, however often its budget was rewritten.
-func TestUntil(t *testing.T) {
+func TestTurnDeadline(t *testing.T) {
 	v := three()
 	at := func(d time.Duration) time.Time { return v.Now.Add(d) }
 	for _, c := range []struct {
@@ -181,7 +181,7 @@ func TestUntil(t *testing.T) {
 
 // While a new binary starts, every member shows the trial's deadline, because the rollback comes long before the turn
 // times out.
-func TestUntilOfAStart(t *testing.T) {
+func TestTurnDeadlineDuringTrial(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		state tracking.State

@@ -24,7 +24,7 @@ func second(n int) time.Time { return time.Unix(int64(1000+n), 0) }
 
 // A member that restarts with the wrong binary gets a moment to report why, counted from the first report of its
 // process.
-func TestCameBack(t *testing.T) {
+func TestRestartedWithWrongBinary(t *testing.T) {
 	for name, c := range map[string]struct {
 		state tracking.State
 		r     tracking.Report

@@ -54,7 +54,7 @@ func (l *learner) usable() (names []string) {
 	return names
 }
 
-func TestShapes(t *testing.T) {
+func TestPathVariables(t *testing.T) {
 	var api []string
 	for n := range 20 {
 		api = append(api, "GET /api/"+word(n))
