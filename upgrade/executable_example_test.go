@@ -35,10 +35,10 @@ func ExampleExecutable() {
 	_, err = os.Stat(program.NextPath())
 	fmt.Println("swept:", errors.Is(err, fs.ErrNotExist))
 	fmt.Println("nothing prepared:", errors.Is(replacer.Commit(context.Background()), fs.ErrNotExist))
-	fmt.Println("no way back:", errors.Is(replacer.Restore(context.Background()), fs.ErrNotExist))
+	fmt.Println("no previous binary:", errors.Is(replacer.Restore(context.Background()), fs.ErrNotExist))
 	// Output:
 	// sweep: <nil>
 	// swept: true
 	// nothing prepared: true
-	// no way back: true
+	// no previous binary: true
 }

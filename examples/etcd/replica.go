@@ -27,7 +27,8 @@ type replica struct {
 func (r replica) checksum(ctx context.Context, at tracking.Revision) (scheme string, sum []byte, err error) {
 	page, hash := withPrefix(dataPrefix), sha256.New()
 	page.Limit, page.Serializable = pageSize, true
-	if page.Revision, err = strconv.ParseInt(string(at), 10, 64); err != nil {
+	page.Revision, err = strconv.ParseInt(string(at), 10, 64)
+	if err != nil {
 		return "", nil, err
 	}
 	for {

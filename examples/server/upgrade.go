@@ -11,16 +11,16 @@ import (
 // wire configures the library for this server, which has an exclusive store with a versioned format, its own login, and
 // flags for the limits. It mounts the upgrade API on mux, next to the server's own routes.
 func (s *server) wire(self *httpserver.Server, mux *http.ServeMux) {
-	self.Dir, self.NoSocket = s.dir, true // who is at this machine logs in as well
+	self.Dir, self.NoSocket = s.dir, true // local operators must log in too
 	self.Mux = mux
 	self.API = httpapi.Config{
 		Page: true, Challenge: `Basic realm="kvd"`, // for browsers
-		Authorize: s.auth.May, // all may look, administrators alone do more
+		Authorize: s.auth.May, // read-only, except for the administrator
 		Principal: func(r *http.Request) string { user, _ := s.auth.User(r); return user },
 	}
-	self.Upgrade = s.releases.With(upgrade.Config{ // Feed and BakeTime, if flags say so
+	self.Upgrade = s.releases.With(upgrade.Config{ // sets Feed and BakeTime from flags
 		Tracking:  s.record,               // from tracking.NewFile
-		Restart:   s.method(self.Sockets), // Sockets.Exec(), unless a flag says otherwise
+		Restart:   s.method(self.Sockets), // Sockets.Exec() by default
 		Drain:     s.drain(self.Sockets),  // compacts the data, then Sockets.Drain
 		Stop:      s.stop,
 		Ready:     s.ready,
@@ -33,5 +33,5 @@ func (s *server) wire(self *httpserver.Server, mux *http.ServeMux) {
 		SkipChecks: s.skipChecks,
 		Logger:     s.log.Named("upgrade"),
 	})
-	s.copies.Attach(&self.Upgrade) // as long as the version from before may come back
+	s.copies.Attach(&self.Upgrade) // keeps data copies while a rollback is possible
 }

@@ -12,7 +12,7 @@ import (
 
 const schema = 2 // this version migrates older databases to it, and sets user_version
 
-// checkSchema says whether this version can read the SQLite database at path.
+// checkSchema checks that this version can read the SQLite database at path.
 func checkSchema(path string) error {
 	db, err := sql.Open("sqlite", path) // the driver that your server uses
 	if err != nil {

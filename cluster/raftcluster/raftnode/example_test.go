@@ -30,7 +30,7 @@ func Example() {
 	node, err := raftnode.Open(ctx, raftnode.Config{
 		ID: "m1", Dir: "raft", Listener: l, TLS: certs,
 		FSM:   &counter{},   // your raft.FSM; write to it with node.Apply
-		Peers: self.Peers(), // answers the other members, and nobody else
+		Peers: self.Peers(), // serves only the other members
 		Bootstrap: []raft.Server{ // the same on all members
 			{ID: "m1", Address: "10.0.0.1:7000"},
 			{ID: "m2", Address: "10.0.0.2:7000"},
@@ -45,7 +45,7 @@ func Example() {
 	self.Upgrade.Cluster = node.Membership()
 	self.Upgrade.Tracking = node.Tracking()
 	self.Upgrade.PeerClient = node.PeerClient() // how members ask each other, and fetch archives
-	self.Upgrade.Stop = node.Close              // before the next program starts
+	self.Upgrade.Stop = node.Close              // before the next binary starts
 	if err := self.ListenAndServe(&http.Server{Addr: ":8080"}); err != nil {
 		log.Fatal(err)
 	}
