@@ -23,8 +23,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/oldfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/sysinfo"
-	"github.com/leaderlast/leaderlast/upgrade/internal/run/oldproc"
 )
 
 // A process is a running server, with everything needed to start a replacement.
@@ -81,7 +81,7 @@ func serversOf(path string, g *journal.Guard, matches func(exe fs.FileInfo) bool
 			continue
 		}
 		exe, err := os.Stat(proc(pid, "exe"))
-		if err != nil || !matches(exe) || oldproc.Finishing(binfile.Program{Path: path}, pid) {
+		if err != nil || !matches(exe) || oldfile.Finishing(binfile.Program{Path: path}, pid) {
 			continue
 		}
 		if st := exe.Sys().(*syscall.Stat_t); sysinfo.HoldsLock(pid, st.Ino) || g.OfServer(procStrings(pid, "cmdline")) {

@@ -19,6 +19,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/guard"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/oldfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
@@ -93,7 +94,7 @@ type handOver struct {
 
 	mu    sync.Mutex
 	file  *os.File // nil in a rollback that could not create it
-	entry entry
+	entry oldfile.Entry
 	terms linger.Terms // zero before retire
 }
 
@@ -110,10 +111,10 @@ func (h *handOver) begin(holds func() linger.Work) (stopCtx context.Context, err
 		PID: os.Getpid(), Version: h.Started.Identity.Version, State: api.OldStandby, Since: time.Now().UTC(),
 	}
 	h.entry.Restart = cutoff.RestartID(h.engine)
-	for _, other := range listEntries(p) {
+	for _, other := range oldfile.List(p) {
 		h.entry.Order = other.Order + 1
 	}
-	h.file, err = createEntry(p, h.entry)
+	h.file, err = oldfile.Create(p, h.entry)
 	if err != nil && !cutoff.InRollback(h.engine) {
 		return nil, fmt.Errorf("register this process as an old one: %w", err)
 	}
@@ -196,7 +197,7 @@ func (h *handOver) update(edit func()) {
 		}
 	}
 	if h.file != nil && *e != was {
-		_ = e.write(h.file) // the lock still shows that the process lives
+		_ = e.Write(h.file) // the lock still shows that the process lives
 	}
 }
 
@@ -227,8 +228,8 @@ func (h *handOver) limit() int {
 
 // countNewer counts the later old processes that are finishing their work.
 func (h *handOver) countNewer() (n int) {
-	for _, e := range listEntries(h.Started.Program) {
-		if e.alive && e.State == api.OldFinishing && e.Order > h.entry.Order {
+	for _, e := range oldfile.List(h.Started.Program) {
+		if e.Alive && e.State == api.OldFinishing && e.Order > h.entry.Order {
 			n++
 		}
 	}

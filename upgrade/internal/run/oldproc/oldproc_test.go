@@ -13,6 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/oldfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
@@ -51,13 +52,13 @@ func TestObsolete(t *testing.T) {
 func TestOnlyLockedFilesCount(t *testing.T) {
 	p := binfile.Program{Path: filepath.Join(t.TempDir(), "app")}
 	for pid, text := range map[int]string{1: "", 2: `{"connections": 1`, 3: `{"state": "finishing", "jobs": 1}`} {
-		if err := os.WriteFile(entryPath(p, pid), []byte(text), 0o600); err != nil {
+		if err := os.WriteFile(oldfile.Path(p, pid), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	live := entry{OldProcess: api.OldProcess{PID: 4, Version: "1.0.0", State: api.OldFinishing}}
+	live := oldfile.Entry{OldProcess: api.OldProcess{PID: 4, Version: "1.0.0", State: api.OldFinishing}}
 	live.Cut = strings.Repeat("\x00", 9999)
-	f, err := createEntry(p, live)
+	f, err := oldfile.Create(p, live)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,7 +67,7 @@ func TestOnlyLockedFilesCount(t *testing.T) {
 	if got := others.Running(); len(got) != 1 || got[0] != live.OldProcess || others.RefuseCommit(v, nil) == nil {
 		t.Errorf("running: %+v", got)
 	}
-	if info, _ := f.Stat(); info.Size() != fileSize {
+	if info, _ := f.Stat(); info.Size() != oldfile.Size {
 		t.Errorf("the file has %d bytes, so an update may need free space", info.Size())
 	}
 	f.Close()

@@ -15,6 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
+	"github.com/leaderlast/leaderlast/upgrade/internal/machine/oldfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/events"
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/record"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
@@ -31,18 +32,18 @@ type Others struct {
 // Find returns the old processes that earlier hand-overs of the binary p have left.
 func Find(p binfile.Program) *Others {
 	o := &Others{binary: p}
-	for _, e := range listEntries(p) {
+	for _, e := range oldfile.List(p) {
 		o.pids = append(o.pids, e.PID)
 	}
 	return o
 }
 
 // entries rereads the status files of the old processes, and forgets those whose files are gone.
-func (o *Others) entries() (all []entry) {
+func (o *Others) entries() (all []oldfile.Entry) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.pids = slices.DeleteFunc(o.pids, func(pid int) bool {
-		e, err := readEntry(entryPath(o.binary, pid), pid)
+		e, err := oldfile.Read(oldfile.Path(o.binary, pid), pid)
 		if err == nil {
 			all = append(all, e)
 		}
@@ -54,7 +55,7 @@ func (o *Others) entries() (all []entry) {
 // Running returns the old processes that are still running, oldest first.
 func (o *Others) Running() (all []api.OldProcess) {
 	for _, e := range o.entries() {
-		if e.alive && e.PID != os.Getpid() {
+		if e.Alive && e.PID != os.Getpid() {
 			all = append(all, e.OldProcess)
 		}
 	}
@@ -63,8 +64,8 @@ func (o *Others) Running() (all []api.OldProcess) {
 
 // StandsBy reports whether the predecessor of this process in a rolling restart can still take over again.
 func (o *Others) StandsBy() bool {
-	return slices.ContainsFunc(o.entries(), func(e entry) bool {
-		return e.alive && e.PID != os.Getpid() && e.State == api.OldStandby && e.Restart != ""
+	return slices.ContainsFunc(o.entries(), func(e oldfile.Entry) bool {
+		return e.Alive && e.PID != os.Getpid() && e.State == api.OldStandby && e.Restart != ""
 	})
 }
 
@@ -75,10 +76,10 @@ func (o *Others) Report(ctx context.Context, member string, self *Self, rec *rec
 	recorded := map[int]bool{}
 	for len(o.entries()) > 0 && wait.For(ctx, watchInterval) == nil {
 		for _, e := range o.entries() {
-			if e.alive || self.fenced.Load() {
+			if e.Alive || self.fenced.Load() {
 				continue
 			}
-			if text := e.describeLostWork(); text != "" {
+			if text := e.DescribeLostWork(); text != "" {
 				recorded[e.PID] = recorded[e.PID] || recordLostWork(ctx, rec, member, e.Restart, text) == nil
 				if !recorded[e.PID] || !notices.Send(ctx, api.Notice{
 					ID: events.NoticeID(member, text, e.Since.String()), Type: decide.LineCut, Version: e.Version,
@@ -87,8 +88,8 @@ func (o *Others) Report(ctx context.Context, member string, self *Self, rec *rec
 					continue
 				}
 			}
-			_ = os.Remove(entryPath(o.binary, e.PID)) // on error, the process is reported again
-			rec.Wake()                                // a commit may have waited
+			_ = os.Remove(oldfile.Path(o.binary, e.PID)) // on error, the process is reported again
+			rec.Wake()                                   // a commit may have waited
 		}
 	}
 }
