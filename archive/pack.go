@@ -12,6 +12,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"github.com/leaderlast/leaderlast/internal/stable"
 )
 
 // A Format is the container format of a release archive.
@@ -57,7 +59,7 @@ func Pack(w io.Writer, c PackConfig) (Release, error) {
 		return Release{}, refuse(BadInput, "", fmt.Sprintf("there is no format %q", c.Format))
 	}
 	files := slices.Clone(c.Files)
-	slices.SortFunc(files, func(a, b PackFile) int { return strings.Compare(a.Name, b.Name) })
+	stable.Sort(files, func(a, b PackFile) int { return strings.Compare(a.Name, b.Name) })
 	if err := checkPackFiles(files); err != nil {
 		return Release{}, err
 	}
@@ -85,8 +87,8 @@ func Pack(w io.Writer, c PackConfig) (Release, error) {
 		}
 	}
 	byName := func(a, b File) int { return strings.Compare(a.Name, b.Name) }
-	slices.SortFunc(r.Files, byName)
-	slices.SortFunc(sums, func(a, b sum) int { return strings.Compare(a.name, b.name) })
+	stable.Sort(r.Files, byName)
+	stable.Sort(sums, func(a, b sum) int { return strings.Compare(a.name, b.name) })
 	text := formatSums(sums)
 	members[0] = contentMember(SumsName, text)
 	r.Sums = DigestOf(text)

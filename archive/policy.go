@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/stable"
 )
 
 // Defaults for [Policy.MaxSize] and [Policy.MaxUnpacked], in bytes.
@@ -203,7 +205,7 @@ func (p Policy) files(sums []sum, sizes map[string]int64) (files []File, unpacke
 		}
 		files = append(files, File{Name: s.name, Digest: s.digest, Size: size, Platform: platform})
 	}
-	slices.SortFunc(files, func(a, b File) int { return strings.Compare(a.Name, b.Name) })
+	stable.Sort(files, func(a, b File) int { return strings.Compare(a.Name, b.Name) })
 	if len(sizes) == len(files) {
 		return files, unpacked, nil
 	}

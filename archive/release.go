@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/stable"
 )
 
 // A Platform is the target for which a binary was built.
@@ -109,7 +111,7 @@ func (r Release) Platforms() []Platform {
 			all = append(all, f.Platform)
 		}
 	}
-	slices.SortFunc(all, func(a, b Platform) int { return strings.Compare(a.String(), b.String()) })
+	stable.Sort(all, func(a, b Platform) int { return strings.Compare(a.String(), b.String()) })
 	return all
 }
 

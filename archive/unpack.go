@@ -13,6 +13,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/stable"
 )
 
 const (
@@ -77,7 +79,7 @@ func (u *unpacker) batches(missing map[Digest]File) []map[string]File {
 		}
 		return []map[string]File{all}
 	}
-	slices.SortFunc(files, func(a, b File) int {
+	stable.Sort(files, func(a, b File) int {
 		return cmp.Or(cmp.Compare(b.Size, a.Size), cmp.Compare(a.Name, b.Name))
 	})
 	var batches []map[string]File

@@ -6,8 +6,9 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
+
+	"github.com/leaderlast/leaderlast/internal/stable"
 )
 
 // The accepted subset of zip is what archive/zip, Info-ZIP and Python all read identically: one disk, no zip64, and no
@@ -100,7 +101,7 @@ func scanZip(r io.ReaderAt, size, unpacked int64, in folder) (container, error) 
 	if len(directory) != 0 {
 		return nil, refuse(Malformed, "", "its directory has more entries than it declares")
 	}
-	slices.SortStableFunc(z.entries, func(a, b zipEntry) int { return cmp.Compare(a.local, b.local) })
+	stable.Sort(z.entries, func(a, b zipEntry) int { return cmp.Compare(a.local, b.local) })
 	if err := z.checkContiguous(r, dirAt); err != nil {
 		return nil, err
 	}

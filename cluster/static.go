@@ -5,9 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"slices"
 	"strings"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/stable"
 )
 
 // probeTimeout is how long a Probe may take: Healthy means that a member answered
@@ -82,7 +83,7 @@ func (s *Static) Members(ctx context.Context) ([]Member, error) {
 // marks the first voter.
 func (s *Static) configured() ([]Member, error) {
 	members := append([]Member{s.Local}, s.Peers...)
-	slices.SortFunc(members, func(a, b Member) int { return strings.Compare(string(a.ID), string(b.ID)) })
+	stable.Sort(members, func(a, b Member) int { return strings.Compare(string(a.ID), string(b.ID)) })
 	lead, first, voters := -1, -1, 0
 	for i, m := range members {
 		members[i].Healthy, members[i].MinAvailable = false, s.MinAvailable

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/leaderlast/leaderlast/internal/stable"
 )
 
 // A listedServer is a server from a raft configuration. It is confirmed if it appears unchanged in every configuration
@@ -55,7 +56,7 @@ func (m *Member) servers() []listedServer {
 }
 
 func byID(servers []raft.Server) {
-	slices.SortFunc(servers, func(a, b raft.Server) int { return strings.Compare(string(a.ID), string(b.ID)) })
+	stable.Sort(servers, func(a, b raft.Server) int { return strings.Compare(string(a.ID), string(b.ID)) })
 }
 
 // observe records the latest configuration, and marks it as committed once the commit index covers its entry. last is
@@ -100,6 +101,6 @@ func (c *configurations) list(latest []raft.Server) []listedServer {
 			all = append(all, listedServer{s, confirmed})
 		}
 	}
-	slices.SortFunc(all, func(a, b listedServer) int { return strings.Compare(string(a.ID), string(b.ID)) })
+	stable.Sort(all, func(a, b listedServer) int { return strings.Compare(string(a.ID), string(b.ID)) })
 	return all
 }

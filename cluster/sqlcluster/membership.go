@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -72,7 +73,7 @@ func (m *membership) Members(ctx context.Context) ([]cluster.Member, error) {
 	if err != nil {
 		return nil, fmt.Errorf("sqlcluster: list the members: %w", err)
 	}
-	slices.SortFunc(members, func(a, b cluster.Member) int { return cmp.Compare(a.ID, b.ID) })
+	stable.Sort(members, func(a, b cluster.Member) int { return cmp.Compare(a.ID, b.ID) })
 	return members, nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -95,7 +96,7 @@ func (s *servers) order() []string {
 		return all
 	}
 	members := slices.Clone(s.known.Members)
-	slices.SortStableFunc(members, func(a, b api.StatusMember) int { return preference(a) - preference(b) })
+	stable.Sort(members, func(a, b api.StatusMember) int { return preference(a) - preference(b) })
 	if len(members) > maxLearned { // not all can be tried, so keep only healthy ones
 		members = slices.DeleteFunc(members, func(m api.StatusMember) bool { return !m.Healthy })
 		members = members[:min(len(members), maxLearned)]

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/internal/stable"
 )
 
 // A Request describes an HTTP request that was still in flight when a drain timed out. See [BusyError].
@@ -62,7 +63,7 @@ func describeRequests(list []Request) string {
 }
 
 func sortByAge(list []Request) {
-	slices.SortFunc(list, func(a, b Request) int { return cmp.Compare(b.Age, a.Age) })
+	stable.Sort(list, func(a, b Request) int { return cmp.Compare(b.Age, a.Age) })
 }
 
 // A verdict classifies a connection for a drain.

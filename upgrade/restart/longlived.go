@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/internal/stable"
 )
 
 // Never is a value for [Config.CloseAfter] with which a drain closes no long-lived connection. It waits for the clients
@@ -165,7 +166,7 @@ func (s *Sockets) lastingRequests(stopFollows bool) (list []Request) {
 
 // describePeers formats the remote and local addresses of the oldest connections in list. It sorts list.
 func describePeers(list []*tracker) string {
-	slices.SortFunc(list, func(a, b *tracker) int { return cmp.Compare(a.accepted, b.accepted) })
+	stable.Sort(list, func(a, b *tracker) int { return cmp.Compare(a.accepted, b.accepted) })
 	return joinFirst(list, func(t *tracker) string {
 		if from, ok := t.raw.RemoteAddr().(*net.TCPAddr); ok {
 			return fmt.Sprintf("from %v to %v", from, t.raw.LocalAddr())

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/leaderlast/leaderlast/internal/stable"
 )
 
 // Parts of the file names of copies; see the package documentation.
@@ -93,7 +95,7 @@ func (l layout) keptCopies() (keptCopies []keptCopy) {
 		}
 		return 2
 	}
-	slices.SortFunc(keptCopies, func(a, b keptCopy) int {
+	stable.Sort(keptCopies, func(a, b keptCopy) int {
 		return cmp.Or(rank(a)-rank(b), a.at.Compare(b.at), cmp.Compare(a.path, b.path))
 	})
 	return keptCopies

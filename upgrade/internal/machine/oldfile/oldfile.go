@@ -11,11 +11,11 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/leaderlast/leaderlast/internal/durable"
+	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 )
@@ -90,7 +90,7 @@ func List(p binfile.Program) (all []Entry) {
 			}
 		}
 	}
-	slices.SortFunc(all, func(a, b Entry) int { return cmp.Compare(a.Order, b.Order) })
+	stable.Sort(all, func(a, b Entry) int { return cmp.Compare(a.Order, b.Order) })
 	return all
 }
 

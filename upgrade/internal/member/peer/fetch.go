@@ -16,6 +16,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/backoff"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
@@ -252,7 +253,7 @@ func (p *archiveReader) holders() ([]cluster.Member, error) {
 		}
 	}
 	p.rand.Shuffle(len(found), func(i, j int) { found[i], found[j] = found[j], found[i] })
-	slices.SortStableFunc(found, func(a, b cluster.Member) int {
+	stable.Sort(found, func(a, b cluster.Member) int {
 		return p.source(string(a.ID)).suspect - p.source(string(b.ID)).suspect
 	})
 	return found, nil

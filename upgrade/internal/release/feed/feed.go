@@ -13,6 +13,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/lazy"
+	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/internal/version"
 )
 
@@ -132,7 +133,7 @@ func (f *Feed) normalize() error {
 	if !word().MatchString(f.Product) || f.Serial == 0 || f.Serial > maxCounter || f.Expires.IsZero() {
 		return errors.New("its product, serial or expiry is missing or not valid")
 	}
-	slices.SortStableFunc(f.Releases, func(a, b Release) int { return cmp.Compare(b.Counter, a.Counter) })
+	stable.Sort(f.Releases, func(a, b Release) int { return cmp.Compare(b.Counter, a.Counter) })
 	versions := map[string]bool{}
 	for i := range f.Releases {
 		r := &f.Releases[i]

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/leaderlast/leaderlast/archive"
+	"github.com/leaderlast/leaderlast/internal/stable"
 )
 
 // A Dist describes the contents of GoReleaser's output directory, dist.
@@ -58,7 +59,7 @@ func ReadDist(dir string, servers ...string) (d Dist, err error) {
 	}
 	d.Project, d.Version = metadata.Project, metadata.Version
 	binaries := d.releasedBinaries(artifacts, append(servers, d.Project))
-	slices.SortStableFunc(binaries, func(a, b artifact) int { return strings.Compare(a.rank(), b.rank()) })
+	stable.Sort(binaries, func(a, b artifact) int { return strings.Compare(a.rank(), b.rank()) })
 	plain, taken := map[string]string{}, map[string]string{} // variants by platform; paths by name in the archive
 	for _, a := range binaries {
 		file, err := locate(dir, a.Path)

@@ -20,6 +20,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/plaintext"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/internal/version"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
@@ -101,7 +102,7 @@ func (f *Folder) Add(ctx context.Context, d Draft) (r feed.Release, changed bool
 	f.recordKeys(&r, d)
 	f.Compare(r, d)
 	f.Feed.Releases, f.added = append(f.Feed.Releases, r), r.Version
-	slices.SortFunc(f.Feed.Releases, func(a, b feed.Release) int { return cmp.Compare(b.Counter, a.Counter) })
+	stable.Sort(f.Feed.Releases, func(a, b feed.Release) int { return cmp.Compare(b.Counter, a.Counter) })
 	return r, true, nil
 }
 
@@ -191,7 +192,7 @@ func byPlatform(files []archive.PackFile) (builds []build) {
 			builds = append(builds, build{name, own})
 		}
 	}
-	slices.SortFunc(builds, func(a, b build) int { return strings.Compare(a.name, b.name) })
+	stable.Sort(builds, func(a, b build) int { return strings.Compare(a.name, b.name) })
 	return builds
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -24,7 +25,7 @@ const ByMemory = "the fleet's members"
 // MergeOutcomes returns the latest outcome of each version in a and b, the latest last.
 func MergeOutcomes(a, b []tracking.Outcome) (merged []tracking.Outcome) {
 	all := slices.Concat(a, b)
-	slices.SortStableFunc(all, func(x, y tracking.Outcome) int {
+	stable.Sort(all, func(x, y tracking.Outcome) int {
 		return cmp.Or(y.At.Compare(x.At), cmp.Compare(x.Version, y.Version))
 	})
 	for _, o := range all {

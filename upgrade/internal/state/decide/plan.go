@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -23,7 +24,7 @@ func (v View) Order(r tracking.Rollout) []cluster.Member {
 		}
 		return 0
 	}
-	return slices.SortedStableFunc(slices.Values(v.Members), func(a, b cluster.Member) int {
+	return stable.Sorted(slices.Values(v.Members), func(a, b cluster.Member) int {
 		if by := rank(a) - rank(b); by != 0 || !r.ByZone || v.needsExclusiveTurn(string(a.ID)) {
 			return by
 		}

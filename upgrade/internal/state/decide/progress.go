@@ -6,6 +6,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
@@ -127,7 +128,7 @@ func (v View) byFitness(due []string) []string {
 	if v.Fleet || !slices.ContainsFunc(due, func(id string) bool { return rank(id) != 0 }) {
 		return due
 	}
-	return slices.SortedStableFunc(slices.Values(due), func(a, b string) int { return rank(a) - rank(b) })
+	return stable.Sorted(slices.Values(due), func(a, b string) int { return rank(a) - rank(b) })
 }
 
 // UnfitToLead reports whether leadership must not be transferred to a member.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/cluster"
 	"github.com/leaderlast/leaderlast/internal/humanize"
+	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/rollout"
 )
@@ -244,7 +245,7 @@ func (v View) byZone(due []string) []string {
 		}
 		zones[zone] = append(zones[zone], id)
 	}
-	slices.SortFunc(names, strings.Compare)
+	stable.Sort(names, strings.Compare)
 	sorted := zones[begun]
 	for _, zone := range names {
 		sorted = append(sorted, zones[zone]...)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -132,7 +133,7 @@ func OfMember(s api.Status, now time.Time, id string) Situation {
 		}
 	}
 	sit.Findings = append(sit.Findings, m.findings()...)
-	slices.SortStableFunc(sit.Findings, func(a, b Finding) int { return b.Severity.rank() - a.Severity.rank() })
+	stable.Sort(sit.Findings, func(a, b Finding) int { return b.Severity.rank() - a.Severity.rank() })
 	sit.Severity, sit.Headline = sit.Findings[0].Severity, sit.Findings[0].Headline
 	return sit
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/humanize"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
@@ -73,7 +74,7 @@ func (m *moment) findTroubles() {
 	}
 	order := []string{Damaged, Failed, Overdue, Unready, Alarmed, Replaced, Duplicated, Refusing, OutOfService, Drifted,
 		OnTrial, Unresponsive, Noted, TopicData, Lingering}
-	slices.SortStableFunc(m.troubles, func(a, b Trouble) int {
+	stable.Sort(m.troubles, func(a, b Trouble) int {
 		return slices.Index(order, a.Topic) - slices.Index(order, b.Topic)
 	})
 }

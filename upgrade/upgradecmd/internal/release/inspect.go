@@ -15,6 +15,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/archive"
 	"github.com/leaderlast/leaderlast/internal/plaintext"
+	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/filekind"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/cli"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/screen"
@@ -152,7 +153,7 @@ func (a *Archive) serverBinary(asked string, servers []string) (string, []archiv
 			list = append(list, has...)
 		}
 	}
-	slices.SortFunc(list, func(x, y archive.Platform) int { return strings.Compare(x.String(), y.String()) })
+	stable.Sort(list, func(x, y archive.Platform) int { return strings.Compare(x.String(), y.String()) })
 	return binary, slices.Compact(list)
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
@@ -18,7 +19,7 @@ type counts map[string]int
 
 // keys returns the keys, sorted by descending count and then by name.
 func (c counts) keys() []string {
-	return slices.SortedFunc(maps.Keys(c), func(a, b string) int { return cmp.Or(c[b]-c[a], strings.Compare(a, b)) })
+	return stable.Sorted(maps.Keys(c), func(a, b string) int { return cmp.Or(c[b]-c[a], strings.Compare(a, b)) })
 }
 
 // parts formats each entry with format, which takes the count and then the key.
@@ -121,7 +122,7 @@ func (c census) zoneParts(s api.Status) []string {
 	if s.Status != string(tracking.Working) && !situation.Ended(s) {
 		return c.zones.parts("%d in %s")
 	}
-	parts := slices.SortedFunc(maps.Keys(c.zones), func(a, b string) int {
+	parts := stable.Sorted(maps.Keys(c.zones), func(a, b string) int {
 		return cmp.Or(min(c.busyIn[b], 1)-min(c.busyIn[a], 1), strings.Compare(a, b))
 	})
 	for i, zone := range parts {

@@ -6,6 +6,7 @@ import (
 	"sort"
 	"strings"
 
+	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/tracking"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
@@ -15,7 +16,7 @@ import (
 // inUpgradeOrder returns a copy of members sorted by progress, with a pending leader last.
 func inUpgradeOrder(members []api.StatusMember) []api.StatusMember {
 	sorted := slices.Clone(members)
-	slices.SortStableFunc(sorted, func(a, b api.StatusMember) int { return rank(a) - rank(b) })
+	stable.Sort(sorted, func(a, b api.StatusMember) int { return rank(a) - rank(b) })
 	return sorted
 }
 

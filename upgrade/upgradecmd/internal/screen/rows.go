@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leaderlast/leaderlast/internal/stable"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -37,7 +38,7 @@ func notables(v term.View, s api.Status, n int) (shown []notable, rest counts) {
 			busy = append(busy, notable{&s.Members[i], "in flight", deref(m.Message)})
 		}
 	}
-	slices.SortStableFunc(busy, func(a, b notable) int { return cmp.Or(a.Since, &v.Now).Compare(*cmp.Or(b.Since, &v.Now)) })
+	stable.Sort(busy, func(a, b notable) int { return cmp.Or(a.Since, &v.Now).Compare(*cmp.Or(b.Since, &v.Now)) })
 	failing := min(len(troubled), max(n-len(busy), (n+1)/2))
 	working := min(len(busy), n-failing)
 	rest = counts{}
