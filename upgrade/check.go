@@ -43,7 +43,7 @@ func (o *Orchestrator) checkMachine(ctx context.Context, opt CheckOptions) (Chec
 	c, err := o.checker.ForRequest(ctx, v, opt)
 	if err == nil && o.fleet != nil && opt.Rollback == "" {
 		c.Checks = append(c.Checks, o.fleet.CheckGate()...)
-		precheck.Skip(c.Checks, o.checker.Skipped(v, opt))
+		precheck.Skip(c.Checks, o.checker.Skipped(&v, opt))
 	}
 	return c, err
 }
@@ -63,27 +63,27 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 			break
 		}
 	}
-	o.askVersions(ctx, v)
+	o.askVersions(ctx, &v)
 	if err := precheck.ValidateSkip(opt.Skip); err != nil {
 		return CheckReport{}, err
 	}
-	if c, err := o.checker.ForSupply(v, opt); c.Ready || err != nil {
+	if c, err := o.checker.ForSupply(&v, opt); c.Ready || err != nil {
 		return c, err
 	}
-	opt.Skip = o.checker.Skipped(v, opt)
+	opt.Skip = o.checker.Skipped(&v, opt)
 	if err := v.CheckExcludable(opt.Forget); err != nil {
 		return CheckReport{}, err
 	}
-	quorum := checkQuorum(v, opt)
+	quorum := checkQuorum(&v, opt)
 	v = v.Without(opt.Forget)
 	own := CheckOptions{Here: true, Head: opt.Head, Skip: opt.Skip, Probe: opt.Probe}
 	var others []Check
 	var unchecked map[string]string
 	var certificates []Check
 	var all sync.WaitGroup
-	byWave := fetchesByWave(v, opt) // the canary must not wait for the other members' checks
+	byWave := fetchesByWave(&v, opt) // the canary must not wait for the other members' checks
 	if !byWave {
-		all.Go(func() { others, unchecked = o.peers.Check(ctx, v, own, unseen) })
+		all.Go(func() { others, unchecked = o.peers.Check(ctx, &v, own, unseen) })
 	}
 	all.Go(func() {
 		certificates = o.peers.CheckCertificates(ctx, v.Members, o.c.MemberTimeout*time.Duration(len(v.Members)))
@@ -97,7 +97,7 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 		s := v.StatusMember(m)
 		c.Members = append(c.Members, MemberBrief{ID: s.ID, Role: s.Role, Version: s.Version, Healthy: s.Healthy})
 	}
-	c.Checks = slices.Concat(c.Checks, others, certificates, o.checkCluster(ctx, v, quorum, unseen, unchecked))
+	c.Checks = slices.Concat(c.Checks, others, certificates, o.checkCluster(ctx, &v, quorum, unseen, unchecked))
 	if v.Fleet {
 		c.Checks = append(c.Checks, v.MembersServing())
 	}
@@ -108,17 +108,17 @@ func (o *Orchestrator) checkAll(ctx context.Context, opt CheckOptions) (CheckRep
 		noteCheckedByWave(c.Checks)
 	}
 	noteExcluded(c.Checks, api.CheckOwn, opt.Forget)
-	noteExcluded(c.Checks, api.CheckMembers, decide.Union(opt.Forget, excludedMembers(v)))
-	c.Checks = append(c.Checks, checkIdle(v, opt, c.Archive))
+	noteExcluded(c.Checks, api.CheckMembers, decide.Union(opt.Forget, excludedMembers(&v)))
+	c.Checks = append(c.Checks, checkIdle(&v, opt, c.Archive))
 	if c.Archive != nil {
-		c.Checks = append(c.Checks, checkOlder(v, c, c.Archive.Manifest.Version)...)
+		c.Checks = append(c.Checks, checkOlder(&v, c, c.Archive.Manifest.Version)...)
 	}
 	c.Ready = precheck.Conclude(c.Checks, opt.Skip)
 	return c, nil
 }
 
 // excludedMembers returns the IDs of the members that take no part in the run.
-func excludedMembers(v decide.View) (ids []string) {
+func excludedMembers(v *decide.View) (ids []string) {
 	for _, m := range v.Members {
 		if !slices.ContainsFunc(v.Participants(), func(p cluster.Member) bool { return p.ID == m.ID }) {
 			ids = append(ids, string(m.ID))
@@ -137,7 +137,7 @@ func noteExcluded(checks []Check, id string, ids []string) {
 }
 
 // checkIdle checks that no other run, staged archive or rolling restart blocks an upgrade to rel.
-func checkIdle(v decide.View, opt CheckOptions, rel *archive.Release) Check {
+func checkIdle(v *decide.View, opt CheckOptions, rel *archive.Release) Check {
 	k := Check{ID: api.CheckIdle, Member: v.Self, Severity: Blocker, Result: Pass, Title: "no other run is in progress", At: v.Now}
 	if w := v.Waiting(); v.Run.Fleet.Halted != "" && v.Run.Status != tracking.Working {
 		k.Severity, k.Result, k.Title, k.Fix = Warning, Fail, "The fleet is halted: "+w.Message+".", Fix{Text: w.Do}
@@ -156,12 +156,12 @@ func checkIdle(v decide.View, opt CheckOptions, rel *archive.Release) Check {
 		k.Title = "no member is serving, so the upgrade to " + decide.Title(v.Run.Archive) + " is cancelled for this one"
 		return k
 	}
-	if opt.Head != nil && replaces(opt.Replace, v.Run) {
+	if opt.Head != nil && replaces(opt.Replace, &v.Run) {
 		k.Title = decide.Title(v.Run.Archive) + " is staged, and will be replaced"
 		return k
 	}
 	if v.Run.Status == tracking.Working || opt.Head != nil && (v.Run.Status == tracking.Staged || v.Run.Status == tracking.Staging) {
-		k.Result, k.Title = Fail, describeBlockingRun(v.Run)
+		k.Result, k.Title = Fail, describeBlockingRun(&v.Run)
 		switch v.Run.Status {
 		case tracking.Staged:
 			k.Fix = Fix{Text: "start it, or remove it with unstage"}
@@ -171,7 +171,7 @@ func checkIdle(v decide.View, opt CheckOptions, rel *archive.Release) Check {
 			k.Fix = Fix{Text: "wait until it has ended, or cancel it"}
 		}
 		if v.Run.Wish == tracking.Cancel {
-			no := refuseCancelling(v.Run)
+			no := refuseCancelling(&v.Run)
 			k.Title, k.Fix.Text = no.Message+".", no.Remedy
 		}
 	}
@@ -179,7 +179,7 @@ func checkIdle(v decide.View, opt CheckOptions, rel *archive.Release) Check {
 }
 
 // describeBlockingRun returns a sentence about r and the operator who began it, for a request that r blocks.
-func describeBlockingRun(r tracking.Run) string {
+func describeBlockingRun(r *tracking.Run) string {
 	switch r.Status {
 	case tracking.Staged:
 		return decide.Title(r.Archive) + " is already staged" + decide.By(r.By) + "."
@@ -195,7 +195,7 @@ func describeBlockingRun(r tracking.Run) string {
 
 // checkOlder returns a warning if version next is older than a running version, or than the fleet's data requires. The
 // release counter cannot detect every downgrade, because it covers only releases that an upgrade installed.
-func checkOlder(v decide.View, c CheckReport, next string) []Check {
+func checkOlder(v *decide.View, c CheckReport, next string) []Check {
 	runs, who := "", ""
 	for _, m := range append([]MemberBrief{{ID: v.Self, Version: c.Version}}, c.Members...) {
 		order, ok := version.Compare(next, m.Version)

@@ -21,7 +21,7 @@ import (
 //
 // unseen lists the members that respond although the membership reports them unhealthy. unchecked maps each member that
 // has not run its own checks to the reason.
-func (o *Orchestrator) checkCluster(ctx context.Context, v decide.View, quorum []Check, unseen []string,
+func (o *Orchestrator) checkCluster(ctx context.Context, v *decide.View, quorum []Check, unseen []string,
 	unchecked map[string]string) []Check {
 	if v.Standalone() {
 		return checkDistinct(v) // clones count as one member
@@ -52,7 +52,7 @@ func describeDuplicates(ids []string) string {
 }
 
 // checkDistinct returns a warning if several servers share a member ID, and nil otherwise.
-func checkDistinct(v decide.View) []Check {
+func checkDistinct(v *decide.View) []Check {
 	ids := v.Duplicates()
 	if len(ids) == 0 {
 		return nil
@@ -64,7 +64,7 @@ func checkDistinct(v decide.View) []Check {
 
 // checkMembersChecked checks that every member has run the checks of its own machine. unchecked maps each member that
 // has not to the reason.
-func checkMembersChecked(v decide.View, unchecked map[string]string) Check {
+func checkMembersChecked(v *decide.View, unchecked map[string]string) Check {
 	k := Check{ID: api.CheckOwn, Severity: Blocker, Result: Pass, Title: "Every member has checked its own machine.",
 		Why: "a problem on one machine can only be detected on that machine"}
 	var ids, why []string
@@ -85,7 +85,7 @@ func checkMembersChecked(v decide.View, unchecked map[string]string) Check {
 }
 
 // checkQuorum checks that the cluster keeps its quorum while each member restarts. Members in opt.Forget count as down.
-func checkQuorum(v decide.View, opt CheckOptions) []Check {
+func checkQuorum(v *decide.View, opt CheckOptions) []Check {
 	checks := v.QuorumChecks(opt.AllowOutage)
 	k := &checks[0]
 	if k.Result != Pass {
@@ -97,7 +97,7 @@ func checkQuorum(v decide.View, opt CheckOptions) []Check {
 	if len(opt.Forget) == 0 {
 		return checks
 	}
-	up := v
+	up := *v
 	up.Members = slices.Clone(v.Members)
 	for i, m := range up.Members { // another check reports unhealthy members
 		up.Members[i].Healthy = !slices.Contains(opt.Forget, string(m.ID))
@@ -115,7 +115,7 @@ func checkQuorum(v decide.View, opt CheckOptions) []Check {
 }
 
 // checkLeadershipTransfer returns a check that warns if the leader cannot transfer leadership before it restarts.
-func (o *Orchestrator) checkLeadershipTransfer(ctx context.Context, v decide.View) Check {
+func (o *Orchestrator) checkLeadershipTransfer(ctx context.Context, v *decide.View) Check {
 	k := Check{ID: api.CheckHandOver, Severity: Warning, Skippable: true, Result: Pass, Title: "Leadership can be transferred.",
 		Why: "the leader transfers leadership before it restarts, so that clients do not wait for an election"}
 	switch err := o.probeLeadershipTransfer(ctx, v); {
@@ -132,7 +132,7 @@ func (o *Orchestrator) checkLeadershipTransfer(ctx context.Context, v decide.Vie
 
 // probeLeadershipTransfer returns nil if the cluster supports leadership transfer. It tests that with a transfer to
 // this member itself, which changes nothing.
-func (o *Orchestrator) probeLeadershipTransfer(ctx context.Context, v decide.View) error {
+func (o *Orchestrator) probeLeadershipTransfer(ctx context.Context, v *decide.View) error {
 	if v.HasNoSecondVoter() {
 		return fmt.Errorf("there is no other voter: %w", errors.ErrUnsupported)
 	}

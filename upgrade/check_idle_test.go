@@ -16,7 +16,7 @@ func TestRunInTheWay(t *testing.T) {
 		tracking.Staged:  "start it",
 		tracking.Working: "cancel it",
 	} {
-		k := checkIdle(decide.View{Run: tracking.Run{Status: status}}, CheckOptions{Head: new(archive.Head)}, nil)
+		k := checkIdle(&decide.View{Run: tracking.Run{Status: status}}, CheckOptions{Head: new(archive.Head)}, nil)
 		if k.Result != Fail || !strings.Contains(k.Fix.Text, want) {
 			t.Errorf("%s: %+v, want %q", status, k, want)
 		}

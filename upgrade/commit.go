@@ -30,7 +30,7 @@ func (o *Orchestrator) Commit(ctx context.Context, opt CommitOptions) error {
 		return err
 	}
 	return o.update(ctx, func(v decide.View) (*tracking.Run, error) {
-		answers := o.askVersions(ctx, v)
+		answers := o.askVersions(ctx, &v)
 		if v.Committed() {
 			return nil, nil
 		}
@@ -43,10 +43,10 @@ func (o *Orchestrator) Commit(ctx context.Context, opt CommitOptions) error {
 		if err != nil {
 			return nil, err
 		}
-		if err := o.old.RefuseCommit(v, answers); err != nil {
+		if err := o.old.RefuseCommit(&v, answers); err != nil {
 			return nil, err
 		}
-		switch ended, err := o.bake.EndAll(ctx, v, answers); {
+		switch ended, err := o.bake.EndAll(ctx, &v, answers); {
 		case err != nil:
 			return nil, record.Unavailable(err)
 		case ended: // a member may have rolled back just before

@@ -24,7 +24,7 @@ func (o *Orchestrator) stageFully(ctx context.Context, run string) error {
 
 // fetchesByWave reports whether members would fetch and check the release wave by wave, rather than all before the
 // start. The release is opt.Head, or else the staged one.
-func fetchesByWave(v decide.View, opt CheckOptions) bool {
+func fetchesByWave(v *decide.View, opt CheckOptions) bool {
 	if opt.Head == nil {
 		return v.FetchesByWave()
 	}
@@ -32,7 +32,7 @@ func fetchesByWave(v decide.View, opt CheckOptions) bool {
 }
 
 // fetchNote returns the sentence in a plan that explains the effect of Rollout.FetchByWave for the release of opt.
-func fetchNote(v decide.View, opt CheckOptions) string {
+func fetchNote(v *decide.View, opt CheckOptions) string {
 	switch why := v.CannotFetchByWave(); {
 	case fetchesByWave(v, opt):
 		return "members fetch and check the release in the order of their waves; if it calls NoWayBack, " +

@@ -46,7 +46,7 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, admit func(d
 	err := o.update(ctx, func(v decide.View) (*tracking.Run, error) {
 		id, begun, nudge, v.NamedTarget = "", "", nil, l.To
 		if v.Run.Wish == tracking.Cancel || v.Run.GoesBack() {
-			no := refuseCancelling(v.Run)
+			no := refuseCancelling(&v.Run)
 			if !l.Rollback && !v.Run.GoesBack() {
 				no.Remedy = "wait until it is removed, and then stage an archive again"
 			}
@@ -55,7 +55,7 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, admit func(d
 		back := l.Rollback || l.Retry && v.Run.Kind == tracking.KindRollback
 		var versionErr error
 		if back {
-			versionErr = requireVersions(v, o.askVersions(ctx, v), l.Forget)
+			versionErr = requireVersions(&v, o.askVersions(ctx, &v), l.Forget)
 		}
 		if done, err := admit(v); done || err != nil {
 			id = v.Run.ID
@@ -84,13 +84,13 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, admit func(d
 			if time.Now().Before(deadline) && wait.For(ctx, peer.UnseenFor/24) == nil {
 				return nil, record.ErrRetry
 			}
-			no.Message, no.Remedy = peer.DescribeUnseen(v, unseen)
+			no.Message, no.Remedy = peer.DescribeUnseen(&v, unseen)
 			return nil, no
 		}
 		if v.Run.Status == tracking.Staged && !back {
 			l.Skip = decide.Union(l.Skip, v.Run.Overrides)
 		}
-		r, err := o.begin(ctx, v, &l)
+		r, err := o.begin(ctx, &v, &l)
 		if err != nil {
 			return nil, err
 		}
@@ -109,7 +109,7 @@ func (o *Orchestrator) launch(ctx context.Context, l decide.Launch, admit func(d
 
 // begin plans and checks the run that l requests, and returns it in the Working state for the caller to write. That one
 // value holds all options, so the options of two concurrent requests are never mixed.
-func (o *Orchestrator) begin(ctx context.Context, v decide.View, l *decide.Launch) (tracking.Run, error) {
+func (o *Orchestrator) begin(ctx context.Context, v *decide.View, l *decide.Launch) (tracking.Run, error) {
 	r, rel, err := o.newRun(ctx, v, *l)
 	if err != nil {
 		return r, err
@@ -146,14 +146,14 @@ func (o *Orchestrator) begin(ctx context.Context, v decide.View, l *decide.Launc
 			return r, err
 		}
 	}
-	checked, err := o.runChecks(ctx, v, r, rel, *l)
+	checked, err := o.runChecks(ctx, v, &r, rel, *l)
 	if err != nil {
 		// The checks may have failed because the archive was removed meanwhile.
 		if now, e := o.Record(ctx); e == nil && (now.ID != v.Run.ID || now.Status != v.Run.Status) {
 			return r, record.ErrRetry
 		}
 		if r.Kind != tracking.KindRollback {
-			o.events.Refused(ctx, v.Run, err)
+			o.events.Refused(ctx, &v.Run, err)
 		}
 		return r, err
 	}
@@ -171,8 +171,8 @@ func (o *Orchestrator) begin(ctx context.Context, v decide.View, l *decide.Launc
 	if r.Archive.Version == "" || version.Same(r.Archive.Version, checked.Version) {
 		r.Archive.Version = checked.Version
 	}
-	r.Add(v.Now, "", "run.started", decide.StartLine(r))
-	for _, text := range v.Staying(r) {
+	r.Add(v.Now, "", "run.started", decide.StartLine(&r))
+	for _, text := range v.Staying(&r) {
 		r.Add(v.Now, "", "run.note", text)
 	}
 	return r, nil
@@ -180,7 +180,7 @@ func (o *Orchestrator) begin(ctx context.Context, v decide.View, l *decide.Launc
 
 // newRun returns the initial value of the upgrade, retry or rollback that l requests, and the verified release to
 // install. A rollback has no release.
-func (o *Orchestrator) newRun(ctx context.Context, v decide.View, l decide.Launch) (r tracking.Run, rel archive.Verified, err error) {
+func (o *Orchestrator) newRun(ctx context.Context, v *decide.View, l decide.Launch) (r tracking.Run, rel archive.Verified, err error) {
 	old := v.Run
 	again := l.Retry || l.Rollback && v.ResumesRollback() && v.RollbackPlan().To == old.Archive.Version
 	switch {
@@ -202,8 +202,8 @@ func (o *Orchestrator) newRun(ctx context.Context, v decide.View, l decide.Launc
 		r.Ran, r.Rejected, r.Fleet = old.Ran, v.Rejected(), old.Fleet
 	}
 	if err == nil && r.Kind != tracking.KindRollback {
-		if rel, err = o.staging.Release(ctx, v.Run); err == nil {
-			err = o.trust.Admit(old, rel)
+		if rel, err = o.staging.Release(ctx, &v.Run); err == nil {
+			err = o.trust.Admit(&old, rel)
 		}
 		r.From = v.UpgradeFrom(r.Archive.Version)
 		if !again {
@@ -215,10 +215,10 @@ func (o *Orchestrator) newRun(ctx context.Context, v decide.View, l decide.Launc
 
 // runChecks tests the prerequisites of the new run r, and returns this member's result. It returns a refusal if a
 // blocking check fails here or on another member.
-func (o *Orchestrator) runChecks(ctx context.Context, v decide.View, r tracking.Run, rel archive.Verified,
+func (o *Orchestrator) runChecks(ctx context.Context, v *decide.View, r *tracking.Run, rel archive.Verified,
 	l decide.Launch) (tracking.Checked, error) {
 	if r.Kind == tracking.KindRollback {
-		return o.checkRollback(ctx, v, r, l)
+		return o.checkRollback(ctx, *v, *r, l)
 	}
 	result, checks := o.checker.ForRun(ctx, v, r.ID, rel, l.Skip)
 	// If the run tolerates this member's failure, leave it for the run to find again. A binary that does not start is

@@ -65,7 +65,7 @@ func (o *Orchestrator) Run(ctx context.Context) error {
 	go o.old.Report(background, o.self, o.asOld, o.record, o.notices)
 	go o.notices.WatchLocal(background, func() (tracking.Run, *tracking.Waiting) {
 		r := o.snapshot.Load().Run
-		return r, localWait(o.life, o.shortage.Load(), r)
+		return r, localWait(o.life, o.shortage.Load(), &r)
 	})
 	defer cancel()
 	err := o.loop(looping)
@@ -182,28 +182,28 @@ func (o *Orchestrator) step(ctx context.Context, reader *record.Reader) (time.Du
 	if err != nil {
 		return 0, o.readFailed(ctx, err)
 	}
-	o.updateSnapshot(v)
-	o.turn.CollectOutput(ctx, v)
+	o.updateSnapshot(&v)
+	o.turn.CollectOutput(ctx, &v)
 	unproven := o.rolling.Observe(ctx, &v) // before ReportCuts, to claim work cut by a rolling restart
 	o.turn.ReportCuts(ctx)
 	if o.fleet != nil {
-		o.fleet.Follow(ctx, v)
+		o.fleet.Follow(ctx, &v)
 		o.fleet.Observe(&v)
 	}
 	if v.Run.Status != tracking.None && v.Leads() {
-		o.record.AddToHistory(ctx, v.Run)
+		o.record.AddToHistory(ctx, &v.Run)
 	}
-	eventsDue := o.events.Observe(ctx, v)
-	o.staging.CancelObsolete(v.Run)
+	eventsDue := o.events.Observe(ctx, &v)
+	o.staging.CancelObsolete(&v.Run)
 	if !unproven || v.Local.OnTrial { // this releases the old process of a hand-over
 		o.trial.RecordRead()
 	}
-	o.turn.NoteEnded(v.Run)
+	o.turn.NoteEnded(&v.Run)
 	if err := o.trial.Observe(ctx, &v); err != nil {
 		return 0, o.readFailed(ctx, err)
 	}
 	o.successor.Observe(&v)
-	o.progress.Observe(ctx, v)
+	o.progress.Observe(ctx, &v)
 	v.Local.Standing = o.standing()
 	// Reread the run at the next step: a trial's clock runs only while the record is readable, and a stalled replica
 	// reports no changes.
@@ -214,14 +214,14 @@ func (o *Orchestrator) step(ctx context.Context, reader *record.Reader) (time.Du
 	s := o.decide(ctx, &v)
 	reader.SetPolling(v.Polling(s))
 	if s.Do == decide.ActNothing {
-		return decide.Soonest(decide.Soonest(s.Wait, o.peers.NudgeGranted(ctx, v)), eventsDue), nil
+		return decide.Soonest(decide.Soonest(s.Wait, o.peers.NudgeGranted(ctx, &v)), eventsDue), nil
 	}
-	err = o.do(ctx, v, s)
+	err = o.do(ctx, &v, s)
 	// A local failure must not keep the leader from coordinating: time limits and cancellations must still take effect.
 	if err != nil && s.Do != decide.ActSwap && ctx.Err() == nil &&
 		!errors.Is(err, tracking.ErrConflict) && !errors.As(err, new(*turn.FatalError)) {
 		if c := v.Coordinate(); c.Do == decide.ActSwap {
-			err = errors.Join(err, o.do(ctx, v, c))
+			err = errors.Join(err, o.do(ctx, &v, c))
 		}
 	}
 	return -1, err
@@ -268,7 +268,7 @@ func (o *Orchestrator) decide(ctx context.Context, v *decide.View) decide.Step {
 }
 
 // do dispatches the step s, which was chosen from v, to the component that performs it.
-func (o *Orchestrator) do(ctx context.Context, v decide.View, s decide.Step) error {
+func (o *Orchestrator) do(ctx context.Context, v *decide.View, s decide.Step) error {
 	switch s.Do {
 	case decide.ActSweep:
 		return o.staging.Sweep(ctx)

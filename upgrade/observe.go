@@ -43,8 +43,8 @@ func (o *Orchestrator) observeBy(ctx context.Context, read func(context.Context)
 	o.turn.Observe(&v)
 	v.Local.OldProcessRunning, v.Local.Standing = len(o.old.Running()) > 0, o.standing()
 	o.timers.observe(&v)
-	o.peers.ObserveLeader(v)
-	o.health.Observe(v.Run)
+	o.peers.ObserveLeader(&v)
+	o.health.Observe(&v.Run)
 	v.Local.ReadinessWaived, v.Local.Withheld = health.Waives(v.Run), o.fleet != nil && o.fleet.Withheld()
 	return v, nil
 }
@@ -72,7 +72,7 @@ func (o *Orchestrator) probeUnhealthy(ctx context.Context, v *decide.View, count
 
 // askVersions asks the members which binaries they run and keep, updates v.Reports, and returns the responses by member
 // ID. See peer.Others.Versions.
-func (o *Orchestrator) askVersions(ctx context.Context, v decide.View) map[string]PeerReport {
+func (o *Orchestrator) askVersions(ctx context.Context, v *decide.View) map[string]PeerReport {
 	own := v.Reports[v.Self]
 	own.Keeps = o.binaries.Kept()
 	v.Reports[v.Self] = own

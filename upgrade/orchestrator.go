@@ -139,7 +139,7 @@ func New(c Config) (*Orchestrator, error) {
 	o.life = lifecycle.New(o.self)
 	o.record = record.New(record.Config{
 		Self: o.self, Boot: started.BootID, Store: store, Cluster: c.Cluster, Life: o.life, Log: log, Fleet: inFleet,
-		BeforeReplace: func(ctx context.Context, r tracking.Run) { o.events.Keep(ctx, r) },
+		BeforeReplace: func(ctx context.Context, r tracking.Run) { o.events.Keep(ctx, &r) },
 	})
 	o.health = health.New(health.Config{Ready: c.Ready, Cluster: c.Cluster, Life: o.life})
 	o.peers = peer.NewOthers(o.self, client, relay, log)

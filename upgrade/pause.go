@@ -109,7 +109,7 @@ func (o *Orchestrator) setDesired(ctx context.Context, edit func(decide.View, *t
 				Message: fmt.Sprintf("run %s is %s; only a run in progress can be paused or resumed", r.ID, r.Status),
 				Remedy:  "look at its status"}
 		case r.Wish == tracking.Cancel:
-			no := refuseCancelling(r)
+			no := refuseCancelling(&r)
 			no.Remedy = "wait until it has ended"
 			return nil, no
 		case !edit(v, &r):

@@ -36,7 +36,7 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 		return PlanReport{}, record.Unavailable(err)
 	}
 	rules.Rollout.FetchByWave = rules.Rollout.FetchByWave || opt.Head == nil && v.FetchesByWave()
-	peerReports := o.askVersions(ctx, v)
+	peerReports := o.askVersions(ctx, &v)
 	if c.Archive == nil && opt.Head == nil && (v.Run.Status == tracking.None || v.Run.Status == tracking.Finished || v.Run.Kind == tracking.KindRollback) {
 		return PlanReport{}, nothingStaged("stage an archive, or name one")
 	}
@@ -49,12 +49,12 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 		if p.To == "" && v.Run.Archive.Sums == string(c.Archive.Sums) {
 			p.To = v.RunVersion() // an earlier start has probed the version
 		}
-		p.ID = o.plan(v, *c.Archive, rules.Rollout).ID
+		p.ID = o.plan(&v, *c.Archive, rules.Rollout).ID
 	}
 	p.From = v.UpgradeFrom(p.To)
 	p.WayBack = p.From + " is kept next to the binary"
 	p.Voters, p.Quorum = v.Voters()
-	noTransfer := errors.Is(o.probeLeadershipTransfer(ctx, v), errors.ErrUnsupported)
+	noTransfer := errors.Is(o.probeLeadershipTransfer(ctx, &v), errors.ErrUnsupported)
 	skipped := decide.Excused(c.Checks)
 	for _, m := range v.Order(rules.Rollout) {
 		s := v.StatusMember(m)
@@ -93,22 +93,22 @@ func (o *Orchestrator) Plan(ctx context.Context, opt CheckOptions) (PlanReport, 
 		if !v.Fleet {
 			p.Cost = append(p.Cost, decide.LeaderPlan{
 				To: cmp.Or(p.To, "the release"), Fixed: noTransfer, NoRollback: o.c.StartLimit < 0,
-				Skipped: slices.Contains(o.checker.Skipped(v, opt), api.CheckCanary),
-				Earlier: opt.Head == nil && o.checker.StagedLacks(ctx, v.Run, decide.WatchMark),
-			}.Describe(v))
+				Skipped: slices.Contains(o.checker.Skipped(&v, opt), api.CheckCanary),
+				Earlier: opt.Head == nil && o.checker.StagedLacks(ctx, &v.Run, decide.WatchMark),
+			}.Describe(&v))
 		}
 	}
 	if v.Fleet {
 		earlier := ""
-		if opt.Head == nil && o.checker.StagedLacks(ctx, v.Run, decide.FleetRollbackMark) {
+		if opt.Head == nil && o.checker.StagedLacks(ctx, &v.Run, decide.FleetRollbackMark) {
 			earlier = p.To
 		}
 		p.WayBack += v.OlderLibraryWarning(earlier)
 	}
-	p.Data = o.data.Describe(p, peerReports)
+	p.Data = o.data.Describe(&p, peerReports)
 	if length := cmp.Or(opt.BakeTime, o.c.BakeTime); length > 0 {
-		earlier := opt.Head == nil && o.checker.StagedHasOlderLibrary(ctx, v.Run)
-		p.Bake = bake.Plan{Length: length, To: p.To, OlderLibrary: earlier, Copies: o.data.Copies(), NoRollback: o.c.StartLimit < 0}.Describe(v)
+		earlier := opt.Head == nil && o.checker.StagedHasOlderLibrary(ctx, &v.Run)
+		p.Bake = bake.Plan{Length: length, To: p.To, OlderLibrary: earlier, Copies: o.data.Copies(), NoRollback: o.c.StartLimit < 0}.Describe(&v)
 	}
 	for _, k := range c.Checks {
 		if k.Result == Fail {
@@ -144,7 +144,7 @@ func (o *Orchestrator) standaloneCost() []string {
 
 // plan returns the members and rules for a run of rel with rollout r that starts now. The plan's ID is a hash of these
 // inputs, so that Start can detect a change since the operator's review.
-func (o *Orchestrator) plan(v decide.View, rel archive.Release, r tracking.Rollout) tracking.Plan {
+func (o *Orchestrator) plan(v *decide.View, rel archive.Release, r tracking.Rollout) tracking.Plan {
 	p := tracking.Plan{Run: v.Run.ID, Rules: o.c.rules()}
 	p.Rules.Rollout = r
 	h := sha256.New()

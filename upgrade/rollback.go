@@ -81,7 +81,7 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (strin
 				Message: fmt.Sprintf("the rollback %s was started without the copy of the data", r.ID),
 				Remedy:  "to restore a copy after it, run this command on the machine of each member: put-back --restore-data"}
 		case back && r.Status == tracking.Working:
-			return true, cmp.Or(requireTarget(opt.To, target.To), requireSameRollout(r, opt.Rollout))
+			return true, cmp.Or(requireTarget(opt.To, target.To), requireSameRollout(&r, opt.Rollout))
 		case r.Status == tracking.Working:
 			return false, &Refusal{Kind: Conflict, Reason: reasons.RunInProgress,
 				Message: fmt.Sprintf("run %s is installing %s", r.ID, decide.Title(r.Archive)),
@@ -97,7 +97,7 @@ func (o *Orchestrator) Rollback(ctx context.Context, opt RollbackOptions) (strin
 				Message: "the only version to roll back to is " + target.ByName[0] + ", which was rolled back",
 				Remedy:  "to return to it anyway, name it: rollback --to " + shellquote.Join(target.ByName[0])}
 		case target.To == "":
-			return false, o.refuseNoPrevious(ctx, v, "no member keeps a version that ran on all of them before "+v.Local.Version)
+			return false, o.refuseNoPrevious(ctx, &v, "no member keeps a version that ran on all of them before "+v.Local.Version)
 		case opt.To == "" && v.LeadsForward(target.To):
 			return false, &Refusal{Kind: Conflict, Reason: reasons.OtherTarget,
 				Message: target.To + " is not older than the running version, and may be a release that was rolled back",
@@ -118,7 +118,7 @@ func requireTarget(wanted, to string) error {
 }
 
 // refuseCancelling returns the refusal for a request that must wait until r has been cancelled.
-func refuseCancelling(r tracking.Run) *Refusal {
+func refuseCancelling(r *tracking.Run) *Refusal {
 	no := &Refusal{Kind: Conflict, Reason: reasons.Cancelling,
 		Message: fmt.Sprintf("run %s is being cancelled%s", r.ID, decide.By(r.CancelledBy)),
 		Remedy:  "wait until it is removed, and then try again"}
@@ -130,7 +130,7 @@ func refuseCancelling(r tracking.Run) *Refusal {
 }
 
 // newRollbackRun returns the initial run for a rollback from the state v: its versions, and the run that it undoes.
-func (o *Orchestrator) newRollbackRun(v decide.View) tracking.Run {
+func (o *Orchestrator) newRollbackRun(v *decide.View) tracking.Run {
 	to := v.RollbackPlan().To
 	r := tracking.Run{Kind: tracking.KindRollback, From: v.VersionUndoneBy(to)}
 	r.Archive = tracking.Archive{Product: o.started.Identity.Product, Version: to}
@@ -145,7 +145,7 @@ func (o *Orchestrator) newRollbackRun(v decide.View) tracking.Run {
 }
 
 // refuseNoPrevious returns the refusal for a rollback that has no target.
-func (o *Orchestrator) refuseNoPrevious(ctx context.Context, v decide.View, why string) *Refusal {
+func (o *Orchestrator) refuseNoPrevious(ctx context.Context, v *decide.View, why string) *Refusal {
 	no := &Refusal{Kind: NotReady, Reason: reasons.NoPrevious, Member: o.self,
 		Message: "there is nothing to roll back to: " + why,
 		Remedy:  "build the older code as a newer release, and install that"}
@@ -162,7 +162,7 @@ func (o *Orchestrator) checkRollback(ctx context.Context, v decide.View, r track
 	var stuck error
 	var others sync.WaitGroup
 	others.Go(func() { cannot, stuck = o.peers.CheckRollback(ctx, v, r.Archive.Version, l) })
-	own, no := o.checker.ForRollback(ctx, v, r, l.Skip)
+	own, no := o.checker.ForRollback(ctx, &v, &r, l.Skip)
 	others.Wait()
 	if no != nil {
 		cannot = slices.Insert(cannot, 0, no)
@@ -173,7 +173,7 @@ func (o *Orchestrator) checkRollback(ctx context.Context, v decide.View, r track
 // requireVersions refuses a rollback if a failed upgrade seems to have reached no member, but a healthy member is
 // missing from answers. That member may have restarted into the new version since its last report, which would change
 // the rollback target. answers is nil if members cannot be queried.
-func requireVersions(v decide.View, answers map[string]PeerReport, excluded []string) error {
+func requireVersions(v *decide.View, answers map[string]PeerReport, excluded []string) error {
 	r := v.Run
 	if answers == nil || r.Kind == tracking.KindRollback || r.Status != tracking.Failed || v.AnyRuns(v.RunVersion()) {
 		return nil

@@ -25,7 +25,7 @@ func (o *Orchestrator) rollbackNow(ctx context.Context, opt RollbackOptions) (ru
 	err = o.update(ctx, func(v decide.View) (*tracking.Run, error) {
 		r := v.Run
 		if r.Status != tracking.Working {
-			o.askVersions(ctx, v) // members write no reports while nothing is staged
+			o.askVersions(ctx, &v) // members write no reports while nothing is staged
 		}
 		run = ""
 		switch {
@@ -48,7 +48,7 @@ func (o *Orchestrator) rollbackNow(ctx context.Context, opt RollbackOptions) (ru
 			StartOptions: StartOptions{By: opt.By, Skip: opt.Skip, AllowOutage: opt.AllowOutage || r.Rules.AllowOutage},
 			Forget:       decide.Union(r.Forgotten, opt.Forget),
 		}
-		plan := o.plan(v, archive.Release{}, rollout.Resolve(opt.Rollout, r.Rules.Rollout))
+		plan := o.plan(&v, archive.Release{}, rollout.Resolve(opt.Rollout, r.Rules.Rollout))
 		l.ApplyTo(&plan)
 		next, err := v.QueueRollback(tracking.Back{
 			Run: id, By: l.By, Plan: plan.ID, Rules: plan.Rules, Forgotten: plan.Forgotten, Overrides: l.Skip,
@@ -59,7 +59,7 @@ func (o *Orchestrator) rollbackNow(ctx context.Context, opt RollbackOptions) (ru
 		if err := requireTarget(opt.To, next.Back.To); err != nil {
 			return nil, err
 		}
-		if err := o.peers.CheckRollbackNow(ctx, v, next.Back, opt.Forget); err != nil {
+		if err := o.peers.CheckRollbackNow(ctx, &v, next.Back, opt.Forget); err != nil {
 			return nil, err
 		}
 		if r.Wish != tracking.Cancel {

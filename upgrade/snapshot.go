@@ -80,7 +80,7 @@ func (o *Orchestrator) localSnapshot() *Snapshot {
 }
 
 // updateSnapshot caches the state in v for later calls of Snapshot.
-func (o *Orchestrator) updateSnapshot(v decide.View) {
+func (o *Orchestrator) updateSnapshot(v *decide.View) {
 	s := o.localSnapshot()
 	s.Run, s.Last, s.Expected = v.Run, v.Reports[o.self].Last, v.Drift(o.self)
 	o.snapshot.Store(s)

@@ -81,14 +81,14 @@ func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptio
 		return Staged{}, err
 	}
 	if err := o.checker.ForUpload(ctx, archive.Verified{}, opt.Skip); err != nil {
-		return Staged{}, suggestOtherMember(v, err)
+		return Staged{}, suggestOtherMember(&v, err)
 	}
-	d, err := upload.Store(ctx, v.Run)
+	d, err := upload.Store(ctx, &v.Run)
 	if err != nil {
 		return Staged{}, err
 	}
 	var st Staged
-	supply, err := upload.VerifySupply(ctx, v)
+	supply, err := upload.VerifySupply(ctx, &v)
 	if supply != nil {
 		st, err = Staged{Release: *supply, Stored: true}, o.fleet.Supply(ctx, staging.Describe(d, *supply), opt.By)
 	} else if err == nil {
@@ -99,11 +99,11 @@ func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptio
 			o.c.Logger.Warn("cannot delete an archive that is not staged", "error", e)
 		}
 	}
-	return st, suggestOtherMember(v, err)
+	return st, suggestOtherMember(&v, err)
 }
 
 // suggestOtherMember adds to a refusal the advice to upload to another fleet member, if this member may be the cause.
-func suggestOtherMember(v decide.View, err error) error {
+func suggestOtherMember(v *decide.View, err error) error {
 	no := new(Refusal)
 	if v.Fleet && !v.Standalone() && errors.As(err, &no) && (len(no.Checks) > 0 || v.BehindTarget(v.Self)) {
 		no.Remedy = "Give the command on a healthy member that runs the target version. Otherwise: " + no.Remedy
@@ -115,7 +115,7 @@ func suggestOtherMember(v decide.View, err error) error {
 // run blocks it. If the same archive is already staged, it waits until the members have it and returns its description.
 func (o *Orchestrator) admitUpload(ctx context.Context, v decide.View, upload *staging.Upload, opt StageOptions) (*Staged, error) {
 	if v.Run.GoesBack() {
-		return nil, refuseCancelling(v.Run)
+		return nil, refuseCancelling(&v.Run)
 	}
 	if err := v.Restarting(); err != nil {
 		return nil, err
@@ -130,7 +130,7 @@ func (o *Orchestrator) admitUpload(ctx context.Context, v decide.View, upload *s
 		return nil, nil
 	}
 	if v.Run.Wish == tracking.Cancel {
-		return nil, refuseCancelling(v.Run)
+		return nil, refuseCancelling(&v.Run)
 	}
 	back := v.Run.Kind == tracking.KindRollback
 	if v.Run.Status == tracking.Working && (back || !same(opt.Digest)) {
@@ -142,7 +142,7 @@ func (o *Orchestrator) admitUpload(ctx context.Context, v decide.View, upload *s
 			Message: fmt.Sprintf("run %s is %s %s", v.Run.ID, does, decide.Title(v.Run.Archive)),
 			Remedy:  "wait until it has ended, or cancel it"}
 	}
-	if opt.Digest != "" && !same(opt.Digest) && replaces(opt.Replace, v.Run) {
+	if opt.Digest != "" && !same(opt.Digest) && replaces(opt.Replace, &v.Run) {
 		return nil, nil
 	}
 	if opt.Digest == "" { // hash the body to find out whether it is the same archive
@@ -162,9 +162,9 @@ func (o *Orchestrator) admitUpload(ctx context.Context, v decide.View, upload *s
 	if err := o.awaitStaged(ctx, v.Run.ID); err != nil {
 		return nil, err
 	}
-	rel, err := o.staging.Release(ctx, v.Run)
+	rel, err := o.staging.Release(ctx, &v.Run)
 	if err == nil && v.Run.Status != tracking.Working {
-		err = o.trust.Admit(v.Run, rel)
+		err = o.trust.Admit(&v.Run, rel)
 	}
 	if err != nil {
 		return nil, err
@@ -174,7 +174,7 @@ func (o *Orchestrator) admitUpload(ctx context.Context, v decide.View, upload *s
 
 // replaces reports whether an upload may replace r: r must have the ID run, and be staged but neither started nor
 // cancelled. The later compare-and-swap guards against a concurrent start.
-func replaces(run string, r tracking.Run) bool {
+func replaces(run string, r *tracking.Run) bool {
 	return run != "" && run == r.ID && r.Status == tracking.Staged && r.Wish != tracking.Cancel
 }
 
@@ -186,7 +186,7 @@ func (o *Orchestrator) MaxArchive() int64 { return cmp.Or(o.c.MaxArchive, archiv
 // the archive. No member unpacks it unless all members in v have enough free space.
 func (o *Orchestrator) publish(ctx context.Context, v decide.View, upload *staging.Upload, d archive.Digest,
 	opt StageOptions) (Staged, error) {
-	got, err := upload.Verify(ctx, func(ctx context.Context, need int64) error { return o.peers.RequireSpace(ctx, v, need) })
+	got, err := upload.Verify(ctx, func(ctx context.Context, need int64) error { return o.peers.RequireSpace(ctx, &v, need) })
 	if err != nil {
 		return Staged{}, err
 	}
@@ -207,8 +207,8 @@ func (o *Orchestrator) publish(ctx context.Context, v decide.View, upload *stagi
 			}
 			return nil, record.ErrRetry
 		case s == tracking.Working && v.Run.Wish == tracking.Cancel, v.Run.GoesBack():
-			return nil, refuseCancelling(v.Run)
-		case replaces(opt.Replace, v.Run):
+			return nil, refuseCancelling(&v.Run)
+		case replaces(opt.Replace, &v.Run):
 		case s == tracking.Staging, s == tracking.Staged, s == tracking.Working:
 			return nil, &Refusal{Kind: Conflict, Reason: reasons.AlreadyStaged,
 				Message: decide.Title(v.Run.Archive) + " was staged at the same time",

@@ -28,7 +28,7 @@ func (o *Orchestrator) Start(ctx context.Context, opt StartOptions) (string, err
 					Message: fmt.Sprintf("run %s is rolling back to %s", v.Run.ID, v.Run.Archive.Version),
 					Remedy:  "wait until it has ended, or cancel it"}
 			}
-			if err := requireSameRollout(v.Run, opt.Rollout); err != nil {
+			if err := requireSameRollout(&v.Run, opt.Rollout); err != nil {
 				return false, err
 			}
 			if len(opt.Forget) > 0 {

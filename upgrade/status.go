@@ -30,14 +30,14 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	members, inContact := v.Members, slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Healthy })
 	unready := o.probeUnhealthy(ctx, &v, peer.IsReady)
 	due := o.peers.DueCertificates(ctx, v.Members)
-	peerReports := o.askVersions(ctx, v)
+	peerReports := o.askVersions(ctx, &v)
 	r, duplicated := v.Run, v.Duplicates()
 	s := Status{
 		Schema: StatusSchema, ObservedAt: v.Now, ObservedBy: o.self, Revision: r.Rev,
 		Product: o.started.Identity.Product, Status: cmp.Or(string(r.Status), "none"),
-		Phase: decide.NilIfEmpty(decide.PhaseOf(r)), FinalState: decide.NilIfEmpty(r.FinalState), Waiting: v.Waiting(), Versions: map[string]int{},
+		Phase: decide.NilIfEmpty(decide.PhaseOf(&r)), FinalState: decide.NilIfEmpty(r.FinalState), Waiting: v.Waiting(), Versions: map[string]int{},
 		Members:    []StatusMember{},
-		Paused:     decide.Paused(r),
+		Paused:     decide.Paused(&r),
 		Transcript: StatusTranscript{Total: r.Lines, Lines: append([]tracking.Line{}, r.Log...)},
 
 		ProgramPath: o.started.Program.Path,
@@ -48,11 +48,11 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 	if o.c.StopTimeout > defaultStopTimeout && o.c.Stop != nil && !o.c.Restart.Overlaps {
 		s.StopTimeout = o.c.StopTimeout
 	}
-	s.Waiting = cmp.Or(localWait(o.life, o.shortage.Load(), r), s.Waiting, v.Unknown())
+	s.Waiting = cmp.Or(localWait(o.life, o.shortage.Load(), &r), s.Waiting, v.Unknown())
 	s.Unsigned = o.c.AllowUnsigned && !o.started.Journal.Now().Signed
 	if r.ID != "" {
 		s.Run = v.StatusRun()
-		if wasCancelled(r) { // even if it also failed
+		if wasCancelled(&r) { // even if it also failed
 			s.Run.Result = decide.NilIfEmpty("cancelled")
 		}
 	}
@@ -78,7 +78,7 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 			sm.ProgramPath = s.ProgramPath
 		}
 		sm.Certificate, sm.Silent = due()[sm.ID], o.peers.WhyUnreachable(m)
-		if !decide.UnderWay(r) {
+		if !decide.UnderWay(&r) {
 			sm.AtPath, sm.Damaged = peerReports[sm.ID].AtPath, peerReports[sm.ID].Damaged
 			if sm.ID == o.self {
 				sm.AtPath, sm.Damaged = o.binaries.AtPath(ctx), v.Local.Standing.Damaged
@@ -88,7 +88,7 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 		if sm.ID == o.self && r.Status != tracking.Working {
 			sm.Data, sm.Bake = o.data.Status(), o.bake.Status()
 		}
-		sm.Old = o.old.On(sm.ID, v, peerReports)
+		sm.Old = o.old.On(sm.ID, &v, peerReports)
 		s.Members = append(s.Members, sm)
 		if sm.Version != "" {
 			s.Versions[sm.Version]++
@@ -103,24 +103,24 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 			}
 		}
 	}
-	o.addOutputs(ctx, v, s.Members, peerReports)
+	o.addOutputs(ctx, &v, s.Members, peerReports)
 	kept := slices.ContainsFunc(s.Members, func(m StatusMember) bool { return m.Previous != nil })
 	rollback := v.PossibleRollback()
 	rollback.Forward = v.LeadsForward(rollback.To)
-	s.Rollback, s.Feed, s.Fleet = &rollback, o.feed.Status(ctx, v, peerReports), v.StatusFleet()
+	s.Rollback, s.Feed, s.Fleet = &rollback, o.feed.Status(ctx, &v, peerReports), v.StatusFleet()
 	s.Waves = v.StatusWaves()
 	if s.Waves != nil {
 		s.Progress.Skipped += len(s.Waves.Failed)
 	}
 	s.Left, s.Analysis = v.TimeLeft(s.Waves), v.StatusAnalysis()
 	if s.Analysis != nil {
-		s.Analysis.Route = o.peers.Route(ctx, v, s.Analysis.Evidence, peerReports, o.successor.Route)
+		s.Analysis.Route = o.peers.Route(ctx, &v, s.Analysis.Evidence, peerReports, o.successor.Route)
 	}
 	repeats := v.DueRollback().Version != ""
 	commits := kept && !repeats && !v.Committed() && r.Fleet.Halted == "" && v.Outdated() == "" && len(duplicated) == 0 &&
 		!slices.ContainsFunc(s.Members, func(m StatusMember) bool { return len(m.Old) > 0 })
 	moves := len(rollback.Members) > 0 || repeats
-	s.Actions = decide.Actions(r, commits, moves && !v.ResumesRollback())
+	s.Actions = decide.Actions(&r, commits, moves && !v.ResumesRollback())
 	if x := r.Archive.Expires; !x.IsZero() && !v.Now.Before(x) { // an expired archive would be refused
 		s.Actions = slices.DeleteFunc(s.Actions, func(verb string) bool { return verb == "start" || verb == "retry" })
 	}
@@ -141,7 +141,7 @@ func (o *Orchestrator) Status(ctx context.Context) (Status, error) {
 
 // localWait returns a local obstacle that this member cannot write to the record: a stalled control loop, or a shortage
 // of resources during the run r. It returns nil if there is none.
-func localWait(life *lifecycle.State, shortage *tracking.Waiting, r tracking.Run) *tracking.Waiting {
+func localWait(life *lifecycle.State, shortage *tracking.Waiting, r *tracking.Run) *tracking.Waiting {
 	if no, since := life.Stalled(); no != nil {
 		return &tracking.Waiting{Reason: no.Reason, Member: no.Member, Because: []string{no.Member}, Since: since,
 			Message: no.Message, Do: no.Remedy}
@@ -158,7 +158,7 @@ const maxOutputs = 3
 
 // addOutputs sets Output, the last lines from a failed binary, for up to maxOutputs failed members, beginning with the
 // one that failed the run. members must be in the order of v.Members.
-func (o *Orchestrator) addOutputs(ctx context.Context, v decide.View, members []StatusMember, peerReports map[string]PeerReport) {
+func (o *Orchestrator) addOutputs(ctx context.Context, v *decide.View, members []StatusMember, peerReports map[string]PeerReport) {
 	var failed []cluster.Member
 	for i, m := range members {
 		if m.ID == v.Run.FailedMember {
@@ -171,7 +171,7 @@ func (o *Orchestrator) addOutputs(ctx context.Context, v decide.View, members []
 		return
 	}
 	failed = failed[:min(len(failed), maxOutputs)]
-	found := o.peers.Outputs(ctx, v, failed, peerReports)
+	found := o.peers.Outputs(ctx, *v, failed, peerReports)
 	own := slices.ContainsFunc(failed, func(m cluster.Member) bool { return string(m.ID) == o.self })
 	if run, lines := o.output.Get(); own && run == v.Run.ID {
 		found[o.self] = lines
@@ -182,7 +182,7 @@ func (o *Orchestrator) addOutputs(ctx context.Context, v decide.View, members []
 }
 
 // wasCancelled reports whether r has ended because an operator cancelled it.
-func wasCancelled(r tracking.Run) bool {
+func wasCancelled(r *tracking.Run) bool {
 	e, ended := r.Ending()
 	return ended && e.Result == tracking.EndCancelled
 }
@@ -203,7 +203,7 @@ func (o *Orchestrator) Installed(ctx context.Context) (bool, error) {
 	if v.Run.Kind == tracking.KindRollback {
 		return v.Finished(o.self), nil
 	}
-	rel, err := o.staging.Release(ctx, v.Run)
+	rel, err := o.staging.Release(ctx, &v.Run)
 	if err != nil {
 		return false, err
 	}

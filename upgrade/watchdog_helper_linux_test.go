@@ -260,7 +260,7 @@ func (s *watchedServer) config(method restart.Method) Config {
 // confirm ends the trial, as the acceptance of the new binary does.
 func (s *watchedServer) confirm() {
 	parts := turn.Parts{Started: s.guard, Log: hclog.NewNullLogger(), Staging: new(staging.Stager)}
-	s.must(turn.NewTrial(parts, turn.TrialConfig{}).End(context.Background(), decide.View{}, true))
+	s.must(turn.NewTrial(parts, turn.TrialConfig{}).End(context.Background(), &decide.View{}, true))
 }
 
 // leave plays the old binary in its turn.

@@ -32,7 +32,7 @@ func (c Config) validateRollout() error {
 }
 
 // requireSameRollout refuses a repeated request for the run r if it asks for different waves or limits than r has.
-func requireSameRollout(r tracking.Run, asked tracking.Rollout) error {
+func requireSameRollout(r *tracking.Run, asked tracking.Rollout) error {
 	if has := r.Rules.Rollout; rollout.Resolve(asked, has) != has {
 		return &Refusal{Kind: Conflict, Reason: reasons.RunInProgress,
 			Message: fmt.Sprintf("run %s is already running, with %s", r.ID, cmp.Or(rollout.Flags(has), "one member at a time")),
@@ -55,7 +55,7 @@ func (o *Orchestrator) planWaves(ctx context.Context, v decide.View, rules track
 	serial, unknown := "", false
 	if rules.Rollout.Waves != "" && !v.Standalone() {
 		serial, unknown = v.RunsWithoutWaves(), opt.Head != nil
-		if serial == "" && !unknown && o.checker.StagedLacks(ctx, v.Run, decide.WavesMark) {
+		if serial == "" && !unknown && o.checker.StagedLacks(ctx, &v.Run, decide.WavesMark) {
 			serial = p.To + " does not support waves"
 		}
 	}
@@ -64,7 +64,7 @@ func (o *Orchestrator) planWaves(ctx context.Context, v decide.View, rules track
 		w.Notes = append(w.Notes, "one member at a time if "+p.To+" does not support waves; this is known once it is staged")
 	}
 	if rules.Rollout.FetchByWave {
-		w.Notes = append(w.Notes, fetchNote(v, opt))
+		w.Notes = append(w.Notes, fetchNote(&v, opt))
 	}
 	return w
 }

@@ -43,7 +43,7 @@ func TestReadOnlyCallersSeeNoErrorText(t *testing.T) {
 	h := &Handler{c: Config{Authorize: func(*http.Request, Right) error { return errors.New("read-only") }}}
 	refused := func(err error) Error { return encodeError("system", "upgrade", h.errorFor(nil, err)) }
 	for want, seen := range map[string]any{
-		"the new binary is not ready": situation.Document{Status: status, Situation: situation.Of(status, time.Now())},
+		"the new binary is not ready": situation.Document{Status: status, Situation: situation.Of(&status, time.Now())},
 		"was rolled back":             failed,
 		"is not ready":                working,
 		"PutBack": edited([]tracking.Ending{{Reason: reason, Text: text, Cut: cut,

@@ -63,7 +63,7 @@ func (h *Handler) statusView(r *http.Request) view {
 		// The tag is weak, because documents of one revision differ in their timestamps. The record is shared, so all
 		// members return the same tag.
 		etag := fmt.Sprintf(`W/"status-%d"`, s.Revision)
-		doc := situation.Document{Status: s, Situation: situation.Of(s, s.ObservedAt)}
+		doc := situation.Document{Status: s, Situation: situation.Of(&s, s.ObservedAt)}
 		if s.Stale {
 			etag = fmt.Sprintf(`W/"status-%d-stale"`, s.Revision)
 		} else if wait := localWait(&s); wait != "" {
@@ -88,7 +88,7 @@ func localWait(s *api.Status) string {
 // analysisTag returns an ETag suffix that changes with the canary analysis of a run in progress, since new evidence
 // does not change the record's revision. It changes at most every five seconds, so that a watch cannot spin.
 func analysisTag(s *api.Status) string {
-	if s.Analysis == nil || !situation.Working(*s) {
+	if s.Analysis == nil || !situation.Working(s) {
 		return ""
 	}
 	return fmt.Sprint("-", s.Analysis.Evidence.At.Unix()/5)

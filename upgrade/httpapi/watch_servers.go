@@ -96,7 +96,7 @@ func (s *servers) order() []string {
 		return all
 	}
 	members := slices.Clone(s.known.Members)
-	stable.Sort(members, func(a, b api.StatusMember) int { return preference(a) - preference(b) })
+	stable.Sort(members, func(a, b api.StatusMember) int { return preference(&a) - preference(&b) })
 	if len(members) > maxLearned { // not all can be tried, so keep only healthy ones
 		members = slices.DeleteFunc(members, func(m api.StatusMember) bool { return !m.Healthy })
 		members = members[:min(len(members), maxLearned)]
@@ -121,7 +121,7 @@ func (s *servers) isConfigured(member string) bool {
 }
 
 // preference ranks m as a server to poll, lowest first: the leader, members that will not restart again, all others.
-func preference(m api.StatusMember) int {
+func preference(m *api.StatusMember) int {
 	switch {
 	case m.Role == "leader":
 		return 0

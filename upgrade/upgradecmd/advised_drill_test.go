@@ -212,7 +212,7 @@ func showsReason(s api.Status, reason string) bool {
 	waits := func(w *tracking.Waiting) bool { return w != nil && w.Reason == reason }
 	return waits(s.Waiting) || s.Feed != nil && waits(s.Feed.Waiting) || s.Run != nil && is(s.Run.Reason) ||
 		slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
-			return is(m.Reason) || m.NotServing == reason && !situation.Working(s)
+			return is(m.Reason) || m.NotServing == reason && !situation.Working(&s)
 		})
 }
 
@@ -220,7 +220,7 @@ func showsReason(s api.Status, reason string) bool {
 func (d *drill) settle() {
 	d.Helper()
 	d.until("the end of the run", func(s api.Status) bool {
-		return !situation.Working(s) && !situation.Cancelling(s) && situation.PendingRollback(s) == nil
+		return !situation.Working(&s) && !situation.Cancelling(&s) && situation.PendingRollback(&s) == nil
 	})
 	d.sleep(3 * time.Second)
 }

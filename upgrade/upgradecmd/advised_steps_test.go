@@ -99,7 +99,7 @@ func (d *drill) observe(s adviceScene, manual bool) {
 	wait := situation.ReasonOf(s.reason).Wait
 	switch {
 	case wait == situation.Routine, wait == situation.Bounded:
-	case wait == 0, !manual, wait == situation.Manual && before.Waiting == nil, situation.Halted(before):
+	case wait == 0, !manual, wait == situation.Manual && before.Waiting == nil, situation.Halted(&before):
 		return
 	default:
 		d.fix()
@@ -128,21 +128,21 @@ func (d *drill) follow(s adviceScene, command string, manual bool) {
 		d.finishesOn(before.Run.To)
 	case "rollback":
 		d.exits(CodeOK, command)
-		d.finishesOn(situation.Target(before))
+		d.finishesOn(situation.Target(&before))
 	case "status":
 		if d.exits(s.watched, command); s.watched == CodeOK && len(flags) > 0 {
 			d.finishesOn(before.Run.To)
 		}
 	case "cancel", "unstage":
 		d.exits(CodeOK, command)
-		if situation.Migration(before) == "" {
+		if situation.Migration(&before) == "" {
 			d.until("no run", situation.Idle)
 		} else {
-			d.until("a member serves", func(now api.Status) bool { return situation.CountServing(now).Count > 0 })
+			d.until("a member serves", func(now api.Status) bool { return situation.CountServing(&now).Count > 0 })
 		}
 	case "commit":
 		d.exits(CodeOK, command)
-		d.until("no rollback target", func(now api.Status) bool { return situation.Target(now) == "" })
+		d.until("no rollback target", func(now api.Status) bool { return situation.Target(&now) == "" })
 	case "put-back":
 		d.putBack(step, before.Run.From)
 	case "check", "available":
@@ -160,15 +160,15 @@ func (d *drill) follow(s adviceScene, command string, manual bool) {
 // replacesManualStep reports whether a command is for an operator who cannot do the manual step: it gives up the run,
 // a member that is down, or the quorum.
 func replacesManualStep(s api.Status, step situation.Step) bool {
-	return step.Command[0] == "cancel" || step.Command[0] == "retry" && situation.Working(s) ||
-		slices.ContainsFunc(situation.Down(s), func(id string) bool { return slices.Contains(step.Command, id) })
+	return step.Command[0] == "cancel" || step.Command[0] == "retry" && situation.Working(&s) ||
+		slices.ContainsFunc(situation.Down(&s), func(id string) bool { return slices.Contains(step.Command, id) })
 }
 
 // finishesOn fails the test unless the run finishes, and all members that are part of it serve that version.
 func (d *drill) finishesOn(version string) {
 	d.Helper()
 	d.until("all members serve "+version, func(s api.Status) bool {
-		finished := situation.Finished(s) && s.Waiting == nil
+		finished := situation.Finished(&s) && s.Waiting == nil
 		return finished && !slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
 			skipped := slices.Contains(s.Run.Forgotten, m.ID) || s.Fleet != nil && !m.Healthy
 			return !skipped && (m.Version != version || m.NotServing != "" || d.machine(m.ID).Installed() != version)
@@ -186,6 +186,6 @@ func (d *drill) putBack(step situation.Step, version string) {
 		d.Fatalf("%s has %s, want %s", step.Member, got, version)
 	}
 	d.until("all members serve "+version, func(s api.Status) bool {
-		return situation.Ended(s) && s.Versions[version] == len(s.Members) && situation.CountServing(s).Why == ""
+		return situation.Ended(&s) && s.Versions[version] == len(s.Members) && situation.CountServing(&s).Why == ""
 	})
 }

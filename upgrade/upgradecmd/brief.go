@@ -34,7 +34,7 @@ func (c sizedClient) Status(ctx context.Context) (api.Status, error) {
 	status, err := c.client.Status(ctx)
 	c.recordSize(len(status.Members))
 	if err == nil {
-		c.s.warnNoteLost(status)
+		c.s.warnNoteLost(&status)
 	}
 	return status, err
 }

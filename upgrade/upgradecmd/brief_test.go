@@ -89,18 +89,18 @@ func TestEveryScreenFitsAtTenThousand(t *testing.T) {
 			"finished": c.status("finished", c.n, 0, false), "tolerated": c.status("finished", c.n, 0, true),
 		} {
 			fits("status, "+state, statusOf(v, s), statusOf(plain, s))
-			fits("question, "+state, nil, append(previewRollback(s).text(s), screen.MemberStatesText(s), cancelConsequences(s), screen.RunningText(s),
-				strings.Join(situation.RollbackWarnings(s), " ")))
-			if situation.Ended(s) {
-				fits("result, "+state, screen.EndingText(v, s), screen.EndingText(plain, s))
-			} else if lines := screen.WatchLines(v, s); !situation.Idle(s) {
+			fits("question, "+state, nil, append(previewRollback(&s).text(&s), screen.MemberStatesText(&s), cancelConsequences(&s), screen.RunningText(&s),
+				strings.Join(situation.RollbackWarnings(&s), " ")))
+			if situation.Ended(&s) {
+				fits("result, "+state, screen.EndingText(v, &s), screen.EndingText(plain, &s))
+			} else if lines := screen.WatchLines(v, &s); !situation.Idle(s) {
 				fits("live, "+state, append(lines, "", ""), nil)
 			}
 		}
 		for _, fails := range []bool{false, true} {
 			r := *c.check(fails)
 			fits("check", screen.CheckText(v, r, "", false), screen.CheckPlain(plain, r))
-			fits("plan", screen.PlanText(v, *c.plan(fails), ""), refusalLines(plain, CodeRefused, refusalOf(r.Checks), ""))
+			fits("plan", screen.PlanText(v, c.plan(fails), ""), refusalLines(plain, CodeRefused, refusalOf(r.Checks), ""))
 		}
 	}
 }
@@ -142,8 +142,8 @@ func TestBriefWatchReportsOnlyLongWaits(t *testing.T) {
 func TestToleratedFailuresKeepTheExitCode(t *testing.T) {
 	s := crowd{n: 10, waves: "1,50%"}.status("finished", 10, 0, true)
 	s.Fleet, s.Run.Kind = nil, tracking.KindRollback
-	if codeOfState(situation.Result(s)) != CodeOK {
-		t.Errorf("exit code %d", codeOfState(situation.Result(s)))
+	if codeOfState(situation.Result(&s)) != CodeOK {
+		t.Errorf("exit code %d", codeOfState(situation.Result(&s)))
 	}
 }
 

@@ -137,7 +137,7 @@ func TestGoldenCanaryOfALargeFleet(t *testing.T) {
 	s.Analysis.Held = true
 	v := term.View{Width: 80, Height: 24, Brief: true, Now: begun, Loc: time.UTC,
 		Hint: func(words ...string) string { return "provd upgrade " + strings.Join(words, " ") }}
-	status, live := screen.StatusText(v, s, situation.Of(s, begun)), screen.WatchLines(v, s)
+	status, live := screen.StatusText(v, &s, situation.Of(&s, begun)), screen.WatchLines(v, &s)
 	if len(status) > 23 || len(live) > 22 {
 		t.Errorf("the status has %d lines, and the live view %d", len(status), len(live))
 	}

@@ -87,14 +87,14 @@ func runAuto(ctx context.Context, s *session, args []string) error {
 			Remedy: "start it with the URL or directory of a feed"}
 	}
 	if len(args) == 1 && p.Mode != api.AutoInstall {
-		s.warnOfUpgrade(now)
+		s.warnOfUpgrade(&now)
 	}
 	s.document(now.Feed, func() []string { return screen.FeedLines(s.outView(0), now.Feed) })
 	return nil
 }
 
 // warnOfUpgrade reports an upgrade that remains after automatic upgrades were turned off.
-func (s *session) warnOfUpgrade(now api.Status) {
+func (s *session) warnOfUpgrade(now *api.Status) {
 	if now.Run == nil || situation.IsRollback(now.Run) || !situation.Working(now) || situation.Cancelling(now) {
 		return
 	}

@@ -48,7 +48,7 @@ func runCancel(ctx context.Context, s *session, args []string) error {
 	}
 	s.reporter.Doing("")
 	if s.cmd.Flags().Changed(unchangedFlag) {
-		return s.declareUnchanged(ctx, c, before)
+		return s.declareUnchanged(ctx, c, &before)
 	}
 	if r := before.RollingRestart; r.InProgress() {
 		if err := c.CancelRestart(ctx, r.ID); err != nil {
@@ -59,16 +59,16 @@ func runCancel(ctx context.Context, s *session, args []string) error {
 		return nil
 	}
 	if s.cmd.Name() == "cancel" && before.Status == string(tracking.Finished) && before.Run != nil {
-		return s.tooLateToCancel(before)
+		return s.tooLateToCancel(&before)
 	}
-	if situation.PendingRollback(before) != nil {
-		return &api.Refusal{Kind: api.Conflict, Reason: reasons.Cancelling, Message: screen.PendingRollbackText(before),
+	if situation.PendingRollback(&before) != nil {
+		return &api.Refusal{Kind: api.Conflict, Reason: reasons.Cancelling, Message: screen.PendingRollbackText(&before),
 			Remedy: "wait until the rollback has started, then cancel it"}
 	}
 	working := before.Status == string(tracking.Working) && before.Run != nil
 	if working {
-		s.printText(func(v term.View) []string { return screen.HeldUpLines(v, before) })
-		if err := s.confirmCancel(ctx, before); err != nil {
+		s.printText(func(v term.View) []string { return screen.HeldUpLines(v, &before) })
+		if err := s.confirmCancel(ctx, &before); err != nil {
 			return err
 		}
 	}
@@ -79,12 +79,12 @@ func runCancel(ctx context.Context, s *session, args []string) error {
 		if err := c.Unstage(ctx); err != nil {
 			return err
 		}
-		s.done("removed", removedText(before), nil)
+		s.done("removed", removedText(&before), nil)
 		return nil
 	}
 	w := &watch{s: s, c: c, last: before, seq: before.Transcript.Total}
 	w.act = func(ctx context.Context, now api.Status) error {
-		if situation.Ended(now) || w.gone(now) {
+		if situation.Ended(&now) || w.gone(&now) {
 			return nil
 		}
 		return c.Unstage(ctx)
@@ -94,7 +94,7 @@ func runCancel(ctx context.Context, s *session, args []string) error {
 
 // tooLateToCancel returns the error for cancelling a finished run. Cancelling would only remove the archive, which the
 // operator could mistake for a rollback.
-func (s *session) tooLateToCancel(now api.Status) error {
+func (s *session) tooLateToCancel(now *api.Status) error {
 	next := "check the status:  " + s.tree.hint(s.cmd, "status")
 	if situation.Allows(now, "rollback") {
 		next = "to roll back:  " + s.tree.hint(s.cmd, situation.RollbackCommand(now)...)
@@ -105,7 +105,7 @@ func (s *session) tooLateToCancel(now api.Status) error {
 }
 
 // removedText describes what unstage has removed, and which previous binaries remain.
-func removedText(s api.Status) string {
+func removedText(s *api.Status) string {
 	where := ""
 	if !situation.Single(s) {
 		where = ", on " + screen.MemberIDs(s, s.Members)
@@ -122,7 +122,7 @@ func removedText(s api.Status) string {
 }
 
 // confirmCancel asks the operator to confirm a cancellation by typing the run's name.
-func (s *session) confirmCancel(ctx context.Context, before api.Status) error {
+func (s *session) confirmCancel(ctx context.Context, before *api.Status) error {
 	name := term.ShortRun(before.Run.ID)
 	return s.confirm(ctx, confirmation{
 		required:     "run " + name + " is running; confirmation is required to cancel it",
@@ -136,7 +136,7 @@ func (s *session) confirmCancel(ctx context.Context, before api.Status) error {
 }
 
 // cancelConsequences explains what cancelling the run would do, for the confirmation prompt.
-func cancelConsequences(s api.Status) string {
+func cancelConsequences(s *api.Status) string {
 	if situation.Migration(s) != "" {
 		return "Cancelling waits for no member, and removes the archive. Older members stay out of service."
 	}

@@ -31,9 +31,9 @@ func runCommit(ctx context.Context, s *session, args []string) error {
 	if before.Status == string(tracking.Working) && before.Run != nil {
 		return s.advise(&api.Refusal{Kind: api.Conflict, Reason: reasons.NotFinished,
 			Message: "run " + term.ShortRun(before.Run.ID) + " is still running; only a finished run can be committed",
-			Remedy:  "wait until it has ended"}, before)
+			Remedy:  "wait until it has ended"}, &before)
 	}
-	kept := screen.KeptOn(before)
+	kept := screen.KeptOn(&before)
 	if before.Run == nil || before.Run.CommittedAt == nil {
 		if err := s.confirmCommit(ctx, before, kept); err != nil {
 			return err
@@ -42,7 +42,7 @@ func runCommit(ctx context.Context, s *session, args []string) error {
 	s.onInterrupt("Whether it was committed is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.Doing("committing")
 	if err := c.Commit(ctx); err != nil {
-		return s.advise(err, before)
+		return s.advise(err, &before)
 	}
 	fields := map[string]any{}
 	if before.Run != nil {
@@ -55,13 +55,13 @@ func runCommit(ctx context.Context, s *session, args []string) error {
 			given[k.Version] = k.Members
 		}
 		fields["given_up"] = given
-		text = "rollback to " + screen.KeptList(before, kept, " is no longer possible", ", to ", "")
+		text = "rollback to " + screen.KeptList(&before, kept, " is no longer possible", ", to ", "")
 	}
-	if away := situation.Down(before); len(away) > 0 && !situation.Single(before) {
-		text += "; " + screen.NamesOf(before, screen.Cleaned(away), " ") + " commits when it returns"
+	if away := situation.Down(&before); len(away) > 0 && !situation.Single(&before) {
+		text += "; " + screen.NamesOf(&before, screen.Cleaned(away), " ") + " commits when it returns"
 	}
 	s.done("committed", text, fields)
-	for _, file := range screen.DataFiles(s.outView(0), before) {
+	for _, file := range screen.DataFiles(s.outView(0), &before) {
 		s.done("removes", file, nil)
 	}
 	return nil
@@ -71,15 +71,15 @@ func (s *session) confirmCommit(ctx context.Context, before api.Status, kept []s
 	to, means := "", "This deletes all previous binaries, although no member reports one."
 	if len(kept) > 0 {
 		to = " to " + kept[0].Version
-		means = "This deletes " + screen.KeptList(before, kept, ", kept", "; ", " beside the binary") +
+		means = "This deletes " + screen.KeptList(&before, kept, ", kept", "; ", " beside the binary") +
 			". Rollback will no longer be possible."
 	}
-	s.printText(func(v term.View) []string { return screen.FindingLines(v, situation.Of(before, before.ObservedAt)) })
+	s.printText(func(v term.View) []string { return screen.FindingLines(v, situation.Of(&before, before.ObservedAt)) })
 	all := []string{means}
 	if slices.ContainsFunc(before.Members, func(m api.StatusMember) bool { return m.Bake != nil && !m.Bake.Until.IsZero() }) {
 		all, to = append(all, "It ends the bake time."), to+"\nIt ends the bake time."
 	}
-	for _, file := range screen.DataFiles(s.outView(0), before) {
+	for _, file := range screen.DataFiles(s.outView(0), &before) {
 		all, to = append(all, "It removes "+file+"."), to+"\nIt removes "+file+"."
 	}
 	return s.confirm(ctx, confirmation{

@@ -77,10 +77,10 @@ func runLatest(ctx context.Context, s *session, args []string) error {
 		return err
 	}
 	if now.Status != string(tracking.Staged) { // another caller has already started it
-		if err := s.checkRunning(now); err != nil {
+		if err := s.checkRunning(&now); err != nil {
 			return err
 		}
-		s.warnBegun(now)
+		s.warnBegun(&now)
 		s.done("running", "run "+term.ShortRun(now.Run.ID)+" of "+term.Clean(d.Version)+" has already started", nil)
 		return (&watch{s: s, c: c, last: now}).toEnd(ctx)
 	}

@@ -44,9 +44,9 @@ func runPause(ctx context.Context, s *session, args []string) error {
 	text, fields := "no further member will start", map[string]any{}
 	if now, err := c.Status(ctx); err == nil && now.Run != nil { // the pause holds even if this fails
 		fields["run"] = now.Run.ID
-		if busy := situation.InFlightIDs(now); len(busy) > 0 {
+		if busy := situation.InFlightIDs(&now); len(busy) > 0 {
 			fields["in_flight"] = busy
-			text = pausedText(now, busy)
+			text = pausedText(&now, busy)
 		}
 	}
 	s.done("paused", text, fields)
@@ -68,7 +68,7 @@ func runResume(ctx context.Context, s *session, args []string) error {
 	if now, err := c.Status(ctx); err == nil && now.Run != nil {
 		fields["run"] = now.Run.ID
 		text = "run " + term.ShortRun(now.Run.ID) + " continues"
-		if lastResume(now) == "run.resumed" && !situation.Working(now) {
+		if lastResume(&now) == "run.resumed" && !situation.Working(&now) {
 			text = "the alarm is overruled; it ends 10 minutes after the run, or with the bake time, or by commit"
 		} else if now.Fleet != nil && (now.Status != string(tracking.Working) || now.Paused != nil) {
 			text = "the fleet is no longer halted"
@@ -82,7 +82,7 @@ func runResume(ctx context.Context, s *session, args []string) error {
 }
 
 // lastResume returns the type of the transcript's last resume event, or "" if there is none.
-func lastResume(s api.Status) string {
+func lastResume(s *api.Status) string {
 	for _, l := range slices.Backward(s.Transcript.Lines) {
 		if l.Type == "run.resumed" || l.Type == "fleet.resumed" {
 			return l.Type
@@ -92,7 +92,7 @@ func lastResume(s api.Status) string {
 }
 
 // pausedText explains that the members in busy will finish their upgrade despite the pause.
-func pausedText(s api.Status, busy []string) string {
+func pausedText(s *api.Status, busy []string) string {
 	verb := " is in flight and will be completed"
 	if len(busy) > 1 {
 		verb = " are in flight and will be completed"

@@ -26,7 +26,7 @@ func runPlan(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	s.document(plan, func() []string { return screen.PlanText(s.outView(0), plan, file) })
+	s.document(plan, func() []string { return screen.PlanText(s.outView(0), &plan, file) })
 	if !plan.Ready {
 		no := refusalOf(plan.Problems)
 		return &ExitError{Code: codeOfRefusal(no), Err: no}

@@ -99,7 +99,7 @@ func (s *session) watchRestart(ctx context.Context, c client, from api.Status) e
 			}
 		case e.Type == httpapi.EventStatus:
 			text := situation.RestartProgress(now.RollingRestart)
-			if detail := situation.RestartFinding(now).Detail; detail != "" {
+			if detail := situation.RestartFinding(&now).Detail; detail != "" {
 				text += ": " + detail
 			}
 			say("restart", text)
@@ -107,14 +107,14 @@ func (s *session) watchRestart(ctx context.Context, c client, from api.Status) e
 	}
 	s.setFinalStatus(now)
 	r, code := now.RollingRestart, CodeFailed
-	result := "Result: " + situation.RestartFinding(now).Detail
+	result := "Result: " + situation.RestartFinding(&now).Detail
 	if r.Do != "" {
 		result += ". Next: " + r.Do
 	}
 	s.printText(func(v term.View) []string { return term.Wrap("", "  ", term.Clean(result), v.Width) })
 	if r.Status == tracking.Finished {
 		return nil
-	} else if situation.DownAfterRestart(now) {
+	} else if situation.DownAfterRestart(&now) {
 		code = CodeNeedsHands
 	} else if r.Reason == reasons.Cancelled {
 		code = CodeCancelled

@@ -31,7 +31,7 @@ func runRetry(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	if err := s.confirmReplaced(ctx, before); err != nil {
+	if err := s.confirmReplaced(ctx, &before); err != nil {
 		return err
 	}
 	if err := s.checkNextStart(ctx, c, tracking.Failed); err != nil {
@@ -49,7 +49,7 @@ func runRetry(ctx context.Context, s *session, args []string) error {
 
 // confirmReplaced asks for confirmation if a retry would overwrite a manually installed binary, which caused the run to
 // fail.
-func (s *session) confirmReplaced(ctx context.Context, before api.Status) error {
+func (s *session) confirmReplaced(ctx context.Context, before *api.Status) error {
 	run := before.Run
 	if run == nil || before.Status != string(tracking.Failed) || deref(run.Reason) != reasons.WrongDigest {
 		return nil
@@ -58,7 +58,7 @@ func (s *session) confirmReplaced(ctx context.Context, before api.Status) error 
 		if m.ID != deref(run.FailedMember) {
 			continue
 		}
-		id, now, to := term.Clean(m.ID), screen.VersionOf(m), term.Clean(run.To)
+		id, now, to := term.Clean(m.ID), screen.VersionOf(&m), term.Clean(run.To)
 		return s.confirm(ctx, confirmation{
 			required:     fmt.Sprintf("confirmation is required to install %s on %s in place of %s", to, id, now),
 			to:           "To confirm without a terminal",

@@ -50,35 +50,35 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	if s.onlyData(before) {
-		return s.restoreOnly(ctx, before)
+	if s.onlyData(&before) {
+		return s.restoreOnly(ctx, &before)
 	}
 	before = withNamedTarget(before, s.runOptions.To)
-	if err := s.checkTarget(before); err != nil {
+	if err := s.checkTarget(&before); err != nil {
 		return err
 	}
 	now, restore := s.runOptions.Now, s.runOptions.RestoreData
 	if now && restore {
 		return usagef("--now and --%s cannot be combined: the data copy is not known during an upgrade", restoreFlag)
 	}
-	if situation.PendingRollback(before) != nil || now && situation.RollbackCancels(before) {
+	if situation.PendingRollback(&before) != nil || now && situation.RollbackCancels(&before) {
 		return s.rollbackNow(ctx, c, before)
 	}
-	if err := s.checkRunning(before); err != nil && situation.IsRollback(before.Run) {
+	if err := s.checkRunning(&before); err != nil && situation.IsRollback(before.Run) {
 		return err
 	}
-	to, way := s.runOptions.To, previewRollback(before)
-	if !s.nothingToAsk(before) {
-		if err := cmp.Or(s.advise(rollbackConflict(before), before), s.requireNamedTarget(before.Rollback)); err != nil {
+	to, way := s.runOptions.To, previewRollback(&before)
+	if !s.nothingToAsk(&before) {
+		if err := cmp.Or(s.advise(rollbackConflict(&before), &before), s.requireNamedTarget(before.Rollback)); err != nil {
 			return err
 		}
-		if err := s.confirmRollback(ctx, before); err != nil {
+		if err := s.confirmRollback(ctx, &before); err != nil {
 			return err
 		}
 		if err := s.checkNextStart(ctx, c, tracking.Status(before.Status)); err != nil {
 			return err
 		}
-		to = cmp.Or(to, situation.Target(before)) // pin the target that the operator confirmed
+		to = cmp.Or(to, situation.Target(&before)) // pin the target that the operator confirmed
 	}
 	return s.startFollowUp(ctx, c, before, followUp{
 		moves: way.moves,
@@ -86,7 +86,7 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 			return c.Rollback(ctx, s.runOptions.ForRollback(to))
 		},
 		describe: func(run *api.StatusRun, of *string) {
-			if situation.Idle(before) || run.RetryOf != nil || before.Rollback != nil && !situation.Undoes(before) {
+			if situation.Idle(before) || run.RetryOf != nil || before.Rollback != nil && !situation.Undoes(&before) {
 				of = nil // unknown: a removed run may never have started, and retries refer to the first run
 			}
 			*run = api.StatusRun{ID: run.ID, Kind: tracking.KindRollback, From: run.To, To: run.From, RollbackOf: of}
@@ -100,7 +100,7 @@ func runRollback(ctx context.Context, s *session, args []string) error {
 
 // rollbackConflict returns a refusal if s shows that a rollback is impossible now, because of a run in progress, a
 // staged archive or a commit. It is checked first, so that the operator is not asked to confirm in vain.
-func rollbackConflict(s api.Status) error {
+func rollbackConflict(s *api.Status) error {
 	no := &api.Refusal{Kind: api.Conflict}
 	switch run := s.Run; {
 	case run == nil:
@@ -120,7 +120,7 @@ func rollbackConflict(s api.Status) error {
 	return no
 }
 
-func (s *session) confirmRollback(ctx context.Context, before api.Status) error {
+func (s *session) confirmRollback(ctx context.Context, before *api.Status) error {
 	// With --yes, leave these refusals to a server that supports them, since it runs all its checks first.
 	if err := cmp.Or(s.foreseenRefusal(before), s.lacksCopy(before)); err != nil && (!s.yes || before.Rollback == nil) {
 		return err
@@ -184,18 +184,18 @@ func (l move) fields() map[string]any {
 // Older library versions do not report this. For them, the members that already run the target are inferred from the
 // run, if it has started; a release that is only staged reveals nothing. A removed rollback is undone like any other
 // run.
-func previewRollback(s api.Status) rollbackPreview {
+func previewRollback(s *api.Status) rollbackPreview {
 	b := rollbackPreview{to: term.Clean(situation.Target(s))}
-	gone := situation.Idle(s)
+	gone := situation.Idle(*s)
 	var going map[string]bool
 	if s.Rollback != nil {
 		going = screen.SetOf(s.Rollback.Members)
 	}
 	for _, m := range s.Members {
-		if situation.Excluded(s, m) {
+		if situation.Excluded(s, &m) {
 			continue
 		}
-		id, now, kept := term.Clean(m.ID), screen.VersionOf(m), term.Clean(deref(m.Previous))
+		id, now, kept := term.Clean(m.ID), screen.VersionOf(&m), term.Clean(deref(m.Previous))
 		onTarget := now == kept
 		if s.Run != nil && s.Run.StartedAt != nil && (!gone || s.Versions[s.Run.To] > 0) {
 			onTarget = (now == term.Clean(s.Run.To)) == (situation.IsRollback(s.Run) && !gone)
@@ -231,7 +231,7 @@ func previewRollback(s api.Status) rollbackPreview {
 }
 
 // text describes the rollback for the confirmation prompt, as a list of paragraphs.
-func (b rollbackPreview) text(s api.Status) []string {
+func (b rollbackPreview) text(s *api.Status) []string {
 	if situation.Large(s) {
 		return []string{b.summary(s)}
 	}
@@ -243,7 +243,7 @@ func (b rollbackPreview) text(s api.Status) []string {
 		}
 		sentences = append(sentences, "This rolls "+who+" from "+l.from+" back to "+l.to+".")
 	}
-	if len(sentences) > 0 && situation.Idle(s) && situation.IsRollback(s.Run) && b.moves[0].from == term.Clean(s.Run.To) {
+	if len(sentences) > 0 && situation.Idle(*s) && situation.IsRollback(s.Run) && b.moves[0].from == term.Clean(s.Run.To) {
 		sentences = append(sentences, "That undoes the last rollback.")
 	}
 	if len(b.onTarget) > 0 {
@@ -252,7 +252,7 @@ func (b rollbackPreview) text(s api.Status) []string {
 	if s.Rollback != nil {
 		for _, m := range s.Members {
 			if slices.Contains(s.Rollback.Cannot, m.ID) {
-				sentences = append(sentences, term.Clean(m.ID)+" cannot roll back to "+b.to+", and stays on "+screen.VersionOf(m)+".")
+				sentences = append(sentences, term.Clean(m.ID)+" cannot roll back to "+b.to+", and stays on "+screen.VersionOf(&m)+".")
 			} else if slices.Contains(b.noPrevious, term.Clean(m.ID)) {
 				sentences = append(sentences, term.Clean(m.ID)+" has not reported its version.")
 			}
@@ -268,7 +268,7 @@ func (b rollbackPreview) text(s api.Status) []string {
 }
 
 // summary describes the rollback of a large cluster, with counts instead of names.
-func (b rollbackPreview) summary(s api.Status) string {
+func (b rollbackPreview) summary(s *api.Status) string {
 	var sentences, legs []string
 	for _, l := range b.moves {
 		legs = append(legs, screen.CountOf(s, l.members)+" from "+l.from+" back to "+l.to)
@@ -299,7 +299,7 @@ func oldVersion(b rollbackPreview) string {
 }
 
 // movesText describes on one line which members roll back from and to which versions.
-func movesText(s api.Status, way []move) string {
+func movesText(s *api.Status, way []move) string {
 	parts := make([]string, len(way))
 	for i, l := range way {
 		parts[i] = "from " + l.from + " to " + l.to

@@ -19,8 +19,8 @@ import (
 // rollbackNow asks the server to cancel the upgrade in progress and then roll it back. The server performs both steps,
 // so the command need not keep running.
 func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) error {
-	if situation.PendingRollback(before) == nil { // otherwise the rollback is already requested
-		if err := s.confirmRollbackNow(ctx, before); err != nil {
+	if situation.PendingRollback(&before) == nil { // otherwise the rollback is already requested
+		if err := s.confirmRollbackNow(ctx, &before); err != nil {
 			return err
 		}
 	} else {
@@ -28,7 +28,7 @@ func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) 
 	}
 	s.onInterrupt("Whether the rollback has started is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.Doing("cancelling")
-	o := s.runOptions.ForRollback(situation.Target(before))
+	o := s.runOptions.ForRollback(situation.Target(&before))
 	o.Now, o.RestoreData = true, false // also when joining a pending rollback without --now
 	id, err := c.Rollback(ctx, o)
 	var no *api.Refusal
@@ -38,19 +38,19 @@ func (s *session) rollbackNow(ctx context.Context, c client, before api.Status) 
 			s.tree.hint(s.cmd, "cancel"), true}
 	}
 	if err != nil {
-		return s.advise(err, before)
+		return s.advise(err, &before)
 	}
 	if id == before.Run.ID {
 		return s.reportNothingToRollBack(before)
 	}
 	back := &api.StatusBack{Run: id, To: deref(before.Run.BackTo)}
-	if now, err := c.Status(ctx); err == nil && situation.PendingRollback(now) != nil {
+	if now, err := c.Status(ctx); err == nil && situation.PendingRollback(&now) != nil {
 		back = now.Run.GoesBack
 	}
 	run := *before.Run
 	run.GoesBack, before.Run = back, &run
-	s.done("back", screen.PendingRollbackText(before), map[string]any{"run": id, "to": back.To, "cancels": run.ID})
-	s.printText(func(v term.View) []string { return screen.HeldUpLines(v, before) })
+	s.done("back", screen.PendingRollbackText(&before), map[string]any{"run": id, "to": back.To, "cancels": run.ID})
+	s.printText(func(v term.View) []string { return screen.HeldUpLines(v, &before) })
 	if !flagBool(s.cmd, "watch") {
 		s.printText(func(v term.View) []string { return []string{"Watch it:  " + v.Hint("status", "--watch")} })
 		return nil
@@ -64,12 +64,12 @@ func (s *session) reportNothingToRollBack(before api.Status) error {
 		term.Clean(before.Run.To)+": there is nothing to roll back",
 		map[string]any{"run": before.Run.ID})
 	if before.Status != string(tracking.Working) {
-		s.printText(func(v term.View) []string { return furtherLines(v, before) })
+		s.printText(func(v term.View) []string { return furtherLines(v, &before) })
 	}
 	return nil
 }
 
-func (s *session) confirmRollbackNow(ctx context.Context, before api.Status) error {
+func (s *session) confirmRollbackNow(ctx context.Context, before *api.Status) error {
 	if err := s.foreseenRefusal(before); err != nil && !s.yes { // with --yes, the server refuses
 		return err
 	}
@@ -105,7 +105,7 @@ func (w *watch) toRollback(ctx context.Context, b *api.StatusBack, s api.Status)
 			if w.failure != nil {
 				return &ExitError{Code: CodeFailed, Err: w.failure}
 			}
-			w.s.printText(func(v term.View) []string { return stamped(v, s, goneText(v, w.last, s, w.cancel)) })
+			w.s.printText(func(v term.View) []string { return stamped(v, &s, goneText(v, w.last, s, w.cancel)) })
 			return wasCancelled("the watched run was cancelled, and the rollback has not begun")
 		}
 		if cause := wait.For(ctx, beginPatience/300); cause != nil {

@@ -44,7 +44,7 @@ func runStage(ctx context.Context, s *session, args []string) error {
 		return err
 	}
 	defer file.Close()
-	if err := s.confirmReplaceStaged(ctx, c, file, before); err != nil {
+	if err := s.confirmReplaceStaged(ctx, c, file, &before); err != nil {
 		return err
 	}
 	staged, err := s.send(ctx, c, file, before)
@@ -56,8 +56,8 @@ func runStage(ctx context.Context, s *session, args []string) error {
 		if staged.Stored {
 			return nil
 		}
-		if isBeingInstalled(before, staged) {
-			return []string{nextOfRun(v, before)}
+		if isBeingInstalled(&before, staged) {
+			return []string{nextOfRun(v, &before)}
 		}
 		return []string{"Start it:  " + v.Hint("start")}
 	})
@@ -76,7 +76,7 @@ func (s *session) openUpload(ctx context.Context, name string) (file *archiveFil
 		} else { // again after a download, without another login
 			before, unreached = c.Status(ctx)
 		}
-		return checkSize(size, before)
+		return checkSize(size, &before)
 	})
 	if err == nil && unreached == nil {
 		before, unreached = s.awaitRestart(ctx, c, before)
@@ -91,7 +91,7 @@ func (s *session) openUpload(ctx context.Context, name string) (file *archiveFil
 }
 
 // isBeingInstalled reports whether the uploaded archive is the one that a run in progress is already installing.
-func isBeingInstalled(before api.Status, staged api.Staged) bool {
+func isBeingInstalled(before *api.Status, staged api.Staged) bool {
 	return staged.Already && before.Status == string(tracking.Working) && before.Run != nil && before.Run.ID == staged.Run
 }
 
@@ -119,7 +119,7 @@ func (s *session) send(ctx context.Context, c client, file *archiveFile, before 
 	}
 	s.reporter.Doing("")
 	if file.replaces != "" {
-		s.done("replaced", notStartedText(before), map[string]any{"run": file.replaces})
+		s.done("replaced", notStartedText(&before), map[string]any{"run": file.replaces})
 	}
 	if body.sentAll() {
 		s.done("uploaded",
@@ -133,7 +133,7 @@ func (s *session) send(ctx context.Context, c client, file *archiveFile, before 
 		return staged, nil
 	}
 	if staged.Already && s.cmd.Name() == "stage" {
-		s.warnStaged(before)
+		s.warnStaged(&before)
 	}
 	if !staged.FetchByWave {
 		s.unused("every member has fetched the archive; plan shows why", "fetch-by-wave")
@@ -144,9 +144,9 @@ func (s *session) send(ctx context.Context, c client, file *archiveFile, before 
 			before.Members, lacking = splitByHolding(now.Members)
 		}
 	}
-	text := stagedText(before, staged, s.runOptions.Forget)
+	text := stagedText(&before, staged, s.runOptions.Forget)
 	if len(lacking) > 0 {
-		text += "; not on " + screen.MemberIDs(before, lacking)
+		text += "; not on " + screen.MemberIDs(&before, lacking)
 	}
 	s.done("staged", text, map[string]any{"run": staged.Run, "digest": file.Digest, "already": staged.Already,
 		"version": staged.Release.Manifest.Version})
@@ -196,7 +196,7 @@ func (s *session) explainInterruptedUpload(ctx context.Context, c client, file *
 
 // stagedText describes the staged release and the members that verified it. It omits the members that staging does not
 // wait for: the excluded ones in forgotten and, in a fleet, unreachable ones.
-func stagedText(s api.Status, staged api.Staged, forgotten []string) string {
+func stagedText(s *api.Status, staged api.Staged, forgotten []string) string {
 	there := slices.DeleteFunc(slices.Clone(s.Members), func(m api.StatusMember) bool {
 		return s.Fleet != nil && !m.Healthy || slices.Contains(forgotten, m.ID)
 	})
@@ -237,7 +237,7 @@ func splitByHolding(members []api.StatusMember) (holding, lacking []api.StatusMe
 
 // confirmReplaceStaged marks file as replacing another archive that is staged but not started. If another user staged
 // that archive, it asks for confirmation. The server refuses the replacement if the run starts meanwhile.
-func (s *session) confirmReplaceStaged(ctx context.Context, c client, file *archiveFile, before api.Status) error {
+func (s *session) confirmReplaceStaged(ctx context.Context, c client, file *archiveFile, before *api.Status) error {
 	run := before.Run
 	if run == nil || before.Status != string(tracking.Staged) || run.Archive == string(file.Digest) || situation.IsRollback(run) {
 		return nil
@@ -258,7 +258,7 @@ func (s *session) confirmReplaceStaged(ctx context.Context, c client, file *arch
 	})
 }
 
-func notStartedText(s api.Status) string {
+func notStartedText(s *api.Status) string {
 	return screen.VersionText(s.Run.To) + " was staged" + screen.ByWhom(s.Run.StartedBy) + ", and not started"
 }
 

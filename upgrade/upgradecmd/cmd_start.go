@@ -48,19 +48,19 @@ func runStart(ctx context.Context, s *session, args []string) error {
 	if err != nil {
 		return err
 	}
-	if situation.PendingRollback(before) != nil {
-		return &api.Refusal{Kind: api.Conflict, Reason: reasons.Cancelling, Message: screen.PendingRollbackText(before),
+	if situation.PendingRollback(&before) != nil {
+		return &api.Refusal{Kind: api.Conflict, Reason: reasons.Cancelling, Message: screen.PendingRollbackText(&before),
 			Remedy: "wait until that is done, and then stage an archive again"}
 	}
-	if situation.Cancelling(before) { // older library versions would report it as started
+	if situation.Cancelling(&before) { // older library versions would report it as started
 		return &api.Refusal{Kind: api.Conflict, Reason: reasons.Cancelling,
 			Message: "the " + situation.Kind(before.Run) + " is being cancelled",
 			Remedy:  "wait until it is cancelled, and then stage an archive again"}
 	}
-	if err := s.run(ctx, c, before); err != nil {
+	if err := s.run(ctx, c, &before); err != nil {
 		return err
 	}
-	if s.reportExistingRun(before) {
+	if s.reportExistingRun(&before) {
 		return nil
 	}
 	s.reportStarted(before)
@@ -70,7 +70,7 @@ func runStart(ctx context.Context, s *session, args []string) error {
 
 // reportExistingRun prints that nothing was started if the run was already finished or in progress, and reports whether
 // it was.
-func (s *session) reportExistingRun(before api.Status) bool {
+func (s *session) reportExistingRun(before *api.Status) bool {
 	switch {
 	case before.Run == nil:
 		return false
@@ -81,7 +81,7 @@ func (s *session) reportExistingRun(before api.Status) bool {
 		}
 		s.reporter.Done(step)
 	case before.Status == string(tracking.Working):
-		s.reportRunInProgress(before)
+		s.reportRunInProgress(*before)
 	default:
 		return false
 	}
@@ -97,11 +97,11 @@ func (s *session) reportRunInProgress(now api.Status) {
 		text = "is paused"
 	}
 	s.done("running", "run "+term.ShortRun(now.Run.ID)+" "+text+"; nothing was started", map[string]any{"run": now.Run.ID})
-	s.printText(func(v term.View) []string { return []string{nextOfRun(v, now)} })
+	s.printText(func(v term.View) []string { return []string{nextOfRun(v, &now)} })
 }
 
 // nextOfRun returns the command to suggest for a run in progress: resume if it is paused, and otherwise watch.
-func nextOfRun(v term.View, now api.Status) string {
+func nextOfRun(v term.View, now *api.Status) string {
 	if now.Paused != nil {
 		return "Continue:  " + v.Hint("resume")
 	}

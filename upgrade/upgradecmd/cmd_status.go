@@ -54,7 +54,7 @@ func runStatus(ctx context.Context, s *session, args []string) error {
 	}
 	v := s.outView(screen.Skew(status.ObservedAt, time.Now()))
 	v.Plain = v.Plain || !s.out.TTY
-	sit := situation.OfMember(status, status.ObservedAt, flagText(s.cmd, "member"))
+	sit := situation.OfMember(&status, status.ObservedAt, flagText(s.cmd, "member"))
 	if id := flagText(s.cmd, "member"); id != "" {
 		all := len(status.Members)
 		status.Members = slices.DeleteFunc(status.Members, func(m api.StatusMember) bool { return m.ID != id })
@@ -63,7 +63,7 @@ func runStatus(ctx context.Context, s *session, args []string) error {
 		}
 		status.Transcript.Lines = slices.DeleteFunc(status.Transcript.Lines, func(l tracking.Line) bool { return l.Member != id })
 	}
-	s.document(situation.Document{Status: status, Situation: sit}, func() []string { return screen.StatusText(v, status, sit) })
+	s.document(situation.Document{Status: status, Situation: sit}, func() []string { return screen.StatusText(v, &status, sit) })
 	if code := codeOfState(sit.State); flagBool(s.cmd, "exit-code") && code != CodeOK {
 		return &ExitError{Code: code}
 	}
@@ -99,18 +99,18 @@ func watchStatus(ctx context.Context, s *session, args []string) error {
 		return err
 	}
 	switch {
-	case status.RollingRestart.InProgress(), situation.DownAfterRestart(status), situation.RestartFailed(status):
+	case status.RollingRestart.InProgress(), situation.DownAfterRestart(&status), situation.RestartFailed(&status):
 		return s.watchRestart(ctx, c, status)
 	case status.Status == string(tracking.Working), status.Status == string(tracking.Staging), status.Status == string(tracking.Staged):
 		return (&watch{s: s, c: c, last: status}).toEnd(ctx)
 	}
 	s.setFinalStatus(status)
-	sit := situation.Of(status, status.ObservedAt)
-	s.printText(func(v term.View) []string { return screen.StatusText(v, status, sit) })
+	sit := situation.Of(&status, status.ObservedAt)
+	s.printText(func(v term.View) []string { return screen.StatusText(v, &status, sit) })
 	code := codeOfState(sit.State)
 	if !flagBool(s.cmd, "exit-code") { // the exit code reports the run's result
-		if code = CodeOK; situation.Ended(status) {
-			code = codeOfState(situation.Result(status))
+		if code = CodeOK; situation.Ended(&status) {
+			code = codeOfState(situation.Result(&status))
 		}
 	}
 	if code != CodeOK {

@@ -79,14 +79,14 @@ func (c crowd) status(state string, done, busy int, fail bool) api.Status {
 		Actions: map[string][]string{"none": {"stage", "rollback", "commit"}, "staged": {"start", "unstage"},
 			"working": {"pause", "unstage"}, "finished": {"rollback", "commit", "unstage"},
 			"failed": {"retry", "rollback", "unstage"}}[state]}
-	began := !situation.Idle(s) && !situation.Staged(s)
+	began := !situation.Idle(s) && !situation.Staged(&s)
 	if began {
 		s.Waves, s.Run.StartedAt, s.Progress.Total = c.wavesAt(done), ptr(begun.Add(-72*time.Second)), c.n
 	}
 	if began && !fail {
 		s.Waves.Rollout.MaxFailures = 0
 	}
-	if situation.Ended(s) {
+	if situation.Ended(&s) {
 		s.Run.FinishedAt, s.Run.Result, s.Waves.Left = &begun, &state, 0
 	}
 	for i := range c.n {

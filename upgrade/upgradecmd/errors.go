@@ -241,12 +241,12 @@ type advised struct {
 func (e *advised) Unwrap() error { return e.Refusal }
 
 // advise adds the next step to a refusal, if there is one. before is the status before the request.
-func (s *session) advise(err error, before api.Status) error {
+func (s *session) advise(err error, before *api.Status) error {
 	no := asRefusal(err)
 	if no == nil || codeOfKind(no.Kind) != CodeRefused {
 		return err
 	}
-	next := situation.AfterRefusal(before, s.cmd.Name(), no)
+	next := situation.AfterRefusal(*before, s.cmd.Name(), no)
 	if next.Command == nil {
 		return err
 	}

@@ -288,7 +288,7 @@ func (h *lossyHistory) followAdvice() {
 	if h.rng.IntN(3) > 0 {
 		lines = lines[:1]
 	}
-	for _, step := range situation.Of(s, s.ObservedAt).Next {
+	for _, step := range situation.Of(&s, s.ObservedAt).Next {
 		if len(step.Command) > 0 && step.Member == "" && !slices.Contains(step.Command, "--watch") {
 			lines = append(lines, strings.Join(step.Command, " "))
 		}
@@ -297,7 +297,7 @@ func (h *lossyHistory) followAdvice() {
 	switch verb, flags, _ := strings.Cut(line, " "); {
 	case verb == situation.File:
 		h.begin(flags)
-	case verb == "latest" && (situation.Halted(s) || situation.Working(s)): // it would watch for ever
+	case verb == "latest" && (situation.Halted(&s) || situation.Working(&s)): // it would watch for ever
 	default:
 		h.command(line)
 		h.rest()

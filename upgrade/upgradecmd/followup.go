@@ -39,7 +39,7 @@ func (s *session) startFollowUp(ctx context.Context, c client, before api.Status
 	s.onInterrupt("Whether it was started is not known.", "Check:  "+s.tree.hint(s.cmd, "status"))
 	s.reporter.Doing("starting")
 	id, err := next.begin(ctx, c)
-	if err = s.advise(err, before); err != nil {
+	if err = s.advise(err, &before); err != nil {
 		var led *advised
 		var no *api.Refusal
 		if !errors.As(err, &led) && errors.As(err, &no) && no.Remedy == "" {
@@ -53,13 +53,13 @@ func (s *session) startFollowUp(ctx context.Context, c client, before api.Status
 	if before.Run != nil && before.Run.ID == id { // another caller was first, or a response was lost
 		s.reportExcluded(ctx, c, next.excluded)
 		if watches && before.Status == string(tracking.Working) {
-			s.warnBegun(before)
+			s.warnBegun(&before)
 			s.done("running", "run "+term.ShortRun(id)+" is in progress; nothing was started", nil)
 			return (&watch{s: s, c: c, last: before}).toEnd(ctx)
 		}
-		if s.reportExistingRun(before) {
-			if situation.Further(before) {
-				s.printText(func(v term.View) []string { return furtherLines(v, before) })
+		if s.reportExistingRun(&before) {
+			if situation.Further(&before) {
+				s.printText(func(v term.View) []string { return furtherLines(v, &before) })
 			}
 			return nil
 		}
@@ -75,7 +75,7 @@ func (s *session) startFollowUp(ctx context.Context, c client, before api.Status
 	next.describe(&run, of)
 	if !watches {
 		run.StartedBy, run.Plan = "", "" // only the record has these
-		s.reportRun(&run, next.moves, before)
+		s.reportRun(&run, next.moves, &before)
 		s.printText(func(v term.View) []string { return []string{"Watch it:  " + v.Hint("status", "--watch")} })
 		return nil
 	}
@@ -86,7 +86,7 @@ func (s *session) startFollowUp(ctx context.Context, c client, before api.Status
 		if now.Run == nil || now.Run.ID != id {
 			now.Run = &run
 		}
-		s.reportRun(now.Run, next.moves, before)
+		s.reportRun(now.Run, next.moves, &before)
 	}
 	return w.toEnd(ctx)
 }
@@ -101,13 +101,13 @@ func (s *session) reportExcluded(ctx context.Context, c client, excluded []strin
 		slices.ContainsFunc(excluded, func(id string) bool { return !slices.Contains(now.Run.Forgotten, id) }) {
 		return
 	}
-	names := screen.NamesOf(now, screen.Cleaned(excluded), ", ")
+	names := screen.NamesOf(&now, screen.Cleaned(excluded), ", ")
 	s.done("forgotten", names+"; the run no longer waits for it", map[string]any{"run": now.Run.ID, "forgotten": excluded})
 }
 
 // reportRun prints that run has started, with the details that are known. For a rollback, moves lists the members'
 // version changes.
-func (s *session) reportRun(run *api.StatusRun, moves []move, status api.Status) {
+func (s *session) reportRun(run *api.StatusRun, moves []move, status *api.Status) {
 	text, fields := "the upgrade", map[string]any{}
 	if run.ID != "" {
 		text, fields["run"] = "run "+term.ShortRun(run.ID), run.ID

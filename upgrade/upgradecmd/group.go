@@ -97,12 +97,12 @@ func upgradeFile(ctx context.Context, s *session, args []string) error {
 		return err
 	}
 	defer file.Close()
-	switch same := before.Run != nil && before.Run.Archive == string(file.Digest) && !situation.Cancelling(before); {
+	switch same := before.Run != nil && before.Run.Archive == string(file.Digest) && !situation.Cancelling(&before); {
 	case same && before.Status == string(tracking.Working):
-		if err := s.checkRunning(before); err != nil {
+		if err := s.checkRunning(&before); err != nil {
 			return err
 		}
-		s.warnBegun(before)
+		s.warnBegun(&before)
 		s.done("running", "run "+term.ShortRun(before.Run.ID)+" of this archive is in progress; nothing is sent", nil)
 		return (&watch{s: s, c: c, last: before}).toEnd(ctx)
 	case same && before.Status == string(tracking.Staging):
@@ -119,7 +119,7 @@ func upgradeFile(ctx context.Context, s *session, args []string) error {
 		}
 		s.done("staged", "this archive is staged already; nothing is sent", nil)
 	default:
-		if err := s.confirmReplaceStaged(ctx, c, file, before); err != nil {
+		if err := s.confirmReplaceStaged(ctx, c, file, &before); err != nil {
 			return err
 		}
 		if err := s.checkFirst(ctx, c, file); err != nil {
@@ -180,33 +180,33 @@ func (s *session) startAndWatch(ctx context.Context, c client) error {
 	if err != nil {
 		return err
 	}
-	if situation.Ended(before) {
-		if err := s.run(ctx, c, before); err != nil {
+	if situation.Ended(&before) {
+		if err := s.run(ctx, c, &before); err != nil {
 			return err
 		}
 		if before.Status == string(tracking.Finished) { // otherwise it was started again
-			s.reportExistingRun(before)
+			s.reportExistingRun(&before)
 			s.setFinalStatus(before)
 			return nil
 		}
 	}
 	if before.Run == nil || before.Status != string(tracking.Staged) {
 		// Nothing is staged, or another operation is in progress. Let the server decide whether to start.
-		if err := s.run(ctx, c, before); err != nil {
+		if err := s.run(ctx, c, &before); err != nil {
 			return err
 		}
 		if before.Status == string(tracking.Working) {
-			s.warnBegun(before)
+			s.warnBegun(&before)
 		}
 		return (&watch{s: s, c: c, last: before, acted: s.reportStarted}).toEnd(ctx)
 	}
 	w := &watch{s: s, c: c, last: before, seq: before.Transcript.Total}
 	w.act = func(ctx context.Context, now api.Status) error {
 		if now.Status == string(tracking.Staged) {
-			if err := s.run(ctx, c, now); err != nil {
+			if err := s.run(ctx, c, &now); err != nil {
 				return err
 			}
-		} else if err := s.checkRunning(now); err != nil {
+		} else if err := s.checkRunning(&now); err != nil {
 			return err
 		}
 		s.onInterrupt("The upgrade continues.", "Watch it:  "+s.tree.hint(s.cmd, "status", "--watch"))
@@ -217,7 +217,7 @@ func (s *session) startAndWatch(ctx context.Context, c client) error {
 }
 
 // run asks the server to start the upgrade to the staged release.
-func (s *session) run(ctx context.Context, c client, before api.Status) error {
+func (s *session) run(ctx context.Context, c client, before *api.Status) error {
 	if err := s.checkRunning(before); err != nil {
 		return err
 	}
@@ -262,5 +262,5 @@ func staysStaged(k api.Kind) bool {
 
 // reportStarted prints that the run in the status now has started.
 func (s *session) reportStarted(now api.Status) {
-	s.reportRun(cmp.Or(now.Run, &api.StatusRun{}), nil, now)
+	s.reportRun(cmp.Or(now.Run, &api.StatusRun{}), nil, &now)
 }

@@ -13,7 +13,7 @@ const unchangedFlag = "schema-unchanged"
 
 // declareUnchanged implements "cancel --schema-unchanged VERSION". After confirmation, it declares that a failed
 // migration changed nothing, so that older members may serve again.
-func (s *session) declareUnchanged(ctx context.Context, c client, before api.Status) error {
+func (s *session) declareUnchanged(ctx context.Context, c client, before *api.Status) error {
 	version := flagText(s.cmd, unchangedFlag)
 	if version == "" {
 		return usagef("--%s needs the version whose migration has failed", unchangedFlag)
@@ -43,9 +43,9 @@ func (s *session) declareUnchanged(ctx context.Context, c client, before api.Sta
 		map[string]any{"version": version})
 	now, err := c.Status(ctx)
 	s.printText(func(v term.View) []string {
-		if err == nil && situation.Migration(now) != "" { // an earlier release also called NoWayBack
-			sit := situation.Of(now, now.ObservedAt)
-			return append(screen.FindingLines(v, sit), screen.StepLines(v, now, sit.Next)...)
+		if err == nil && situation.Migration(&now) != "" { // an earlier release also called NoWayBack
+			sit := situation.Of(&now, now.ObservedAt)
+			return append(screen.FindingLines(v, sit), screen.StepLines(v, &now, sit.Next)...)
 		}
 		return []string{"See which members still run it:  " + v.Hint("status")}
 	})

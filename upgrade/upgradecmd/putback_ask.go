@@ -61,7 +61,7 @@ func (s *session) mayReplaceAccepted(ctx context.Context, p *putback.Plan) error
 			case run != nil && run.CommittedAt != nil && run.To == p.From:
 				return &putback.Obstacle{Reason: putback.Committed,
 					Why: "the version was committed" + screen.ByWhom(run.CommittedBy) + " at " + term.Stamp(*run.CommittedAt)}
-			case r.answers(p.Program) && situation.EngineStalled(r.status): // no run could roll it back
+			case r.answers(p.Program) && situation.EngineStalled(&r.status): // no run could roll it back
 				hangs = true
 			case r.answers(p.Program) && p.Runs():
 				return &api.Refusal{Kind: api.Conflict, Reason: reasons.ServerAnswers,

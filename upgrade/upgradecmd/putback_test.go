@@ -54,32 +54,32 @@ func TestSilentLines(t *testing.T) {
 	v := term.View{Width: 40, Hint: func(words ...string) string { return "provd upgrade " + strings.Join(words, " ") }}
 	works := api.Status{Status: "working", Run: &api.StatusRun{From: "1.0", To: "1.1"}, Members: []api.StatusMember{{ID: "m1", Role: "single"}}, ProgramPath: path}
 	want := []string{"If the server hangs on 1.1, roll back to 1.0 on its machine:", "  " + path + " upgrade put-back"}
-	if got := screen.SilentLines(v, works, time.Minute); !slices.Equal(got, want) {
+	if got := screen.SilentLines(v, &works, time.Minute); !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
 	tried := works
 	tried.Waiting = &tracking.Waiting{Reason: reasons.LeaderOnTrial, Member: "m1"}
-	if got := strings.Join(screen.SilentLines(v, tried, time.Minute), " "); !strings.Contains(got, "that m1 runs") {
+	if got := strings.Join(screen.SilentLines(v, &tried, time.Minute), " "); !strings.Contains(got, "that m1 runs") {
 		t.Errorf("in the leader's trial: %q", got)
 	}
 	slow := works
 	slow.StopTimeout = 10 * time.Minute
-	if screen.SilentLines(v, slow, 10*time.Minute) != nil || screen.SilentLines(v, slow, 11*time.Minute) == nil {
+	if screen.SilentLines(v, &slow, 10*time.Minute) != nil || screen.SilentLines(v, &slow, 11*time.Minute) == nil {
 		t.Error("want put-back to be advised only after StopTimeout")
 	}
-	if got := screen.SilentLines(v, works, time.Second); got != nil {
+	if got := screen.SilentLines(v, &works, time.Second); got != nil {
 		t.Errorf("after a second: %q", got)
 	}
 	works.ProgramPath = "" // older library versions do not report it
-	if got := screen.SilentLines(v, works, time.Minute); !slices.Contains(got, "  provd upgrade put-back") {
+	if got := screen.SilentLines(v, &works, time.Minute); !slices.Contains(got, "  provd upgrade put-back") {
 		t.Errorf("%q", got)
 	}
 	works.Members = []api.StatusMember{{ID: "m1", State: "done"}, {ID: "m2", State: "restarting"}}
-	if got := screen.SilentLines(v, works, time.Minute); !strings.Contains(strings.Join(got, ""), "If m2 hangs") {
+	if got := screen.SilentLines(v, &works, time.Minute); !strings.Contains(strings.Join(got, ""), "If m2 hangs") {
 		t.Errorf("%q", got)
 	}
 	works.Status = "finished"
-	if got := screen.SilentLines(v, works, time.Minute); got != nil {
+	if got := screen.SilentLines(v, &works, time.Minute); got != nil {
 		t.Errorf("with nothing on trial: %q", got)
 	}
 }
@@ -98,7 +98,7 @@ func TestWaitingForSilentMember(t *testing.T) {
 	// nil: the lost member was the leader, which records waits.
 	for _, waiting := range []*tracking.Waiting{s.Waiting, nil} {
 		s.Waiting = waiting
-		for i, lines := range [][]string{statusOf(v, s), statusOf(plainView(v), s), screen.WatchLines(v, s)} {
+		for i, lines := range [][]string{statusOf(v, s), statusOf(plainView(v), s), screen.WatchLines(v, &s)} {
 			text := strings.Join(lines, "\n")
 			first := slices.IndexFunc(lines, func(line string) bool { return strings.Contains(line, "provd upgrade") })
 			if first < 0 || !slices.Equal(strings.Fields(lines[first]), strings.Fields([]string{want, plain, want}[i])) || strings.Count(text, "put-back") != 1 {
@@ -112,7 +112,7 @@ func TestWaitingForSilentMember(t *testing.T) {
 		}
 	}
 	s.Members[1].Healthy = true
-	for _, lines := range [][]string{statusOf(v, s), statusOf(plainView(v), s), screen.WatchLines(v, s)} {
+	for _, lines := range [][]string{statusOf(v, s), statusOf(plainView(v), s), screen.WatchLines(v, &s)} {
 		if text := strings.Join(lines, "\n"); strings.Contains(text, "put-back") {
 			t.Errorf("for one that answers:\n%s", text)
 		}

@@ -54,7 +54,7 @@ func TestStatusNamesTheRepair(t *testing.T) {
 			{ID: "m1", Healthy: true, Version: "1.0"},
 			{ID: "m2", Healthy: true, Version: "1.0", ProgramPath: path, Damaged: "1.1 rejected log entry 7"},
 		}}
-		text := strings.Join(screen.StepLines(v, s, situation.Of(s, s.ObservedAt).Next), "\n")
+		text := strings.Join(screen.StepLines(v, &s, situation.Of(&s, s.ObservedAt).Next), "\n")
 		if !strings.Contains(text, want) || !strings.Contains(text, "stop m2") || strings.Contains(text, "put-back") {
 			t.Errorf("for the binary %q:\n%s\nwant %q", path, text, want)
 		}

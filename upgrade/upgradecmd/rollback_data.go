@@ -14,7 +14,7 @@ import (
 
 // onlyData reports whether rollback --restore-data only has to restore the data: a member has already rolled back its
 // binary, runs on unchecked data, and no further version change is requested.
-func (s *session) onlyData(before api.Status) bool {
+func (s *session) onlyData(before *api.Status) bool {
 	to := s.runOptions.To
 	return s.runOptions.RestoreData && slices.ContainsFunc(before.Members, func(m api.StatusMember) bool {
 		return situation.CanRestoreCopy(m) && (to == m.Version || to == "" && (situation.Target(before) == "" || s.nothingToAsk(before)))
@@ -23,7 +23,7 @@ func (s *session) onlyData(before api.Status) bool {
 
 // restoreOnly restores the pre-upgrade data as put-back does, because a run cannot restart a server into the same
 // binary. It requires a standalone server on this machine.
-func (s *session) restoreOnly(ctx context.Context, before api.Status) error {
+func (s *session) restoreOnly(ctx context.Context, before *api.Status) error {
 	ask, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
 	path := before.ProgramPath
@@ -43,7 +43,7 @@ func (s *session) restoreOnly(ctx context.Context, before api.Status) error {
 }
 
 // lacksCopy returns a refusal if --restore-data is set, but the status shows a member without the required data copy.
-func (s *session) lacksCopy(before api.Status) error {
+func (s *session) lacksCopy(before *api.Status) error {
 	for _, m := range before.Members {
 		to := cmp.Or(situation.Target(before), deref(m.Previous)) // the oldest servers report no target
 		goes := to != "" && deref(m.Previous) == to && m.Healthy && !slices.Contains(s.runOptions.Forget, m.ID)

@@ -27,7 +27,7 @@ func withNamedTarget(s api.Status, to string) api.Status {
 }
 
 // furtherLines suggests the command for a rollback that is still possible, after a request that did not perform it.
-func furtherLines(v term.View, s api.Status) []string {
+func furtherLines(v term.View, s *api.Status) []string {
 	if !situation.Allows(s, "rollback") || s.Rollback == nil {
 		return nil
 	}
@@ -35,7 +35,7 @@ func furtherLines(v term.View, s api.Status) []string {
 }
 
 // nothingToAsk reports whether the rollback command would change nothing, and so needs no confirmation.
-func (s *session) nothingToAsk(before api.Status) bool {
+func (s *session) nothingToAsk(before *api.Status) bool {
 	run, to := before.Run, s.runOptions.To
 	switch {
 	case run == nil:
@@ -56,7 +56,7 @@ func (s *session) nothingToAsk(before api.Status) bool {
 
 // checkTarget returns a refusal if --to differs from the server's rollback target. It runs before the prompt, and also
 // covers older library versions, which do not know that option.
-func (s *session) checkTarget(before api.Status) error {
+func (s *session) checkTarget(before *api.Status) error {
 	wanted, to := s.runOptions.To, situation.Target(before)
 	if wanted == "" || wanted == to || before.Rollback != nil && (to == "" || s.nothingToAsk(before)) {
 		return nil
@@ -87,7 +87,7 @@ func (s *session) requireNamedTarget(way *api.StatusRollback) error {
 
 // foreseenRefusal returns a refusal if the status already shows that the rollback has no usable target, or that a
 // member cannot reach it.
-func (s *session) foreseenRefusal(before api.Status) error {
+func (s *session) foreseenRefusal(before *api.Status) error {
 	way := before.Rollback
 	if way == nil {
 		return nil
@@ -117,7 +117,7 @@ func (s *session) foreseenRefusal(before api.Status) error {
 			if m.NoWayBack {
 				no.Reason, cause = reasons.DataNotReadable, ", which has migrated its data and cannot roll back to "
 			}
-			why = append(why, term.Clean(m.ID)+" runs "+screen.VersionOf(m)+cause+term.Clean(way.To))
+			why = append(why, term.Clean(m.ID)+" runs "+screen.VersionOf(&m)+cause+term.Clean(way.To))
 		}
 	}
 	if len(why) == 0 {
@@ -128,7 +128,7 @@ func (s *session) foreseenRefusal(before api.Status) error {
 }
 
 // warnOfTarget prints warnings about the rollback target, such as that it was withdrawn.
-func (s *session) warnOfTarget(before api.Status) {
+func (s *session) warnOfTarget(before *api.Status) {
 	for _, text := range situation.RollbackWarnings(before) {
 		s.warn(term.Clean(text))
 	}

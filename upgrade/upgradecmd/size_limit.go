@@ -10,7 +10,7 @@ import (
 
 // checkSize returns a refusal if size exceeds the archive limit in the status now. Older library versions report no
 // limit, and check the size themselves. The size of the staged archive always passes, since this may be the same file.
-func checkSize(size int64, now api.Status) error {
+func checkSize(size int64, now *api.Status) error {
 	if now.MaxArchive == 0 || size <= now.MaxArchive || now.Run != nil && now.Run.ArchiveSize == size {
 		return nil
 	}

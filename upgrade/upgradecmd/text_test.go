@@ -27,7 +27,7 @@ func TestRemedyText(t *testing.T) {
 }
 
 func statusOf(v term.View, s api.Status) []string {
-	return screen.StatusText(v, s, situation.Of(s, v.Now))
+	return screen.StatusText(v, &s, situation.Of(&s, v.Now))
 }
 
 func plainView(v term.View) term.View {

@@ -17,7 +17,7 @@ func TestMemberStillOnTrial(t *testing.T) {
 		{ID: "m1", Version: "1", Healthy: true}, {ID: "m2", Version: "2", Healthy: true, OnTrial: true},
 	}}
 	for want, lines := range map[string][]string{
-		"m2 is still on trial":                screen.EndingText(v, s),
+		"m2 is still on trial":                screen.EndingText(v, &s),
 		"wait for the end of the trial on m2": statusOf(v, s),
 		"on_trial=true":                       statusOf(plainView(v), s),
 	} {

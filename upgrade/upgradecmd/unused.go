@@ -77,7 +77,7 @@ func (s *session) topName() string {
 
 // warnBegun warns that run options have no effect because the run has already started. It skips options that the run is
 // known to use.
-func (s *session) warnBegun(now api.Status) {
+func (s *session) warnBegun(now *api.Status) {
 	run := now.Run
 	if run == nil {
 		return
@@ -110,27 +110,27 @@ func (s *session) unusedRunFlags(why string, applies func(rollout.Option) bool) 
 func selectsTarget(o rollout.Option) bool { return o.Commands == rollout.Rollback }
 
 // warnStaged warns that a different --reason has no effect, because the archive was already staged.
-func (s *session) warnStaged(before api.Status) {
+func (s *session) warnStaged(before *api.Status) {
 	if before.Run != nil && before.Run.Note.Reason != s.runOptions.Note.Reason {
 		s.unused("the archive was staged before; give the reason with start", "reason")
 	}
 }
 
 // forgetsLate reports whether this command uses --forget to exclude a member from a run that is already in progress.
-func (s *session) forgetsLate(now api.Status) bool {
+func (s *session) forgetsLate(now *api.Status) bool {
 	name := s.cmd.Name()
 	return now.Status == string(tracking.Working) && (name == "start" || name == "retry") && s.cmd.Flags().Changed("forget")
 }
 
 // warnNoPause warns if --pause-after is so large that the run would never pause.
-func (s *session) warnNoPause(before api.Status) {
+func (s *session) warnNoPause(before *api.Status) {
 	if n := len(before.Members); n > 0 && s.runOptions.PauseAfter >= n {
 		s.unused("no member is left to upgrade after that many", "pause-after")
 	}
 }
 
 // warnNoteLost warns if the server that sent now is too old to store --reason. Such a server reports no MaxArchive.
-func (s *session) warnNoteLost(now api.Status) {
+func (s *session) warnNoteLost(now *api.Status) {
 	if now.MaxArchive == 0 {
 		s.unused(term.Clean(now.ObservedBy)+" runs an earlier version, which keeps no reason in the history", "reason")
 	}

@@ -135,7 +135,7 @@ func TestPreviewRollback(t *testing.T) {
 		for _, m := range c.members {
 			s.Versions[m.Version]++
 		}
-		if diff := cmp.Diff([]string{c.want}, previewRollback(s).text(s)); diff != "" {
+		if diff := cmp.Diff([]string{c.want}, previewRollback(&s).text(&s)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", c.name, diff)
 		}
 	}
@@ -144,13 +144,13 @@ func TestPreviewRollback(t *testing.T) {
 func TestKept(t *testing.T) {
 	one, other := "1", "0"
 	three := upgrade.Status{Members: []upgrade.StatusMember{{ID: "m1", Previous: &one}, {ID: "m2", Previous: &other}, {ID: "m3", Previous: &one}, {ID: "m4"}}}
-	if got := screen.KeptPhrase(three); got != "1 is kept on m1 m3, 0 on m2" {
+	if got := screen.KeptPhrase(&three); got != "1 is kept on m1 m3, 0 on m2" {
 		t.Errorf("kept: %s", got)
 	}
-	if got := screen.KeptList(three, screen.KeptOn(three), " is no longer possible", ", to ", ""); got != "1 is no longer possible on m1 m3, to 0 on m2" {
+	if got := screen.KeptList(&three, screen.KeptOn(&three), " is no longer possible", ", to ", ""); got != "1 is no longer possible on m1 m3, to 0 on m2" {
 		t.Errorf("given up: %s", got)
 	}
-	if got := screen.KeptPhrase(upgrade.Status{Members: make([]upgrade.StatusMember, 2)}); got != "" {
+	if got := screen.KeptPhrase(&upgrade.Status{Members: make([]upgrade.StatusMember, 2)}); got != "" {
 		t.Errorf("nobody keeps anything: %s", got)
 	}
 }

@@ -72,14 +72,14 @@ func (w *watch) follow(ctx context.Context) (status api.Status, over bool, err e
 				return status, false, err
 			}
 		}
-		w.show(e, status, heard)
+		w.show(e, &status, heard)
 		if e.Type == httpapi.EventEnd {
-			return status, !w.gone(status), nil
+			return status, !w.gone(&status), nil
 		}
-		if situation.EngineStalled(status) && (situation.IsRollback(status.Run) || situation.PendingRollback(status) != nil) {
-			return status, false, w.stalled(status)
+		if situation.EngineStalled(&status) && (situation.IsRollback(status.Run) || situation.PendingRollback(&status) != nil) {
+			return status, false, w.stalled(&status)
 		}
-		if !w.gone(status) {
+		if !w.gone(&status) {
 			w.last = status
 		}
 	}
@@ -102,7 +102,7 @@ func (w *watch) explainError(ctx context.Context, err error) error {
 }
 
 // show passes one event to the progress reporter. s is the latest status, which arrived at the time heard.
-func (w *watch) show(e httpapi.Event, s api.Status, heard time.Time) {
+func (w *watch) show(e httpapi.Event, s *api.Status, heard time.Time) {
 	r := w.s.reporter
 	w.s.size.Store(int64(len(s.Members)))
 	brief := w.s.brief()
@@ -127,7 +127,7 @@ func (w *watch) show(e httpapi.Event, s api.Status, heard time.Time) {
 		if w.gone(s) {
 			break
 		}
-		if r.Status(s, heard); !brief {
+		if r.Status(*s, heard); !brief {
 			break
 		}
 		if l, ok := w.digest.Status(s); ok {
@@ -137,9 +137,9 @@ func (w *watch) show(e httpapi.Event, s api.Status, heard time.Time) {
 		w.outage = &screen.Outage{
 			Planned: outageExpected(w.last),
 			Run:     situation.Kind(w.last.Run),
-			Product: screen.Product(w.last),
+			Product: screen.Product(&w.last),
 			Member:  w.last.ObservedBy,
-			Single:  situation.Single(w.last),
+			Single:  situation.Single(&w.last),
 			Since:   time.Now(),
 			Err:     e.Err,
 			Targets: w.targets(),
@@ -161,7 +161,7 @@ func (w *watch) show(e httpapi.Event, s api.Status, heard time.Time) {
 			o.Follow = e.Missed - o.Missed
 		}
 		r.Found(o)
-		r.Status(s, heard)
+		r.Status(*s, heard)
 	}
 }
 
@@ -169,14 +169,14 @@ func (w *watch) show(e httpapi.Event, s api.Status, heard time.Time) {
 // restart before any status shows its turn.
 func outageExpected(s api.Status) bool {
 	for _, m := range s.Members {
-		if !situation.Single(s) && m.ID != s.ObservedBy {
+		if !situation.Single(&s) && m.ID != s.ObservedBy {
 			continue
 		}
 		switch tracking.State(m.State) {
 		case tracking.Granted, tracking.Claimed, tracking.Prepared, tracking.Restarting:
 			return true
 		case tracking.Pending, "":
-			return situation.Single(s) && (s.Status == string(tracking.Working) || s.Status == string(tracking.Staged))
+			return situation.Single(&s) && (s.Status == string(tracking.Working) || s.Status == string(tracking.Staged))
 		}
 	}
 	return false
@@ -184,10 +184,10 @@ func outageExpected(s api.Status) bool {
 
 // targets names the servers that the watch tries during an outage.
 func (w *watch) targets() string {
-	if situation.Single(w.last) {
+	if situation.Single(&w.last) {
 		return term.Clean(w.s.endpoints[0])
 	}
-	return screen.MemberIDs(w.last, w.last.Members)
+	return screen.MemberIDs(&w.last, w.last.Members)
 }
 
 // unknown returns the error for a watch that gave up because no server responded. The upgrade has not necessarily
@@ -195,17 +195,17 @@ func (w *watch) targets() string {
 func (w *watch) unknown(err error) error {
 	s, v := w.last, w.s.errView(0)
 	who := "no member"
-	if situation.Single(s) {
+	if situation.Single(&s) {
 		who = "the server was not"
 	}
 	seen := v.Clock(w.outage.Since) + ", " + term.Clean(s.Status)
 	for _, m := range s.Members {
-		if situation.InFlight(m.State) && !situation.Large(s) {
+		if situation.InFlight(m.State) && !situation.Large(&s) {
 			seen += ", " + term.Clean(m.ID) + " " + screen.TurnWord(m.State)
 		}
 	}
-	if !situation.Single(s) {
-		seen += fmt.Sprintf(", %d of %d done", s.Progress.Done+max(0, s.Progress.Skipped-len(situation.Tolerated(s))), s.Progress.Total)
+	if !situation.Single(&s) {
+		seen += fmt.Sprintf(", %d of %d done", s.Progress.Done+max(0, s.Progress.Skipped-len(situation.Tolerated(&s))), s.Progress.Total)
 	}
 	return &unknownError{err: err, lines: []string{
 		who + " reachable for " + term.LimitText(time.Since(w.outage.Since).Round(time.Minute)) +
@@ -213,13 +213,13 @@ func (w *watch) unknown(err error) error {
 		"  last seen   " + seen,
 		"  this means  the state is unknown; it is not known to have failed",
 		"  look        " + v.Hint("status"),
-		"  if it hangs " + screen.PutBackOn(v, s, screen.SilentID(s)),
+		"  if it hangs " + screen.PutBackOn(v, &s, screen.SilentID(&s)),
 	}}
 }
 
 // stalled returns the error for a rollback that cannot finish, because the observed member's upgrade engine has
 // stalled.
-func (w *watch) stalled(s api.Status) error {
+func (w *watch) stalled(s *api.Status) error {
 	why, putBack := term.Clean(s.Waiting.Message), screen.PutBackOn(w.s.errView(0), s, s.ObservedBy)
 	return &unknownError{
 		err:   &api.Refusal{Kind: api.Unavailable, Reason: reasons.NotRunning, Message: why, Remedy: s.Waiting.Do},
@@ -228,7 +228,7 @@ func (w *watch) stalled(s api.Status) error {
 }
 
 // gone reports whether the watched run has been removed or replaced in s.
-func (w *watch) gone(s api.Status) bool {
+func (w *watch) gone(s *api.Status) bool {
 	if w.last.Run == nil {
 		return false
 	}

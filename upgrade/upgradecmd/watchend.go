@@ -16,7 +16,7 @@ import (
 // toEnd watches the run until it ends, and prints the result. It returns an error unless the run succeeded.
 func (w *watch) toEnd(ctx context.Context) error {
 	goes := "The " + situation.Kind(w.last.Run) + " continues."
-	if situation.PendingRollback(w.last) != nil {
+	if situation.PendingRollback(&w.last) != nil {
 		goes = "The rollback continues."
 	}
 	w.s.onInterrupt(goes, "Watch it:  "+w.s.tree.hint(w.s.cmd, "status", "--watch"))
@@ -29,7 +29,7 @@ func (w *watch) toEnd(ctx context.Context) error {
 		return w.toRollback(ctx, rollback, status)
 	}
 	for _, s := range []api.Status{status, w.last} {
-		if b := situation.PendingRollback(s); b != nil {
+		if b := situation.PendingRollback(&s); b != nil {
 			return w.toRollback(ctx, b, status)
 		}
 	}
@@ -47,25 +47,25 @@ func (w *watch) toEnd(ctx context.Context) error {
 			did = "is rolled back"
 		}
 		if did != "" {
-			w.s.printText(func(v term.View) []string { return stamped(v, status, followedText(v, w.last, status)) })
+			w.s.printText(func(v term.View) []string { return stamped(v, &status, followedText(v, w.last, status)) })
 			return &ExitError{Code: CodeFailed,
 				Err: &api.Refusal{Kind: api.Conflict, Reason: reasons.Failed,
 					Message: "the watched run " + did, Remedy: seeStatus}}
 		}
 	}
 	if !over {
-		w.s.printText(func(v term.View) []string { return stamped(v, status, goneText(v, w.last, status, w.cancel)) })
+		w.s.printText(func(v term.View) []string { return stamped(v, &status, goneText(v, w.last, status, w.cancel)) })
 		return wasCancelled("the watched run was cancelled")
 	}
 	w.s.printText(func(v term.View) []string {
-		lines := stamped(v, status, screen.EndingText(v, status))
-		if !v.Plain && !situation.Single(status) {
+		lines := stamped(v, &status, screen.EndingText(v, &status))
+		if !v.Plain && !situation.Single(&status) {
 			lines = append([]string{""}, lines...) // separate the result from the members' lines
 		}
 		return lines
 	})
-	if code := codeOfState(situation.Result(status)); code != CodeOK {
-		return &ExitError{Code: code, Err: endError(status)}
+	if code := codeOfState(situation.Result(&status)); code != CodeOK {
+		return &ExitError{Code: code, Err: endError(&status)}
 	}
 	return nil
 }
@@ -74,7 +74,7 @@ func (w *watch) toEnd(ctx context.Context) error {
 // That rollback replaces the run at once, so the watch may know of the failure only from the history.
 func (w *watch) failedLeader(ctx context.Context, s api.Status) (rollback *api.StatusBack, failure *api.Refusal) {
 	var text string
-	switch b := situation.PendingRollback(s); {
+	switch b := situation.PendingRollback(&s); {
 	case s.Run == nil || situation.IsRollback(w.last.Run):
 		return nil, nil
 	case b != nil && deref(s.Run.Reason) == reasons.LeaderFailed:
@@ -90,7 +90,7 @@ func (w *watch) failedLeader(ctx context.Context, s api.Status) (rollback *api.S
 		return nil, nil
 	}
 	w.s.printText(func(v term.View) []string {
-		return stamped(v, s, term.Wrap("", "  ", v.Sign(false, term.Clean(text)), v.Width))
+		return stamped(v, &s, term.Wrap("", "  ", v.Sign(false, term.Clean(text)), v.Width))
 	})
 	return rollback, &api.Refusal{Kind: api.Conflict, Reason: reasons.LeaderFailed, Message: text, Remedy: seeStatus}
 }
@@ -104,7 +104,7 @@ func (w *watch) awaitRolledBackMember(ctx context.Context, s api.Status) api.Sta
 	returning := func() bool {
 		return s.Run != nil && deref(s.Run.Reason) == reasons.PutBack && slices.ContainsFunc(s.Members,
 			func(m api.StatusMember) bool {
-				return m.ID == deref(s.Run.FailedMember) && situation.NotServing(s, m) != ""
+				return m.ID == deref(s.Run.FailedMember) && situation.NotServing(&s, &m) != ""
 			})
 	}
 	for limit := time.Now().Add(settleTime); returning() && time.Now().Before(limit); {
@@ -126,7 +126,7 @@ func (w *watch) awaitRolledBackMember(ctx context.Context, s api.Status) api.Sta
 // the latest status with the result "cancelled", even if a member rolled back meanwhile, so that all operators see the
 // same result. For other runs, it returns s.
 func (w *watch) awaitRemoval(ctx context.Context, s api.Status) api.Status {
-	if !situation.Cancelling(s) || s.Run == nil {
+	if !situation.Cancelling(&s) || s.Run == nil {
 		return s
 	}
 	run, result := s.Run.ID, "cancelled"
@@ -159,12 +159,12 @@ func (w *watch) toCancelled(ctx context.Context) error {
 	}
 	w.s.reporter.Doing("")
 	w.s.setFinalStatus(status)
-	w.s.printText(func(v term.View) []string { return stamped(v, status, screen.EndingText(v, status)) })
+	w.s.printText(func(v term.View) []string { return stamped(v, &status, screen.EndingText(v, &status)) })
 	return nil
 }
 
 // stamped prefixes the first line with a timestamp in plain output: the end of the run, or else the current time.
-func stamped(v term.View, s api.Status, lines []string) []string {
+func stamped(v term.View, s *api.Status, lines []string) []string {
 	if v.Plain && len(lines) > 0 {
 		at := v.Now
 		if s.Run != nil && s.Run.FinishedAt != nil {
@@ -185,7 +185,7 @@ func wasCancelled(what string) error {
 }
 
 // endError returns a refusal with the reason and message of the failed run in s.
-func endError(s api.Status) error {
+func endError(s *api.Status) error {
 	no := &api.Refusal{Kind: api.Conflict, Reason: reasons.Failed, Message: "the " + situation.Kind(s.Run) + " failed",
 		Remedy: "fix the error; then " + seeStatus}
 	if s.Run != nil && deref(s.Run.Reason) != "" {
@@ -220,5 +220,5 @@ func goneText(v term.View, before, now api.Status, cancel *tracking.Line) []stri
 	if cancel != nil {
 		text += " at " + v.Clock(cancel.At)
 	}
-	return append(term.Wrap(v.Sign(false, text+". "), "  ", screen.RunningText(now)+".", v.Width), "  Check:  "+v.Hint("status"))
+	return append(term.Wrap(v.Sign(false, text+". "), "  ", screen.RunningText(&now)+".", v.Width), "  Check:  "+v.Hint("status"))
 }

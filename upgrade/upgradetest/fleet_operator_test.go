@@ -113,7 +113,7 @@ func (f *fleetSim) wanted() string {
 			return "resume"
 		}
 		return ""
-	case len(f.goals) == 0 && !decide.UnderWay(r) && r.Fleet.Target.Digest == "" &&
+	case len(f.goals) == 0 && !decide.UnderWay(&r) && r.Fleet.Target.Digest == "" &&
 		f.archives[r.Fleet.Target.Version] != nil:
 		return supply
 	case len(f.goals) == 0 && r.Status == tracking.Staged: // no member's floor is above the supplied archive

@@ -22,7 +22,7 @@ func (m *Monitor) End() error {
 
 // EndAll ends the bake time on all members of v, and reports whether any was still in it. answers are the other
 // members' reports. EndAll returns a refusal if a member may still be in its bake time.
-func (m *Monitor) EndAll(ctx context.Context, v decide.View, answers map[string]api.PeerReport) (ended bool, err error) {
+func (m *Monitor) EndAll(ctx context.Context, v *decide.View, answers map[string]api.PeerReport) (ended bool, err error) {
 	// The bake time of a member that is down expires by its own clock, which may differ from this one.
 	clock := m.c.Started.Clock
 	now, lapses := clock.Now(), clock.Correct(v.Run.Ended).Add(v.Run.Rules.BakeTime+2*Grace)

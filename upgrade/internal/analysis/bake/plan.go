@@ -18,7 +18,7 @@ type Plan struct {
 
 // Describe returns the sentences of an upgrade plan that explain the bake time, and its limitations for the members of
 // v.
-func (p Plan) Describe(v decide.View) []string {
+func (p Plan) Describe(v *decide.View) []string {
 	if p.OlderLibrary {
 		return []string{p.To + " has an earlier version of the library, without bake time support: it is not monitored after the run"}
 	}

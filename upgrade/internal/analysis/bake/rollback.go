@@ -116,7 +116,7 @@ func (m *Monitor) rollBack(ctx context.Context, b journal.Bake, fault string) st
 	if err != nil {
 		return "no rollback can begin while the record cannot be read"
 	}
-	answers, r := m.c.Peers.Versions(ctx, v), v.Run
+	answers, r := m.c.Peers.Versions(ctx, &v), v.Run
 	ours := r.Chain() == b.Run
 	unanswered := func(o cluster.Member) bool { return string(o.ID) != m.c.Self && answers[string(o.ID)].Member == "" }
 	switch target := v.RollbackPlan(); {

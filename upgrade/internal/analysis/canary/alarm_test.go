@@ -93,7 +93,7 @@ func TestEndOfAnAlarm(t *testing.T) {
 		"they are replaced, and an operator resumes": {func(t *testing.T, _ *clients, f *enginetest.Servers) {
 			replaceMachines(f, "a", "b", "c")
 			s := status(t, f.At("a2"))
-			if next := situation.Of(s, s.ObservedAt).Next; !slices.ContainsFunc(next, func(s situation.Step) bool {
+			if next := situation.Of(&s, s.ObservedAt).Next; !slices.ContainsFunc(next, func(s situation.Step) bool {
 				return slices.Equal(s.Command, []string{"resume"})
 			}) {
 				t.Errorf("next steps: %+v", next)
@@ -120,7 +120,7 @@ func TestEndOfAnAlarm(t *testing.T) {
 				asked = f.At("a2")
 			}
 			s, stands := status(t, asked), c.want == ""
-			if state := situation.Of(s, s.ObservedAt).State; (state == situation.StateAlarm) != stands {
+			if state := situation.Of(&s, s.ObservedAt).State; (state == situation.StateAlarm) != stands {
 				t.Errorf("state %s, analysis %+v", state, s.Analysis)
 			}
 			report, err := asked.Check(t.Context(), upgrade.CheckOptions{})

@@ -177,7 +177,7 @@ func TestLastingDamage(t *testing.T) {
 			if !slices.Equal(damaged(c), []string{"m2"}) || !slices.Equal(c.Wrong(three...), []string{"m2"}) {
 				t.Fatalf("reported damaged: %v; wrong: %v", damaged(c), c.Wrong(three...))
 			}
-			sit := situation.Of(s, time.Now())
+			sit := situation.Of(&s, time.Now())
 			repair := func(s situation.Step) bool { return s.Member == "m2" && slices.Equal(s.Command, []string{"repaired"}) }
 			if sit.Severity != situation.Critical || !slices.ContainsFunc(sit.Next, repair) {
 				t.Errorf("%+v", sit)

@@ -83,7 +83,7 @@ func New(c Config) *Monitor {
 func (m *Monitor) Observe(v *decide.View) {
 	own := v.Run.Turn(v.Self)
 	m.mu.Lock()
-	m.binary, m.working, m.awaitsLeader = v.Local.Digest, decide.AnalyzesCanaries(v.Run), own != nil && v.AwaitsLeader(*own)
+	m.binary, m.working, m.awaitsLeader = v.Local.Digest, decide.AnalyzesCanaries(&v.Run), own != nil && v.AwaitsLeader(*own)
 	v.Local.Diverged = m.causedDamage()
 	m.mu.Unlock()
 	m.postponeSnapshots()

@@ -142,7 +142,7 @@ func TestDeadEndIsRolledBack(t *testing.T) {
 		reworded, older := *status.Run, *status.Run
 		reworded.Message, older.FailedNextUpgrade = "another wording", false
 		for _, status.Run = range []*upgrade.StatusRun{&reworded, &older} {
-			advice := fmt.Sprint(situation.Of(status, time.Now()).Next)
+			advice := fmt.Sprint(situation.Of(&status, time.Now()).Next)
 			if !strings.Contains(advice, "retry --skip-check failed-before --skip-check next-upgrade") {
 				s.T.Errorf("after %q the advice is %s", status.Run.Message, advice)
 			}

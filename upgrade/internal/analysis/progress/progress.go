@@ -88,12 +88,12 @@ func (p *Checker) Check(ctx context.Context) error {
 
 // Observe periodically checks, during a run, whether this follower has stopped applying the log. Only the control loop
 // calls it.
-func (p *Checker) Observe(ctx context.Context, v decide.View) {
+func (p *Checker) Observe(ctx context.Context, v *decide.View) {
 	own := v.Run.Turn(v.Self)
 	// A new binary shows its progress in its trial, and clients must not wait for this check.
 	busy := own != nil && (own.State == tracking.Restarting || v.Local.OnTrial) || v.Local.Drained
 	// A stalled member keeps polling until a pending rollback has begun, since it may get no nudge for that.
-	active := decide.UnderWay(v.Run) || v.Run.GoesBack()
+	active := decide.UnderWay(&v.Run) || v.Run.GoesBack()
 	p.mu.Lock()
 	if !active || v.Fleet || v.Standalone() || v.Leads() {
 		p.stalled, p.checked = false, time.Time{}

@@ -29,10 +29,10 @@ type upcomingTrial struct {
 func (m *Monitor) updateUpcoming(v *decide.View) {
 	r := v.Run
 	m.upcoming = upcomingTrial{
-		exempt:   r.Status == tracking.Working && !decide.AnalyzesCanaries(r),
+		exempt:   r.Status == tracking.Working && !decide.AnalyzesCanaries(&r),
 		caughtUp: m.upcoming.caughtUp || v.Local.Rejoin != nil && v.Local.Rejoin.Trouble == "",
 	}
-	if self, _ := v.MemberOf(v.Self); decide.AnalyzesCanaries(r) && self.Voter && !v.Standalone() && r.Turn(v.Self) != nil {
+	if self, _ := v.MemberOf(v.Self); decide.AnalyzesCanaries(&r) && self.Voter && !v.Standalone() && r.Turn(v.Self) != nil {
 		m.upcoming.run, m.upcoming.chain = r.ID, r.Chain()
 	}
 }

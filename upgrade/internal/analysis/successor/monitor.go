@@ -136,7 +136,7 @@ func (m *Monitor) Observe(v *decide.View) {
 	finished := v.Finished(v.Self) && v.Reports[v.Self].Program == v.Local.Digest
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.upgraded = decide.AnalyzesCanaries(r) && !v.Fleet && !v.Standalone() && finished && !v.Local.OnTrial
+	m.upgraded = decide.AnalyzesCanaries(&r) && !v.Fleet && !v.Standalone() && finished && !v.Local.OnTrial
 	m.coordinator = r.Leader
 	if v.Local.OnTrial {
 		m.updateUpcoming(v)
@@ -252,7 +252,7 @@ func (m *Monitor) Question(v decide.View, transfer bool) (q peer.Question) {
 	if transfer {
 		q.Transfer = v.Self
 	}
-	if !decide.AnalyzesCanaries(v.Run) || v.Finished(v.Self) {
+	if !decide.AnalyzesCanaries(&v.Run) || v.Finished(v.Self) {
 		return q
 	}
 	baseline, before := m.c.Canary.LeaderTraffic()

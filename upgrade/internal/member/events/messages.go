@@ -20,11 +20,11 @@ const stuckAfter = 2 * time.Minute
 
 // messagesOf returns the notifications that apply to r at the time now. due is the time until another one applies if r
 // does not change, or 0 for never.
-func messagesOf(r tracking.Run, now time.Time) (all []message, due time.Duration) {
+func messagesOf(r *tracking.Run, now time.Time) (all []message, due time.Duration) {
 	if at := r.Fleet.HaltedAt; !at.IsZero() {
 		// No run ID, because a halt outlasts runs.
 		halt := tracking.Run{Archive: tracking.Archive{Product: r.Archive.Product}}
-		all = append(all, noticeMessage(halt, "upgrade.waiting", reasons.CommitsLost, stamp(at), at,
+		all = append(all, noticeMessage(&halt, "upgrade.waiting", reasons.CommitsLost, stamp(at), at,
 			"the fleet needs manual intervention: "+r.Fleet.Halted+". Next: check the status, then resume."))
 	}
 	if e, ended := r.Ending(); ended && r.Status != tracking.None && r.Told != e.ID {
@@ -65,7 +65,7 @@ func messagesOf(r tracking.Run, now time.Time) (all []message, due time.Duration
 }
 
 // alarmMessage returns the notification for the alarm of the canary analysis a.
-func alarmMessage(r tracking.Run, a tracking.RunAnalysis) message {
+func alarmMessage(r *tracking.Run, a tracking.RunAnalysis) message {
 	m := noticeMessage(r, "canary.alarm", "", stamp(a.AlarmAt), a.AlarmAt,
 		a.Alarm+". Next: run status for the evidence and the next steps.")
 	m.Notice.Analysis = a.Evidence
@@ -73,7 +73,7 @@ func alarmMessage(r tracking.Run, a tracking.RunAnalysis) message {
 }
 
 // stuckMessage returns the notification for a wait that needs manual intervention.
-func stuckMessage(r tracking.Run, title string, w *tracking.Waiting) message {
+func stuckMessage(r *tracking.Run, title string, w *tracking.Waiting) message {
 	text := fmt.Sprintf("%s needs manual intervention: %s. Next: %s.", title, strings.TrimSuffix(w.Message, "."),
 		situation.ReasonOf(w.Reason).FixOn(w.Member))
 	return noticeMessage(r, "upgrade.waiting", w.Reason, stamp(w.Since), w.Since.Add(stuckAfter), text)
@@ -81,7 +81,7 @@ func stuckMessage(r tracking.Run, title string, w *tracking.Waiting) message {
 
 // refusedMessage returns the notification that the run r did not start because its binary failed the probe. found is
 // false if checks contains no such failure. The binary's output is omitted, because it may contain secrets.
-func refusedMessage(r tracking.Run, checks []api.Check, now time.Time) (_ message, found bool) {
+func refusedMessage(r *tracking.Run, checks []api.Check, now time.Time) (_ message, found bool) {
 	i := slices.IndexFunc(checks, func(c api.Check) bool { return c.ID == "new-program-starts" && c.Result == api.Fail })
 	if i < 0 {
 		return message{}, false
@@ -93,7 +93,7 @@ func refusedMessage(r tracking.Run, checks []api.Check, now time.Time) (_ messag
 
 // noticeMessage returns a notification about r, with an ID that is the same on every member. since distinguishes
 // repeated events of the same kind and reason.
-func noticeMessage(r tracking.Run, kind, reason, since string, at time.Time, text string) message {
+func noticeMessage(r *tracking.Run, kind, reason, since string, at time.Time, text string) message {
 	const maxText = 1000 // bytes
 	if len(text) > maxText {
 		text = strings.ToValidUTF8(text[:maxText], "") + "…"

@@ -90,7 +90,7 @@ func (s *Notices) Deliver(ctx context.Context, n api.Notice) {
 func (s *Notices) WatchLocal(ctx context.Context, current func() (tracking.Run, *tracking.Waiting)) {
 	for sent := (time.Time{}); s.Hook != nil && wait.For(ctx, stuckAfter/4) == nil; {
 		r, w := current()
-		if w != nil && w.Since != sent && time.Since(w.Since) >= stuckAfter && s.Send(ctx, *stuckMessage(r, w.Member, w).Notice) {
+		if w != nil && w.Since != sent && time.Since(w.Since) >= stuckAfter && s.Send(ctx, *stuckMessage(&r, w.Member, w).Notice) {
 			sent = w.Since
 		}
 	}

@@ -69,14 +69,14 @@ func New(c Config) *Notifier {
 
 // Observe puts the messages of the run of v into the outbox, if this member coordinates. It returns how soon the loop has to
 // observe again; 0 if it need not.
-func (n *Notifier) Observe(ctx context.Context, v decide.View) (due time.Duration) {
+func (n *Notifier) Observe(ctx context.Context, v *decide.View) (due time.Duration) {
 	now := observation{v.Run.ID, v.Run.Told, v.Run.Status, v.Leads(), pollPerMember * time.Duration(max(10, len(v.Members)))}
 	// A start that is refused adds a message on any member, and changes nothing in the run.
 	startable := now.status == tracking.Staged || now.status == tracking.Failed
 	if was := n.seen.Swap(&now); was == nil || *was != now || now.leads && startable {
 		n.wake()
 	}
-	all, due := messagesOf(v.Run, v.Now)
+	all, due := messagesOf(&v.Run, v.Now)
 	if now.leads {
 		n.enqueue(ctx, all...)
 	}
@@ -90,14 +90,14 @@ func (n *Notifier) Observe(ctx context.Context, v decide.View) (due time.Duratio
 }
 
 // Keep adds the notifications for r to the outbox, so that they outlive r. Call it before r is replaced or removed.
-func (n *Notifier) Keep(ctx context.Context, r tracking.Run) {
+func (n *Notifier) Keep(ctx context.Context, r *tracking.Run) {
 	all, _ := messagesOf(r, time.Now())
 	n.enqueue(ctx, all...)
 }
 
 // Refused is called with the error that kept the run r from starting. It queues a notification if the new binary has
 // failed its probe.
-func (n *Notifier) Refused(ctx context.Context, r tracking.Run, err error) {
+func (n *Notifier) Refused(ctx context.Context, r *tracking.Run, err error) {
 	if no := new(api.Refusal); errors.As(err, &no) {
 		if m, found := refusedMessage(r, no.Checks, time.Now().UTC()); found {
 			n.enqueue(ctx, m)

@@ -46,7 +46,7 @@ func TestFullOutboxKeepsEnds(t *testing.T) {
 	o, long := outboxWith(t, "{}"), strings.Repeat("<", 5000)
 	o.add(message{ID: "end", End: &tracking.Ending{}})
 	for i := range maxPending + 2 {
-		o.add(noticeMessage(tracking.Run{}, "upgrade.waiting", "", fmt.Sprint(i), tracking.Run{}.Started, long))
+		o.add(noticeMessage(&tracking.Run{}, "upgrade.waiting", "", fmt.Sprint(i), tracking.Run{}.Started, long))
 		if pending, err := o.sync(t.Context()); err != nil || len(pending) != min(i+2, maxPending) || pending[0].ID != "end" {
 			t.Fatalf("after %d notices: %d pending, %v", i+1, len(pending), err)
 		}

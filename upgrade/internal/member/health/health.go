@@ -113,9 +113,9 @@ func Waives(r tracking.Run) bool {
 }
 
 // Observe records whether the current run r, or its rolling restart, waives readiness. See Waived.
-func (m *Monitor) Observe(r tracking.Run) {
+func (m *Monitor) Observe(r *tracking.Run) {
 	inRestart := r.Restart.InProgress() && slices.Contains(r.Restart.Overrides, precheck.ServerReady)
-	m.waived.Store(r.Status == tracking.Working && Waives(r) || inRestart)
+	m.waived.Store(r.Status == tracking.Working && Waives(*r) || inRestart)
 }
 
 // Waived reports whether this member should report itself as ready regardless of its hook, because the current run

@@ -26,7 +26,7 @@ const (
 
 // Check asks the other healthy members of v to check their machines. It also asks the members in unseen, which respond
 // although the cluster considers them unhealthy. unchecked holds, by ID, why a member has no results.
-func (o *Others) Check(ctx context.Context, v decide.View, opt api.CheckOptions,
+func (o *Others) Check(ctx context.Context, v *decide.View, opt api.CheckOptions,
 	unseen []string) (checks []api.Check, unchecked map[string]string) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()

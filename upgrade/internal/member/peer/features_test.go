@@ -62,7 +62,7 @@ func TestVersionsReplaceFeatures(t *testing.T) {
 		`{"member":"m2","boot":"c"}`:                            false,
 	} {
 		v := pair(tracking.Report{Boot: "b", Features: decide.Features(), FeaturesOf: "b"})
-		askingM2(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, answer) }).Versions(t.Context(), v)
+		askingM2(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, answer) }).Versions(t.Context(), &v)
 		if got := v.Supports("m2", decide.FeaturePauseAfter); got != want {
 			t.Errorf("after %s: supported is %v", answer, got)
 		}

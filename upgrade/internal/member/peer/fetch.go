@@ -278,8 +278,8 @@ func (p *archiveReader) jitter(d time.Duration) time.Duration {
 
 // Fetch downloads the archive of run into the store, and retries until it succeeds. It calls note with the cause of
 // each delay. It returns an error only when ctx is done.
-func (f Fetcher) Fetch(ctx context.Context, run tracking.Run, note func(reason, text string)) error {
-	p := &archiveReader{Fetcher: f, ctx: ctx, run: run, note: note, contributors: map[string]bool{}, sources: map[string]*source{}, lastProgress: time.Now()}
+func (f Fetcher) Fetch(ctx context.Context, run *tracking.Run, note func(reason, text string)) error {
+	p := &archiveReader{Fetcher: f, ctx: ctx, run: *run, note: note, contributors: map[string]bool{}, sources: map[string]*source{}, lastProgress: time.Now()}
 	// The seed is deterministic, so that simulations can be repeated.
 	p.rand = rand.New(rand.NewPCG(uint64(crc32.ChecksumIEEE([]byte(f.Self))), uint64(f.At.UnixNano())))
 	defer p.closeBody()

@@ -26,7 +26,7 @@ type Isolation struct {
 // admittedBefore reports whether this process has read the record before. If the others reject such a process, its
 // member was removed. If they reject a new process, its credentials may be wrong instead.
 func (o *Others) Diagnose(ctx context.Context, members []cluster.Member, cause error, admittedBefore func() bool) Isolation {
-	self, listed := decide.View{Members: members}.MemberOf(o.self)
+	self, listed := (&decide.View{Members: members}).MemberOf(o.self)
 	if !listed || !o.HasClient() {
 		return Isolation{Removed: !listed}
 	}

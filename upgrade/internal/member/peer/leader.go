@@ -19,7 +19,7 @@ type leader struct {
 }
 
 // ObserveLeader caches the leader of v, for Leader.
-func (o *Others) ObserveLeader(v decide.View) {
+func (o *Others) ObserveLeader(v *decide.View) {
 	i := slices.IndexFunc(v.Members, func(m cluster.Member) bool { return m.Leader })
 	if i < 0 {
 		o.InvalidateLeader()

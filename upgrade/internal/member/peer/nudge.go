@@ -30,7 +30,7 @@ func (o *Others) Nudge(ctx context.Context, members []cluster.Member) {
 
 // NudgeGranted asks the members that were granted a turn to reread the record. It acts only on the leader of a large
 // cluster, whose members poll rarely. It returns how soon to call it again, or 0 if there is no need.
-func (o *Others) NudgeGranted(ctx context.Context, v decide.View) (again time.Duration) {
+func (o *Others) NudgeGranted(ctx context.Context, v *decide.View) (again time.Duration) {
 	if len(v.Members) <= decide.LargeCluster || !v.Leads() || !o.HasClient() {
 		return 0
 	}

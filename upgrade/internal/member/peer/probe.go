@@ -86,7 +86,7 @@ const UnseenFor = 12 * time.Second
 
 // DescribeUnseen returns a message and a remedy for members that respond to direct requests, although the cluster
 // cannot reach them. These replace the usual text that a member does not answer.
-func DescribeUnseen(v decide.View, unseen []string) (text, remedy string) {
+func DescribeUnseen(v *decide.View, unseen []string) (text, remedy string) {
 	if i := slices.IndexFunc(unseen, v.OnTrial); i >= 0 {
 		return unseen[i] + " is still on trial, and its new binary has not rejoined the cluster",
 			"wait for the end of that trial; the member rolls back automatically unless it becomes healthy"
@@ -103,14 +103,14 @@ func DescribeUnseen(v decide.View, unseen []string) (text, remedy string) {
 // returns nil if members cannot be queried. During a run it asks only members without a report in the record. Between
 // runs it asks all, because no reports are written then, and a binary may have been replaced manually. A member that
 // does not respond within a second keeps its old report.
-func (o *Others) Versions(ctx context.Context, v decide.View) map[string]api.PeerReport {
+func (o *Others) Versions(ctx context.Context, v *decide.View) map[string]api.PeerReport {
 	if !o.HasClient() && !o.Relayed() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	ask := slices.DeleteFunc(slices.Clone(v.Members), func(m cluster.Member) bool {
-		return !m.Healthy || decide.UnderWay(v.Run) && v.Reports[string(m.ID)].Version != ""
+		return !m.Healthy || decide.UnderWay(&v.Run) && v.Reports[string(m.ID)].Version != ""
 	})
 	answers := map[string]api.PeerReport{}
 	for _, got := range o.reports(ctx, ask) {
@@ -141,10 +141,10 @@ func (o *Others) Versions(ctx context.Context, v decide.View) map[string]api.Pee
 // because the run tracks readiness.
 func (o *Others) Unready(ctx context.Context, v decide.View, answers map[string]api.PeerReport,
 	own *health.Monitor) (ids []string) {
-	if v.Run.Status == tracking.Staged || decide.Paused(v.Run) != nil && len(v.Run.Turns) == 0 {
+	if v.Run.Status == tracking.Staged || decide.Paused(&v.Run) != nil && len(v.Run.Turns) == 0 {
 		v.Run.Status, v.Reports = tracking.None, maps.Clone(v.Reports)
-		answers = o.Versions(ctx, v)
-	} else if decide.UnderWay(v.Run) {
+		answers = o.Versions(ctx, &v)
+	} else if decide.UnderWay(&v.Run) {
 		return nil
 	}
 	if own.Failing(ctx) {

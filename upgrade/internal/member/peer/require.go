@@ -68,7 +68,7 @@ func (o *Others) RequireAnswer(ctx context.Context, v decide.View, need int64) e
 
 // RequireReports returns the reports of the other members, for a rolling restart. A member that does not answer causes
 // a refusal, except in a fleet, or if it is still in the cluster with an expired certificate, which a restart may fix.
-func (o *Others) RequireReports(ctx context.Context, v decide.View) (reports []api.PeerReport, err error) {
+func (o *Others) RequireReports(ctx context.Context, v *decide.View) (reports []api.PeerReport, err error) {
 	if !v.Standalone() && !v.Fleet && !o.HasClient() {
 		return nil, noClient()
 	}
@@ -93,7 +93,7 @@ func (o *Others) RequireReports(ctx context.Context, v decide.View) (reports []a
 
 // RequireSpace returns a refusal if another member of v reports less than need bytes free. A member that reports no
 // value passes, and checks its own disk later.
-func (o *Others) RequireSpace(ctx context.Context, v decide.View, need int64) error {
+func (o *Others) RequireSpace(ctx context.Context, v *decide.View, need int64) error {
 	if v.Standalone() || !o.HasClient() {
 		return nil
 	}

@@ -50,7 +50,7 @@ func (o *Others) CheckRollback(ctx context.Context, v decide.View, to string,
 // CheckRollbackNow returns a refusal if the members cannot carry out the rollback b, which is to follow an upgrade that
 // is still in progress. Their files are still changing, so it relies on the reports in the record. The members in
 // excluded may be left out.
-func (o *Others) CheckRollbackNow(ctx context.Context, v decide.View, b tracking.Back, excluded []string) error {
+func (o *Others) CheckRollbackNow(ctx context.Context, v *decide.View, b tracking.Back, excluded []string) error {
 	var cannot []*api.Refusal
 	for _, id := range v.PossibleRollback().Cannot {
 		if no := v.KnownObstacle(id, b.To, false); no != nil {

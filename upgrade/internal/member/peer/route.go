@@ -13,7 +13,7 @@ import (
 // Route returns the description of the worst route in the degraded or failed canary analysis a, for
 // api.StatusAnalysis.Route. It gets that from the analyzed member: from own for this member, from a report in known, or
 // by a request of at most a second. In a fleet it returns "".
-func (o *Others) Route(ctx context.Context, v decide.View, a tracking.Analysis, known map[string]api.PeerReport,
+func (o *Others) Route(ctx context.Context, v *decide.View, a tracking.Analysis, known map[string]api.PeerReport,
 	own func() string) string {
 	m, _ := v.MemberOf(a.Member)
 	switch r, answered := known[a.Member]; {

@@ -139,7 +139,7 @@ func (c *Reader) idle(ctx context.Context) {
 			return
 		case <-pollLeader:
 			members, err := c.record.c.Cluster.Members(ctx)
-			if err == nil && (decide.View{Self: c.record.c.Self, Members: members}).Leads() {
+			if err == nil && (&decide.View{Self: c.record.c.Self, Members: members}).Leads() {
 				return
 			}
 		case <-ctx.Done():

@@ -24,7 +24,7 @@ const (
 // backoff returns how long this member waits after a conflicting write of the run. took is the duration of that write.
 // The delays spread the members that are at the same step over enough time for each to read and write without a
 // conflict. The leader never waits, because the others depend on its writes.
-func backoff(v decide.View, took time.Duration) time.Duration {
+func backoff(v *decide.View, took time.Duration) time.Duration {
 	own := v.Run.Turn(v.Self)
 	if own == nil || len(v.Run.Turns) < 2 || v.Leads() {
 		return 0
@@ -42,7 +42,7 @@ func backoff(v decide.View, took time.Duration) time.Duration {
 }
 
 // waitAfterConflict sleeps for the backoff after a conflicting write of the run, or until ctx is done.
-func waitAfterConflict(ctx context.Context, v decide.View, took time.Duration) {
+func waitAfterConflict(ctx context.Context, v *decide.View, took time.Duration) {
 	if pause := backoff(v, took); pause > 0 {
 		wait.For(ctx, pause)
 	}
@@ -55,7 +55,7 @@ func (r *Record) Reread(ctx context.Context, v decide.View) (decide.View, error)
 	if err != nil {
 		return v, err
 	}
-	if now.Rewound || !v.SameTurn(now.Run) {
+	if now.Rewound || !v.SameTurn(&now.Run) {
 		return v, fmt.Errorf("upgrade: the turn of %s has changed meanwhile: %w", v.Self, tracking.ErrConflict)
 	}
 	v.Run, v.Rev, v.Codec, v.Now = now.Run, now.Rev, now.Codec, time.Now().UTC()

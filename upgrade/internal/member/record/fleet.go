@@ -34,7 +34,7 @@ type mark struct {
 }
 
 // LastMark returns the random string that identifies the write of r, or "" if r has none.
-func LastMark(r tracking.Run) string {
+func LastMark(r *tracking.Run) string {
 	if trail := r.Fleet.Trail; len(trail) > 0 {
 		return trail[len(trail)-1]
 	}
@@ -64,13 +64,13 @@ func (r *Record) markSeen(run tracking.Run) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if run.Rev > r.seen.rev {
-		r.seen = mark{run.Rev, LastMark(run)}
+		r.seen = mark{run.Rev, LastMark(&run)}
 	}
 }
 
 // extendTrail appends a random mark to next, which is about to replace v.Run, so that members can detect if the
 // database loses this write. If v shows that commits were already lost, it also halts the fleet's upgrades.
-func extendTrail(v decide.View, next *tracking.Run) {
+func extendTrail(v *decide.View, next *tracking.Run) {
 	trail := v.Run.Fleet.Trail
 	if v.Rewound {
 		if next.Fleet.Halted == "" {

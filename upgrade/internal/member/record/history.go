@@ -32,7 +32,7 @@ func (r *Record) History(ctx context.Context) ([]tracking.Ending, error) {
 
 // AddToHistory adds the result of run, if that has ended and is not there yet or has changed. No upgrade waits
 // for the history: a failure is logged, and the next call tries again.
-func (r *Record) AddToHistory(ctx context.Context, run tracking.Run) {
+func (r *Record) AddToHistory(ctx context.Context, run *tracking.Run) {
 	e, ended := run.Ending()
 	key := fmt.Sprint(run.ID, " ", cutLines(e))
 	r.mu.Lock()

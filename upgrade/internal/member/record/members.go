@@ -16,7 +16,7 @@ const excludedInterval = 10 * time.Second
 // Members returns the members of the cluster. While run is in progress, the health of the members that it excludes is
 // checked only rarely, because a hanging member would delay every step. Once they recover, they count toward the quorum
 // like any other.
-func (r *Record) Members(ctx context.Context, run tracking.Run) ([]cluster.Member, error) {
+func (r *Record) Members(ctx context.Context, run *tracking.Run) ([]cluster.Member, error) {
 	excludes := run.Status == tracking.Working && len(run.Forgotten) > 0
 	ask := excludes && r.excludedDue()
 	for _, id := range run.Forgotten {

@@ -34,7 +34,7 @@ func TestExcludedMemberReturns(t *testing.T) {
 		run := tracking.Run{Status: tracking.Working, Forgotten: []string{"m2"}}
 		wants := func(when string, want bool) {
 			t.Helper()
-			all, err := r.Members(t.Context(), run)
+			all, err := r.Members(t.Context(), &run)
 			if err != nil || all[1].Healthy != want {
 				t.Errorf("%s: %+v, %v", when, all, err)
 			}

@@ -13,7 +13,7 @@ import (
 
 // FreezePlan writes the plan of v.Run, which fixes its rules and the current list of members. It does nothing if the
 // run already has a plan, or has been replaced.
-func (r *Record) FreezePlan(ctx context.Context, v decide.View) error {
+func (r *Record) FreezePlan(ctx context.Context, v *decide.View) error {
 	p := tracking.Plan{Run: v.Run.ID, ID: v.Run.Plan, Rules: v.Run.Rules, Forgotten: v.Run.Forgotten, Members: v.PlanMembers()}
 	data, rev, err := r.c.Store.Load(ctx, tracking.KeyPlan)
 	if err != nil {

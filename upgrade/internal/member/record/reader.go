@@ -107,7 +107,7 @@ func (c *Reader) read(ctx context.Context, allReports bool) (decide.View, error)
 	if err != nil {
 		return v, err
 	}
-	v.Members, err = c.record.Members(ctx, v.Run)
+	v.Members, err = c.record.Members(ctx, &v.Run)
 	if err != nil {
 		return v, err
 	}

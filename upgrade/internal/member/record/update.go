@@ -70,12 +70,12 @@ func (r *Record) NoteRestartCut(ctx context.Context, id, text string) error {
 
 // Apply writes the run of the step s, which was decided from v. It refuses a step that changes
 // only texts and times: the loop would write it for ever.
-func (r *Record) Apply(ctx context.Context, v decide.View, s decide.Step) error {
+func (r *Record) Apply(ctx context.Context, v *decide.View, s decide.Step) error {
 	if !v.Changes(s.Run) {
 		return fmt.Errorf("upgrade: the next step of run %s changes nothing in it, "+
 			"and is not written; if it does not continue, cancel it", v.Run.ID)
 	}
-	return r.Swap(ctx, v, s.Run)
+	return r.Swap(ctx, *v, s.Run)
 }
 
 // Swap replaces v.Run with next by compare-and-swap, and logs the new lines of its transcript. The error wraps
@@ -83,7 +83,7 @@ func (r *Record) Apply(ctx context.Context, v decide.View, s decide.Step) error 
 func (r *Record) Swap(ctx context.Context, v decide.View, next tracking.Run) error {
 	old := v.Run
 	if next.ID != old.ID { // the last chance to keep its result
-		r.AddToHistory(ctx, old)
+		r.AddToHistory(ctx, &old)
 	}
 	if r.c.BeforeReplace != nil && (next.ID != old.ID || next.Status == tracking.None && old.Status != tracking.None) {
 		r.c.BeforeReplace(ctx, old)
@@ -92,7 +92,7 @@ func (r *Record) Swap(ctx context.Context, v decide.View, next tracking.Run) err
 	next.Rev = old.Rev + 1
 	if r.c.Fleet != nil {
 		next.Fleet.Outcomes = decide.NextOutcomes(old, next)
-		extendTrail(v, &next)
+		extendTrail(&v, &next)
 	}
 	if v.Codec == nil {
 		v.Codec = &tracking.RunCodec{}
@@ -104,7 +104,7 @@ func (r *Record) Swap(ctx context.Context, v decide.View, next tracking.Run) err
 	began := time.Now()
 	rev, err := r.c.Store.Swap(ctx, tracking.KeyRun, v.Rev, data)
 	if errors.Is(err, tracking.ErrConflict) {
-		waitAfterConflict(ctx, v, time.Since(began))
+		waitAfterConflict(ctx, &v, time.Since(began))
 	}
 	if err != nil {
 		return fmt.Errorf("upgrade: write the run: %w", err)

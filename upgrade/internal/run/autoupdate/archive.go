@@ -50,9 +50,9 @@ func (f *Follower) Archive(ctx context.Context, d archive.Digest) (io.ReadCloser
 	switch {
 	case sh.policy.Mode == api.AutoOff:
 		return nil, fmt.Errorf("the update policy is off, so the feed is not read: %w", fs.ErrNotExist)
-	case !slices.Contains(decide.NeededArchives(r), string(d)): // there is no other source
+	case !slices.Contains(decide.NeededArchives(&r), string(d)): // there is no other source
 		return f.download(ctx, d, func(int64, int64) {})
-	case decide.UnderWay(r) && r.Archive.Digest == string(d) && !fromFeed: // an upload or a rollback
+	case decide.UnderWay(&r) && r.Archive.Digest == string(d) && !fromFeed: // an upload or a rollback
 		return nil, errNotInFeed
 	}
 	return f.downloadQuickly(ctx, d)

@@ -37,7 +37,7 @@ func (f *Follower) Confirm(ctx context.Context, v decide.View) bool {
 
 // objection returns why the automatic run of v must stop: its release was withdrawn, or the policy is no longer
 // install. It returns nil if neither applies, or an operator has overruled the cause.
-func (f *Follower) objection(v decide.View, sh sharedState) *tracking.Waiting {
+func (f *Follower) objection(v *decide.View, sh sharedState) *tracking.Waiting {
 	version := v.Run.Archive.Version
 	switch withdrawn := f.Withdrawn(version); {
 	case !v.Automatic():
@@ -52,7 +52,7 @@ func (f *Follower) objection(v decide.View, sh sharedState) *tracking.Waiting {
 // stopRun cancels or pauses the automatic run of v if the policy or the feed no longer permits it. It reports whether
 // the run has changed since v.
 func (f *Follower) stopRun(ctx context.Context, v decide.View, sh sharedState) (changed bool, err error) {
-	why := f.objection(v, sh)
+	why := f.objection(&v, sh)
 	if why == nil {
 		return false, nil
 	}
@@ -79,7 +79,7 @@ func (f *Follower) updateRunAfterRequest(ctx context.Context) error {
 	}
 	defer f.c.Record.Wake()
 	return f.c.Record.Request(ctx, f.c.Observe, func(v decide.View) (*tracking.Run, error) {
-		if why := f.objection(v, sh); why != nil && v.Object(*why) != nil {
+		if why := f.objection(&v, sh); why != nil && v.Object(*why) != nil {
 			return v.Object(*why), nil
 		}
 		r := v.Run

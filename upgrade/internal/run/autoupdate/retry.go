@@ -76,7 +76,7 @@ func (x *facts) addRun(e tracking.Ending) {
 // addFleetRollbacks adds the rollbacks that a fleet's members remember to x.tried and x.attempts, because the history
 // may have lost them.
 func (x *facts) addFleetRollbacks() {
-	for _, o := range decide.Outcomes(x.run) {
+	for _, o := range decide.Outcomes(&x.run) {
 		if version := x.feedSpelling(o.Version); o.BackTo != "" {
 			x.tried[version] = cmp.Or(x.tried[version], "was rolled back")
 			if x.addAttempt(version, rolledBack, o.At); !o.Automatic {

@@ -42,7 +42,7 @@ func (f *Follower) survey(ctx context.Context) (*survey, error) {
 	if err != nil {
 		return nil, record.Unavailable(err)
 	}
-	return f.buildSurvey(ctx, v, f.c.Peers.Versions(ctx, v))
+	return f.buildSurvey(ctx, &v, f.c.Peers.Versions(ctx, &v))
 }
 
 // loopSurvey gathers the facts for a round of the loop. Only the leader queries all members. A follower queries the
@@ -60,13 +60,13 @@ func (f *Follower) loopSurvey(ctx context.Context) (*survey, error) {
 	if err != nil {
 		return nil, err
 	}
-	return f.buildSurvey(ctx, v, nil)
+	return f.buildSurvey(ctx, &v, nil)
 }
 
 // buildSurvey gathers the facts for choosing an update from v, the record and the members' reports in answers. It
 // queries the leader and the downloading member if their reports are missing.
-func (f *Follower) buildSurvey(ctx context.Context, v decide.View, answers map[string]api.PeerReport) (s *survey, err error) {
-	s = &survey{view: v, answers: map[string]api.PeerReport{}}
+func (f *Follower) buildSurvey(ctx context.Context, v *decide.View, answers map[string]api.PeerReport) (s *survey, err error) {
+	s = &survey{view: *v, answers: map[string]api.PeerReport{}}
 	s.shared, err = f.loadShared(ctx)
 	if err != nil {
 		return nil, err
@@ -255,7 +255,7 @@ func (x *facts) feedSpelling(version string) string {
 
 // Status returns the feed's section of the status, or nil if this member follows no feed. answers are the reports of
 // the other members.
-func (f *Follower) Status(ctx context.Context, v decide.View, answers map[string]api.PeerReport) *api.StatusFeed {
+func (f *Follower) Status(ctx context.Context, v *decide.View, answers map[string]api.PeerReport) *api.StatusFeed {
 	if !f.Follows() {
 		return nil
 	}

@@ -60,7 +60,7 @@ func (m *Member) syncArchivesLoop(ctx context.Context) {
 		}
 		staging := v.Run.Status == tracking.Staging
 		uploads := staging && v.Uploader() == m.id
-		state := fmt.Sprint(v.Run.ID, v.Run.Status, decide.NeededArchives(v.Run), v.Run.Fleet.Halted, v.Leads())
+		state := fmt.Sprint(v.Run.ID, v.Run.Status, decide.NeededArchives(&v.Run), v.Run.Fleet.Halted, v.Leads())
 		if !uploads && !v.Leads() || state == synced && (retry.IsZero() || time.Now().Before(retry)) {
 			continue
 		}
@@ -96,7 +96,7 @@ func (m *Member) syncArchives(ctx context.Context, share, remove bool) (existing
 	if err != nil {
 		return nil, err
 	}
-	needed := slices.Compact(decide.NeededArchives(r))
+	needed := slices.Compact(decide.NeededArchives(&r))
 	for _, d := range needed {
 		if share && !slices.Contains(existing, d) {
 			err = errors.Join(err, m.share(ctx, archive.Digest(d)))
@@ -136,7 +136,7 @@ func (m *Member) Supply(ctx context.Context, a tracking.Archive, by string) erro
 	}
 	err := m.Record.Request(ctx, m.ObserveAll, func(v decide.View) (*tracking.Run, error) {
 		r := v.WithStored(a)
-		if r == nil || decide.UnderWay(v.Run) {
+		if r == nil || decide.UnderWay(&v.Run) {
 			return nil, &api.Refusal{Kind: api.Conflict, Reason: reasons.RunInProgress, Remedy: "look at the status",
 				Message: "another run has begun during the upload, so the archive was not stored"}
 		}

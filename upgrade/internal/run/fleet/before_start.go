@@ -51,10 +51,10 @@ func (m *Member) mustCatchUp(ctx context.Context) (bool, error) {
 	if err != nil || v.Self == "" {
 		return false, err
 	}
-	m.updateJournal(v)
+	m.updateJournal(&v)
 	j, outdated := m.started.Journal.Now(), v.Outdated() != ""
 	v.Local.Withheld = true
-	wants, _ := m.shouldCatchUp(v)
+	wants, _ := m.shouldCatchUp(&v)
 	try := !outdated && !j.Fleet.Waited && j.Idle() && wants && v.MayCatchUp()
 	if try != j.Fleet.Waited { // without this flag, a failed attempt would repeat forever
 		try = m.started.Journal.Edit(func(j *journal.Journal) { j.Fleet.Waited = try }) == nil && try
@@ -116,19 +116,19 @@ func (m *Member) awaitCatchUp(ctx, running context.Context) error {
 		case !j.Idle() && !v.Local.OnTrial: // the binary is being replaced
 		case ctx.Err() == nil && (v.Self == "" || outdated != "" || trying):
 		case outdated == "" && v.Self != "":
-			m.log.Warn("restarting to start the application with this binary", "not_caught_up", cmp.Or(why, pendingReason(v)))
+			m.log.Warn("restarting to start the application with this binary", "not_caught_up", cmp.Or(why, pendingReason(&v)))
 			return nil
 		default:
 			m.started.AskedToEnd()
 			return fmt.Errorf("%s; it has not caught up in time: %s",
-				cmp.Or(outdated, m.id+" could not join"), cmp.Or(why, pendingReason(v)))
+				cmp.Or(outdated, m.id+" could not join"), cmp.Or(why, pendingReason(&v)))
 		}
 	}
 	return errors.New("the server is being replaced, and must exit")
 }
 
 // pendingReason explains why a member has not installed the fleet's target version yet, although no attempt has failed.
-func pendingReason(v decide.View) string {
+func pendingReason(v *decide.View) string {
 	switch r := v.Run; {
 	case v.MayCatchUp() || v.Local.OnTrial:
 		return "its download or installation is still under way; if that repeats, give CatchUp a later deadline"

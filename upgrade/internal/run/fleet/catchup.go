@@ -59,7 +59,7 @@ func (m *Member) observeCatchUp(v *decide.View) {
 
 // Follow is called by the control loop with each new view. It updates the journal, and starts or stops the background
 // fetch of the target release, depending on whether this member should catch up.
-func (m *Member) Follow(ctx context.Context, v decide.View) {
+func (m *Member) Follow(ctx context.Context, v *decide.View) {
 	if v.Reports[m.id].Boot == v.Boot { // this process has read back its own report
 		m.started.UsedRecord()
 	}
@@ -71,18 +71,18 @@ func (m *Member) Follow(ctx context.Context, v decide.View) {
 	}
 	wants, why := m.shouldCatchUp(v)
 	m.mu.Lock()
-	m.view, m.view.Reports, m.betterLeader = v, nil, v.FitterLeader()
-	newTarget, begun := m.catchUp.target != targetKey(v), m.catchUp.stop != nil
+	m.view, m.view.Reports, m.betterLeader = *v, nil, v.FitterLeader()
+	newTarget, begun := m.catchUp.target != targetKey(*v), m.catchUp.stop != nil
 	m.mu.Unlock()
 	wait.Signal(m.viewChanged)
 	if newTarget || !wants {
 		m.stopFetching()
 		m.mu.Lock()
-		m.catchUp, begun = catchUpState{target: targetKey(v), why: why}, false
+		m.catchUp, begun = catchUpState{target: targetKey(*v), why: why}, false
 		m.mu.Unlock()
 	}
 	if wants && !begun {
-		m.beginFetch(ctx, v, 0)
+		m.beginFetch(ctx, *v, 0)
 	}
 }
 
@@ -94,7 +94,7 @@ func (m *Member) hasPreviousBinary(version string) bool {
 
 // shouldCatchUp reports whether this member should install the fleet's target version. If the member is behind but
 // blocked, why gives the reason.
-func (m *Member) shouldCatchUp(v decide.View) (ok bool, why string) {
+func (m *Member) shouldCatchUp(v *decide.View) (ok bool, why string) {
 	j, state, kind := m.started.Journal.Now(), v.Run.Fleet, v.CatchUpKind()
 	to, b := state.Target.Version, j.Setback
 	retries := b.Version == to && b.Excused && b.Repeats+1 < decide.MaxTries
@@ -138,9 +138,9 @@ func (m *Member) beginFetch(ctx context.Context, v decide.View, pause time.Durat
 		for state := v.Run.Fleet; pause == 0 || wait.For(ctx, pause) == nil; {
 			next := catchUpStep{archive: state.Target}
 			var err error
-			kept := m.soloRun(v, state.Target).Kind == tracking.KindRollback && m.hasPreviousBinary(state.Target.Version)
+			kept := m.soloRun(&v, state.Target).Kind == tracking.KindRollback && m.hasPreviousBinary(state.Target.Version)
 			if !kept || pause > 0 && state.Target.Digest != "" { // after a failure, the previous binary may be damaged
-				if next, err = m.obtain(ctx, v); kept && err != nil {
+				if next, err = m.obtain(ctx, &v); kept && err != nil {
 					next, err = catchUpStep{archive: state.Target}, nil
 				}
 			}
@@ -187,7 +187,7 @@ func (m *Member) recordFailure(version string, err error) time.Duration {
 
 // soloRun returns a private run, not stored in the fleet's record, that installs a on this member to catch up with the
 // target of v.
-func (m *Member) soloRun(v decide.View, a tracking.Archive) tracking.Run {
+func (m *Member) soloRun(v *decide.View, a tracking.Archive) tracking.Run {
 	state := v.Run.Fleet
 	r := tracking.Run{
 		ID: "late-" + guard.NewID(4), Kind: v.CatchUpKind(), Status: tracking.Working, Started: v.Now, Rules: m.Rules,
@@ -199,7 +199,7 @@ func (m *Member) soloRun(v decide.View, a tracking.Archive) tracking.Run {
 	if v.Outdated() != "" { // this binary may never become ready with the current data, and cannot serve anyway
 		r.Overrides = decide.Union(r.Overrides, []string{precheck.ServerReady, precheck.Withdrawn})
 	}
-	if m.belowFloor(v) {
+	if m.belowFloor(*v) {
 		r.Kind = tracking.KindRollback
 	}
 	return r
@@ -230,7 +230,7 @@ func (m *Member) checkRestart(ctx context.Context, setBy string, exact bool) err
 
 // CatchUp installs the target of v, or an intermediate release, and restarts the server. The only error that it returns
 // is a *turn.FatalError. After any other failure, the member keeps serving and retries later.
-func (m *Member) CatchUp(ctx context.Context, v decide.View) error {
+func (m *Member) CatchUp(ctx context.Context, v *decide.View) error {
 	state := v.Run.Fleet
 	permit := func(ctx context.Context) error {
 		return m.checkRestart(ctx, state.SetBy, slices.Contains(state.CatchingUp, m.id))
@@ -258,12 +258,12 @@ func (m *Member) CatchUp(ctx context.Context, v decide.View) error {
 	if err == nil {
 		m.log.Info("catching up with the fleet", "from", v.Local.Version, "to", r.Archive.Version,
 			"target", state.Target.Version)
-		err = m.Turn.Solo(ctx, v, turn.Solo{Run: r, Release: next.release, Permitted: permit})
+		err = m.Turn.Solo(ctx, *v, turn.Solo{Run: r, Release: next.release, Permitted: permit})
 	}
 	if err == nil || errors.As(err, new(*turn.FatalError)) {
 		return err
 	}
 	m.stopFetching()
-	m.beginFetch(ctx, v, m.recordFailure(state.Target.Version, err))
+	m.beginFetch(ctx, *v, m.recordFailure(state.Target.Version, err))
 	return nil
 }

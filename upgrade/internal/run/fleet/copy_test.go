@@ -94,7 +94,7 @@ func TestClonesAreNamedUntilTheyRestart(t *testing.T) {
 				f.Rest(11 * time.Second)
 				s, err := f.At("a").Status(f.Ctx)
 				must(t, err)
-				sit := situation.Of(s, s.ObservedAt)
+				sit := situation.Of(&s, s.ObservedAt)
 				if wantContains(t, sit.Headline, id+" is several servers"); sit.State != situation.StateDrift ||
 					slices.Contains(s.Actions, "commit") {
 					t.Fatalf("the state is %s, with the actions %v", sit.State, s.Actions)

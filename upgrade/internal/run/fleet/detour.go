@@ -21,7 +21,7 @@ type catchUpStep struct {
 // obtain fetches and verifies the release to install next, normally the target of v. If the fleet's archive has no
 // build for this machine, obtain fetches one from the feed. If this binary does not trust the target's keys, obtain
 // picks the newest required release that it does trust, as an intermediate step.
-func (m *Member) obtain(ctx context.Context, v decide.View) (catchUpStep, error) {
+func (m *Member) obtain(ctx context.Context, v *decide.View) (catchUpStep, error) {
 	target := v.Run.Fleet.Target
 	rel, err := m.Staging.Obtain(ctx, m.soloRun(v, target))
 	if !untrusted(err) && reasonOf(err) != archive.NoPlatform {

@@ -50,7 +50,7 @@ func (m *Member) reportHung(ctx context.Context) error {
 // stepDown transfers leadership to a healthy member whose control loop does not hang, if this member is the leader. It
 // ignores errors, because the caller retries.
 func (m *Member) stepDown(ctx context.Context, members []cluster.Member) {
-	if !(decide.View{Self: m.id, Members: members}).Leads() {
+	if !(&decide.View{Self: m.id, Members: members}).Leads() {
 		return
 	}
 	for _, id := range m.healthyPeers(members) {

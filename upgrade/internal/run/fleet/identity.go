@@ -57,7 +57,7 @@ const maxRan = 32
 // updateJournal saves in the local journal the fleet state that must survive a restart or a database restore: the
 // running binary, the revision of the record, the outcomes of releases, and the oldest allowed version. It writes only
 // if something has changed.
-func (m *Member) updateJournal(v decide.View) {
+func (m *Member) updateJournal(v *decide.View) {
 	j, state := m.started.Journal.Now(), v.Run.Fleet
 	next, running := j.Fleet, archive.Digest(v.Local.Digest)
 	upgraded := j.New == running && !j.Back && j.Phase != journal.PhaseNone || m.started.PutBackFrom != ""
@@ -70,9 +70,9 @@ func (m *Member) updateJournal(v decide.View) {
 	}
 	seen := fmt.Sprint(state.SetBy, " ", state.Oldest, " ", state.HaltedAt.Unix(), " ", state.Requested, " ", v.Run.ID)
 	if seen != next.Seen && !v.Rewound {
-		next.Rev, next.Seen, next.Mark = v.Run.Rev, seen, record.LastMark(v.Run)
+		next.Rev, next.Seen, next.Mark = v.Run.Rev, seen, record.LastMark(&v.Run)
 	}
-	next.Outcomes = decide.MergeOutcomes(next.Outcomes, decide.Outcomes(v.Run))
+	next.Outcomes = decide.MergeOutcomes(next.Outcomes, decide.Outcomes(&v.Run))
 	if own := v.Local.Version; j.Idle() { // the NoWayBack of a binary on trial may still be retracted
 		next.Oldest = raiseVersionLimit(raiseVersionLimit(next.Oldest, state.Oldest, own), next.Migrated, own)
 	}

@@ -53,7 +53,7 @@ func MarkIrreversible(ctx context.Context, backend Backend, started *guard.Start
 
 // BarRollback bars a rollback to the previous binary in the journal, because another member has reported that this version
 // cannot read the shared data.
-func (m *Member) BarRollback(v decide.View) error {
+func (m *Member) BarRollback(v *decide.View) error {
 	return m.started.Journal.Edit(func(j *journal.Journal) {
 		j.Shut()
 		j.Fleet.Shared = archive.Digest(v.Local.Digest) // don't mistake this for a NoWayBack call by this binary

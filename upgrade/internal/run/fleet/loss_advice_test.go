@@ -38,9 +38,9 @@ func TestLostRollbackIsRepeatedBeforeACommit(t *testing.T) {
 			lose(f, restore)
 
 			s := status(f, "b")
-			sit := situation.Of(s, s.ObservedAt)
+			sit := situation.Of(&s, s.ObservedAt)
 			wantContains(t, sit.Headline, "lost the rollback of 1.3.0")
-			if len(sit.Next) == 0 || !slices.Contains(sit.Next[0].Command, "rollback") || situation.Allows(s, "commit") {
+			if len(sit.Next) == 0 || !slices.Contains(sit.Next[0].Command, "rollback") || situation.Allows(&s, "commit") {
 				t.Errorf("the advice is %v, and the actions are %v", sit.Next, s.Actions)
 			}
 			if sit.State == situation.StateDrift {
@@ -88,7 +88,7 @@ func TestStatusPredictsTheEndOfALostTurn(t *testing.T) {
 			}
 			f.Until(func(r tracking.Run) bool { return r.Turn(lost) == nil })
 			for _, s := range statuses {
-				finding := situation.Of(s, s.ObservedAt).Findings[0]
+				finding := situation.Of(&s, s.ObservedAt).Findings[0]
 				wantContains(t, finding.Then, "the rollback stops waiting")
 				for _, at := range []time.Time{finding.Deadline, s.Waiting.Until} {
 					if off := time.Since(at); off.Abs() > 8*time.Second {

@@ -165,7 +165,7 @@ func (m *Member) pollDuringWaves(ctx context.Context) {
 		case v.StagedInStore() != nil && (v.Uploader() == m.id || v.Leads()):
 			pause = leaderInterval
 			m.finishStaging(ctx, v.Run)
-		case v.Leads() && (v.InWaves() && len(v.Run.Turns) > 0 || awaitsFetches(v)):
+		case v.Leads() && (v.InWaves() && len(v.Run.Turns) > 0 || awaitsFetches(&v)):
 			pause = leaderInterval
 			_, _, _ = m.backend.Record().Wait(ctx, "") // makes the backend check for changes and wake the loop
 		case v.ComesNext():
@@ -180,6 +180,6 @@ func (m *Member) pollDuringWaves(ctx context.Context) {
 }
 
 // awaitsFetches reports whether the leader may be waiting for members to fetch the archive and run their checks.
-func awaitsFetches(v decide.View) bool {
+func awaitsFetches(v *decide.View) bool {
 	return v.FetchesByWave() && v.Run.Status == tracking.Working && v.Run.Wish == tracking.Go
 }

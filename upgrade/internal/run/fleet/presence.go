@@ -23,7 +23,7 @@ const presenceInterval = time.Second
 // readinessInterval returns the time between calls of the Ready hook, which may cost a database query. The interval
 // grows with the fleet, as the duration of a run does, so each member makes about the same number of calls per run in a
 // fleet of any size.
-func readinessInterval(v decide.View) time.Duration {
+func readinessInterval(v *decide.View) time.Duration {
 	busy := time.Duration(len(v.Members)) * 100 * time.Millisecond
 	if v.Run.Status == tracking.Working || len(v.Run.Fleet.CatchingUp) > 0 {
 		return busy
@@ -59,7 +59,7 @@ func (m *Member) presenceLoop(ctx context.Context) {
 		m.mu.Lock()
 		unready := m.presence.Unready
 		m.mu.Unlock()
-		if unready || time.Since(lastReadyCheck) >= readinessInterval(v) {
+		if unready || time.Since(lastReadyCheck) >= readinessInterval(&v) {
 			err := m.Health.Ready(ctx)
 			unready, lastReadyCheck = err != nil, time.Now()
 			m.setPresence(func(p *tracking.Presence) {
@@ -79,7 +79,7 @@ func (m *Member) presenceLoop(ctx context.Context) {
 			retryDue = !retryDue
 			m.Record.Wake() // an idle loop would not notice that it may catch up again
 		}
-		if why := v.Outdated(); why != "" && why != notified && m.Notices.Send(ctx, outdatedNotice(v)) {
+		if why := v.Outdated(); why != "" && why != notified && m.Notices.Send(ctx, outdatedNotice(&v)) {
 			notified = why
 		}
 		wait.For(ctx, pause)
@@ -167,7 +167,7 @@ func (m *Member) judgeSuspect(reached bool) {
 }
 
 // outdatedNotice returns the notification that this member's binary is too old for the shared data.
-func outdatedNotice(v decide.View) api.Notice {
+func outdatedNotice(v *decide.View) api.Notice {
 	return api.Notice{
 		ID: events.NoticeID(v.Self, v.Local.Version, v.Run.Fleet.Oldest), Type: "fleet.outdated", Version: v.Local.Version,
 		Reason: reasons.Outdated, Text: v.Outdated() + "; it should get no clients until it has caught up",

@@ -64,18 +64,18 @@ func TestOnlyLockedFilesCount(t *testing.T) {
 	}
 	others := Find(p)
 	v := decide.View{Self: "m1", Members: []cluster.Member{{ID: "m1", Healthy: true}, {ID: "m2"}}}
-	if got := others.Running(); len(got) != 1 || got[0] != live.OldProcess || others.RefuseCommit(v, nil) == nil {
+	if got := others.Running(); len(got) != 1 || got[0] != live.OldProcess || others.RefuseCommit(&v, nil) == nil {
 		t.Errorf("running: %+v", got)
 	}
 	if info, _ := f.Stat(); info.Size() != oldfile.Size {
 		t.Errorf("the file has %d bytes, so an update may need free space", info.Size())
 	}
 	f.Close()
-	if got := others.Running(); len(got) != 0 || others.RefuseCommit(v, nil) != nil {
+	if got := others.Running(); len(got) != 0 || others.RefuseCommit(&v, nil) != nil {
 		t.Errorf("running after the exit: %+v", got)
 	}
 	answers := map[string]api.PeerReport{"m2": {Old: []api.OldProcess{live.OldProcess}}}
-	if err := others.RefuseCommit(v, answers); err == nil || !strings.Contains(err.Error(), "on m2 as process 4") {
+	if err := others.RefuseCommit(&v, answers); err == nil || !strings.Contains(err.Error(), "on m2 as process 4") {
 		t.Errorf("with an old process on another member: %v", err)
 	}
 }

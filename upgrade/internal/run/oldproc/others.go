@@ -140,7 +140,7 @@ func (o *Others) toStop(onTrial bool) []api.OldProcess {
 
 // On returns the old processes of the member id. Those of a fleet member that does not answer may still run, so its
 // last report counts until it is evicted.
-func (o *Others) On(id string, v decide.View, answers map[string]api.PeerReport) []api.OldProcess {
+func (o *Others) On(id string, v *decide.View, answers map[string]api.PeerReport) []api.OldProcess {
 	if id == v.Self {
 		return o.Running()
 	}
@@ -152,7 +152,7 @@ func (o *Others) On(id string, v decide.View, answers map[string]api.PeerReport)
 }
 
 // RefuseCommit returns a refusal if an old process runs on any member.
-func (o *Others) RefuseCommit(v decide.View, answers map[string]api.PeerReport) error {
+func (o *Others) RefuseCommit(v *decide.View, answers map[string]api.PeerReport) error {
 	for _, m := range v.Members {
 		if running := o.On(string(m.ID), v, answers); len(running) > 0 {
 			p := running[0]

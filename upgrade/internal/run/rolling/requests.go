@@ -39,7 +39,7 @@ func (r *Restarter) Begin(ctx context.Context, id string, opt api.RestartOptions
 		if err != nil {
 			return nil, err
 		}
-		return next, r.checkMembers(cutoff.Restart(ctx, id), v, next.Restart)
+		return next, r.checkMembers(cutoff.Restart(ctx, id), &v, next.Restart)
 	})
 	if err != nil {
 		return "", err
@@ -58,7 +58,7 @@ func isRepeatedRequest(current *tracking.Restart, want tracking.Restart) bool {
 // checkMembers returns a refusal if any member rules out the rolling restart. It queries them all, since any of them
 // may become the leader, or be about to roll back. It also moves members that are not ready to the front of
 // want.Pending, so that a repeated attempt with a bad setting harms no further member.
-func (r *Restarter) checkMembers(ctx context.Context, v decide.View, want *tracking.Restart) error {
+func (r *Restarter) checkMembers(ctx context.Context, v *decide.View, want *tracking.Restart) error {
 	others, err := r.c.Peers.RequireReports(ctx, v)
 	if err != nil {
 		return err

@@ -22,10 +22,10 @@ import (
 )
 
 // Do performs the step s of a restart, which was decided from v.
-func (r *Restarter) Do(ctx context.Context, v decide.View, s decide.Step) error {
+func (r *Restarter) Do(ctx context.Context, v *decide.View, s decide.Step) error {
 	switch s.Do {
 	case decide.ActRestartAsk:
-		return r.ask(cutoff.Restart(ctx, r.id), v)
+		return r.ask(cutoff.Restart(ctx, r.id), *v)
 	case decide.ActRestart:
 		return r.restart(cutoff.Restart(ctx, r.id), v)
 	case decide.ActRestartUndrain:
@@ -111,7 +111,7 @@ func ended(run tracking.Run) bool { return !run.Restart.InProgress() }
 
 // restart restarts this member after the coordinator has permitted it, unless a check fails or the permission has
 // expired. If the restart fails and this process can keep serving, it sets r.failure.
-func (r *Restarter) restart(ctx context.Context, v decide.View) error {
+func (r *Restarter) restart(ctx context.Context, v *decide.View) error {
 	current := v.Run.Restart
 	if r.check(ctx, current); r.failure != nil || r.sinceAsked() >= current.Rules.RestartLease {
 		r.Undrain()

@@ -32,7 +32,7 @@ type storeWriter struct {
 }
 
 // writerFor returns a storeWriter for the archive of r, the run in the record.
-func (s *Stager) writerFor(r tracking.Run) storeWriter {
+func (s *Stager) writerFor(r *tracking.Run) storeWriter {
 	return storeWriter{stager: s, skipSpaceCheck: skipsSpace(r.Overrides), anyTime: r.Status != tracking.Staging, clear: s.clearIfIdle,
 		allowOlder: s.c.Trust.liftsFloor(r)}
 }

@@ -22,7 +22,7 @@ type task struct {
 
 // startTask calls do in a new goroutine, as the background task for the run r. When do returns, it schedules a sweep of
 // the store and wakes the control loop.
-func (s *Stager) startTask(ctx context.Context, r tracking.Run, do func(context.Context)) {
+func (s *Stager) startTask(ctx context.Context, r *tracking.Run, do func(context.Context)) {
 	ctx, cancel := context.WithCancel(ctx)
 	t := &task{run: r.ID, cancel: cancel, done: make(chan struct{})}
 	s.mu.Lock()
@@ -46,7 +46,7 @@ func (s *Stager) currentTask() *task {
 }
 
 // CancelObsolete cancels the background task, unless the current run r still needs it.
-func (s *Stager) CancelObsolete(r tracking.Run) {
+func (s *Stager) CancelObsolete(r *tracking.Run) {
 	over := r.Status == tracking.None || r.Kind == tracking.KindRollback && r.Status != tracking.Working
 	if t := s.currentTask(); t != nil && (t.run != r.ID || over) {
 		t.cancel()
@@ -63,7 +63,7 @@ func (s *Stager) Close() {
 
 // beginFetch starts fetching the archive of r in the background.
 func (s *Stager) beginFetch(ctx context.Context, r tracking.Run) {
-	s.startTask(ctx, r, func(ctx context.Context) {
+	s.startTask(ctx, &r, func(ctx context.Context) {
 		if s.fetch(ctx, r) == nil {
 			s.c.Log.Info("fetched the archive", "run", r.ID, "digest", r.Archive.Digest)
 		}
@@ -73,8 +73,8 @@ func (s *Stager) beginFetch(ctx context.Context, r tracking.Run) {
 // fetchForRequest makes one attempt to fetch the archive of r, for an operator's request that needs it now. It acts
 // only if fleet members delay fetching until their wave, and this member lacks the archive. The error is an
 // *api.Refusal.
-func (s *Stager) fetchForRequest(ctx context.Context, r tracking.Run) error {
-	if !(decide.View{Fleet: s.c.Shared != nil, Run: r}).FetchesByWave() {
+func (s *Stager) fetchForRequest(ctx context.Context, r *tracking.Run) error {
+	if !(&decide.View{Fleet: s.c.Shared != nil, Run: *r}).FetchesByWave() {
 		return nil
 	}
 	w, digest := s.writerFor(r), archive.Digest(r.Archive.Digest)
@@ -96,9 +96,9 @@ func (s *Stager) fetchForRequest(ctx context.Context, r tracking.Run) error {
 // only when ctx is done.
 func (s *Stager) fetch(ctx context.Context, r tracking.Run) error {
 	if s.c.Shared != nil {
-		return s.fetchShared(ctx, r)
+		return s.fetchShared(ctx, &r)
 	}
-	w := s.writerFor(r)
+	w := s.writerFor(&r)
 	f := peer.Fetcher{
 		Self: s.c.Self, At: s.c.StartedAt, Peers: s.c.Peers, Record: s.c.Tracking, Cluster: s.c.Cluster,
 		Store: w.store(), Log: s.c.Log, Explain: refuseUpload,
@@ -110,7 +110,7 @@ func (s *Stager) fetch(ctx context.Context, r tracking.Run) error {
 			return err
 		},
 	}
-	return f.Fetch(ctx, r, func(reason, text string) {
+	return f.Fetch(ctx, &r, func(reason, text string) {
 		if ctx.Err() == nil {
 			s.setLack(tracking.Lack{Run: r.ID, Reason: reason, Text: text})
 		}

@@ -41,11 +41,11 @@ const maxCorrupt = 3
 //
 // If this member can never hold the release, rejected gives the reason. The caller then fails the turn or the run, or
 // calls Reject. An error may be temporary.
-func (s *Stager) Hold(ctx context.Context, v decide.View) (rejected *tracking.Lack, err error) {
+func (s *Stager) Hold(ctx context.Context, v *decide.View) (rejected *tracking.Lack, err error) {
 	r := decide.WithArchive(v.Run)
 	digest := archive.Digest(r.Archive.Digest)
-	rel, need, err := s.writerFor(r).verify(ctx, digest)
-	if err == nil && !isReleaseOf(r, rel) {
+	rel, need, err := s.writerFor(&r).verify(ctx, digest)
+	if err == nil && !isReleaseOf(&r, rel) {
 		err = &archive.Error{Reason: archive.DigestMismatch, Detail: "the archive in the store is not the release of this run"}
 	}
 	missing := errors.Is(err, fs.ErrNotExist)
@@ -74,7 +74,7 @@ func (s *Stager) Hold(ctx context.Context, v decide.View) (rejected *tracking.La
 		return nil, err
 	case missing && fetchable:
 		if size, limit := r.Archive.Size, s.c.Trust.maxArchive(); size > limit {
-			return rejection(r, &archive.Error{Reason: archive.TooLarge, Limit: "Config.MaxArchive",
+			return rejection(&r, &archive.Error{Reason: archive.TooLarge, Limit: "Config.MaxArchive",
 				Detail: fmt.Sprintf("the record names an archive of %d bytes, more than the %d allowed here", size, limit)}), nil
 		}
 		s.beginFetch(ctx, r)
@@ -82,7 +82,7 @@ func (s *Stager) Hold(ctx context.Context, v decide.View) (rejected *tracking.La
 	case asNoSpace(err) != nil:
 		no := asNoSpace(err)
 		s.setLack(tracking.Lack{Run: r.ID, Reason: no.Reason, Text: "cannot unpack the archive: " + no.Message})
-		s.startTask(ctx, r, func(ctx context.Context) { s.writerFor(r).awaitSpace(ctx, need) })
+		s.startTask(ctx, &r, func(ctx context.Context) { s.writerFor(&r).awaitSpace(ctx, need) })
 		return nil, nil
 	case refetch:
 		if err := s.c.Archives.Delete(ctx, digest); err != nil {
@@ -93,11 +93,11 @@ func (s *Stager) Hold(ctx context.Context, v decide.View) (rejected *tracking.La
 		s.setLack(tracking.Lack{Run: r.ID, Reason: refuseUpload(err).Reason, Text: "cannot unpack the archive: " + err.Error()})
 		return nil, fmt.Errorf("upgrade: get the release: %w", err)
 	}
-	return rejection(r, err), nil
+	return rejection(&r, err), nil
 }
 
 // rejection returns the report that this member has refused or lost the archive of r, because of the error why.
-func rejection(r tracking.Run, why error) *tracking.Lack {
+func rejection(r *tracking.Run, why error) *tracking.Lack {
 	var bad *archive.Error
 	if errors.As(why, &bad) {
 		return &tracking.Lack{Run: r.ID, Reason: bad.Reason, Text: NotAccepted + why.Error(), Refused: true}
@@ -109,7 +109,7 @@ func rejection(r tracking.Run, why error) *tracking.Lack {
 // that already runs the binary in the archive: it counts as holding the release, and Reject returns false. Signatures
 // do not matter then, because nothing is installed, and a new binary may trust other keys than those that signed its
 // own release.
-func (s *Stager) Reject(ctx context.Context, v decide.View, why tracking.Lack) bool {
+func (s *Stager) Reject(ctx context.Context, v *decide.View, why tracking.Lack) bool {
 	if !s.runsRelease(ctx, v) {
 		s.setLack(why)
 		return true
@@ -146,7 +146,7 @@ func (s *Stager) isCorrupt(ctx context.Context, d archive.Digest) bool {
 
 // runsRelease reports whether this member already runs the binary that the archive of v.Run has for it. It compares
 // digests, and verifies no signature.
-func (s *Stager) runsRelease(ctx context.Context, v decide.View) bool {
+func (s *Stager) runsRelease(ctx context.Context, v *decide.View) bool {
 	head, err := s.readHead(ctx, archive.Digest(v.Run.Archive.Digest))
 	if err != nil || string(archive.DigestOf(head.Sums)) != v.Run.Archive.Sums {
 		return false

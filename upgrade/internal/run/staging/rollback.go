@@ -12,7 +12,7 @@ import (
 
 // liftsFloor reports whether r is the rollback of a fleet. Such a run may install a release below the machine's minimum
 // release counter (the floor), if AdmitOlder allows it.
-func (t Trust) liftsFloor(r tracking.Run) bool {
+func (t Trust) liftsFloor(r *tracking.Run) bool {
 	return t.OnDisk != nil && r.Kind == tracking.KindRollback
 }
 

@@ -19,7 +19,7 @@ import (
 // fetchShared copies the archive of r from the fleet's shared storage into the local store. It retries until ctx is
 // done, because the member that received the upload may still be writing the archive there. Lack of space and lasting
 // failures appear in this member's report.
-func (s *Stager) fetchShared(ctx context.Context, r tracking.Run) error {
+func (s *Stager) fetchShared(ctx context.Context, r *tracking.Run) error {
 	began, fulls := time.Now(), 0
 	for attempt := 0; ; attempt++ {
 		w, next := s.writerFor(r), backoff.Delay(attempt, 100*time.Millisecond, 10*time.Second)
@@ -65,7 +65,7 @@ func (s *Stager) Obtain(ctx context.Context, r tracking.Run) (archive.Verified, 
 		return archive.Verified{}, fmt.Errorf("its archive has %d bytes, more than the %d of Config.MaxArchive", a.Size, limit)
 	}
 	s.pinned.Store(true)
-	w, digest := storeWriter{stager: s, skipSpaceCheck: skipsSpace(r.Overrides), allowOlder: s.c.Trust.liftsFloor(r)}, archive.Digest(a.Digest)
+	w, digest := storeWriter{stager: s, skipSpaceCheck: skipsSpace(r.Overrides), allowOlder: s.c.Trust.liftsFloor(&r)}, archive.Digest(a.Digest)
 	rel, _, err := w.verify(ctx, digest)
 	if errors.Is(err, fs.ErrNotExist) || err != nil && s.isCorrupt(ctx, digest) {
 		if err = w.ensureSpace(ctx, nil, a.Size, 1); err == nil {

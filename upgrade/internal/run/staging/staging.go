@@ -106,7 +106,7 @@ func (s *Stager) setVerified(rel archive.Verified) {
 
 // Release returns the release of r, and verifies it first unless this process has already done so. It serves operators'
 // requests, so the error is an *api.Refusal.
-func (s *Stager) Release(ctx context.Context, r tracking.Run) (archive.Verified, error) {
+func (s *Stager) Release(ctx context.Context, r *tracking.Run) (archive.Verified, error) {
 	if rel := s.Verified(); isReleaseOf(r, rel) {
 		return rel, nil
 	}
@@ -121,7 +121,7 @@ func (s *Stager) Release(ctx context.Context, r tracking.Run) (archive.Verified,
 }
 
 // isReleaseOf reports whether rel is the release of r.
-func isReleaseOf(r tracking.Run, rel archive.Verified) bool {
+func isReleaseOf(r *tracking.Run, rel archive.Verified) bool {
 	return !rel.IsZero() && string(rel.Release().Sums) == r.Archive.Sums
 }
 

@@ -11,7 +11,7 @@ import (
 // Supplies returns the release of head if the fleet would only store its archive for later, without starting a run (see
 // decide.View.Stores). It returns nil for an ordinary upload. Each member still applies AdmitOlder before it installs
 // the release. The error is an *api.Refusal.
-func (t Trust) Supplies(v decide.View, head archive.Head) (*archive.Release, error) {
+func (t Trust) Supplies(v *decide.View, head archive.Head) (*archive.Release, error) {
 	p := t.Policy()
 	floor := p.Floor
 	p.Floor, p.AllowUnsigned, p.AnyTime = 0, false, true
@@ -28,7 +28,7 @@ func (t Trust) Supplies(v decide.View, head archive.Head) (*archive.Release, err
 
 // VerifySupply is like Verify, for an archive that the fleet only stores for later, and that may therefore be older
 // than the installed release. For any other upload it returns nil, nil.
-func (u *Upload) VerifySupply(ctx context.Context, v decide.View) (*archive.Release, error) {
+func (u *Upload) VerifySupply(ctx context.Context, v *decide.View) (*archive.Release, error) {
 	if !v.Fleet {
 		return nil, nil
 	}

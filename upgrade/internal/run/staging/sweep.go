@@ -83,10 +83,10 @@ func (s *Stager) referenced(ctx context.Context, r tracking.Run) (map[archive.Di
 	}
 	keep[archive.Digest(r.Archive.Digest)] = true
 	rel := s.Verified()
-	if !isReleaseOf(r, rel) {
+	if !isReleaseOf(&r, rel) {
 		s.setVerified(archive.Verified{}) // its blobs are about to be deleted, and it may be staged again
 		var err error
-		rel, _, err = s.writerFor(r).verify(ctx, archive.Digest(r.Archive.Digest))
+		rel, _, err = s.writerFor(&r).verify(ctx, archive.Digest(r.Archive.Digest))
 		switch ended := r.Status == tracking.Finished || r.Status == tracking.Failed; {
 		case ctx.Err() != nil:
 			return nil, context.Cause(ctx)

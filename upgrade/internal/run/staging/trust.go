@@ -42,7 +42,7 @@ const maxRunAge = 24 * time.Hour
 
 // Admit returns a refusal if this machine must not install rel in the run r. It is called again when a run begins,
 // because the release may have expired since its upload, or the minimum release counter may have risen.
-func (t Trust) Admit(r tracking.Run, rel archive.Verified) error {
+func (t Trust) Admit(r *tracking.Run, rel archive.Verified) error {
 	p := t.Policy()
 	age := time.Since(r.Started)
 	if touched := r.Status == tracking.Working && r.LastMember != ""; touched && age > 0 && age < maxRunAge {

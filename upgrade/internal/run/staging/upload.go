@@ -76,8 +76,8 @@ func (u *Upload) Needs() (int64, error) {
 
 // Store reads the body into the store, and returns its digest. The archive of the run previous may
 // be deleted to make space.
-func (u *Upload) Store(ctx context.Context, previous tracking.Run) (archive.Digest, error) {
-	u.previous = previous
+func (u *Upload) Store(ctx context.Context, previous *tracking.Run) (archive.Digest, error) {
+	u.previous = *previous
 	w := u.writer()
 	if err := w.ensureSpace(ctx, nil, max(u.opt.Size, 0), 1); err != nil {
 		return "", u.suggestUnstage(err)

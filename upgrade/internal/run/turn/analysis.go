@@ -19,7 +19,7 @@ func withMargin(timeout time.Duration) time.Duration { return timeout - timeout/
 
 // nextAnalysis returns the journal entry from which the next binary runs its canary analysis: the time limits, and the
 // current traffic as the baseline. It is zero for a rollback, for catching up, and if the analysis is skipped.
-func (t *Turn) nextAnalysis(v decide.View) journal.Analysis {
+func (t *Turn) nextAnalysis(v *decide.View) journal.Analysis {
 	r, limits := v.Run, t.c.Trial.c.Limits
 	catchesUp := t.c.permitted != nil
 	if r.Kind == tracking.KindRollback || catchesUp || slices.Contains(r.Overrides, api.CheckCanary) {
@@ -41,7 +41,7 @@ func (t *Turn) nextAnalysis(v decide.View) journal.Analysis {
 
 // updateBaseline writes the baseline again if requests have begun to fail during the drain, so that the new binary is
 // not blamed for that. Clients are waiting, so nothing is written otherwise.
-func (t *Turn) updateBaseline(v decide.View) {
+func (t *Turn) updateBaseline(v *decide.View) {
 	if t.journal().Analysis.ID == "" || !t.Canary.Failing() {
 		return
 	}
@@ -54,7 +54,7 @@ func (t *Turn) updateBaseline(v decide.View) {
 // extendForAnalysis extends the trial of a healthy binary while canary analysis or the replica check still waits for
 // evidence. It returns the latest end of that wait, or zero if there is none. own is this member's turn, or nil for a
 // trial without one. soaked means that the binary has been healthy for MinHealthy.
-func (t *Trial) extendForAnalysis(ctx context.Context, v decide.View, own *tracking.Turn, soaked bool) time.Time {
+func (t *Trial) extendForAnalysis(ctx context.Context, v *decide.View, own *tracking.Turn, soaked bool) time.Time {
 	var limit time.Time
 	switch {
 	case v.Fleet && t.journal().Migrated(): // the other members are out of service until they are upgraded
@@ -67,7 +67,7 @@ func (t *Trial) extendForAnalysis(ctx context.Context, v decide.View, own *track
 	if until.IsZero() && soaked {
 		var warning string
 		if until, warning = t.Integrity.Verify(ctx, canary || own == nil); warning != "" {
-			t.addLine(ctx, v, decide.LineWarning, warning)
+			t.addLine(ctx, *v, decide.LineWarning, warning)
 		}
 		if until.IsZero() { // the replica check may just have failed the analysis
 			until = t.Canary.Hold(canary, limit)

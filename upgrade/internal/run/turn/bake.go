@@ -19,7 +19,7 @@ import (
 
 // newBake returns the journal entry for monitoring the running binary after the run of v accepts it. If the run has no
 // bake time, the entry is a watch, which counts crashes until the run ends. It is zero if neither applies.
-func (t *Trial) newBake(ctx context.Context, v decide.View) journal.Bake {
+func (t *Trial) newBake(ctx context.Context, v *decide.View) journal.Bake {
 	r := v.Run
 	if r.Kind == tracking.KindRollback || r.Rules.BakeTime <= 0 && !t.watches(v) {
 		return journal.Bake{}
@@ -30,7 +30,9 @@ func (t *Trial) newBake(ctx context.Context, v decide.View) journal.Bake {
 }
 
 // watches reports whether upgraded members keep counting their crashes until the run of v ends.
-func (t *Trial) watches(v decide.View) bool { return decide.AnalyzesCanaries(v.Run) && !v.Standalone() }
+func (t *Trial) watches(v *decide.View) bool {
+	return decide.AnalyzesCanaries(&v.Run) && !v.Standalone()
+}
 
 // updateWatch starts or stops this member's watch, the period in which crashes of its new binary still cause a
 // rollback. It stops the watch when the run has ended, and starts one if an earlier run has already upgraded the
@@ -42,7 +44,7 @@ func (t *Trial) updateWatch(ctx context.Context, v decide.View) {
 	case !j.Idle() || !s.IsServer() || s.Ending():
 		return
 	case s.Baking() && b.IsWatch() && !decide.Continues(v.Run, b.Run):
-	case !s.Baking() && t.watches(v) && v.Finished(t.Self) && target != nil && string(target.New) == v.Local.Digest:
+	case !s.Baking() && t.watches(&v) && v.Finished(t.Self) && target != nil && string(target.New) == v.Local.Digest:
 		next = t.completeBake(ctx, journal.Bake{Run: v.Run.Chain(), Program: target.New}, true)
 		if b.Program == next.Program {
 			next.Barred = b.Barred
@@ -61,7 +63,7 @@ func (t *Trial) updateWatch(ctx context.Context, v decide.View) {
 
 // sharedBake returns the journal entry that gives a fleet member the rest of the fleet's bake time, when its binary is
 // accepted after the run. It is zero if no time is left.
-func (t *Trial) sharedBake(ctx context.Context, v decide.View) journal.Bake {
+func (t *Trial) sharedBake(ctx context.Context, v *decide.View) journal.Bake {
 	b := journal.Bake{Program: archive.Digest(v.Local.Digest)}
 	b.Run, b.Time, b.Left = v.SharedBake()
 	if b.Left <= 0 {
@@ -109,7 +111,7 @@ func (c *Checker) WhyNoRollback(ctx context.Context) (why string, known bool) {
 func (c *Checker) Unreadable(ctx context.Context) (why string, known bool) {
 	if c.Data.Copies() {
 		members, err := c.Cluster.Members(ctx)
-		if !replicated(decide.View{Self: c.Self, Members: members}) {
+		if !replicated(&decide.View{Self: c.Self, Members: members}) {
 			return "", err == nil
 		}
 	}
@@ -135,7 +137,7 @@ func (c *Checker) askReadable(ctx context.Context, version string) (why string, 
 
 // StagedHasOlderLibrary reports whether the binary staged for r is known to have an older library version, which does not
 // manage copies of the data.
-func (c *Checker) StagedHasOlderLibrary(ctx context.Context, r tracking.Run) bool {
+func (c *Checker) StagedHasOlderLibrary(ctx context.Context, r *tracking.Run) bool {
 	rel, err := c.Staging.Release(ctx, r)
 	return err == nil && hasOlderLibrary(ctx, rel, c.Trust.BinaryIn(rel.Release()).Name)
 }

@@ -199,7 +199,7 @@ func TestBusyInAFleet(t *testing.T) {
 			wantBusy(t, f.At, "a", "b")
 			f.Have("a 1.0.0, b 1.0.0, c 1.1.0, d 1.0.0, e 1.1.0, f 1.1.0")
 			s, _ := f.At("c").Status(f.Ctx)
-			found := fmt.Sprint(situation.Of(s, s.ObservedAt).Findings)
+			found := fmt.Sprint(situation.Of(&s, s.ObservedAt).Findings)
 			if !strings.Contains(found, "d is busy a backup") {
 				t.Error(found)
 			}

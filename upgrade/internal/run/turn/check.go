@@ -71,7 +71,7 @@ func (c *Checker) runChecks(ctx context.Context, m precheck.Machine) []api.Check
 }
 
 // restartable returns a refusal unless the server could start again now.
-func (c *Checker) restartable(ctx context.Context, r tracking.Run) error {
+func (c *Checker) restartable(ctx context.Context, r *tracking.Run) error {
 	m := c.machine(r.Overrides)
 	m.Rollback = r.Kind == tracking.KindRollback
 	return m.Restartable(ctx)
@@ -102,7 +102,7 @@ func (c *Checker) ForUpload(ctx context.Context, rel archive.Verified, skip []st
 
 // ForRun runs all checks for the run with that ID, and probes the binary of rel. Failures appear only in the returned
 // checks, not in the tracking.Checked.
-func (c *Checker) ForRun(ctx context.Context, v decide.View, run string, rel archive.Verified,
+func (c *Checker) ForRun(ctx context.Context, v *decide.View, run string, rel archive.Verified,
 	skip []string) (tracking.Checked, []api.Check) {
 	m := c.machineFor(ctx, rel, waiveIfOutdated(v, skip))
 	m.Ready = c.Health.Ready
@@ -111,7 +111,7 @@ func (c *Checker) ForRun(ctx context.Context, v decide.View, run string, rel arc
 
 // waiveIfOutdated adds the readiness check to skip if this binary is too old for the fleet's shared data, because it
 // may then never become ready.
-func waiveIfOutdated(v decide.View, skip []string) []string {
+func waiveIfOutdated(v *decide.View, skip []string) []string {
 	if v.Outdated() == "" {
 		return skip
 	}
@@ -164,7 +164,7 @@ func (c *Checker) addProbe(m *precheck.Machine, probed *atomic.Pointer[guard.Ans
 
 // checkUpgrade checks this machine and the release for the upgrade in progress. It returns the result for this member's
 // report, including any failure.
-func (c *Checker) checkUpgrade(ctx context.Context, v decide.View) tracking.Checked {
+func (c *Checker) checkUpgrade(ctx context.Context, v *decide.View) tracking.Checked {
 	rel := c.Release()
 	result, checks := c.ForRun(ctx, v, v.Run.ID, rel, v.Run.Overrides)
 	c.keepProbeOutput(v.Run.ID, checks)
@@ -172,7 +172,7 @@ func (c *Checker) checkUpgrade(ctx context.Context, v decide.View) tracking.Chec
 	if errors.As(precheck.Refuse(checks), &no) {
 		result.Reason, result.Text, result.Check = no.Reason, no.Message, soleFailedCheck(no)
 	}
-	if errors.As(c.Trust.Admit(v.Run, rel), &no) && result.Target != v.Local.Digest {
+	if errors.As(c.Trust.Admit(&v.Run, rel), &no) && result.Target != v.Local.Digest {
 		result.Reason, result.Text, result.Check = no.Reason, staging.NotAccepted+no.Message, ""
 	}
 	return result
@@ -194,7 +194,7 @@ func supportsWaves(a api.Answer) bool {
 
 // StagedLacks reports whether the binary staged for r is known to lack mark, the string that indicates a library
 // feature. It searches the file without running it.
-func (c *Checker) StagedLacks(ctx context.Context, r tracking.Run, mark string) bool {
+func (c *Checker) StagedLacks(ctx context.Context, r *tracking.Run, mark string) bool {
 	rel, err := c.Staging.Release(ctx, r)
 	return err == nil && lacksMark(ctx, rel, c.Trust.BinaryIn(rel.Release()).Name, mark)
 }

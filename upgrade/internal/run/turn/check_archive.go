@@ -18,7 +18,7 @@ import (
 // checkRollbackFromArchive checks a fleet member for the rollback r when it lacks the target binary, and must install
 // it from the archive a. Until the archive is fetched, only some checks are possible, and the result is zero if they
 // pass.
-func (c *Checker) checkRollbackFromArchive(ctx context.Context, v decide.View, r tracking.Run, a tracking.Archive,
+func (c *Checker) checkRollbackFromArchive(ctx context.Context, v *decide.View, r *tracking.Run, a tracking.Archive,
 	skip []string) (tracking.Checked, *api.Refusal) {
 	result, rel := tracking.Checked{Run: r.ID, Target: v.Local.Digest}, c.Release()
 	held := r.Status == tracking.Working && !rel.IsZero() && string(rel.Release().Sums) == a.Sums

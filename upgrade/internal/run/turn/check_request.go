@@ -19,7 +19,7 @@ import (
 )
 
 // Skipped returns the IDs of the checks that a run with the options opt would skip.
-func (c *Checker) Skipped(v decide.View, opt api.CheckOptions) []string {
+func (c *Checker) Skipped(v *decide.View, opt api.CheckOptions) []string {
 	skip := c.skipped(opt.Skip)
 	if v.Run.Status == tracking.Staged && opt.Head == nil { // checks that the upload skipped stay skipped
 		skip = decide.Union(skip, v.Run.Overrides)
@@ -30,11 +30,11 @@ func (c *Checker) Skipped(v decide.View, opt api.CheckOptions) []string {
 // ForRequest checks this machine at the request of an operator or another member, and does not store the result. The
 // IDs in opt.Skip are not validated, because they may come from another library version.
 func (c *Checker) ForRequest(ctx context.Context, v decide.View, opt api.CheckOptions) (api.CheckReport, error) {
-	report := c.emptyReport(v)
+	report := c.emptyReport(&v)
 	if opt.Rollback != "" {
-		return c.answerRollback(ctx, v, report, opt), nil
+		return c.answerRollback(ctx, &v, report, opt), nil
 	}
-	rel, trust, err := c.candidate(ctx, v, opt)
+	rel, trust, err := c.candidate(ctx, &v, opt)
 	if err != nil {
 		return api.CheckReport{}, err
 	}
@@ -44,20 +44,20 @@ func (c *Checker) ForRequest(ctx context.Context, v decide.View, opt api.CheckOp
 			report.Program = path.Base(f.Name)
 		}
 	}
-	skip := waiveIfOutdated(v, c.Skipped(v, opt))
+	skip := waiveIfOutdated(&v, c.Skipped(&v, opt))
 	m := c.machine(skip)
 	m.Release, m.Staged, m.Ready = rel, rel != nil && opt.Head == nil, c.Health.Ready
 	if opt.Probe && m.Staged && v.Run.Status == tracking.Staged {
 		c.addProbe(&m, new(atomic.Pointer[guard.Answer]), func(ctx context.Context) (archive.Verified, error) {
-			return c.Staging.Release(ctx, v.Run)
+			return c.Staging.Release(ctx, &v.Run)
 		})
 	}
-	report.Checks = slices.Concat(trust, c.runChecks(ctx, m), portChecks(v))
+	report.Checks = slices.Concat(trust, c.runChecks(ctx, m), portChecks(&v))
 	report.Ready = precheck.Conclude(report.Checks, skip)
 	return report, nil
 }
 
-func (c *Checker) emptyReport(v decide.View) api.CheckReport {
+func (c *Checker) emptyReport(v *decide.View) api.CheckReport {
 	return api.CheckReport{
 		Product: c.Started.Identity.Product, Version: v.Local.Version, Program: c.Started.Program.Base(),
 		Platform: c.Started.Platform(), Members: []api.MemberBrief{},
@@ -66,7 +66,7 @@ func (c *Checker) emptyReport(v decide.View) api.CheckReport {
 
 // ForSupply answers a check request for an old archive that the fleet would only store for later, without starting a
 // run. For any other request, report.Ready is false.
-func (c *Checker) ForSupply(v decide.View, opt api.CheckOptions) (report api.CheckReport, err error) {
+func (c *Checker) ForSupply(v *decide.View, opt api.CheckOptions) (report api.CheckReport, err error) {
 	if report = c.emptyReport(v); opt.Head != nil {
 		report.Archive, err = c.Trust.Supplies(v, *opt.Head)
 	}
@@ -84,7 +84,7 @@ func (c *Checker) ForSupply(v decide.View, opt api.CheckOptions) (report api.Che
 
 // candidate returns the release to check, which is that of opt.Head or else the staged one, and a check result that
 // shows whether this machine trusts it. The release is nil if there is none or it is rejected.
-func (c *Checker) candidate(ctx context.Context, v decide.View, opt api.CheckOptions) (*archive.Release, []api.Check, error) {
+func (c *Checker) candidate(ctx context.Context, v *decide.View, opt api.CheckOptions) (*archive.Release, []api.Check, error) {
 	var rel archive.Release
 	var err error
 	switch {
@@ -94,8 +94,8 @@ func (c *Checker) candidate(ctx context.Context, v decide.View, opt api.CheckOpt
 		return nil, nil, nil
 	default:
 		var staged archive.Verified
-		if staged, err = c.Staging.Release(ctx, v.Run); err == nil {
-			rel, err = staged.Release(), c.Trust.Admit(v.Run, staged)
+		if staged, err = c.Staging.Release(ctx, &v.Run); err == nil {
+			rel, err = staged.Release(), c.Trust.Admit(&v.Run, staged)
 		}
 	}
 	k := api.Check{ID: api.CheckSignature, Member: c.Self, Severity: api.Blocker, Result: api.Pass, At: v.Now}
@@ -133,7 +133,7 @@ func archiveCheck(no *api.Refusal) string {
 
 // portChecks returns a warning if this member's cluster port is known to accept unauthenticated connections. It never
 // returns a passing check, because not every backend can detect this.
-func portChecks(v decide.View) []api.Check {
+func portChecks(v *decide.View) []api.Check {
 	m, _ := v.MemberOf(v.Self)
 	if m.OpenPort == "" {
 		return nil

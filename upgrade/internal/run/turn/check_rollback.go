@@ -22,22 +22,22 @@ import (
 // ForRollback checks this machine for the rollback r, before r is written to the record. The rollback may still be
 // refused, so this ends no trial. If a trial prevents the check, the result is zero, and the member runs the check
 // later.
-func (c *Checker) ForRollback(ctx context.Context, v decide.View, r tracking.Run, skip []string) (tracking.Checked, *api.Refusal) {
+func (c *Checker) ForRollback(ctx context.Context, v *decide.View, r *tracking.Run, skip []string) (tracking.Checked, *api.Refusal) {
 	if no, _ := c.Life.Stalled(); no != nil && !c.c.InFleet { // a fleet can continue without this member
 		return tracking.Checked{Run: r.ID, Reason: no.Reason, Text: no.Message}, no
 	}
 	if c.trialBlocks(r) {
 		return tracking.Checked{}, nil
 	}
-	return c.checkRollback(ctx, v, r, skip)
+	return c.checkRollback(ctx, v, *r, skip)
 }
 
 // answerRollback checks this machine for a rollback that another member is about to start, and adds the result to
 // report.
-func (c *Checker) answerRollback(ctx context.Context, v decide.View, report api.CheckReport, opt api.CheckOptions) api.CheckReport {
+func (c *Checker) answerRollback(ctx context.Context, v *decide.View, report api.CheckReport, opt api.CheckOptions) api.CheckReport {
 	r := tracking.Run{Kind: tracking.KindRollback, Archive: tracking.Archive{Version: opt.Rollback}}
 	r.Rules.RestoreData = opt.RestoreData
-	result, no := c.ForRollback(ctx, v, r, opt.Skip)
+	result, no := c.ForRollback(ctx, v, &r, opt.Skip)
 	report.Ready, report.Checks = no == nil, []api.Check{}
 	report.Rollback = &api.RollbackCheck{Reason: result.Reason, Message: result.Text}
 	if no != nil {
@@ -48,7 +48,7 @@ func (c *Checker) answerRollback(ctx context.Context, v decide.View, report api.
 
 // checkRollback selects the target version of r as the previous binary, and checks that this machine can roll back to
 // it. A refusal is also copied into the result. The result is zero if a fleet member has to fetch the archive first.
-func (c *Checker) checkRollback(ctx context.Context, v decide.View, r tracking.Run, skip []string) (tracking.Checked, *api.Refusal) {
+func (c *Checker) checkRollback(ctx context.Context, v *decide.View, r tracking.Run, skip []string) (tracking.Checked, *api.Refusal) {
 	running, to := archive.Digest(v.Local.Digest), r.Archive.Version
 	if v.Local.Version != to && c.journal().Idle() {
 		if err := c.Binaries.SelectTarget(ctx, to, running); err != nil {
@@ -57,7 +57,7 @@ func (c *Checker) checkRollback(ctx context.Context, v decide.View, r tracking.R
 	}
 	result := tracking.Checked{Run: r.ID, Target: v.Local.Digest, Waves: true}
 	var no *api.Refusal
-	switch target, why := rollbackTarget(c.journal(), r, running, v.Local.Version); {
+	switch target, why := rollbackTarget(c.journal(), &r, running, v.Local.Version); {
 	case target != nil:
 		result.Target, result.Version = string(target.Old), target.OldVersion
 		if keys := c.Trust.Revoked(); len(keys) > 0 {
@@ -70,8 +70,8 @@ func (c *Checker) checkRollback(ctx context.Context, v decide.View, r tracking.R
 	case why != "":
 		no = c.refuse(reasons.NoPrevious, why, decide.MissingTargetRemedy(c.Self, to))
 	}
-	if a := decide.ArchiveOf(v.Run, to); no != nil && decide.LacksTarget(no.Reason) && c.c.InFleet && a.Digest != "" {
-		result, no = c.checkRollbackFromArchive(ctx, v, r, a, skip)
+	if a := decide.ArchiveOf(&v.Run, to); no != nil && decide.LacksTarget(no.Reason) && c.c.InFleet && a.Digest != "" {
+		result, no = c.checkRollbackFromArchive(ctx, v, &r, a, skip)
 	}
 	if no != nil {
 		result.Reason, result.Text, result.Check = no.Reason, no.Message, soleFailedCheck(no)
@@ -85,7 +85,7 @@ func (c *Checker) checkRollback(ctx context.Context, v decide.View, r tracking.R
 // rollbackTarget returns the previous binary that the rollback r would restore on a member with the journal j. running
 // and version identify the member's current binary. If target is nil, why explains why the member cannot roll back, or
 // is "" if it already runs the target version.
-func rollbackTarget(j journal.Journal, r tracking.Run, running archive.Digest,
+func rollbackTarget(j journal.Journal, r *tracking.Run, running archive.Digest,
 	version string) (target *journal.RollbackTarget, why string) {
 	target, to := j.Target(), r.Archive.Version
 	if target != nil && target.New != running {
@@ -111,7 +111,7 @@ const rollForward = "build a newer release instead, and install that"
 
 // checkTarget verifies that the previous binary on disk matches target and can read the data. With restore, it verifies
 // instead that the copy of the data can be restored.
-func (c *Checker) checkTarget(ctx context.Context, v decide.View, target journal.RollbackTarget, restore bool) *api.Refusal {
+func (c *Checker) checkTarget(ctx context.Context, v *decide.View, target journal.RollbackTarget, restore bool) *api.Refusal {
 	to, path := target.OldVersion, c.Started.Program.PreviousPath()
 	switch d, err := c.Binaries.PreviousDigest(ctx); {
 	case errors.Is(err, fs.ErrNotExist):
@@ -134,7 +134,7 @@ func (c *Checker) checkTarget(ctx context.Context, v decide.View, target journal
 
 // checkData asks the Readable hook whether the version to can read the current data. With restore, it checks instead
 // that the pre-upgrade copy can be restored.
-func (c *Checker) checkData(ctx context.Context, v decide.View, to string, restore bool) *api.Refusal {
+func (c *Checker) checkData(ctx context.Context, v *decide.View, to string, restore bool) *api.Refusal {
 	switch {
 	case restore:
 		return c.Data.mayRestore(v, to, c.c.Machine.Method.Overlaps)

@@ -40,7 +40,7 @@ func TestRollbackTargetFromJournal(t *testing.T) {
 			OldVersion: "2", NewVersion: "2"}, "2", ""},
 		{"same version, not touched", same, "2", by("R0", "1", "2"), "", ""},
 	} {
-		w, why := rollbackTarget(journal.Journal{Kept: c.way}, c.run, archive.Digest("d"+c.runs), c.runs)
+		w, why := rollbackTarget(journal.Journal{Kept: c.way}, &c.run, archive.Digest("d"+c.runs), c.runs)
 		to := ""
 		if w != nil {
 			to = w.OldVersion

@@ -41,8 +41,8 @@ const hookTimeout = 10 * time.Second
 
 // Finalize carries out an operator's commit on this member: it deletes the previous binaries, and notifies the
 // application. The journal is updated after the deletion, because it must list every file that may still be on disk.
-func (t *Turn) Finalize(ctx context.Context, v decide.View) error {
-	key := decide.CommitKey(v.Run)
+func (t *Turn) Finalize(ctx context.Context, v *decide.View) error {
+	key := decide.CommitKey(&v.Run)
 	if j := t.journal(); !j.HasEnded(key) { // otherwise a restored backup has brought back an old commit
 		if !j.Idle() {
 			return fmt.Errorf("upgrade: the previous binary cannot be removed while the journal is in phase %q", j.Phase)
@@ -79,7 +79,7 @@ func (t *Turn) finalize(ctx context.Context, key string) error {
 
 // NoteEnded records in the journal which runs have ended, given the current run r. Restoring a backup rewinds the
 // record but not the journal, so the member can recognize an old run that reappears.
-func (t *Turn) NoteEnded(r tracking.Run) {
+func (t *Turn) NoteEnded(r *tracking.Run) {
 	j := t.journal()
 	var ended []string
 	if j.Run != "" && r.ID != "" && j.Run != r.ID && !j.HasEnded(j.Run) { // it was replaced while this member was down
@@ -107,7 +107,7 @@ func Pruner(set *binaries.Set, data *Data, log Logger) func(context.Context, tra
 		if err := set.Prune(ctx, r); err != nil && ctx.Err() == nil {
 			log.Warn("cannot prune the kept binaries", "error", err)
 		}
-		if err := data.prune(r); err != nil {
+		if err := data.prune(&r); err != nil {
 			log.Warn("cannot prune the copies of the data", "error", err)
 		}
 	}

@@ -60,7 +60,7 @@ func (t *Turn) stopLimit() time.Duration {
 // prepareRollbackData checks or restores the application's data just before a rollback target is installed (see
 // Data.beforeInstall). A check that hangs fails the rollback after RestartLease. A restore has no time limit.
 func (t *Turn) prepareRollbackData(ctx context.Context, v decide.View, stopErr error) error {
-	check := func(context.Context) error { return t.Data.beforeInstall(v, t.c.App.Restart.Overlaps, stopErr) }
+	check := func(context.Context) error { return t.Data.beforeInstall(&v, t.c.App.Restart.Overlaps, stopErr) }
 	if !cutoff.InRollback(ctx) || v.Run.Rules.RestoreData {
 		return check(ctx)
 	}
@@ -81,9 +81,9 @@ func (t *Turn) forceRestart() {
 
 // announceCut writes to the run's transcript which requests outlasted the drain and will be aborted. The next process
 // cannot always do so: not every restart method passes the counts on, and older library versions do not report them.
-func (t *Turn) announceCut(ctx context.Context, v decide.View) {
+func (t *Turn) announceCut(ctx context.Context, v *decide.View) {
 	if text := t.currentRequest().overdue; text != "" {
-		t.addLine(ctx, v, decide.LineCut, text)
+		t.addLine(ctx, *v, decide.LineCut, text)
 	}
 }
 

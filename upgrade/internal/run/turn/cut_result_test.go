@@ -81,7 +81,7 @@ func TestCutWorkIsInTheResult(t *testing.T) {
 			}
 			wantCut(t, "status", s.Run.Cut, c.total, c.text)
 			wantCut(t, "history", history[0].Cut, c.total, c.text)
-			if found := fmt.Sprint(situation.Of(s, s.ObservedAt).Findings); !strings.Contains(found, c.text) {
+			if found := fmt.Sprint(situation.Of(&s, s.ObservedAt).Findings); !strings.Contains(found, c.text) {
 				t.Errorf("findings: %s", found)
 			}
 		})
@@ -160,7 +160,7 @@ func TestLongStop(t *testing.T) {
 		time.Sleep(4 * time.Second)
 		for range 20 {
 			s, err := p.Status(t.Context())
-			sit := situation.Of(s, s.ObservedAt)
+			sit := situation.Of(&s, s.ObservedAt)
 			if w := s.Waiting; err != nil || w == nil || w.Reason != reasons.Stopping ||
 				w.Until.Sub(w.Since) != 10*time.Minute || sit.Severity != situation.Info ||
 				strings.Contains(fmt.Sprint(sit.Next), "put-back") {

@@ -39,7 +39,7 @@ func NewData(files *datafiles.Set, started *guard.Started) *Data {
 }
 
 // replicated reports whether the data of the local member are a replica.
-func replicated(v decide.View) bool {
+func replicated(v *decide.View) bool {
 	return slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return string(m.ID) == v.Self && m.Replicated })
 }
 
@@ -73,7 +73,7 @@ func (d *Data) previousHasOlderLibrary() bool {
 
 // prepareCopies prepares the data copies for the start of the binary at the path next, during this member's turn. It
 // returns notes for the run's transcript.
-func (d *Data) prepareCopies(v decide.View, next string) (notes []string, err error) {
+func (d *Data) prepareCopies(v *decide.View, next string) (notes []string, err error) {
 	if d == nil {
 		return nil, nil
 	}
@@ -95,7 +95,7 @@ func (d *Data) prepareCopies(v decide.View, next string) (notes []string, err er
 // beforeInstall checks or restores the data in a rollback, just before the binary is renamed into place. stopErr is the
 // result of the application's Stop hook. If overlaps is set, the next process starts while this one still has the data
 // open, so that process completes the work.
-func (d *Data) beforeInstall(v decide.View, overlaps bool, stopErr error) error {
+func (d *Data) beforeInstall(v *decide.View, overlaps bool, stopErr error) error {
 	to := v.TargetVersion(v.Self)
 	switch {
 	case d == nil || v.Run.Kind != tracking.KindRollback:
@@ -122,7 +122,7 @@ func (d *Data) beforeInstall(v decide.View, overlaps bool, stopErr error) error 
 
 // addOutcome adds to r, the next state of v.Run, what a rollback did with this member's data. It acts only in the step
 // in which the member reports that it has rolled back.
-func (d *Data) addOutcome(v decide.View, r *tracking.Run) {
+func (d *Data) addOutcome(v *decide.View, r *tracking.Run) {
 	was, is := v.Run.Turn(v.Self), r.Turn(v.Self)
 	if d == nil || was == nil || is == nil || was.State == is.State || r.ID != v.Run.ID {
 		return
@@ -137,7 +137,7 @@ func (d *Data) addOutcome(v decide.View, r *tracking.Run) {
 }
 
 // prune deletes the copies for binaries that are no longer kept, once the run r has finished.
-func (d *Data) prune(r tracking.Run) error {
+func (d *Data) prune(r *tracking.Run) error {
 	if d == nil || r.Status != tracking.Finished {
 		return nil
 	}
@@ -155,7 +155,7 @@ func (d *Data) prune(r tracking.Run) error {
 
 // Describe returns the lines of the plan p that explain what the run would do with the data. answers are the reports of
 // the other members.
-func (d *Data) Describe(p api.PlanReport, answers map[string]api.PeerReport) []string {
+func (d *Data) Describe(p *api.PlanReport, answers map[string]api.PeerReport) []string {
 	if d == nil {
 		return []string{}
 	}
@@ -176,7 +176,7 @@ func (d *Data) Describe(p api.PlanReport, answers map[string]api.PeerReport) []s
 }
 
 // mayRestore returns a refusal unless this member can restore the copy for the version to.
-func (d *Data) mayRestore(v decide.View, to string, overlaps bool) *api.Refusal {
+func (d *Data) mayRestore(v *decide.View, to string, overlaps bool) *api.Refusal {
 	s := d.Status()
 	if replicated(v) {
 		s = &api.StatusData{Replicated: true}

@@ -87,13 +87,13 @@ func (t *Turn) RequestRestart(ctx context.Context, v decide.View) error {
 	if !v.Local.Drained {
 		// The checks of the run may be hours old, and nothing is stopped yet.
 		var no *api.Refusal
-		if errors.As(t.c.Checker.restartable(ctx, v.Run), &no) {
-			return t.fail(ctx, v, no.Reason, "was not restarted: "+no.Message)
+		if errors.As(t.c.Checker.restartable(ctx, &v.Run), &no) {
+			return t.fail(ctx, &v, no.Reason, "was not restarted: "+no.Message)
 		}
 		t.editRequest(func(q *restartRequest) { q.checkedAt = time.Now() })
 		if v.Standalone() {
 			t.editRequest(func(q *restartRequest) { q.drained = true })
-		} else if ok, err := t.drain(ctx, v); !ok {
+		} else if ok, err := t.drain(ctx, &v); !ok {
 			return err
 		}
 	}
@@ -120,7 +120,7 @@ func (t *Turn) RequestRestart(ctx context.Context, v decide.View) error {
 // drain calls the application's Drain hook to finish open requests. If the hook fails, ok is false, and drain records
 // another attempt in the turn, or fails the turn after decide.MaxAttempts. In a rollback, a failure of the hook does
 // not stop the turn.
-func (t *Turn) drain(ctx context.Context, v decide.View) (ok bool, err error) {
+func (t *Turn) drain(ctx context.Context, v *decide.View) (ok bool, err error) {
 	var undo func()
 	var overdue string
 	switch app := &t.c.App; {
@@ -148,7 +148,7 @@ func (t *Turn) drain(ctx context.Context, v decide.View) (ok bool, err error) {
 		return false, t.fail(ctx, v, reasons.DrainFailed, "could not drain its clients: "+err.Error())
 	}
 	text := "clients did not finish, retrying: " + err.Error()
-	return false, t.applyAfterWork(ctx, v, func(v decide.View) decide.Step {
+	return false, t.applyAfterWork(ctx, *v, func(v decide.View) decide.Step {
 		return v.TurnStep(t.Self, tracking.Prepared, text, func(own *tracking.Turn) {
 			own.Attempt++
 			own.Asked, own.Answer = "", ""

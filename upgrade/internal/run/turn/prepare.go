@@ -23,7 +23,7 @@ import (
 
 // Hold takes the next step toward having a verified copy of the run's release on this member. If the member rejects the
 // release or has lost it, that fails its turn, its checks or the run.
-func (t *Turn) Hold(ctx context.Context, v decide.View) error {
+func (t *Turn) Hold(ctx context.Context, v *decide.View) error {
 	why, err := t.Staging.Hold(ctx, v)
 	switch {
 	case why == nil:
@@ -45,7 +45,7 @@ func (t *Turn) Hold(ctx context.Context, v decide.View) error {
 
 // Check checks this machine for the run, unless the request that started it has done so, and
 // reports the result.
-func (t *Turn) Check(ctx context.Context, v decide.View) error {
+func (t *Turn) Check(ctx context.Context, v *decide.View) error {
 	checker := t.c.Checker
 	switch {
 	case checker.result(v.Run.ID) != nil:
@@ -67,18 +67,18 @@ func (t *Turn) Check(ctx context.Context, v decide.View) error {
 	default:
 		checker.SetResult(checker.checkUpgrade(ctx, v))
 	}
-	return t.Report(ctx, v)
+	return t.Report(ctx, *v)
 }
 
 // Prepare records the turn in the journal, and writes the new binary next to the running one. It then marks the turn as
 // prepared in the record, or as failed.
-func (t *Turn) Prepare(ctx context.Context, v decide.View) error {
+func (t *Turn) Prepare(ctx context.Context, v *decide.View) error {
 	own, rel := *v.Run.Turn(t.Self), t.Release()
 	rollback, target := v.Run.Kind == tracking.KindRollback, archive.Digest(own.Digest)
-	usesPrevious := rollback && !t.c.Checker.usesArchive(v)
+	usesPrevious := rollback && !t.c.Checker.usesArchive(*v)
 	if j := t.journal(); !usesPrevious && !(j.Run == v.Run.ID && j.Admitted) {
 		var no *api.Refusal
-		if errors.As(t.Trust.Admit(v.Run, rel), &no) {
+		if errors.As(t.Trust.Admit(&v.Run, rel), &no) {
 			return t.fail(ctx, v, no.Reason, staging.NotAccepted+no.Message)
 		}
 	}
@@ -143,7 +143,7 @@ func (t *Turn) Prepare(ctx context.Context, v decide.View) error {
 	} else if unused != "" && !usesPrevious {
 		notes = append(notes, unused)
 	}
-	return t.applyAfterWork(ctx, v, func(v decide.View) decide.Step {
+	return t.applyAfterWork(ctx, *v, func(v decide.View) decide.Step {
 		s := v.TurnStep(t.Self, tracking.Prepared, fmt.Sprintf("prepared %s -> %s", v.Local.Version, v.TargetVersion(t.Self)), nil)
 		for _, note := range notes {
 			s.Run.Add(v.Now, t.Self, "member.note", note)
@@ -156,7 +156,7 @@ func (t *Turn) Prepare(ctx context.Context, v decide.View) error {
 }
 
 // prepareFiles prepares the binary and the copies of the data, and returns notes for the transcript.
-func (t *Turn) prepareFiles(ctx context.Context, v decide.View, rel archive.Verified, rules *journal.Guard) ([]string, error) {
+func (t *Turn) prepareFiles(ctx context.Context, v *decide.View, rel archive.Verified, rules *journal.Guard) ([]string, error) {
 	var p swap.Prepared
 	var err error
 	if t.journal().Back {
@@ -188,7 +188,7 @@ func (t *Turn) prepareFiles(ctx context.Context, v decide.View, rel archive.Veri
 // checkManualInstall detects whether the installed binary was replaced manually since Prepare. If so, it returns a step
 // that fails the turn, or that begins it again if the file is the binary of this run. Otherwise it returns the zero
 // step.
-func (t *Turn) checkManualInstall(ctx context.Context, v decide.View) decide.Step {
+func (t *Turn) checkManualInstall(ctx context.Context, v *decide.View) decide.Step {
 	if !t.Binaries.ChangedSincePrepare() {
 		return decide.Step{}
 	}
@@ -202,7 +202,7 @@ func (t *Turn) checkManualInstall(ctx context.Context, v decide.View) decide.Ste
 
 // failForManualInstall returns the step that fails the turn own because the installed binary was replaced or removed
 // externally.
-func (t *Turn) failForManualInstall(v decide.View, own tracking.Turn) decide.Step {
+func (t *Turn) failForManualInstall(v *decide.View, own tracking.Turn) decide.Step {
 	return v.FailTurn(own, reasons.WrongDigest, fmt.Sprintf("still runs %s, and %s was replaced or removed externally "+
 		"during this run; the file on disk stays, and the next start runs it", v.Local.Version, t.Started.Program.Path))
 }

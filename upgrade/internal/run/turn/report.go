@@ -17,7 +17,7 @@ func (t *Turn) Report(ctx context.Context, v decide.View) error {
 	return t.Record.EditReport(ctx, func(r *tracking.Report) error {
 		own := v.Run.Turn(t.Self)
 		if v.AcceptedTurn() != nil {
-			if err := t.c.Trial.recordProgress(ctx, *own, v); err != nil {
+			if err := t.c.Trial.recordProgress(ctx, *own, &v); err != nil {
 				return err
 			}
 			r.Last = &tracking.LastWord{
@@ -27,7 +27,7 @@ func (t *Turn) Report(ctx context.Context, v decide.View) error {
 			}
 		}
 		r.Last = cmp.Or(v.LostBinary(), r.Last)
-		t.recordCheckedBinary(v, *r)
+		t.recordCheckedBinary(&v, *r)
 		r.Member, r.Addr, r.Boot, r.Version, r.At = t.Self, v.Local.Addr, v.Boot, v.Local.Version, v.Now
 		r.Program, r.Platform, r.Zone = v.Local.Digest, t.Started.Platform().String(), t.Zone
 		r.ProgramPath, r.FailedNextUpgrade = t.Started.Program.Path, t.journal().FailedWith(journal.CauseNextUpgrade)
@@ -72,7 +72,7 @@ func (t *Turn) downtime() time.Duration {
 // because the turn may replace only that binary. If last, the previous report, already has the check, a process with an
 // older library version ran it without recording this. A failure is only logged, since the turn can proceed without the
 // entry.
-func (t *Turn) recordCheckedBinary(v decide.View, last tracking.Report) {
+func (t *Turn) recordCheckedBinary(v *decide.View, last tracking.Report) {
 	if j := t.journal(); v.Run.Status != tracking.Working || j.Run == v.Run.ID || !j.Idle() {
 		return
 	}

@@ -33,17 +33,17 @@ func (e *FatalError) Unwrap() error { return e.err }
 func (t *Turn) Restart(ctx context.Context, v decide.View) error {
 	if v.Standalone() && v.Run.Wish == tracking.Cancel { // its clients have not been drained yet
 		const text = "did not use its permission to restart: the run was cancelled"
-		return t.Apply(ctx, v, v.TurnStep(t.Self, tracking.Prepared, text, func(own *tracking.Turn) { own.Asked, own.Answer = "", "" }))
+		return t.Apply(ctx, &v, v.TurnStep(t.Self, tracking.Prepared, text, func(own *tracking.Turn) { own.Asked, own.Answer = "", "" }))
 	}
 	if err := t.permitted(ctx); err != nil {
 		return err
 	}
 	// The rename installs exactly this file, or nothing if it has changed since Prepare.
 	next, _ := durable.OS{}.Lstat(t.Started.Program.NextPath())
-	if s := t.checkManualInstall(ctx, v); s.Do != decide.ActNothing {
-		return t.Apply(ctx, v, s)
+	if s := t.checkManualInstall(ctx, &v); s.Do != decide.ActNothing {
+		return t.Apply(ctx, &v, s)
 	}
-	analysis := t.nextAnalysis(v)
+	analysis := t.nextAnalysis(&v)
 	if err := t.editJournal(func(j *journal.Journal) {
 		j.Analysis = analysis
 		j.Phase, j.NewFile = journal.PhaseReplacing, binfile.StampOf(next)
@@ -57,7 +57,7 @@ func (t *Turn) Restart(ctx context.Context, v decide.View) error {
 	if s, err := t.checkPermission(ctx, v); err != nil {
 		return err
 	} else if s.Do != decide.ActNothing {
-		return t.Apply(ctx, v, s)
+		return t.Apply(ctx, &v, s)
 	}
 	stopWatchdog, err := t.startWatchdog(ctx)
 	if err != nil && ctx.Err() != nil {
@@ -86,7 +86,7 @@ func (t *Turn) installAndRestart(ctx context.Context, v decide.View, next durabl
 	stopped := false
 	if err == nil {
 		if t.currentRequest().undrain == nil {
-			if ok, err := t.drain(ctx, v); !ok {
+			if ok, err := t.drain(ctx, &v); !ok {
 				return err
 			}
 			if err := t.renewPermission(ctx, v); err != nil {
@@ -95,17 +95,17 @@ func (t *Turn) installAndRestart(ctx context.Context, v decide.View, next durabl
 			}
 		}
 		if time.Since(t.currentRequest().checkedAt) > RecheckAfter {
-			if err := t.c.Checker.restartable(ctx, v.Run); err != nil {
+			if err := t.c.Checker.restartable(ctx, &v.Run); err != nil {
 				t.Undrain()
 				t.noteInJournal(markAborted(err))
 				return nil
 			}
 		}
-		t.announceCut(ctx, v)
-		t.updateBaseline(v)
+		t.announceCut(ctx, &v)
+		t.updateBaseline(&v)
 		var stopErr error
 		if stopped = t.c.App.Stop != nil && !overlaps; stopped {
-			stopErr = t.stop(ctx, v)
+			stopErr = t.stop(ctx, &v)
 		}
 		err = t.prepareRollbackData(ctx, v, stopErr)
 	}
@@ -116,7 +116,7 @@ func (t *Turn) installAndRestart(ctx context.Context, v decide.View, next durabl
 			return t.restartUnchanged(ctx)
 		} else if expired {
 			v.Local.LeaseExpired = true
-			return t.Apply(ctx, v, v.ReturnPermission(*v.Run.Turn(t.Self)))
+			return t.Apply(ctx, &v, v.ReturnPermission(*v.Run.Turn(t.Self)))
 		}
 		// From here on, a shutdown is handled like a crash: the next start determines how far the turn got.
 		if ctx.Err() != nil {
@@ -150,7 +150,7 @@ func (t *Turn) installAndRestart(ctx context.Context, v decide.View, next durabl
 	if installed && rest != nil { // Restore requires a completed installation
 		err = errors.Join(err, t.Binaries.Install(ctx, nil))
 	}
-	outcome, err := t.undoInstall(ctx, v, installed, err)
+	outcome, err := t.undoInstall(ctx, &v, installed, err)
 	t.Log.Error("the restart failed", "error", err)
 	if !stopped {
 		t.noteInJournal(outcome)
@@ -181,11 +181,11 @@ func (t *Turn) beginInstall(ctx context.Context) (rest *swap.HalfCommit, err err
 
 // stop calls the application's Stop hook with a time limit, and records any aborted work in the journal. In a rollback,
 // it abandons a hook that hangs.
-func (t *Turn) stop(ctx context.Context, v decide.View) (err error) {
+func (t *Turn) stop(ctx context.Context, v *decide.View) (err error) {
 	app, began, limit := &t.c.App, time.Now(), t.c.App.StopTimeout
 	ctx, cancel := context.WithTimeoutCause(ctx, app.StopTimeout, fmt.Errorf("not done within %v", app.StopTimeout))
 	defer cancel()
-	go t.announceStop(ctx, v)
+	go t.announceStop(ctx, *v)
 	if cutoff.InRollback(ctx) {
 		limit = t.stopLimit()
 		err = cutoff.Call(ctx, limit, app.stop)
@@ -222,7 +222,7 @@ func (t *Turn) announceStop(ctx context.Context, v decide.View) {
 
 // undoInstall restores the running binary at its path after the restart has failed with cause. It returns the journal
 // edit that records the failure, and cause joined with any further error.
-func (t *Turn) undoInstall(ctx context.Context, v decide.View, installed bool, cause error) (func(*journal.Journal), error) {
+func (t *Turn) undoInstall(ctx context.Context, v *decide.View, installed bool, cause error) (func(*journal.Journal), error) {
 	targetKept := true
 	// Install may fail after its rename. A manually installed file is left in place.
 	target := archive.Digest(v.Run.Turn(t.Self).Digest)
@@ -281,7 +281,7 @@ func (t *Turn) restartUnchanged(ctx context.Context) error {
 // since become the leader. Otherwise it returns the zero step.
 func (t *Turn) checkPermission(ctx context.Context, v decide.View) (decide.Step, error) {
 	var err error
-	v.Members, err = t.Record.Members(ctx, v.Run)
+	v.Members, err = t.Record.Members(ctx, &v.Run)
 	if err != nil {
 		return decide.Step{}, err
 	}
@@ -304,11 +304,11 @@ func (t *Turn) renewPermission(ctx context.Context, v decide.View) error {
 	if err != nil {
 		return err
 	}
-	v.Members, err = t.Record.Members(ctx, v.Run)
+	v.Members, err = t.Record.Members(ctx, &v.Run)
 	if err != nil {
 		return err
 	}
-	if rev != v.Rev || !v.Standalone() || t.checkManualInstall(ctx, v).Do != decide.ActNothing {
+	if rev != v.Rev || !v.Standalone() || t.checkManualInstall(ctx, &v).Do != decide.ActNothing {
 		return fmt.Errorf("upgrade: the state changed while clients were draining: %w", tracking.ErrConflict)
 	}
 	t.editRequest(func(q *restartRequest) { q.sentAt = now })

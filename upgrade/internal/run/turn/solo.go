@@ -51,7 +51,7 @@ func (t *Turn) Solo(ctx context.Context, shared decide.View, s Solo) error {
 		if step := decide.Next(v); step.Do == decide.ActRequestRestart && !v.Local.Drained && t.AskBusy(ctx, &shared) {
 			return nil
 		} else if step.Do != decide.ActNothing {
-			err = solo.Do(ctx, v, step)
+			err = solo.Do(ctx, &v, step)
 		} else if v.Local.GraceLeft > 0 {
 			_ = wait.For(ctx, v.Local.GraceLeft)
 		} else {

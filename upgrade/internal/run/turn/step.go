@@ -26,7 +26,7 @@ func (t *Turn) stepLimit(s decide.Step) time.Duration {
 const filesLimit = 2 * time.Minute
 
 // Do performs the step s, which package decide chose from v. It ignores steps that belong to other packages.
-func (t *Turn) Do(ctx context.Context, v decide.View, s decide.Step) error {
+func (t *Turn) Do(ctx context.Context, v *decide.View, s decide.Step) error {
 	if v.Run.Kind == tracking.KindRollback || v.Local.Standing.Stalled { // the application may hang anywhere
 		ctx = cutoff.Rollback(ctx)
 	}
@@ -37,7 +37,7 @@ func (t *Turn) Do(ctx context.Context, v decide.View, s decide.Step) error {
 	case decide.ActWritePlan:
 		return t.Record.FreezePlan(ctx, v)
 	case decide.ActReport:
-		return t.Report(ctx, v)
+		return t.Report(ctx, *v)
 	case decide.ActFetchRelease:
 		return t.Hold(ctx, v)
 	case decide.ActCheck:
@@ -45,7 +45,7 @@ func (t *Turn) Do(ctx context.Context, v decide.View, s decide.Step) error {
 	case decide.ActPrepare:
 		return t.Prepare(ctx, v)
 	case decide.ActRequestRestart:
-		return t.RequestRestart(ctx, v)
+		return t.RequestRestart(ctx, *v)
 	case decide.ActUndrain:
 		if s.Wait > 0 {
 			t.Postpone(s.Wait)
@@ -54,7 +54,7 @@ func (t *Turn) Do(ctx context.Context, v decide.View, s decide.Step) error {
 	case decide.ActTransferLeadership:
 		return t.TransferLeadership(ctx, v, s.To)
 	case decide.ActInstallAndRestart:
-		return t.Restart(ctx, v)
+		return t.Restart(ctx, *v)
 	case decide.ActCleanUp:
 		return t.CleanUp(ctx)
 	case decide.ActDeletePrevious:

@@ -76,7 +76,7 @@ func (t *Trial) RecordUnreadable(ctx context.Context, cause error, last tracking
 			t.Started.Trial.ShutOut(time.Now(), found.ShutOut)
 			return
 		}
-		t.evaluateRemoved(ctx, last)
+		t.evaluateRemoved(ctx, &last)
 		wait.For(ctx, health.MaxAge)
 	}
 }
@@ -126,7 +126,7 @@ func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rej
 	limit, cancel := wait.Within(ctx, 5*time.Second)
 	defer cancel()
 	var problem journal.Failure
-	switch err := t.recordProgress(limit, *own, v); {
+	switch err := t.recordProgress(limit, *own, &v); {
 	case errors.Is(err, journal.ErrRollingBack):
 		e.Reason = reasons.PuttingBack
 		problem = journal.CauseOther.Failure("is rolling back to the previous binary: %s %s",
@@ -158,7 +158,7 @@ func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rej
 	}
 	if e.Trouble == "" {
 		soaked := time.Since(t.healthyAt) >= r.Rules.MinHealthy
-		e.AnalyzedUntil = t.extendForAnalysis(ctx, v, own, soaked).UTC().Truncate(time.Second)
+		e.AnalyzedUntil = t.extendForAnalysis(ctx, &v, own, soaked).UTC().Truncate(time.Second)
 		e.Soaking = !soaked && (v.Fleet || !v.Standalone()) || !e.AnalyzedUntil.IsZero()
 	}
 	e.PutBackAt = t.reportedDeadline(v.Reports[t.Self].Rejoin)
@@ -212,7 +212,7 @@ func (t *Trial) deadline() time.Time { return t.Started.RollbackDeadline().UTC()
 
 // recordProgress records in the journal that the new binary has joined the cluster, or has been accepted, according to
 // its turn own. Acceptance ends the trial, raises the machine's downgrade protection, and starts any bake time.
-func (t *Trial) recordProgress(ctx context.Context, own tracking.Turn, v decide.View) error {
+func (t *Trial) recordProgress(ctx context.Context, own tracking.Turn, v *decide.View) error {
 	j, r, accepted := t.journal(), v.Run, own.State == tracking.Accepted
 	if j.Phase == journal.PhaseReturning {
 		return journal.ErrRollingBack

@@ -19,14 +19,14 @@ func (t *Trial) observeWithoutTurn(ctx context.Context, v decide.View) (*decide.
 		return nil, nil
 	}
 	_, member := v.MemberOf(t.Self)
-	state, err := t.evaluate(ctx, v, member)
+	state, err := t.evaluate(ctx, &v, member)
 	state.Checked = t.c.Checker.result(v.Run.ID)
 	return &state, err
 }
 
 // evaluate checks the health of a binary that is on trial without a turn, and returns the state of that trial. If
 // member is set, the binary must also have caught up with the cluster. v holds the last known run.
-func (t *Trial) evaluate(ctx context.Context, v decide.View, member bool) (decide.Trial, error) {
+func (t *Trial) evaluate(ctx context.Context, v *decide.View, member bool) (decide.Trial, error) {
 	j, r := t.journal(), v.Run
 	if j.Phase == journal.PhaseReplacing { // no turn has recorded that the new binary runs
 		if err := t.editJournal(func(j *journal.Journal) { j.Phase = journal.PhaseRunning }); err != nil {
@@ -54,11 +54,11 @@ func (t *Trial) evaluate(ctx context.Context, v decide.View, member bool) (decid
 
 // evaluateRemoved runs one health check for the trial of a member that was removed from the cluster, and so cannot read
 // the record. It ends the trial once there is a verdict.
-func (t *Trial) evaluateRemoved(ctx context.Context, last tracking.Run) {
+func (t *Trial) evaluateRemoved(ctx context.Context, last *tracking.Run) {
 	t.Started.Trial.Reached(time.Now()) // there is no outage to wait out
-	state, err := t.evaluate(ctx, decide.View{Run: last}, false)
+	state, err := t.evaluate(ctx, &decide.View{Run: *last}, false)
 	if s := state.Verdict(); err == nil && s.Do != decide.ActNothing {
-		err = t.End(ctx, decide.View{}, s.Do == decide.ActAccept)
+		err = t.End(ctx, &decide.View{}, s.Do == decide.ActAccept)
 	}
 	if err != nil && ctx.Err() == nil {
 		t.Log.Warn("cannot end the trial", "error", err)
@@ -67,7 +67,7 @@ func (t *Trial) evaluateRemoved(ctx context.Context, last tracking.Run) {
 
 // End ends a trial that has no turn, and with it the trial's automatic rollback. The machine's downgrade protection is
 // raised only if accepted is set. v is zero if the record is unknown.
-func (t *Trial) End(ctx context.Context, v decide.View, accepted bool) error {
+func (t *Trial) End(ctx context.Context, v *decide.View, accepted bool) error {
 	var bake journal.Bake
 	if accepted {
 		bake = t.sharedBake(ctx, v)
@@ -97,14 +97,14 @@ func (t *Trial) End(ctx context.Context, v decide.View, accepted bool) error {
 // trialBlocks reports whether a trial prevents this member from running its checks for the rollback r. That happens if
 // r targets a version before the previous binary: the checks would replace the previous binary, which the trial may
 // still need.
-func (p *Parts) trialBlocks(r tracking.Run) bool {
+func (p *Parts) trialBlocks(r *tracking.Run) bool {
 	s, to := p.Started, r.Archive.Version
 	return s.OnTrial() && to != s.UpgradedFrom && to != s.Identity.Version && slices.Contains(p.Binaries.Kept(), to)
 }
 
 // endForRollback ends the current trial without accepting the binary, if that trial blocks the rollback in v.Run.
-func (t *Trial) endForRollback(ctx context.Context, v decide.View) error {
-	if !t.trialBlocks(v.Run) {
+func (t *Trial) endForRollback(ctx context.Context, v *decide.View) error {
+	if !t.trialBlocks(&v.Run) {
 		return nil
 	}
 	return t.End(ctx, v, false)

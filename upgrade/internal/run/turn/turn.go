@@ -79,14 +79,14 @@ func (t *Turn) Observe(v *decide.View) {
 	defer t.mu.Unlock()
 	t.lastSeen = r
 	l.NeedsRollbackArchive = t.fetchFor == r.ID || t.c.Checker.usesArchive(*v)
-	l.CommitApplied = t.finalized == decide.CommitKey(r)
+	l.CommitApplied = t.finalized == decide.CommitKey(&r)
 	l.NeedsCleanup = !t.cleanedUp || t.request.drained || unfinished
 	t.observeRequest(l, r.ID, own)
 	t.transfer.observe(l)
 }
 
 // Apply writes the step s, which was chosen from v, to the record.
-func (t *Turn) Apply(ctx context.Context, v decide.View, s decide.Step) error {
+func (t *Turn) Apply(ctx context.Context, v *decide.View, s decide.Step) error {
 	t.Data.addOutcome(v, &s.Run)
 	return t.Record.Apply(ctx, v, s)
 }
@@ -101,15 +101,15 @@ func (t *Turn) applyAfterWork(ctx context.Context, v decide.View, step func(deci
 				return err
 			}
 		}
-		if err = t.Apply(ctx, v, step(v)); !errors.Is(err, tracking.ErrConflict) {
+		if err = t.Apply(ctx, &v, step(v)); !errors.Is(err, tracking.ErrConflict) {
 			return err
 		}
 	}
 }
 
 // fail marks this member's turn as failed in the record.
-func (t *Turn) fail(ctx context.Context, v decide.View, reason, text string) error {
-	return t.applyAfterWork(ctx, v, func(v decide.View) decide.Step { return v.FailTurn(*v.Run.Turn(t.Self), reason, text) })
+func (t *Turn) fail(ctx context.Context, v *decide.View, reason, text string) error {
+	return t.applyAfterWork(ctx, *v, func(v decide.View) decide.Step { return v.FailTurn(*v.Run.Turn(t.Self), reason, text) })
 }
 
 // LogInterrupted logs a warning if the server is shutting down in the middle of its turn. The other members see only

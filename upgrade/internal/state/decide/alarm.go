@@ -33,7 +33,7 @@ func (t verdictCount) alarmText() string {
 
 // updateAnalysis returns the step that updates the run's canary evidence and alarm from the members' verdicts, even
 // after the run has ended. It returns the zero Step if nothing has changed.
-func (v View) updateAnalysis() Step {
+func (v *View) updateAnalysis() Step {
 	if v.Run.Kind == tracking.KindRollback || v.Run.Started.IsZero() || !v.Leads() {
 		return Step{}
 	}
@@ -85,7 +85,7 @@ const alarmEnded = "the alarm of the canary analysis has ended: "
 //
 // A degraded member counts as degraded until it reports a better verdict, because the release may have killed it, and
 // its replacement is not judged. An alarm about a leader recovers only when a member has passed as the leader.
-func (v View) whyAlarmEnds(t verdictCount) string {
+func (v *View) whyAlarmEnds(t verdictCount) string {
 	a, over := v.Run.Analyzed(), v.Run.Status != tracking.Working
 	if a.Alarm == "" || t.warrantsAlarm() || a.Evidence == nil {
 		return ""
@@ -117,14 +117,14 @@ func (v View) whyAlarmEnds(t verdictCount) string {
 }
 
 // inUse reports whether a member runs version, or new members of a fleet would install it.
-func (v View) inUse(version string) bool {
+func (v *View) inUse(version string) bool {
 	return v.Fleet && v.Run.Fleet.Target.Version == version ||
 		v.anyMember(func(id string) bool { return v.runningVersion(id) == version })
 }
 
 // CarryAlarm carries the canary alarm over to next, the run that replaces the current one, if next is a retry. For any
 // other run, it adds a transcript line that the alarm has ended.
-func (v View) CarryAlarm(next *tracking.Run) {
+func (v *View) CarryAlarm(next *tracking.Run) {
 	switch a := v.Run.Analyzed(); {
 	case a.Alarm == "" || next.ID == v.Run.ID:
 	case next.RetryOf == v.Run.ID:
@@ -139,7 +139,7 @@ func (v View) CarryAlarm(next *tracking.Run) {
 
 // OverruleAlarm returns the run with its canary alarm overruled by the operator by. It returns nil if the run has no
 // alarm, is still in progress, or was cancelled.
-func (v View) OverruleAlarm(by string) *tracking.Run {
+func (v *View) OverruleAlarm(by string) *tracking.Run {
 	a := v.Run.Analyzed()
 	if a.Alarm == "" || v.Run.Status == tracking.Working || v.Run.Wish == tracking.Cancel {
 		return nil
@@ -158,22 +158,22 @@ func supersedes(verdict, old string) bool {
 }
 
 // pausedForAlarm reports whether the run is paused by canary analysis, rather than by an operator or the update policy.
-func (v View) pausedForAlarm() bool {
+func (v *View) pausedForAlarm() bool {
 	return v.Run.Status == tracking.Working && v.Run.Wish == tracking.Pause && v.Run.PausedBy == ByAnalysis
 }
 
 // alarmHolds reports whether a canary alarm forbids further restarts. It does not in a fleet whose shared data the old
 // version can no longer read, because the remaining members would stay out of service.
-func (v View) alarmHolds() bool {
+func (v *View) alarmHolds() bool {
 	return v.Run.Analyzed().Alarm != "" && !v.alarmOverruled() && !v.tooOld(v.Run.From)
 }
 
 // alarmOverruled reports whether an operator has resumed the run in spite of an alarm. Cancelling a held run does not count.
-func (v View) alarmOverruled() bool { return v.Run.Analyzed().Held && v.Run.PausedBy != ByAnalysis }
+func (v *View) alarmOverruled() bool { return v.Run.Analyzed().Held && v.Run.PausedBy != ByAnalysis }
 
 // holdForAlarm returns the step that pauses the run for a canary alarm, or the zero Step if the next turn may be
 // granted.
-func (v View) holdForAlarm() Step {
+func (v *View) holdForAlarm() Step {
 	if !v.alarmHolds() {
 		return Step{}
 	}
@@ -185,7 +185,7 @@ func (v View) holdForAlarm() Step {
 }
 
 // CheckAlarm returns a warning if the run has an alarm.
-func (v View) CheckAlarm() []api.Check {
+func (v *View) CheckAlarm() []api.Check {
 	a := v.Run.Analyzed()
 	if a.Alarm == "" {
 		return nil

@@ -38,7 +38,7 @@ func analysisIn(r tracking.Report) *tracking.Analysis {
 }
 
 // analysisUnreported reports whether the report of the local member lacks its latest result.
-func (v View) analysisUnreported() bool {
+func (v *View) analysisUnreported() bool {
 	was, is := analysisIn(v.Reports[v.Self]), v.Local.Analysis
 	if is != nil && is.Run != v.Run.Chain() { // the result is for another run, and there may be no run at all
 		return false
@@ -48,7 +48,7 @@ func (v View) analysisUnreported() bool {
 
 // ReportAnalysis copies the local member's latest canary result into its report r. The time series are included only if
 // the status may show them, because the leader reads the reports of all members.
-func (v View) ReportAnalysis(r *tracking.Report) {
+func (v *View) ReportAnalysis(r *tracking.Report) {
 	own, shown := v.Local.Analysis, v.Run.Analyzed().Evidence
 	switch {
 	case own == nil || own.Run != v.Run.Chain():
@@ -62,7 +62,7 @@ func (v View) ReportAnalysis(r *tracking.Report) {
 }
 
 // analysisOf returns a member's canary result for this run, or nil if the member has none or is unhealthy.
-func (v View) analysisOf(id string) *tracking.Analysis {
+func (v *View) analysisOf(id string) *tracking.Analysis {
 	if a := analysisIn(v.Reports[id]); a != nil && a.Run == v.Run.Chain() && a.Member == id && v.Healthy(id) {
 		return a
 	}
@@ -79,7 +79,7 @@ type verdictCount struct {
 }
 
 // countVerdicts summarizes the canary results of all healthy members.
-func (v View) countVerdicts() (t verdictCount) {
+func (v *View) countVerdicts() (t verdictCount) {
 	for _, m := range v.Members {
 		id := string(m.ID)
 		a := v.analysisOf(id)
@@ -120,7 +120,7 @@ func withoutSeries(a *tracking.Analysis) *tracking.Analysis {
 
 // isCanary reports whether a turn that is granted now is a canary. With waves, the turns of the first wave of r are.
 // Without waves, every turn is, until a member has been judged on client requests.
-func (v View) isCanary(r tracking.Run) bool {
+func (v *View) isCanary(r tracking.Run) bool {
 	if v.InWaves() {
 		return r.Wave.Number == 1
 	}
@@ -128,7 +128,7 @@ func (v View) isCanary(r tracking.Run) bool {
 }
 
 // judgedByClients reports whether client requests have led to a verdict on a member that had its turn in this run.
-func (v View) judgedByClients() bool {
+func (v *View) judgedByClients() bool {
 	judged := func(a *tracking.Analysis) bool {
 		return a != nil && (a.Verdict == tracking.VerdictPassed ||
 			a.Verdict == tracking.VerdictDegraded && a.Before.Requests > 0 && a.After.Requests > 0)
@@ -142,9 +142,9 @@ func (v View) judgedByClients() bool {
 // nextCanary extends the first wave if it would end without a verdict based on client requests. It then moves a member
 // with client traffic to the front of due, and returns true. A release that reports no analysis at all cannot be
 // judged, and does not extend the wave.
-func (v View) nextCanary(due []string) (ordered []string, extends bool) {
+func (v *View) nextCanary(due []string) (ordered []string, extends bool) {
 	w := v.wave()
-	if !v.InWaves() || w.Number != 1 || w.Ended < w.Size || len(v.Run.Turns) > 0 || !AnalyzesCanaries(v.Run) ||
+	if !v.InWaves() || w.Number != 1 || w.Ended < w.Size || len(v.Run.Turns) > 0 || !AnalyzesCanaries(&v.Run) ||
 		v.Run.Analyzed().Evidence == nil || v.judgedByClients() {
 		return due, false
 	}
@@ -156,7 +156,7 @@ func (v View) nextCanary(due []string) (ordered []string, extends bool) {
 }
 
 // noteVerdict records the local member's failed canary verdict in r, if that verdict caused the member's rollback.
-func (v View) noteVerdict(r *tracking.Run) {
+func (v *View) noteVerdict(r *tracking.Run) {
 	if own := v.Local.Analysis; own != nil && own.Verdict == tracking.VerdictFailed && own.Run == r.Chain() {
 		r.Analysis = r.Analyzed()
 		r.Analysis.Evidence, r.Turn(v.Self).Verdict = withoutSeries(own), own.Verdict
@@ -164,14 +164,14 @@ func (v View) noteVerdict(r *tracking.Run) {
 }
 
 // deferred reports whether a member was rolled back by canary analysis, and was promised a second turn.
-func (v View) deferred(id string) bool { return slices.Contains(v.Run.Analyzed().Deferred, id) }
+func (v *View) deferred(id string) bool { return slices.Contains(v.Run.Analyzed().Deferred, id) }
 
 // mayDefer reports whether the member of t, which canary analysis has rolled back, may get a second turn instead of
 // failing the run. before is the number of other failed turns that will be deferred first.
 //
 // A run allows one such member, plus one per hundred members: an unrelated outage that coincides with a restart looks
 // like a bad release, and large runs occasionally meet one.
-func (v View) mayDefer(t tracking.Turn, before int) bool {
+func (v *View) mayDefer(t tracking.Turn, before int) bool {
 	allowance := min(1+len(v.Members)/100, maxListed)
 	return t.State == tracking.TurnFailed && t.Reason == reasons.PutBack && t.Verdict == tracking.VerdictFailed &&
 		len(v.Run.Analyzed().Deferred)+before < allowance && !v.deferred(t.Member) && !v.holdsQuorum(t.Member) &&
@@ -179,7 +179,7 @@ func (v View) mayDefer(t tracking.Turn, before int) bool {
 }
 
 // deferTurn ends the failed turn t, and puts its member at the end of the run.
-func (v View) deferTurn(t tracking.Turn) Step {
+func (v *View) deferTurn(t tracking.Turn) Step {
 	s := v.dropTurn(t.Member, "member.deferred", "gets a second turn at the end of the run: "+t.Text)
 	s.Run.Analysis = s.Run.Analyzed()
 	s.Run.Analysis.Deferred = append(slices.Clip(s.Run.Analysis.Deferred), t.Member)
@@ -188,7 +188,7 @@ func (v View) deferTurn(t tracking.Turn) Step {
 }
 
 // deferredLast returns due without the members that await a second turn, unless no others are left.
-func (v View) deferredLast(due []string) []string {
+func (v *View) deferredLast(due []string) []string {
 	if len(v.Run.Analyzed().Deferred) == 0 {
 		return due
 	}
@@ -209,7 +209,7 @@ func analysisWait(t tracking.Turn, e *tracking.Rejoin) *tracking.Waiting {
 }
 
 // StatusAnalysis returns the canary analysis section of the status, or nil if there is no result.
-func (v View) StatusAnalysis() *api.StatusAnalysis {
+func (v *View) StatusAnalysis() *api.StatusAnalysis {
 	if v.Run.Kind == tracking.KindRollback || v.Run.Started.IsZero() {
 		return nil
 	}

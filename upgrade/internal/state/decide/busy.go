@@ -20,7 +20,7 @@ const LineBusy = "member.busy"
 
 // Postponable returns the ID of the run whose release a busy application may postpone on the local member, or "" if
 // there is none.
-func (v View) Postponable() string {
+func (v *View) Postponable() string {
 	switch r := v.Run; {
 	case v.Outdated() != "" || v.Local.Withheld:
 	case r.Status == tracking.Working && v.obeysBusy():
@@ -34,13 +34,13 @@ func (v View) Postponable() string {
 
 // obeysBusy reports whether the run waits for busy applications. Rollbacks, cancelled runs and runs that skip the check
 // do not.
-func (v View) obeysBusy() bool {
+func (v *View) obeysBusy() bool {
 	r := v.Run
 	return r.Kind != tracking.KindRollback && r.Wish != tracking.Cancel && !slices.Contains(r.Overrides, api.CheckBusy)
 }
 
 // busyWait returns the wait reason for a member that has reported itself busy, or nil if it has not.
-func (v View) busyWait(id string) *tracking.Waiting {
+func (v *View) busyWait(id string) *tracking.Waiting {
 	b, run := v.Reports[id].Busy, v.Run.Fleet.SetBy
 	if v.Run.Status == tracking.Working {
 		run = v.Run.ID
@@ -57,7 +57,7 @@ func (v View) busyWait(id string) *tracking.Waiting {
 // postponeTurn returns the step of a busy member in its turn t: it releases the turn, so that others go first. A leader
 // with an older library version, whose turns lack Yields, would grant the turn again at once. In that case the member
 // keeps the turn and extends its timeout, and the others wait.
-func (v View) postponeTurn(t tracking.Turn) Step {
+func (v *View) postponeTurn(t tracking.Turn) Step {
 	b, w := v.Local.Busy, v.busyWait(v.Self)
 	if t.Yields || w == nil {
 		return v.dropTurn(v.Self, LineBusy,
@@ -72,14 +72,14 @@ func (v View) postponeTurn(t tracking.Turn) Step {
 
 // keptWhileBusy reports whether the local member kept its turn while busy (see postponeTurn), and the run still shows
 // that wait.
-func (v View) keptWhileBusy() bool {
+func (v *View) keptWhileBusy() bool {
 	w := v.waitOf(v.Self)
 	return w != nil && w.Reason == reasons.MemberBusy
 }
 
 // withoutBusy returns the members of due that are not busy, and the wait reason for the first busy one. A member
 // normally ends that wait itself. If its engine hangs, the leader eventually grants it a turn, which times out.
-func (v View) withoutBusy(due []string) (free []string, w *tracking.Waiting) {
+func (v *View) withoutBusy(due []string) (free []string, w *tracking.Waiting) {
 	if !v.obeysBusy() {
 		return due, nil
 	}

@@ -122,7 +122,7 @@ const reasonGrace = 3 * time.Second
 
 // reasonGraceLeft returns how much longer to wait for the member of t to report why it restarted with the wrong binary.
 // It returns 0 if that has not happened, or the time is up.
-func (v View) reasonGraceLeft(t tracking.Turn) time.Duration {
+func (v *View) reasonGraceLeft(t tracking.Turn) time.Duration {
 	since, back := v.Local.WrongBinaryFor[t.Member]
 	if !back {
 		return 0
@@ -132,7 +132,7 @@ func (v View) reasonGraceLeft(t tracking.Turn) time.Duration {
 
 // unreachableWait returns the wait reason for a member that has become unreachable in its turn t. It returns nil if the
 // member is reachable or only briefly down, as in a restart, or if the turn is merely granted and can be revoked.
-func (v View) unreachableWait(t tracking.Turn) *tracking.Waiting {
+func (v *View) unreachableWait(t tracking.Turn) *tracking.Waiting {
 	if t.State == tracking.Granted || v.hasRejoinReport(t) || v.recentlyRequested(t) || v.stopping(t) || !v.unreachableInTurn(t) {
 		return nil
 	}
@@ -146,24 +146,24 @@ func (v View) unreachableWait(t tracking.Turn) *tracking.Waiting {
 // unreachableInTurn reports whether the member of t is unhealthy, and its turn has not advanced for unreachableAfter. A
 // member that has stopped applying the log is exempt until it restarts: it may fail health probes and still take its
 // turn.
-func (v View) unreachableInTurn(t tracking.Turn) bool {
+func (v *View) unreachableInTurn(t tracking.Turn) bool {
 	return !v.Healthy(t.Member) && v.Local.InStateFor[t.Member] > unreachableAfter && (!v.stalled(t.Member) || isRestarting(t))
 }
 
 // recentlyRequested reports whether the member of t has an unanswered restart request that is younger than
 // RestartLease. Such a member counts as reachable, because health probes may use the port that its drain has closed.
-func (v View) recentlyRequested(t tracking.Turn) bool {
+func (v *View) recentlyRequested(t tracking.Turn) bool {
 	return t.State == tracking.Prepared && t.Asked != "" && t.Asked != t.Answer && v.Local.RequestedFor[t.Member] < v.Plan.Rules.RestartLease
 }
 
 // mayStillRestart reports whether the member of t may hold an unexpired permission to restart. Its turn must not time
 // out yet, because the turn, and not the lease, keeps two members from restarting at once.
-func (v View) mayStillRestart(t tracking.Turn) bool {
+func (v *View) mayStillRestart(t tracking.Turn) bool {
 	return t.State == tracking.Restarting && v.Local.InStateFor[t.Member] < v.Plan.Rules.RestartLease
 }
 
 // nextTurnDeadline returns the time until the coordinator has to reexamine an active turn, or 0 if there is none.
-func (v View) nextTurnDeadline() time.Duration {
+func (v *View) nextTurnDeadline() time.Duration {
 	var d time.Duration
 	for _, t := range v.Run.Turns {
 		spent := v.Local.Spent[t.Member]
@@ -179,7 +179,7 @@ func (v View) nextTurnDeadline() time.Duration {
 
 // coordinateStaging marks the run as staged once every member has the release, or in a fleet enough of them. It fails
 // the run if the release is refused or the archive is lost, and otherwise returns the zero Step.
-func (v View) coordinateStaging() Step {
+func (v *View) coordinateStaging() Step {
 	for _, m := range v.Participants() {
 		r := v.Reports[string(m.ID)]
 		if l := r.Lacks; l != nil && l.Run == v.Run.ID && l.Refused && !v.Fleet {
@@ -220,7 +220,7 @@ func (v View) coordinateStaging() Step {
 }
 
 // Uploader returns the member that received the uploaded archive, or "" if that is unknown.
-func (v View) Uploader() string {
+func (v *View) Uploader() string {
 	for _, l := range v.Run.Log {
 		if l.Type == "archive.verified" {
 			return l.Member
@@ -230,7 +230,7 @@ func (v View) Uploader() string {
 }
 
 // uploaderLostArchive reports whether the member that received the upload has lost the archive or left the cluster.
-func (v View) uploaderLostArchive(uploader string) bool {
+func (v *View) uploaderLostArchive(uploader string) bool {
 	_, found := v.MemberOf(uploader)
 	l := v.Reports[uploader].Lacks
 	return uploader != "" && (!found || l != nil && l.Run == v.Run.ID)
@@ -315,7 +315,7 @@ func (v View) coordinateTurn(t tracking.Turn) Step {
 	return Step{}
 }
 
-func (v View) isLeader(id string) bool {
+func (v *View) isLeader(id string) bool {
 	m, _ := v.MemberOf(id)
 	return m.Leader
 }

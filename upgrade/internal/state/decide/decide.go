@@ -46,12 +46,12 @@ func (v View) nextInRun() Step {
 // nextByRole returns the local member's step as a participant of the run or, if it has none, as the coordinator. In
 // that order, work that is already permitted never waits for a new permission. Before either, the member ends a run
 // that was restored from a backup, and updates its report.
-func (v View) nextByRole() Step {
+func (v *View) nextByRole() Step {
 	_, member := v.MemberOf(v.Self)
 	if member && v.restored() {
 		return v.endRestored()
 	}
-	unreported := v.Local.Irreversible && UnderWay(v.Run) && v.Reports[v.Self].NoWayBack != v.Boot
+	unreported := v.Local.Irreversible && UnderWay(&v.Run) && v.Reports[v.Self].NoWayBack != v.Boot
 	unreported = unreported || v.Reports[v.Self].Busy != v.Local.Busy || v.standingUnreported() || v.LostBinary() != nil
 	if member && (v.Reports[v.Self].OnTrial != v.TrialBoot() || unreported || v.analysisUnreported()) {
 		return Step{Do: ActReport} // even after the run was removed, because a commit relies on the reports

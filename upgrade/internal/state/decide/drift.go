@@ -12,16 +12,16 @@ import (
 // The expected version is that of the last run if the run finished or was committed, even after unstage. After a run
 // that stopped halfway, it is the version that the member's own turn installed, or else the last version that ran on
 // all members.
-func (v View) Drift(id string) (expected string) {
+func (v *View) Drift(id string) (expected string) {
 	r, runs := v.Run, v.runningVersion(id)
 	if r.Status == tracking.Working || runs == "" || !v.Healthy(id) {
 		return ""
 	}
-	if expected = commonVersion(r); v.rollbackLost(expected) || v.precedes(expected, v.lostRollback().BackTo) {
+	if expected = commonVersion(&r); v.rollbackLost(expected) || v.precedes(expected, v.lostRollback().BackTo) {
 		expected = v.latestUsableTarget()
 	}
 	switch last := v.Reports[id].Last; {
-	case finished(r), !r.Committed.IsZero():
+	case finished(&r), !r.Committed.IsZero():
 	case last != nil && last.Run == r.ID && last.State == tracking.Done:
 		expected = last.Version
 	case !r.Started.IsZero() && runs == r.Archive.Version:
@@ -39,12 +39,12 @@ func (v View) Drift(id string) (expected string) {
 }
 
 // finished reports whether r completed successfully, even if it has since been removed.
-func finished(r tracking.Run) bool {
+func finished(r *tracking.Run) bool {
 	return r.Status == tracking.Finished || r.Status == tracking.None && !r.Ended.IsZero() && r.Reason == ""
 }
 
 // commonVersion returns the last version that all members ran according to r, or "" if there is none.
-func commonVersion(r tracking.Run) string {
+func commonVersion(r *tracking.Run) string {
 	n := len(r.Ran)
 	switch {
 	case n == 1 && !r.Committed.IsZero():
@@ -62,8 +62,8 @@ func commonVersion(r tracking.Run) string {
 // Committed reports whether an operator's commit rules out a rollback. A commit applies to one version, so it does not
 // count if the record is a backup from before a later upgrade. Such an upgrade is recognized when all members run its
 // version. In a fleet, one member is enough, as is a lost rollback to a newer version.
-func (v View) Committed() bool {
-	if v.precedes(commonVersion(v.Run), v.lostRollback().BackTo) {
+func (v *View) Committed() bool {
+	if v.precedes(commonVersion(&v.Run), v.lostRollback().BackTo) {
 		return false
 	}
 	ids := v.reportingIDs()
@@ -76,9 +76,9 @@ func (v View) Committed() bool {
 
 // upgradedSinceCommit reports whether a member keeps a previous binary, and runs a version other than the committed
 // one.
-func (v View) upgradedSinceCommit(id string) bool {
+func (v *View) upgradedSinceCommit(id string) bool {
 	r, runs, previous := v.Run, v.runningVersion(id), v.previousVersion(id)
-	committed := commonVersion(r)
+	committed := commonVersion(&r)
 	// The oldest library versions do not write Run.Ran, so it may be outdated.
-	return previous != "" && committed != "" && runs != committed && !(finished(r) && runs == r.Archive.Version)
+	return previous != "" && committed != "" && runs != committed && !(finished(&r) && runs == r.Archive.Version)
 }

@@ -19,7 +19,7 @@ const maxFailureText = 400
 
 // handleFailedTurn returns the coordinator's step for the failed turn t. It schedules a second turn, tolerates the
 // failure, or fails the run once the other turns have ended. text begins with the member's ID.
-func (v View) handleFailedTurn(t tracking.Turn, reason, text string) Step {
+func (v *View) handleFailedTurn(t tracking.Turn, reason, text string) Step {
 	own := strings.TrimPrefix(text, t.Member+" ")
 	switch {
 	case v.failure(t.Member) != nil: // an older leader granted the failed member another turn
@@ -39,7 +39,7 @@ func (v View) handleFailedTurn(t tracking.Turn, reason, text string) Step {
 }
 
 // tolerates reports whether the run goes on after the turn t has failed for reason.
-func (v View) tolerates(t tracking.Turn, reason string) bool {
+func (v *View) tolerates(t tracking.Turn, reason string) bool {
 	switch {
 	case v.wave().Number <= 1, !v.belowMaxFailures(), t.Budget == 0:
 		return false
@@ -53,11 +53,11 @@ func (v View) tolerates(t tracking.Turn, reason string) bool {
 	return true
 }
 
-func (v View) belowMaxFailures() bool { return len(v.wave().Failed) < v.rollout().MaxFailures }
+func (v *View) belowMaxFailures() bool { return len(v.wave().Failed) < v.rollout().MaxFailures }
 
 // failureLimitSuffix returns a clause for a failure message that explains why --max-failures does not cover the
 // failure. It returns "" if the run tolerates no failures, or if the limit is not the cause.
-func (v View) failureLimitSuffix() string {
+func (v *View) failureLimitSuffix() string {
 	switch most := v.rollout().MaxFailures; {
 	case most == 0:
 	case v.wave().Number <= 1:
@@ -69,7 +69,7 @@ func (v View) failureLimitSuffix() string {
 }
 
 // tolerate returns the step that records the failure f, and continues the run without its member.
-func (v View) tolerate(f tracking.Failure) Step {
+func (v *View) tolerate(f tracking.Failure) Step {
 	text := fmt.Sprintf("failure %d of %d tolerated; the run goes on without it: %s",
 		len(v.wave().Failed)+1, v.rollout().MaxFailures, f.Text)
 	s := v.dropTurn(f.Member, "member.tolerated", text)
@@ -78,7 +78,7 @@ func (v View) tolerate(f tracking.Failure) Step {
 }
 
 // noteFailure adds f to the failures of r, which is a draft of the run.
-func (v View) noteFailure(r *tracking.Run, f tracking.Failure) {
+func (v *View) noteFailure(r *tracking.Run, f tracking.Failure) {
 	if r.Wave.Of != r.ID {
 		r.Wave = v.wave()
 	}
@@ -90,7 +90,7 @@ func (v View) noteFailure(r *tracking.Run, f tracking.Failure) {
 }
 
 // failure returns the tolerated failure of member in this run, or nil if there is none.
-func (v View) failure(member string) *tracking.Failure {
+func (v *View) failure(member string) *tracking.Failure {
 	failed := v.wave().Failed
 	if i := slices.IndexFunc(failed, func(f tracking.Failure) bool { return f.Member == member }); i >= 0 {
 		return &failed[i]
@@ -107,7 +107,7 @@ func failedMembers(w tracking.Wave) (ids []string) {
 }
 
 // inTurnOrFailed returns the set of members that cannot be granted a turn, because they have one or have failed.
-func (v View) inTurnOrFailed() map[string]bool {
+func (v *View) inTurnOrFailed() map[string]bool {
 	ids := map[string]bool{}
 	for _, t := range v.Run.Turns {
 		ids[t.Member] = true
@@ -119,7 +119,7 @@ func (v View) inTurnOrFailed() map[string]bool {
 }
 
 // hasFatalFailure reports whether a failed turn will end the run once the other active turns have ended.
-func (v View) hasFatalFailure() bool {
+func (v *View) hasFatalFailure() bool {
 	failures, deferred := len(v.wave().Failed), 0
 	for _, t := range v.Run.Turns {
 		if t.State != tracking.TurnFailed || v.failure(t.Member) != nil {
@@ -138,7 +138,7 @@ func (v View) hasFatalFailure() bool {
 
 // noteOtherFailures adds the failed turns of r, except that of member, to r.Wave.Failed. It returns a clause that names
 // all other failed members, or "" if there are none.
-func (v View) noteOtherFailures(r *tracking.Run, member string) string {
+func (v *View) noteOtherFailures(r *tracking.Run, member string) string {
 	for _, t := range r.Turns {
 		if t.State == tracking.TurnFailed && t.Member != member && v.failure(t.Member) == nil {
 			v.noteFailure(r, tracking.Failure{Member: t.Member, Reason: t.Reason, Text: t.Text})

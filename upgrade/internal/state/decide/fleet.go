@@ -31,7 +31,7 @@ const sharedStoreTimeout = 2 * time.Minute
 
 // serves reports whether a fleet member can be relied on to serve clients: it sends heartbeats, is ready, can read the
 // shared data, and is neither on trial nor catching up. It needs the reports.
-func (v View) serves(m cluster.Member) bool {
+func (v *View) serves(m cluster.Member) bool {
 	id := string(m.ID)
 	r := v.Reports[id]
 	if id == v.Run.Wave.Lost && v.Run.Wave.Of == v.Run.ID && v.Run.Status == tracking.Working &&
@@ -44,12 +44,12 @@ func (v View) serves(m cluster.Member) bool {
 
 // fleetSkipTimeout returns how long to wait for a fleet member that makes no progress. That is Patience, or more in a
 // large fleet, where members learn of changes later.
-func (v View) fleetSkipTimeout() time.Duration {
+func (v *View) fleetSkipTimeout() time.Duration {
 	return max(SkipTimeout, time.Duration(len(v.Members))*10*time.Millisecond)
 }
 
 // skipReason returns why the run skips the fleet member m for now, or "" if m may get a turn.
-func (v View) skipReason(m cluster.Member) string {
+func (v *View) skipReason(m cluster.Member) string {
 	id := string(m.ID)
 	r, c := v.Reports[id], v.checkResult(id)
 	switch {
@@ -76,7 +76,7 @@ func (v View) skipReason(m cluster.Member) string {
 }
 
 // lacksTarget reports whether a member's checks found that it neither has the rollback target nor can fetch it.
-func (v View) lacksTarget(id string) bool {
+func (v *View) lacksTarget(id string) bool {
 	c := v.checkResult(id)
 	return c != nil && LacksTarget(c.Reason)
 }
@@ -86,14 +86,14 @@ const checkReady = "server-ready"
 
 // unready reports whether a fleet member must become ready before it takes part in the run. A member that is too old
 // for the shared data is exempt, because it never would.
-func (v View) unready(id string) bool {
+func (v *View) unready(id string) bool {
 	return v.Reports[id].Presence.Unready && !v.Local.ReadinessWaived && !v.tooOld(v.runningVersion(id))
 }
 
 // grantInFleet grants the next turns in a fleet, skipping members that cannot take one, or ends the run. It waits a
 // limited time for the checks of the planned members before the first turn, and for those of all others before the
 // leader's turn.
-func (v View) grantInFleet() Step {
+func (v *View) grantInFleet() Step {
 	var last *cluster.Member
 	done, all, engaged, awaited := 0, v.Participants(), v.inTurnOrFailed(), false
 	due, skipped := make([]string, 0, len(all)), []string(nil)
@@ -106,7 +106,7 @@ func (v View) grantInFleet() Step {
 			skipped = append(skipped, id)
 		case c == nil && v.FetchesByWave():
 			awaited = true
-		case c == nil && noTurnGranted(v.Run) && v.Local.CoordinatedFor < v.fleetSkipTimeout() && !slices.Contains(v.Run.Joined, id):
+		case c == nil && noTurnGranted(&v.Run) && v.Local.CoordinatedFor < v.fleetSkipTimeout() && !slices.Contains(v.Run.Joined, id):
 			return Step{Wait: v.fleetSkipTimeout() - max(v.Local.WaitedFor[id], v.Local.CoordinatedFor)}
 		case c == nil:
 			awaited = true
@@ -143,7 +143,7 @@ func (v View) grantInFleet() Step {
 }
 
 // reachedTarget reports whether a member is done with the run, and runs the run's target version.
-func (v View) reachedTarget(id string) bool {
+func (v *View) reachedTarget(id string) bool {
 	return v.Finished(id) && v.rollbackMismatch(id, v.Reports[id]) == ""
 }
 
@@ -191,7 +191,7 @@ func (v View) endStuckFleetTurn(t tracking.Turn) Step {
 }
 
 // downUntilItsTurn reports whether m is out of service, and awaits a turn that may restore its service.
-func (v View) downUntilItsTurn(m cluster.Member) bool {
+func (v *View) downUntilItsTurn(m cluster.Member) bool {
 	id := string(m.ID)
 	c := v.checkResult(id)
 	return v.alreadyOutOfService(id) && c != nil && c.Text == "" && v.skipReason(m) == "" && !v.reachedTarget(id) &&
@@ -199,7 +199,7 @@ func (v View) downUntilItsTurn(m cluster.Member) bool {
 }
 
 // revokeStalledTurn revokes the turn t, and bars its member from further turns in this run.
-func (v View) revokeStalledTurn(t tracking.Turn, why string) Step {
+func (v *View) revokeStalledTurn(t tracking.Turn, why string) Step {
 	s := v.dropTurn(t.Member, "member.revoked", "skipped: "+why)
 	s.Run.Stalled = append(slices.Clone(s.Run.Stalled), t.Member)
 	return s
@@ -227,13 +227,13 @@ func (v View) LeaveFleet() Step {
 
 // stagedInFleet reports whether enough fleet members have the archive: all healthy ones, or half of them if no other
 // has obtained it for a while. The rest keep fetching it.
-func (v View) stagedInFleet() bool {
+func (v *View) stagedInFleet() bool {
 	answering, holding := v.countHolders()
 	return holding > 0 && (holding == answering || 2*holding >= answering && v.Local.WaitedFor[""] >= SkipTimeout)
 }
 
 // countHolders returns the number of healthy members that are able to obtain the release, and how many of them have it.
-func (v View) countHolders() (answering, holding int) {
+func (v *View) countHolders() (answering, holding int) {
 	for _, id := range v.healthyIDs() {
 		if v.Reports[id].Presence.Hung || v.cannotHold(id) != nil {
 			continue
@@ -246,7 +246,7 @@ func (v View) countHolders() (answering, holding int) {
 }
 
 // describeSkipped lists the members that the run has skipped, with the reasons.
-func (v View) describeSkipped() string {
+func (v *View) describeSkipped() string {
 	var all []string
 	for _, m := range v.Participants() {
 		if id := string(m.ID); !v.reachedTarget(id) && v.failure(id) == nil {
@@ -272,7 +272,7 @@ func memberIDsWhere(members []cluster.Member, ok func(id string) bool) (ids []st
 }
 
 // Duplicates returns the IDs that several running servers of a fleet share.
-func (v View) Duplicates() (ids []string) {
+func (v *View) Duplicates() (ids []string) {
 	for _, m := range v.Members {
 		if m.Healthy && v.Reports[string(m.ID)].Presence.Duplicate {
 			ids = append(ids, string(m.ID))

@@ -24,7 +24,7 @@ const slotPoll = 2 * time.Second
 
 // CatchUpKind returns the kind of run that brings the local member to its fleet's target version: an upgrade if it runs an
 // older version, or a rollback if it runs a release that was rolled back. Otherwise it returns "".
-func (v View) CatchUpKind() (kind string) {
+func (v *View) CatchUpKind() (kind string) {
 	f, own := v.Run.Fleet, v.Local.Version
 	switch to := f.Target.Version; {
 	case to == "" || to == own || v.isRejected(to) || v.tooOld(to):
@@ -42,7 +42,7 @@ func (v View) CatchUpKind() (kind string) {
 
 // targetTerms returns the rules of the run that set the fleet's target. They are zero if an older library version
 // finished that run.
-func (v View) targetTerms() tracking.Terms {
+func (v *View) targetTerms() tracking.Terms {
 	if f := v.Run.Fleet; f.Terms.Of == f.SetBy {
 		return f.Terms
 	}
@@ -51,7 +51,7 @@ func (v View) targetTerms() tracking.Terms {
 
 // SharedBake returns the ID of the run that set the fleet's target, its bake time, and how much of that remains. All
 // are zero if there is no bake time, or the local member does not run the target.
-func (v View) SharedBake() (run string, length, left time.Duration) {
+func (v *View) SharedBake() (run string, length, left time.Duration) {
 	t := v.targetTerms()
 	if t.BakeEnds.IsZero() || v.Local.Version != v.Run.Fleet.Target.Version {
 		return "", 0, 0
@@ -60,15 +60,15 @@ func (v View) SharedBake() (run string, length, left time.Duration) {
 }
 
 // TargetWaivesReadiness reports whether the run that set the fleet's target skipped the readiness check.
-func (v View) TargetWaivesReadiness() bool { return slices.Contains(v.Run.Fleet.Skip, checkReady) }
+func (v *View) TargetWaivesReadiness() bool { return slices.Contains(v.Run.Fleet.Skip, checkReady) }
 
 // outOfService reports whether the local member serves no clients. It then catches up without a slot or a limit.
-func (v View) outOfService() bool { return v.Outdated() != "" || v.Local.Presence.Unready }
+func (v *View) outOfService() bool { return v.Outdated() != "" || v.Local.Presence.Unready }
 
 // catchesUpInRun reports whether the local member installs the fleet's target even though an upgrade is in progress. An
 // outdated member does, because it cannot serve, and a run may take hours or be paused. It gets no turn meanwhile,
 // since it has not passed its checks.
-func (v View) catchesUpInRun() bool {
+func (v *View) catchesUpInRun() bool {
 	c := v.checkResult(v.Self)
 	return v.Outdated() != "" && v.CatchUpKind() == tracking.KindUpgrade && v.Run.Kind != tracking.KindRollback &&
 		v.Run.Turn(v.Self) == nil && v.TurnResult(v.Self) == nil && (c == nil || c.Text != "")
@@ -76,7 +76,7 @@ func (v View) catchesUpInRun() bool {
 
 // MayCatchUp reports whether the local member is behind the fleet's target, and the record allows it to install the
 // target on its own. During a run, a serving member gets a turn instead.
-func (v View) MayCatchUp() bool {
+func (v *View) MayCatchUp() bool {
 	r := v.Run
 	return v.CatchUpKind() != "" && !v.Local.OnTrial && !v.Rewound && !r.GoesBack() && r.Fleet.Halted == "" &&
 		(r.Status != tracking.Working || v.catchesUpInRun())
@@ -84,7 +84,7 @@ func (v View) MayCatchUp() bool {
 
 // CatchUpDelayReason returns why the local member must wait before it catches up, or "" if it need not. This is an estimate from
 // heartbeats, because followers do not read the other reports. Permit makes the exact check.
-func (v View) CatchUpDelayReason() string {
+func (v *View) CatchUpDelayReason() string {
 	slots := v.slots()
 	others := memberIDsWhere(v.Members, func(id string) bool { return id != v.Self && v.Healthy(id) && !slices.Contains(slots, id) })
 	rollsBack := v.CatchUpKind() == tracking.KindRollback || v.Local.BelowFloor
@@ -122,7 +122,7 @@ func (v View) PermitCatchUp() error {
 
 // catchUp returns the local member's next step toward the fleet's target version. A serving member first takes one of
 // the limited slots, and frees it after its trial. The leader also frees expired slots.
-func (v View) catchUp() Step {
+func (v *View) catchUp() Step {
 	slots := v.slots()
 	holds, may := slices.Contains(slots, v.Self), v.Local.CanCatchUp && v.MayCatchUp() && v.CatchUpDelayReason() == ""
 	may = may && v.Local.Busy.Reason == ""
@@ -152,7 +152,7 @@ func (v View) catchUp() Step {
 // expiredSlot returns a member whose catch-up slot the leader should free, or "" if there is none. Such a member has
 // missed its heartbeats for its whole ConfirmTimeout, so it is dead or has rolled back. Older library versions report
 // no such timeout, and keep their slots until they are evicted.
-func (v View) expiredSlot() string {
+func (v *View) expiredSlot() string {
 	for _, id := range v.slots() {
 		if limit := v.Reports[id].Presence.Confirm; v.Leads() && limit > 0 && v.Local.AbsentFor[id] >= limit {
 			return id
@@ -162,7 +162,7 @@ func (v View) expiredSlot() string {
 }
 
 // slots returns the members that hold a catch-up slot and still belong to the fleet.
-func (v View) slots() []string {
+func (v *View) slots() []string {
 	return slices.DeleteFunc(slices.Clone(v.Run.Fleet.CatchingUp), func(id string) bool {
 		_, member := v.MemberOf(id)
 		return !member
@@ -170,7 +170,7 @@ func (v View) slots() []string {
 }
 
 // withoutSlot returns a draft of the run in which member has no slot.
-func (v View) withoutSlot(member string) tracking.Run {
+func (v *View) withoutSlot(member string) tracking.Run {
 	r := v.Draft()
 	r.Waiting = v.Run.Waiting
 	r.Fleet.CatchingUp = slices.DeleteFunc(slices.Clone(r.Fleet.CatchingUp), func(id string) bool { return id == member })

@@ -30,14 +30,14 @@ const (
 
 // FetchesByWave reports whether the current release was staged to be downloaded wave by wave, and is not fully
 // installed yet.
-func (v View) FetchesByWave() bool {
+func (v *View) FetchesByWave() bool {
 	r := v.Run
-	return v.Fleet && r.Fetch.Of != "" && r.Fetch.Of == r.ID && (UnderWay(r) || r.Status == tracking.Failed)
+	return v.Fleet && r.Fetch.Of != "" && r.Fetch.Of == r.ID && (UnderWay(&r) || r.Status == tracking.Failed)
 }
 
 // CannotFetchByWave returns why a release must be staged on all members up front, or "" if they can fetch it by wave.
 // It needs the reports.
-func (v View) CannotFetchByWave() string {
+func (v *View) CannotFetchByWave() string {
 	if !v.Fleet {
 		return "only a fleet can fetch by wave"
 	}
@@ -52,7 +52,7 @@ func (v View) CannotFetchByWave() string {
 
 // StagedInStore returns the run marked as staged, for use once the fleet's store has the archive. It returns nil unless
 // the run is staging and fetches by wave.
-func (v View) StagedInStore() *tracking.Run {
+func (v *View) StagedInStore() *tracking.Run {
 	if !v.FetchesByWave() || v.Run.Status != tracking.Staging {
 		return nil
 	}
@@ -66,7 +66,7 @@ func (v View) StagedInStore() *tracking.Run {
 // defersFetch reports whether the local member must await the leader's admission before it fetches and checks the
 // release. A member that has begun continues. No member waits under a leader without the feature, which is recognized
 // by not updating Fetch.Takeover.
-func (v View) defersFetch() bool {
+func (v *View) defersFetch() bool {
 	r := v.Run
 	return v.FetchesByWave() && r.Fetch.Takeover == r.Takeover && !slices.Contains(r.Fetch.Members, v.Self) &&
 		r.Turn(v.Self) == nil && v.Local.VerifiedSums != r.Archive.Sums && !v.Local.ArchiveMissing
@@ -74,7 +74,7 @@ func (v View) defersFetch() bool {
 
 // fetchWindow returns how many members may fetch at a time. It admits only the first wave until a member of that wave
 // has restarted or the run is held up.
-func (v View) fetchWindow() int {
+func (v *View) fetchWindow() int {
 	window, turns := max(minFetchWindow, len(v.Members)/fetchShare), v.Run.Turns
 	rejoins := slices.ContainsFunc(turns, func(t tracking.Turn) bool { return t.State == tracking.Rejoining })
 	heldUp := v.Run.Waiting != nil || v.Local.CoordinatedFor >= v.fleetSkipTimeout()
@@ -85,7 +85,7 @@ func (v View) fetchWindow() int {
 }
 
 // upcoming returns the members whose turn is still to come, in the order of those turns.
-func (v View) upcoming() []string {
+func (v *View) upcoming() []string {
 	var ids, leader []string
 	engaged := v.inTurnOrFailed()
 	for _, m := range v.Participants() {
@@ -102,7 +102,7 @@ func (v View) upcoming() []string {
 
 // admitFetches returns the step that lets the next members download the release, or the zero Step if none is due. It
 // waits until a quarter of the window is free, since each write may conflict with those of the turns.
-func (v View) admitFetches() Step {
+func (v *View) admitFetches() Step {
 	if !v.FetchesByWave() || v.Run.Wish != tracking.Go || v.Run.Fleet.Halted != "" {
 		return Step{}
 	}
@@ -128,14 +128,14 @@ func (v View) admitFetches() Step {
 }
 
 // doneFetching reports whether the run no longer waits for the checks of a member that it has admitted.
-func (v View) doneFetching(id string) bool {
+func (v *View) doneFetching(id string) bool {
 	m, member := v.MemberOf(id)
 	return !member || !v.AwaitsCheck(id) || v.skipReason(m) != ""
 }
 
 // grantFetched grants turns as grantAmong does, but preserves their order when fetching by wave: no member overtakes a
 // whole window of members that are still fetching, or one such member of an earlier zone.
-func (v View) grantFetched(due []string, done, all int) Step {
+func (v *View) grantFetched(due []string, done, all int) Step {
 	if !v.FetchesByWave() || v.isLeader(due[len(due)-1]) {
 		return v.grantAmong(due, 0, done, all)
 	}
@@ -155,14 +155,14 @@ func (v View) grantFetched(due []string, done, all int) Step {
 }
 
 // downloads reports whether a member's download of the release has neither succeeded nor failed yet.
-func (v View) downloads(id string) bool {
+func (v *View) downloads(id string) bool {
 	r := v.Reports[id]
 	return !v.Holds(r) && (r.Lacks == nil || r.Lacks.Run != v.Run.ID)
 }
 
 // fetchLimit returns how long the run waits for a member that was admitted to fetch the release. See
 // Timers.observeFetches.
-func (v View) fetchLimit(id string) time.Duration {
+func (v *View) fetchLimit(id string) time.Duration {
 	if v.downloads(id) {
 		return max(v.fleetSkipTimeout(), v.Plan.Rules.MemberTimeout/4)
 	}
@@ -170,7 +170,7 @@ func (v View) fetchLimit(id string) time.Duration {
 }
 
 // awaitsDownload reports whether a run that fetches by wave still waits for a member without checks.
-func (v View) awaitsDownload(id string) bool {
+func (v *View) awaitsDownload(id string) bool {
 	return v.FetchesByWave() && v.Local.WaitedFor[id] < v.fetchLimit(id)
 }
 

@@ -13,7 +13,7 @@ import (
 // ShareIrreversible returns the step that announces to the fleet that versions older than the local one cannot read the
 // shared data. It returns the zero Step if that limit is already recorded, is covered by a permanent one, or was
 // retracted.
-func (v View) ShareIrreversible() Step {
+func (v *View) ShareIrreversible() Step {
 	own, limits := v.Local.Version, v.limitHistory()
 	at := len(limits)
 	for at > 0 && v.precedes(own, limits[at-1]) { // this limit must survive the retraction of a higher one
@@ -32,7 +32,7 @@ func (v View) ShareIrreversible() Step {
 
 // limitHistory returns a copy of the successive minimum versions for the shared data, oldest first. The history starts
 // over if anything but NoWayBack has changed the minimum.
-func (v View) limitHistory() []string {
+func (v *View) limitHistory() []string {
 	f := v.Run.Fleet
 	if n := len(f.Limits); n == 0 || f.Limits[n-1] != f.Oldest {
 		return []string{f.Oldest}
@@ -59,7 +59,7 @@ func (v View) NoteCommit(r *tracking.Run, version string) {
 }
 
 // upToDateMember returns a member that is ready and may use the shared data; "" if there is none. It needs the reports.
-func (v View) upToDateMember() string {
+func (v *View) upToDateMember() string {
 	for _, id := range v.reportingIDs() {
 		if !v.Reports[id].Presence.Unready && !v.tooOld(v.runningVersion(id)) {
 			return id
@@ -69,25 +69,25 @@ func (v View) upToDateMember() string {
 }
 
 // outageAfterMigration reports whether members are too old for the shared data, and no newer one serves. It needs the reports.
-func (v View) outageAfterMigration() bool {
+func (v *View) outageAfterMigration() bool {
 	return v.Run.Fleet.Oldest != "" && v.upToDateMember() == "" &&
 		slices.ContainsFunc(v.reportingIDs(), func(id string) bool { return v.tooOld(v.runningVersion(id)) })
 }
 
 // Replaceable reports whether a fixed release may replace the upgrade in progress. It may if a migration has left no
 // member serving, and the run is paused or waits for a restarted member. It needs the reports.
-func (v View) Replaceable() bool {
+func (v *View) Replaceable() bool {
 	r := v.Run
 	restarted := func(t tracking.Turn) bool {
 		return t.State == tracking.Rejoining || isRestarting(t) && !v.Healthy(t.Member)
 	}
-	waits := slices.ContainsFunc(r.Turns, restarted) || Paused(r) != nil && len(r.Turns) == 0
+	waits := slices.ContainsFunc(r.Turns, restarted) || Paused(&r) != nil && len(r.Turns) == 0
 	return waits && r.Kind != tracking.KindRollback && (!r.GoesBack() || v.tooOld(r.Back.To)) && v.outageAfterMigration()
 }
 
 // Abandon returns the run cancelled immediately, without waiting for active turns. why is included in its final
 // message.
-func (v View) Abandon(by, why string) tracking.Run {
+func (v *View) Abandon(by, why string) tracking.Run {
 	r := v.Draft()
 	r.Wish, r.CancelledBy, r.Back = tracking.Cancel, by, tracking.Back{}
 	return v.FailRun(r, "", reasons.Cancelled, "cancelled"+By(by)+" without waiting for any member: "+why).Run
@@ -97,7 +97,7 @@ func (v View) Abandon(by, why string) tracking.Run {
 // to that version is cancelled. The result is nil if the declaration is on record already.
 func (v View) DeclareUnchanged(version, by string, note tracking.Note) (*tracking.Run, error) {
 	if !v.Run.Committed.IsZero() { // older library versions do not record a commit in Limits
-		v.NoteCommit(&v.Run, commonVersion(v.Run))
+		v.NoteCommit(&v.Run, commonVersion(&v.Run))
 	}
 	refusal := &api.Refusal{Kind: api.Conflict, Reason: reasons.NotRetractable, Remedy: "install a fixed release"}
 	limits, oldest := v.limitHistory(), v.Run.Fleet.Oldest
@@ -130,7 +130,7 @@ func (v View) DeclareUnchanged(version, by string, note tracking.Note) (*trackin
 	f.Oldest, f.Limits = limits[len(limits)-2], limits[:len(limits)-1]
 	f.Retracted = append(others[max(0, len(others)-maxPast+1):], tracking.Retraction{Version: version, By: by, At: v.Now})
 	if to := v.ranBefore(version); to != "" && to != version {
-		f.Outcomes = withOutcome(Outcomes(r), tracking.Outcome{Version: version, At: v.Now, BackTo: to})
+		f.Outcomes = withOutcome(Outcomes(&r), tracking.Outcome{Version: version, At: v.Now, BackTo: to})
 	}
 	text := fmt.Sprintf("schema declared unchanged%s: the NoWayBack of %s no longer holds", By(by), version)
 	if note.Reason != "" {
@@ -141,13 +141,13 @@ func (v View) DeclareUnchanged(version, by string, note tracking.Note) (*trackin
 }
 
 // installs reports whether an upgrade to version is in progress.
-func (v View) installs(version string) bool {
+func (v *View) installs(version string) bool {
 	return v.Run.Status == tracking.Working && v.Run.Kind != tracking.KindRollback && v.Run.Archive.Version == version
 }
 
 // retraction returns an operator's declaration that version left the schema unchanged. It returns nil if there is none,
 // or if version is being installed again.
-func (v View) retraction(version string) *tracking.Retraction {
+func (v *View) retraction(version string) *tracking.Retraction {
 	for i, r := range v.Run.Fleet.Retracted {
 		if r.Version == version && !v.installs(version) {
 			return &v.Run.Fleet.Retracted[i]
@@ -162,7 +162,7 @@ func withoutRetraction(all []tracking.Retraction, version string) []tracking.Ret
 
 // MayMigrate returns a refusal if the local application may not migrate the shared data, because its version is being
 // rolled back or its migration was retracted.
-func (v View) MayMigrate() error {
+func (v *View) MayMigrate() error {
 	version, run := v.Local.Version, v.Run
 	leaves := run.GoesBack() && run.Archive.Version == version ||
 		run.Kind == tracking.KindRollback && run.Status == tracking.Working && run.From == version

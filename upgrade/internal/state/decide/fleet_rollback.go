@@ -11,19 +11,19 @@ import (
 )
 
 // usable reports whether version can be a fleet's target: it is neither rejected nor older than a committed version.
-func (v View) usable(version string) bool {
+func (v *View) usable(version string) bool {
 	return !v.isRejected(version) && !v.precedes(version, v.limitHistory()[0])
 }
 
 // unfinished reports whether an upgrade to version has begun since the last finished run.
-func (v View) unfinished(version string) bool {
+func (v *View) unfinished(version string) bool {
 	r := v.Run // older library versions do not add the current run to Unfinished
 	return slices.Contains(r.Fleet.Unfinished, version) ||
-		r.Kind != tracking.KindRollback && version == r.Archive.Version && !r.Started.IsZero() && !finished(r)
+		r.Kind != tracking.KindRollback && version == r.Archive.Version && !r.Started.IsZero() && !finished(&r)
 }
 
 // latestUsableTarget returns the fleet's most recent target version that is still usable, or "" if there is none.
-func (v View) latestUsableTarget() string {
+func (v *View) latestUsableTarget() string {
 	if to := v.lostRollback().BackTo; to != "" && v.usable(to) {
 		return to
 	}
@@ -37,7 +37,7 @@ func (v View) latestUsableTarget() string {
 
 // ranBefore returns the version that a fleet ran before the upgrade to release began; "" if none is known and usable.
 // That is the target, unless all members ran another version, for example from new images.
-func (v View) ranBefore(release string) string {
+func (v *View) ranBefore(release string) string {
 	last := Before(v.Run.Ran, release)
 	if v.Fleet && last != "" && release != v.Run.Fleet.Target.Version && v.usable(last) {
 		return last
@@ -47,7 +47,7 @@ func (v View) ranBefore(release string) string {
 
 // RanAtStart returns Run.Ran for an upgrade that begins now. Members of a fleet that have missed their heartbeats do
 // not count, since they may be replaced machines.
-func (v View) RanAtStart() []string {
+func (v *View) RanAtStart() []string {
 	if all := v.sharedVersion(v.reportingIDs()); v.Fleet && (!v.unfinished(all) || v.sharedVersion(v.participantIDs()) != "") {
 		return v.historyWith(all)
 	}
@@ -56,7 +56,7 @@ func (v View) RanAtStart() []string {
 
 // recordedTarget returns a fleet's rollback target between runs according to the record: the version that ran before
 // the release to be undone. It returns "" if the record has none.
-func (v View) recordedTarget() string {
+func (v *View) recordedTarget() string {
 	f := v.Run.Fleet
 	if release, before := v.aheadOfTarget(); release != "" {
 		return before
@@ -75,10 +75,10 @@ func (v View) recordedTarget() string {
 //
 // The release may come from an unfinished run, or from a run that the record has lost. A version that came with a
 // machine image counts only if it is rejected, or all members run it.
-func (v View) aheadOfTarget() (release, before string) {
+func (v *View) aheadOfTarget() (release, before string) {
 	r := v.Run
 	target := cmp.Or(v.lostRollback().BackTo, r.Fleet.Target.Version)
-	settled := finished(r) && r.Kind != tracking.KindRollback
+	settled := finished(&r) && r.Kind != tracking.KindRollback
 	if target == "" {
 		return "", ""
 	}
@@ -106,7 +106,7 @@ func (v View) aheadOfTarget() (release, before string) {
 }
 
 // previousVersion returns the version that a member keeps for a rollback, or "" if it has reported none.
-func (v View) previousVersion(id string) string {
+func (v *View) previousVersion(id string) string {
 	if id == v.Self {
 		return v.Local.Previous
 	}
@@ -114,7 +114,7 @@ func (v View) previousVersion(id string) string {
 }
 
 // ArchiveOf returns the fleet's stored archive of version according to r, or the zero Archive if there is none.
-func ArchiveOf(r tracking.Run, version string) tracking.Archive {
+func ArchiveOf(r *tracking.Run, version string) tracking.Archive {
 	for _, a := range []tracking.Archive{r.Fleet.Target, r.Fleet.Before} {
 		if a.Version == version && a.Digest != "" {
 			return a
@@ -127,7 +127,7 @@ func ArchiveOf(r tracking.Run, version string) tracking.Archive {
 // rollback, whose record names no archive.
 func WithArchive(r tracking.Run) tracking.Run {
 	if r.Kind == tracking.KindRollback && r.Status == tracking.Working {
-		if a := ArchiveOf(r, r.Archive.Version); a.Digest != "" {
+		if a := ArchiveOf(&r, r.Archive.Version); a.Digest != "" {
 			r.Archive = a
 		}
 	}
@@ -135,13 +135,13 @@ func WithArchive(r tracking.Run) tracking.Run {
 }
 
 // mayFetch reports whether a member can try to roll back to version by downloading the fleet's archive.
-func (v View) mayFetch(id, version string) bool {
-	return ArchiveOf(v.Run, version).Digest != "" && (id == v.Self || v.Supports(id, FeatureFleetRollback))
+func (v *View) mayFetch(id, version string) bool {
+	return ArchiveOf(&v.Run, version).Digest != "" && (id == v.Self || v.Supports(id, FeatureFleetRollback))
 }
 
 // awaitsRollbackFetch reports whether a rollback is still waiting for a member to download the target's archive. In a
 // large fleet that takes longer than Patience. A member whose download fails reports a Lack.
-func (v View) awaitsRollbackFetch(id string) bool {
+func (v *View) awaitsRollbackFetch(id string) bool {
 	r, lack := v.Run, v.Reports[id].Lacks
 	return r.Kind == tracking.KindRollback && v.mayFetch(id, r.Archive.Version) &&
 		!slices.Contains(v.versionsOn(id), r.Archive.Version) && (lack == nil || lack.Run != r.ID) &&
@@ -150,11 +150,11 @@ func (v View) awaitsRollbackFetch(id string) bool {
 
 // unattended reports whether by requests a fleet's automatic rollback during the bake time. No operator is present to
 // relax the limits of such a rollback.
-func (v View) unattended(by string) bool { return v.Fleet && isBakeTime(by) }
+func (v *View) unattended(by string) bool { return v.Fleet && isBakeTime(by) }
 
 // exemptFromMaxDown returns how many unreachable members do not count toward Rollout.MaxDown: the one that vanished in
 // its rollback turn and, in an automatic rollback during the bake time, those that have had no turn.
-func (v View) exemptFromMaxDown() (n int) {
+func (v *View) exemptFromMaxDown() (n int) {
 	unattended, lost := v.unattended(v.Run.By), v.wave().Lost
 	for _, id := range v.outage().order {
 		untouched := v.TurnResult(id) == nil && v.failure(id) == nil
@@ -168,7 +168,7 @@ func (v View) exemptFromMaxDown() (n int) {
 // lostMemberTimeLeft returns how much longer a fleet's rollback waits for the member of t, which has missed its
 // heartbeats since its restart. In total it waits as long as a start may take. ok is false for any other turn, and for
 // a member that an operator has excluded.
-func (v View) lostMemberTimeLeft(t tracking.Turn) (left time.Duration, ok bool) {
+func (v *View) lostMemberTimeLeft(t tracking.Turn) (left time.Duration, ok bool) {
 	back := v.Run.Kind == tracking.KindRollback || v.Run.GoesBack()
 	if !v.Fleet || !back || !isRestarting(t) || v.Healthy(t.Member) || t.Budget == 0 || v.mayStillRestart(t) {
 		return 0, false
@@ -187,7 +187,7 @@ func (v View) lostMemberTimeLeft(t tracking.Turn) (left time.Duration, ok bool) 
 // endLostTurn ends the turn of a member that vanished after its restart and is holding up a rollback. The rollback
 // continues without one such member. A second one counts as a failure unless the first serves again, because the
 // rollback target may be crashing them.
-func (v View) endLostTurn(t tracking.Turn) Step {
+func (v *View) endLostTurn(t tracking.Turn) Step {
 	w := v.wave()
 	first, member := v.MemberOf(w.Lost)
 	if returned := member && v.serves(first); w.Lost != "" && w.Lost != t.Member && !returned {
@@ -204,7 +204,7 @@ func (v View) endLostTurn(t tracking.Turn) Step {
 
 // OlderLibraryWarning returns sentences that warn of the limitations of binaries without FeatureFleetRollback, or "" if the
 // fleet has none. staged is the version of the staged binary if it lacks the feature, and otherwise "".
-func (v View) OlderLibraryWarning(staged string) string {
+func (v *View) OlderLibraryWarning(staged string) string {
 	earlier := memberIDsWhere(v.Members, func(id string) bool {
 		return id != v.Self && v.Reports[id].Boot != "" && !v.Supports(id, FeatureFleetRollback)
 	})

@@ -15,7 +15,7 @@ import (
 // member, which catches up later if it can. All functions here need the reports.
 
 // BehindTarget reports whether a member of a fleet runs an older version than the target, or one that was rolled back.
-func (v View) BehindTarget(id string) bool {
+func (v *View) BehindTarget(id string) bool {
 	f, runs := v.Run.Fleet, v.runningVersion(id)
 	return runs != "" && runs != f.Target.Version && (runs == f.Undone || v.precedes(runs, f.Target.Version))
 }
@@ -23,7 +23,7 @@ func (v View) BehindTarget(id string) bool {
 // isStranded reports whether a member is behind the fleet's target and unable to catch up, so that an upgrade skips it.
 // A member that passes its checks is still upgraded if the upgrade reinstalls the target, or if the leader is behind
 // too, as all members may then be.
-func (v View) isStranded(id string) bool {
+func (v *View) isStranded(id string) bool {
 	if v.Run.Kind == tracking.KindRollback && v.Run.Status == tracking.Working || !v.BehindTarget(id) {
 		return false
 	}
@@ -35,7 +35,7 @@ func (v View) isStranded(id string) bool {
 }
 
 // cannotHold returns why a member will not get the staged release; nil if it has it, or still may.
-func (v View) cannotHold(id string) *tracking.Lack {
+func (v *View) cannotHold(id string) *tracking.Lack {
 	l := v.Reports[id].Lacks
 	if l == nil || l.Run != v.Run.ID || !l.Refused && l.Reason != reasons.NoSpace && l.Reason != reasons.StoreFull {
 		return nil
@@ -45,7 +45,7 @@ func (v View) cannotHold(id string) *tracking.Lack {
 
 // refusedByFleet returns a member that refuses the release or has no space for it, if that is true of most ready,
 // up-to-date fleet members. Otherwise it returns "", and leaves such members to the run's failure limit.
-func (v View) refusedByFleet() string {
+func (v *View) refusedByFleet() string {
 	sound := slices.DeleteFunc(v.healthyIDs(), func(id string) bool { return v.BehindTarget(id) || v.unready(id) })
 	refusing := slices.DeleteFunc(slices.Clone(sound), func(id string) bool { return v.cannotHold(id) == nil })
 	if !v.Fleet || 2*len(refusing) <= len(sound) {
@@ -56,7 +56,7 @@ func (v View) refusedByFleet() string {
 
 // ExcuseMembers downgrades the failed checks of fleet members that an upgrade with r would skip to warnings, and adds a
 // check that names each such member. The checks remain blockers if the upgrade cannot do without those members.
-func (v View) ExcuseMembers(checks []api.Check, r tracking.Rollout) []api.Check {
+func (v *View) ExcuseMembers(checks []api.Check, r tracking.Rollout) []api.Check {
 	blocks := func(k api.Check) bool { return k.Severity == api.Blocker && k.Result == api.Fail && k.Member != "" }
 	why, down, failures := map[string]string{}, map[string]bool{}, 0
 	for _, k := range checks {
@@ -109,7 +109,7 @@ func Excused(checks []api.Check) map[string]bool {
 
 // tooManySkipped returns a wait reason if skipped has more members than an automatic upgrade with r may skip, and
 // otherwise nil. No operator has examined them, and many at once suggest more than isolated bad machines.
-func (v View) tooManySkipped(r tracking.Rollout, skipped []string) *tracking.Waiting {
+func (v *View) tooManySkipped(r tracking.Rollout, skipped []string) *tracking.Waiting {
 	most := 1 + len(v.Members)*5/100
 	if r.MaxDown != "" {
 		most = rollout.MaxDown(r, len(v.Members))
@@ -126,7 +126,7 @@ func (v View) tooManySkipped(r tracking.Rollout, skipped []string) *tracking.Wai
 }
 
 // checkSkipLimit refuses to begin an automatic upgrade with r that would skip too many members.
-func (v View) checkSkipLimit(r tracking.Rollout) error {
+func (v *View) checkSkipLimit(r tracking.Rollout) error {
 	bad := func(id string) bool { return !v.Healthy(id) || v.unready(id) || v.isStranded(id) }
 	if w := v.tooManySkipped(r, memberIDsWhere(v.Members, bad)); w != nil {
 		return &api.Refusal{Kind: api.NotReady, Reason: w.Reason, Member: w.Member, Message: w.Message, Remedy: w.Do}
@@ -137,7 +137,7 @@ func (v View) checkSkipLimit(r tracking.Rollout) error {
 // holdForSkipped returns a wait reason if a running automatic upgrade would skip too many members, and otherwise nil.
 // Members that joined during the run do not count. There is no limit after NoWayBack, because every member then needs
 // the release.
-func (v View) holdForSkipped(skipped []string) *tracking.Waiting {
+func (v *View) holdForSkipped(skipped []string) *tracking.Waiting {
 	if v.Run.By != ByPolicy || v.tooOld(v.Run.From) {
 		return nil
 	}
@@ -147,7 +147,7 @@ func (v View) holdForSkipped(skipped []string) *tracking.Waiting {
 
 // FitterLeader returns a member that should lead in place of the local one; "" if there is none. The leader downloads
 // and starts automatic upgrades, which it may be unable to do if it is not ready, or behind.
-func (v View) FitterLeader() string {
+func (v *View) FitterLeader() string {
 	if !v.Leads() || v.Run.Status == tracking.Working || !v.Reports[v.Self].Presence.Unready && !v.BehindTarget(v.Self) {
 		return ""
 	}

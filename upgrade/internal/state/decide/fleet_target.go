@@ -16,7 +16,7 @@ const maxPast = 20
 
 // precedes reports whether version a is older than b. If the version strings are not comparable, it uses the order in
 // which the fleet installed them.
-func (v View) precedes(a, b string) bool {
+func (v *View) precedes(a, b string) bool {
 	if a == "" || b == "" || a == b {
 		return false
 	}
@@ -28,10 +28,10 @@ func (v View) precedes(a, b string) bool {
 }
 
 // tooOld reports whether version is too old to use the fleet's shared data.
-func (v View) tooOld(version string) bool { return v.precedes(version, v.Run.Fleet.Oldest) }
+func (v *View) tooOld(version string) bool { return v.precedes(version, v.Run.Fleet.Oldest) }
 
 // Outdated returns why the local member's version must not serve clients of the fleet, or "" if it may.
-func (v View) Outdated() string {
+func (v *View) Outdated() string {
 	switch f, own := v.Run.Fleet, v.Local.Version; {
 	case v.tooOld(own):
 		return fmt.Sprintf("%s runs %s, and the shared data need %s or later", v.Self, own, f.Oldest)
@@ -42,7 +42,7 @@ func (v View) Outdated() string {
 }
 
 // Unreadable returns a refusal if the rollback target to cannot read the fleet's shared data, and otherwise nil.
-func (v View) Unreadable(to string) error {
+func (v *View) Unreadable(to string) error {
 	if !v.tooOld(to) {
 		return nil
 	}
@@ -52,10 +52,10 @@ func (v View) Unreadable(to string) error {
 }
 
 // Unshared reports whether the fleet does not know yet that version cannot read the data.
-func (v View) Unshared(version string) bool { return !v.tooOld(version) }
+func (v *View) Unshared(version string) bool { return !v.tooOld(version) }
 
 // noteGrant updates the fleet's version history f when a turn is granted to a member that runs version from.
-func (v View) noteGrant(f *tracking.FleetState, from string) {
+func (v *View) noteGrant(f *tracking.FleetState, from string) {
 	switch {
 	case v.Run.Kind != tracking.KindRollback:
 		f.Unfinished = withPast(f.Unfinished, v.RunVersion())
@@ -70,7 +70,7 @@ func (v View) noteGrant(f *tracking.FleetState, from string) {
 
 // noteHealthy lowers the minimum version for the shared data in f to the run's release, once that has proved healthy on
 // a member. An operator who installs a release below the minimum is assumed to know better.
-func (v View) noteHealthy(f *tracking.FleetState) {
+func (v *View) noteHealthy(f *tracking.FleetState) {
 	if v.Run.Kind != tracking.KindRollback && v.tooOld(v.RunVersion()) {
 		f.Oldest = v.RunVersion()
 	}
@@ -85,7 +85,7 @@ func withPast(past []string, version string) []string {
 }
 
 // setTarget makes the release of the finished run r the fleet's target version, and updates the rollback target.
-func (v View) setTarget(r *tracking.Run) {
+func (v *View) setTarget(r *tracking.Run) {
 	f, was := &r.Fleet, r.Fleet.Target
 	f.SetBy, f.Skip, f.Undone, f.Unfinished, r.Rejected = r.ID, r.Overrides, "", nil, v.Rejected()
 	f.Terms = (tracking.Terms{Of: r.ID, Chain: r.Chain(), Rules: r.Rules})
@@ -97,7 +97,7 @@ func (v View) setTarget(r *tracking.Run) {
 	case r.Kind != tracking.KindRollback:
 		f.Target, f.Past = r.Archive, withPast(f.Past, was.Version)
 		if before := v.ranBefore(to); before != "" && before != to && before != was.Version {
-			f.Before = ArchiveOf(v.Run, before)
+			f.Before = ArchiveOf(&v.Run, before)
 			f.Before.Product, f.Before.Version = r.Archive.Product, before
 		} else if was.Version != to && !v.isRejected(was.Version) {
 			f.Before = was
@@ -120,8 +120,8 @@ func (v View) setTarget(r *tracking.Run) {
 // StoresOnly reports whether an uploaded archive should only be stored, rather than staged. That is so if the fleet may
 // need it for a catch-up or rollback, and its counter is below some member's minimum, so that no upgrade could install
 // it. ownFloor is the local member's minimum counter.
-func (v View) StoresOnly(version string, counter, ownFloor uint64) bool {
-	if !v.Fleet || UnderWay(v.Run) || v.Run.GoesBack() || v.WithStored(tracking.Archive{Version: version}) == nil {
+func (v *View) StoresOnly(version string, counter, ownFloor uint64) bool {
+	if !v.Fleet || UnderWay(&v.Run) || v.Run.GoesBack() || v.WithStored(tracking.Archive{Version: version}) == nil {
 		return false
 	}
 	return counter < ownFloor || v.anyPeer(func(peer api.PeerReport) bool { return counter < peer.Floor })
@@ -129,7 +129,7 @@ func (v View) StoresOnly(version string, counter, ownFloor uint64) bool {
 
 // WithStored returns the run with a recorded as the archive of the fleet's target, or of the version before it. It
 // returns nil if a is neither, or its version is no longer usable.
-func (v View) WithStored(a tracking.Archive) *tracking.Run {
+func (v *View) WithStored(a tracking.Archive) *tracking.Run {
 	r := v.Draft()
 	f := &r.Fleet
 	known := append([]string{Before(r.Ran, f.Target.Version)}, f.Past[:min(len(f.Past), 1)]...)
@@ -157,20 +157,20 @@ func (v View) WithStored(a tracking.Archive) *tracking.Run {
 }
 
 // NeededArchives returns the digests of the archives that a member of a fleet may still have to fetch.
-func NeededArchives(r tracking.Run) []string {
+func NeededArchives(r *tracking.Run) []string {
 	return slices.DeleteFunc([]string{r.Archive.Digest, r.Fleet.Target.Digest, r.Fleet.Before.Digest},
 		func(d string) bool { return d == "" })
 }
 
 // Halt records in r that the local member has detected lost database commits, which stops all restarts until an
 // operator resumes.
-func (v View) Halt(r *tracking.Run) {
+func (v *View) Halt(r *tracking.Run) {
 	r.Fleet.Halted, r.Fleet.HaltedAt = "the record has lost commits, as "+cmp.Or(v.Self, "a member")+" has detected", v.Now
 	r.Add(v.Now, v.Self, "fleet.halted", "the record has lost commits; no member restarts until an operator resumes")
 }
 
 // halted returns the wait reason of a fleet whose database has lost commits, or nil if the fleet is not halted.
-func (v View) halted() *tracking.Waiting {
+func (v *View) halted() *tracking.Waiting {
 	if v.Run.Fleet.Halted == "" {
 		return nil
 	}
@@ -181,7 +181,7 @@ func (v View) halted() *tracking.Waiting {
 }
 
 // StatusFleet returns the fleet section of the status, or nil outside a fleet.
-func (v View) StatusFleet() *api.StatusFleet {
+func (v *View) StatusFleet() *api.StatusFleet {
 	if !v.Fleet {
 		return nil
 	}

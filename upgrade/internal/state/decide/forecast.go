@@ -15,7 +15,7 @@ import (
 )
 
 // StatusWaves returns the waves section of the status, or nil if the run has no rollout settings or has not begun.
-func (v View) StatusWaves() *api.Waves {
+func (v *View) StatusWaves() *api.Waves {
 	if v.rollout() == (tracking.Rollout{}) || v.Run.Started.IsZero() || v.Run.Status == tracking.None {
 		return nil
 	}
@@ -32,7 +32,7 @@ func (v View) StatusWaves() *api.Waves {
 }
 
 // due returns the members whose turn is still to come, or in flight.
-func (v View) due() []string {
+func (v *View) due() []string {
 	engaged := v.inTurnOrFailed()
 	return memberIDsWhere(v.Participants(), func(id string) bool {
 		if t := v.Run.Turn(id); engaged[id] {
@@ -44,7 +44,7 @@ func (v View) due() []string {
 
 // PlanWaves predicts the waves in which a new run with rules would upgrade the members in due. It returns nil if rules
 // has no rollout settings. serial is the reason why members would go one at a time, if any.
-func (v View) PlanWaves(rules tracking.Rules, due []string, serial string) *api.Waves {
+func (v *View) PlanWaves(rules tracking.Rules, due []string, serial string) *api.Waves {
 	if rules.Rollout == (tracking.Rollout{}) {
 		return nil
 	}
@@ -54,7 +54,7 @@ func (v View) PlanWaves(rules tracking.Rules, due []string, serial string) *api.
 
 // forecast predicts the wave sizes, concurrency and remaining time of a run that has reached wave w. due lists the
 // remaining members, including those with an active turn.
-func (v View) forecast(rules tracking.Rules, w tracking.Wave, due []string, serial string) *api.Waves {
+func (v *View) forecast(rules tracking.Rules, w tracking.Wave, due []string, serial string) *api.Waves {
 	r, all := rules.Rollout, len(v.Participants())
 	f := &api.Waves{Rollout: r, Sizes: []int{}, Current: w.Number}
 	var others, voters, leaders int
@@ -110,7 +110,7 @@ func (v View) forecast(rules tracking.Rules, w tracking.Wave, due []string, seri
 
 // maxConcurrent returns how many concurrent turns the limits allow, given the members that are healthy now. why names
 // the tightest limit.
-func (v View) maxConcurrent(rules tracking.Rules) (maxConcurrent int, why string) {
+func (v *View) maxConcurrent(rules tracking.Rules) (maxConcurrent int, why string) {
 	down := len(memberIDsWhere(v.Members, func(id string) bool { return !v.Healthy(id) && v.Run.Turn(id) == nil }))
 	spare, least := math.MaxInt, v.MinAvailable
 	if i := slices.IndexFunc(v.Members, func(m cluster.Member) bool { return m.Voter }); i >= 0 && !v.Fleet {
@@ -136,7 +136,7 @@ func (v View) maxConcurrent(rules tracking.Rules) (maxConcurrent int, why string
 
 // turnTime estimates the duration of a turn: the mean of this run's turns, or else of the members' last turns, and at
 // least MinHealthy.
-func (v View) turnTime(rules tracking.Rules) time.Duration {
+func (v *View) turnTime(rules tracking.Rules) time.Duration {
 	var sum, turns [2]time.Duration // index 0 is for this run, 1 for earlier runs
 	for _, m := range v.Members {
 		if w := v.Reports[string(m.ID)].Last; w != nil && w.Run == v.Run.ID {

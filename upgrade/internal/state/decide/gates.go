@@ -15,7 +15,7 @@ import (
 
 // admissionGate returns why member cannot be granted a turn now, or nil if it can. The availability limits must hold
 // without member and, outside fleets, all participants must be healthy.
-func (v View) admissionGate(member string) *tracking.Waiting {
+func (v *View) admissionGate(member string) *tracking.Waiting {
 	if v.Fleet {
 		return v.checkLimits("A", member)
 	}
@@ -39,7 +39,7 @@ func (v View) admissionGate(member string) *tracking.Waiting {
 }
 
 // gatedVerb returns the verb for messages about a gate: "restarted" in a rolling restart, and otherwise "upgraded".
-func (v View) gatedVerb() string {
+func (v *View) gatedVerb() string {
 	if v.Run.Restart.InProgress() {
 		return "restarted"
 	}
@@ -47,7 +47,7 @@ func (v View) gatedVerb() string {
 }
 
 // unhealthyExcept returns the IDs of the unhealthy participants other than member.
-func (v View) unhealthyExcept(member string) []string {
+func (v *View) unhealthyExcept(member string) []string {
 	var ids []string
 	for _, m := range v.Participants() {
 		if !m.Healthy && string(m.ID) != member {
@@ -60,7 +60,7 @@ func (v View) unhealthyExcept(member string) []string {
 // quorumWithout returns a wait reason if restarting member would cost the cluster its quorum or minimum availability,
 // and otherwise nil. A standalone server always passes, because its outage was announced. An outage that the operator
 // has allowed passes too, but outside fleets only while no other member is down.
-func (v View) quorumWithout(gate, member string) *tracking.Waiting {
+func (v *View) quorumWithout(gate, member string) *tracking.Waiting {
 	if v.Fleet {
 		return v.tooFewWithout(gate, member, len(v.Members), v.MinAvailable)
 	}
@@ -84,7 +84,7 @@ func (v View) quorumWithout(gate, member string) *tracking.Waiting {
 
 // preRestartGate answers the restart request in t from the current state of the cluster. It permits the restart, or
 // records why the member must wait.
-func (v View) preRestartGate(t tracking.Turn) Step {
+func (v *View) preRestartGate(t tracking.Turn) Step {
 	if v.Run.Wish == tracking.Cancel {
 		return Step{} // the member releases its turn itself
 	}
@@ -116,7 +116,7 @@ func (v View) preRestartGate(t tracking.Turn) Step {
 // the result is false on other members.
 //
 // A fleet's leader waits neither for an unreachable successor nor for skipped members.
-func (v View) mayRestartAsLeader(t tracking.Turn) bool {
+func (v *View) mayRestartAsLeader(t tracking.Turn) bool {
 	if v.Fleet {
 		return t.Member == v.Self && (v.Local.TransferUnsupported || len(v.successors(t.Member)) == 0)
 	}
@@ -129,7 +129,7 @@ const reportOverdue = 10 * time.Second
 
 // healthGate accepts the restarted member of t once its new process has been continuously healthy for MinHealthy. Until
 // then, it records what the turn waits for. It fails the turn if the member runs the wrong binary.
-func (v View) healthGate(t tracking.Turn) Step {
+func (v *View) healthGate(t tracking.Turn) Step {
 	e := v.Reports[t.Member].Rejoin
 	switch {
 	case !v.hasRejoinReport(t):
@@ -185,10 +185,10 @@ func (v View) Healthy(id string) bool {
 }
 
 // isHealthy reports whether m is healthy or is the local member. Unlike Healthy, it needs no lookup.
-func (v View) isHealthy(m cluster.Member) bool { return m.Healthy || string(m.ID) == v.Self }
+func (v *View) isHealthy(m cluster.Member) bool { return m.Healthy || string(m.ID) == v.Self }
 
 // hasRejoinReport reports whether the new process of the member of t has reported its health for this attempt.
-func (v View) hasRejoinReport(t tracking.Turn) bool {
+func (v *View) hasRejoinReport(t tracking.Turn) bool {
 	e := v.Reports[t.Member].Rejoin
 	return e != nil && e.Run == v.Run.ID && e.Attempt == t.Attempt && e.Boot == t.NewBoot
 }

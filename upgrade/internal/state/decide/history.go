@@ -25,7 +25,7 @@ func Before(ran []string, version string) string {
 
 // TargetFromHistory returns the rollback target that follows from the version history, or "" if there is none. It ignores members
 // that are unreachable or have not reported a version.
-func (v View) TargetFromHistory() string {
+func (v *View) TargetFromHistory() string {
 	if to := v.recordedTarget(); to != "" {
 		return to
 	}
@@ -37,7 +37,7 @@ func (v View) TargetFromHistory() string {
 		return v.commonVersionBefore(all)
 	}
 	// Even if some members run other versions.
-	if target := v.Run.Fleet.Target.Version; target != "" && finished(v.Run) {
+	if target := v.Run.Fleet.Target.Version; target != "" && finished(&v.Run) {
 		return v.commonVersionBefore(target)
 	}
 	if now := v.settledVersion(); now != "" {
@@ -48,7 +48,7 @@ func (v View) TargetFromHistory() string {
 
 // UpgradeFrom returns the starting version of an upgrade to version to, which a later rollback restores. If no version
 // is known to have run on all members, it returns the local version.
-func (v View) UpgradeFrom(to string) string {
+func (v *View) UpgradeFrom(to string) string {
 	if all := v.sharedVersion(v.reportingIDs()); all != "" {
 		return all
 	}
@@ -58,7 +58,7 @@ func (v View) UpgradeFrom(to string) string {
 // settledVersion returns the last version that ran on all members, provided that any member on another version was
 // manually downgraded. Otherwise it returns "". A member that a partial upgrade has reached is recognized by still
 // keeping that version.
-func (v View) settledVersion() string {
+func (v *View) settledVersion() string {
 	last := v.commonVersionBefore("")
 	for _, id := range v.reportingIDs() {
 		has := v.versionsOn(id)
@@ -74,7 +74,7 @@ func (v View) settledVersion() string {
 }
 
 // older reports whether version runs is older than last, according to the history or to the version strings.
-func (v View) older(runs, last string) bool {
+func (v *View) older(runs, last string) bool {
 	if runs == Before(v.Run.Ran, last) {
 		return true
 	}
@@ -84,7 +84,7 @@ func (v View) older(runs, last string) bool {
 
 // historyWith returns the new value of Run.Ran, the last two versions that ran on all members, once all members run
 // version.
-func (v View) historyWith(version string) []string {
+func (v *View) historyWith(version string) []string {
 	if n := len(v.Run.Ran); version == "" || n > 0 && v.Run.Ran[n-1] == version {
 		return v.Run.Ran
 	}
@@ -103,7 +103,7 @@ func (v View) historyWith(version string) []string {
 
 // commonVersionBefore returns the last version other than now that ran on all members, if some member still has it and
 // it is not rejected. Failing that, it returns the version that most members run or keep, or "".
-func (v View) commonVersionBefore(now string) string {
+func (v *View) commonVersionBefore(now string) string {
 	have := map[string]int{} // number of members that run or keep each version
 	var versions []string    // in order of first appearance
 	for _, id := range v.healthyIDs() {
@@ -132,10 +132,10 @@ func (v View) commonVersionBefore(now string) string {
 }
 
 // participantIDs returns the IDs of the members that take part in the run.
-func (v View) participantIDs() []string { return memberIDs(v.Participants()) }
+func (v *View) participantIDs() []string { return memberIDs(v.Participants()) }
 
 // healthyIDs returns the ID of the local member, followed by those of the other healthy participants.
-func (v View) healthyIDs() []string {
+func (v *View) healthyIDs() []string {
 	ids := []string{v.Self}
 	for _, m := range v.Participants() {
 		if id := string(m.ID); id != v.Self && m.Healthy {
@@ -146,15 +146,15 @@ func (v View) healthyIDs() []string {
 }
 
 // reportingIDs returns the IDs of the local member and of the healthy participants that have reported their version.
-func (v View) reportingIDs() []string {
+func (v *View) reportingIDs() []string {
 	return slices.DeleteFunc(v.healthyIDs(), func(id string) bool { return id != v.Self && v.Reports[id].Version == "" })
 }
 
 // AnyOffTarget reports whether a healthy member runs a version other than the one that the current run installs.
-func (v View) AnyOffTarget() bool { return v.sharedVersion(v.reportingIDs()) != v.Run.Archive.Version }
+func (v *View) AnyOffTarget() bool { return v.sharedVersion(v.reportingIDs()) != v.Run.Archive.Version }
 
 // versionsOn returns the versions that a member reports having: the running one, then those kept for a rollback.
-func (v View) versionsOn(id string) []string {
+func (v *View) versionsOn(id string) []string {
 	r := v.Reports[id]
 	if id == v.Self {
 		r.Version, r.Previous = v.Local.Version, v.Local.Previous
@@ -164,7 +164,7 @@ func (v View) versionsOn(id string) []string {
 }
 
 // sharedVersion returns the version that the local member and all of ids run, or "" if they differ or one is unknown.
-func (v View) sharedVersion(ids []string) string {
+func (v *View) sharedVersion(ids []string) string {
 	version := v.Local.Version
 	for _, id := range ids {
 		if id != v.Self && v.Reports[id].Version != version {
@@ -177,7 +177,7 @@ func (v View) sharedVersion(ids []string) string {
 // rollbackMismatch returns a message if the rollback would leave member id, whose report is r, on a version other than
 // the target. Otherwise it returns "". This can happen with older library versions, which roll back to whichever binary
 // they replaced.
-func (v View) rollbackMismatch(id string, r tracking.Report) string {
+func (v *View) rollbackMismatch(id string, r tracking.Report) string {
 	if v.Run.Kind != tracking.KindRollback {
 		return ""
 	}

@@ -23,13 +23,13 @@ import (
 
 // MustTransferLeadership reports whether the local member must transfer leadership before it restarts. A standalone server need
 // not, nor does a leader that goes last and cannot transfer leadership.
-func (v View) MustTransferLeadership(t tracking.Turn) bool {
+func (v *View) MustTransferLeadership(t tracking.Turn) bool {
 	return v.Leads() && !v.Standalone() && !v.mayRestartAsLeader(t)
 }
 
 // transferLeadership returns the leader's next step in transferring leadership: it records a successor in its turn t,
 // requests the transfer, or waits. At this point the new binary is prepared, and clients are not drained.
-func (v View) transferLeadership(t tracking.Turn) Step {
+func (v *View) transferLeadership(t tracking.Turn) Step {
 	if v.Local.TransferUnsupported {
 		// This member became the leader during its turn, and the backend cannot transfer leadership.
 		return v.dropTurn(v.Self, "member.discarded", "released its turn: it is the leader, and goes last")
@@ -82,7 +82,7 @@ func (v View) transferLeadership(t tracking.Turn) Step {
 
 // successors returns the members that can take over leadership from the member from. Upgraded members come first, so
 // that leadership need not move again. Members excluded from the run are returned only if there are no others.
-func (v View) successors(from string) []string {
+func (v *View) successors(from string) []string {
 	var done, others []string
 	for _, m := range v.Participants() {
 		id := string(m.ID)

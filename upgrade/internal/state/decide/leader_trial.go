@@ -17,14 +17,14 @@ import (
 const leaderCrashLimit = 2
 
 // AwaitsLeader reports whether the member of t waits for the trial of a new leader.
-func (v View) AwaitsLeader(t tracking.Turn) bool {
+func (v *View) AwaitsLeader(t tracking.Turn) bool {
 	return beforeRestart(t) && t.LeaderTrial != 0 && t.LeaderTrial == v.Run.Takeover
 }
 
 // beginLeaderTrial makes the turn that r has just granted to member wait for a leader's trial, if one is due.
-func (v View) beginLeaderTrial(r *tracking.Run, member string) {
+func (v *View) beginLeaderTrial(r *tracking.Run, member string) {
 	switch {
-	case v.Fleet || !AnalyzesCanaries(v.Run) || !v.isLastVoter(member):
+	case v.Fleet || !AnalyzesCanaries(&v.Run) || !v.isLastVoter(member):
 	case v.Supports(member, FeatureWatch):
 		r.Turn(member).LeaderTrial = v.Run.Takeover
 	default:
@@ -35,7 +35,7 @@ func (v View) beginLeaderTrial(r *tracking.Run, member string) {
 
 // isLastVoter reports whether member is the last of two or more voters. The others must be upgraded, and support the
 // leader's trial.
-func (v View) isLastVoter(member string) bool {
+func (v *View) isLastVoter(member string) bool {
 	if m, _ := v.MemberOf(member); !m.Voter {
 		return false
 	}
@@ -58,15 +58,15 @@ func noLeaderTrial(version, why string) string {
 }
 
 // leaderTrialAhead reports whether the run is expected to include a leader's trial that has not ended.
-func (v View) leaderTrialAhead() bool {
+func (v *View) leaderTrialAhead() bool {
 	leader := v.leader()
 	return slices.ContainsFunc(v.Run.Turns, v.AwaitsLeader) ||
-		AnalyzesCanaries(v.Run) && !v.Fleet && !v.HasNoSecondVoter() && v.Supports(leader, FeatureWatch) && !v.Finished(leader)
+		AnalyzesCanaries(&v.Run) && !v.Fleet && !v.HasNoSecondVoter() && v.Supports(leader, FeatureWatch) && !v.Finished(leader)
 }
 
 // carryLeaderTrial keeps a pending leader's trial valid in r, the draft with which a new coordinator takes over. Older
 // library versions omit this, so the wait lapses under a leader that would never end it.
-func (v View) carryLeaderTrial(r *tracking.Run) {
+func (v *View) carryLeaderTrial(r *tracking.Run) {
 	for i, t := range r.Turns {
 		if v.AwaitsLeader(t) {
 			r.Turns[i].LeaderTrial, r.Turns[i].To = r.Takeover, ""
@@ -76,7 +76,7 @@ func (v View) carryLeaderTrial(r *tracking.Run) {
 
 // judgeLeader returns the coordinator's step for the turn t, which waits until the new leader has passed its trial. The
 // step ends the trial, skips it, or records the wait. ok is false if the turn should be handled as usual.
-func (v View) judgeLeader(t tracking.Turn) (s Step, ok bool) {
+func (v *View) judgeLeader(t tracking.Turn) (s Step, ok bool) {
 	own, alarm := v.Local.LeaderTrial, v.Run.Analyzed()
 	switch barred := v.rollbackBlocker(); {
 	case v.Run.Wish == tracking.Cancel:
@@ -101,7 +101,7 @@ func (v View) judgeLeader(t tracking.Turn) (s Step, ok bool) {
 
 // endLeaderTrial lets the turn t continue after the leader's trial, with its timeout reset, and adds a transcript line
 // about member.
-func (v View) endLeaderTrial(t tracking.Turn, member, typ, text string) Step {
+func (v *View) endLeaderTrial(t tracking.Turn, member, typ, text string) Step {
 	r := v.Draft()
 	next := r.Turn(t.Member)
 	next.LeaderTrial, next.Waiting = 0, nil
@@ -113,12 +113,12 @@ func (v View) endLeaderTrial(t tracking.Turn, member, typ, text string) Step {
 }
 
 // skipLeaderTrial lets the turn t continue without a leader's trial, and adds a warning with the reason why.
-func (v View) skipLeaderTrial(t tracking.Turn, why string) Step {
+func (v *View) skipLeaderTrial(t tracking.Turn, why string) Step {
 	return v.endLeaderTrial(t, t.Member, LineWarning, noLeaderTrial(v.RunVersion(), why))
 }
 
 // rollbackBlocker names a member whose new binary may not be rolled back, and the reason; "" if there is none.
-func (v View) rollbackBlocker() string {
+func (v *View) rollbackBlocker() string {
 	for _, m := range v.Participants() {
 		if why := v.standing(string(m.ID)).NoRollback; why != "" {
 			return string(m.ID) + ": " + why
@@ -128,7 +128,7 @@ func (v View) rollbackBlocker() string {
 }
 
 // leaderFailure returns the failure of the new binary as the leader; nil if it has not failed.
-func (v View) leaderFailure() *tracking.Failure {
+func (v *View) leaderFailure() *tracking.Failure {
 	if v.Fleet {
 		return nil
 	}
@@ -154,10 +154,10 @@ func (v View) leaderFailure() *tracking.Failure {
 }
 
 // leaderHasFailed reports whether the run has recorded that the new binary failed as the leader.
-func (v View) leaderHasFailed() bool { return v.failedLeader() != "" }
+func (v *View) leaderHasFailed() bool { return v.failedLeader() != "" }
 
 // failedLeader returns the member on which the new binary failed as the leader, or "" if the run has recorded none.
-func (v View) failedLeader() string {
+func (v *View) failedLeader() string {
 	i := slices.IndexFunc(v.Run.Turns, func(t tracking.Turn) bool { return t.Reason == reasons.LeaderFailed })
 	if i < 0 {
 		return ""
@@ -167,7 +167,7 @@ func (v View) failedLeader() string {
 
 // undoFailedLeader queues a rollback of all members in r, and stores the evidence, if r is about to fail because the
 // new binary failed as the leader. It returns a clause for the final message, or "" if that is not the cause.
-func (v View) undoFailedLeader(r *tracking.Run) string {
+func (v *View) undoFailedLeader(r *tracking.Run) string {
 	leader := v.failedLeader()
 	if leader == "" || r.Wish == tracking.Cancel {
 		return ""
@@ -214,7 +214,7 @@ type LeaderPlan struct {
 }
 
 // Describe returns a sentence about the leader's trial in the cluster of v.
-func (p LeaderPlan) Describe(v View) string {
+func (p LeaderPlan) Describe(v *View) string {
 	leader, why := v.leader(), ""
 	switch {
 	case p.Skipped:

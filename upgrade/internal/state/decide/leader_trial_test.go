@@ -115,7 +115,7 @@ func TestLeaderPlanDescribe(t *testing.T) {
 		if c.edit != nil {
 			c.edit(&v)
 		}
-		if got := c.plan.Describe(v); !strings.HasPrefix(got, c.want) {
+		if got := c.plan.Describe(&v); !strings.HasPrefix(got, c.want) {
 			t.Errorf("%s: %q, want %q at its beginning", name, got, c.want)
 		}
 	}

@@ -24,7 +24,7 @@ type outage struct {
 
 // outage returns the members that are out of service. It scans all members, so the result is cached for the current
 // step.
-func (v View) outage() outage {
+func (v *View) outage() outage {
 	if v.outageCache != nil && v.outageCache.down != nil {
 		return *v.outageCache
 	}
@@ -55,7 +55,7 @@ func isRestarting(t tracking.Turn) bool {
 //
 // That priority prevents a livelock: a refused member undoes its drain and lets its next permission lapse, and if the
 // other member were permitted in that gap, the two would alternate forever.
-func (v View) competingTurns(gate, member string) (turns []tracking.Turn) {
+func (v *View) competingTurns(gate, member string) (turns []tracking.Turn) {
 	earlier := true
 	for _, t := range v.Run.Turns {
 		if t.Member == member {
@@ -72,7 +72,7 @@ func (v View) competingTurns(gate, member string) (turns []tracking.Turn) {
 
 // othersDown returns how many other members count as down when member is at gate, and the IDs of up to maxNamed of
 // them.
-func (v View) othersDown(gate, member string) (n int, named []string) {
+func (v *View) othersDown(gate, member string) (n int, named []string) {
 	o := v.outage()
 	if n = len(o.order); o.down[member] {
 		n--
@@ -87,13 +87,13 @@ func (v View) othersDown(gate, member string) (n int, named []string) {
 }
 
 // alreadyOutOfService reports whether a member of a fleet is out of service already, so that its restart costs nothing.
-func (v View) alreadyOutOfService(member string) bool {
+func (v *View) alreadyOutOfService(member string) bool {
 	return v.Fleet && (v.Reports[member].Presence.Unready || v.tooOld(v.runningVersion(member)))
 }
 
 // checkLimits returns the wait reason of the first availability limit that keeps member from passing gate, or nil if
 // none does.
-func (v View) checkLimits(gate, member string) *tracking.Waiting {
+func (v *View) checkLimits(gate, member string) *tracking.Waiting {
 	for _, limit := range []func(gate, member string) *tracking.Waiting{
 		v.quorumWithout, v.quorumWithOtherTurns, v.tooManyDown, v.otherZone, v.laggingVoterWait,
 	} {
@@ -106,7 +106,7 @@ func (v View) checkLimits(gate, member string) *tracking.Waiting {
 
 // tooFewWithout returns a wait reason if fewer than least servers would serve while member restarts, and otherwise nil.
 // servers is their total number.
-func (v View) tooFewWithout(gate, member string, servers, least int) *tracking.Waiting {
+func (v *View) tooFewWithout(gate, member string, servers, least int) *tracking.Waiting {
 	if v.Plan.Rules.AllowOutage || v.alreadyOutOfService(member) {
 		return nil
 	}
@@ -129,7 +129,7 @@ func (v View) tooFewWithout(gate, member string, servers, least int) *tracking.W
 // quorumWithOtherTurns returns a wait reason if the voter member cannot restart alongside the other active turns, and
 // otherwise nil. quorumWithout does not cover this, because it sees those members as healthy, and caps MinAvailable at
 // a majority.
-func (v View) quorumWithOtherTurns(gate, member string) *tracking.Waiting {
+func (v *View) quorumWithOtherTurns(gate, member string) *tracking.Waiting {
 	m, _ := v.MemberOf(member)
 	if v.Fleet || !m.Voter || len(v.competingTurns(gate, member)) == 0 {
 		return nil
@@ -151,7 +151,7 @@ func (v View) quorumWithOtherTurns(gate, member string) *tracking.Waiting {
 // competingVoter returns another member that restarts before member, if the quorum depends on both, and otherwise "".
 // This happens when non-voters are promoted during their turns. Members also check it themselves, because a leader with
 // an older library version would permit both restarts.
-func (v View) competingVoter(member string) string {
+func (v *View) competingVoter(member string) string {
 	if !v.holdsQuorum(member) {
 		return ""
 	}
@@ -164,7 +164,7 @@ func (v View) competingVoter(member string) string {
 }
 
 // tooManyDown returns a wait reason if restarting member would exceed Rollout.MaxDown, and otherwise nil.
-func (v View) tooManyDown(gate, member string) *tracking.Waiting {
+func (v *View) tooManyDown(gate, member string) *tracking.Waiting {
 	if v.rollout().MaxDown == "" || v.alreadyOutOfService(member) {
 		return nil
 	}
@@ -183,7 +183,7 @@ func (v View) tooManyDown(gate, member string) *tracking.Waiting {
 
 // WithinMaxDown returns a refusal if so many members are unreachable that a run with r could grant no turn, or if an
 // automatic run would skip too many. by is the requester of the run.
-func (v View) WithinMaxDown(r tracking.Rollout, by string) error {
+func (v *View) WithinMaxDown(r tracking.Rollout, by string) error {
 	if v.unattended(by) || v.outageAfterMigration() {
 		return nil
 	}
@@ -203,7 +203,7 @@ func (v View) WithinMaxDown(r tracking.Rollout, by string) error {
 
 // otherZone enforces Rollout.ByZone. It returns a wait reason if a member of another zone has a competing turn or may
 // restart without one, and otherwise nil.
-func (v View) otherZone(gate, member string) *tracking.Waiting {
+func (v *View) otherZone(gate, member string) *tracking.Waiting {
 	if !v.rollout().ByZone {
 		return nil
 	}
@@ -225,7 +225,7 @@ func (v View) otherZone(gate, member string) *tracking.Waiting {
 
 // zoneOf returns the zone of a member. If no report has it, as after an eviction, the zone recorded in its turn is
 // used.
-func (v View) zoneOf(id string) string {
+func (v *View) zoneOf(id string) string {
 	if id == v.Self && v.Local.Zone != "" { // the local report may not be written yet
 		return v.Local.Zone
 	}

@@ -82,7 +82,7 @@ func (v View) memberStep() Step {
 
 // needsRelease reports whether the local member, whose turn t may be nil, still has to fetch or verify the release. A
 // member that already runs the release does not, because the new binary may no longer trust the keys that signed it.
-func (v View) needsRelease(t *tracking.Turn) bool {
+func (v *View) needsRelease(t *tracking.Turn) bool {
 	if v.Run.Kind == tracking.KindRollback && !v.Local.NeedsRollbackArchive {
 		return false
 	}
@@ -104,7 +104,7 @@ func (v View) needsRelease(t *tracking.Turn) bool {
 
 // releaseUnreported reports whether own, the local member's report, is out of date about whether the member has the
 // release, or why it does not.
-func (v View) releaseUnreported(own tracking.Report) bool {
+func (v *View) releaseUnreported(own tracking.Report) bool {
 	if v.Local.VerifiedSums != "" && v.Local.VerifiedSums == v.Run.Archive.Sums {
 		return own.Holds != v.Local.VerifiedSums || own.HoldsFor != v.Run.ID || own.Lacks != nil
 	}
@@ -121,7 +121,7 @@ func (v View) releaseUnreported(own tracking.Report) bool {
 
 // Holds reports whether the member that wrote r has verified and stored the release for this run. A copy reported for
 // an earlier run may have been deleted.
-func (v View) Holds(r tracking.Report) bool {
+func (v *View) Holds(r tracking.Report) bool {
 	return r.Holds != "" && r.Holds == v.Run.Archive.Sums && r.HoldsFor == v.Run.ID
 }
 
@@ -137,7 +137,7 @@ const LineCut = "member.cut"
 
 // reportOwnFailure fails the local member's turn t for a cause that only this member knows: its binary was rolled back,
 // cannot be rolled back, was replaced manually, or could not be restarted. Otherwise it returns the zero Step.
-func (v View) reportOwnFailure(t tracking.Turn) Step {
+func (v *View) reportOwnFailure(t tracking.Turn) Step {
 	runsTarget := t.Digest == v.Local.Digest
 	switch {
 	case t.State == tracking.TurnFailed:
@@ -159,12 +159,12 @@ func (v View) reportOwnFailure(t tracking.Turn) Step {
 	return Step{}
 }
 
-func (v View) manualInstallText() string {
+func (v *View) manualInstallText() string {
 	return "runs " + v.Local.Version + ", which was installed manually during this run and is left in place"
 }
 
 // advanceTurn returns the local member's next step in its own turn t, according to the turn's state.
-func (v View) advanceTurn(t tracking.Turn) Step {
+func (v *View) advanceTurn(t tracking.Turn) Step {
 	runsTarget := t.Digest == v.Local.Digest
 	cancelled := v.Run.Wish == tracking.Cancel
 	switch t.State {
@@ -233,14 +233,14 @@ func (v View) advanceTurn(t tracking.Turn) Step {
 }
 
 // restartRefused reports whether the pre-restart gate is currently refusing the restart request in t.
-func (v View) restartRefused(t tracking.Turn) bool {
+func (v *View) restartRefused(t tracking.Turn) bool {
 	w := v.waitOf(t.Member)
 	return t.Asked != "" && w != nil && w.Gate == "B"
 }
 
 // ReturnPermission returns the step that gives up an unusable permission to restart. The turn returns to the prepared state, and
 // the transcript explains why.
-func (v View) ReturnPermission(t tracking.Turn) Step {
+func (v *View) ReturnPermission(t tracking.Turn) Step {
 	why := "it was granted for an earlier request" // by another process, or before the drain was undone
 	switch {
 	case v.MustTransferLeadership(t):
@@ -260,7 +260,7 @@ func (v View) ReturnPermission(t tracking.Turn) Step {
 //
 // Clients never wait for a gate. The member undoes the drain while the pre-restart gate refuses. It also does so if its
 // request goes unanswered for answerTimeout, and asks again once a coordinator answers.
-func (v View) preparedStep(t tracking.Turn) Step {
+func (v *View) preparedStep(t tracking.Turn) Step {
 	switch {
 	case t.OldBoot != v.Boot:
 		return v.RetryTurn(t, "the process exited before the new binary was installed")
@@ -309,18 +309,18 @@ const baseAnswerTimeout = 5 * time.Second
 
 // answerTimeout returns how long a drained member waits for the answer to its restart request: 5 seconds, then 10 and
 // 20 after unanswered requests. With a fixed timeout, a slow record would make every answer arrive too late.
-func (v View) answerTimeout() time.Duration {
+func (v *View) answerTimeout() time.Duration {
 	return backoff.Delay(v.Local.UnansweredRequests, baseAnswerTimeout, 4*baseAnswerTimeout)
 }
 
 // unanswered reports whether t holds a restart request of this process that has no answer yet.
-func (v View) unanswered(t tracking.Turn) bool {
+func (v *View) unanswered(t tracking.Turn) bool {
 	return v.Local.Nonce != "" && t.Asked == v.Local.Nonce && t.Answer == ""
 }
 
 // RetryTurn returns the step that starts the turn t over after an exit of the process has interrupted it. After
 // MaxAttempts, the turn fails instead.
-func (v View) RetryTurn(t tracking.Turn, why string) Step {
+func (v *View) RetryTurn(t tracking.Turn, why string) Step {
 	if t.Attempt >= MaxAttempts {
 		return v.FailTurn(t, reasons.RestartFailed, fmt.Sprintf("%s, %d times", why, t.Attempt))
 	}
@@ -332,7 +332,7 @@ func (v View) RetryTurn(t tracking.Turn, why string) Step {
 
 // rejoiningStep returns the local member's step after its restart: it keeps its health report current for the
 // coordinator, or fails the turn if the wrong binary is running.
-func (v View) rejoiningStep(t tracking.Turn) Step {
+func (v *View) rejoiningStep(t tracking.Turn) Step {
 	if t.Digest != v.Local.Digest {
 		return v.FailTurn(t, reasons.WrongDigest,
 			"runs "+v.Local.Version+" again, not the binary that this run installs")
@@ -352,7 +352,7 @@ func (v View) rejoiningStep(t tracking.Turn) Step {
 
 // SameTurn reports whether a step that the local member chose for its turn from v is still valid for the newer run r.
 // That is so if only other turns, or informational fields, have changed.
-func (v View) SameTurn(r tracking.Run) bool {
+func (v *View) SameTurn(r *tracking.Run) bool {
 	was, is := v.Run.Turn(v.Self), r.Turn(v.Self)
 	return was != nil && is != nil && r.ID == v.Run.ID && r.Status == v.Run.Status &&
 		(r.Wish == tracking.Cancel) == (v.Run.Wish == tracking.Cancel) && is.Began.Equal(was.Began) &&

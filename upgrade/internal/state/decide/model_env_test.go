@@ -221,7 +221,7 @@ func (m *model) requestsRollback(w world, emit func(event, *world)) {
 		}
 		next := w
 		e := event{kind: "is asked to go back now", who: i, by: byOthers}
-		then, err := m.view(&w, i, 0).QueueRollback(tracking.Back{Run: runName(max(runNumber(r.ID)+1, firstBack)), Rules: m.plan.Rules})
+		then, err := pointerTo(m.view(&w, i, 0)).QueueRollback(tracking.Back{Run: runName(max(runNumber(r.ID)+1, firstBack)), Rules: m.plan.Rules})
 		if err != nil {
 			e.bad = "16: " + err.Error()
 		} else {
@@ -359,7 +359,7 @@ func (m *model) operators(w world, emit func(event, *world)) {
 		emit(event{kind: fmt.Sprintf("operator at %s looks at what %s", memberName(i), what), who: -1, by: byOthers}, &next)
 	}
 	for i := range m.n {
-		if !w.healthy(i) || !w.in(i) || m.view(&w, i, 0).Startable(Launch{Retry: true, StartOptions: api.StartOptions{AllowOutage: m.outage}}) != nil {
+		if !w.healthy(i) || !w.in(i) || pointerTo(m.view(&w, i, 0)).Startable(Launch{Retry: true, StartOptions: api.StartOptions{AllowOutage: m.outage}}) != nil {
 			continue
 		}
 		if w.budget.retry > 0 && r.Status == tracking.Failed {

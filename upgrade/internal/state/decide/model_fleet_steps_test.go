@@ -111,7 +111,7 @@ func (m *fleetModel) decide(l fleetLook) fleetStep {
 	switch s.Do {
 	case ActSwap:
 		d.run, d.named = m.intern(s.Run), m.namedSkipped(s.Run.FinalState)
-		d.idle = m.waves != nil && !(View{Run: withoutWaits(v.Run)}).Changes(withoutWaits(s.Run)) && len(s.Run.Turns) > 0
+		d.idle = m.waves != nil && !(&View{Run: withoutWaits(v.Run)}).Changes(withoutWaits(s.Run)) && len(s.Run.Turns) > 0
 		d.fails = s.Run.Status == tracking.Failed && v.Run.Status != tracking.Failed
 	case ActReport, ActCheck:
 		d.news.withholds = v.Local.OnTrial && v.Withholds(v.Run.ID)

@@ -111,7 +111,7 @@ func (m *model) observeRoles(w *world, i int, c choice, v *View) {
 	if m.rolledBack(w, i) && m.variant != "silent rollback" {
 		v.Local.RollbackReason = "was rolled back"
 	}
-	if !AnalyzesCanaries(v.Run) || !v.Finished(v.Self) || v.Local.OnTrial {
+	if !AnalyzesCanaries(&v.Run) || !v.Finished(v.Self) || v.Local.OnTrial {
 		return
 	}
 	v.Local.LeaderTrial = &tracking.Analysis{Verdict: tracking.VerdictPending}

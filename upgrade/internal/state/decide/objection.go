@@ -13,13 +13,13 @@ import (
 // library versions obey.
 
 // Automatic reports whether an upgrade that the update policy started is in progress, and not cancelled.
-func (v View) Automatic() bool {
+func (v *View) Automatic() bool {
 	r := v.Run
 	return r.Status == tracking.Working && r.Kind != tracking.KindRollback && r.By == ByPolicy && r.Wish != tracking.Cancel
 }
 
 // Permits reports whether s grants a turn, or permits a restart.
-func (v View) Permits(s Step) bool {
+func (v *View) Permits(s Step) bool {
 	return slices.ContainsFunc(s.Run.Turns, func(t tracking.Turn) bool {
 		was := v.Run.Turn(t.Member)
 		return was == nil || t.State == tracking.Restarting && was.State != t.State
@@ -28,12 +28,12 @@ func (v View) Permits(s Step) bool {
 
 // Overruled reports whether the automatic run was already paused once for reason, so that resuming it overrules that
 // objection.
-func (v View) Overruled(reason string) bool {
+func (v *View) Overruled(reason string) bool {
 	return slices.Contains(v.Run.Objections, v.Run.ID+" "+reason)
 }
 
 // WithoutObjection returns Run.Objections without that reason, which no longer applies.
-func (v View) WithoutObjection(reason string) []string {
+func (v *View) WithoutObjection(reason string) []string {
 	return slices.DeleteFunc(slices.Clone(v.Run.Objections), func(o string) bool { return o == v.Run.ID+" "+reason })
 }
 
@@ -41,7 +41,7 @@ func (v View) WithoutObjection(reason string) []string {
 //
 // A run that has changed no member is cancelled. Any other is paused, and the turns that have no permission to restart
 // are revoked. A run continues if no restart is left, or if NoWayBack has made the release necessary.
-func (v View) Object(why tracking.Waiting) *tracking.Run {
+func (v *View) Object(why tracking.Waiting) *tracking.Run {
 	if !v.Automatic() || v.Overruled(why.Reason) || v.migrated() ||
 		!slices.ContainsFunc(v.Participants(), v.awaitsRestart) {
 		return nil
@@ -76,7 +76,7 @@ func beforeRestart(t tracking.Turn) bool {
 }
 
 // awaitsRestart reports whether the run has yet to permit the restart of m.
-func (v View) awaitsRestart(m cluster.Member) bool {
+func (v *View) awaitsRestart(m cluster.Member) bool {
 	if t := v.Run.Turn(string(m.ID)); t != nil {
 		return beforeRestart(*t)
 	}
@@ -84,7 +84,7 @@ func (v View) awaitsRestart(m cluster.Member) bool {
 }
 
 // migrated reports whether the release of the run has called NoWayBack. Outside a fleet it needs the reports.
-func (v View) migrated() bool {
+func (v *View) migrated() bool {
 	release := v.RunVersion()
 	return v.tooOld(v.Run.From) ||
 		v.anyMember(func(id string) bool { return v.irreversible(id) && v.runningVersion(id) == release })
@@ -92,7 +92,7 @@ func (v View) migrated() bool {
 
 // resumeMigrated resumes a run that the update policy has paused, if the release has since made an irreversible
 // migration. Otherwise it returns the zero Step.
-func (v View) resumeMigrated() Step {
+func (v *View) resumeMigrated() Step {
 	if v.Run.Wish != tracking.Pause || v.Run.PausedBy != ByPolicy || !v.migrated() {
 		return Step{}
 	}

@@ -53,7 +53,7 @@ func sameOutcome(a, b tracking.Outcome) bool {
 
 // ownOutcomes returns the rollback, installation and commit that the run r itself represents. They are derived from r,
 // because older library versions do not add them to FleetState.Outcomes.
-func ownOutcomes(r tracking.Run) (all []tracking.Outcome) {
+func ownOutcomes(r *tracking.Run) (all []tracking.Outcome) {
 	to := r.Archive.Version
 	if r.Kind == tracking.KindRollback && r.From != "" && r.From != to && (finished(r) || !noTurnGranted(r)) {
 		automatic := IsAutomatic(r.By) && (r.CancelledBy == "" || IsAutomatic(r.CancelledBy))
@@ -69,14 +69,14 @@ func ownOutcomes(r tracking.Run) (all []tracking.Outcome) {
 }
 
 // Outcomes returns the latest outcome of each release that r records, including the outcome of r itself.
-func Outcomes(r tracking.Run) []tracking.Outcome {
+func Outcomes(r *tracking.Run) []tracking.Outcome {
 	return MergeOutcomes(r.Fleet.Outcomes, ownOutcomes(r))
 }
 
 // NextOutcomes returns FleetState.Outcomes for next, which replaces old.
 func NextOutcomes(old, next tracking.Run) []tracking.Outcome {
-	all, known := MergeOutcomes(next.Fleet.Outcomes, Outcomes(old)), ownOutcomes(old)
-	for _, o := range ownOutcomes(next) {
+	all, known := MergeOutcomes(next.Fleet.Outcomes, Outcomes(&old)), ownOutcomes(&old)
+	for _, o := range ownOutcomes(&next) {
 		if !slices.ContainsFunc(known, func(k tracking.Outcome) bool { return sameOutcome(k, o) }) {
 			all = withOutcome(all, o)
 		}
@@ -94,21 +94,21 @@ func withOutcome(all []tracking.Outcome, o tracking.Outcome) []tracking.Outcome 
 
 // rollbackLost reports whether version was rolled back according to the outcomes that members remember, while the rest
 // of the record has lost that rollback.
-func (v View) rollbackLost(version string) bool {
+func (v *View) rollbackLost(version string) bool {
 	return findOutcome(v.Run.Fleet.Outcomes, version).BackTo != "" && !v.rejectedOnRecord(version) &&
-		findOutcome(Outcomes(v.Run), version).BackTo != ""
+		findOutcome(Outcomes(&v.Run), version).BackTo != ""
 }
 
 // lostRollback returns the fleet's latest change if it is a rollback that the database has lost, and otherwise the zero
 // Outcome. The next rollback repeats it, rather than going one version further.
-func (v View) lostRollback() tracking.Outcome {
+func (v *View) lostRollback() tracking.Outcome {
 	r, all := v.Run, v.Run.Fleet.Outcomes
 	for i, o := range slices.Backward(all) {
 		if o.BackTo == "" {
 			continue
 		}
 		later := slices.ContainsFunc(all[i+1:], func(k tracking.Outcome) bool { return k.Version != o.BackTo })
-		repeated := finished(r) && (r.Ended.After(o.At) || r.Kind == tracking.KindRollback && r.Archive.Version == o.BackTo)
+		repeated := finished(&r) && (r.Ended.After(o.At) || r.Kind == tracking.KindRollback && r.Archive.Version == o.BackTo)
 		if !later && !repeated && v.rollbackLost(o.Version) {
 			return o
 		}
@@ -119,11 +119,11 @@ func (v View) lostRollback() tracking.Outcome {
 
 // TargetRolledBack reports whether the record has lost the rollback of the fleet's target. No member catches up until
 // an upgrade or a rollback has set another one.
-func (v View) TargetRolledBack() bool { return v.rollbackLost(v.Run.Fleet.Target.Version) }
+func (v *View) TargetRolledBack() bool { return v.rollbackLost(v.Run.Fleet.Target.Version) }
 
 // DueRollback returns the lost rollback that an operator has to repeat to correct the fleet's target; zero if there is
 // none. It needs the reports.
-func (v View) DueRollback() tracking.Outcome {
+func (v *View) DueRollback() tracking.Outcome {
 	r, lost := v.Run, v.lostRollback()
 	switch {
 	case lost.Version == "", lost.BackTo == r.Fleet.Target.Version, r.Status == tracking.Working, r.GoesBack():
@@ -138,7 +138,7 @@ func (v View) DueRollback() tracking.Outcome {
 // the fleet if the run was rewound, restores the outcomes from the local journal, and removes a run that would
 // reinstall a rolled-back release.
 func (v View) repairRecord() Step {
-	known := Outcomes(v.Run)
+	known := Outcomes(&v.Run)
 	all := MergeOutcomes(known, v.Local.Outcomes)
 	if !v.Rewound && slices.EqualFunc(all, known, sameOutcome) {
 		return Step{}
@@ -156,7 +156,7 @@ func (v View) repairRecord() Step {
 		}
 		text := fmt.Sprintf("%s was rolled back to %s, and is not installed again unless it is named", o.Version, o.BackTo)
 		r.Add(v.Now, v.Self, "member.note", text)
-		if wouldUndo(r, o) {
+		if wouldUndo(&r, o) {
 			v.Run = r
 			r = v.removeRestored(text)
 		}
@@ -166,7 +166,7 @@ func (v View) repairRecord() Step {
 
 // wouldUndo reports whether r, or a retry of it, would install the release of the rollback o without a person having
 // named it since.
-func wouldUndo(r tracking.Run, o tracking.Outcome) bool {
+func wouldUndo(r *tracking.Run, o tracking.Outcome) bool {
 	installs := r.Archive.Version == o.Version || r.GoesBack() && r.Back.To == o.Version
 	named := r.By != ByPolicy && !IsAutomatic(r.By) && len(r.Log) > 0 && cmp.Or(r.Staged, r.Log[0].At).After(o.At)
 	return installs && !named && r.Status != tracking.None && r.Status != tracking.Finished
@@ -175,7 +175,7 @@ func wouldUndo(r tracking.Run, o tracking.Outcome) bool {
 // removeRestored returns the run ended and removed, without waiting for its turns, so that it cannot be started or
 // retried.
 func (v View) removeRestored(why string) tracking.Run {
-	if r := &v.Run; UnderWay(*r) {
+	if r := &v.Run; UnderWay(r) {
 		r.Reason, r.Ended, r.FinalState = reasons.RecordRestored, v.Now, "failed: "+why
 	}
 	v.Run.CancelledBy = cmp.Or(v.Run.CancelledBy, ByMemory)

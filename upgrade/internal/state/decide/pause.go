@@ -7,7 +7,7 @@ import (
 )
 
 // countUpgraded returns how many of members have completed their turn in this run.
-func (v View) countUpgraded(members []cluster.Member) (n int) {
+func (v *View) countUpgraded(members []cluster.Member) (n int) {
 	for _, m := range members {
 		if w := v.Reports[string(m.ID)].Last; w != nil && w.Run == v.Run.ID && w.State == tracking.Done {
 			n++
@@ -18,7 +18,7 @@ func (v View) countUpgraded(members []cluster.Member) (n int) {
 
 // pauseAfter pauses the run after n upgraded members, as Rules.PauseAfter requests. It waits for active turns to end,
 // and clears the rule, so that the run pauses only once.
-func (v View) pauseAfter(n int) Step {
+func (v *View) pauseAfter(n int) Step {
 	if len(v.Run.Turns) > 0 {
 		return Step{}
 	}

@@ -14,7 +14,7 @@ import (
 
 // Order returns the members in turn order: non-voters, voters, and then the current leader. With r.ByZone, members that
 // can restart concurrently are also sorted by zone.
-func (v View) Order(r tracking.Rollout) []cluster.Member {
+func (v *View) Order(r tracking.Rollout) []cluster.Member {
 	rank := func(m cluster.Member) int {
 		switch {
 		case m.Leader:
@@ -34,7 +34,7 @@ func (v View) Order(r tracking.Rollout) []cluster.Member {
 
 // OrderReason explains the position of m in the turn order, for the plan. first adds the quorum figures, and fixed means
 // that leadership cannot be transferred.
-func (v View) OrderReason(m cluster.Member, first, fixed bool) string {
+func (v *View) OrderReason(m cluster.Member, first, fixed bool) string {
 	var voters, needed int
 	if first { // count the voters once, not for each member
 		voters, needed = v.Voters()
@@ -58,7 +58,7 @@ func (v View) OrderReason(m cluster.Member, first, fixed bool) string {
 
 // ClientImpact returns sentences for the plan that describe how the given turns affect clients. atOnce is the number of
 // concurrent restarts, method names the restart method, and fixed means that leadership cannot be transferred.
-func (v View) ClientImpact(turns []api.PlanStep, atOnce int, method string, fixed bool) []string {
+func (v *View) ClientImpact(turns []api.PlanStep, atOnce int, method string, fixed bool) []string {
 	var ids []string
 	has := map[string]bool{}
 	var away time.Duration

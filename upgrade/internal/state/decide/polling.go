@@ -27,7 +27,7 @@ const (
 //   - idleFor is how long it need not read the record.
 //   - pollInterval is how often it checks meanwhile whether it has become the leader, or 0 if it cannot.
 //   - debounce is how long it batches changes that do not concern it.
-func (v View) Polling(s Step) (idleFor, pollInterval, debounce time.Duration) {
+func (v *View) Polling(s Step) (idleFor, pollInterval, debounce time.Duration) {
 	n := len(v.Members)
 	if n <= LargeCluster && !v.Fleet {
 		return 0, 0, 0
@@ -52,20 +52,20 @@ func (v View) Polling(s Step) (idleFor, pollInterval, debounce time.Duration) {
 
 // PollsRestart reports whether the local member reads the run at each step of a rolling restart. A fleet's store
 // reports changes only with heartbeats, which is too slow for a member that has drained.
-func (v View) PollsRestart() bool {
+func (v *View) PollsRestart() bool {
 	r := v.Run.Restart
 	return r.InProgress() && r.Turn != nil && (r.Turn.Member == v.Self || v.Fleet && v.Leads())
 }
 
 // UnderWay reports whether r is staging, staged or in progress. Only then do members keep their reports up to date.
-func UnderWay(r tracking.Run) bool {
+func UnderWay(r *tracking.Run) bool {
 	return r.Status == tracking.Staging || r.Status == tracking.Staged || r.Status == tracking.Working
 }
 
 // pollInterval returns how often to check leadership and health, which can change without a write to the record. It
 // returns 0 if no polling is needed. The interval is half a second, and grows in clusters of more than ten members,
 // where polling costs more.
-func (v View) pollInterval() time.Duration {
+func (v *View) pollInterval() time.Duration {
 	r := v.Run
 	goesOn := r.Status == tracking.Staging || r.Status == tracking.Working ||
 		// After such a failure, the leader still has to start the rollback or remove the run.
@@ -86,7 +86,7 @@ func (v View) pollInterval() time.Duration {
 }
 
 // healthPollInterval returns how often a healthy member checks that it is still healthy.
-func (v View) healthPollInterval() time.Duration {
+func (v *View) healthPollInterval() time.Duration {
 	if len(v.Members) > LargeCluster {
 		return time.Second
 	}

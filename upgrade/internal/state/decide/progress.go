@@ -15,7 +15,7 @@ import (
 // Local.Unconfirmed, and decides again.
 
 // standing returns the condition that a member's current process has reported, such as being stalled or damaged.
-func (v View) standing(id string) tracking.Standing {
+func (v *View) standing(id string) tracking.Standing {
 	if id == v.Self {
 		return v.Local.Standing
 	}
@@ -31,16 +31,16 @@ func StandingIn(r tracking.Report) tracking.Standing {
 }
 
 // standingUnreported reports whether the report of the local member lacks its standing, and a leader may need that.
-func (v View) standingUnreported() bool {
-	return UnderWay(v.Run) && StandingIn(v.Reports[v.Self]) != v.Local.Standing
+func (v *View) standingUnreported() bool {
+	return UnderWay(&v.Run) && StandingIn(v.Reports[v.Self]) != v.Local.Standing
 }
 
 // stalled reports whether a member has reported that it stopped applying the log.
-func (v View) stalled(id string) bool { return v.standing(id).Stalled }
+func (v *View) stalled(id string) bool { return v.standing(id).Stalled }
 
 // Witnesses returns the other members that must confirm that they are applying the log before the step s is taken.
 // transfer reports whether s leads to a leadership transfer.
-func (v View) Witnesses(s Step) (members []cluster.Member, transfer bool) {
+func (v *View) Witnesses(s Step) (members []cluster.Member, transfer bool) {
 	if v.Fleet || v.Run.Status != tracking.Working || s.Do == ActSwap && s.Run.ID != v.Run.ID {
 		return nil, false
 	}
@@ -71,7 +71,7 @@ func (v View) Witnesses(s Step) (members []cluster.Member, transfer bool) {
 }
 
 // lagReason returns why a member that looks healthy cannot be relied on, as a phrase to follow its ID, or "" if it can.
-func (v View) lagReason(id string) string {
+func (v *View) lagReason(id string) string {
 	if v.stalled(id) {
 		return HasStalled
 	}
@@ -83,7 +83,7 @@ const HasStalled = "has stopped applying the log"
 
 // laggingVoterWait returns a wait reason if another voter's lack of progress keeps member from passing gate in an
 // upgrade, and otherwise nil. A member that has stalled itself may restart, since it is of no use as it is.
-func (v View) laggingVoterWait(gate, member string) *tracking.Waiting {
+func (v *View) laggingVoterWait(gate, member string) *tracking.Waiting {
 	if v.Run.Kind == tracking.KindRollback || !v.holdsQuorum(member) || v.stalled(member) {
 		return nil
 	}
@@ -115,7 +115,7 @@ func restartOrRollBack(id string) string {
 
 // byFitness orders the members that are due. One that has stalled goes first, since the others wait for it. A damaged
 // one goes last, since it cannot be compared with them.
-func (v View) byFitness(due []string) []string {
+func (v *View) byFitness(due []string) []string {
 	rank := func(id string) int {
 		switch s := v.standing(id); {
 		case s.Stalled:
@@ -132,6 +132,6 @@ func (v View) byFitness(due []string) []string {
 }
 
 // UnfitToLead reports whether leadership must not be transferred to a member.
-func (v View) UnfitToLead(id string) bool {
+func (v *View) UnfitToLead(id string) bool {
 	return v.lagReason(id) != "" || v.standing(id).Damaged != ""
 }

@@ -14,7 +14,7 @@ import (
 
 // isRejected reports whether version was rolled back, and has not been reinstalled successfully since. It needs no
 // reports.
-func (v View) isRejected(version string) bool {
+func (v *View) isRejected(version string) bool {
 	return v.rejectedOnRecord(version) || v.rollbackLost(version)
 }
 
@@ -24,16 +24,16 @@ func (v View) rejectedOnRecord(version string) bool {
 	r, f := &v.Run, &v.Run.Fleet
 	rollback := r.Kind == tracking.KindRollback
 	switch {
-	case version == "", version == r.Archive.Version && finished(*r) && v.retraction(version) == nil:
+	case version == "", version == r.Archive.Version && finished(r) && v.retraction(version) == nil:
 		return false
-	case version == f.Undone, v.retraction(version) != nil, rollback && version == r.From && finished(*r):
+	case version == f.Undone, v.retraction(version) != nil, rollback && version == r.From && finished(r):
 		return true
 	}
 	return slices.Contains(r.Rejected, version)
 }
 
 // Rejected returns the rolled-back versions to store in Run.Rejected of the run that replaces the current one.
-func (v View) Rejected() (all []string) {
+func (v *View) Rejected() (all []string) {
 	r := v.Run
 	for _, version := range append(slices.Clone(r.Rejected), r.Fleet.Undone, r.From) {
 		if v.rejectedOnRecord(version) {
@@ -59,12 +59,12 @@ func clearRejection(r *tracking.Run, version string) {
 }
 
 // rolledBackLocally reports whether a member of a fleet has rolled version back without a run.
-func (v View) rolledBackLocally(version string) bool {
+func (v *View) rolledBackLocally(version string) bool {
 	return v.anyPeer(func(peer api.PeerReport) bool { return slices.Contains(peer.Failed, version) })
 }
 
 // anyPeer reports whether ok is true for the peer report of any fleet member.
-func (v View) anyPeer(ok func(api.PeerReport) bool) bool {
+func (v *View) anyPeer(ok func(api.PeerReport) bool) bool {
 	for _, r := range v.Reports {
 		var peer api.PeerReport
 		if json.Unmarshal([]byte(r.Presence.Peer), &peer) == nil && ok(peer) {
@@ -77,7 +77,7 @@ func (v View) anyPeer(ok func(api.PeerReport) bool) bool {
 // explicitTargets returns the kept versions that are rollback targets only if an operator names them: rejected
 // versions, a version that machine images brought to a whole fleet without a run, and any version if the fleet cannot
 // obtain usual, the default target.
-func (v View) explicitTargets(usual string) (all []string) {
+func (v *View) explicitTargets(usual string) (all []string) {
 	if v.Run.Status == tracking.Working || v.Run.GoesBack() || v.Committed() {
 		return nil
 	}

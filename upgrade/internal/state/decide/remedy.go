@@ -24,7 +24,7 @@ func (v View) remedyFor(member, reason string) string {
 }
 
 // failedCheck returns the ID of the prerequisite check that member failed, or "" if it failed none or several.
-func (v View) failedCheck(member string) string {
+func (v *View) failedCheck(member string) string {
 	if c := v.checkResult(member); c != nil {
 		return c.Check
 	}

@@ -23,7 +23,7 @@ import (
 
 // nextInRestart returns the local member's next step in the rolling restart: first for its own turn, then as the
 // coordinator.
-func (v View) nextInRestart() Step {
+func (v *View) nextInRestart() Step {
 	r := v.Run.Restart
 	if _, member := v.MemberOf(v.Self); !member {
 		return Step{Wait: slotPoll}
@@ -47,7 +47,7 @@ func (v View) nextInRestart() Step {
 }
 
 // Restarting returns a refusal while a rolling restart is in progress, and nil otherwise.
-func (v View) Restarting() error {
+func (v *View) Restarting() error {
 	r := v.Run.Restart
 	if !r.InProgress() {
 		return nil
@@ -101,7 +101,7 @@ func (v View) BeginRestart(r tracking.Restart) (*tracking.Run, error) {
 
 // fillPending refills r.Pending, which is bounded, with the members whose IDs sort after the cursor r.After, and
 // advances the cursor.
-func (v View) fillPending(r *tracking.Restart) {
+func (v *View) fillPending(r *tracking.Restart) {
 	rest := memberIDsWhere(v.Members, func(id string) bool { return id > r.After })
 	r.Total = max(r.Total, r.Done+len(r.Pending)+len(rest))
 	n := min(len(rest), maxListed-len(r.Pending))
@@ -143,7 +143,7 @@ func Permitted(t *tracking.Turn) bool {
 }
 
 // endRestart returns the step that ends the rolling restart and records its result. An empty reason means success.
-func (v View) endRestart(reason, cause, remedy string) Step {
+func (v *View) endRestart(reason, cause, remedy string) Step {
 	return v.editRestart(func(r *tracking.Restart) {
 		r.Status, r.Ended, r.Waiting, r.Reason, r.Do = tracking.Finished, v.Now, nil, reason, remedy
 		r.Result = fmt.Sprintf("restarted %d of %s", r.Done, humanize.Count(r.Total, "member", "members"))
@@ -181,7 +181,7 @@ func sameWait(a, b *tracking.Waiting) bool {
 
 // NoteRestartCut returns the run with a note about work that the rolling restart id has aborted, or nil if the record
 // no longer has that restart.
-func (v View) NoteRestartCut(id, text string) *tracking.Run {
+func (v *View) NoteRestartCut(id, text string) *tracking.Run {
 	if v.Run.Restart == nil || v.Run.Restart.ID != id {
 		return nil
 	}

@@ -12,7 +12,7 @@ import (
 
 // coordinateRestart returns the leader's next step in a rolling restart. Followers only enforce the timeouts, doubled,
 // in case the leader has an older library version that ignores the restart.
-func (v View) coordinateRestart() Step {
+func (v *View) coordinateRestart() Step {
 	r := v.Run.Restart
 	t, limit := r.Turn, r.Rules.MemberTimeout
 	switch {
@@ -50,7 +50,7 @@ func (v View) coordinateRestart() Step {
 
 // viewForRestartGates returns v adapted so that the gates of an upgrade can judge the rolling restart of member. That
 // member counts as healthy, since the restart may fix it.
-func (v View) viewForRestartGates(member string) View {
+func (v View) viewForRestartGates(member string) *View {
 	r := v.Run.Restart
 	v.Run, v.Plan = tracking.Run{Rules: r.Rules, Fleet: v.Run.Fleet, Restart: r}, tracking.Plan{Rules: r.Rules}
 	if !v.Fleet {
@@ -59,11 +59,11 @@ func (v View) viewForRestartGates(member string) View {
 			v.Members[i].Healthy = m.Healthy || string(m.ID) == member
 		}
 	}
-	return v
+	return &v
 }
 
 // unableToRestart reports whether a member of a fleet cannot take a turn now. The others do not wait for it.
-func (v View) unableToRestart(id string) bool {
+func (v *View) unableToRestart(id string) bool {
 	return v.Fleet && (!v.Healthy(id) || v.Reports[id].Presence.Hung || !v.Supports(id, FeatureRestart))
 }
 
@@ -90,7 +90,7 @@ func (v View) nextToRestart() (member string, w *tracking.Waiting) {
 
 // grantRestart returns the leader's step between the turns of a rolling restart. It refreshes the pending members,
 // grants the next turn, records a wait, or ends the restart.
-func (v View) grantRestart() Step {
+func (v *View) grantRestart() Step {
 	r := v.Run.Restart
 	if s := v.editRestart(func(r *tracking.Restart) {
 		r.Pending = slices.DeleteFunc(r.Pending, func(id string) bool { _, found := v.MemberOf(id); return !found })
@@ -123,12 +123,12 @@ func (v View) grantRestart() Step {
 }
 
 // revokeRestart returns the step that removes the current turn of the rolling restart. Its member stays pending.
-func (v View) revokeRestart() Step {
+func (v *View) revokeRestart() Step {
 	return v.editRestart(func(r *tracking.Restart) { r.Turn, r.Waiting = nil, nil })
 }
 
 // moveRestart returns the step that moves the rolling restart's turn to state, and applies edit to it.
-func (v View) moveRestart(state tracking.State, edit func(*tracking.Turn)) Step {
+func (v *View) moveRestart(state tracking.State, edit func(*tracking.Turn)) Step {
 	return v.editRestart(func(r *tracking.Restart) {
 		r.Turn.State, r.Turn.Since, r.Turn.Waiting, r.Waiting = state, v.Now, nil, nil
 		edit(r.Turn)
@@ -137,7 +137,7 @@ func (v View) moveRestart(state tracking.State, edit func(*tracking.Turn)) Step 
 
 // restartWaits returns the step that records w, which may be nil, as the rolling restart's wait reason. It returns the
 // zero Step if the reason is unchanged.
-func (v View) restartWaits(w *tracking.Waiting) Step {
+func (v *View) restartWaits(w *tracking.Waiting) Step {
 	if sameWait(v.Run.Restart.Waiting, w) {
 		return Step{}
 	}
@@ -148,7 +148,7 @@ func (v View) restartWaits(w *tracking.Waiting) Step {
 }
 
 // turnWait returns what the turn t waits for, as the leader sees it; nil if it is making progress.
-func (v View) turnWait(t tracking.Turn) *tracking.Waiting {
+func (v *View) turnWait(t tracking.Turn) *tracking.Waiting {
 	if v.Healthy(t.Member) || v.Local.Restart.Elapsed < unreachableAfter {
 		return t.Waiting
 	}
@@ -162,7 +162,7 @@ func (v View) turnWait(t tracking.Turn) *tracking.Waiting {
 
 // restartTimedOut returns the step that fails the rolling restart after a timeout, with a description of what it waited
 // for.
-func (v View) restartTimedOut() Step {
+func (v *View) restartTimedOut() Step {
 	r, elapsed := v.Run.Restart, formatDuration(v.Local.Restart.Elapsed)
 	if !Permitted(r.Turn) {
 		return v.endRestart(reasons.MemberTimeout, "the restart made no progress for "+elapsed+waitSuffix(r.Waiting),
@@ -185,7 +185,7 @@ func fixSettings(member string) string {
 }
 
 // RestartWitnesses returns the other voters that have to confirm their progress before the step s of a restart.
-func (v View) RestartWitnesses(s Step) (members []cluster.Member) {
+func (v *View) RestartWitnesses(s Step) (members []cluster.Member) {
 	if v.Fleet || !v.Leads() || !v.Run.Restart.InProgress() {
 		return nil
 	}

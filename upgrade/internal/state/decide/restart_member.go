@@ -33,7 +33,7 @@ type LocalRestart struct {
 const CancelGrace = 10 * time.Second
 
 // mustUndrain reports whether the local member has drained for a restart that will not follow soon.
-func (v View) mustUndrain() bool {
+func (v *View) mustUndrain() bool {
 	r, l := v.Run.Restart, v.Local.Restart
 	if l.Nonce == "" {
 		return false
@@ -47,7 +47,7 @@ func (v View) mustUndrain() bool {
 
 // ownRestart decides the local member's step in its turn t. A request that was withdrawn stays on record until the
 // leader answers it, so clients are not drained again while no leader listens.
-func (v View) ownRestart(t tracking.Turn) Step {
+func (v *View) ownRestart(t tracking.Turn) Step {
 	l, cancelled := v.Local.Restart, v.Run.Restart.Wish == tracking.Cancel
 	switch {
 	case l.Failure != nil:
@@ -71,7 +71,7 @@ func (v View) ownRestart(t tracking.Turn) Step {
 
 // beforeDrain returns the local member's step in its granted turn t of a rolling restart. It waits while the
 // application is busy, transfers leadership if necessary, and then drains and requests the restart.
-func (v View) beforeDrain(t tracking.Turn) Step {
+func (v *View) beforeDrain(t tracking.Turn) Step {
 	if v.Leads() {
 		if next, _ := v.nextToRestart(); next != v.Self {
 			return v.revokeRestart()
@@ -97,7 +97,7 @@ func (v View) beforeDrain(t tracking.Turn) Step {
 }
 
 // mustTransfer reports whether member is the local one, and has to transfer leadership before it restarts.
-func (v View) mustTransfer(member string) bool {
+func (v *View) mustTransfer(member string) bool {
 	if member != v.Self || !v.Leads() || v.Local.TransferUnsupported {
 		return false
 	}
@@ -105,13 +105,13 @@ func (v View) mustTransfer(member string) bool {
 }
 
 // restartSuccessors returns the members that can take over leadership in a rolling restart.
-func (v View) restartSuccessors() []string {
+func (v *View) restartSuccessors() []string {
 	return slices.DeleteFunc(v.viewForRestartGates(v.Self).successors(v.Self), v.unableToRestart)
 }
 
 // AskRestart returns the run with the request of the local member, which has drained; nil if it has lost its turn in
 // the restart with that ID. limit is the time that it may take from the permission until it is done.
-func (v View) AskRestart(id, nonce string, limit time.Duration) *tracking.Run {
+func (v *View) AskRestart(id, nonce string, limit time.Duration) *tracking.Run {
 	r := v.Run.Restart
 	if !r.InProgress() || r.ID != id || r.Turn == nil || r.Turn.Member != v.Self || r.Turn.State != tracking.Granted {
 		return nil
@@ -124,7 +124,7 @@ func (v View) AskRestart(id, nonce string, limit time.Duration) *tracking.Run {
 
 // afterRestart returns the step of the new process in a rolling restart. It announces itself in the turn t, and marks
 // the turn as accepted once it has stayed ready. A wrong binary or repeated exits fail the restart.
-func (v View) afterRestart(t tracking.Turn) Step {
+func (v *View) afterRestart(t tracking.Turn) Step {
 	switch l := v.Local.Restart; {
 	case t.Digest != v.Local.Digest && (!v.Fleet || v.Local.Version != v.Run.Fleet.Target.Version):
 		return v.endRestart(reasons.WrongDigest, v.Self+" started another binary, of version "+v.Local.Version,
@@ -149,13 +149,13 @@ func (v View) afterRestart(t tracking.Turn) Step {
 }
 
 // GivesUpRestart reports whether the restart is cancelled, and the new local process has not become ready.
-func (v View) GivesUpRestart() bool {
+func (v *View) GivesUpRestart() bool {
 	l := v.Local.Restart
 	return v.Run.Restart.Wish == tracking.Cancel && l.Obstacle != nil && l.Elapsed >= CancelGrace
 }
 
 // reportWait records w, which may be nil, in the local member's turn t. The leader copies it into the restart.
-func (v View) reportWait(t tracking.Turn, w *tracking.Waiting) Step {
+func (v *View) reportWait(t tracking.Turn, w *tracking.Waiting) Step {
 	if sameWait(t.Waiting, w) {
 		return Step{}
 	}

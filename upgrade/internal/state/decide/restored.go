@@ -9,12 +9,12 @@ import (
 
 // restored reports whether the record was restored from a backup: its run is under way, although the local journal
 // shows that the run has ended.
-func (v View) restored() bool { return v.Local.RunEndedInJournal && UnderWay(v.Run) }
+func (v *View) restored() bool { return v.Local.RunEndedInJournal && UnderWay(&v.Run) }
 
 // endRestored fails a run that reappeared from a backup, and drops any pending pause, cancellation or rollback. Any
 // member that notices does this, because the coordinator may be a new machine or have an older library version. The
 // message lists no versions, since the reports are as old as the run.
-func (v View) endRestored() Step {
+func (v *View) endRestored() Step {
 	r := v.Draft()
 	r.Status, r.Phase, r.Reason, r.Ended = tracking.Failed, "", reasons.RecordRestored, v.Now
 	r.Turns, r.Wish, r.Back = nil, tracking.Go, tracking.Back{}

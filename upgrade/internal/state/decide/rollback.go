@@ -13,12 +13,12 @@ import (
 )
 
 // AnyRuns reports whether a member is known to run that version.
-func (v View) AnyRuns(version string) bool {
+func (v *View) AnyRuns(version string) bool {
 	return version != "" && v.anyMember(func(id string) bool { return v.runningVersion(id) == version })
 }
 
 // TargetVersion returns the version that this run installs on member.
-func (v View) TargetVersion(member string) string {
+func (v *View) TargetVersion(member string) string {
 	if c := v.checkResult(member); c != nil && c.Version != "" {
 		return c.Version
 	}
@@ -28,7 +28,7 @@ func (v View) TargetVersion(member string) string {
 // Committable returns the previous versions that a commit would delete, separated by spaces. own is the local member's
 // previous version. It returns a refusal if a commit is not possible, for example while two versions run or a member is
 // on trial.
-func (v View) Committable(own string) (kept string, err error) {
+func (v *View) Committable(own string) (kept string, err error) {
 	notFinished := func(member, why string) error {
 		return &api.Refusal{Kind: api.Conflict, Reason: reasons.NotFinished, Member: member,
 			Message: why + "; the rollback target is kept until all members run one version",
@@ -88,22 +88,22 @@ func (v View) Committable(own string) (kept string, err error) {
 }
 
 // oneVersion reports whether all members are healthy, and report the same version as the local member.
-func (v View) oneVersion() bool {
+func (v *View) oneVersion() bool {
 	return !v.anyMember(func(id string) bool { return v.runningVersion(id) != v.Local.Version || !v.Healthy(id) })
 }
 
 // mustFinalize reports whether the local member should now delete its previous binary, because an operator has
 // committed the upgrade. A commit applies to one version, so a member that was upgraded since keeps its previous
 // binary.
-func (v View) mustFinalize() bool {
+func (v *View) mustFinalize() bool {
 	ended := v.Run.Status == tracking.Finished || v.Run.Status == tracking.None
 	return ended && !v.Run.Committed.IsZero() && !v.Local.CommitApplied && !v.upgradedSinceCommit(v.Self) && !v.Local.OnTrial &&
 		!v.Local.OldProcessRunning &&
-		(!v.Fleet || v.Local.Version == commonVersion(v.Run)) // a member may have started with any version
+		(!v.Fleet || v.Local.Version == commonVersion(&v.Run)) // a member may have started with any version
 }
 
 // CommitKey returns a string that identifies the operator's commit in r, or "" if there is none.
-func CommitKey(r tracking.Run) string {
+func CommitKey(r *tracking.Run) string {
 	if r.Committed.IsZero() {
 		return ""
 	}
@@ -111,7 +111,7 @@ func CommitKey(r tracking.Run) string {
 }
 
 // Tombstone returns the step that marks the run as removed by who. Its result and transcript remain readable.
-func (v View) Tombstone(who string) Step {
+func (v *View) Tombstone(who string) Step {
 	r := v.Draft()
 	r.Archive.Version = v.RunVersion()
 	what := fmt.Sprintf("archive of %s and the record", Title(r.Archive))

@@ -23,7 +23,7 @@ import (
 
 // QueueRollback returns the current run, cancelled and with the rollback b queued to follow it. It returns a refusal if
 // there is no usable rollback target.
-func (v View) QueueRollback(b tracking.Back) (tracking.Run, error) {
+func (v *View) QueueRollback(b tracking.Back) (tracking.Run, error) {
 	r := v.Draft()
 	r.Waiting = v.Run.Waiting
 	b.To = v.versionBeforeRun()
@@ -45,7 +45,7 @@ func (v View) QueueRollback(b tracking.Back) (tracking.Run, error) {
 }
 
 // versionBeforeRun returns the last version that ran on all members before the current run, or "" if none is known.
-func (v View) versionBeforeRun() string {
+func (v *View) versionBeforeRun() string {
 	to := v.Run.Archive.Version
 	if before := v.ranBefore(to); before != "" {
 		return before
@@ -61,7 +61,7 @@ func (v View) versionBeforeRun() string {
 
 // startQueuedRollback returns the step that replaces the ended run with the rollback queued in Run.Back. If no member
 // was upgraded, the rollback finishes immediately.
-func (v View) startQueuedRollback() Step {
+func (v *View) startQueuedRollback() Step {
 	old, b := v.Run, v.Run.Back
 	r := tracking.Run{
 		Takeover: old.Takeover, Leader: old.Leader, Boot: old.Boot, Rev: old.Rev, Extra: old.Extra, Ran: old.Ran, Fleet: old.Fleet,
@@ -71,7 +71,7 @@ func (v View) startQueuedRollback() Step {
 		Rejected: v.Rejected(),
 	}
 	if !v.cancelledBeforeAnyChange() {
-		r.Add(v.Now, "", "run.started", StartLine(r))
+		r.Add(v.Now, "", "run.started", StartLine(&r))
 		return writeRun(r)
 	}
 	r.Status, r.Phase, r.Ended, r.LastState = tracking.Finished, PhaseUntouched, v.Now, "done"
@@ -88,7 +88,7 @@ const PhaseUntouched = "untouched"
 
 // cancelledBeforeAnyChange reports whether the run was cancelled before any member installed its binary. It is false on
 // followers, which do not read the other reports.
-func (v View) cancelledBeforeAnyChange() bool {
+func (v *View) cancelledBeforeAnyChange() bool {
 	r := v.Run
 	if r.Reason != reasons.Cancelled || r.Back.To == r.Archive.Version || !v.Leads() {
 		return false
@@ -104,7 +104,7 @@ func (v View) cancelledBeforeAnyChange() bool {
 }
 
 // StartLine returns the transcript line that announces the start of r, with its options.
-func StartLine(r tracking.Run) string {
+func StartLine(r *tracking.Run) string {
 	verb := "started"
 	switch {
 	case r.RetryOf != "":

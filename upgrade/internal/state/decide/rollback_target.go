@@ -26,7 +26,7 @@ import (
 // LeadsForward reports whether a rollback to version to would actually move forward: to the release that the recorded
 // rollback undid, or to one that is newer than the members run. Undoing the recorded upgrade never counts, whatever the
 // version numbers are.
-func (v View) LeadsForward(to string) bool {
+func (v *View) LeadsForward(to string) bool {
 	r := v.Run
 	back := r.Kind == tracking.KindRollback
 	switch lost := v.lostRollback(); {
@@ -50,7 +50,7 @@ func (v View) LeadsForward(to string) bool {
 
 // RollbackPlan returns what a rollback would do now: its target, the members that would roll back, and those that cannot.
 // Both the status and the rollback itself are built from this result, so they cannot disagree.
-func (v View) RollbackPlan() api.StatusRollback {
+func (v *View) RollbackPlan() api.StatusRollback {
 	r := v.Run
 	w := api.StatusRollback{To: v.rollbackTarget(), Members: []string{}, Cannot: []string{}}
 	w.ByName = v.explicitTargets(w.To)
@@ -84,7 +84,7 @@ func (v View) RollbackPlan() api.StatusRollback {
 
 // PossibleRollback returns the result of WayBack, with members that made an irreversible migration listed as unable to
 // roll back. If no member is left, the result has no target.
-func (v View) PossibleRollback() api.StatusRollback {
+func (v *View) PossibleRollback() api.StatusRollback {
 	w := v.RollbackPlan()
 	barred := slices.DeleteFunc(slices.Clone(w.Members), func(id string) bool { return !v.irreversible(id) })
 	w.Members, w.Cannot = slices.DeleteFunc(w.Members, v.irreversible), append(w.Cannot, barred...)
@@ -95,7 +95,7 @@ func (v View) PossibleRollback() api.StatusRollback {
 }
 
 // irreversible reports whether the binary of a member has called NoWayBack. It is false in a fleet: see tooOld.
-func (v View) irreversible(id string) bool {
+func (v *View) irreversible(id string) bool {
 	if id == v.Self {
 		return v.Local.Irreversible
 	}
@@ -105,7 +105,7 @@ func (v View) irreversible(id string) bool {
 // rollbackTarget returns the version that a rollback restores by default, or "" if there is none. The record may come
 // from a backup, so a recorded version counts only while a member runs or keeps it. A fleet detects an old record in
 // another way, and follows its recorded targets.
-func (v View) rollbackTarget() string {
+func (v *View) rollbackTarget() string {
 	r := v.Run
 	back := r.Kind == tracking.KindRollback
 	switch {
@@ -134,26 +134,26 @@ func (v View) rollbackTarget() string {
 }
 
 // ResumesRollback reports whether a new rollback request would continue the failed rollback in the record.
-func (v View) ResumesRollback() bool {
+func (v *View) ResumesRollback() bool {
 	return v.Run.Kind == tracking.KindRollback && v.Run.Status == tracking.Failed && v.anyHas(v.Run.Archive.Version)
 }
 
 // AllOnTarget reports whether all reachable members, except those in without, run the current run's target version. It is
 // false if there are none.
-func (v View) AllOnTarget(without []string) bool {
+func (v *View) AllOnTarget(without []string) bool {
 	rest := slices.DeleteFunc(v.reportingIDs(), func(id string) bool { return slices.Contains(without, id) })
 	return len(rest) > 0 && !slices.ContainsFunc(rest, func(id string) bool { return v.runningVersion(id) != v.Run.Archive.Version })
 }
 
 // neverRanOnAll reports whether the history is up to date and lacks version: it is left
 // over from a release that stopped half-way.
-func (v View) neverRanOnAll(version string) bool {
+func (v *View) neverRanOnAll(version string) bool {
 	ran := v.Run.Ran
 	return len(ran) > 0 && ran[len(ran)-1] == v.sharedVersion(v.reportingIDs()) && !slices.Contains(ran, version)
 }
 
 // runningVersion returns the version that a member reports running, or "" if it has not reported one.
-func (v View) runningVersion(id string) string {
+func (v *View) runningVersion(id string) string {
 	if id == v.Self {
 		return v.Local.Version
 	}
@@ -161,13 +161,13 @@ func (v View) runningVersion(id string) string {
 }
 
 // anyHas reports whether a member runs or keeps version, or the fleet has its archive.
-func (v View) anyHas(version string) bool {
-	return ArchiveOf(v.Run, version).Digest != "" ||
+func (v *View) anyHas(version string) bool {
+	return ArchiveOf(&v.Run, version).Digest != "" ||
 		v.anyMember(func(id string) bool { return slices.Contains(v.versionsOn(id), version) })
 }
 
 // VersionUndoneBy returns the version that a rollback to version to would replace.
-func (v View) VersionUndoneBy(to string) string {
+func (v *View) VersionUndoneBy(to string) string {
 	ahead, _ := v.aheadOfTarget()
 	switch f, lost := v.Run.Fleet, v.lostRollback(); {
 	case ahead != "" && ahead != to:
@@ -192,7 +192,7 @@ func (v View) VersionUndoneBy(to string) string {
 
 // KnownObstacle returns a refusal if a member's report shows that it cannot roll back to version to, and otherwise nil.
 // If checked is set, a check that the member failed in the recorded rollback counts too.
-func (v View) KnownObstacle(id, to string, checked bool) *api.Refusal {
+func (v *View) KnownObstacle(id, to string, checked bool) *api.Refusal {
 	refusal := &api.Refusal{Kind: api.NotReady, Reason: reasons.NoPrevious, Member: id, Remedy: MissingTargetRemedy(id, to),
 		Message: fmt.Sprintf("%s runs %s, and does not keep %s", id, v.runningVersion(id), to)}
 	if v.irreversible(id) && v.runningVersion(id) != to {
@@ -219,7 +219,7 @@ func MissingTargetRemedy(id, to string) string {
 // CheckRollbackExclusions returns a refusal if a rollback cannot start. cannot has the refusals of the members that are unable to roll
 // back, and without lists the members that the operator excludes. A reachable member may be excluded only if it cannot
 // roll back, and still counts toward the quorum.
-func (v View) CheckRollbackExclusions(cannot []*api.Refusal, without []string) error {
+func (v *View) CheckRollbackExclusions(cannot []*api.Refusal, without []string) error {
 	if v.Fleet { // a fleet automatically skips members that lack the target
 		for _, refusal := range cannot {
 			if LacksTarget(refusal.Reason) {
@@ -270,7 +270,7 @@ func LacksTarget(reason string) bool {
 
 // OnlyVoter returns the single voter that remains if the members in without are excluded from a cluster with several
 // voters, and otherwise "". That voter can transfer leadership only to an excluded member.
-func (v View) OnlyVoter(without []string) string {
+func (v *View) OnlyVoter(without []string) string {
 	rest := v.Without(without)
 	if n, _ := rest.Voters(); n != 1 || v.HasNoSecondVoter() {
 		return ""
@@ -285,7 +285,7 @@ func (v View) OnlyVoter(without []string) string {
 
 // Staying returns a phrase such as "m1 stays on 1.0" for each reachable member that r excludes and leaves on another
 // version.
-func (v View) Staying(r tracking.Run) []string {
+func (v *View) Staying(r *tracking.Run) []string {
 	var all []string
 	for _, id := range r.Forgotten {
 		if version := v.runningVersion(id); v.Healthy(id) && version != "" && version != r.Archive.Version {

@@ -86,7 +86,7 @@ func BenchmarkTenThousandMembersFetchByWave(b *testing.B) {
 
 func TestCannotFetchByWave(t *testing.T) {
 	c := newCrowd(t, crowdConfig{members: 3, cluster: true})
-	if why := c.view(c.leader).CannotFetchByWave(); !strings.Contains(why, "only a fleet") {
+	if why := pointerTo(c.view(c.leader)).CannotFetchByWave(); !strings.Contains(why, "only a fleet") {
 		t.Errorf("a cluster: %q", why)
 	}
 	c = newCrowd(t, crowdConfig{members: 3})
@@ -94,7 +94,7 @@ func TestCannotFetchByWave(t *testing.T) {
 	earlier := c.reports[id]
 	earlier.Features = []string{FeatureWaves}
 	c.reports[id] = earlier
-	if why := c.view(c.leader).CannotFetchByWave(); !strings.HasPrefix(why, id) {
+	if why := pointerTo(c.view(c.leader)).CannotFetchByWave(); !strings.HasPrefix(why, id) {
 		t.Errorf("a fleet with an earlier binary: %q", why)
 	}
 }

@@ -85,7 +85,7 @@ func TestValuesStaySmall(t *testing.T) {
 			if c.run.Reason != tc.reason || c.restarts < c.rollout.MaxFailures {
 				t.Fatalf("after %d restarts the run has ended for %q, want %q: %s", c.restarts, c.run.Reason, tc.reason, c.run.FinalState)
 			}
-			c.write(c.view(c.leader).Tombstone("jane").Run)
+			c.write(pointerTo(c.view(c.leader)).Tombstone("jane").Run)
 			var history tracking.History
 			for range tracking.MaxHistory {
 				ending, _ := c.run.Ending()

@@ -23,7 +23,7 @@ import (
 
 // Participants returns the members that take part in the run: all current members, except those that an operator has
 // excluded.
-func (v View) Participants() []cluster.Member {
+func (v *View) Participants() []cluster.Member {
 	excluded := v.Plan.Forgotten
 	if v.Run.Status == tracking.Staging || v.Run.Status == tracking.Staged { // there is no plan yet
 		excluded = v.Run.Forgotten
@@ -45,7 +45,7 @@ func (v View) Without(excluded []string) View {
 // trackMembership returns the step that records a member that has joined or left since the plan was written, or the
 // zero Step if none has. A member that leaves before its turn is skipped. Outside fleets, one that leaves during its
 // turn fails the run, because it might still restart.
-func (v View) trackMembership() Step {
+func (v *View) trackMembership() Step {
 	judge := View.endRemovedTurn
 	if v.Fleet {
 		judge = View.endStuckFleetTurn
@@ -102,19 +102,19 @@ func (v View) endRemovedTurn(t tracking.Turn) Step {
 }
 
 // PlannedMembers reports whether the members are those of the plan.
-func (v View) PlannedMembers() bool {
+func (v *View) PlannedMembers() bool {
 	return slices.EqualFunc(v.Plan.Members, v.Members, func(id string, m cluster.Member) bool { return id == string(m.ID) })
 }
 
 // Finished reports whether member is done with this run: it had its turn, or
 // runs the target already.
-func (v View) Finished(member string) bool {
+func (v *View) Finished(member string) bool {
 	return v.isFinished(v.Reports[member])
 }
 
 // isFinished reports whether the member that wrote r has completed its turn in this run, or already runs the target
 // binary.
-func (v View) isFinished(r tracking.Report) bool {
+func (v *View) isFinished(r tracking.Report) bool {
 	if w := r.Last; w != nil && w.Run == v.Run.ID && w.Program == r.Program {
 		return true // if the binary was replaced since, the member reports that in another turn
 	}
@@ -123,7 +123,7 @@ func (v View) isFinished(r tracking.Report) bool {
 }
 
 // othersDone reports whether every participant except member is done, or has failed.
-func (v View) othersDone(member string) bool {
+func (v *View) othersDone(member string) bool {
 	return !slices.ContainsFunc(v.Participants(), func(m cluster.Member) bool {
 		return string(m.ID) != member && !v.Finished(string(m.ID)) && v.failure(string(m.ID)) == nil
 	})
@@ -131,7 +131,7 @@ func (v View) othersDone(member string) bool {
 
 // grant returns the step that grants the next turns, or ends the run if no member is left. Non-voters go first, and the
 // current leader goes last.
-func (v View) grant() Step {
+func (v *View) grant() Step {
 	if v.Fleet {
 		return v.grantInFleet()
 	}
@@ -172,7 +172,7 @@ func (v View) grant() Step {
 
 // checkFailed handles the failed prerequisite check c of member id: it tolerates the failure if MaxFailures allows, and
 // otherwise fails the run. done is the number of finished members.
-func (v View) checkFailed(id string, c tracking.Checked, done int) Step {
+func (v *View) checkFailed(id string, c tracking.Checked, done int) Step {
 	if v.belowMaxFailures() {
 		return v.tolerate(tracking.Failure{Member: id, Reason: c.Reason, Text: "is not ready: " + c.Text})
 	}
@@ -181,7 +181,7 @@ func (v View) checkFailed(id string, c tracking.Checked, done int) Step {
 
 // failNotReady fails the run because member id does not meet a prerequisite, once the active turns have ended. done is
 // the number of finished members.
-func (v View) failNotReady(id, reason, why string, done int) Step {
+func (v *View) failNotReady(id, reason, why string, done int) Step {
 	if len(v.Run.Turns) > 0 {
 		return Step{}
 	}
@@ -214,7 +214,7 @@ func forgetFlags(excluded []string) (flags string) {
 
 // waitForAdmission records w as the reason why no turn can be granted, and fails the run once the wait has lasted for
 // MemberTimeout. A new coordinator, or a pause, restarts that timer.
-func (v View) waitForAdmission(w *tracking.Waiting) Step {
+func (v *View) waitForAdmission(w *tracking.Waiting) Step {
 	if len(v.Run.Turns) > 0 { // the end of an active turn may remove the obstacle
 		return Step{}
 	}
@@ -239,12 +239,12 @@ func (v View) waitForAdmission(w *tracking.Waiting) Step {
 }
 
 // AwaitsCheck reports whether member has yet to report its prerequisite checks for this run.
-func (v View) AwaitsCheck(member string) bool {
+func (v *View) AwaitsCheck(member string) bool {
 	return v.checkResult(member) == nil && !v.Finished(member)
 }
 
 // waitForCheck waits for m to report its prerequisite checks, and fails the run after MemberTimeout.
-func (v View) waitForCheck(m cluster.Member) Step {
+func (v *View) waitForCheck(m cluster.Member) Step {
 	id := string(m.ID)
 	left := v.Plan.Rules.MemberTimeout - v.Local.WaitedFor[id]
 	switch {
@@ -274,11 +274,11 @@ func (v View) waitForCheck(m cluster.Member) Step {
 }
 
 // noTurnGranted reports whether no member has had a turn in r.
-func noTurnGranted(r tracking.Run) bool { return len(r.Turns) == 0 && r.LastMember == "" }
+func noTurnGranted(r *tracking.Run) bool { return len(r.Turns) == 0 && r.LastMember == "" }
 
 // finish returns the step that ends the run with a summary, once no member is due and the active turns have ended. done
 // is the number of members that have the release. If that is zero and a member has failed, the run fails.
-func (v View) finish(done int) Step {
+func (v *View) finish(done int) Step {
 	failed := v.wave().Failed
 	if len(v.Run.Turns) > 0 {
 		return Step{}
@@ -300,12 +300,12 @@ func (v View) finish(done int) Step {
 	if len(v.Plan.Forgotten) > 0 {
 		r.FinalState += ", without " + strings.Join(v.Plan.Forgotten, " ")
 	}
-	if staying := v.Staying(r); len(staying) > 0 {
+	if staying := v.Staying(&r); len(staying) > 0 {
 		r.FinalState += "; " + strings.Join(staying, ", ")
 	}
 	r.LastState, r.Ran = "done", v.historyWith(r.Archive.Version)
 	switch {
-	case !noTurnGranted(r), r.Kind == tracking.KindRollback && v.Fleet && v.AnyRuns(r.From):
+	case !noTurnGranted(&r), r.Kind == tracking.KindRollback && v.Fleet && v.AnyRuns(r.From):
 	case r.Kind == tracking.KindRollback: // the upgraded members had already rolled back locally
 		r.FinalState += "; no member ran " + r.From + " by then"
 	default:

@@ -89,7 +89,7 @@ func (c *scriptCluster) execute(command, arg string) {
 	case "cancel":
 		run.Wish = tracking.Cancel
 	case "rollback":
-		next, err := c.view(c.shared.leader()).QueueRollback(tracking.Back{Run: "rollback", Rules: scriptRules})
+		next, err := pointerTo(c.view(c.shared.leader())).QueueRollback(tracking.Back{Run: "rollback", Rules: scriptRules})
 		c.must(err)
 		*run = next
 	case "join":

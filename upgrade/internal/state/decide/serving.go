@@ -9,12 +9,12 @@ import (
 )
 
 // notServing returns the reason why m serves no clients, as far as the record shows; "" if it does.
-func (v View) notServing(m cluster.Member) string {
+func (v *View) notServing(m cluster.Member) string {
 	id := string(m.ID)
 	switch r, t := v.Reports[id], v.Run.Turn(id); {
 	case t != nil && (t.State == tracking.Restarting || t.State == tracking.Rejoining && !m.Healthy):
 		return reasons.NotBackYet
-	case v.stalled(id) && UnderWay(v.Run):
+	case v.stalled(id) && UnderWay(&v.Run):
 		return reasons.NoProgress
 	case !m.Healthy:
 		return reasons.MemberUnhealthy
@@ -32,12 +32,12 @@ func (v View) notServing(m cluster.Member) string {
 }
 
 // MembersServing returns the check that counts the serving members of a fleet, and warns if too few serve.
-func (v View) MembersServing() api.Check {
+func (v *View) MembersServing() api.Check {
 	s := api.Status{Fleet: v.StatusFleet()}
 	for _, m := range v.Members {
 		s.Members = append(s.Members, api.StatusMember{ID: string(m.ID), Healthy: true, NotServing: v.notServing(m)})
 	}
-	count := situation.CountServing(s)
+	count := situation.CountServing(&s)
 	k := api.Check{ID: api.CheckServing, Severity: api.Warning, Skippable: true, Result: api.Pass, At: v.Now,
 		Title: count.String() + ".", Seen: count.Why, Why: "a member can send heartbeats and still refuse its clients"}
 	if count.Count < max(count.Needed, len(v.healthyIDs())) { // members-healthy reports those that do not respond

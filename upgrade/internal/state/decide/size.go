@@ -29,7 +29,7 @@ const (
 )
 
 // checkMemberLimit refuses a run with more than MaxMembers.
-func (v View) checkMemberLimit() error {
+func (v *View) checkMemberLimit() error {
 	if len(v.Members) <= MaxMembers {
 		return nil
 	}
@@ -40,7 +40,7 @@ func (v View) checkMemberLimit() error {
 
 // PlanMembers returns the member IDs to store in the plan. It returns nil if the list is large and no binary in the run
 // needs it. This library version grants turns without the list.
-func (v View) PlanMembers() (ids []string) {
+func (v *View) PlanMembers() (ids []string) {
 	size := v.idBytes()
 	if v.Fleet && size > planOfFleet || size > planAtMost || size > planOfCluster && v.allKnowWaves(v.checkResult(v.Self)) {
 		return nil
@@ -50,7 +50,7 @@ func (v View) PlanMembers() (ids []string) {
 
 // Plannable returns a refusal if the plan must list all members, and they do not fit. own is the local member's check
 // result.
-func (v View) Plannable(own tracking.Checked) error {
+func (v *View) Plannable(own tracking.Checked) error {
 	if size := v.idBytes(); !v.Fleet && size > planAtMost && !v.allKnowWaves(&own) {
 		return &api.Refusal{Kind: api.NotReady, Reason: reasons.TooManyMembers,
 			Message: fmt.Sprintf("the IDs of the %d members take %d bytes; the run includes a binary without wave support, whose limit is %d",
@@ -61,7 +61,7 @@ func (v View) Plannable(own tracking.Checked) error {
 }
 
 // idBytes returns the approximate size of all member IDs as a JSON list.
-func (v View) idBytes() (size int) {
+func (v *View) idBytes() (size int) {
 	for _, m := range v.Members {
 		size += len(m.ID) + len(`"",`)
 	}
@@ -70,7 +70,7 @@ func (v View) idBytes() (size int) {
 
 // allKnowWaves reports whether all healthy members support waves, and so does the target binary according to own, the
 // local check result.
-func (v View) allKnowWaves(own *tracking.Checked) bool {
+func (v *View) allKnowWaves(own *tracking.Checked) bool {
 	return own != nil && own.Waves &&
 		!slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Healthy && !v.Supports(string(m.ID), FeatureWaves) })
 }
@@ -109,7 +109,7 @@ func memberIDs(members []cluster.Member) []string {
 }
 
 // describeVersions lists each member's reported version or, in a large cluster, the number of members on each version.
-func (v View) describeVersions() string {
+func (v *View) describeVersions() string {
 	var all []string
 	count := map[string]int{}
 	for _, m := range v.Members {

@@ -30,7 +30,7 @@ func isTooMany(err error) bool {
 
 func TestLimitOnMembers(t *testing.T) {
 	for n, refused := range map[int]bool{MaxMembers: false, MaxMembers + 1: true} {
-		if err := withMembers(n, FeatureWaves).Startable(Launch{}); isTooMany(err) != refused {
+		if err := pointerTo(withMembers(n, FeatureWaves)).Startable(Launch{}); isTooMany(err) != refused {
 			t.Errorf("%d members: %v", n, err)
 		}
 	}

@@ -18,7 +18,7 @@ import (
 )
 
 // MembersHealthy returns the check that all members are reachable. A failure blocks a run, except in a fleet.
-func (v View) MembersHealthy() api.Check {
+func (v *View) MembersHealthy() api.Check {
 	k := api.Check{ID: api.CheckMembers, Severity: api.Blocker, Result: api.Pass, Title: "All members answer.",
 		Why: "a run starts only when every member answers: taking another one down could cause an outage"}
 	if unhealthy := v.unhealthyExcept(v.Self); len(unhealthy) > 0 {
@@ -39,7 +39,7 @@ func (v View) MembersHealthy() api.Check {
 }
 
 // LeaderKnown returns the check that the cluster has a leader.
-func (v View) LeaderKnown() api.Check {
+func (v *View) LeaderKnown() api.Check {
 	k := api.Check{ID: api.CheckLeader, Severity: api.Blocker, Result: api.Pass, Why: "the leader coordinates the restarts, and restarts last"}
 	if leader := v.leader(); leader != "" {
 		k.Title = leader + " is the leader."
@@ -51,7 +51,7 @@ func (v View) LeaderKnown() api.Check {
 }
 
 // leader returns the ID of the leader, or "" if none is known.
-func (v View) leader() string {
+func (v *View) leader() string {
 	for _, m := range v.Members {
 		if m.Leader {
 			return string(m.ID)
@@ -63,7 +63,7 @@ func (v View) leader() string {
 // QuorumChecks returns the check that any one member can restart without an outage. It assumes that the others are up,
 // which another check verifies. If allowed is set, the operator accepts an outage, and a failure is reported as
 // skipped.
-func (v View) QuorumChecks(allowed bool) []api.Check {
+func (v *View) QuorumChecks(allowed bool) []api.Check {
 	voters, needed := v.Voters()
 	k := api.Check{ID: api.CheckQuorum, Severity: api.Blocker, Result: api.Pass,
 		Title: fmt.Sprintf("%d of %d voters are needed; any one can restart safely.", needed, voters),
@@ -95,7 +95,7 @@ func (v View) QuorumChecks(allowed bool) []api.Check {
 }
 
 // indispensable returns the members without which there would be no quorum.
-func (v View) indispensable() []string {
+func (v *View) indispensable() []string {
 	if v.Fleet {
 		return memberIDsWhere(v.Members, func(string) bool { return len(v.Members) <= v.MinAvailable })
 	}
@@ -127,7 +127,7 @@ func safeToStop(members []cluster.Member) func(cluster.Member) error {
 }
 
 // Voters returns the number of voters, and how many of them must be up.
-func (v View) Voters() (all, needed int) {
+func (v *View) Voters() (all, needed int) {
 	for _, m := range v.Members {
 		if m.Voter {
 			all++
@@ -141,13 +141,13 @@ func (v View) Voters() (all, needed int) {
 
 // quorumless reports whether each voter serves clients independently, so that a configured minimum, rather than a
 // quorum, determines how many must be up.
-func (v View) quorumless() bool {
+func (v *View) quorumless() bool {
 	voters, _ := v.Voters()
 	return v.Fleet || voters > 0 && !slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return m.Voter && m.MinAvailable == 0 })
 }
 
 // HasNoSecondVoter reports whether the cluster has fewer than two voters, so that leadership cannot move.
-func (v View) HasNoSecondVoter() bool {
+func (v *View) HasNoSecondVoter() bool {
 	voters, _ := v.Voters()
 	return voters < 2
 }
@@ -178,7 +178,7 @@ func (l Launch) ApplyTo(p *tracking.Plan) {
 // Startable returns a refusal if the state of the cluster does not allow the run l. Outside fleets, all members must be
 // reachable or excluded, and each must be able to restart without an outage, unless the operator allows one. With two
 // voters, neither can.
-func (v View) Startable(l Launch) error {
+func (v *View) Startable(l Launch) error {
 	if l.Rollback || l.Retry && v.Run.Kind == tracking.KindRollback {
 		l.Forget = slices.DeleteFunc(slices.Clone(l.Forget), v.Healthy) // Leavable checks reachable members
 	}
@@ -238,7 +238,7 @@ func (v View) Startable(l Launch) error {
 }
 
 // startableFleet returns a refusal if too few fleet members are up for any of them to restart.
-func (v View) startableFleet(l Launch) error {
+func (v *View) startableFleet(l Launch) error {
 	up := len(memberIDsWhere(v.Members, v.Healthy))
 	if v.unattended(l.By) && up < len(v.Members) {
 		return nil // the gates wait for the eviction, after which fewer may have to serve
@@ -252,7 +252,7 @@ func (v View) startableFleet(l Launch) error {
 }
 
 // CheckExcludableInRun returns a refusal if the given members cannot be excluded from the run in progress.
-func (v View) CheckExcludableInRun(excluded []string) error {
+func (v *View) CheckExcludableInRun(excluded []string) error {
 	for _, id := range excluded {
 		if t := v.Run.Turn(id); t != nil && v.Healthy(id) {
 			return &api.Refusal{Kind: api.Conflict, Reason: reasons.InItsTurn, Member: id,
@@ -266,7 +266,7 @@ func (v View) CheckExcludableInRun(excluded []string) error {
 
 // EndTurns returns the run with the turns of the excluded members timed out. The run then fails, because those machines
 // might still restart, and a retry can continue without them. ends is false if none of them has a turn.
-func (v View) EndTurns(excluded []string, by string) (next tracking.Run, ends bool) {
+func (v *View) EndTurns(excluded []string, by string) (next tracking.Run, ends bool) {
 	next = v.Draft()
 	for _, id := range excluded {
 		if t := next.Turn(id); t != nil && t.Budget > 0 {
@@ -279,7 +279,7 @@ func (v View) EndTurns(excluded []string, by string) (next tracking.Run, ends bo
 
 // ExcludeMembers returns the run with the given members excluded by the operator by. If outage is set, it also allows an
 // outage while one of the others restarts.
-func (v View) ExcludeMembers(excluded []string, outage bool, by string) tracking.Run {
+func (v *View) ExcludeMembers(excluded []string, outage bool, by string) tracking.Run {
 	next := v.Draft()
 	next.Forgotten = append(slices.Clone(next.Forgotten), excluded...)
 	if len(excluded) > 0 {
@@ -293,7 +293,7 @@ func (v View) ExcludeMembers(excluded []string, outage bool, by string) tracking
 }
 
 // CheckExcludable returns a refusal if a member in forget cannot be excluded, because it is reachable or unknown.
-func (v View) CheckExcludable(forget []string) error {
+func (v *View) CheckExcludable(forget []string) error {
 	for _, id := range forget {
 		m, found := v.MemberOf(id)
 		switch {

@@ -12,7 +12,7 @@ import (
 )
 
 // PhaseOf returns the phase that refines the status of r, such as "paused" or "cancelling".
-func PhaseOf(r tracking.Run) string {
+func PhaseOf(r *tracking.Run) string {
 	switch {
 	case r.Wish == tracking.Cancel && (r.Status == tracking.Working || r.Status == tracking.Failed), r.GoesBack():
 		return "cancelling"
@@ -27,7 +27,7 @@ func PhaseOf(r tracking.Run) string {
 }
 
 // Paused returns who paused r and when, or nil if r is not paused.
-func Paused(r tracking.Run) *api.StatusPaused {
+func Paused(r *tracking.Run) *api.StatusPaused {
 	if r.Wish != tracking.Pause || r.Status != tracking.Working {
 		return nil
 	}
@@ -35,7 +35,7 @@ func Paused(r tracking.Run) *api.StatusPaused {
 }
 
 // StatusRun returns the section of the status that describes the run.
-func (v View) StatusRun() *api.StatusRun {
+func (v *View) StatusRun() *api.StatusRun {
 	r := v.Run
 	s := &api.StatusRun{
 		ID: r.ID, Kind: r.Kind, Plan: r.Plan, From: r.From, To: v.RunVersion(),
@@ -55,7 +55,7 @@ func (v View) StatusRun() *api.StatusRun {
 	switch {
 	case r.Reason == reasons.Cancelled:
 		s.Result = NilIfEmpty("cancelled")
-	case finished(r):
+	case finished(&r):
 		s.Result = NilIfEmpty("finished")
 	case r.Status == tracking.Failed, r.Reason != "":
 		s.Result, s.FailedCheck, s.Message = NilIfEmpty("failed"), NilIfEmpty(v.failedCheck(r.FailedMember)), r.LastState
@@ -65,7 +65,7 @@ func (v View) StatusRun() *api.StatusRun {
 }
 
 // StatusMember returns the status of m: its version, health and progress in the run.
-func (v View) StatusMember(m cluster.Member) api.StatusMember {
+func (v *View) StatusMember(m cluster.Member) api.StatusMember {
 	id := string(m.ID)
 	r, rep := v.Run, v.Reports[id]
 	s := api.StatusMember{
@@ -78,7 +78,7 @@ func (v View) StatusMember(m cluster.Member) api.StatusMember {
 	if v.Fleet && s.Behind == "" && s.Expected != "" && v.lacksTarget(id) { // it has not tried to catch up yet
 		s.Behind = rep.Checked.Text
 	}
-	if UnderWay(r) { // at other times reports are not written
+	if UnderWay(&r) { // at other times reports are not written
 		s.Damaged = v.standing(id).Damaged
 	}
 	if v.Fleet && s.Role == "voter" {
@@ -138,7 +138,7 @@ func (v View) StatusMember(m cluster.Member) api.StatusMember {
 
 // atTarget reports whether member id, whose binary has the given digest, needed no turn because it already ran the
 // target.
-func (v View) atTarget(id, digest string) bool {
+func (v *View) atTarget(id, digest string) bool {
 	if v.Run.Phase == PhaseUntouched {
 		return true // such a rollback runs no checks
 	}
@@ -150,7 +150,7 @@ func (v View) atTarget(id, digest string) bool {
 }
 
 // Waiting returns what the run is waiting for, with the earliest deadline that applies, or nil if it is not waiting.
-func (v View) Waiting() *tracking.Waiting {
+func (v *View) Waiting() *tracking.Waiting {
 	w := cmp.Or(v.halted(), v.Run.WaitsFor())
 	if w == nil {
 		return nil
@@ -181,7 +181,7 @@ func rollbackDeadlineText(from string) string {
 
 // autoRollbackAt returns when the member of t rolls back automatically unless its new binary is healthy. It returns the
 // zero time if the deadline is unknown or has passed, or no rollback is possible.
-func (v View) autoRollbackAt(t tracking.Turn) time.Time {
+func (v *View) autoRollbackAt(t tracking.Turn) time.Time {
 	leaves := t.State == tracking.Prepared && t.Asked != "" && v.Standalone() // no other member can report the restart
 	if !leaves && !isRestarting(t) || v.stopping(t) || v.tooOld(t.From) ||
 		v.irreversible(t.Member) && v.runningVersion(t.Member) != t.From {
@@ -195,7 +195,7 @@ func (v View) autoRollbackAt(t tracking.Turn) time.Time {
 
 // turnDeadline returns the next deadline of t for the status: its timeout, or the automatic rollback if that comes
 // first.
-func (v View) turnDeadline(t tracking.Turn) time.Time {
+func (v *View) turnDeadline(t tracking.Turn) time.Time {
 	if left, ok := v.lostMemberTimeLeft(t); ok {
 		return v.Now.Add(left)
 	}
@@ -209,7 +209,7 @@ func (v View) turnDeadline(t tracking.Turn) time.Time {
 // turnEnds returns when the turn t times out. Only the coordinator, which runs the timer, knows exactly. Other members
 // compute it from the start of the turn, bounded by the recorded budget. That is off by about a minute at most if the
 // record was unreachable for a while.
-func (v View) turnEnds(t tracking.Turn) time.Time {
+func (v *View) turnEnds(t tracking.Turn) time.Time {
 	late := v.Now.Add(t.Budget)
 	if v.Leads() || t.Began.IsZero() {
 		return late.Add(-v.Local.Spent[t.Member])
@@ -225,7 +225,7 @@ func (v View) turnEnds(t tracking.Turn) time.Time {
 }
 
 // pendingReason returns the reason code for why m has no turn yet, or "" if there is no particular reason.
-func (v View) pendingReason(m cluster.Member) (reason string) {
+func (v *View) pendingReason(m cluster.Member) (reason string) {
 	switch r := v.Run; {
 	case r.Wish == tracking.Cancel:
 		return reasons.CancelPending
@@ -265,7 +265,7 @@ func roleOf(m cluster.Member, of int) string {
 
 // Actions returns the commands that an operator can use in the state of r. kept means that a commit would delete a
 // binary, and moves that a new rollback would change a member.
-func Actions(r tracking.Run, kept, moves bool) []string {
+func Actions(r *tracking.Run, kept, moves bool) []string {
 	if r.Wish == tracking.Cancel && r.Status != tracking.None || r.GoesBack() {
 		return []string{}
 	}
@@ -320,7 +320,7 @@ func someTime(t time.Time) *time.Time {
 
 // RestartedWithWrongBinary reports whether the report r shows that the member of t has restarted with the wrong binary, in a process
 // that the turn does not know.
-func (v View) RestartedWithWrongBinary(t tracking.Turn, r tracking.Report) bool {
+func (v *View) RestartedWithWrongBinary(t tracking.Turn, r tracking.Report) bool {
 	left := t.State == tracking.Restarting || t.State == tracking.Rejoining || t.State == tracking.TurnFailed
 	return left && r.Boot != "" && r.Boot != t.OldBoot && r.Boot != t.NewBoot && r.Program != t.Digest
 }

@@ -123,10 +123,10 @@ func TestPhaseAndActions(t *testing.T) {
 		{tracking.Run{Status: tracking.Failed}, "", "retry unstage"},
 		{tracking.Run{Status: tracking.Finished}, "", "unstage"},
 	} {
-		if got := PhaseOf(c.run); got != c.phase {
+		if got := PhaseOf(&c.run); got != c.phase {
 			t.Errorf("%s, wish %q: phase %q, want %q", c.run.Status, c.run.Wish, got, c.phase)
 		}
-		if got := strings.Join(Actions(c.run, false, false), " "); got != c.verbs {
+		if got := strings.Join(Actions(&c.run, false, false), " "); got != c.verbs {
 			t.Errorf("%s, wish %q: %q, want %q", c.run.Status, c.run.Wish, got, c.verbs)
 		}
 	}
@@ -140,16 +140,16 @@ func TestPhaseAndActions(t *testing.T) {
 		{tracking.Run{Status: tracking.Failed}, "retry rollback unstage"},
 		{tracking.Run{Status: tracking.Finished}, "rollback commit unstage"},
 	} {
-		if got := strings.Join(Actions(c.run, true, true), " "); got != c.verbs {
+		if got := strings.Join(Actions(&c.run, true, true), " "); got != c.verbs {
 			t.Errorf("%s %q, with a program to go back to: %q, want %q", c.run.Status, c.run.Kind, got, c.verbs)
 		}
 	}
 	r := tracking.Run{Status: tracking.Working, Wish: tracking.Pause, PausedBy: "jane", PausedAt: at}
-	if got := Paused(r); got == nil || got.By != "jane" || !got.Since.Equal(at) {
+	if got := Paused(&r); got == nil || got.By != "jane" || !got.Since.Equal(at) {
 		t.Errorf("paused: %+v", got)
 	}
 	r.Status = tracking.Failed
-	if got := Paused(r); got != nil {
+	if got := Paused(&r); got != nil {
 		t.Errorf("a run that failed is paused: %+v", got)
 	}
 }

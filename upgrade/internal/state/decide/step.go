@@ -65,7 +65,7 @@ const (
 func writeRun(r tracking.Run) Step { return Step{Do: ActSwap, Run: r} }
 
 // Draft returns a copy of the run for a step to modify. Turns and Log are cloned, and Waiting is cleared.
-func (v View) Draft() tracking.Run {
+func (v *View) Draft() tracking.Run {
 	r := v.Run
 	r.Turns = slices.Clone(r.Turns)
 	r.Log = slices.Clone(r.Log)
@@ -75,7 +75,7 @@ func (v View) Draft() tracking.Run {
 
 // TurnStep returns the step that moves the turn of member to state, and adds text to the transcript. If edit is not
 // nil, it makes further changes to the turn.
-func (v View) TurnStep(member string, state tracking.State, text string, edit func(*tracking.Turn)) Step {
+func (v *View) TurnStep(member string, state tracking.State, text string, edit func(*tracking.Turn)) Step {
 	r := v.Draft()
 	t := r.Turn(member)
 	t.State, t.Since, t.Text, t.Reason, t.Waiting = state, v.Now, text, "", nil
@@ -88,7 +88,7 @@ func (v View) TurnStep(member string, state tracking.State, text string, edit fu
 }
 
 // dropTurn returns the step that removes the turn of member, and adds a transcript line of type typ.
-func (v View) dropTurn(member, typ, text string) Step {
+func (v *View) dropTurn(member, typ, text string) Step {
 	r := v.Draft()
 	r.Turns = slices.DeleteFunc(r.Turns, func(t tracking.Turn) bool { return t.Member == member })
 	r.LastState = text
@@ -97,7 +97,7 @@ func (v View) dropTurn(member, typ, text string) Step {
 }
 
 // FailTurn returns the step that marks the turn t as failed.
-func (v View) FailTurn(t tracking.Turn, reason, text string) Step {
+func (v *View) FailTurn(t tracking.Turn, reason, text string) Step {
 	return v.TurnStep(t.Member, tracking.TurnFailed, text, func(n *tracking.Turn) { n.Reason = reason })
 }
 
@@ -106,7 +106,7 @@ func (v View) FailTurn(t tracking.Turn, reason, text string) Step {
 //
 // If a cancelled run fails for another reason, the record keeps that reason, because it shows whether a member may
 // still restart.
-func (v View) FailRun(r tracking.Run, member, reason, text string) Step {
+func (v *View) FailRun(r tracking.Run, member, reason, text string) Step {
 	next, trials := v.remedyFor(member, reason), v.stillOnTrial()
 	if r.Wish == tracking.Cancel && reason != reasons.Cancelled { // no advice: the archive is removed at once
 		text, next = "cancelled"+By(r.CancelledBy)+"; "+text, ""
@@ -129,7 +129,7 @@ func (v View) FailRun(r tracking.Run, member, reason, text string) Step {
 // Changes reports whether r differs from v.Run in a way that can affect a decision. It ignores the transcript, and the
 // texts and times of turns: a member that wrote the run only to update those would do so again after every read,
 // forever.
-func (v View) Changes(r tracking.Run) bool {
+func (v *View) Changes(r tracking.Run) bool {
 	return !reflect.DeepEqual(essentials(v.Run), essentials(r))
 }
 

@@ -12,7 +12,7 @@ import (
 const maxTimed = 1000
 
 // statusTurn returns the times of a member's turn in this run; nil if it has had none, or they are not known.
-func (v View) statusTurn(id string) *api.StatusTurn {
+func (v *View) statusTurn(id string) *api.StatusTurn {
 	if t := v.Run.Turn(id); t != nil {
 		s := &api.StatusTurn{Began: t.Began, Left: t.Left, Back: t.Back}
 		switch t.State {
@@ -37,7 +37,7 @@ func (v View) statusTurn(id string) *api.StatusTurn {
 
 // loggedTurn reconstructs the times of a member's ended turn from the transcript, or returns nil if the grant is no
 // longer there. Failed turns and older library versions leave no times in the report.
-func (v View) loggedTurn(id string) (s *api.StatusTurn) {
+func (v *View) loggedTurn(id string) (s *api.StatusTurn) {
 	for _, l := range v.Run.Log {
 		switch {
 		case l.Member != id:
@@ -65,7 +65,7 @@ func (v View) loggedTurn(id string) (s *api.StatusTurn) {
 
 // TimeLeft estimates the remaining duration of the run, excluding pauses and waits. It returns 0 if the run is not in
 // progress, or is cancelled. waves is the result of v.StatusWaves.
-func (v View) TimeLeft(waves *api.Waves) time.Duration {
+func (v *View) TimeLeft(waves *api.Waves) time.Duration {
 	if v.Run.Status != tracking.Working || v.Run.Wish == tracking.Cancel {
 		return 0
 	}

@@ -8,7 +8,7 @@ import (
 
 // trialDeadline returns the time by which the new binary of t must be healthy. It prefers the deadline that the new
 // process reports to the limit that the old one recorded, and returns the zero time if there is neither.
-func (v View) trialDeadline(t tracking.Turn) time.Time {
+func (v *View) trialDeadline(t tracking.Turn) time.Time {
 	e := v.Reports[t.Member].Rejoin
 	switch {
 	case e != nil && e.Run == v.Run.ID && t.NewBoot != "" && e.Boot == t.NewBoot && !e.PutBackAt.IsZero():

@@ -35,7 +35,7 @@ type Trial struct {
 
 // LostTurn reports whether no coordinator will accept the local binary, because the member has no turn in a run in
 // progress, or was removed from the cluster.
-func (v View) LostTurn() bool {
+func (v *View) LostTurn() bool {
 	_, member := v.MemberOf(v.Self)
 	t := v.Run.Turn(v.Self)
 	return v.Run.Status != tracking.Working || t == nil || t.State == tracking.TurnFailed && v.InWaves() || !member && len(v.Members) > 0
@@ -53,7 +53,7 @@ func (t Trial) Verdict() Step {
 }
 
 // TrialBoot returns the value for Report.OnTrial: the ID of this process if its binary is on trial, and otherwise "".
-func (v View) TrialBoot() string {
+func (v *View) TrialBoot() string {
 	if v.Local.OnTrial {
 		return v.Boot
 	}
@@ -62,13 +62,13 @@ func (v View) TrialBoot() string {
 
 // Withholds reports whether the local member, if on trial, must not report that it has passed its checks for run. The
 // report would let the coordinator grant a turn while this member may still roll back.
-func (v View) Withholds(run string) bool {
+func (v *View) Withholds(run string) bool {
 	return run == v.Run.ID && v.Run.Status == tracking.Working && v.Run.Wish != tracking.Cancel && v.Run.Turn(v.Self) == nil
 }
 
 // withholdCheck returns the step of a member that is still on trial from an earlier run, in place of reporting its
 // checks. It makes the new run wait, unless that run is a rollback that replaces the binary on trial.
-func (v View) withholdCheck(t Trial) Step {
+func (v *View) withholdCheck(t Trial) Step {
 	if v.Run.Wish == tracking.Cancel {
 		return Step{}
 	}
@@ -106,13 +106,13 @@ func trialWait(member, version string) *tracking.Waiting {
 }
 
 // waitsForTrialOf reports whether the run's recorded wait reason is the trial of member.
-func (v View) waitsForTrialOf(member string) bool {
+func (v *View) waitsForTrialOf(member string) bool {
 	w := v.Run.Waiting
 	return w != nil && w.Reason == reasons.OnTrial && w.Member == member
 }
 
 // OnTrial reports whether the binary of member is on trial, according to its current process.
-func (v View) OnTrial(member string) bool {
+func (v *View) OnTrial(member string) bool {
 	if member == v.Self {
 		return v.Local.OnTrial
 	}
@@ -122,7 +122,7 @@ func (v View) OnTrial(member string) bool {
 
 // stillOnTrial returns sentences for the run's final message that name the members still on trial, or "" if there are
 // none. Each begins with ". ". A member that has not returned from its restart "may be" on trial.
-func (v View) stillOnTrial() (text string) {
+func (v *View) stillOnTrial() (text string) {
 	members := 0
 	say := func(member, is string) {
 		if members++; members <= maxTrialsNamed {

@@ -13,7 +13,7 @@ import (
 
 // Unknown returns a wait reason if the run has a status, desired state or turn state that this binary does not know,
 // and otherwise nil.
-func (v View) Unknown() *tracking.Waiting {
+func (v *View) Unknown() *tracking.Waiting {
 	statuses := []tracking.Status{tracking.None, tracking.Staging, tracking.Staged, tracking.Working, tracking.Finished, tracking.Failed}
 	wishes := []tracking.Wish{tracking.Go, tracking.Pause, tracking.Cancel}
 	states := []tracking.State{

@@ -12,6 +12,9 @@ import (
 )
 
 // A View is the input of [Next]: one member's snapshot of the shared record, the membership and its own process.
+//
+// No method changes its View. Most take a pointer only because a View is large; one that needs a modified View has a
+// value receiver, and works on that copy.
 type View struct {
 	// Now is the wall-clock time, for timestamps in the record. Timeouts use [LocalTimers] instead.
 	Now time.Time
@@ -55,13 +58,13 @@ type View struct {
 }
 
 // Leads reports whether the local member is the leader, and therefore the coordinator.
-func (v View) Leads() bool { return v.isLeader(v.Self) }
+func (v *View) Leads() bool { return v.isLeader(v.Self) }
 
 // Standalone reports whether the cluster has exactly one member.
-func (v View) Standalone() bool { return len(v.Members) == 1 }
+func (v *View) Standalone() bool { return len(v.Members) == 1 }
 
 // MemberOf returns the member with the given ID, and whether it exists.
-func (v View) MemberOf(id string) (cluster.Member, bool) {
+func (v *View) MemberOf(id string) (cluster.Member, bool) {
 	i, found := slices.BinarySearchFunc(v.Members, id, func(m cluster.Member, id string) int { return strings.Compare(string(m.ID), id) })
 	if !found {
 		return cluster.Member{}, false
@@ -70,18 +73,18 @@ func (v View) MemberOf(id string) (cluster.Member, bool) {
 }
 
 // anyMember reports whether ok is true for the ID of any member.
-func (v View) anyMember(ok func(id string) bool) bool {
+func (v *View) anyMember(ok func(id string) bool) bool {
 	return slices.ContainsFunc(v.Members, func(m cluster.Member) bool { return ok(string(m.ID)) })
 }
 
 // Addr returns the API address of member, or "" if the member is unknown.
-func (v View) Addr(member string) string {
+func (v *View) Addr(member string) string {
 	m, _ := v.MemberOf(member)
 	return m.Addr
 }
 
 // TurnResult returns the result that member has reported for its turn in this run, or nil if there is none.
-func (v View) TurnResult(member string) *tracking.LastWord {
+func (v *View) TurnResult(member string) *tracking.LastWord {
 	w := v.Reports[member].Last
 	if w == nil || w.Run != v.Run.ID {
 		return nil
@@ -90,7 +93,7 @@ func (v View) TurnResult(member string) *tracking.LastWord {
 }
 
 // checkResult returns the result of the prerequisite checks of member for this run, or nil if it has reported none.
-func (v View) checkResult(member string) *tracking.Checked {
+func (v *View) checkResult(member string) *tracking.Checked {
 	c := v.Reports[member].Checked
 	if c == nil || c.Run != v.Run.ID {
 		return nil
@@ -99,7 +102,7 @@ func (v View) checkResult(member string) *tracking.Checked {
 }
 
 // describeVersion returns the version of a member for a message, with a remark if the information may be out of date.
-func (v View) describeVersion(id string) string {
+func (v *View) describeVersion(id string) string {
 	r := v.Reports[id]
 	switch {
 	case id == v.Self:
@@ -118,7 +121,7 @@ func (v View) describeVersion(id string) string {
 
 // reportPredatesRollback reports whether the turn of member shows a local rollback, while its report still describes
 // the binary that was rolled back.
-func (v View) reportPredatesRollback(member string) bool {
+func (v *View) reportPredatesRollback(member string) bool {
 	t := v.Run.Turn(member)
 	return t != nil && t.State == tracking.TurnFailed && t.Reason == reasons.PutBack &&
 		v.Reports[member].Program == t.Digest

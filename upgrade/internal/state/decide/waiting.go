@@ -8,7 +8,7 @@ import (
 )
 
 // waitOf returns the recorded wait reason that concerns member, or nil if there is none.
-func (v View) waitOf(member string) *tracking.Waiting {
+func (v *View) waitOf(member string) *tracking.Waiting {
 	if w := v.Run.Waiting; w != nil && w.Member == member {
 		return w
 	}
@@ -23,7 +23,7 @@ func (v View) waitOf(member string) *tracking.Waiting {
 //
 // With several active turns, each stores its own reason. In Run.Waiting they would overwrite each other forever, and a
 // member could miss that its restart was refused.
-func (v View) recordWait(w *tracking.Waiting) Step {
+func (v *View) recordWait(w *tracking.Waiting) Step {
 	r, old := v.Draft(), v.Run.Waiting
 	t := r.Turn(w.Member)
 	inTurn := t != nil && len(r.Turns) > 1
@@ -57,6 +57,6 @@ func (v View) recordWait(w *tracking.Waiting) Step {
 const StopRenewal = 5 * time.Second
 
 // stopping reports whether the member of t has recently recorded that its Stop hook is still running.
-func (v View) stopping(t tracking.Turn) bool {
+func (v *View) stopping(t tracking.Turn) bool {
 	return t.Waiting != nil && t.Waiting.Reason == reasons.Stopping && v.Local.InStateFor[t.Member] < 3*StopRenewal
 }

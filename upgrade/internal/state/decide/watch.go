@@ -14,7 +14,7 @@ import (
 // replaced.
 
 // AnalyzesCanaries reports whether r is an upgrade in progress with canary analysis enabled.
-func AnalyzesCanaries(r tracking.Run) bool {
+func AnalyzesCanaries(r *tracking.Run) bool {
 	return r.Status == tracking.Working && r.Kind != tracking.KindRollback &&
 		!slices.Contains(r.Overrides, api.CheckCanary)
 }
@@ -28,7 +28,7 @@ func Continues(r tracking.Run, chain string) bool {
 
 // AcceptedTurn returns the turn of the local member if that is accepted, unless the member has been rolled back or had
 // its binary replaced since. It returns nil otherwise.
-func (v View) AcceptedTurn() *tracking.Turn {
+func (v *View) AcceptedTurn() *tracking.Turn {
 	t := v.Run.Turn(v.Self)
 	replaced := v.Local.RollbackReason != "" || v.Local.InstalledManually
 	if t == nil || t.State != tracking.Accepted || replaced && t.Digest != v.Local.Digest {
@@ -39,7 +39,7 @@ func (v View) AcceptedTurn() *tracking.Turn {
 
 // LostBinary returns the failed turn result that the local member must report if its new binary was rolled back or
 // replaced after it was done with the run. It returns nil otherwise, and once that is reported.
-func (v View) LostBinary() *tracking.LastWord {
+func (v *View) LostBinary() *tracking.LastWord {
 	r, last, c := v.Run, v.TurnResult(v.Self), v.checkResult(v.Self)
 	if r.Status != tracking.Working || r.Kind == tracking.KindRollback || v.failure(v.Self) != nil {
 		return nil
@@ -74,7 +74,7 @@ func (v View) LostBinary() *tracking.LastWord {
 
 // reverted returns the failure of a member whose new binary was rolled back or replaced after its turn, or nil if it
 // was not.
-func (v View) reverted(id string) *tracking.Failure {
+func (v *View) reverted(id string) *tracking.Failure {
 	switch w := v.TurnResult(id); {
 	case w == nil || v.Run.Kind == tracking.KindRollback:
 	case w.State == tracking.TurnFailed:
@@ -92,7 +92,7 @@ func (v View) reverted(id string) *tracking.Failure {
 
 // lateFailure returns a failure of an already accepted member that the run has not recorded yet, or nil if there is
 // none.
-func (v View) lateFailure() *tracking.Failure {
+func (v *View) lateFailure() *tracking.Failure {
 	if v.Run.Kind == tracking.KindRollback || v.Run.Wish == tracking.Cancel || v.leaderHasFailed() {
 		return nil
 	}

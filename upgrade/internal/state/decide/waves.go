@@ -22,13 +22,13 @@ import (
 //     member without a turn.
 
 // rollout returns the run's wave sizes and limits. They come from the run, because only the leader reads the plan.
-func (v View) rollout() tracking.Rollout { return v.Run.Rules.Rollout }
+func (v *View) rollout() tracking.Rollout { return v.Run.Rules.Rollout }
 
 // InWaves reports whether the run may have several turns in flight.
-func (v View) InWaves() bool { return v.rollout().Waves != "" }
+func (v *View) InWaves() bool { return v.rollout().Waves != "" }
 
 // wave returns the run's wave progress. It ignores a value that an older library version carried over from another run.
-func (v View) wave() tracking.Wave {
+func (v *View) wave() tracking.Wave {
 	if v.Run.Wave.Of != v.Run.ID {
 		return tracking.Wave{Of: v.Run.ID}
 	}
@@ -36,37 +36,37 @@ func (v View) wave() tracking.Wave {
 }
 
 // endInWave notes in r that a turn of the present wave has ended with a result.
-func (v View) endInWave(r *tracking.Run) {
+func (v *View) endInWave(r *tracking.Run) {
 	if v.wave().Number > 0 {
 		r.Wave.Ended++
 	}
 }
 
 // holdsQuorum reports whether member id is a voter in a cluster that needs a quorum.
-func (v View) holdsQuorum(id string) bool {
+func (v *View) holdsQuorum(id string) bool {
 	m, _ := v.MemberOf(id)
 	return v.neededForQuorum(m)
 }
 
 // neededForQuorum reports whether m is a voter in a cluster that needs a quorum, rather than a configured minimum of
 // members.
-func (v View) neededForQuorum(m cluster.Member) bool {
+func (v *View) neededForQuorum(m cluster.Member) bool {
 	return !v.Fleet && m.Voter && m.MinAvailable == 0
 }
 
 // needsExclusiveTurn reports whether no other turn may be active during that of member id. See isExclusive.
-func (v View) needsExclusiveTurn(id string) bool {
+func (v *View) needsExclusiveTurn(id string) bool {
 	m, _ := v.MemberOf(id)
 	return v.isExclusive(m)
 }
 
 // isExclusive reports whether no other turn may be active during that of m, because m is the leader or counts toward a
 // quorum.
-func (v View) isExclusive(m cluster.Member) bool { return m.Leader || v.neededForQuorum(m) }
+func (v *View) isExclusive(m cluster.Member) bool { return m.Leader || v.neededForQuorum(m) }
 
 // waveCapacity returns how many more turns the current wave can take now. A turn that ends without a result, as when
 // its member leaves, frees its place.
-func (v View) waveCapacity() int {
+func (v *View) waveCapacity() int {
 	turns, w := v.Run.Turns, v.wave()
 	if !v.InWaves() {
 		return 1 - len(turns)
@@ -85,7 +85,7 @@ func (v View) waveCapacity() int {
 
 // serialReason returns why the run must grant one turn at a time despite its waves, or "" if it need not. A binary
 // without wave support would starve among concurrent turns, and treats the end of a run as its acceptance.
-func (v View) serialReason() string {
+func (v *View) serialReason() string {
 	if why := v.RunsWithoutWaves(); why != "" {
 		return why
 	}
@@ -99,7 +99,7 @@ func (v View) serialReason() string {
 
 // RunsWithoutWaves returns a message that names a participant whose running binary is not known to support waves, or ""
 // if there is none.
-func (v View) RunsWithoutWaves() string {
+func (v *View) RunsWithoutWaves() string {
 	for _, m := range v.Participants() {
 		switch id, r := string(m.ID), v.Reports[string(m.ID)]; {
 		case id == v.Self, supports(r, FeatureWaves):
@@ -149,7 +149,7 @@ func (v View) grantAmong(due []string, later, done, all int) Step {
 			continue
 		}
 		r := v.Draft()
-		if !granted && (!v.Fleet || noTurnGranted(r) && r.RetryOf == "") { // later, new machines may run any version
+		if !granted && (!v.Fleet || noTurnGranted(&r) && r.RetryOf == "") { // later, new machines may run any version
 			r.Ran = v.historyWith(v.sharedVersion(v.participantIDs()))
 		}
 		if extends && !granted {
@@ -175,7 +175,7 @@ func (v View) grantAmong(due []string, later, done, all int) Step {
 
 // beginWave starts the next wave in r with the member first, if the previous wave has ended. due is the number of
 // remaining members, all the total, and serial the result of serialReason.
-func (v View) beginWave(r *tracking.Run, first string, due, all int, serial string) {
+func (v *View) beginWave(r *tracking.Run, first string, due, all int, serial string) {
 	w, last := v.wave(), v.isLeader(first)
 	if v.rollout() == (tracking.Rollout{}) || len(r.Turns) > 0 || w.Ended < w.Size && !(last && w.Ended > 0) {
 		return
@@ -202,7 +202,7 @@ func (v View) beginWave(r *tracking.Run, first string, due, all int, serial stri
 }
 
 // grantTo adds a turn for the member next to r. before is the number of members that went earlier, and all the total.
-func (v View) grantTo(r *tracking.Run, next string, before, all int) {
+func (v *View) grantTo(r *tracking.Run, next string, before, all int) {
 	if v.Fleet {
 		v.noteGrant(&r.Fleet, v.runningVersion(next))
 	}
@@ -219,7 +219,7 @@ func (v View) grantTo(r *tracking.Run, next string, before, all int) {
 
 // byZone sorts due by zone if Rollout.ByZone is set, beginning with the zone in progress. Members that need an
 // exclusive turn stay at the end.
-func (v View) byZone(due []string) []string {
+func (v *View) byZone(due []string) []string {
 	if !v.rollout().ByZone {
 		return due
 	}
@@ -268,6 +268,6 @@ func (v View) announce(r *tracking.Run, waiting []string) {
 }
 
 // ComesNext reports whether the run has announced the turn of the local member.
-func (v View) ComesNext() bool {
+func (v *View) ComesNext() bool {
 	return v.Run.Status == tracking.Working && v.Run.Wish == tracking.Go && slices.Contains(v.wave().Next, v.Self)
 }

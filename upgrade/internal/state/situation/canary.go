@@ -11,20 +11,20 @@ import (
 )
 
 // analysis returns the canary analysis of s, or an empty one. It never returns nil.
-func analysis(s api.Status) *api.StatusAnalysis { return cmp.Or(s.Analysis, &api.StatusAnalysis{}) }
+func analysis(s *api.Status) *api.StatusAnalysis { return cmp.Or(s.Analysis, &api.StatusAnalysis{}) }
 
 // Held reports whether canary analysis has paused the run.
-func Held(s api.Status) bool { return analysis(s).Held && Working(s) && s.Paused != nil }
+func Held(s *api.Status) bool { return analysis(s).Held && Working(s) && s.Paused != nil }
 
 // canaryFindings returns the findings about canary alarms, and about degraded or deferred members.
 func (m *moment) canaryFindings() (all []Finding) {
-	a := analysis(m.Status)
+	a := analysis(&m.Status)
 	add := func(severity Severity, members []string, headline, detail string) {
 		all = append(all, Finding{Topic: TopicCanary, Severity: severity, Headline: headline, Detail: detail,
 			Members: members[:min(len(members), 50)]})
 	}
 	switch version := a.Evidence.Version; {
-	case Held(m.Status):
+	case Held(&m.Status):
 		add(Critical, a.Degraded, "Canary analysis has paused the upgrade", a.Alarm)
 	case a.Alarm != "" && len(a.Degraded) == 0:
 		add(Critical, nil, "Canary analysis raised an alarm", a.Alarm+"; no member has shown a recovery")
@@ -34,7 +34,7 @@ func (m *moment) canaryFindings() (all []Finding) {
 		add(Warning, a.Degraded, version+" is degraded on "+names(a.Degraded),
 			"Too few members are affected for an alarm")
 	}
-	if len(a.Deferred) > 0 && Working(m.Status) {
+	if len(a.Deferred) > 0 && Working(&m.Status) {
 		add(Warning, a.Deferred, names(a.Deferred)+" failed canary analysis and rolled back",
 			"A second turn follows at the end of the run")
 	}
@@ -43,8 +43,8 @@ func (m *moment) canaryFindings() (all []Finding) {
 
 // whileHeld adds the steps for a run that canary analysis has paused.
 func (p *plan) whileHeld(withdrawn bool) {
-	s, reversible := p.Status, RollbackCancels(p.Status) && p.rollbackAdvisable()
-	p.add(reversible, "cancel and roll back to "+Target(s), RollbackCommand(s)...)
+	s, reversible := p.Status, RollbackCancels(&p.Status) && p.rollbackAdvisable()
+	p.add(reversible, "cancel and roll back to "+Target(&s), RollbackCommand(&s)...)
 	p.add(!reversible, cancelFirst, "cancel")
 	p.add(!withdrawn, "overrule the alarm for this run", "resume")
 }

@@ -52,7 +52,7 @@ func TestCanaryAnalysis(t *testing.T) {
 		s := upgraded(5)
 		s.Analysis = &api.StatusAnalysis{}
 		c.edit(&s)
-		sit := Of(s, s.ObservedAt)
+		sit := Of(&s, s.ObservedAt)
 		got := fmt.Sprintf("%s %s %s", sit.State, sit.Severity, sit.Findings[0].Topic)
 		for _, st := range sit.Next {
 			if got += "; " + strings.Join(st.Command, " "); st.Command == nil {

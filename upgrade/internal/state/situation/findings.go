@@ -38,26 +38,26 @@ func (m *moment) findings() (all []Finding) {
 	if feed.Withdrawn != "" {
 		add(TopicRelease, Critical, "A withdrawn release is running", feed.Withdrawn)
 	}
-	if version := lostRollback(m.Status); version != "" && !Halted(m.Status) {
+	if version := lostRollback(&m.Status); version != "" && !Halted(&m.Status) {
 		add(TopicRelease, Warning, "The database has lost the rollback of "+version,
-			"No member catches up to "+Target(m.Status)+" until you repeat it")
+			"No member catches up to "+Target(&m.Status)+" until you repeat it")
 	}
 	all = slices.Concat(all, []Finding{m.runFinding()}, m.memberFindings(), m.canaryFindings())
-	if w := m.Waiting; w != nil && !Working(m.Status) {
+	if w := m.Waiting; w != nil && !Working(&m.Status) {
 		add(TopicRun, Warning, "Upgrades are blocked, and need manual intervention", w.Message)
 	}
 	if m.Run != nil && m.Run.Cut != nil && m.Run.CommittedAt == nil && !Idle(m.Status) {
 		c := *m.Run.Cut
-		if Large(m.Status) { // the history has more
+		if Large(&m.Status) { // the history has more
 			c.Lines = c.Lines[:min(len(c.Lines), 1)]
 		}
 		add(TopicCut, Warning, "Work was cut", CutText(&c))
 	}
-	if why := m.unusableArchive(); why != "" && !Idle(m.Status) && !Finished(m.Status) && !Working(m.Status) {
+	if why := m.unusableArchive(); why != "" && !Idle(m.Status) && !Finished(&m.Status) && !Working(&m.Status) {
 		add(TopicRelease, Warning, "The archive of "+m.Run.To+" can no longer be installed", why)
 	}
-	if to := Target(m.Status); Withdrawal(m.Status, to) != "" {
-		add(TopicRelease, Info, "The rollback target, "+to+", was withdrawn", Withdrawal(m.Status, to))
+	if to := Target(&m.Status); Withdrawal(&m.Status, to) != "" {
+		add(TopicRelease, Info, "The rollback target, "+to+", was withdrawn", Withdrawal(&m.Status, to))
 	}
 	if m.Disabled != "" {
 		add(TopicRelease, Info, "Upgrades are disabled on "+m.ObservedBy, m.Disabled)
@@ -82,13 +82,13 @@ func (m *moment) findings() (all []Finding) {
 		add(TopicRelease, Warning, "The feed may be outdated, and hide a withdrawal",
 			fmt.Sprintf(detail, feed.CacheAge/time.Minute))
 	}
-	if d := feed.Download; d != nil && d.Warning != "" && Staged(m.Status) && m.Run != nil && m.Run.ID == d.Run {
+	if d := feed.Download; d != nil && d.Warning != "" && Staged(&m.Status) && m.Run != nil && m.Run.ID == d.Run {
 		add(TopicRelease, Warning, "Check the staged release before you start it", d.Warning)
 	}
 	if m.RollingRestart.InProgress() {
-		all = slices.Insert(all, 0, RestartFinding(m.Status))
-	} else if m.RollingRestart != nil && !Working(m.Status) {
-		all = append(all, RestartFinding(m.Status))
+		all = slices.Insert(all, 0, RestartFinding(&m.Status))
+	} else if m.RollingRestart != nil && !Working(&m.Status) {
+		all = append(all, RestartFinding(&m.Status))
 	}
 	return all
 }
@@ -115,13 +115,13 @@ func FeedBlocked(f api.StatusFeed) *tracking.Waiting {
 
 // unusableArchive returns why no run can start with the archive on record; "" if one can.
 func (m *moment) unusableArchive() string {
-	switch who := ids(m.Status, distrusts); {
+	switch who := ids(&m.Status, distrusts); {
 	case m.Run == nil || IsRollback(m.Run):
-	case Expired(m.Status):
+	case Expired(&m.Status):
 		return "It expired on " + m.Run.Expires.UTC().Format("2006-01-02 15:04 UTC")
-	case Withdrawal(m.Status, m.Run.To) != "":
-		return "It was withdrawn: " + Withdrawal(m.Status, m.Run.To)
-	case len(who) > 0 && Staged(m.Status):
+	case Withdrawal(&m.Status, m.Run.To) != "":
+		return "It was withdrawn: " + Withdrawal(&m.Status, m.Run.To)
+	case len(who) > 0 && Staged(&m.Status):
 		return "It is not trusted by " + names(who)
 	}
 	return ""
@@ -133,9 +133,9 @@ func (m *moment) memberFindings() (all []Finding) {
 	index := map[[3]string]int{}
 	for _, t := range m.troubles {
 		key := [3]string{t.Topic + string(t.Severity), t.Headline, t.Detail}
-		if t.Topic == Failed && is(m.Status, tracking.Failed) { // the finding about the run covers this
+		if t.Topic == Failed && is(&m.Status, tracking.Failed) { // the finding about the run covers this
 			continue
-		} else if Large(m.Status) {
+		} else if Large(&m.Status) {
 			key[1], key[2] = "", ""
 		}
 		if _, seen := index[key]; !seen {
@@ -154,7 +154,7 @@ func (m *moment) memberFindings() (all []Finding) {
 
 // subject returns the name of the member id in a headline, which is "The server" if it is standalone.
 func (m *moment) subject(id string) string {
-	if Single(m.Status) && m.Fleet == nil {
+	if Single(&m.Status) && m.Fleet == nil {
 		return "The server"
 	}
 	return id
@@ -169,45 +169,45 @@ func (m *moment) runFinding() Finding {
 	switch w := s.Waiting; {
 	case run.GoesBack != nil:
 		f.Headline = "Cancelling the upgrade, then rolling back to " + run.GoesBack.To
-	case Cancelling(s):
+	case Cancelling(&s):
 		f.Headline = title + " is being cancelled"
 	case Idle(s) && len(versions) > 1:
 		f.Severity, f.Headline, f.Detail = Warning, "The members run different versions", names(versions)
 	case Idle(s):
 		f.Severity, f.Headline = OK, "No upgrade is in progress"
-	case is(s, tracking.Staging):
+	case is(&s, tracking.Staging):
 		f.Headline = "Copying " + to + " to the members"
-	case Staged(s):
+	case Staged(&s):
 		f.Headline, f.Detail = title+" is staged", "Nothing has been changed yet"
 		if run.Unsigned {
 			f.Severity, f.Detail = Warning, "The release is not signed"
 		}
-	case Working(s) && s.Paused != nil:
+	case Working(&s) && s.Paused != nil:
 		f.Severity, f.Headline = Warning, strings.TrimSuffix("Paused by "+s.Paused.By, " by ")
-	case Working(s) && NeedsIntervention(s):
+	case Working(&s) && NeedsIntervention(&s):
 		f.Severity, f.Headline, f.Detail = Warning, title+" needs manual intervention", w.Message
 		f.Then, f.Deadline = "The wait times out", w.Until
-	case Working(s):
+	case Working(&s):
 		f.Headline = title + " is in progress"
 		if w != nil {
 			f.Detail = w.Message
-		} else if busy := InFlightIDs(s); len(busy) > 0 && !Single(s) {
+		} else if busy := InFlightIDs(&s); len(busy) > 0 && !Single(&s) {
 			f.Detail = "Now working on " + names(busy)
 		}
-	case Result(s) == StateCancelled:
+	case Result(&s) == StateCancelled:
 		f.Severity, f.Headline = Warning, title+" was cancelled"
-	case Finished(s):
+	case Finished(&s):
 		f.Severity, f.Headline = OK, title+" has finished"
 		if run.CommittedAt != nil {
 			f.Detail = "It is committed; rollback is no longer possible"
-		} else if Allows(s, "rollback") && Target(s) != "" {
-			f.Detail = Target(s) + " is kept for a rollback until you commit"
+		} else if Allows(&s, "rollback") && Target(&s) != "" {
+			f.Detail = Target(&s) + " is kept for a rollback until you commit"
 		}
 	default:
-		f.Severity, f.Headline, f.Detail = Critical, title+" has failed", Failure(s)
-		if id := value(run.FailedMember); id != "" && !Single(s) {
+		f.Severity, f.Headline, f.Detail = Critical, title+" has failed", Failure(&s)
+		if id := value(run.FailedMember); id != "" && !Single(&s) {
 			f.Headline += " on " + id
-			if Rollout(s).Waves != "" && s.Waves.Current == 1 {
+			if Rollout(&s).Waves != "" && s.Waves.Current == 1 {
 				f.Headline += ", a canary"
 			}
 		}

@@ -12,7 +12,7 @@ import (
 
 // startCommand returns the command line for verb, which checks or starts an upgrade, with the flags that the cluster's
 // state requires.
-func startCommand(s api.Status, verb string) []string {
+func startCommand(s *api.Status, verb string) []string {
 	words := append([]string{verb}, exclusions(s, nil)...)
 	if slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
 		return m.NotServing == reasons.ServerNotReady || m.NotServing == reasons.ReadyHookNotReady
@@ -24,7 +24,7 @@ func startCommand(s api.Status, verb string) []string {
 
 // options returns the flags that repeat the last run's excluded members and skipped checks, since a new run inherits
 // neither. It also excludes the members in without.
-func options(s api.Status, without []string) []string {
+func options(s *api.Status, without []string) []string {
 	words := exclusions(s, without)
 	for _, check := range cmp.Or(s.Run, &api.StatusRun{}).Overrides {
 		if check != failedBefore && check != nextUpgrade && check != api.CheckBusy { // these skips apply only once
@@ -37,11 +37,11 @@ func options(s api.Status, without []string) []string {
 // exclusions returns the --forget flags for the members in without, and for those that are already excluded and still
 // down. It adds --allow-outage if the remaining members cannot spare one, or if the last run allowed an outage and the
 // excluded members have not returned.
-func exclusions(s api.Status, without []string) []string {
+func exclusions(s *api.Status, without []string) []string {
 	voters, left, named := 0, 0, slices.Sorted(slices.Values(without))
 	without = ids(s, func(m api.StatusMember) bool {
 		_, out := slices.BinarySearch(named, m.ID)
-		out = out || Excluded(s, m) && !m.Healthy
+		out = out || Excluded(s, &m) && !m.Healthy
 		if s.Fleet == nil && (m.Role == "voter" || m.Role == "leader") {
 			if voters++; !out || m.Healthy {
 				left++
@@ -58,7 +58,7 @@ func exclusions(s api.Status, without []string) []string {
 }
 
 // forget returns the --forget flags that exclude members. In a large cluster, a long list becomes the placeholder ID.
-func forget(s api.Status, members []string) (words []string) {
+func forget(s *api.Status, members []string) (words []string) {
 	if Large(s) && len(members) > 1 && len(strings.Join(members, " --forget ")) > 36 {
 		members = []string{"ID"}
 	}

@@ -18,7 +18,7 @@ import (
 // Each function here supplies a fact for which servers of 7fdcf13 or older may have no field.
 
 // Failure returns why the run has failed, without the versions and the advice that end its final state.
-func Failure(s api.Status) string {
+func Failure(s *api.Status) string {
 	if s.Run != nil && s.Run.Message != "" {
 		return s.Run.Message
 	}
@@ -32,7 +32,7 @@ func Failure(s api.Status) string {
 }
 
 // failedNextUpgrade reports whether the release of a failed run was rolled back by the next-upgrade check.
-func failedNextUpgrade(s api.Status) bool {
+func failedNextUpgrade(s *api.Status) bool {
 	return s.Run.FailedNextUpgrade || strings.Contains(Failure(s), "skip the checks "+nextUpgrade)
 }
 
@@ -43,13 +43,13 @@ func WithoutFailureCount(line string) string {
 }
 
 // nothingToUndo reports whether a server that reports no rollback target has failed before upgrading any member.
-func nothingToUndo(s api.Status) bool {
+func nothingToUndo(s *api.Status) bool {
 	return s.Rollback == nil && s.Run != nil && Ended(s) && !Finished(s) && !IsRollback(s.Run) &&
 		!slices.ContainsFunc(s.Members, func(m api.StatusMember) bool { return m.Version == s.Run.To })
 }
 
 // failedForData reports whether a rollback has failed in a way that a copy of the data might avoid.
-func failedForData(s api.Status) bool {
+func failedForData(s *api.Status) bool {
 	reason, text := value(s.Run.Reason), value(s.FinalState)
 	restored, unreadable := s.Run.RestoreData, reason == reasons.RestartFailed || reason == reasons.PrepareFailed
 	if s.Run.Message == "" {
@@ -59,7 +59,7 @@ func failedForData(s api.Status) bool {
 }
 
 // NotServing returns the reason why a member does not serve; "" if it does.
-func NotServing(s api.Status, m api.StatusMember) string {
+func NotServing(s *api.Status, m *api.StatusMember) string {
 	switch {
 	case m.NotServing != "":
 		return m.NotServing
@@ -74,7 +74,7 @@ func NotServing(s api.Status, m api.StatusMember) string {
 }
 
 // tooOld reports whether a version is known to be too old for the shared data of a fleet.
-func tooOld(s api.Status, v string) bool {
+func tooOld(s *api.Status, v string) bool {
 	if s.Fleet == nil || s.Fleet.Oldest == "" {
 		return false
 	}
@@ -83,7 +83,7 @@ func tooOld(s api.Status, v string) bool {
 }
 
 // Expected returns the version that a member should run, if it runs another one; "" otherwise.
-func Expected(s api.Status, m api.StatusMember) string {
+func Expected(s *api.Status, m *api.StatusMember) string {
 	if s.Rollback == nil && Finished(s) && m.Healthy && OffTarget(s, m) {
 		return s.Run.To
 	}
@@ -91,7 +91,7 @@ func Expected(s api.Status, m api.StatusMember) string {
 }
 
 // Target returns the version that a rollback would go to; "" if there is none, or the server does not report it.
-func Target(s api.Status) string {
+func Target(s *api.Status) string {
 	if s.Rollback != nil {
 		return s.Rollback.To
 	}
@@ -100,7 +100,7 @@ func Target(s api.Status) string {
 
 // MayRestoreRejected reports whether a rollback may bring back a release that was rolled back. If versions have no order,
 // that is noticed only while a rollback is on record.
-func MayRestoreRejected(s api.Status) bool {
+func MayRestoreRejected(s *api.Status) bool {
 	if s.Rollback != nil && s.Rollback.Forward {
 		return true
 	}
@@ -120,9 +120,9 @@ func MayRestoreRejected(s api.Status) bool {
 }
 
 // resumesRollback reports whether repeating a finished rollback would move a member, which Actions may not show.
-func resumesRollback(s api.Status) bool {
+func resumesRollback(s *api.Status) bool {
 	return IsRollback(s.Run) && s.Rollback == nil && Finished(s) && len(ids(s, func(m api.StatusMember) bool {
-		return OffTarget(s, m) && (value(m.Previous) == s.Run.To || !slices.Contains(s.Run.Forgotten, m.ID))
+		return OffTarget(s, &m) && (value(m.Previous) == s.Run.To || !slices.Contains(s.Run.Forgotten, m.ID))
 	})) > 0
 }
 

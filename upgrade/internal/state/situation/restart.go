@@ -10,22 +10,22 @@ import (
 )
 
 // inRestart reports whether a rolling restart has taken a member out of service.
-func inRestart(s api.Status, id string) bool {
+func inRestart(s *api.Status, id string) bool {
 	r, out := s.RollingRestart, []tracking.State{tracking.Prepared, tracking.Restarting, tracking.Rejoining}
 	return r.InProgress() && r.Turn != nil && r.Turn.Member == id && slices.Contains(out, r.Turn.State)
 }
 
 // DownAfterRestart reports whether the member on which a rolling restart has failed is still out of service.
-func DownAfterRestart(s api.Status) bool {
+func DownAfterRestart(s *api.Status) bool {
 	r := s.RollingRestart
 	return r != nil && r.Status == tracking.Failed && r.Turn != nil && !Working(s) &&
 		slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
-			return m.ID == r.Turn.Member && NotServing(s, m) != "" && (m.Ill == nil || m.Ill.Sub(r.Ended) < LongWait)
+			return m.ID == r.Turn.Member && NotServing(s, &m) != "" && (m.Ill == nil || m.Ill.Sub(r.Ended) < LongWait)
 		})
 }
 
 // RestartFailed reports whether the last rolling restart has stopped at a fault, which may still be in the settings.
-func RestartFailed(s api.Status) bool {
+func RestartFailed(s *api.Status) bool {
 	r := s.RollingRestart
 	return r != nil && r.Status == tracking.Failed && r.Reason != reasons.Cancelled && !Working(s) && !Staged(s)
 }
@@ -40,7 +40,7 @@ func RestartProgress(r *tracking.Restart) string {
 }
 
 // RestartFinding describes s.RollingRestart, which must not be nil.
-func RestartFinding(s api.Status) Finding {
+func RestartFinding(s *api.Status) Finding {
 	r := s.RollingRestart
 	f, name := Finding{Topic: TopicRestart, Severity: Info, Detail: r.Result}, "rolling restart"
 	if r.Note.Reason != "" {

@@ -13,31 +13,31 @@ import (
 
 // Allows reports whether the server currently accepts the action verb. A rollback to a newer or rejected release does
 // not count.
-func Allows(s api.Status, verb string) bool {
+func Allows(s *api.Status, verb string) bool {
 	return slices.Contains(s.Actions, verb) && (verb != "rollback" || !MayRestoreRejected(s))
 }
 
 // PendingRollback returns the rollback that starts once the run is cancelled; nil if there is none.
-func PendingRollback(s api.Status) *api.StatusBack { return cmp.Or(s.Run, &api.StatusRun{}).GoesBack }
+func PendingRollback(s *api.Status) *api.StatusBack { return cmp.Or(s.Run, &api.StatusRun{}).GoesBack }
 
 // RollbackCancels reports whether a rollback has to cancel an upgrade first, or is doing so.
-func RollbackCancels(s api.Status) bool {
+func RollbackCancels(s *api.Status) bool {
 	return PendingRollback(s) != nil || s.Run != nil && !IsRollback(s.Run) && Working(s)
 }
 
 // Undoes reports whether a rollback would undo the run of s.
-func Undoes(s api.Status) bool {
+func Undoes(s *api.Status) bool {
 	return s.Run != nil && s.Run.StartedAt != nil && s.Versions[s.Run.To] > 0
 }
 
 // Further reports whether a rollback has finished, and an older version can still be reached.
-func Further(s api.Status) bool { return s.Rollback != nil && s.Rollback.Further }
+func Further(s *api.Status) bool { return s.Rollback != nil && s.Rollback.Further }
 
 // TargetTooOld reports whether the rollback target cannot read the shared data of a fleet.
-func TargetTooOld(s api.Status) bool { return tooOld(s, Target(s)) }
+func TargetTooOld(s *api.Status) bool { return tooOld(s, Target(s)) }
 
 // Reversible reports whether a member in its turn can roll back locally, automatically or with put-back.
-func Reversible(s api.Status, m api.StatusMember) bool {
+func Reversible(s *api.Status, m api.StatusMember) bool {
 	return s.Run != nil && !IsRollback(s.Run) && Migration(s) == "" && !tooOld(s, s.Run.From) &&
 		!(m.NoWayBack && m.Version == s.Run.To)
 }
@@ -50,7 +50,7 @@ func CanRestoreCopy(m api.StatusMember) bool {
 }
 
 // hasCopy reports whether the member id could roll back to a version together with its copy of the data.
-func hasCopy(s api.Status, id, to string) bool {
+func hasCopy(s *api.Status, id, to string) bool {
 	return slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
 		return m.ID == id && m.Data.CopyFor(to) != nil && !m.Data.Replicated && !m.NoWayBack
 	})
@@ -58,7 +58,7 @@ func hasCopy(s api.Status, id, to string) bool {
 
 // RollbackWarnings returns one sentence for each known risk of the rollback target. None of them blocks a rollback,
 // which may be the only way to restore service.
-func RollbackWarnings(s api.Status) (all []string) {
+func RollbackWarnings(s *api.Status) (all []string) {
 	to := Target(s)
 	if why := Withdrawal(s, to); why != "" {
 		all = append(all, to+" was withdrawn by its maintainer: "+strings.TrimSuffix(why, ".")+".")
@@ -68,7 +68,7 @@ func RollbackWarnings(s api.Status) (all []string) {
 	}
 	var keys []string
 	who := ids(s, func(m api.StatusMember) bool {
-		revoked := len(m.Revoked) > 0 && m.Previous != nil && cmp.Or(to, *m.Previous) == *m.Previous && !Excluded(s, m)
+		revoked := len(m.Revoked) > 0 && m.Previous != nil && cmp.Or(to, *m.Previous) == *m.Previous && !Excluded(s, &m)
 		if revoked {
 			to, keys = *m.Previous, append(keys, m.Revoked...)
 		}
@@ -82,17 +82,17 @@ func RollbackWarnings(s api.Status) (all []string) {
 }
 
 // leftUnready reports whether the last upgrade was allowed to start while the rollback target was not ready.
-func leftUnready(s api.Status) bool {
+func leftUnready(s *api.Status) bool {
 	return s.Run != nil && !IsRollback(s.Run) && s.Run.From == Target(s) && slices.Contains(s.Run.Overrides, serverReady)
 }
 
 // Irreversible reports whether NoWayBack rules out any rollback.
-func Irreversible(s api.Status) bool {
+func Irreversible(s *api.Status) bool {
 	return s.Rollback != nil && Target(s) == "" && len(s.Rollback.Cannot) > 0
 }
 
 // RollbackCommand returns the rollback that the server would accept, with the options of the last run.
-func RollbackCommand(s api.Status) []string {
+func RollbackCommand(s *api.Status) []string {
 	words, without := []string{"rollback"}, []string(nil)
 	if Further(s) {
 		words = append(words, "--to", s.Rollback.To)
@@ -108,7 +108,7 @@ func RollbackCommand(s api.Status) []string {
 
 // lostRollback returns the version whose rollback the fleet's database has lost, so that an operator has to repeat it,
 // or "".
-func lostRollback(s api.Status) string {
+func lostRollback(s *api.Status) string {
 	if s.Fleet == nil {
 		return ""
 	}
@@ -116,7 +116,7 @@ func lostRollback(s api.Status) string {
 }
 
 // restoreCommand returns the rollback command that also restores the pre-upgrade data.
-func restoreCommand(s api.Status) []string { return append(RollbackCommand(s), "--restore-data") }
+func restoreCommand(s *api.Status) []string { return append(RollbackCommand(s), "--restore-data") }
 
 // AfterRefusal returns the step to suggest after the server refused the command verb, or the zero Step if the refusal's
 // own remedy is enough. s is the status before the request.
@@ -130,23 +130,23 @@ func AfterRefusal(s api.Status, verb string, no *api.Refusal) Step {
 		}
 		if !others {
 			return step("to downgrade anyway, pack the old version with a higher --counter and install it",
-				startCommand(s, File)...)
+				startCommand(&s, File)...)
 		}
 		without := slices.Compact(slices.Sorted(slices.Values(append([]string{no.Member}, way.Cannot...))))
 		s.Rollback = &api.StatusRollback{To: way.To, Members: way.Members, Cannot: without, Further: true}
-		return step("roll back without "+names(without), RollbackCommand(s)...)
+		return step("roll back without "+names(without), RollbackCommand(&s)...)
 	case reasons.DataNotReadable:
-		if Working(s) && Migration(s) == "" {
+		if Working(&s) && Migration(&s) == "" {
 			return step(cancelFirst, "cancel")
-		} else if hasCopy(s, no.Member, way.To) {
-			return step(restoreCopy, restoreCommand(s)...)
+		} else if hasCopy(&s, no.Member, way.To) {
+			return step(restoreCopy, restoreCommand(&s)...)
 		}
-		return step("stay on this version, or install a newer release", startCommand(s, File)...)
+		return step("stay on this version, or install a newer release", startCommand(&s, File)...)
 	case reasons.RunInProgress:
-		if verb == "rollback" && !Working(s) { // the run has started since s
+		if verb == "rollback" && !Working(&s) { // the run has started since s
 			return step("cancel it and roll back", "rollback", "--now")
-		} else if verb == "rollback" && RollbackCancels(s) && Target(s) != "" {
-			return step("cancel it and roll back", RollbackCommand(s)...)
+		} else if verb == "rollback" && RollbackCancels(&s) && Target(&s) != "" {
+			return step("cancel it and roll back", RollbackCommand(&s)...)
 		}
 		return step("watch the progress", "status", "--watch")
 	case reasons.AlreadyStaged:

@@ -15,43 +15,43 @@ import (
 func Idle(s api.Status) bool { return s.Status == "" || s.Status == "none" }
 
 // Staged reports whether an archive is staged or being staged.
-func Staged(s api.Status) bool { return is(s, tracking.Staging) || is(s, tracking.Staged) }
+func Staged(s *api.Status) bool { return is(s, tracking.Staging) || is(s, tracking.Staged) }
 
 // Working reports whether a run is in progress.
-func Working(s api.Status) bool { return is(s, tracking.Working) }
+func Working(s *api.Status) bool { return is(s, tracking.Working) }
 
 // Finished reports whether the run has ended successfully.
-func Finished(s api.Status) bool { return is(s, tracking.Finished) }
+func Finished(s *api.Status) bool { return is(s, tracking.Finished) }
 
 // Ended reports whether the run has finished or failed.
-func Ended(s api.Status) bool { return Finished(s) || is(s, tracking.Failed) }
+func Ended(s *api.Status) bool { return Finished(s) || is(s, tracking.Failed) }
 
-func is(s api.Status, status tracking.Status) bool { return s.Status == string(status) }
-func waitsFor(s api.Status, reason string) bool {
+func is(s *api.Status, status tracking.Status) bool { return s.Status == string(status) }
+func waitsFor(s *api.Status, reason string) bool {
 	return s.Waiting != nil && s.Waiting.Reason == reason
 }
 func value(text *string) string { return *cmp.Or(text, new(string)) }
 
 // Cancelling reports whether the run is being cancelled, or was cancelled and is about to be removed.
-func Cancelling(s api.Status) bool { return value(s.Phase) == "cancelling" }
+func Cancelling(s *api.Status) bool { return value(s.Phase) == "cancelling" }
 
 // Halted reports whether a fleet has stopped upgrades because its database lost commits, and waits for an operator.
-func Halted(s api.Status) bool { return waitsFor(s, reasons.CommitsLost) }
+func Halted(s *api.Status) bool { return waitsFor(s, reasons.CommitsLost) }
 
 // Soaking reports whether a new binary is healthy, and only has to stay healthy.
-func Soaking(s api.Status) bool { return waitsFor(s, reasons.Soaking) }
+func Soaking(s *api.Status) bool { return waitsFor(s, reasons.Soaking) }
 
 // EngineStalled reports whether the member that has answered no longer runs its upgrade engine.
-func EngineStalled(s api.Status) bool { return waitsFor(s, reasons.NotRunning) }
+func EngineStalled(s *api.Status) bool { return waitsFor(s, reasons.NotRunning) }
 
 // Single reports whether s has at most one member.
-func Single(s api.Status) bool { return len(s.Members) <= 1 }
+func Single(s *api.Status) bool { return len(s.Members) <= 1 }
 
 // MaxListed is the largest number of members that texts list in full.
 const MaxListed = 20
 
 // Large reports whether s has more than MaxListed members.
-func Large(s api.Status) bool { return len(s.Members) > MaxListed }
+func Large(s *api.Status) bool { return len(s.Members) > MaxListed }
 
 // IsRollback reports whether run, which may be nil, is a rollback.
 func IsRollback(run *api.StatusRun) bool { return run != nil && run.Kind == tracking.KindRollback }
@@ -66,21 +66,21 @@ func Kind(run *api.StatusRun) string {
 
 // Migration returns the version whose irreversible migration (NoWayBack) has left no member of a fleet in service, or
 // "".
-func Migration(s api.Status) string { return cmp.Or(s.Fleet, &api.StatusFleet{}).Migration }
+func Migration(s *api.Status) string { return cmp.Or(s.Fleet, &api.StatusFleet{}).Migration }
 
 // Rollout returns the waves and limits of the run.
-func Rollout(s api.Status) tracking.Rollout { return cmp.Or(s.Waves, &api.Waves{}).Rollout }
+func Rollout(s *api.Status) tracking.Rollout { return cmp.Or(s.Waves, &api.Waves{}).Rollout }
 
 // Tolerated returns the members that have failed without ending the run.
-func Tolerated(s api.Status) []string { return cmp.Or(s.Waves, &api.Waves{}).Failed }
+func Tolerated(s *api.Status) []string { return cmp.Or(s.Waves, &api.Waves{}).Failed }
 
 // Expired reports whether the archive is past its expiry date, so that no run can start with it.
-func Expired(s api.Status) bool {
+func Expired(s *api.Status) bool {
 	return s.Run != nil && s.Run.Expires != nil && !s.ObservedAt.Before(*s.Run.Expires)
 }
 
 // Withdrawal returns why the maintainer has withdrawn a version; "" if that is not known to have happened.
-func Withdrawal(s api.Status, version string) string {
+func Withdrawal(s *api.Status, version string) string {
 	return cmp.Or(s.Feed, &api.StatusFeed{}).WithdrawnReleases[version]
 }
 
@@ -91,27 +91,27 @@ func InFlight(state string) bool {
 }
 
 // InFlightIDs returns the members that are in the middle of their turns.
-func InFlightIDs(s api.Status) []string {
+func InFlightIDs(s *api.Status) []string {
 	return ids(s, func(m api.StatusMember) bool { return InFlight(m.State) })
 }
 
 // Restarting reports whether a member has left for its restart, and does not respond yet.
-func Restarting(m api.StatusMember) bool {
+func Restarting(m *api.StatusMember) bool {
 	return !m.Healthy && (m.State == string(tracking.Restarting) || m.State == string(tracking.Rejoining))
 }
 
 // Excluded reports whether an operator has excluded a member from the run, and it has not returned since.
-func Excluded(s api.Status, m api.StatusMember) bool {
+func Excluded(s *api.Status, m *api.StatusMember) bool {
 	return s.Run != nil && slices.Contains(s.Run.Forgotten, m.ID) && (!m.Healthy || Working(s))
 }
 
 // Down returns the members that do not respond, and are not excluded.
-func Down(s api.Status) []string {
-	return ids(s, func(m api.StatusMember) bool { return !m.Healthy && !Excluded(s, m) })
+func Down(s *api.Status) []string {
+	return ids(s, func(m api.StatusMember) bool { return !m.Healthy && !Excluded(s, &m) })
 }
 
 // OffTarget reports whether a member runs a version other than the target of the run.
-func OffTarget(s api.Status, m api.StatusMember) bool {
+func OffTarget(s *api.Status, m *api.StatusMember) bool {
 	switch {
 	case s.Rollback != nil && Finished(s) && m.Healthy:
 		return m.Expected != ""
@@ -123,16 +123,16 @@ func OffTarget(s api.Status, m api.StatusMember) bool {
 
 // leftBehind reports whether a member is off target although neither the operator nor the failure budget allows that.
 // In a fleet only members that serve count, and the budget also covers those that got no turn.
-func leftBehind(s api.Status) bool {
+func leftBehind(s *api.Status) bool {
 	left := len(ids(s, func(m api.StatusMember) bool {
-		return OffTarget(s, m) && !slices.Contains(s.Run.Forgotten, m.ID) && !slices.Contains(Tolerated(s), m.ID) &&
+		return OffTarget(s, &m) && !slices.Contains(s.Run.Forgotten, m.ID) && !slices.Contains(Tolerated(s), m.ID) &&
 			(s.Fleet == nil || m.Healthy && !tooOld(s, m.Version))
 	}))
 	return left > 0 && (s.Fleet == nil || left+len(Tolerated(s)) > Rollout(s).MaxFailures)
 }
 
 // ids returns the IDs of the members that match.
-func ids(s api.Status, match func(api.StatusMember) bool) (found []string) {
+func ids(s *api.Status, match func(api.StatusMember) bool) (found []string) {
 	for _, m := range s.Members {
 		if match(m) {
 			found = append(found, m.ID)

@@ -24,11 +24,11 @@ func (s Serving) String() string {
 }
 
 // CountServing counts the members of s that serve clients, and summarizes why the others do not.
-func CountServing(s api.Status) Serving {
+func CountServing(s *api.Status) Serving {
 	count := Serving{Total: len(s.Members), Needed: max(1, cmp.Or(s.Fleet, &api.StatusFleet{}).MinAvailable)}
 	out, parts := map[string][]string{}, []string(nil)
 	for _, m := range s.Members {
-		if reason := NotServing(s, m); reason == "" {
+		if reason := NotServing(s, &m); reason == "" {
 			count.Count++
 		} else {
 			out[reason] = append(out[reason], m.ID)
@@ -43,10 +43,10 @@ func CountServing(s api.Status) Serving {
 
 // unavailable reports whether too few members serve, for longer than a planned restart.
 func (m *moment) unavailable(serving Serving) bool {
-	if m.Fleet == nil && (Working(m.Status) || is(m.Status, tracking.Failed)) { // these states keep their exit codes
+	if m.Fleet == nil && (Working(&m.Status) || is(&m.Status, tracking.Failed)) { // these states keep their exit codes
 		return false
 	}
-	unplanned := Migration(m.Status) != "" || !Working(m.Status) && !m.RollingRestart.InProgress() ||
+	unplanned := Migration(&m.Status) != "" || !Working(&m.Status) && !m.RollingRestart.InProgress() ||
 		len(m.with(Overdue, Unready, Unresponsive, OutOfService)) > 0
 	return serving.Total > 0 && serving.Count < serving.Needed && unplanned
 }
@@ -55,8 +55,8 @@ func (m *moment) unavailable(serving Serving) bool {
 func (m *moment) outage(serving Serving) Finding {
 	f := Finding{Topic: TopicServing, Severity: Critical, Headline: "No member is serving"}
 	switch {
-	case migrationFailed(m.Status):
-		f.Detail = Migration(m.Status) + " has started a schema migration (NoWayBack), and is not ready on any member"
+	case migrationFailed(&m.Status):
+		f.Detail = Migration(&m.Status) + " has started a schema migration (NoWayBack), and is not ready on any member"
 	case serving.Count > 0:
 		f.Headline = fmt.Sprintf("Only %s; at least %d must (MinAvailable)", serving, serving.Needed)
 	}

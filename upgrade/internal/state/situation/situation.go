@@ -93,7 +93,7 @@ const MinStartTime = 15 * time.Second
 
 // StopTime returns how long the member that sent s may spend in its Stop hook, if contact is lost after s. It is 0 if
 // that member has restarted, or responded during its Stop, since it is then expected to respond until Stop returns.
-func StopTime(s api.Status) time.Duration {
+func StopTime(s *api.Status) time.Duration {
 	if slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
 		return m.ID == s.ObservedBy && (value(m.Reason) == reasons.Stopping || m.NewBoot)
 	}) {
@@ -103,8 +103,8 @@ func StopTime(s api.Status) time.Duration {
 }
 
 // at evaluates s at the time now: it derives the expected restart time, and finds each member's problems.
-func at(s api.Status, now time.Time) *moment {
-	m := &moment{Status: s, now: now, startTime: MinStartTime}
+func at(s *api.Status, now time.Time) *moment {
+	m := &moment{Status: *s, now: now, startTime: MinStartTime}
 	for _, member := range s.Members {
 		m.startTime = max(m.startTime, time.Duration(2*member.Away*float64(time.Second)))
 	}
@@ -113,10 +113,10 @@ func at(s api.Status, now time.Time) *moment {
 }
 
 // Of returns the meaning of s. now is on the clock of the server.
-func Of(s api.Status, now time.Time) Situation { return OfMember(s, now, "") }
+func Of(s *api.Status, now time.Time) Situation { return OfMember(s, now, "") }
 
 // OfMember is like Of, but ignores the problems of members other than id. An empty id selects all members.
-func OfMember(s api.Status, now time.Time, id string) Situation {
+func OfMember(s *api.Status, now time.Time, id string) Situation {
 	m := at(s, now)
 	sit := Situation{Serving: CountServing(s), Left: m.timeLeft(), Start: m.startTime + StopTime(s), Next: m.steps()}
 	outage := m.unavailable(sit.Serving)
@@ -141,7 +141,7 @@ func OfMember(s api.Status, now time.Time, id string) Situation {
 // state classifies the status for "status --exit-code". The first matching case wins.
 func (m *moment) state() State {
 	switch s := m.Status; {
-	case Halted(s), Working(s) && s.Paused != nil:
+	case Halted(&s), Working(&s) && s.Paused != nil:
 		return StatePaused
 	case s.RollingRestart.InProgress() && s.RollingRestart.Waiting == nil:
 		return StateWorking
@@ -149,19 +149,19 @@ func (m *moment) state() State {
 		return StateStalled
 	case s.RollingRestart.InProgress():
 		return StateWaiting
-	case DownAfterRestart(s):
+	case DownAfterRestart(&s):
 		return StateMemberDown
-	case (Idle(s) || Finished(s)) && len(m.with(Drifted, Duplicated)) > 0:
+	case (Idle(s) || Finished(&s)) && len(m.with(Drifted, Duplicated)) > 0:
 		return StateDrift
-	case Ended(s) && Result(s) != StateOK:
-		return Result(s)
-	case Staged(s):
+	case Ended(&s) && Result(&s) != StateOK:
+		return Result(&s)
+	case Staged(&s):
 		return StateStaged
-	case !Working(s) && (analysis(s).Alarm != "" || slices.ContainsFunc(s.Members, runsAlarmed)):
+	case !Working(&s) && (analysis(&s).Alarm != "" || slices.ContainsFunc(s.Members, runsAlarmed)):
 		return StateAlarm
-	case RestartFailed(s):
+	case RestartFailed(&s):
 		return StateFailed
-	case !Working(s):
+	case !Working(&s):
 		return StateOK
 	case len(m.with(Overdue))+len(m.awaitedDown()) > 0:
 		return StateStalled
@@ -177,7 +177,7 @@ func runsAlarmed(m api.StatusMember) bool {
 }
 
 // Result returns how the run of s has ended.
-func Result(s api.Status) State {
+func Result(s *api.Status) State {
 	switch {
 	case s.Run != nil && value(s.Run.Result) == tracking.EndCancelled:
 		return StateCancelled
@@ -194,7 +194,7 @@ const LongWait = 30 * time.Second
 
 // HeldUp reports whether the run is blocked: it has a wait that is not routine, and either no member is upgrading or
 // the wait has lasted for LongWait.
-func HeldUp(s api.Status) bool {
+func HeldUp(s *api.Status) bool {
 	w := s.Waiting
 	return w != nil && ReasonOf(w.Reason).Wait != Routine &&
 		(len(InFlightIDs(s)) == 0 || s.ObservedAt.Sub(w.Since) >= LongWait)
@@ -202,18 +202,18 @@ func HeldUp(s api.Status) bool {
 
 // NeedsIntervention reports whether s waits for something that a person has to fix. A member that has just restarted can
 // cause such a wait for a moment, so it has to last.
-func NeedsIntervention(s api.Status) bool {
+func NeedsIntervention(s *api.Status) bool {
 	w := s.Waiting
 	return w != nil && ReasonOf(w.Reason).Wait == Manual &&
 		(Halted(s) || w.Reason == reasons.UnknownState || s.ObservedAt.Sub(w.Since) >= MinStartTime)
 }
 
 // TimeLeft estimates the remaining duration of the run, or returns 0 if it cannot.
-func TimeLeft(s api.Status) time.Duration { return at(s, s.ObservedAt).timeLeft() }
+func TimeLeft(s *api.Status) time.Duration { return at(s, s.ObservedAt).timeLeft() }
 
 func (m *moment) timeLeft() time.Duration {
 	s := m.Status
-	if !Working(s) || HeldUp(s) || s.Paused != nil || Cancelling(s) || len(m.with(Overdue, Unready)) > 0 {
+	if !Working(&s) || HeldUp(&s) || s.Paused != nil || Cancelling(&s) || len(m.with(Overdue, Unready)) > 0 {
 		return 0
 	}
 	return cmp.Or(cmp.Or(s.Waves, &api.Waves{}).Left, s.Left)

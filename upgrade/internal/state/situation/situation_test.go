@@ -61,7 +61,7 @@ func TestWorstFactLeads(t *testing.T) {
 	} {
 		s := upgraded(3)
 		c.edit(&s)
-		sit := Of(s, s.ObservedAt)
+		sit := Of(&s, s.ObservedAt)
 		got := fmt.Sprintf("%s %s %s %d %v", sit.State, sit.Severity, sit.Findings[0].Topic, sit.Serving.Count, sit.Left)
 		for _, st := range sit.Next {
 			got += " " + append(st.Command, "manual")[0]
@@ -76,7 +76,7 @@ func TestStateOfOneMember(t *testing.T) {
 	s := upgraded(3)
 	s.Status, s.Fleet, s.Members[2].Healthy = "failed", &api.StatusFleet{MinAvailable: 2}, false
 	for id, want := range map[string]State{"": StateMemberDown, "m1": StateFailed, "m3": StateMemberDown} {
-		if got := OfMember(s, s.ObservedAt, id).State; got != want {
+		if got := OfMember(&s, s.ObservedAt, id).State; got != want {
 			t.Errorf("%q: %s, want %s", id, got, want)
 		}
 	}
@@ -88,18 +88,18 @@ func TestSizeIsBounded(t *testing.T) {
 		m := &s.Members[i]
 		m.Healthy, m.Silent, m.Version, m.Expected, m.Behind = i%2 == 0, m.ID, m.ID, "1.1.0", m.ID
 	}
-	if text, err := json.Marshal(Of(s, s.ObservedAt)); err != nil || len(text) > 4000 {
+	if text, err := json.Marshal(Of(&s, s.ObservedAt)); err != nil || len(text) > 4000 {
 		t.Errorf("%d bytes, %v", len(text), err)
 	}
 }
 
 func TestRollbackWarnsOfAnUnreadyTarget(t *testing.T) {
 	s := upgraded(1)
-	if got := RollbackWarnings(s); got != nil {
+	if got := RollbackWarnings(&s); got != nil {
 		t.Errorf("after an ordinary upgrade: %q", got)
 	}
 	s.Run.Overrides = []string{"server-ready"}
-	if len(RollbackWarnings(s)) != 1 {
-		t.Errorf("after an upgrade from a server that was not ready: %q", RollbackWarnings(s))
+	if len(RollbackWarnings(&s)) != 1 {
+		t.Errorf("after an upgrade from a server that was not ready: %q", RollbackWarnings(&s))
 	}
 }

@@ -61,42 +61,42 @@ func (m *moment) steps() []Step {
 	if w := s.Waiting; w != nil && ReasonOf(w.Reason).Wait == Manual {
 		p.add(true, ReasonOf(w.Reason).FixOn(w.Member))
 	}
-	if RestartFailed(s) && !DownAfterRestart(s) {
+	if RestartFailed(&s) && !DownAfterRestart(&s) {
 		p.add(true, s.RollingRestart.Do)
-		p.add(!is(s, tracking.Failed), "dismiss the failure of the restart", "unstage") // a failed run needs its archive
+		p.add(!is(&s, tracking.Failed), "dismiss the failure of the restart", "unstage") // a failed run needs its archive
 	}
-	switch version := Migration(s); {
-	case Halted(s):
+	switch version := Migration(&s); {
+	case Halted(&s):
 		p.add(true, "let the fleet continue", "resume")
-	case EngineStalled(s), waitsFor(s, reasons.UnknownState):
+	case EngineStalled(&s), waitsFor(&s, reasons.UnknownState):
 	case s.RollingRestart.InProgress():
 		down := p.with(Unresponsive, OutOfService)
 		p.add(len(down) > 0, "check the log of "+names(down)+"; if it has exited, fix the cause and start it")
 		p.add(true, "watch the progress", "status", "--watch")
 		p.add(s.RollingRestart.Wish != tracking.Cancel, "stop the restart", "cancel")
-	case DownAfterRestart(s):
+	case DownAfterRestart(&s):
 		p.add(true, cmp.Or(s.RollingRestart.Do, "check the log of "+s.RollingRestart.Turn.Member))
-	case migrationFailed(s) && !Staged(s) && !(Working(s) && s.Run.To != version):
+	case migrationFailed(&s) && !Staged(&s) && !(Working(&s) && s.Run.To != version):
 		p.add(true, "install a fixed release", p.install()...)
 		p.add(true, "if "+version+" did not change the schema", "cancel", "--schema-unchanged", version)
-	case Working(s), Cancelling(s), PendingRollback(s) != nil, is(s, tracking.Staging):
+	case Working(&s), Cancelling(&s), PendingRollback(&s) != nil, is(&s, tracking.Staging):
 		p.whileWorking()
 	case !p.recoverMembers():
-	case lostRollback(s) != "" && !Staged(s):
+	case lostRollback(&s) != "" && !Staged(&s):
 		p.rollback()
 		p.add(true, "install a fixed release", p.install()...)
-	case Staged(s):
+	case Staged(&s):
 		usable := m.unusableArchive() == ""
-		p.add(usable, "run the checks", startCommand(s, "check")...)
-		p.add(usable, "start the upgrade, if they pass", startCommand(s, "start")...)
+		p.add(usable, "run the checks", startCommand(&s, "check")...)
+		p.add(usable, "start the upgrade, if they pass", startCommand(&s, "start")...)
 		p.add(!usable, "install another release", p.install()...)
 		p.add(true, "remove the archive", "unstage")
-	case is(s, tracking.Failed) && s.Run != nil && Result(s) != StateCancelled:
+	case is(&s, tracking.Failed) && s.Run != nil && Result(&s) != StateCancelled:
 		p.afterFailure()
 	default:
 		p.atRest()
 	}
-	p.addLocal(ids(s, CanRestoreCopy), "restore the copy of the data", "--restore-data")
+	p.addLocal(ids(&s, CanRestoreCopy), "restore the copy of the data", "--restore-data")
 	p.repair(p.with(Damaged))
 	return p.all
 }
@@ -112,7 +112,7 @@ func (p *plan) repair(damaged []string) {
 		{Text: "stop " + id + ", move its replicated data away, and let it rejoin the cluster"},
 		{"declare it repaired", []string{"repaired"}, id},
 	}
-	if Working(p.Status) || analysis(p.Status).Alarm != "" {
+	if Working(&p.Status) || analysis(&p.Status).Alarm != "" {
 		steps[0].Text = "if the damage stays, " + steps[0].Text
 		p.all = append(p.all, steps...)
 	} else {
@@ -122,60 +122,60 @@ func (p *plan) repair(damaged []string) {
 
 // migrationFailed reports whether no member serves because of a release that the fleet has not adopted. If the fleet
 // has, its schema has been in use, and the members only have to catch up.
-func migrationFailed(s api.Status) bool {
+func migrationFailed(s *api.Status) bool {
 	return Migration(s) != "" && (Working(s) || s.Fleet.Target != Migration(s))
 }
 
 // whileWorking adds the steps for a run that is in progress, being staged or being cancelled.
 func (p *plan) whileWorking() {
 	s, late, down := p.Status, p.with(Overdue, Unready), p.awaitedDown()
-	stuck := ids(s, func(m api.StatusMember) bool { return slices.Contains(late, m.ID) && Reversible(s, m) })
-	withdrawn := s.Run != nil && !IsRollback(s.Run) && Withdrawal(s, s.Run.To) != ""
+	stuck := ids(&s, func(m api.StatusMember) bool { return slices.Contains(late, m.ID) && Reversible(&s, m) })
+	withdrawn := s.Run != nil && !IsRollback(s.Run) && Withdrawal(&s, s.Run.To) != ""
 	p.add(s.Paused != nil && s.Fleet == nil && len(p.all) == 0 && len(p.with(Unresponsive)) > 0, bringBack)
 	p.add(len(stuck) < len(late), "check the log of "+names(late))
 	p.addLocal(stuck, "roll back immediately")
-	if Held(s) && len(late) == 0 && !Cancelling(s) {
+	if Held(&s) && len(late) == 0 && !Cancelling(&s) {
 		p.whileHeld(withdrawn)
 		return
 	}
 	p.add(s.Paused != nil && !withdrawn, "continue", "resume")
 	p.add(s.Paused == nil, "watch the progress", "status", "--watch")
-	p.add(waitsFor(s, reasons.MemberBusy) && s.Paused == nil && !Cancelling(s), "stop waiting; may cut work", "resume")
-	p.add(len(stuck) < len(late) && len(p.with(Overdue)) == 0 && !Cancelling(s), cancelFirst, "cancel")
-	if !Working(s) || Cancelling(s) || len(late) > 0 { // the steps below would wait for a late member
+	p.add(waitsFor(&s, reasons.MemberBusy) && s.Paused == nil && !Cancelling(&s), "stop waiting; may cut work", "resume")
+	p.add(len(stuck) < len(late) && len(p.with(Overdue)) == 0 && !Cancelling(&s), cancelFirst, "cancel")
+	if !Working(&s) || Cancelling(&s) || len(late) > 0 { // the steps below would wait for a late member
 		return
 	}
-	retry := append([]string{"retry"}, exclusions(s, down)...)
+	retry := append([]string{"retry"}, exclusions(&s, down)...)
 	p.add(len(down) > 0 && s.Fleet == nil, "continue without "+names(down)+", if permanently lost", retry...)
 	excludes := slices.Contains(retry, "--forget") // only such a retry can replace a run in progress
-	p.add(len(down) == 0 && waitsFor(s, reasons.QuorumAtRisk) && excludes, "continue", retry...)
-	p.add(RollbackCancels(s) && p.rollbackAdvisable(), "cancel and roll back to "+Target(s), RollbackCommand(s)...)
-	blocked := s.Waiting != nil && ReasonOf(s.Waiting.Reason).Wait == Manual || waitsFor(s, reasons.MemberBusy)
+	p.add(len(down) == 0 && waitsFor(&s, reasons.QuorumAtRisk) && excludes, "continue", retry...)
+	p.add(RollbackCancels(&s) && p.rollbackAdvisable(), "cancel and roll back to "+Target(&s), RollbackCommand(&s)...)
+	blocked := s.Waiting != nil && ReasonOf(s.Waiting.Reason).Wait == Manual || waitsFor(&s, reasons.MemberBusy)
 	// A member that is out of resources may be unable to record a cancellation.
-	p.add((blocked || withdrawn) && !waitsFor(s, reasons.OutOfResources), "stop the "+Kind(s.Run), "cancel")
+	p.add((blocked || withdrawn) && !waitsFor(&s, reasons.OutOfResources), "stop the "+Kind(s.Run), "cancel")
 }
 
 // recoverMembers adds the manual steps that members need before a run can start. It returns false if a member is still
 // on trial, so that no other step should be suggested.
 func (p *plan) recoverMembers() bool {
 	s := p.Status
-	if count := CountServing(s); s.Fleet != nil { // a fleet skips the members that are down
-		p.add(count.Count <= s.Fleet.MinAvailable && len(Down(s)) > 0 || count.Total < count.Needed,
+	if count := CountServing(&s); s.Fleet != nil { // a fleet skips the members that are down
+		p.add(count.Count <= s.Fleet.MinAvailable && len(Down(&s)) > 0 || count.Total < count.Needed,
 			"bring the unavailable members back, or add members")
 		p.add(len(p.with(Duplicated)) > 0, SeparateDuplicates)
 		queued := len(s.Fleet.CatchingUp) > 0 // late members then mostly wait for each other
-		stuck := ids(s, func(m api.StatusMember) bool {
+		stuck := ids(&s, func(m api.StatusMember) bool {
 			return m.Healthy && m.Behind != "" && (!queued || m.NotServing != "")
 		})
 		text := "fix or replace the members that cannot catch up: " + names(stuck)
-		if IsRollback(s.Run) && Finished(s) { // the current image would have the version that was rolled back
+		if IsRollback(s.Run) && Finished(&s) { // the current image would have the version that was rolled back
 			text += " (from an image of " + s.Run.To + ")"
 		}
-		p.add(len(stuck) > 0 && lostRollback(s) == "", text)
+		p.add(len(stuck) > 0 && lostRollback(&s) == "", text)
 		return true
 	}
 	trials, unsynced := p.with(OnTrial), p.notServing(reasons.CatchingUp)
-	p.add(len(Down(s)) > 0, "check the log of "+names(Down(s))+", and start the server there")
+	p.add(len(Down(&s)) > 0, "check the log of "+names(Down(&s))+", and start the server there")
 	p.add(len(trials) > 0, "wait for the end of the trial on "+names(trials))
 	p.add(len(trials) == 0 && len(unsynced) > 0, "check the log and the network of "+names(unsynced))
 	return len(trials) == 0
@@ -183,20 +183,20 @@ func (p *plan) recoverMembers() bool {
 
 // notServing returns the IDs of the members that are out of service for reason.
 func (p *plan) notServing(reason string) []string {
-	return ids(p.Status, func(m api.StatusMember) bool { return NotServing(p.Status, m) == reason })
+	return ids(&p.Status, func(m api.StatusMember) bool { return NotServing(&p.Status, &m) == reason })
 }
 
 // afterFailure adds the steps for a failed run: the fix, and the ways to retry, replace the release or roll back.
 func (p *plan) afterFailure() {
 	s, run, r := p.Status, p.Run, failureReason(p.Run)
-	id, reason, down := value(run.FailedMember), value(run.Reason), Down(s)
-	retries, retry := Allows(s, "retry") && p.unusableArchive() == "", []string{"retry"}
-	if reason == reasons.MemberTimeout && stuckOnRelease(s, id) { // a retry would spread that release
+	id, reason, down := value(run.FailedMember), value(run.Reason), Down(&s)
+	retries, retry := Allows(&s, "retry") && p.unusableArchive() == "", []string{"retry"}
+	if reason == reasons.MemberTimeout && stuckOnRelease(&s, id) { // a retry would spread that release
 		r = ReasonOf(reasons.NoWayBack)
 	}
 	if r.Then&RetrySame != 0 {
 		retry = append(retry, "--skip-check", failedBefore)
-		if failedNextUpgrade(s) { // or the same binary fails again
+		if failedNextUpgrade(&s) { // or the same binary fails again
 			retry = append(retry, "--skip-check", nextUpgrade)
 		}
 	}
@@ -206,9 +206,9 @@ func (p *plan) afterFailure() {
 	p.add(!slices.Contains(generic, reason) || len(p.all) == 0, r.FixOn(id))
 	p.unblockFeed(reasons.RequiredFirst)
 	p.add(reason == reasons.PrerequisiteFailed && r.Then&Retry != 0 && !IsRollback(run), "repeat the checks",
-		append([]string{"check"}, options(s, nil)...)...)
-	p.add(retries && r.Then&Retry != 0, "continue the "+Kind(run), slices.Concat(retry, options(s, nil))...)
-	if r.Then&NewRelease != 0 && Undoes(s) && !IsRollback(run) { // members still run the bad release
+		append([]string{"check"}, options(&s, nil)...)...)
+	p.add(retries && r.Then&Retry != 0, "continue the "+Kind(run), slices.Concat(retry, options(&s, nil))...)
+	if r.Then&NewRelease != 0 && Undoes(&s) && !IsRollback(run) { // members still run the bad release
 		p.rollback()
 	}
 	another := "install a fixed release"
@@ -217,16 +217,16 @@ func (p *plan) afterFailure() {
 	}
 	p.add(r.Then&NewRelease != 0 || p.unusableArchive() != "", another, p.install()...)
 	p.add(r.Then&Restage != 0 && p.unusableArchive() == "", "upload the release again", p.install()...)
-	p.add(retries && r.Then&RetrySame != 0, "try the same binary again", slices.Concat(retry, options(s, nil))...)
-	p.add(retries && r.Then&RetrySame != 0 && analysis(s).Evidence.Verdict == tracking.VerdictFailed,
+	p.add(retries && r.Then&RetrySame != 0, "try the same binary again", slices.Concat(retry, options(&s, nil))...)
+	p.add(retries && r.Then&RetrySame != 0 && analysis(&s).Evidence.Verdict == tracking.VerdictFailed,
 		"overrule the analysis, if the release is not at fault",
-		slices.Concat(retry, []string{"--skip-check", api.CheckCanary}, options(s, nil))...)
+		slices.Concat(retry, []string{"--skip-check", api.CheckCanary}, options(&s, nil))...)
 	p.add(retries && r.Then&(Retry|RetrySame) != 0 && len(down) > 0 && s.Fleet == nil,
-		"continue without "+names(down)+", if permanently lost", slices.Concat(retry, options(s, down))...)
+		"continue without "+names(down)+", if permanently lost", slices.Concat(retry, options(&s, down))...)
 	lost := reason == reasons.NoPrevious || reason == reasons.PreviousIsRunning || reason == reasons.PreviousChanged
 	p.add(IsRollback(run) && lost && s.Rollback != nil && len(s.Rollback.Members) > 0 && id != "",
-		"roll back without "+id, slices.Concat(retry, options(s, []string{id}))...)
-	p.add(failedForData(s) && hasCopy(s, id, run.To), restoreCopy, restoreCommand(s)...)
+		"roll back without "+id, slices.Concat(retry, options(&s, []string{id}))...)
+	p.add(failedForData(&s) && hasCopy(&s, id, run.To), restoreCopy, restoreCommand(&s)...)
 	if r.Then != 0 && !slices.ContainsFunc(p.all, func(st Step) bool { return slices.Contains(st.Command, "rollback") }) {
 		p.rollback()
 	}
@@ -234,9 +234,9 @@ func (p *plan) afterFailure() {
 }
 
 // stuckOnRelease reports whether a member is out of service on the new binary, and will not roll back automatically.
-func stuckOnRelease(s api.Status, id string) bool {
+func stuckOnRelease(s *api.Status, id string) bool {
 	return !IsRollback(s.Run) && slices.ContainsFunc(s.Members, func(m api.StatusMember) bool {
-		why := NotServing(s, m)
+		why := NotServing(s, &m)
 		return m.ID == id && m.Version == s.Run.To && (why == reasons.ServerNotReady || why != "" && m.NoWayBack)
 	})
 }
@@ -246,30 +246,30 @@ func (p *plan) atRest() {
 	s, feed, mixed := p.Status, cmp.Or(p.Feed, &api.StatusFeed{}), len(p.versions()) > 1
 	unready, alarmed := p.notServing(reasons.ServerNotReady), p.with(Alarmed)
 	if len(alarmed) == 0 {
-		alarmed = analysis(s).Degraded
+		alarmed = analysis(&s).Degraded
 	}
 	switch {
 	case feed.Withdrawn != "" && feed.Latest != "":
-		p.add(true, "install "+feed.Latest, startCommand(s, "latest")...)
+		p.add(true, "install "+feed.Latest, startCommand(&s, "latest")...)
 	case feed.Withdrawn != "":
 		p.add(true, "look for a fixed release", "available")
-	case len(unready)+len(alarmed) > 0 || analysis(s).Alarm != "":
+	case len(unready)+len(alarmed) > 0 || analysis(&s).Alarm != "":
 		p.add(len(unready) > 0, `run the "check" command to see why the readiness check fails on `+names(unready))
 		p.add(len(unready) == 0 && len(alarmed) > 0, "check the log of "+names(alarmed))
-		p.add(!Allows(s, "rollback") || !p.rollbackAdvisable(), "replace the release, if at fault", p.install()...)
-	case len(Tolerated(s)) > 0 && !IsRollback(s.Run) && mixed:
+		p.add(!Allows(&s, "rollback") || !p.rollbackAdvisable(), "replace the release, if at fault", p.install()...)
+	case len(Tolerated(&s)) > 0 && !IsRollback(s.Run) && mixed:
 		p.add(true, "try the failed members again", append(p.install(), "--skip-check", failedBefore)...)
 	case mixed || len(p.with(Drifted)) > 0 || len(p.notServing(reasons.Outdated)) > 0:
 		p.add(true, "install the release that should run everywhere", p.install()...)
 	default:
 		sound := len(p.with(OutOfService, Replaced, OnTrial, Damaged)) == 0 && len(p.all) == 0
-		unchanged := Finished(s) && IsRollback(s.Run) && s.Progress.Total > 0 && s.Progress.Skipped == s.Progress.Total
+		unchanged := Finished(&s) && IsRollback(s.Run) && s.Progress.Total > 0 && s.Progress.Skipped == s.Progress.Total
 		absent := s.Fleet == nil && len(p.notServing(reasons.MemberUnhealthy)) > 0 // even if it is excluded
 		p.unblockFeed(reasons.RequiredFirst, reasons.BelowFloor, reasons.NoPlatform)
-		p.add(sound && !absent && !unchanged && Allows(s, "commit"), "make "+names(p.versions())+" final (no rollback)", "commit")
+		p.add(sound && !absent && !unchanged && Allows(&s, "commit"), "make "+names(p.versions())+" final (no rollback)", "commit")
 	}
 	p.rollback()
-	p.add(analysis(s).Alarm != "" && len(analysis(s).Degraded) == 0, "end the alarm, if the release works", "resume")
+	p.add(analysis(&s).Alarm != "" && len(analysis(&s).Degraded) == 0, "end the alarm, if the release works", "resume")
 }
 
 // unblockFeed adds the manual step if the feed waits for one of those reasons.
@@ -282,27 +282,27 @@ func (p *plan) unblockFeed(among ...string) {
 // rollback adds the step to roll back, if the server allows it and it is advisable.
 func (p *plan) rollback() {
 	s := p.Status
-	text := "roll back to " + cmp.Or(Target(s), "the previous version")
-	if lostRollback(s) != "" {
-		text = "repeat the rollback to " + Target(s)
-	} else if Finished(s) && !IsRollback(s.Run) && analysis(s).Alarm == "" {
+	text := "roll back to " + cmp.Or(Target(&s), "the previous version")
+	if lostRollback(&s) != "" {
+		text = "repeat the rollback to " + Target(&s)
+	} else if Finished(&s) && !IsRollback(s.Run) && analysis(&s).Alarm == "" {
 		text = "if needed, " + text
 	}
 	if way := s.Rollback; way != nil && s.Fleet != nil && len(way.Cannot) > 0 { // no --forget names them
 		text += "; " + names(way.Cannot) + " may not keep it"
-	} else if leftUnready(s) {
+	} else if leftUnready(&s) {
 		text += ", which may not be ready"
 	}
-	p.add((Allows(s, "rollback") || resumesRollback(s)) && (s.Rollback == nil || p.rollbackAdvisable()) &&
-		!nothingToUndo(s), text, RollbackCommand(s)...)
+	p.add((Allows(&s, "rollback") || resumesRollback(&s)) && (s.Rollback == nil || p.rollbackAdvisable()) &&
+		!nothingToUndo(&s), text, RollbackCommand(&s)...)
 }
 
 // rollbackAdvisable reports whether there is a rollback target that is neither withdrawn nor too old for the shared
 // data.
 func (p *plan) rollbackAdvisable() bool {
-	to := Target(p.Status)
-	return to != "" && !tooOld(p.Status, to) && Withdrawal(p.Status, to) == ""
+	to := Target(&p.Status)
+	return to != "" && !tooOld(&p.Status, to) && Withdrawal(&p.Status, to) == ""
 }
 
 // install returns the command that installs an archive, with the flags that the cluster's state requires.
-func (p *plan) install() []string { return startCommand(p.Status, File) }
+func (p *plan) install() []string { return startCommand(&p.Status, File) }

@@ -44,7 +44,7 @@ type Trouble struct {
 }
 
 // Troubles returns what is wrong with each member, in the order of the kinds above.
-func Troubles(s api.Status, now time.Time) []Trouble { return at(s, now).troubles }
+func Troubles(s *api.Status, now time.Time) []Trouble { return at(s, now).troubles }
 
 // findTroubles fills m.troubles with the problems of all members, sorted by kind.
 func (m *moment) findTroubles() {
@@ -61,13 +61,13 @@ func (m *moment) findTroubles() {
 		if member.Duplicate {
 			add(Duplicated, Warning, "is several servers with the same ID", "An upgrade reaches only one of them")
 		}
-		if text := describeOld(*member); text != "" {
+		if text := describeOld(member); text != "" {
 			add(Lingering, Info, "still runs "+text, "An old process takes no new work, and blocks a commit")
 		}
-		if Working(m.Status) && InFlight(member.State) && m.Run != nil {
+		if Working(&m.Status) && InFlight(member.State) && m.Run != nil {
 			m.judgeTurn(member, add)
-		} else if !Excluded(m.Status, *member) &&
-			(!inRestart(m.Status, member.ID) || m.now.Sub(m.RollingRestart.Turn.Since) >= m.startTime+m.StopTimeout) {
+		} else if !Excluded(&m.Status, member) &&
+			(!inRestart(&m.Status, member.ID) || m.now.Sub(m.RollingRestart.Turn.Since) >= m.startTime+m.StopTimeout) {
 			m.judgeService(member, add)
 			m.judgeFiles(member, add)
 		}
@@ -88,7 +88,7 @@ func (m *moment) judgeTurn(member *api.StatusMember, add addTrouble) {
 	switch reason := value(member.Reason); {
 	case member.Since == nil || m.now.Sub(*member.Since) < m.startTime:
 		return
-	case Restarting(*member):
+	case Restarting(member):
 		t = add(Overdue, Critical, "is not responding after its restart into "+m.Run.To, "")
 		if member.State == string(tracking.Rejoining) { // no request is sent to it before this state
 			t.Detail = member.Silent
@@ -100,12 +100,12 @@ func (m *moment) judgeTurn(member *api.StatusMember, add addTrouble) {
 	default:
 		return
 	}
-	if member.PutBackAt != nil && Reversible(m.Status, *member) {
+	if member.PutBackAt != nil && Reversible(&m.Status, *member) {
 		t.Severity, t.Deadline = Warning, *member.PutBackAt
 		t.Then = "Unless it recovers, it rolls back to " + m.Run.From
 	} else if member.Until != nil {
 		t.Then, t.Deadline = "Unless it recovers, its "+Kind(m.Run)+" fails", *member.Until
-		if !IsRollback(m.Run) && !Reversible(m.Status, *member) {
+		if !IsRollback(m.Run) && !Reversible(&m.Status, *member) {
 			t.Then = "NoWayBack rules out a rollback. " + t.Then
 		} else if m.Fleet != nil && !member.Healthy && (IsRollback(m.Run) || m.Run.GoesBack != nil) {
 			t.Then = "Unless it recovers, the rollback stops waiting for it"
@@ -123,23 +123,23 @@ func (m *moment) judgeService(member *api.StatusMember, add addTrouble) {
 		message := strings.TrimPrefix(value(member.Message), member.ID+" ")
 		add(Failed, Warning, "failed its "+Kind(s.Run), cmp.Or(message, value(member.Reason)))
 	}
-	switch reason := NotServing(s, *member); {
+	switch reason := NotServing(&s, member); {
 	case !member.Healthy:
 		add(Unresponsive, severity, "is not responding", member.Silent)
 	case reason != "":
 		add(OutOfService, severity, "is not serving: "+ReasonOf(reason).Summary, "")
-	case (waitsFor(s, reasons.TooManyDown) || waitsFor(s, reasons.QuorumAtRisk)) && m.awaits(member.ID):
+	case (waitsFor(&s, reasons.TooManyDown) || waitsFor(&s, reasons.QuorumAtRisk)) && m.awaits(member.ID):
 		add(OutOfService, Warning, "counts as unavailable, and blocks the run", "")
 	}
 	if member.Bake != nil && member.Bake.Alarm != "" {
 		add(Alarmed, Critical, "raised an alarm in the bake time", member.Bake.Alarm)
 	}
 	busy := value(member.Reason) == reasons.MemberBusy && member.Until != nil
-	if busy && s.Paused == nil && !(waitsFor(s, reasons.MemberBusy) && s.Waiting.Member == member.ID) {
+	if busy && s.Paused == nil && !(waitsFor(&s, reasons.MemberBusy) && s.Waiting.Member == member.ID) {
 		t := add(Noted, Info, "is busy", value(member.Message))
 		t.Then, t.Deadline = "Even if it stays busy, its upgrade goes on", *member.Until
 	}
-	if expected := Expected(s, *member); expected != "" {
+	if expected := Expected(&s, member); expected != "" {
 		t := add(Drifted, Warning, "runs "+member.Version+", but should run "+expected, "")
 		if s.Fleet != nil && slices.Contains(s.Fleet.CatchingUp, member.ID) {
 			t.Severity, t.Detail = Info, "It is catching up"
@@ -163,7 +163,7 @@ func (m *moment) judgeFiles(member *api.StatusMember, add addTrouble) {
 		add(Replaced, Warning, "had its binary replaced outside an upgrade",
 			"Its next restart runs that file; restore the original unless that is intended")
 	}
-	if Staged(m.Status) && (distrusts(*member) || !member.Holds && value(member.Message) != "") {
+	if Staged(&m.Status) && (distrusts(*member) || !member.Holds && value(member.Message) != "") {
 		add(Refusing, Warning, "has not accepted the archive", cmp.Or(value(member.Message), value(member.Reason)))
 	}
 	if end := member.Certificate; end != nil {
@@ -177,7 +177,7 @@ func (m *moment) judgeFiles(member *api.StatusMember, add addTrouble) {
 
 // describeOld describes the old processes that m still runs after hand-overs, with their connections and jobs. It omits
 // one that only stands by during a trial.
-func describeOld(m api.StatusMember) string {
+func describeOld(m *api.StatusMember) string {
 	var texts []string
 	for _, p := range m.Old {
 		facts := []string{"process " + strconv.Itoa(p.PID)}

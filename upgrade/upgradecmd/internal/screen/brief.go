@@ -13,7 +13,7 @@ import (
 // briefScreen lays out the status of a large cluster in height lines: head, the waves and counts, member rows, and
 // tail. The rows get the remaining space. If that is too little, blank lines are dropped first, and then the lines
 // about waves.
-func briefScreen(v term.View, s api.Status, head, tail []string, height int) []string {
+func briefScreen(v term.View, s *api.Status, head, tail []string, height int) []string {
 	waves, counts := wavesLines(v, s), countLines(v, s)
 	spare := height - len(head) - len(counts)
 	if !situation.Ended(s) {
@@ -48,7 +48,7 @@ const (
 )
 
 // briefPlain returns the members that a brief plain status lists, and the line that counts the others.
-func briefPlain(v term.View, s api.Status) (members []api.StatusMember, more []string) {
+func briefPlain(v term.View, s *api.Status) (members []api.StatusMember, more []string) {
 	shown, rest := notables(v, s, plainRows)
 	for _, m := range shown {
 		members = append(members, *m.StatusMember)
@@ -61,7 +61,7 @@ func briefPlain(v term.View, s api.Status) (members []api.StatusMember, more []s
 }
 
 // briefDataFiles summarizes the data that members have set aside or copied, with total sizes instead of paths.
-func briefDataFiles(s api.Status) (texts []string) {
+func briefDataFiles(s *api.Status) (texts []string) {
 	var aside, copied []string
 	var asideSize, copiedSize int64
 	add := func(ids *[]string, size *int64, id string, files []api.DataFile) {

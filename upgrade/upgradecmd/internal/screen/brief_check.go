@@ -116,7 +116,7 @@ func briefChecks(v term.View, checks []api.Check) (shown []api.Check, more []str
 }
 
 // briefSteps returns the table of a large plan, with one row for all members that have the same versions and reason.
-func briefSteps(v term.View, p api.PlanReport) []string {
+func briefSteps(v term.View, p *api.PlanReport) []string {
 	var ways [][3]string
 	who := map[[3]string][]string{}
 	for _, step := range p.Steps {
@@ -151,7 +151,7 @@ func briefSteps(v term.View, p api.PlanReport) []string {
 }
 
 // plannedZones counts the members of a large plan by zone; "" if none has one.
-func plannedZones(v term.View, p api.PlanReport) string {
+func plannedZones(v term.View, p *api.PlanReport) string {
 	if len(p.Steps) <= situation.MaxListed || !slices.ContainsFunc(p.Steps, func(step api.PlanStep) bool { return step.Zone != "" }) {
 		return ""
 	}

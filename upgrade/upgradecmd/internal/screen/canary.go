@@ -16,7 +16,7 @@ func verdictText(a tracking.Analysis) string {
 }
 
 // canaryLines formats the verdict of canary analysis, and the traffic before and after the restart.
-func canaryLines(v term.View, s api.Status) []string {
+func canaryLines(v term.View, s *api.Status) []string {
 	if s.Analysis == nil {
 		return nil
 	} else if v.Plain {
@@ -73,7 +73,7 @@ func canaryPlain(v term.View, s api.StatusAnalysis) string {
 
 // canaryNews returns a key that changes when canary analysis has something new to log, or "" if there is nothing. Each
 // verdict is logged once; in a large run, only alarms are.
-func canaryNews(v term.View, s api.Status) string {
+func canaryNews(v term.View, s *api.Status) string {
 	a := s.Analysis
 	switch {
 	case a == nil || !situation.Working(s):

@@ -43,18 +43,18 @@ func oneLine(v term.View, parts []string) string {
 
 func zoneText(zone string) string { return cmp.Or(term.Clean(zone), "(none)") }
 
-func hasZones(s api.Status) bool {
+func hasZones(s *api.Status) bool {
 	return slices.ContainsFunc(s.Members, func(m api.StatusMember) bool { return m.Zone != "" })
 }
 
 // stateWord returns the one-word state under which m is listed and counted.
-func stateWord(s api.Status, m api.StatusMember) string {
+func stateWord(s *api.Status, m *api.StatusMember) string {
 	switch {
-	case situation.Idle(s) && m.Healthy && situation.NotServing(s, m) != "":
+	case situation.Idle(*s) && m.Healthy && situation.NotServing(s, m) != "":
 		return "unavailable"
-	case situation.Idle(s) && m.Healthy:
+	case situation.Idle(*s) && m.Healthy:
 		return "healthy"
-	case situation.Idle(s):
+	case situation.Idle(*s):
 		return "silent"
 	case situation.Staged(s) && m.Holds:
 		return "verified"
@@ -72,15 +72,15 @@ type census struct {
 }
 
 // censusOf counts the members of s by version, state and zone.
-func censusOf(s api.Status) census {
+func censusOf(s *api.Status) census {
 	c := census{versions: counts{}, states: counts{}, zones: counts{}, doneIn: counts{}, busyIn: counts{}}
 	for _, m := range s.Members {
 		zone := zoneText(m.Zone)
-		c.versions[VersionOf(m)]++
-		c.states[stateWord(s, m)]++
+		c.versions[VersionOf(&m)]++
+		c.states[stateWord(s, &m)]++
 		c.zones[zone]++
 		switch {
-		case situation.InFlight(m.State) && !situation.Idle(s):
+		case situation.InFlight(m.State) && !situation.Idle(*s):
 			c.inFlight++
 			c.busyIn[zone]++
 		case !m.Healthy:
@@ -118,7 +118,7 @@ func (c census) statesText() string {
 
 // zoneParts returns the progress of each zone, starting with those being upgraded. Outside a run, it returns their
 // sizes.
-func (c census) zoneParts(s api.Status) []string {
+func (c census) zoneParts(s *api.Status) []string {
 	if s.Status != string(tracking.Working) && !situation.Ended(s) {
 		return c.zones.parts("%d in %s")
 	}
@@ -133,7 +133,7 @@ func (c census) zoneParts(s api.Status) []string {
 }
 
 // countLines returns lines that count the members of a large cluster by state, version and zone.
-func countLines(v term.View, s api.Status) []string {
+func countLines(v term.View, s *api.Status) []string {
 	if !situation.Large(s) {
 		return nil
 	}
@@ -147,7 +147,7 @@ func countLines(v term.View, s api.Status) []string {
 }
 
 // countsPlain returns key=value lines that count the members of a large cluster by state, version and zone.
-func countsPlain(v term.View, s api.Status) (lines []string) {
+func countsPlain(v term.View, s *api.Status) (lines []string) {
 	if !situation.Large(s) {
 		return nil
 	}

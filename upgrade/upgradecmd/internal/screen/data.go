@@ -8,7 +8,7 @@ import (
 )
 
 // onMember returns " on ID" for m, or "" for a standalone server.
-func onMember(s api.Status, m api.StatusMember) string {
+func onMember(s *api.Status, m *api.StatusMember) string {
 	if situation.Single(s) {
 		return ""
 	}
@@ -16,7 +16,7 @@ func onMember(s api.Status, m api.StatusMember) string {
 }
 
 // dataLines describes what happened to the data of members that rolled back.
-func dataLines(v term.View, s api.Status) (lines []string) {
+func dataLines(v term.View, s *api.Status) (lines []string) {
 	var grave, kept []string
 	for _, m := range s.Members {
 		if m.Data == nil || m.Data.Outcome == "" {
@@ -45,7 +45,7 @@ func fileText(f api.DataFile) string {
 
 // DataFiles describes the data files that a commit would delete: first those set aside, and then the pre-upgrade
 // copies.
-func DataFiles(v term.View, s api.Status) (texts []string) {
+func DataFiles(v term.View, s *api.Status) (texts []string) {
 	if v.Brief {
 		return briefDataFiles(s)
 	}
@@ -55,17 +55,17 @@ func DataFiles(v term.View, s api.Status) (texts []string) {
 			continue
 		}
 		for _, f := range m.Data.Aside {
-			texts = append(texts, "data that was set aside"+onMember(s, m)+", and exists nowhere else: "+fileText(f))
+			texts = append(texts, "data that was set aside"+onMember(s, &m)+", and exists nowhere else: "+fileText(f))
 		}
 		for _, f := range m.Data.Copies {
-			copies = append(copies, "the copy of the data for "+term.Clean(f.Version)+onMember(s, m)+": "+fileText(f))
+			copies = append(copies, "the copy of the data for "+term.Clean(f.Version)+onMember(s, &m)+": "+fileText(f))
 		}
 	}
 	return append(texts, copies...)
 }
 
 // dataFileLines formats the retained data files as rows of the status screen.
-func dataFileLines(v term.View, s api.Status) (lines []string) {
+func dataFileLines(v term.View, s *api.Status) (lines []string) {
 	for _, text := range DataFiles(v, s) {
 		lines = append(lines, Row(v, "kept", text)...)
 	}
@@ -73,7 +73,7 @@ func dataFileLines(v term.View, s api.Status) (lines []string) {
 }
 
 // dataPlain returns key=value lines for the members' retained data files, and for their data's state after a rollback.
-func dataPlain(v term.View, s api.Status) (lines []string) {
+func dataPlain(v term.View, s *api.Status) (lines []string) {
 	for _, m := range s.Members {
 		d, who := m.Data, "member="+term.Clean(m.ID)
 		if d == nil || v.Brief {
@@ -100,14 +100,14 @@ func dataPlain(v term.View, s api.Status) (lines []string) {
 
 // RollbackData returns a sentence for each member whose data a rollback to the version to would replace or leave
 // unchecked.
-func RollbackData(s api.Status, to string, restore bool) (texts []string) {
+func RollbackData(s *api.Status, to string, restore bool) (texts []string) {
 	for _, m := range s.Members {
 		switch copy := m.Data.CopyFor(to); {
 		case m.Data == nil || deref(m.Previous) != to:
 		case restore && copy != nil:
-			texts = append(texts, RestoreText(onMember(s, m), *copy))
+			texts = append(texts, RestoreText(onMember(s, &m), *copy))
 		case !restore && m.Data.PreviousUnchecked:
-			texts = append(texts, term.Clean(to)+onMember(s, m)+
+			texts = append(texts, term.Clean(to)+onMember(s, &m)+
 				" has an earlier version of the library, and does not check the data at its start.")
 		}
 	}
@@ -115,7 +115,7 @@ func RollbackData(s api.Status, to string, restore bool) (texts []string) {
 }
 
 // plannedData returns the plan's notes on data, or a warning if the server is too old to provide any.
-func plannedData(p api.PlanReport) []string {
+func plannedData(p *api.PlanReport) []string {
 	if p.Data == nil {
 		return []string{p.From +
 			" has an earlier version of the library: if a rollback starts it, it does not check whether it can read the data"}

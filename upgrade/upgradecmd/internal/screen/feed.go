@@ -141,7 +141,7 @@ func AvailableText(v term.View, f api.StatusFeed) []string {
 }
 
 // bakeLines describes until when the new version is monitored after the upgrade. It returns nil outside a bake time.
-func bakeLines(v term.View, s api.Status) (lines []string) {
+func bakeLines(v term.View, s *api.Status) (lines []string) {
 	var last *api.StatusBake
 	crashes := 0
 	for _, m := range s.Members {
@@ -164,7 +164,7 @@ func bakeLines(v term.View, s api.Status) (lines []string) {
 }
 
 // feedPlain returns key=value lines about the bake time and the release feed.
-func feedPlain(v term.View, s api.Status) (lines []string) {
+func feedPlain(v term.View, s *api.Status) (lines []string) {
 	stamp := func(name string, t time.Time) string {
 		if t.IsZero() {
 			return ""

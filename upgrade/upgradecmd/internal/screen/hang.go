@@ -17,7 +17,7 @@ import (
 
 // startedVersion returns the version to display for m: the one that it is starting during a restart, or else the one
 // that it runs.
-func startedVersion(s api.Status, m api.StatusMember) string {
+func startedVersion(s *api.Status, m *api.StatusMember) string {
 	if situation.Restarting(m) && s.Run != nil && s.Status == string(tracking.Working) {
 		return VersionText(s.Run.To)
 	}
@@ -25,13 +25,13 @@ func startedVersion(s api.Status, m api.StatusMember) string {
 }
 
 // PutBackOn returns the command line for a local rollback on the machine of the member id.
-func PutBackOn(v term.View, s api.Status, id string, flags ...string) string {
+func PutBackOn(v term.View, s *api.Status, id string, flags ...string) string {
 	return localCommand(v, s, id, "put-back", flags...)
 }
 
 // localCommand returns a command for the machine of the member id. If its binary has the same name as this one, the
 // command starts with its path. Any other binary may lack the commands, and is passed with --program.
-func localCommand(v term.View, s api.Status, id, name string, flags ...string) string {
+func localCommand(v term.View, s *api.Status, id, name string, flags ...string) string {
 	file := ""
 	if id == s.ObservedBy || situation.Single(s) {
 		file = s.ProgramPath
@@ -54,7 +54,7 @@ func localCommand(v term.View, s api.Status, id, name string, flags ...string) s
 // SilentLines explains how to roll back a server that has been unresponsive for the duration silent, and may hang on a
 // new version. It returns nil unless a reversible upgrade was in progress and the restart is overdue. The caller must
 // not truncate or wrap the command.
-func SilentLines(v term.View, last api.Status, silent time.Duration) []string {
+func SilentLines(v term.View, last *api.Status, silent time.Duration) []string {
 	if !situation.Working(last) || silent < situation.MinStartTime+situation.StopTime(last) ||
 		!situation.Reversible(last, silentMemberOf(last)) {
 		return nil
@@ -75,7 +75,7 @@ func SilentLines(v term.View, last api.Status, silent time.Duration) []string {
 }
 
 // SilentID returns the member that most likely hangs if none has responded since last; "" if that is ambiguous.
-func SilentID(last api.Status) string {
+func SilentID(last *api.Status) string {
 	switch busy := situation.InFlightIDs(last); {
 	case len(busy) == 0, slices.Contains(busy, last.ObservedBy):
 		return last.ObservedBy
@@ -87,7 +87,7 @@ func SilentID(last api.Status) string {
 
 // silentMemberOf returns the member that most likely hangs after the status last, or the zero value if that is
 // ambiguous.
-func silentMemberOf(last api.Status) api.StatusMember {
+func silentMemberOf(last *api.Status) api.StatusMember {
 	id := SilentID(last)
 	if i := slices.IndexFunc(last.Members, func(m api.StatusMember) bool { return m.ID == id }); i >= 0 {
 		return last.Members[i]
@@ -96,7 +96,7 @@ func silentMemberOf(last api.Status) api.StatusMember {
 }
 
 // absentLines describes a server that has been unresponsive for the duration silent, during its planned restart.
-func absentLines(v term.View, last api.Status, silent time.Duration) []string {
+func absentLines(v term.View, last *api.Status, silent time.Duration) []string {
 	text := "No response for " + term.SpanText(silent)
 	if m := silentMemberOf(last); silent < situation.MinStartTime {
 		text += ": the server is restarting"

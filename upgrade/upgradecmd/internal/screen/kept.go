@@ -7,7 +7,7 @@ import (
 )
 
 // StagedWord names what unstage would remove: "archive", or "record" for a rollback that has no archive.
-func StagedWord(s api.Status) string {
+func StagedWord(s *api.Status) string {
 	if situation.IsRollback(s.Run) && s.Run.Archive == "" {
 		return "record"
 	}
@@ -21,7 +21,7 @@ type Keep struct {
 }
 
 // KeptPhrase names the previous versions, and the members that keep them; "" if there are none.
-func KeptPhrase(s api.Status) string {
+func KeptPhrase(s *api.Status) string {
 	text := KeptList(s, KeptOn(s), " is kept", ", ", "")
 	if text != "" && situation.Irreversible(s) {
 		text += ", but NoWayBack rules out a rollback"
@@ -31,7 +31,7 @@ func KeptPhrase(s api.Status) string {
 
 // KeptList formats previous versions and the members that keep them. say follows the first version, and between
 // separates the entries. On a standalone server, where replaces the members' names.
-func KeptList(s api.Status, list []Keep, say, between, where string) string {
+func KeptList(s *api.Status, list []Keep, say, between, where string) string {
 	parts := make([]string, len(list))
 	for i, k := range list {
 		if !situation.Single(s) {
@@ -44,7 +44,7 @@ func KeptList(s api.Status, list []Keep, say, between, where string) string {
 }
 
 // KeptOn groups the members of s by the previous version that they keep, in order of first appearance.
-func KeptOn(s api.Status) []Keep {
+func KeptOn(s *api.Status) []Keep {
 	var list []Keep
 	for _, m := range s.Members {
 		version := term.Clean(deref(m.Previous))

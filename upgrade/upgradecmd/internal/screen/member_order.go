@@ -16,12 +16,12 @@ import (
 // inUpgradeOrder returns a copy of members sorted by progress, with a pending leader last.
 func inUpgradeOrder(members []api.StatusMember) []api.StatusMember {
 	sorted := slices.Clone(members)
-	stable.Sort(sorted, func(a, b api.StatusMember) int { return rank(a) - rank(b) })
+	stable.Sort(sorted, func(a, b api.StatusMember) int { return rank(&a) - rank(&b) })
 	return sorted
 }
 
 // rank returns the position of m in the table: done, in progress or failed, pending, and finally a pending leader.
-func rank(m api.StatusMember) int {
+func rank(m *api.StatusMember) int {
 	switch {
 	case m.State == string(tracking.Done), m.State == string(tracking.Skipped):
 		return 0
@@ -44,7 +44,7 @@ func fit(all []api.StatusMember, n int, limited bool) (shown, rest []api.StatusM
 	for i := range order {
 		order[i] = i
 	}
-	sort.SliceStable(order, func(a, b int) bool { return urgency(all[order[a]]) > urgency(all[order[b]]) })
+	sort.SliceStable(order, func(a, b int) bool { return urgency(&all[order[a]]) > urgency(&all[order[b]]) })
 	keep := make(map[int]bool, n)
 	for _, i := range order[:n] {
 		keep[i] = true
@@ -60,7 +60,7 @@ func fit(all []api.StatusMember, n int, limited bool) (shown, rest []api.StatusM
 }
 
 // urgency rates how important it is to show m when not all members fit. Higher is more important.
-func urgency(m api.StatusMember) int {
+func urgency(m *api.StatusMember) int {
 	switch {
 	case m.State == string(tracking.TurnFailed) || m.State == "reverted":
 		return 3

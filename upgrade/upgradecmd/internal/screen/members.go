@@ -15,16 +15,16 @@ import (
 )
 
 // Product returns the escaped product name, or "the server" if it is unknown.
-func Product(s api.Status) string {
+func Product(s *api.Status) string {
 	return cmp.Or(term.Clean(s.Product), "the server")
 }
 
 // headline returns one line with the run's versions and progress.
-func headline(v term.View, s api.Status) string {
+func headline(v term.View, s *api.Status) string {
 	if s.Run == nil {
 		return Product(s)
 	}
-	return title(s) + "   " + howFar(v, s)
+	return title(s) + "   " + howFar(v, *s)
 }
 
 // howFar describes the run's state, duration and progress for the headline.
@@ -40,11 +40,11 @@ func howFar(v term.View, s api.Status) string {
 		word += " for " + term.SpanText(v.Now.Sub(*run.StartedAt))
 	}
 	head := word
-	if !situation.Single(s) && s.Status == string(tracking.Working) {
-		head += "   " + progressText(s)
+	if !situation.Single(&s) && s.Status == string(tracking.Working) {
+		head += "   " + progressText(&s)
 		s.ObservedAt = v.Now
 		if s.Waves == nil { // else the line about the waves has it
-			head += leftSuffix(s)
+			head += leftSuffix(&s)
 		}
 	}
 	switch {
@@ -52,14 +52,14 @@ func howFar(v term.View, s api.Status) string {
 		head += "   " + v.Yellow("CANCELLING")
 	case s.Paused != nil:
 		head += "   " + v.Yellow("PAUSED")
-	case s.Waiting != nil && !situation.Soaking(s):
+	case s.Waiting != nil && !situation.Soaking(&s):
 		head += "   " + v.Yellow("WAITING")
 	}
 	return head
 }
 
 // title returns the run's product and versions, and marks a rollback as such.
-func title(s api.Status) string {
+func title(s *api.Status) string {
 	text := Product(s) + " " + versions(s.Run.From, s.Run.To)
 	if situation.IsRollback(s.Run) && s.Run.From == s.Run.To { // the preceding run was cancelled
 		text = Product(s) + " back to " + VersionText(s.Run.To)
@@ -71,7 +71,7 @@ func title(s api.Status) string {
 }
 
 // progressText returns a text such as "3 of 5 done". Skipped members count as done.
-func progressText(s api.Status) string {
+func progressText(s *api.Status) string {
 	skipped := skippedCount(s)
 	text := fmt.Sprintf("%d of %d done", s.Progress.Done+skipped, s.Progress.Total)
 	if skipped > 0 {
@@ -99,7 +99,7 @@ func VersionText(version string) string {
 
 // memberLines returns the table of members, or the current step of a standalone server,
 // in at most limit lines; 0 is no limit.
-func memberLines(v term.View, s api.Status, limit int) []string {
+func memberLines(v term.View, s *api.Status, limit int) []string {
 	if len(s.Members) == 0 {
 		return nil
 	}
@@ -130,8 +130,8 @@ func memberLines(v term.View, s api.Status, limit int) []string {
 	shown, rest := fit(inUpgradeOrder(s.Members), limit-1, limit > 0)
 	for _, m := range shown {
 		row := []string{
-			memberSign(v, s, m), term.Clean(m.ID), term.Clean(m.Role), startedVersion(s, m),
-			stepBar(v.Style, m.State), memberFor(v, m), memberUntil(v, s, m),
+			memberSign(v, s, &m), term.Clean(m.ID), term.Clean(m.Role), startedVersion(s, &m),
+			stepBar(v.Style, m.State), memberFor(v, &m), memberUntil(v, s, &m),
 		}
 		if zones {
 			row[2] = term.Clean(m.Zone)
@@ -154,7 +154,7 @@ func memberLines(v term.View, s api.Status, limit int) []string {
 }
 
 // stagingLines describes which members have the archive.
-func stagingLines(v term.View, s api.Status) []string {
+func stagingLines(v term.View, s *api.Status) []string {
 	parts := make([]string, len(s.Members))
 	for i, m := range s.Members {
 		switch {
@@ -172,10 +172,10 @@ func stagingLines(v term.View, s api.Status) []string {
 }
 
 // messages formats the latest message of each member that is being upgraded.
-func messages(v term.View, s api.Status, members []api.StatusMember) []string {
+func messages(v term.View, s *api.Status, members []api.StatusMember) []string {
 	var lines []string
 	for _, m := range members {
-		if s.Waiting != nil && deref(m.Message) == s.Waiting.Message || situation.Restarting(m) {
+		if s.Waiting != nil && deref(m.Message) == s.Waiting.Message || situation.Restarting(&m) {
 			continue // shown in full elsewhere
 		}
 		if situation.InFlight(m.State) && deref(m.Message) != "" {
@@ -186,7 +186,7 @@ func messages(v term.View, s api.Status, members []api.StatusMember) []string {
 }
 
 // standaloneLines shows the current upgrade step of a standalone server.
-func standaloneLines(v term.View, s api.Status, m api.StatusMember) []string {
+func standaloneLines(v term.View, s *api.Status, m api.StatusMember) []string {
 	if s.Run == nil || s.Status == string(tracking.Staged) || s.Status == string(tracking.Staging) {
 		return nil
 	}
@@ -194,14 +194,14 @@ func standaloneLines(v term.View, s api.Status, m api.StatusMember) []string {
 	if m.Since != nil && situation.InFlight(m.State) {
 		line += " for " + term.SpanText(v.Now.Sub(*m.Since))
 	}
-	if until := untilOf(v, s, m); until != nil {
+	if until := untilOf(v, s, &m); until != nil {
 		line += ", until " + v.Clock(*until)
 	}
 	return append([]string{line}, messages(v, s, []api.StatusMember{m})...)
 }
 
 // memberSign returns the symbol for m in the table: failed, done, in progress, or none.
-func memberSign(v term.View, s api.Status, m api.StatusMember) string {
+func memberSign(v term.View, s *api.Status, m *api.StatusMember) string {
 	switch {
 	case deref(m.Reason) == reasons.Forgotten:
 		return ""
@@ -266,7 +266,7 @@ func stepBar(st term.Style, state string) string {
 }
 
 // memberFor returns the FOR column of m: its time in the current step, or the duration of its completed upgrade.
-func memberFor(v term.View, m api.StatusMember) string {
+func memberFor(v term.View, m *api.StatusMember) string {
 	switch {
 	case !m.Healthy && !situation.InFlight(m.State):
 		return "" // its current health matters more than its past turn
@@ -280,7 +280,7 @@ func memberFor(v term.View, m api.StatusMember) string {
 
 // untilOf returns the next deadline to display for an upgrading member, or nil. It ignores the limit of the whole turn,
 // which is an hour away and would be replaced by a nearer one a second later.
-func untilOf(v term.View, s api.Status, m api.StatusMember) *time.Time {
+func untilOf(v term.View, s *api.Status, m *api.StatusMember) *time.Time {
 	switch w := s.Waiting; {
 	case situation.Restarting(m) && m.PutBackAt != nil:
 		return m.PutBackAt
@@ -291,7 +291,7 @@ func untilOf(v term.View, s api.Status, m api.StatusMember) *time.Time {
 }
 
 // memberUntil returns the UNTIL column of m: its next deadline, or a note on its order or health.
-func memberUntil(v term.View, s api.Status, m api.StatusMember) string {
+func memberUntil(v term.View, s *api.Status, m *api.StatusMember) string {
 	switch until := untilOf(v, s, m); {
 	case until != nil:
 		return v.Clock(*until)
@@ -310,7 +310,7 @@ func memberUntil(v term.View, s api.Status, m api.StatusMember) string {
 }
 
 // VersionOf returns the escaped version of m, or "?" if m has not reported one.
-func VersionOf(m api.StatusMember) string {
+func VersionOf(m *api.StatusMember) string {
 	return VersionText(m.Version)
 }
 

@@ -67,7 +67,7 @@ func Abridged(ids []string) string {
 }
 
 // NamesOf joins ids with between. In a large cluster, it names the first few and counts the rest.
-func NamesOf(s api.Status, ids []string, between string) string {
+func NamesOf(s *api.Status, ids []string, between string) string {
 	if situation.Large(s) {
 		return Abridged(ids)
 	}
@@ -75,7 +75,7 @@ func NamesOf(s api.Status, ids []string, between string) string {
 }
 
 // sentenceOf lists ids as "a, b and c". In a large cluster, it names the first few and counts the rest.
-func sentenceOf(s api.Status, ids []string) string {
+func sentenceOf(s *api.Status, ids []string) string {
 	if situation.Large(s) {
 		return Abridged(ids)
 	}
@@ -83,7 +83,7 @@ func sentenceOf(s api.Status, ids []string) string {
 }
 
 // CountOf joins ids with spaces. In a large cluster, it only counts them, as in "997 members".
-func CountOf(s api.Status, ids []string) string {
+func CountOf(s *api.Status, ids []string) string {
 	if situation.Large(s) && len(ids) > 1 {
 		return humanize.Count(len(ids), "member", "members")
 	}
@@ -91,7 +91,7 @@ func CountOf(s api.Status, ids []string) string {
 }
 
 // PartsOf joins parts with between. In a large cluster, it keeps the first few and counts the rest.
-func PartsOf(s api.Status, parts []string, between string) string {
+func PartsOf(s *api.Status, parts []string, between string) string {
 	if situation.Large(s) {
 		return andMore(parts, maxParts, between)
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // PlanText returns the output of the plan command. file is the archive argument, or "".
-func PlanText(v term.View, p api.PlanReport, file string) []string {
+func PlanText(v term.View, p *api.PlanReport, file string) []string {
 	single := len(p.Steps) <= 1
 	head := "Plan " + term.Clean(p.ID) + "   " + strings.TrimSpace(term.Clean(p.Product)+" "+versions(p.From, p.To))
 	if single {
@@ -70,7 +70,7 @@ func planRows(v term.View, word string, texts ...string) (lines []string) {
 }
 
 // planWaves describes the zones, waves and failure limits of a plan.
-func planWaves(v term.View, p api.PlanReport) []string {
+func planWaves(v term.View, p *api.PlanReport) []string {
 	lines := planRows(v, "Zones", plannedZones(v, p))
 	if w := p.Waves; w != nil {
 		text := wavesText(w) + ", " + paceText(w)
@@ -83,7 +83,7 @@ func planWaves(v term.View, p api.PlanReport) []string {
 }
 
 // planGates describes the preconditions of each upgrade step, and the time limit for a member.
-func planGates(v term.View, p api.PlanReport) []string {
+func planGates(v term.View, p *api.PlanReport) []string {
 	steady, limit := term.LimitText(p.Limits.MinHealthy), term.LimitText(p.Limits.Member)
 	if len(p.Steps) <= 1 {
 		return append(planRows(v, "Rules", "done when         restarted, new binary runs, ready for "+steady),
@@ -111,7 +111,7 @@ func planGates(v term.View, p api.PlanReport) []string {
 }
 
 // planCost describes the impact on clients, and the rollback target.
-func planCost(v term.View, p api.PlanReport) (lines []string) {
+func planCost(v term.View, p *api.PlanReport) (lines []string) {
 	if len(p.Cost) > 0 && !v.Brief {
 		lines = []string{""}
 	}
@@ -119,7 +119,7 @@ func planCost(v term.View, p api.PlanReport) (lines []string) {
 		planRows(v, "Data", plannedData(p)...), planRows(v, "Bake", p.Bake...))
 }
 
-func planStandalone(v term.View, p api.PlanReport) []string {
+func planStandalone(v term.View, p *api.PlanReport) []string {
 	if len(p.Steps) == 0 {
 		return []string{"Server     nothing to do"}
 	}
@@ -137,7 +137,7 @@ func planStandalone(v term.View, p api.PlanReport) []string {
 	return lines
 }
 
-func planTable(v term.View, p api.PlanReport) []string {
+func planTable(v term.View, p *api.PlanReport) []string {
 	wide := v.Width >= 120
 	t := term.Table{Min: []int{1, 6, 6, 6}}
 	if wide {

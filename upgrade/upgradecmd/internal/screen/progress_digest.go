@@ -53,7 +53,7 @@ func (d *Digest) Line(v term.View, l tracking.Line) (tracking.Line, bool) {
 }
 
 // Status returns a line for each new wave and quarter of the members; if waves are not reported, for each tenth.
-func (d *Digest) Status(s api.Status) (tracking.Line, bool) {
+func (d *Digest) Status(s *api.Status) (tracking.Line, bool) {
 	if s.Status != string(tracking.Working) {
 		return tracking.Line{}, false
 	}
@@ -73,7 +73,7 @@ func (d *Digest) Status(s api.Status) (tracking.Line, bool) {
 }
 
 // progressSummary describes the progress of a large run on one line.
-func progressSummary(s api.Status) string {
+func progressSummary(s *api.Status) string {
 	text := fmt.Sprintf("%s, %d in flight", progressText(s), len(situation.InFlightIDs(s)))
 	if w := s.Waves; w != nil && w.Current > 0 {
 		text += ", wave " + waveText(w)

@@ -69,7 +69,7 @@ func (r *plainReporter) Close() {
 func (r *plainReporter) pulse() {
 	now := time.Now()
 	v := r.view(r.ahead)
-	if w := r.latest.Waiting; v.Brief && w != nil && !situation.Soaking(r.latest) &&
+	if w := r.latest.Waiting; v.Brief && w != nil && !situation.Soaking(&r.latest) &&
 		v.Now.Sub(w.Since) >= situation.LongWait && !sameWait(r.waiting, w) {
 		r.waiting = w
 		r.say("waiting " + waitingPlain(v, w))
@@ -79,12 +79,12 @@ func (r *plainReporter) pulse() {
 	}
 	if r.waiting != nil {
 		text := "still waiting, " + term.PlainSpan(now.Add(r.ahead).Sub(r.waiting.Since))
-		r.say(strings.Join(append([]string{text}, rescueLines(v, r.latest)...), ". "))
+		r.say(strings.Join(append([]string{text}, rescueLines(v, &r.latest)...), ". "))
 		return
 	}
 	text := "still " + r.what
 	if v.Brief && r.latest.Status == string(tracking.Working) {
-		r.say(text + ", " + progressSummary(r.latest))
+		r.say(text + ", " + progressSummary(&r.latest))
 		return
 	}
 	for _, m := range r.latest.Members {
@@ -168,15 +168,15 @@ func (r *plainReporter) Status(s api.Status, heard time.Time) {
 	case is == nil && was != nil:
 		r.say("waited " + term.PlainSpan(time.Now().Add(r.ahead).Sub(was.Since)))
 	}
-	news := canaryNews(v, s)
+	news := canaryNews(v, &s)
 	if news != "" && news != r.canary {
 		r.say(canaryPlain(v, *s.Analysis))
-		if situation.Held(s) {
-			r.print(stepsPlain(v, s, situation.Of(s, v.Now).Next)...)
+		if situation.Held(&s) {
+			r.print(stepsPlain(v, &s, situation.Of(&s, v.Now).Next)...)
 		}
 	}
 	r.canary = news
-	if situation.Held(s) {
+	if situation.Held(&s) {
 		r.what = "paused by canary analysis"
 	}
 }
@@ -199,7 +199,7 @@ func (r *plainReporter) Line(l tracking.Line) {
 func (r *plainReporter) Lost(o Outage) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if lines := SilentLines(r.view(r.ahead), r.latest, time.Since(o.Since)); lines != nil && r.silence != o.Since {
+	if lines := SilentLines(r.view(r.ahead), &r.latest, time.Since(o.Since)); lines != nil && r.silence != o.Since {
 		r.silence = o.Since
 		r.say(strings.Join(lines, ""))
 	}

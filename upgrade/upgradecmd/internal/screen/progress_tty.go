@@ -186,22 +186,22 @@ func (r *ttyReporter) Status(s api.Status, heard time.Time) {
 		r.skewReported = true
 		r.printAbove(note(r.outv(r.ahead), "clock", skewText(s.ObservedBy, r.ahead))...)
 	}
-	if situation.Ended(s) {
+	if situation.Ended(&s) {
 		r.show(nil)
 		return
 	}
-	r.show(func(v term.View) []string { return WatchLines(v, s) })
+	r.show(func(v term.View) []string { return WatchLines(v, &s) })
 }
 
 // WatchLines renders the live display of a run in progress, fitted to the terminal.
-func WatchLines(v term.View, s api.Status) []string {
+func WatchLines(v term.View, s *api.Status) []string {
 	lines := append([]string{""}, term.Cut(headline(v, s), v.Width))
 	if v.Brief {
 		lines = append(lines[:1], term.Flow(headline(v, s), v.Width)...)
 	}
 	sit := situation.Of(s, v.Now)
-	tail := slices.Concat(FindingLines(v, sit), canaryLines(v, s), cancelLines(v, s), waitingLines(v, s),
-		pausedLines(v, s), watchSteps(v, s, sit))
+	tail := slices.Concat(FindingLines(v, sit), canaryLines(v, s), cancelLines(v, s), waitingLines(v, *s),
+		pausedLines(v, s), watchSteps(v, *s, sit))
 	useful := s.Paused != nil || len(rescueSteps(s, sit)) == 0 // neither pause nor cancel ends a hang
 	if stop := stopText(v, s); stop != "" && situation.PendingRollback(s) == nil && useful {
 		if leave := "Ctrl-C leaves the " + situation.Kind(s.Run) + " running."; !isCut(v, leave+"   "+stop) {
@@ -234,7 +234,7 @@ func (r *ttyReporter) keepWhole() {
 	if v.Brief { // a line for each member would flood the screen
 		return
 	}
-	lines := rescueLines(v, r.latest)
+	lines := rescueLines(v, &r.latest)
 	if r.live == nil || !slices.ContainsFunc(lines, func(line string) bool { return isCut(v, line) }) {
 		return
 	}
@@ -248,7 +248,7 @@ func (r *ttyReporter) keepWhole() {
 
 // stopText names the least disruptive command that stops a run, or the one that resumes it; "" while
 // it is being cancelled, or held by canary analysis.
-func stopText(v term.View, s api.Status) string {
+func stopText(v term.View, s *api.Status) string {
 	switch {
 	case situation.Cancelling(s), situation.Held(s):
 		return ""
@@ -305,7 +305,7 @@ func (r *ttyReporter) Lost(o Outage) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	v := r.outv(r.ahead)
-	if lines := SilentLines(v, r.latest, time.Since(o.Since)); lines != nil && r.silence != o.Since {
+	if lines := SilentLines(v, &r.latest, time.Since(o.Since)); lines != nil && r.silence != o.Since {
 		r.silence = o.Since
 		r.printAbove(lines...) // a region is cut to the width of the terminal
 	}
@@ -315,9 +315,9 @@ func (r *ttyReporter) Lost(o Outage) {
 		}
 		status := r.latest
 		r.show(func(v term.View) []string {
-			lines := WatchLines(v, status)
+			lines := WatchLines(v, &status)
 			last := len(lines) - 1
-			return slices.Concat(lines[:last], absentLines(v, status, time.Since(o.Since)), lines[last:])
+			return slices.Concat(lines[:last], absentLines(v, &status, time.Since(o.Since)), lines[last:])
 		})
 		return
 	}

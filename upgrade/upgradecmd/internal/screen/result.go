@@ -13,14 +13,14 @@ import (
 )
 
 // EndingText returns the final output of a watch: the run's result, any problems, and the next steps.
-func EndingText(v term.View, s api.Status) []string {
+func EndingText(v term.View, s *api.Status) []string {
 	sit := situation.Of(s, s.ObservedAt)
 	return slices.Concat(resultLines(v, s, sit), FindingLines(v, sit), canaryLines(v, s), dataLines(v, s),
 		warningLines(v, s), StepLines(v, s, sit.Next))
 }
 
 // warningLines repeats the warnings that members have written to the transcript, each text once.
-func warningLines(v term.View, s api.Status) (lines []string) {
+func warningLines(v term.View, s *api.Status) (lines []string) {
 	var texts []string
 	members := map[string][]string{}
 	for _, l := range s.Transcript.Lines {
@@ -43,7 +43,7 @@ func warningLines(v term.View, s api.Status) (lines []string) {
 }
 
 // resultLines describes how a run has ended. Success gets a green symbol only if nothing else is wrong.
-func resultLines(v term.View, s api.Status, sit situation.Situation) []string {
+func resultLines(v term.View, s *api.Status, sit situation.Situation) []string {
 	if sit.Severity == situation.Critical { // the cross belongs to that finding
 		sit.Severity = situation.Warning
 	}
@@ -59,13 +59,13 @@ func resultLines(v term.View, s api.Status, sit situation.Situation) []string {
 }
 
 // finishedText summarizes a finished run: its version, members and duration, and whether it is committed.
-func finishedText(v term.View, s api.Status) string {
+func finishedText(v term.View, s *api.Status) string {
 	run, text := cmp.Or(s.Run, &api.StatusRun{}), "finished: "
 	var done, skipped, behind []string
 	for _, m := range s.Members {
 		switch {
-		case situation.Excluded(s, m), m.State == string(tracking.TurnFailed):
-		case m.Healthy && !situation.OffTarget(s, m):
+		case situation.Excluded(s, &m), m.State == string(tracking.TurnFailed):
+		case m.Healthy && !situation.OffTarget(s, &m):
 			done = append(done, term.Clean(m.ID))
 		case !m.Healthy && s.Fleet != nil && m.Version != run.To:
 			skipped = append(skipped, term.Clean(m.ID))
@@ -110,7 +110,7 @@ func finishedText(v term.View, s api.Status) string {
 }
 
 // MemberIDs names some members of s, or counts them.
-func MemberIDs(s api.Status, members []api.StatusMember) string {
+func MemberIDs(s *api.Status, members []api.StatusMember) string {
 	ids := make([]string, len(members))
 	for i, m := range members {
 		ids[i] = term.Clean(m.ID)
@@ -119,7 +119,7 @@ func MemberIDs(s api.Status, members []api.StatusMember) string {
 }
 
 // failedLines describes a failed run: its cause, the failed binary's output, and the versions that now run.
-func failedLines(v term.View, s api.Status) []string {
+func failedLines(v term.View, s *api.Status) []string {
 	text := ServerText(v, situation.Failure(s))
 	if s.Run != nil && deref(s.Run.Reason) != "" {
 		text += " (" + term.Clean(*s.Run.Reason) + ")"
@@ -140,7 +140,7 @@ func failedLines(v term.View, s api.Status) []string {
 	if failed := failedIDs(s); len(failed) > 1 {
 		lines = append(lines, Row(v, "failed", NamesOf(s, failed, " "))...)
 	}
-	return slices.Concat(lines, outputLines(s), Row(v, "now", RunningText(s)))
+	return slices.Concat(lines, outputLines(*s), Row(v, "now", RunningText(s)))
 }
 
 // HistoryText returns the output of the history command. Each run has a heading and a result line, plus one line each
@@ -192,7 +192,7 @@ func outputLines(s api.Status) (lines []string) {
 }
 
 // outputPlain returns the last output of each member's failed binary as key=value lines.
-func outputPlain(s api.Status) (lines []string) {
+func outputPlain(s *api.Status) (lines []string) {
 	for _, m := range s.Members {
 		for _, line := range m.Output {
 			lines = append(lines, "output member="+term.Clean(m.ID)+" text="+term.Quote(line))

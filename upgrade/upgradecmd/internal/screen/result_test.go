@@ -33,7 +33,7 @@ func TestResultRepeatsEachWarningOnce(t *testing.T) {
 		{Type: "member.warning", Member: "m2", Text: "leaves out \x1b[2Jkvctl"},
 	}
 	v := term.View{Width: 80, Hint: func(words ...string) string { return strings.Join(words, " ") }}
-	got := strings.Join(EndingText(v, s), "\n")
+	got := strings.Join(EndingText(v, &s), "\n")
 	if strings.Count(got, "kvctl") != 1 || !strings.Contains(got, `m1 m2: leaves out \x1b[2Jkvctl`) ||
 		strings.Contains(got, "keeps a copy") {
 		t.Error(got)

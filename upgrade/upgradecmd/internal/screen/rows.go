@@ -22,7 +22,7 @@ type notable struct {
 // notables selects up to n members that have problems or are upgrading, and counts the other such members by kind.
 // Neither group can displace the other. The worst problems come first, as do the members that have been in their step
 // the longest.
-func notables(v term.View, s api.Status, n int) (shown []notable, rest counts) {
+func notables(v term.View, s *api.Status, n int) (shown []notable, rest counts) {
 	var troubled, busy []notable
 	listed := map[string]bool{}
 	for _, t := range situation.Troubles(s, v.Now) {
@@ -34,7 +34,7 @@ func notables(v term.View, s api.Status, n int) (shown []notable, rest counts) {
 		}
 	}
 	for i, m := range s.Members {
-		if situation.InFlight(m.State) && !situation.Idle(s) && !listed[m.ID] {
+		if situation.InFlight(m.State) && !situation.Idle(*s) && !listed[m.ID] {
 			busy = append(busy, notable{&s.Members[i], "in flight", deref(m.Message)})
 		}
 	}
@@ -60,7 +60,7 @@ const minRows = 2
 
 // rowLines returns a table of the members that are upgrading or have problems, fitted to height lines, or nil if there
 // are none.
-func rowLines(v term.View, s api.Status, height int) []string {
+func rowLines(v term.View, s *api.Status, height int) []string {
 	shown, rest := notables(v, s, max(height-1, minRows))
 	if len(rest) > 0 {
 		shown, rest = notables(v, s, max(height-2, minRows))
@@ -87,8 +87,8 @@ func rowLines(v term.View, s api.Status, height int) []string {
 			sign = ">"
 		}
 		note := strings.TrimPrefix(strings.TrimSuffix(term.Clean(m.note), "."), id+" ")
-		add(sign, shortID(id), shortID(term.Clean(m.Zone)), shortID(startedVersion(s, *m.StatusMember)), stateWord(s, *m.StatusMember),
-			memberFor(v, *m.StatusMember), note)
+		add(sign, shortID(id), shortID(term.Clean(m.Zone)), shortID(startedVersion(s, m.StatusMember)), stateWord(s, m.StatusMember),
+			memberFor(v, m.StatusMember), note)
 	}
 	lines := t.Lines()
 	if len(rest) > 0 {

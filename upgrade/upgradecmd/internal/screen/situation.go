@@ -62,7 +62,7 @@ func servingLines(v term.View, count situation.Serving) []string {
 }
 
 // stepText returns the command of a step, ready to paste, and its purpose.
-func stepText(v term.View, s api.Status, st situation.Step) (command, text string) {
+func stepText(v term.View, s *api.Status, st situation.Step) (command, text string) {
 	switch text = term.Clean(st.Text); {
 	case st.Command == nil:
 		return "", text
@@ -73,7 +73,7 @@ func stepText(v term.View, s api.Status, st situation.Step) (command, text strin
 }
 
 // StepLines formats the suggested next steps, with each command's purpose as a shell comment.
-func StepLines(v term.View, s api.Status, steps []situation.Step) (lines []string) {
+func StepLines(v term.View, s *api.Status, steps []situation.Step) (lines []string) {
 	const indent = "       "
 	fits := func(command int, text string) bool {
 		return v.Plain || len(indent)+command+4+term.Width(text) <= v.Width
@@ -108,13 +108,13 @@ func StepLines(v term.View, s api.Status, steps []situation.Step) (lines []strin
 }
 
 // conditional reports whether a command is safe only on the machine, or under the condition, that its text names.
-func conditional(s api.Status, st situation.Step) bool {
+func conditional(s *api.Status, st situation.Step) bool {
 	return st.Member != "" || situation.Migration(s) != "" || slices.Contains(st.Command, "--restore-data") ||
 		situation.Working(s) && st.Command[0] == "retry" || situation.Held(s) && st.Command[0] == "resume"
 }
 
 // partial reports whether a command is a rollback that may leave members behind.
-func partial(s api.Status, st situation.Step) bool {
+func partial(s *api.Status, st situation.Step) bool {
 	return st.Command[0] == "rollback" && s.Rollback != nil && len(s.Rollback.Cannot) > 0
 }
 
@@ -136,7 +136,7 @@ func commandLines(v term.View, label, command string) []string {
 }
 
 // stepsPlain formats the suggested next steps for scripts. Only a command that has a condition gets a comment.
-func stepsPlain(v term.View, s api.Status, steps []situation.Step) (lines []string) {
+func stepsPlain(v term.View, s *api.Status, steps []situation.Step) (lines []string) {
 	for _, st := range steps {
 		switch command, text := stepText(v, s, st); {
 		case command == "":
@@ -151,7 +151,7 @@ func stepsPlain(v term.View, s api.Status, steps []situation.Step) (lines []stri
 }
 
 // rescueSteps returns the recovery steps that a watch shows while a member has not returned from its restart.
-func rescueSteps(s api.Status, sit situation.Situation) (steps []situation.Step) {
+func rescueSteps(s *api.Status, sit situation.Situation) (steps []situation.Step) {
 	late := slices.ContainsFunc(sit.Findings, func(f situation.Finding) bool { return f.Topic == situation.Overdue })
 	for _, st := range sit.Next {
 		if slices.Contains(st.Command, "put-back") || late && situation.Migration(s) != "" && st.Command != nil {
@@ -162,7 +162,7 @@ func rescueSteps(s api.Status, sit situation.Situation) (steps []situation.Step)
 }
 
 // rescueLines returns one line for each recovery command for a member that has not returned from its restart.
-func rescueLines(v term.View, s api.Status) (lines []string) {
+func rescueLines(v term.View, s *api.Status) (lines []string) {
 	for _, st := range rescueSteps(s, situation.Of(s, v.Now)) {
 		command, text := stepText(v, s, st)
 		lines = append(lines, "Next:  "+command+"  # "+text)
@@ -175,24 +175,24 @@ func rescueLines(v term.View, s api.Status) (lines []string) {
 func watchSteps(v term.View, s api.Status, sit situation.Situation) []string {
 	var manual []situation.Step
 	s.ObservedAt = v.Now
-	if situation.NeedsIntervention(s) && len(sit.Next) > 0 && sit.Next[0].Command == nil {
+	if situation.NeedsIntervention(&s) && len(sit.Next) > 0 && sit.Next[0].Command == nil {
 		manual = sit.Next[:1]
 	}
-	narrow, steps := v, rescueSteps(s, sit)
+	narrow, steps := v, rescueSteps(&s, sit)
 	narrow.Width = max(v.Width-1, 0)
 	cut := func(line string) bool { return isCut(v, line) }
-	if v.Brief && slices.ContainsFunc(StepLines(narrow, s, steps), cut) {
+	if v.Brief && slices.ContainsFunc(StepLines(narrow, &s, steps), cut) {
 		steps = []situation.Step{{Text: "run status for the next steps"}}
-	} else if !v.Brief && slices.ContainsFunc(rescueLines(v, s), cut) { // keepWhole has printed them
+	} else if !v.Brief && slices.ContainsFunc(rescueLines(v, &s), cut) { // keepWhole has printed them
 		steps = []situation.Step{{Text: "see the command above"}}
-	} else if situation.Held(s) {
+	} else if situation.Held(&s) {
 		manual, steps = nil, sit.Next
 	}
-	return StepLines(narrow, s, slices.Concat(manual, steps))
+	return StepLines(narrow, &s, slices.Concat(manual, steps))
 }
 
 // HeldUpLines returns a warning if a cancellation has to wait for a member that has not returned from its restart.
-func HeldUpLines(v term.View, s api.Status) []string {
+func HeldUpLines(v term.View, s *api.Status) []string {
 	v.Now = s.ObservedAt
 	if len(rescueLines(v, s)) == 0 || situation.Migration(s) != "" {
 		return nil

@@ -17,15 +17,15 @@ import (
 const lastLines = 6
 
 // StatusText returns the output of the status command, with the findings first and the next steps last.
-func StatusText(v term.View, s api.Status, sit situation.Situation) []string {
+func StatusText(v term.View, s *api.Status, sit situation.Situation) []string {
 	if v.Plain {
 		return statusPlain(v, s, sit)
 	}
-	head, body, tail := FindingLines(v, sit), []string(nil), waitingLines(v, s)
+	head, body, tail := FindingLines(v, sit), []string(nil), waitingLines(v, *s)
 	if len(head) > 0 && !v.Brief {
 		head = append(head, "")
 	}
-	if s.Run == nil || situation.Idle(s) && situation.PendingRollback(s) == nil {
+	if s.Run == nil || situation.Idle(*s) && situation.PendingRollback(s) == nil {
 		head = append(head, term.Wrap("", "  ", "No upgrade is staged or running. "+RunningText(s)+".", v.Width)...)
 		if body = idleTable(v, s); KeptPhrase(s) != "" && (situation.Allows(s, "rollback") || situation.Allows(s, "commit")) {
 			tail = append(tail, term.Wrap("Not committed: ", "  ", KeptPhrase(s)+".", v.Width)...)
@@ -53,7 +53,7 @@ func StatusText(v term.View, s api.Status, sit situation.Situation) []string {
 }
 
 // recentLines formats the last lines of the transcript, without those that the result repeats.
-func recentLines(v term.View, s api.Status) []string {
+func recentLines(v term.View, s *api.Status) []string {
 	log := slices.DeleteFunc(slices.Clone(s.Transcript.Lines), func(l tracking.Line) bool {
 		return situation.Ended(s) &&
 			slices.Contains([]string{"run.failed", "run.finished", "member.data", "member.put-back"}, l.Type)
@@ -66,30 +66,30 @@ func recentLines(v term.View, s api.Status) []string {
 }
 
 // runHead returns the heading of the status screen: the run's versions, ID, progress and origin.
-func runHead(v term.View, s api.Status) []string {
+func runHead(v term.View, s *api.Status) []string {
 	head := title(s)
 	if of := deref(s.Run.RollbackOf); of != "" {
 		head += " of " + term.ShortRun(of)
 	}
-	lines := term.Flow(head+"   run "+term.ShortRun(s.Run.ID)+"   "+howFar(v, s), v.Width)
+	lines := term.Flow(head+"   run "+term.ShortRun(s.Run.ID)+"   "+howFar(v, *s), v.Width)
 	return append(lines, term.Wrap("", "  ", originText(s), v.Width)...)
 }
 
 // idleTable returns the member table that --all shows for a large cluster without a run.
-func idleTable(v term.View, s api.Status) []string {
+func idleTable(v term.View, s *api.Status) []string {
 	if !situation.Large(s) || v.Brief {
 		return nil
 	}
 	var t term.Table
 	t.Add("MEMBER", "ROLE", "VERSION", "STATE", "ZONE")
 	for _, m := range s.Members {
-		t.Add(term.Clean(m.ID), term.Clean(m.Role), VersionOf(m), stateWord(s, m), term.Clean(m.Zone))
+		t.Add(term.Clean(m.ID), term.Clean(m.Role), VersionOf(&m), stateWord(s, &m), term.Clean(m.Zone))
 	}
 	return append([]string{""}, t.Lines()...)
 }
 
 // cancelLines describes a cancellation in progress, and the members that it waits for.
-func cancelLines(v term.View, s api.Status) []string {
+func cancelLines(v term.View, s *api.Status) []string {
 	if situation.PendingRollback(s) != nil {
 		return term.Wrap("", "  ", v.Yellow(PendingRollbackText(s)), v.Width)
 	} else if !situation.Working(s) || !situation.Cancelling(s) {
@@ -103,7 +103,7 @@ func cancelLines(v term.View, s api.Status) []string {
 }
 
 // originText describes who started the run, with which archive and options.
-func originText(s api.Status) string {
+func originText(s *api.Status) string {
 	run := s.Run
 	var parts []string
 	if who := notedText(run.StartedBy, run.Note); who != "" {
@@ -138,11 +138,11 @@ func SignedText(by []string, unsigned bool) string {
 }
 
 // RunningText describes which versions run on the members that respond.
-func RunningText(s api.Status) string {
+func RunningText(s *api.Status) string {
 	groups := map[string][]string{}
 	for _, m := range s.Members {
 		if m.Healthy {
-			groups[VersionOf(m)] = append(groups[VersionOf(m)], term.Clean(m.ID))
+			groups[VersionOf(&m)] = append(groups[VersionOf(&m)], term.Clean(m.ID))
 		}
 	}
 	parts := slices.Sorted(maps.Keys(groups))

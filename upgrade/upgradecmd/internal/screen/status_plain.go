@@ -12,14 +12,14 @@ import (
 )
 
 // statusPlain returns the output of the status command for scripts, mostly as lines of key=value pairs.
-func statusPlain(v term.View, s api.Status, sit situation.Situation) []string {
+func statusPlain(v term.View, s *api.Status, sit situation.Situation) []string {
 	state := cmp.Or(s.Status, "none")
 	head := "status=" + term.Clean(state) + "  product=" + Product(s)
 	if run := s.Run; run != nil {
 		head += "  run=" + term.Clean(run.ID) + "  from=" + term.Clean(run.From) + "  to=" + VersionText(run.To)
-		if result := deref(run.Result); situation.Idle(s) && result != "" {
+		if result := deref(run.Result); situation.Idle(*s) && result != "" {
 			head += "  result=" + term.Clean(result)
-		} else if !situation.Idle(s) {
+		} else if !situation.Idle(*s) {
 			head += fmt.Sprintf("  done=%d  skipped=%d  total=%d", s.Progress.Done, skippedCount(s), s.Progress.Total)
 		}
 		if situation.IsRollback(run) {
@@ -63,10 +63,10 @@ func statusPlain(v term.View, s api.Status, sit situation.Situation) []string {
 		cannot = SetOf(s.Rollback.Cannot)
 	}
 	for _, m := range members {
-		if situation.Idle(s) { // no member has a turn, or waits for one
+		if situation.Idle(*s) { // no member has a turn, or waits for one
 			m.State, m.Since, m.Until, m.Reason = "-", nil, nil, nil
 		}
-		line := fmt.Sprintf("%s  %s  %s  %s", term.Clean(m.ID), term.Clean(m.Role), VersionOf(m), term.Clean(m.State))
+		line := fmt.Sprintf("%s  %s  %s  %s", term.Clean(m.ID), term.Clean(m.Role), VersionOf(&m), term.Clean(m.State))
 		if m.Zone != "" {
 			line += "  zone=" + term.Quote(m.Zone)
 		}
@@ -100,13 +100,13 @@ func statusPlain(v term.View, s api.Status, sit situation.Situation) []string {
 		if m.AtPath != "" {
 			line += "  at_path=" + term.Clean(m.AtPath)
 		}
-		if version := situation.Expected(s, m); version != "" {
+		if version := situation.Expected(s, &m); version != "" {
 			line += "  expected_version=" + term.Clean(version)
 		}
 		if cannot[m.ID] {
 			line += "  can_go_back=false"
 		}
-		if reason := situation.NotServing(s, m); reason != "" && m.Healthy {
+		if reason := situation.NotServing(s, &m); reason != "" && m.Healthy {
 			line += "  not_serving=" + term.Clean(reason)
 		}
 		lines = append(lines, line)

@@ -16,7 +16,7 @@ import (
 // waitingLines describes what the run waits for, since and until when, and whether it needs manual intervention.
 func waitingLines(v term.View, s api.Status) []string {
 	w := s.Waiting
-	if w == nil || v.Brief && situation.Soaking(s) { // a brief screen has that in the row of the member
+	if w == nil || v.Brief && situation.Soaking(&s) { // a brief screen has that in the row of the member
 		return nil
 	}
 	text := ServerText(v, w.Message) + " (" + term.Clean(w.Reason) + "). Since " + v.Clock(w.Since)
@@ -30,7 +30,7 @@ func waitingLines(v term.View, s api.Status) []string {
 		text += ". No action is required"
 	case situation.Manual:
 		s.ObservedAt = v.Now
-		if situation.NeedsIntervention(s) {
+		if situation.NeedsIntervention(&s) {
 			text += ". This needs manual intervention"
 		}
 	case 0: // a reason of a newer server
@@ -96,7 +96,7 @@ func waitingPlain(v term.View, w *tracking.Waiting) string {
 }
 
 // pausedLines describes who paused the run and when. It returns nil if the run is not paused.
-func pausedLines(v term.View, s api.Status) []string {
+func pausedLines(v term.View, s *api.Status) []string {
 	if s.Paused == nil {
 		return nil
 	}
@@ -108,12 +108,12 @@ func pausedLines(v term.View, s api.Status) []string {
 }
 
 // PendingRollbackText describes a cancellation and the rollback that follows it as one operation.
-func PendingRollbackText(s api.Status) string {
+func PendingRollbackText(s *api.Status) string {
 	return "rolling back to " + term.Clean(s.Run.GoesBack.To) + ": the upgrade to " + term.Clean(s.Run.To) + " is being cancelled first"
 }
 
 // MemberStatesText returns a suffix with each member's progress, such as ": m2 is done, m3 is restarting".
-func MemberStatesText(s api.Status) string {
+func MemberStatesText(s *api.Status) string {
 	if situation.Large(s) {
 		return ": " + censusOf(s).statesText()
 	}

@@ -61,7 +61,7 @@ func waveText(w *api.Waves) string {
 }
 
 // leftSuffix returns a suffix such as ", about 9s left", or "" if the run's remaining time is unknown.
-func leftSuffix(s api.Status) string {
+func leftSuffix(s *api.Status) string {
 	if left := situation.TimeLeft(s); left > 0 {
 		return ", about " + leftSpan(left) + " left"
 	}
@@ -70,7 +70,7 @@ func leftSuffix(s api.Status) string {
 
 // paceUnknown reports whether s.Waves.AtOnce is unreliable: after a run has ended, it may describe only the remaining
 // members.
-func paceUnknown(s api.Status) bool {
+func paceUnknown(s *api.Status) bool {
 	return situation.Ended(s) && s.Waves.AtOnce <= 1 && slices.ContainsFunc(s.Waves.Sizes, func(n int) bool { return n > 1 })
 }
 
@@ -110,7 +110,7 @@ func limitsText(w *api.Waves, failed int) string {
 func notesText(v term.View, w *api.Waves) string { return ServerText(v, strings.Join(w.Notes, "; ")) }
 
 // wavesLines describes the waves and limits of a run, or returns nil if it has none.
-func wavesLines(v term.View, s api.Status) []string {
+func wavesLines(v term.View, s *api.Status) []string {
 	w := s.Waves
 	if w == nil {
 		return nil
@@ -130,7 +130,7 @@ func wavesLines(v term.View, s api.Status) []string {
 }
 
 // wavesPlain formats the waves of a run as one line of key=value pairs.
-func wavesPlain(v term.View, s api.Status) []string {
+func wavesPlain(v term.View, s *api.Status) []string {
 	w := s.Waves
 	if w == nil {
 		return nil
@@ -159,10 +159,10 @@ func WithFlags(r tracking.Rollout) string {
 }
 
 // skippedCount returns the number of skipped members, without the tolerated failures that Progress.Skipped includes.
-func skippedCount(s api.Status) int { return max(0, s.Progress.Skipped-len(situation.Tolerated(s))) }
+func skippedCount(s *api.Status) int { return max(0, s.Progress.Skipped-len(situation.Tolerated(s))) }
 
 // failedIDs returns all members whose upgrade has failed, whether or not the failure was tolerated.
-func failedIDs(s api.Status) (ids []string) {
+func failedIDs(s *api.Status) (ids []string) {
 	for _, m := range s.Members {
 		if m.State == string(tracking.TurnFailed) {
 			ids = append(ids, term.Clean(m.ID))
