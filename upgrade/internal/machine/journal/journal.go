@@ -163,6 +163,8 @@ func (j Journal) Binaries() swap.Pair {
 }
 
 // Target returns the current rollback target, or nil if the journal has none.
+//
+//go:noinline
 func (j Journal) Target() *RollbackTarget {
 	switch {
 	case j.Phase != PhaseRunning:

@@ -315,6 +315,7 @@ func (v View) coordinateTurn(t tracking.Turn) Step {
 	return Step{}
 }
 
+//go:noinline
 func (v *View) isLeader(id string) bool {
 	m, _ := v.MemberOf(id)
 	return m.Leader

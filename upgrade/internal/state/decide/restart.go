@@ -114,6 +114,8 @@ func (v *View) fillPending(r *tracking.Restart) {
 }
 
 // editRestart applies edit to a copy of the restart, and returns the step that writes that copy.
+//
+//go:noinline
 func (v View) editRestart(edit func(*tracking.Restart)) Step {
 	r := *v.Run.Restart
 	r.Pending = slices.Clone(r.Pending)

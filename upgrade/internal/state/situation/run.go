@@ -132,6 +132,8 @@ func leftBehind(s *api.Status) bool {
 }
 
 // ids returns the IDs of the members that match.
+//
+//go:noinline
 func ids(s *api.Status, match func(api.StatusMember) bool) (found []string) {
 	for _, m := range s.Members {
 		if match(m) {

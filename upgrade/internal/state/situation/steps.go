@@ -39,6 +39,8 @@ type plan struct {
 }
 
 // add appends a step if when is true and text is not empty. It notes in the text if the command allows an outage.
+//
+//go:noinline
 func (p *plan) add(when bool, text string, command ...string) {
 	if slices.Contains(command, "--allow-outage") && command[0] != "check" {
 		text += " (with an outage)"
