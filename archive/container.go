@@ -161,6 +161,7 @@ const (
 	modeExec   = 0o111
 )
 
+// checkModeBits refuses the entry name if its mode has the setuid, setgid or sticky bit.
 func checkModeBits(name string, mode uint32) *Error {
 	if mode&modeSetAny != 0 {
 		return refuse(SetuidRefused, name, fmt.Sprintf("mode %04o has setuid, setgid or sticky set", mode&0o7777))

@@ -17,13 +17,13 @@ type PublicKey struct {
 	line string // the key in base64, already validated
 }
 
-// ID returns the key id, 16 upper-case hexadecimal digits.
+// ID returns the identifier by which a signature names this key: 16 upper-case hexadecimal digits.
 func (k PublicKey) ID() string { return k.id }
 
 // IsZero reports whether k is the zero value, which holds no key.
 func (k PublicKey) IsZero() bool { return k.line == "" }
 
-// String returns the one line that ParsePublicKey and `minisign -P` read.
+// String returns the key as one line of base64, which [ParsePublicKey] and `minisign -P` accept.
 func (k PublicKey) String() string { return k.line }
 
 // Text returns the content of a public key file.
@@ -31,6 +31,7 @@ func (k PublicKey) Text() string {
 	return "untrusted comment: minisign public key " + k.id + "\n" + k.line + "\n"
 }
 
+// key decodes k into the type of the minisign library.
 func (k PublicKey) key() (minisign.PublicKey, error) {
 	var key minisign.PublicKey
 	err := key.UnmarshalText([]byte(k.line))

@@ -22,7 +22,7 @@ const clockSkew = 24 * time.Hour
 
 // A Policy defines which release archives [Check] accepts. The zero Policy accepts none.
 type Policy struct {
-	// Product is the product name that the manifest must have.
+	// Product is the product name that the manifest must have. An archive without a manifest counts as this product.
 	Product string
 	// Program is the base name of the server binary. The archive must contain bin/<platform>/<Program>.
 	Program string
@@ -35,7 +35,8 @@ type Policy struct {
 	// Threshold is the number of distinct trusted keys that must have signed. Zero means 1, and a negative value is an
 	// error.
 	Threshold int
-	// AllowUnsigned accepts archives that lack the required signatures.
+	// AllowUnsigned accepts archives that lack the required signatures. A malformed signature, or an invalid one for a
+	// trusted key, is still refused.
 	AllowUnsigned bool
 	// Floor is the lowest release counter ([Manifest.Counter]) that is accepted, to prevent downgrades. Zero accepts
 	// all.

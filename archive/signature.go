@@ -19,8 +19,8 @@ func isSignatureName(name string) bool {
 	return ok
 }
 
-// signatureNameID returns the key id in the name of a signature, "" if it has
-// none.
+// signatureNameID returns the key ID in the file name of a signature, or "" for sha256sums.minisig. ok is false if name
+// is not that of a signature.
 func signatureNameID(name string) (id string, ok bool) {
 	s, ok := strings.CutPrefix(name, SumsName)
 	if !ok {

@@ -96,7 +96,7 @@ func describeBadDigest(digest string) string {
 	return "has a digest that is not 64 lower-case hexadecimal digits"
 }
 
-// formatSums writes what parseSums reads and `sha256sum -c` checks.
+// formatSums returns the content of a sha256sums file, in the format that parseSums and `sha256sum -c` read.
 func formatSums(sums []sum) []byte {
 	var b bytes.Buffer
 	for _, s := range sums {

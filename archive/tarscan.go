@@ -238,8 +238,8 @@ func (s *tarStream) checkEntry(e entry, dir bool, h *tarHeader) error {
 	return nil
 }
 
-// extension reads the content of an extension header, and returns the name it
-// gives to the next entry, if it does.
+// extension reads the content of a pax or GNU long name header. It returns the name for the next entry, or "" if the
+// header sets none.
 func (s *tarStream) extension(h *tarHeader) (string, error) {
 	if h.size == 0 || h.size > tarMaxPax || h.kind == 'L' && h.size > tarMaxLong {
 		return "", refuse(Malformed, "", fmt.Sprintf("an extension header has %d bytes", h.size))

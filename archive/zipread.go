@@ -110,9 +110,8 @@ func (z *zipContainer) walk(r io.ReaderAt, want func(entry) bool, do visit) erro
 // inflateBuffer is how much compressed data is read at a time.
 const inflateBuffer = 128 << 10
 
-// open returns the content. The reader yields exactly the declared size and
-// then io.EOF, or an Error: more or less data, another checksum, and compressed
-// bytes that the decompressor did not consume are all refused.
+// open returns a reader for the decompressed content of e. It yields exactly the declared size and then io.EOF. It
+// fails with an *Error on a wrong size or checksum, or if compressed bytes are left over.
 func (e *zipEntry) open(r io.ReaderAt) io.Reader {
 	c := &zipContent{e: e, raw: io.NewSectionReader(r, e.data, e.packed)}
 	if e.method == zipStored {

@@ -84,7 +84,7 @@ func decode(p []byte) (set, error) {
 	return s, nil
 }
 
-// text returns the set of path in the form that setcap reads.
+// text formats s, the capabilities of the file at path, as an argument for setcap. It returns "" if the file has none.
 func text(path string, s set) (string, error) {
 	if s.raw == nil {
 		return "", nil

@@ -43,8 +43,8 @@ type Static struct {
 	// Probe checks the health of m, and returns m with Healthy set. If the members elect their own leader, it also sets
 	// Leader. Other changes are ignored. If Probe is nil, all members count as healthy.
 	//
-	// Probe is called concurrently for all members, including Local. If it fails or takes longer than a second, m is
-	// unhealthy. It must return promptly once ctx is done.
+	// Probe is called for all members at once, including Local. If it fails or takes longer than a second, m is
+	// unhealthy. It must be safe for concurrent use, and return promptly once ctx is done.
 	Probe func(ctx context.Context, m Member) (Member, error)
 }
 

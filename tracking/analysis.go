@@ -23,7 +23,8 @@ type Analysis struct {
 	// Leader is set if the member was judged as the leader. Before is then the traffic of the old leader.
 	Leader bool `json:"leader,omitempty"`
 
-	// Text explains the verdict. It continues a sentence that begins with Version, such as "fails 5.2% of its requests".
+	// Text explains the verdict. It continues a sentence that begins with Version, such as "fails 5.2% of its
+	// requests".
 	Text string `json:"text"`
 
 	// Before is the traffic that the previous binary served, in up to its last ten minutes.
@@ -104,15 +105,16 @@ type RunAnalysis struct {
 	// AlarmAt is when the current alarm began.
 	AlarmAt time.Time `json:"alarm_at,omitzero"`
 
-	// Degraded are the first 200 members that have been degraded during the alarm. Each counts as degraded until it
-	// reports a better verdict, also if it is gone.
+	// Degraded lists the first 200 members whose new binary served worse than the previous one during the alarm. Each
+	// counts as degraded until it reports a better verdict, even if it has left the cluster.
 	Degraded []string `json:"degraded,omitempty"`
 
 	// Held means that the coordinator has paused the run for the alarm. If an operator resumes the run, Held stays set,
 	// and the run is not paused again. A resume after the end of the run sets it too.
 	Held bool `json:"held,omitempty"`
 
-	// Deferred are the members that rolled back with VerdictFailed, and get a second turn at the end of the run.
+	// Deferred lists the members that canary analysis has rolled back ([VerdictFailed]), and that get a second attempt
+	// at the end of the run.
 	Deferred []string `json:"deferred,omitempty"`
 
 	// Extra preserves the JSON fields that this library version does not know.

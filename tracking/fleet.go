@@ -27,7 +27,7 @@ type FleetState struct {
 	// Past lists the versions that upgrades have replaced, oldest first.
 	Past []string `json:"past,omitempty"`
 
-	// Unfinished are the versions that upgrades have begun to install since the last finished run.
+	// Unfinished lists the versions that upgrades have begun to install since the last successful upgrade or rollback.
 	Unfinished []string `json:"unfinished,omitempty"`
 
 	// Oldest is the fleet's minimum version: older binaries cannot use the shared data. It is "" if there is no

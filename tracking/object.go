@@ -8,11 +8,11 @@ import (
 	"strings"
 )
 
-// Extra holds the fields of a JSON object that this release does not know, as a JSON object
-// of their own; "" if there are none. Old and new binaries share the record during an upgrade,
-// so a field that one of them adds must survive a rewrite by the other.
+// Extra holds the fields of a JSON object that this library version does not know, encoded as a JSON object. It is ""
+// if there are none.
 //
-// Every object of a run, plan, report or history has its own Extra: a Turn that is modified
+// Old and new binaries share the upgrade state during an upgrade, so a field that one of them adds must survive a
+// rewrite by the other. Every object of a run, plan, report or history has its own Extra: a [Turn] that is modified
 // keeps it, a new Turn has none, and it is removed with the Turn.
 type Extra string
 
@@ -136,7 +136,8 @@ func encode(v any) ([]byte, error) {
 	return []byte("{" + strings.Join(fields, ",") + "}"), nil
 }
 
-// encodeField returns f, which is bare and not nil, with the Extra of its objects.
+// encodeField returns the JSON of f, including the unknown fields of its objects. f must not be nil, and its type must
+// satisfy isBare.
 func encodeField(f reflect.Value) (_ []byte, err error) {
 	if f = reflect.Indirect(f); f.Kind() == reflect.Struct {
 		return encode(f.Interface())
@@ -150,7 +151,8 @@ func encodeField(f reflect.Value) (_ []byte, err error) {
 	return json.Marshal(list)
 }
 
-// hasExtra reports whether package json would omit unknown fields of the bare value v.
+// hasExtra reports whether v or an object nested in it has a non-empty Extra that package json would omit. The type of
+// v must satisfy isBare.
 func hasExtra(v reflect.Value) bool {
 	switch v = reflect.Indirect(v); v.Kind() {
 	case reflect.Slice:

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// ProfileName is the name under which clients ask for the Profile.
+// ProfileName is the name under which Digital Rebar Provision clients request the upgrade status, a [Profile].
 const ProfileName = "rackn-system-upgrade-tracking"
 
 // A Profile is the status of an upgrade in the format of Digital Rebar Provision's profile object (models/profile.go,

@@ -665,7 +665,8 @@ type Report struct {
 	// AnalysisOf is the boot ID of the process that wrote Analysis.
 	AnalysisOf string `json:"analysis_of,omitempty"`
 
-	// FailedNextUpgrade lists the versions that the member has rolled back because they failed the next-upgrade check.
+	// FailedNextUpgrade lists the versions that the member has rolled back because they could not have been upgraded
+	// again (the next-upgrade check).
 	FailedNextUpgrade []string `json:"failed_next_upgrade,omitempty"`
 
 	// Extra preserves the JSON fields that this library version does not know.

@@ -7,7 +7,7 @@ type Rollout struct {
 	// members, rounded up: "1,5%,25%". The first batch is the canary, and the last size repeats.
 	Waves string `json:"waves,omitempty"`
 
-	// ByZone upgrades one availability zone at a time.
+	// ByZone upgrades one availability zone after another, and never members of two zones at once.
 	ByZone bool `json:"by_zone,omitempty"`
 
 	// MaxDown is how many members may be out of service at a time, for whatever reason: a number, or a share
@@ -18,8 +18,9 @@ type Rollout struct {
 	// request, zero selects the server's default, and a negative number tolerates no failure.
 	MaxFailures int `json:"max_failures,omitempty"`
 
-	// FetchByWave has the members of a fleet fetch and check the release in the order of their waves, while earlier
-	// waves run. It takes effect when the release is staged. Do not use it for a release that calls NoWayBack.
+	// FetchByWave makes the members of a fleet download and check the release batch by batch, while earlier batches
+	// upgrade. It takes effect when the release is staged. Do not use it for a release that forbids rollbacks by
+	// calling NoWayBack.
 	FetchByWave bool `json:"fetch_by_wave,omitempty"`
 
 	// Extra preserves the JSON fields that this library version does not know.

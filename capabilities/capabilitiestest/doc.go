@@ -1,5 +1,5 @@
-// Package capabilitiestest tests implementations of capabilities.Copier.
+// Package capabilitiestest tests implementations of [capabilities.Copier].
 //
-// TestCopier is the definition of the contract. Call it from a test of the
-// implementation's own package; it needs nothing but the standard library.
+// [TestCopier] defines the contract. Call it from a test in the implementation's package; it needs only the standard
+// library.
 package capabilitiestest

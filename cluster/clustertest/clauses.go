@@ -12,6 +12,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 )
 
+// clauses returns the rules of the Membership contract that can be tested without injecting faults.
 func clauses() []clause {
 	return []clause{
 		{"self", "Self returns the ID of the local member, which never changes, is no other's, and passes MemberID.Check.", self},

@@ -11,7 +11,7 @@ import (
 	"github.com/leaderlast/leaderlast/cluster"
 )
 
-// A fault is what one hook does to a member, and the rules that hold meanwhile.
+// A fault is a failure that one hook of Cluster injects into a member, with the rules that must hold while it lasts.
 type fault struct {
 	hook   string
 	inject func(cluster.MemberID) (undo func()) // nil without the hook
@@ -25,6 +25,7 @@ type rule struct {
 	check          func(incident, context.Context) error
 }
 
+// faults returns one fault for each of the hooks Stop, CutOff and Stall, whether or not c sets that hook.
 func (c Cluster) faults() []fault {
 	unreachable := []rule{
 		{"unreachable", "The others list an unreachable member as an unhealthy voter, and each other as healthy.",
@@ -67,6 +68,7 @@ func (c Cluster) untested() (names []string) {
 	return names
 }
 
+// recovery returns the rule that must hold after any fault has ended. testFault checks it.
 func recovery() rule {
 	return rule{name: "recovery", contract: "After a fault, all members are healthy, agree on a leader, and can Sync."}
 }
@@ -164,8 +166,8 @@ func (g group) awaitSteadyState(ctx context.Context) (cluster.Membership, error)
 // callTimeout is how long the engine waits for Members while it tests a new leader.
 const callTimeout = 2 * time.Second
 
-// call gives up on f after callTimeout. Its context has no deadline, since the engine does not always set one.
-// Callers retry, so a slow machine fails no test.
+// call runs f, and fails with errHangs after callTimeout. The context of f has no deadline, since the engine does not
+// always set one. Callers retry, so a slow machine fails no test.
 func call(ctx context.Context, f func(context.Context) error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)

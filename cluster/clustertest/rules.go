@@ -30,6 +30,7 @@ func (in incident) failover(ctx context.Context) error {
 	return err
 }
 
+// majoritySyncs checks that Sync eventually succeeds on all members except the victim.
 func (in incident) majoritySyncs(ctx context.Context) error {
 	return in.rest.retry(ctx, func(ctx context.Context) error { return syncs(ctx, in.rest) })
 }

@@ -122,8 +122,8 @@ func (s *Sim) Elect() cluster.MemberID {
 	return next
 }
 
-// RefuseTransfers makes every transfer by the leader fail with err and change
-// nothing; a nil err allows them again.
+// RefuseTransfers makes the leader's attempts to transfer leadership to another member fail with err, and change
+// nothing. A nil err allows them again.
 func (s *Sim) RefuseTransfers(err error) {
 	if err == nil {
 		s.SetTransfer(nil)

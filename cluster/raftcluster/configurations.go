@@ -55,6 +55,7 @@ func (m *Member) servers() []listedServer {
 	return c.list(latest)
 }
 
+// byID sorts servers by ID, in place.
 func byID(servers []raft.Server) {
 	stable.Sort(servers, func(a, b raft.Server) int { return strings.Compare(string(a.ID), string(b.ID)) })
 }

@@ -14,8 +14,8 @@ type bound struct {
 
 func (b bound) Addr() net.Addr { return net.TCPAddrFromAddrPort(netip.MustParseAddrPort(b.addr)) }
 
-// The port of ListenTCP is judged before anybody connects, by where it listens and not by
-// what it advertises.
+// Whether the port of ListenTCP is open is known before any connection. It depends on the bound address, not on the
+// advertised one.
 func TestOpenPortOfListenTCP(t *testing.T) {
 	for _, c := range []struct{ bind, advertise, want string }{
 		{"192.0.2.1:7000", "192.0.2.1:7000", "192.0.2.1:7000"},

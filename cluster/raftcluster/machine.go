@@ -97,6 +97,7 @@ func (m *Machine) swap(c command) outcome {
 	return outcome{rev: m.counter}
 }
 
+// conflict returns the error for a swap that expected the revision old, but found another.
 func conflict(is, old uint64) error {
 	return fmt.Errorf("revision %q, not %q: %w", revision(is), revision(old), tracking.ErrConflict)
 }

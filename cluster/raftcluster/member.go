@@ -56,8 +56,8 @@ type Config struct {
 	// Probe checks the health of m, and returns m with Healthy set. Other changes are ignored. If Probe is nil, a
 	// member is healthy if it answers a ping through Call.
 	//
-	// Probe is called concurrently for all members except the local one. If it fails or takes longer than a second, m
-	// is unhealthy. A result is cached for half a second.
+	// Probe must be safe for concurrent use: it is called at once for all members except the local one. If it fails or
+	// takes longer than a second, m is unhealthy. A result is cached for half a second.
 	Probe func(ctx context.Context, m cluster.Member) (cluster.Member, error)
 
 	// Logger receives diagnostic messages. If nil, nothing is logged.

@@ -33,6 +33,8 @@ func ListenTCP(bind string, advertise net.Addr) (toRaft, toMembers raft.StreamLa
 	return toRaft, toMembers, nil
 }
 
+// listen opens a TCP stream layer on bind. It fails unless the advertised address is an IP address that other members
+// can dial.
 func listen(bind string, advertise net.Addr) (tcp, error) {
 	l, err := net.Listen("tcp", bind)
 	if err != nil {

@@ -208,6 +208,7 @@ const blindPollInterval = time.Second
 // seen.
 type position struct{ counter, leaderChanges uint64 }
 
+// String encodes p for the caller of Wait. boot identifies the issuing Store: see parsePosition.
 func (p position) String(boot string) tracking.Revision {
 	return tracking.Revision(fmt.Sprintf("%d.%d.%s", p.counter, p.leaderChanges, boot))
 }
@@ -224,7 +225,7 @@ func (s *Store) parsePosition(since tracking.Revision) (position, bool) {
 	return position{counter, leaderChanges}, errors.Join(err, err2) == nil
 }
 
-// revision returns rev as callers see it, "" for none.
+// revision formats the counter value rev as a tracking.Revision. Zero, for a key that was never written, becomes "".
 func revision(rev uint64) tracking.Revision {
 	if rev == 0 {
 		return ""

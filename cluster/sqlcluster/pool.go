@@ -48,6 +48,8 @@ func (p *pool) keepUntil(ctx context.Context) {
 	context.AfterFunc(ctx, func() { time.AfterFunc(leaveTime, func() { p.setMember(false) }) })
 }
 
+// setMember sets whether this process is a member, which may keep a connection between statements. It returns any
+// connection that is kept now to the *sql.DB.
 func (p *pool) setMember(member bool) {
 	p.mu.Lock()
 	p.member, p.renewed = member, time.Now()

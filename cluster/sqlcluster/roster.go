@@ -12,7 +12,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
-// This file has the statements that change the membership. Each first raises the counter in the fleet's row, which orders them.
+// This file has the statements that change the membership. Each first increments the counter in the fleet's row, whose
+// lock serializes them.
 
 // SQL conditions on a member m, as seen by the member me with the ID $2. They count only the time in which the
 // heartbeats of me were arriving.

@@ -118,6 +118,7 @@ func (d *database) missingError(what string) error {
 		what, quote(d.schema))
 }
 
+// checkVersion returns an error if the tables require a newer schema version than this binary supports.
 func (d *database) checkVersion(ctx context.Context, conn *sql.Conn) error {
 	var (
 		version int

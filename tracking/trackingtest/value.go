@@ -103,6 +103,7 @@ func largestValue(ctx context.Context, p pair) error {
 	return wantValue(ctx, p.b, "k", rev, value)
 }
 
+// tooLarge checks that Swap refuses a value of more than MaxValue bytes, and changes nothing.
 func tooLarge(ctx context.Context, p pair) error {
 	rev, err := swap(ctx, p.a, "k", "", "small")
 	if err != nil {

@@ -183,6 +183,7 @@ func namesKeys(ctx context.Context, p pair) error {
 	return nil
 }
 
+// blocksWhenIdle checks that Wait does not return again and again while nothing changes.
 func blocksWhenIdle(ctx context.Context, p pair) error {
 	if _, err := swap(ctx, p.a, "k", "", "value"); err != nil {
 		return err
@@ -223,6 +224,7 @@ func unknownPosition(ctx context.Context, p pair) error {
 	return nil
 }
 
+// waitCancelled checks that Wait returns the cause of a context that is cancelled before or during the call.
 func waitCancelled(ctx context.Context, p pair) error {
 	if _, err := swap(ctx, p.a, "k", "", "value"); err != nil {
 		return err

@@ -48,17 +48,17 @@ type Rehearsal struct {
 	// SkipRollback omits the rollback and the second upgrade, for a release with an irreversible migration.
 	SkipRollback bool
 
-	// Members is the size of a cluster or fleet, from 3 to 9, or 1 for a cluster of one. Each member has its own address
-	// and directory, and more placeholders:
+	// Members is the size of a cluster or fleet, from 3 to 9, or 1 for a cluster of one. Zero means a standalone
+	// server. Each member has its own address and directory, and more placeholders:
 	//
 	//	{member}, {number}  its name and its number: m1 and 1, m2 and 2, and so on
 	//	{peers:TEXT}        TEXT for every member, including itself, separated by commas: {peers:{member}={host}:7000}
 	//	{join:TEXT}         TEXT for the first member, or nothing on that member; the members then start in order
 	//	{certs}             a directory with ca.pem, member.pem and member.key, for mutual TLS
 	//
-	// Request goes to each member in turn, and after an error it is retried on the next, for up to 30 s. Check is called
-	// for every member, and repeated after an error for up to 30 s, since a replica may lag behind. It must therefore
-	// verify before it writes.
+	// Request goes to each member in turn, and after an error it is retried on the next, for up to 30 s. Check is
+	// called for every member, and repeated after an error for up to 30 s, since a replica may lag behind. It must
+	// therefore verify before it writes.
 	Members int
 }
 

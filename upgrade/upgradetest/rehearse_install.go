@@ -54,7 +54,8 @@ func (h *rehearser) install() error {
 	return h.pack(binary)
 }
 
-// pack signs the new version with every throw-away key.
+// pack creates the archive of the new version, signed with every throw-away key. It fails if the new binary equals
+// oldBinary.
 func (h *rehearser) pack(oldBinary []byte) error {
 	identity, binary, err := h.probe(h.New)
 	switch {
@@ -73,7 +74,7 @@ func (h *rehearser) pack(oldBinary []byte) error {
 	return nil
 }
 
-// sign returns the path of an archive that has the binary as the new version.
+// sign packs the file binary into an archive of the new version, signs that with keys, and returns the archive's path.
 func (h *rehearser) sign(binary string, counter uint64, keys []archive.PrivateKey) string {
 	path := filepath.Join(h.server.Root, fmt.Sprintf("release-%d.zip", counter))
 	h.server.Pack(path, servertest.Release{Binary: binary, Keys: keys,

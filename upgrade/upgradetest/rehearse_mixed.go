@@ -10,7 +10,7 @@ import (
 
 const oldLeaderStep, newLeaderStep = "old leader", "new leader"
 
-// The findings of the steps with mixed versions.
+// Advice for failures in the steps with mixed versions.
 const (
 	failsAsFollower = "The new version fails as a follower. It must start, and apply and serve what the old version writes."
 	appliesWrongly  = "The new version applies wrongly what the old version writes: its data differs from the old leader's."
@@ -41,7 +41,8 @@ func (c *clustered) anyOnTrial() bool {
 	return slices.ContainsFunc(c.members, func(m *member) bool { return c.row(m).PutBackAt != nil })
 }
 
-// verifyUnder restarts the leader until the wanted version has led throughout the checks of all members.
+// verifyUnder checks all members under a leader of the new version if wantNew is set, and otherwise of the old one. It
+// restarts the leader until that version has led throughout the checks.
 func (c *clustered) verifyUnder(step string, wantNew bool) error {
 	if slices.ContainsFunc(c.members, c.outdated) {
 		c.summary += ", NOT TESTED: the migration has taken the old version out of service"
@@ -53,7 +54,8 @@ func (c *clustered) verifyUnder(step string, wantNew bool) error {
 		if c.isNew(leader) == wantNew {
 			err := c.verify(step)
 			now := c.leader()
-			// Repeat the checks if the other version now leads, unless they failed under a new leader or the cluster failed.
+			// Repeat the checks if the other version now leads, unless they failed under a new leader or the cluster
+			// failed.
 			if now == nil || c.isNew(now) == wantNew || err != nil && (wantNew || c.failure() != nil) {
 				return err
 			}

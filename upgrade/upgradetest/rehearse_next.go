@@ -13,8 +13,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/api"
 )
 
-// nextRelease has the running version install another release, up to the start of its trial. An author's archive can
-// only be staged and checked again, since nothing else is signed with its key.
+// nextRelease checks that the new version can itself be upgraded: it installs another release, up to the start of that
+// release's trial. If the user supplied a signed archive, its key is unavailable, so that archive is only staged and
+// checked again.
 func (h *rehearser) nextRelease() error {
 	next, installs := h.release, h.identity.Product != ""
 	if installs {
@@ -60,8 +61,8 @@ func (h *rehearser) nextRelease() error {
 	return err
 }
 
-// packNext packs the new binary with another digest. Only keys that the old version trusts sign it: its source may
-// contain others, such as a developer's.
+// packNext packs the new binary with a byte appended, so that its digest differs, and returns the archive's path. It
+// signs only with keys that the old version trusts, because the source may contain others, such as a developer's.
 func (h *rehearser) packNext() string {
 	binary, err := os.ReadFile(h.New)
 	h.server.Must(err)

@@ -42,7 +42,8 @@ func (h *rehearser) configure() error {
 			return fmt.Errorf("%q has an incomplete placeholder; write it like {peers:{member}={host}:7000}", settings[i])
 		}
 		m.Label = "member " + m.name
-		identity := &url.URL{Scheme: "leaderlast", Opaque: "member:" + m.name} // raftnode.MemberURI, without linking raft
+		// This equals raftnode.MemberURI, without linking raft.
+		identity := &url.URL{Scheme: "leaderlast", Opaque: "member:" + m.name}
 		cert, key, err := ca.Issue(m.name, []*url.URL{identity}, []net.IP{net.ParseIP(h.values(m).Replace("{host}"))})
 		if err != nil {
 			return err

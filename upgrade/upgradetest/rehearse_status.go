@@ -81,7 +81,8 @@ func (c *clustered) settle() error {
 				return memberError{m, errors.New("it is not healthy")}
 			}
 		}
-		if analysis := c.status.Analysis; c.mixed && analysis != nil && analysis.Alarm != "" { // resume would overrule it
+		// Check for an alarm now, because resuming the run would overrule it.
+		if analysis := c.status.Analysis; c.mixed && analysis != nil && analysis.Alarm != "" {
 			return fmt.Errorf("canary analysis has an alarm: %s", analysis.Alarm)
 		}
 		if c.leader() == nil {

@@ -206,6 +206,7 @@ func (w *world) step() (wait time.Duration, done bool) {
 	return 0, false
 }
 
+// earlier returns the earlier of a and b, or b if a is zero.
 func earlier(a, b time.Time) time.Time {
 	if a.IsZero() || b.Before(a) {
 		return b

@@ -74,9 +74,9 @@ type Config struct {
 	// add this node to the cluster, or that joined while it was down.
 	Trust []raft.ServerID
 
-	// Raft is raft's configuration; raft.DefaultConfig if nil. LocalID is set
-	// from ID, Logger from Logger if it is nil. NoSnapshotRestoreOnStart is refused:
-	// the record lives in memory and in snapshots.
+	// Raft is raft's configuration. If nil, raft.DefaultConfig is used. Its LocalID is replaced by [Config.ID], and its
+	// Logger defaults to [Config.Logger]. NoSnapshotRestoreOnStart is refused, because the upgrade state is kept only
+	// in memory and in snapshots.
 	Raft *raft.Config
 
 	// URL returns the base URL of a member's upgrade API. If nil, that is "https://" followed by the member's raft
@@ -95,6 +95,7 @@ type Config struct {
 	Logger hclog.Logger
 }
 
+// withDefaults validates c, and returns a copy with the defaults filled in.
 func (c Config) withDefaults() (Config, error) {
 	var missing []error
 	need := func(ok bool, field string) {

@@ -16,7 +16,8 @@ import (
 
 type peerKey struct{}
 
-// PeerID returns the member that sent a request to Config.Peers.
+// PeerID returns the ID of the authenticated member that sent r to the [Config.Peers] handler. It returns false if r
+// arrived in any other way.
 func PeerID(r *http.Request) (raft.ServerID, bool) {
 	c, ok := r.Context().Value(peerKey{}).(*conn)
 	if !ok {

@@ -87,6 +87,8 @@ func (p *port) start() {
 	}()
 }
 
+// accept starts a TLS handshake for each incoming connection, until stop is called or the listener is closed. It
+// retries other errors with backoff.
 func (p *port) accept(config *tls.Config) {
 	const most = time.Second
 	failures := 0

@@ -1,3 +1,3 @@
-// Package pgtest has the tests of package sqlcluster against a real PostgreSQL and a real PgBouncer. It is a module of its own, so
-// that the drivers are no requirements of the library.
+// Package pgtest tests package sqlcluster against a real PostgreSQL and a real PgBouncer. It is a separate module, so
+// that the library does not depend on the drivers.
 package pgtest

@@ -53,7 +53,8 @@ func TestOwnServer(t *testing.T) {
 	t.Run("failover", func(t *testing.T) { testFailover(t, server) })
 }
 
-// The drivers take turns, from clause to clause. Their pools outlive each restart, so they have connections that have ended.
+// testRestart alternates between the drivers from clause to clause. Their pools outlive each restart of the server, so
+// they hold broken connections.
 func testRestart(t *testing.T, server *localpg.Server) {
 	db, other := open(t, "pgx", server.URL()), open(t, "postgres", server.URL())
 	trackingtest.TestRestart(t, func(t *testing.T) (tracking.Store, func() tracking.Store) {

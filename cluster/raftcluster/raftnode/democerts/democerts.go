@@ -62,7 +62,8 @@ func (a *Authority) TLS(id raft.ServerID) (*tls.Config, error) {
 	return &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: pool}, nil
 }
 
-// Names of the files that Write writes; raftnode.LoadTLS reads them.
+// The names under which [Authority.Write] stores the CA's certificate, the member's certificate and its private key.
+// Pass these files to [raftnode.LoadTLS].
 const (
 	CAFile   = "ca.pem"
 	CertFile = "member.pem"
