@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -43,10 +44,7 @@ func (d *Dir) Put(ctx context.Context, want Digest, r io.Reader) (Digest, error)
 	if err == nil {
 		return got, nil
 	}
-	what := string(want)
-	if what == "" {
-		what = "blob"
-	}
+	what := cmp.Or(string(want), "blob")
 	if noSpace(err) {
 		if !errors.Is(err, syscall.ENOSPC) {
 			err = fmt.Errorf("%w: %w", err, syscall.ENOSPC)

@@ -1,6 +1,7 @@
 package capabilities
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -67,9 +68,4 @@ type File struct {
 
 var _ Copier = File{}
 
-func (f File) command() string {
-	if f.Command == "" {
-		return DefaultCommand
-	}
-	return f.Command
-}
+func (f File) command() string { return cmp.Or(f.Command, DefaultCommand) }

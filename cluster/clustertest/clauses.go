@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
 )
@@ -126,23 +125,13 @@ func oneLeader(ctx context.Context, g group) error {
 		_ = leader.TransferLeadership(ctx, g.other(leader).Self()) // another clause checks the result
 	}()
 	defer func() { <-done }()
-	end := time.After(g.quiet)
-	tick := time.NewTicker(g.quiet / 100)
-	defer tick.Stop()
-	for {
+	return g.keepChecking(g.quiet/100, func() error {
 		all, err := g.views(ctx)
 		if err != nil {
 			return err
 		}
-		if err := wantAtMostOneLeader(all); err != nil {
-			return err
-		}
-		select {
-		case <-tick.C:
-		case <-end:
-			return nil
-		}
-	}
+		return wantAtMostOneLeader(all)
+	})
 }
 
 // aLeader checks that all members come to agree on a leader.

@@ -168,6 +168,23 @@ func (g group) until(ctx context.Context, ok func([]view) error) error {
 	})
 }
 
+// keepChecking calls check at every interval until g.quiet has passed, and returns its first error.
+func (g group) keepChecking(interval time.Duration, check func() error) error {
+	end := time.After(g.quiet)
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for {
+		if err := check(); err != nil {
+			return err
+		}
+		select {
+		case <-tick.C:
+		case <-end:
+			return nil
+		}
+	}
+}
+
 // retry calls f until it returns nil, for at most g.timeout.
 func (g group) retry(ctx context.Context, f func(context.Context) error) (last error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, g.timeout, errTimeout)

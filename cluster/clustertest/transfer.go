@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
 )
@@ -21,10 +20,7 @@ func (g group) other(h cluster.Membership) cluster.Membership {
 
 // wantStableLeader checks that id remains the leader in every view for g.quiet.
 func (g group) wantStableLeader(ctx context.Context, id cluster.MemberID) error {
-	end := time.After(g.quiet)
-	tick := time.NewTicker(g.quiet / 20)
-	defer tick.Stop()
-	for {
+	return g.keepChecking(g.quiet/20, func() error {
 		all, err := g.views(ctx)
 		if err != nil {
 			return err
@@ -34,12 +30,8 @@ func (g group) wantStableLeader(ctx context.Context, id cluster.MemberID) error 
 				return fmt.Errorf("%s led, and now %s sees leader %q", id, v.of.Self(), now)
 			}
 		}
-		select {
-		case <-tick.C:
-		case <-end:
-			return nil
-		}
-	}
+		return nil
+	})
 }
 
 // transferOnFollower checks that TransferLeadership does nothing on members that do not lead.
@@ -105,10 +97,7 @@ func transferLasts(ctx context.Context, g group) error {
 	if now, err := g.awaitLeader(ctx); err != nil || now.Self() == old.Self() {
 		return nil // likewise
 	}
-	end := time.After(g.quiet)
-	tick := time.NewTicker(g.quiet / 20)
-	defer tick.Stop()
-	for {
+	return g.keepChecking(g.quiet/20, func() error {
 		members, err := old.Members(ctx)
 		if err != nil {
 			return err
@@ -116,12 +105,8 @@ func transferLasts(ctx context.Context, g group) error {
 		if (view{old, members}).leader() == old.Self() {
 			return fmt.Errorf("%s let go and leads again", old.Self())
 		}
-		select {
-		case <-tick.C:
-		case <-end:
-			return nil
-		}
-	}
+		return nil
+	})
 }
 
 // transferToItself checks that a leader's transfer to itself changes nothing, and correctly predicts whether a real

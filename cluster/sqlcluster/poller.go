@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leaderlast/leaderlast/cluster"
+	"github.com/leaderlast/leaderlast/internal/wait"
 )
 
 const (
@@ -76,10 +77,7 @@ func (p *poller) startOrWake() {
 		p.running = true
 		go p.loop()
 	}
-	select {
-	case p.wake <- struct{}{}:
-	default:
-	}
+	wait.Signal(p.wake)
 }
 
 // loop runs each round when it is due, until there is neither a live member nor a waiter.

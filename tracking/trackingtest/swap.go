@@ -40,12 +40,8 @@ func absent(ctx context.Context, p pair) error {
 func swapThenLoad(ctx context.Context, p pair) error {
 	return p.both(func(s, other tracking.Store) error {
 		for i := range 5 {
-			_, old, err := s.Load(ctx, "k")
-			if err != nil {
-				return err
-			}
 			value := fmt.Sprint("value ", i)
-			rev, err := swap(ctx, s, "k", old, value)
+			rev, err := overwrite(ctx, s, "k", []byte(value))
 			if err != nil {
 				return err
 			}

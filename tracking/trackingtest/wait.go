@@ -58,9 +58,7 @@ func waitWithoutPosition(ctx context.Context, p pair) error {
 	return p.both(func(s, _ tracking.Store) error {
 		for _, full := range []bool{false, true} {
 			if full {
-				if _, old, err := s.Load(ctx, "k"); err != nil {
-					return err
-				} else if _, err := swap(ctx, s, "k", old, "value"); err != nil {
+				if _, err := overwrite(ctx, s, "k", []byte("value")); err != nil {
 					return err
 				}
 			}
@@ -80,9 +78,7 @@ func waitWithoutPosition(ctx context.Context, p pair) error {
 func nothingMissed(ctx context.Context, p pair) error {
 	err := p.both(func(s, other tracking.Store) error {
 		for _, by := range []tracking.Store{s, other} {
-			if _, old, err := by.Load(ctx, "zero"); err != nil {
-				return err
-			} else if _, err := swap(ctx, by, "zero", old, "value"); err != nil {
+			if _, err := overwrite(ctx, by, "zero", []byte("value")); err != nil {
 				return err
 			}
 			since, err := p.position(ctx, s)
@@ -90,11 +86,7 @@ func nothingMissed(ctx context.Context, p pair) error {
 				return err
 			}
 			for _, key := range []string{"one", "two", "one"} {
-				_, old, err := by.Load(ctx, key)
-				if err != nil {
-					return err
-				}
-				if _, err := swap(ctx, by, key, old, "value"); err != nil {
+				if _, err := overwrite(ctx, by, key, []byte("value")); err != nil {
 					return err
 				}
 			}
@@ -113,11 +105,7 @@ func nothingMissed(ctx context.Context, p pair) error {
 // wantWakeUp checks that a write through by wakes two calls of Wait on s. It cannot observe when they begin to block,
 // so it allows p.quiet for that.
 func (p pair) wantWakeUp(ctx context.Context, s, by tracking.Store) error {
-	_, old, err := by.Load(ctx, "k")
-	if err != nil {
-		return err
-	}
-	old, err = swap(ctx, by, "k", old, "value")
+	old, err := overwrite(ctx, by, "k", []byte("value"))
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -168,11 +169,7 @@ func (c *caller) watch(l *callConn) {
 func (c *caller) drop(l *callConn) (taken bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for i, other := range c.idle[l.id] {
-		if other == l {
-			c.idle[l.id] = append(c.idle[l.id][:i], c.idle[l.id][i+1:]...)
-		}
-	}
+	c.idle[l.id] = slices.DeleteFunc(c.idle[l.id], func(other *callConn) bool { return other == l })
 	return l.taken
 }
 

@@ -70,12 +70,8 @@ var errNotMember = errors.New("not a member")
 // authorise returns nil if id is a member of the cluster as this node knows it, or is listed in Config.Trust.
 func (n *Node) authorise(id raft.ServerID) error {
 	servers := n.servers()
-	for _, s := range servers {
-		if s.ID == id {
-			return nil
-		}
-	}
-	if slices.Contains(n.c.Trust, id) {
+	isMember := slices.ContainsFunc(servers, func(s raft.Server) bool { return s.ID == id })
+	if isMember || slices.Contains(n.c.Trust, id) {
 		return nil
 	}
 	names := make([]string, len(servers))
