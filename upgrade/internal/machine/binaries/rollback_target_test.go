@@ -47,19 +47,19 @@ func TestRollbackKeepsItsTarget(t *testing.T) {
 			synctest.Wait()
 		},
 		"killed during the local rollback": func(m *Machine) {
-			program, err := ProgramAt(m.Path)
+			binary, err := ProgramAt(m.Path)
 			if err != nil {
 				m.T.Fatal(err)
 			}
-			j, err := journal.Load(Inner(program))
+			j, err := journal.Load(Inner(binary))
 			if err != nil {
 				m.T.Fatal(err)
 			}
 			j.Phase, j.Why = journal.PhaseReturning, "had no licence"
-			if err := j.Save(Inner(program)); err != nil {
+			if err := j.Save(Inner(binary)); err != nil {
 				m.T.Fatal(err)
 			}
-			s, err := j.Executable(Inner(program)).Swap("restore")
+			s, err := j.Executable(Inner(binary)).Swap("restore")
 			if err == nil {
 				err = errors.Join(s.SetAside(m.T.Context()), s.RestoreAll(m.T.Context(), true))
 			}

@@ -101,7 +101,7 @@ func format(path string) (string, error) {
 type site struct {
 	*testing.T
 	Config
-	form, program string
+	form, binary string
 }
 
 func newSite(t *testing.T, form string) *site {
@@ -128,7 +128,7 @@ func (s *site) as(version string) *Set {
 
 func (s *site) try(version string, start Start) (*Set, error) {
 	d := s.as(version)
-	start.Program, start.Progress = s.program, func() {}
+	start.Program, start.Progress = s.binary, func() {}
 	return d, d.Prepare(start)
 }
 
@@ -155,7 +155,7 @@ func (s *site) kept() string {
 	s.Helper()
 	summary := get(s.T, s.Path)
 	w := s.as("").location()
-	w.binary = s.program
+	w.binary = s.binary
 	for _, k := range w.layout().keptCopies() {
 		summary += fmt.Sprintf("; %s%s: %s", k.infix[1:], k.version, get(s.T, k.path))
 	}

@@ -94,7 +94,7 @@ func TestDataLocations(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t, c.form)
-			s.program = filepath.Join(t.TempDir(), "server")
+			s.binary = filepath.Join(t.TempDir(), "server")
 			c.lay(s)
 			before, err := os.Lstat(s.Path)
 			s.must(err)
@@ -121,7 +121,7 @@ func (s *site) unwritable(dir string) {
 // The binary, its auxiliary files and the upgrade directory are excluded even if they are inside the data.
 func TestBinaryInsideDataDirectory(t *testing.T) {
 	s := newSite(t, directory)
-	s.program = filepath.Join(s.Path, "bin", "server")
+	s.binary = filepath.Join(s.Path, "bin", "server")
 	others := []string{"bin/server", "bin/.server.previous", "bin/..server.upgrade.json.tmp-0", "upgrades/record.json", "server.log"}
 	write := func(text string) {
 		for _, name := range others {
@@ -133,7 +133,7 @@ func TestBinaryInsideDataDirectory(t *testing.T) {
 	t.Chdir(s.Path)
 	c := Config{Path: ".", Version: "1", Check: check, Skip: []string{"server.log"}, Logger: s.Logger}
 	old := New(c, s.Path)
-	s.must(old.Prepare(Start{Program: s.program}))
+	s.must(old.Prepare(Start{Program: s.binary}))
 	old.Exclude("upgrades") // as the engine does, long after the start
 	s.must(old.Announce(false))
 	if need := old.Needs(); need.EarlierCopies || need.EarlierRestores {
@@ -142,7 +142,7 @@ func TestBinaryInsideDataDirectory(t *testing.T) {
 	s.start("2", Start{UpgradedFrom: "1"})
 	s.overwrite("bad")
 	write("after")
-	s.must(New(c, s.Path).Prepare(Start{Program: s.program, PutBackFrom: "2"}))
+	s.must(New(c, s.Path).Prepare(Start{Program: s.binary, PutBackFrom: "2"}))
 	if got := get(t, "."); got != "good" {
 		t.Errorf("the working directory has %q", got)
 	}
@@ -170,16 +170,16 @@ func TestNeedsFindsObstacles(t *testing.T) {
 // The stored state supports paths that are not UTF-8, and does not apply to a copy of the installation.
 func TestUnusualPaths(t *testing.T) {
 	s := newSite(t, database)
-	s.Path, s.program = s.Path+" 100%41 b\xfcro", s.Path+"d\xfc"
+	s.Path, s.binary = s.Path+" 100%41 b\xfcro", s.Path+"d\xfc"
 	s.must(s.migrated().Announce(false))
-	outside, err := Of(s.program)
+	outside, err := Of(s.binary)
 	s.must(err)
 	s.must(errors.Join(outside.PlanRestore("2", "1"), outside.Restore()))
 	s.wantKept("good a; aside.: bad b")
 
 	moved := filepath.Join(t.TempDir(), "moved")
-	s.must(os.Rename(filepath.Dir(s.program), moved))
-	if _, err := Of(filepath.Join(moved, filepath.Base(s.program))); !errors.Is(err, os.ErrNotExist) {
+	s.must(os.Rename(filepath.Dir(s.binary), moved))
+	if _, err := Of(filepath.Join(moved, filepath.Base(s.binary))); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("put-back would go to the data of another installation: %v", err)
 	}
 }

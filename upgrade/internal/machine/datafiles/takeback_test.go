@@ -106,13 +106,13 @@ func TestReplicated(t *testing.T) {
 		"drafts.db": "good; aside.: bad", "notes.db.wal": "good; aside.: bad",
 	} {
 		s := newSite(t, file)
-		s.program = s.Path + "d"
+		s.binary = s.Path + "d"
 		s.Path = strings.TrimSuffix(s.Path, "kv") + name
 		s.put("good")
 		old := s.start("1", Start{})
 		s.must(old.Announce(true))
 		s.upgrade(old, "2", "bad")
-		outside, err := Of(s.program)
+		outside, err := Of(s.binary)
 		s.must(err)
 		if err := outside.PlanRestore("2", "1"); !errors.Is(err, ErrReplicated) {
 			t.Errorf("%s: the operator's restore: %v", name, err)

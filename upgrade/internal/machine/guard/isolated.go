@@ -35,8 +35,8 @@ func (s *Started) UsedRecord() {
 func (s *Started) isolatedDeadline(g journal.Guard) time.Time {
 	s.Trial.mu.Lock()
 	defer s.Trial.mu.Unlock()
-	if works := s.Trial.lastProgress; !works.IsZero() {
-		return works.Add(g.Confirm)
+	if last := s.Trial.lastProgress; !last.IsZero() {
+		return last.Add(g.Confirm)
 	}
 	return s.At.Add(s.firstCheck(g))
 }

@@ -68,8 +68,8 @@ func Begin(id Identity, back RestoreFunc) {
 // environment variables that were meant for another process.
 func MonitoredExternally() bool {
 	waits, _, _ := strings.Cut(startup.Getenv(WaitsEnv), ":")
-	life := startup.Getenv(WatchdogEnv)
-	return waits == strconv.Itoa(os.Getppid()) || life[strings.LastIndexByte(life, ':')+1:] == strconv.Itoa(os.Getpid())
+	link := startup.Getenv(WatchdogEnv)
+	return waits == strconv.Itoa(os.Getppid()) || link[strings.LastIndexByte(link, ':')+1:] == strconv.Itoa(os.Getpid())
 }
 
 // guardedStart loads the running binary's journal, and reports whether a start with args must be counted: it is the

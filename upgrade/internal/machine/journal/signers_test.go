@@ -8,10 +8,10 @@ import (
 
 func TestLargeHeadIsNotSaved(t *testing.T) {
 	var j Journal
-	program := archive.DigestOf(nil)
-	j.Install(program, []string{"A"})
-	j.Cosign(program, []string{"A", "B"}, &archive.Head{Sums: make([]byte, maxHead)})
-	if saved := j.SignedHead(program) != nil; saved || len(j.SignedBy(program)) != 2 {
-		t.Errorf("head saved: %v; signed by %q", saved, j.SignedBy(program))
+	binary := archive.DigestOf(nil)
+	j.Install(binary, []string{"A"})
+	j.Cosign(binary, []string{"A", "B"}, &archive.Head{Sums: make([]byte, maxHead)})
+	if saved := j.SignedHead(binary) != nil; saved || len(j.SignedBy(binary)) != 2 {
+		t.Errorf("head saved: %v; signed by %q", saved, j.SignedBy(binary))
 	}
 }

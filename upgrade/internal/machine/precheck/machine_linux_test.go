@@ -50,14 +50,14 @@ func TestDeletedBinaryIsRecovered(t *testing.T) {
 	prereqNeedsTool(t, "sudo")
 	prereqNeedsRoot(t)
 	dir := prereqOpenDir(t)
-	program := filepath.Join(dir, "provd")
-	prereqCopySelf(t, program)
-	checks := runPrereqsElsewhere(t, prereqsElsewhere{Path: program, Self: true, Delete: true, Recover: true})
+	binary := filepath.Join(dir, "provd")
+	prereqCopySelf(t, binary)
+	checks := runPrereqsElsewhere(t, prereqsElsewhere{Path: binary, Self: true, Delete: true, Recover: true})
 	c := checkIn(t, checks, "binary-unchanged")
 	if c.Result != api.Fail || !strings.Contains(c.Title, "deleted") || !strings.Contains(c.Fix.Command, "cp --preserve=all /proc/") {
 		t.Errorf("%+v", c)
 	}
-	prereqSameBytes(t, program, os.Args[0])
+	prereqSameBytes(t, binary, os.Args[0])
 }
 
 func TestDirWritableSweeps(t *testing.T) {

@@ -17,8 +17,8 @@ import (
 // Dropped privileges cause a warning that explains how the server would be restarted. With a Startable hook, the check
 // passes or fails instead.
 func TestDroppedPrivileges(t *testing.T) {
-	exec := func(alone bool) restart.Method {
-		return restart.Method{InPlace: true, Alone: func() bool { return alone }}
+	exec := func(unsupervised bool) restart.Method {
+		return restart.Method{InPlace: true, Alone: func() bool { return unsupervised }}
 	}
 	returning := func(err error) func(context.Context) error { return func(context.Context) error { return err } }
 	user := func(r *startup.Privileges) { r.UID++ }

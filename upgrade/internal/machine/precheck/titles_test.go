@@ -18,19 +18,19 @@ func (unsupervisedError) Unsupervised() {}
 
 // The title of a check that does not fail is accurate for this server.
 func TestTitles(t *testing.T) {
-	alone := restart.Method{Policy: func(context.Context) error { return unsupervisedError{errors.New("a shell")} }}
-	handOver := alone
+	unsupervised := restart.Method{Policy: func(context.Context) error { return unsupervisedError{errors.New("a shell")} }}
+	handOver := unsupervised
 	handOver.Overlaps = true
 	ready := func(context.Context) error { return nil }
-	program := prereqBinary(t, t.TempDir())
+	binary := prereqBinary(t, t.TempDir())
 	for _, tt := range []struct {
 		id     string
 		p      Machine
 		result api.Result
 		want   string
 	}{
-		{"restart-policy", Machine{Method: alone, Watched: func() bool { return true }}, api.Pass, "a watchdog runs"},
-		{"restart-policy", Machine{Method: alone, Watched: func() bool { return false }}, api.Pass, "no watchdog"},
+		{"restart-policy", Machine{Method: unsupervised, Watched: func() bool { return true }}, api.Pass, "a watchdog runs"},
+		{"restart-policy", Machine{Method: unsupervised, Watched: func() bool { return false }}, api.Pass, "no watchdog"},
 		{"restart-policy", Machine{Method: handOver}, api.Pass, "the old process keeps running"},
 		{"restart-policy", Machine{}, api.NotRun, "It is not known whether the server is restarted"},
 		{ServerReady, Machine{Ready: ready}, api.Pass, "The server is ready."},
@@ -40,7 +40,7 @@ func TestTitles(t *testing.T) {
 		{"no-new-privileges", Machine{}, api.Pass, "has no file capabilities"},
 		{"store-space", Machine{Store: "/", Release: healthyMachine(t).Release, Staged: true}, api.Pass, "needs no more space"},
 	} {
-		tt.p.Program = program
+		tt.p.Program = binary
 		if c := tt.p.RunOne(t.Context(), tt.id); c.Result != tt.result || !strings.Contains(c.Title, tt.want) {
 			t.Errorf("%s: %s %q, want %s %q", tt.id, c.Result, c.Title, tt.result, tt.want)
 		}

@@ -166,8 +166,8 @@ func TestPrereqsElsewhere(t *testing.T) {
 	fmt.Printf("CHECKS %s\n", doc)
 }
 
-func holdUntilInput(t *testing.T, program binfile.Program, replace bool) {
-	lock, err := sysinfo.Hold(program)
+func holdUntilInput(t *testing.T, binary binfile.Program, replace bool) {
+	lock, err := sysinfo.Hold(binary)
 	if err != nil {
 		t.Fatal(err)
 	}

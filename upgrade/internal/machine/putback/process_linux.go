@@ -119,8 +119,8 @@ func (p *process) starter(j journal.Journal) (who Starter, name string, by int) 
 			return Parent, "", standby
 		}
 	}
-	if life := strings.Split(p.getenv(guard.WatchdogEnv), ":"); len(life) == 3 && life[2] == strconv.Itoa(p.pid) {
-		if watchdog, err := strconv.Atoi(life[1]); err == nil && (&process{pid: watchdog}).parent() == p.pid {
+	if link := strings.Split(p.getenv(guard.WatchdogEnv), ":"); len(link) == 3 && link[2] == strconv.Itoa(p.pid) {
+		if watchdog, err := strconv.Atoi(link[1]); err == nil && (&process{pid: watchdog}).parent() == p.pid {
 			return Watchdog, "", watchdog
 		}
 	}

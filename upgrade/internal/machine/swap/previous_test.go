@@ -41,7 +41,7 @@ func TestExecutableRollsBack(t *testing.T) {
 				t.Fatal(err)
 			}
 			for i, want := range []struct {
-				programs, caps string
+				versions, caps string
 				mode           fs.FileMode
 			}{{"server one/tool one", "=i", 0o711}, {"server two, longer/tool two", "=ep", 0o755}, {"server one/tool one", "=i", 0o711}} {
 				p, err := in.exe.PrepareBack(t.Context())
@@ -57,8 +57,8 @@ func TestExecutableRollsBack(t *testing.T) {
 				if err := in.open(t, fsys).Commit(t.Context()); err != nil {
 					t.Fatal(err)
 				}
-				if got := in.read(t, "server") + "/" + in.read(t, "tool"); got != want.programs {
-					t.Errorf("%d: %s, want %s", i, got, want.programs)
+				if got := in.read(t, "server") + "/" + in.read(t, "tool"); got != want.versions {
+					t.Errorf("%d: %s, want %s", i, got, want.versions)
 				}
 				f, err := durable.OS{}.Open(filepath.Join(in.dir, "server"))
 				if err != nil {
