@@ -19,23 +19,23 @@
 //	claimed    new     serve
 //	claimed    other   serve
 //	replacing  old     serve
-//	replacing  new     put back; serve; serve, no way back; serve, on trial; stay out
+//	replacing  new     duplicate; roll back; serve; serve, on trial; serve, stuck
 //	replacing  other   serve
 //	running    old     serve
-//	running    new     put back; serve; serve, no way back; serve, on trial; stay out
+//	running    new     duplicate; roll back; serve; serve, on trial; serve, stuck
 //	running    other   serve
-//	returning  old     serve, and tell
-//	returning  new     put back; serve, no way back; stay out
+//	returning  old     serve, rolled back
+//	returning  new     duplicate; roll back; serve, stuck
 //	returning  other   serve
 //
 // The actions are:
 //
 //	serve               start normally
 //	serve, on trial     count this start
-//	serve, and tell     the previous binary is restored; notify the application and the cluster
-//	serve, no way back  the new binary has failed, but there is nothing to roll back to
-//	put back            roll back to the previous binary, and start it
-//	stay out            do nothing, because another process of the binary on trial is running
+//	serve, rolled back  the previous binary is restored; notify the application and the cluster
+//	serve, stuck        the new binary has failed, but cannot be rolled back
+//	roll back           restore the previous binary, and start it
+//	duplicate           change nothing, because another process of the binary on trial is running
 //
 // The phase "returning" is written before anything is renamed. If the process dies during a rollback, the next start
 // completes it or finds it complete. Only this write is synced: if a power failure undoes the rename, the next start

@@ -61,10 +61,10 @@ type recovery string
 const (
 	StartServes     recovery = "serve"              // start normally
 	StartOnTrial    recovery = "serve, on trial"    // count this start
-	StartDuplicate  recovery = "stay out"           // another process of the same binary is on trial
-	StartRollsBack  recovery = "put back"           // restore the previous binary and start it
-	StartRolledBack recovery = "serve, and tell"    // report the finished rollback to application and cluster
-	StartStuck      recovery = "serve, no way back" // the new binary has failed, but cannot be rolled back
+	StartDuplicate  recovery = "duplicate"          // another process of the same binary is on trial
+	StartRollsBack  recovery = "roll back"          // restore the previous binary and start it
+	StartRolledBack recovery = "serve, rolled back" // report the finished rollback to application and cluster
+	StartStuck      recovery = "serve, stuck"       // the new binary has failed, but cannot be rolled back
 )
 
 // Recovery decides what a starting process must do: serve, continue a trial, roll back, and so on. It depends only on

@@ -34,17 +34,17 @@ func TestRecoveryTable(t *testing.T) {
 					}
 					switch {
 					case f.Beside && (r == StartRollsBack || r == StartOnTrial || r == StartStuck):
-						t.Errorf("%+v: judges the program of another process", f)
+						t.Errorf("%+v: judges the binary of another process", f)
 					case r == StartDuplicate && (!f.Beside || f.Runs != swap.NewBinary):
-						t.Errorf("%+v: stays out of nothing", f)
+						t.Errorf("%+v: is not a duplicate of the binary on trial", f)
 					case r == StartRollsBack && (f.Previous != swap.OldBinary || f.NoWayBack || f.Runs != swap.NewBinary):
-						t.Errorf("%+v: puts back what is not the program from before, or is over", f)
+						t.Errorf("%+v: rolls back although that is impossible or already done", f)
 					case r == StartRollsBack && f.Phase != PhaseReturning && (f.Confirmed || !f.Spent && !f.Unfit):
-						t.Errorf("%+v: puts a program back that is confirmed, or has starts left and is fit", f)
+						t.Errorf("%+v: rolls back a binary that is confirmed, or has starts left and is fit", f)
 					case r == StartOnTrial && (f.Confirmed || f.Unfit || f.Runs != swap.NewBinary):
-						t.Errorf("%+v: counts a start of a program that is not on trial, or is no good", f)
+						t.Errorf("%+v: counts a start of a binary that is not on trial, or is unfit", f)
 					case f.Phase == PhaseReturning && f.Runs == swap.OldBinary && r != StartRolledBack:
-						t.Errorf("%+v: nobody is told", f)
+						t.Errorf("%+v: the rollback is not reported", f)
 					}
 				}
 			}

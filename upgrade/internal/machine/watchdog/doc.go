@@ -26,9 +26,9 @@
 // table after the server has died, and before killing a server that has timed out:
 //
 //	table entry         the server has died                  the server has timed out
-//	put back            rolls back, execs the old binary     kills the server, and does the same
-//	serve, and tell     execs the old binary                 exits: the old binary is being started
-//	serve, no way back  execs the new binary once more       exits: the new binary keeps running
+//	roll back           rolls back, execs the old binary     kills the server, and does the same
+//	serve, rolled back  execs the old binary                 exits: the old binary is being started
+//	serve, stuck        execs the new binary once more       exits: the new binary keeps running
 //	serve               exits: the binary was accepted       exits
 //
 // If the server died before the rename, the entry is also "serve", and the watchdog execs the old binary.
