@@ -2,7 +2,8 @@
 //
 //	trace.go          the file that records where the new binary's output starts and ends; start here
 //	sources_linux.go  reading standard output and error, the systemd journal, and the panic
-//	lines.go          selecting, cleaning and limiting lines; a probe's output in the text of a check
+//	lines.go          selecting, cleaning and limiting lines
+//	legacy.go         a probe's output in the text of a check, in the format of older library versions
 //	last.go           the lines in memory, for the status
 //
 // # Finding the lines

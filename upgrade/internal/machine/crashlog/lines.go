@@ -2,13 +2,11 @@ package crashlog
 
 import (
 	"slices"
-	"strconv"
 	"strings"
 	"unicode"
 
 	"github.com/leaderlast/leaderlast/internal/lazy"
 	"github.com/leaderlast/leaderlast/internal/plaintext"
-	"github.com/leaderlast/leaderlast/internal/subprocess"
 )
 
 const (
@@ -71,19 +69,4 @@ func clean(line string) string {
 		line = strings.ToValidUTF8(line[:maxLine-len("...")], "") + "..."
 	}
 	return line
-}
-
-// Suffix encodes output lines for appending to the Seen text of a check. It returns "" if there are none.
-func Suffix(lines []string) string {
-	if len(lines) == 0 {
-		return ""
-	}
-	return subprocess.OutputSeparator + strconv.Quote(strings.Join(lines, "\n"))
-}
-
-// Cut splits the Seen text of a check into the message and the output lines that [Suffix] encoded.
-func Cut(seen string) (rest string, lines []string) {
-	rest, quoted, _ := strings.Cut(seen, subprocess.OutputSeparator)
-	text, _ := strconv.Unquote(quoted)
-	return rest, head([]byte(text))
 }
