@@ -1,6 +1,7 @@
 package durable
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"strings"
@@ -24,10 +25,7 @@ func (f *osFile) control(op string, do func(fd int) error) error {
 			failed = do(int(fd))
 		}
 	})
-	if err == nil {
-		err = failed
-	}
-	if err != nil {
+	if err := cmp.Or(err, failed); err != nil {
 		return &fs.PathError{Op: op, Path: f.f.Name(), Err: err}
 	}
 	return nil

@@ -3,6 +3,7 @@
 package durable
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"os"
@@ -32,11 +33,7 @@ func syncDirPath(dir string) error {
 	if err != nil {
 		return err
 	}
-	err = syncOpenDir(d)
-	if e := d.Close(); err == nil {
-		err = e
-	}
-	return err
+	return cmp.Or(syncOpenDir(d), d.Close())
 }
 
 // syncOpenDir syncs the open directory d. It returns nil if the file system cannot sync directories.

@@ -1,6 +1,7 @@
 package traffic
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -92,10 +93,7 @@ func (n *node) match(path string) (r *route) {
 		return nil
 	}
 	if path == "" || path == "/" {
-		if n.exact == nil {
-			return n.rest
-		}
-		return n.exact
+		return cmp.Or(n.exact, n.rest)
 	}
 	segment, rest := cutSegment(path)
 	if len(n.words) > 0 {
@@ -107,10 +105,7 @@ func (n *node) match(path string) (r *route) {
 	if r == nil && n.variable != nil {
 		r = n.variable.match(rest)
 	}
-	if r == nil {
-		return n.rest
-	}
-	return r
+	return cmp.Or(r, n.rest)
 }
 
 // find returns the route of a request, or that of Other. Without a method, path is the name of the route.
@@ -123,10 +118,7 @@ func (t *table) find(method, path string) (r *route) {
 	default:
 		r = t.methods.word(knownMethod(method)).match(path)
 	}
-	if r == nil {
-		return t.other
-	}
-	return r
+	return cmp.Or(r, t.other)
 }
 
 func (t *table) byPrefix(method, path string) *route {

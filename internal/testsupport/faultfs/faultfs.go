@@ -3,6 +3,7 @@
 package faultfs
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -184,11 +185,7 @@ func (h *file) Write(p []byte) (n int, err error) {
 }
 
 func (h *file) Close() error {
-	ferr := h.fs.before("close", h.path, "")
-	if err := h.under.Close(); ferr == nil {
-		return err
-	}
-	return ferr
+	return cmp.Or(h.fs.before("close", h.path, ""), h.under.Close())
 }
 
 func (h *file) Stat() (durable.Info, error) {

@@ -171,9 +171,7 @@ func (s *Set) judge(l layout, copy string) (v verdict, err error) {
 	v.same = copy != "" && l.same(l.path, copy)
 	linked := copy != "" && len(l.outwardLinks(copy)) > 0 // the data and the copy then share files
 	switch {
-	case v.same && !linked:
-		return v, nil
-	case copy == "" && !exists(l.path):
+	case v.same && !linked, copy == "" && !exists(l.path):
 		return v, nil
 	case !exists(l.path):
 		return verdict{bad: fmt.Errorf("%w: they are missing", ErrUnreadable)}, nil

@@ -5,6 +5,7 @@ package guard
 import (
 	"bufio"
 	"errors"
+	"fmt"
 	"os"
 	"slices"
 	"strconv"
@@ -108,15 +109,12 @@ func (k *Link) reportClosed(texts []string) {
 
 // awaitExit waits for a dismissed watchdog to exit, and kills it after a timeout.
 func (k *Link) awaitExit() {
-	t := time.NewTimer(watchdogExitTimeout)
-	defer t.Stop()
 	select {
 	case <-k.Ended:
-		return
-	case <-t.C:
+	case <-time.After(watchdogExitTimeout):
+		_ = unix.Kill(k.PID, unix.SIGKILL) // not reaped yet, so the PID cannot have been reused
+		<-k.Ended
 	}
-	_ = unix.Kill(k.PID, unix.SIGKILL) // not reaped yet, so the PID cannot have been reused
-	<-k.Ended
 }
 
 // inherit adopts the link to the watchdog that was passed across the last exec, if any.
@@ -222,7 +220,7 @@ func (l *WatchdogConn) Hand() (undo func()) {
 		_ = k.Lend(k.PID, FirstSocketFD, k.lend) // on failure, clients are refused after a crash
 	}
 	k.Say(MsgExec)
-	startup.Setenv(WatchdogEnv, strings.Join([]string{strconv.Itoa(k.fd), strconv.Itoa(k.PID), strconv.Itoa(os.Getpid())}, ":"))
+	startup.Setenv(WatchdogEnv, fmt.Sprintf("%d:%d:%d", k.fd, k.PID, os.Getpid()))
 	unix.FcntlInt(uintptr(k.fd), unix.F_SETFD, 0)
 	return func() {
 		unix.CloseOnExec(k.fd)

@@ -46,11 +46,8 @@ func readNames(dir string) ([]string, error) {
 // else.
 func socketAt(dir, descriptor string) uint64 {
 	to, err := os.Readlink(filepath.Join(dir, descriptor))
-	if err != nil {
-		return 0
-	}
 	text, ok := strings.CutPrefix(to, "socket:[")
-	if !ok {
+	if err != nil || !ok {
 		return 0
 	}
 	inode, _ := strconv.ParseUint(strings.TrimSuffix(text, "]"), 10, 64)

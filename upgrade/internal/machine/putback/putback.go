@@ -11,6 +11,7 @@ import (
 
 	"github.com/leaderlast/leaderlast/internal/durable"
 	"github.com/leaderlast/leaderlast/internal/reasons"
+	"github.com/leaderlast/leaderlast/internal/wait"
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/binfile"
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/datafiles"
@@ -347,19 +348,13 @@ func (p *Plan) start(ctx context.Context) (who Starter, pid int, err error) {
 
 // await waits for a server to run the restored binary and returns its PID, or 0 if limit expires or ctx is done first.
 func (p *Plan) await(ctx context.Context, limit time.Duration) int {
-	end := time.NewTimer(limit)
-	defer end.Stop()
-	again := time.NewTicker(50 * time.Millisecond)
-	defer again.Stop()
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
 	for {
 		if pid := servingPID(p.Program, p.guard, p.By); pid != 0 {
 			return pid
 		}
-		select {
-		case <-again.C:
-		case <-end.C:
-			return 0
-		case <-ctx.Done():
+		if wait.For(ctx, 50*time.Millisecond) != nil {
 			return 0
 		}
 	}

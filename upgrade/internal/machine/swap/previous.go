@@ -20,18 +20,12 @@ func (e *Executable) Previous(ctx context.Context) (archive.Digest, error) {
 	if err != nil {
 		return "", err
 	}
-	d, err := s.previous(ctx)
-	return d, s.wrap(err)
-}
-
-// previous computes the digest of the previous binary.
-func (s *swap) previous(ctx context.Context) (archive.Digest, error) {
 	path, err := s.previousPath()
 	if err != nil {
-		return "", err
+		return "", s.wrap(err)
 	}
 	d, _, err := s.digest(ctx, path)
-	return d, err
+	return d, s.wrap(err)
 }
 
 // previousPath returns the current path of the binary that Restore would install.

@@ -115,8 +115,7 @@ func (w *watchdog) handleMessage(m message) (over bool) {
 // drainMessages processes the messages that the server sent before it died, and returns false if one dismisses the
 // watchdog. It waits at most a second, since a child of the server may keep the link open.
 func (w *watchdog) drainMessages(messages <-chan message) bool {
-	t := time.NewTimer(time.Second)
-	defer t.Stop()
+	timeout := time.After(time.Second)
 	for messages != nil {
 		select {
 		case s, ok := <-messages:
@@ -126,7 +125,7 @@ func (w *watchdog) drainMessages(messages <-chan message) bool {
 			if w.handleMessage(s) {
 				return false
 			}
-		case <-t.C:
+		case <-timeout:
 			return true
 		}
 	}

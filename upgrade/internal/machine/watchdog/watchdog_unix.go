@@ -82,8 +82,6 @@ func Start(ctx context.Context, s *guard.Started, c Config) (*guard.Link, error)
 	k := guard.NewLink(ends[0], watchdog)
 	k.File.SetWriteDeadline(time.Now().Add(readyTimeout))
 	_, err = k.File.Write(append(line, '\n'))
-	t := time.NewTimer(readyTimeout)
-	defer t.Stop()
 	select {
 	case <-k.Ready:
 		if err == nil {
@@ -91,7 +89,7 @@ func Start(ctx context.Context, s *guard.Started, c Config) (*guard.Link, error)
 		}
 	case <-k.Ended:
 		err = fmt.Errorf("it exited immediately (%s); %s", exitText(k.ExitStatus), mainHint)
-	case <-t.C:
+	case <-time.After(readyTimeout):
 		err = fmt.Errorf("it did not start monitoring within %v: %w; %s", readyTimeout, os.ErrDeadlineExceeded, mainHint)
 	case <-ctx.Done():
 		err = context.Cause(ctx)
