@@ -3,7 +3,7 @@
 //
 //	call.go      abandons a call that ignores its deadline
 //	hang.go      shortens Stop after requests have hung
-//	logger.go    the same for a logger
+//	logger.go    abandons calls to a logger that blocks
 //	rollback.go  marks the context of a rollback, which reaches package restart through the application's own hooks
 //	restart.go   marks the context of a rolling restart in the same way
 //

@@ -44,6 +44,8 @@ func (l *logger) Info(msg string, args ...any)  { l.write(l.info, msg, args) }
 func (l *logger) Warn(msg string, args ...any)  { l.write(l.warn, msg, args) }
 func (l *logger) Error(msg string, args ...any) { l.write(l.fail, msg, args) }
 
+// write logs one line through level, and abandons the call if it blocks. It drops the line if an earlier call is still
+// blocked.
 func (l *logger) write(level func(string, ...any), msg string, args []any) {
 	if l.blocked.Load() > 0 {
 		l.dropped.Add(1)

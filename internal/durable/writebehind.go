@@ -61,6 +61,7 @@ func (b *WriteBehind) Write(p []byte) (int, error) {
 	return n, err
 }
 
+// beginSync starts a sync in the background. Wait collects its result.
 func (b *WriteBehind) beginSync() {
 	done := make(chan synced, 1)
 	b.syncing, b.pending = done, 0

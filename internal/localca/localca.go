@@ -42,6 +42,7 @@ func New() (*Authority, error) {
 	return &Authority{key: key, cert: cert}, nil
 }
 
+// template returns a certificate template with the given common name and a random serial number.
 func template(name string) *x509.Certificate {
 	serial, _ := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127)) // never fails
 	return &x509.Certificate{

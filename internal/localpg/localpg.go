@@ -32,8 +32,9 @@ type Server struct {
 	exited chan struct{} // closed when the process exits; nil while the server is stopped
 }
 
-// Start makes an empty database in a new directory below dir, and returns once it accepts connections. The temporary directory
-// of the system is used if dir is "", or if the user that the server runs as cannot reach it. The server outlives ctx.
+// Start makes an empty database in a new directory below dir, and returns once it accepts connections. The temporary
+// directory of the system is used if dir is "", or if the user that the server runs as cannot reach it. The server
+// outlives ctx.
 //
 // If PostgreSQL is not installed, the error wraps exec.ErrNotFound.
 func Start(ctx context.Context, dir string) (*Server, error) {
@@ -115,6 +116,7 @@ func (s *Server) Promote(ctx context.Context) error { return s.run(ctx, "pg_ctl"
 // Tool returns the path of a PostgreSQL binary, such as pg_dump, of the same version as the server.
 func (s *Server) Tool(name string) string { return filepath.Join(s.bin, name) }
 
+// start starts PostgreSQL with the extra settings, unless it is running, and waits until it accepts connections.
 func (s *Server) start(ctx context.Context, settings ...string) error {
 	if s.exited != nil {
 		return nil
@@ -177,6 +179,7 @@ func (s *Server) Stop() error { return s.stop("fast") }
 // Close stops the server and removes its data.
 func (s *Server) Close() error { return errors.Join(s.stop("immediate"), os.RemoveAll(s.dir)) }
 
+// stop shuts PostgreSQL down in the given pg_ctl mode, and waits up to a minute for it to exit.
 func (s *Server) stop(mode string) error {
 	if s.exited == nil {
 		return nil

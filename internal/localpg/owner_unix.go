@@ -16,6 +16,7 @@ import (
 // An owner is the user that PostgreSQL runs as. The zero owner is the user of this process.
 type owner struct{ other *syscall.Credential }
 
+// findOwner returns the user to run PostgreSQL as: the current user or, for root, "postgres" or "nobody".
 func findOwner() (owner, error) {
 	if os.Geteuid() != 0 {
 		return owner{}, nil

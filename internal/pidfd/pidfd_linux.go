@@ -34,8 +34,8 @@ func Debugged(pid int) (stopped, seen bool) {
 	return s.State == "t", s.State != ""
 }
 
-// ExitStatus returns the exit status of the process with the given PID and pidfd, or [Unknown]. Before Linux 6.15, the status
-// is only available until the parent has reaped the process.
+// ExitStatus returns the exit status of the process with the given PID and pidfd, or [Unknown]. Before Linux 6.15, the
+// status is only available until the parent has reaped the process.
 func ExitStatus(pid, fd int) unix.WaitStatus {
 	s := procstat.Of(pid)
 	if s.State != "Z" || s.ExitCode < 0 {

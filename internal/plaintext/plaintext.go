@@ -110,8 +110,9 @@ func Value(s string) string { return Trim(strings.Trim(Trim(s), `"'“”`)) }
 // columns.
 func Cell(s string) string { return Value(strings.TrimRight(Trim(s), ",;")) }
 
-// DescribeEncoding describes signs that an editor has changed the encoding or line endings of b. It is for error messages about
-// files that must stay byte for byte, and continues the phrase "the file ...". It returns "" if there is no such sign.
+// DescribeEncoding describes signs that an editor has changed the encoding or line endings of b. It is for error
+// messages about files that must stay byte for byte, and continues the phrase "the file ...". It returns "" if there is
+// no such sign.
 func DescribeEncoding(b []byte) string {
 	_, wide := decodeBareUTF16(b)
 	switch {

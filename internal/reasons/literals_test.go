@@ -67,7 +67,8 @@ func TestSpelt(t *testing.T) {
 }
 
 // spelt returns the literals in the files of one package that spell a known reason, and the CamelCase words that are
-// used as one. It goes by names: what holds a reason is called reason or Reason. takers is from reasonParameters.
+// used as one. It recognizes the variables and fields that hold a reason by the name reason or Reason. takers is from
+// reasonParameters.
 func spelt(files []*ast.File, known map[string]string, takers map[string]int) []ast.Node {
 	constants, homonyms := map[string]ast.Expr{}, map[ast.Node]bool{}
 	inspect(files, func(n ast.Node) {

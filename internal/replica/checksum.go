@@ -43,7 +43,7 @@ func (o *Observer) Expect(text string) {
 	}
 }
 
-// IsMarker reports whether an entry of the record is the expected marker, and has not been applied before.
+// IsMarker reports whether the log entry is the first write of the marker passed to [Observer.Expect].
 func (o *Observer) IsMarker(entry []byte) bool { return o.expected(entry) != nil }
 
 // expected returns the pending checksum marker if the log entry writes it for the first time, and otherwise nil.
@@ -60,7 +60,8 @@ func (o *Observer) expected(entry []byte) *marker {
 	}
 }
 
-// Marked computes the checksum if an entry of the record is the expected marker. All earlier entries must be applied.
+// Marked computes the state machine's checksum if the log entry writes the marker passed to [Observer.Expect]. All
+// earlier entries must be applied.
 func (o *Observer) Marked(entry []byte) {
 	m := o.expected(entry)
 	if m == nil {

@@ -46,7 +46,7 @@ func TestCompare(t *testing.T) {
 	}
 }
 
-// A reader that misses a rejected entry would testify that it was applied, and have a good release rolled back.
+// A reader that misses a rejected entry would report it as applied, and cause the rollback of a good release.
 func TestReadersMissNothing(t *testing.T) {
 	random, bad := rand.New(rand.NewPCG(1, 2)), make([]bool, 200_000)
 	for i := range bad {

@@ -69,4 +69,5 @@ func readUmask() *int {
 	return &mask
 }
 
+// enterable returns an error if this process cannot change to the directory dir.
 func enterable(dir string) error { return unix.Access(dir, unix.X_OK) }

@@ -8,7 +8,7 @@ import (
 	"github.com/leaderlast/leaderlast/internal/procstat"
 )
 
-// lookUp reads Linux's /proc. Where there is none, no process is seen.
+// lookUp returns the process table entry for pid from Linux's /proc, or the zero process if it cannot be read.
 func lookUp(pid int) process {
 	s := procstat.Of(pid)
 	p := process{name: s.Name, parent: s.Parent, group: s.Group, session: s.Session, terminal: s.Terminal != 0}

@@ -97,7 +97,7 @@ func (t table) of(pid int, label string) (name string, waits int, first bool) {
 	}
 }
 
-// isJob reports whether label is that of a job of launchd. Shells get "0". Applications get
+// isJob reports whether label belongs to a launchd job. Shells get "0". Desktop applications get
 // a label too, and pass it on to the shells in their windows.
 func isJob(label string) bool {
 	return label != "" && label != "0" &&

@@ -96,6 +96,7 @@ func (m *Meter) Serve(next http.Handler, w http.ResponseWriter, r *http.Request)
 	return nil
 }
 
+// streams reports whether the response is being counted as an open stream.
 func (c *call) streams() bool { return c.cohorts[0] != nil }
 
 // settle marks the request as counted, and records whether it used TLS. It returns false if the request was already
@@ -153,6 +154,7 @@ func (c *call) handOff() func() {
 	return func() { endStream(routes, cohorts, good) }
 }
 
+// endStream counts the end of a streaming response, with result r, on each of its routes.
 func endStream(routes [1 + views]*route, cohorts [1 + views]*cohort, r result) {
 	for i, route := range routes {
 		if route != nil {

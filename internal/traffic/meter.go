@@ -17,7 +17,7 @@ import (
 type Meter struct {
 	// Every request reads these fields, so those that change often are allocated separately.
 	epoch       time.Time
-	tables      [1 + views]atomic.Pointer[table] // its own, then those of Watch, which may be nil
+	tables      [1 + views]atomic.Pointer[table] // the Meter's own routes, then one table or nil per View
 	unjudged    *route                           // health checks, and requests whose status is not visible
 	misses      *misses
 	writer      atomic.Pointer[knownWriter]
@@ -92,6 +92,7 @@ func (m *Meter) edit(change func(routes map[string]*route)) {
 	}
 }
 
+// addRoute adds counters for the route name, unless it has some or the table is full.
 func addRoute(routes map[string]*route, name string) {
 	if name != Other && routes[name] == nil && len(routes) < MaxRoutes {
 		routes[name] = newRoute()

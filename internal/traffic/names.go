@@ -40,8 +40,10 @@ func HasVariable(name string) bool {
 	return false
 }
 
+// matchesAny reports whether a segment of a route name is a wildcard for one path segment.
 func matchesAny(segment string) bool { return segment == Variable || strings.HasPrefix(segment, "{") }
 
+// matchesRest reports whether a segment of a route name is a wildcard for the rest of the path.
 func matchesRest(segment string) bool {
 	return segment == restSegment || strings.HasSuffix(segment, "...}")
 }

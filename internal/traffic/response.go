@@ -88,6 +88,7 @@ func causedByServer(err error) bool {
 	return errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, net.ErrClosed)
 }
 
+// setDeadline records the write deadline t, relative to the start of the request. The zero time clears it.
 func (c *call) setDeadline(t time.Time) {
 	var age time.Duration
 	if !t.IsZero() {

@@ -107,6 +107,7 @@ func (r *route) note(res result) {
 	}
 }
 
+// end counts a finished request and, if it succeeded, its latency.
 func (r *route) end(res result, latency time.Duration) {
 	if r.note(res); res.succeeded() {
 		r.addSuccess(&r.good, latency)

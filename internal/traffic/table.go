@@ -24,6 +24,7 @@ type node struct {
 	exact, rest  *route
 }
 
+// newTable builds the lookup tree for routes. other counts the requests that match none of them.
 func newTable(routes map[string]*route, other *route) *table {
 	t := &table{routes: routes, other: other}
 	for _, name := range slices.Sorted(maps.Keys(routes)) { // a pattern replaces a learned name of the same shape
@@ -34,6 +35,7 @@ func newTable(routes map[string]*route, other *route) *table {
 	return t
 }
 
+// add returns the child of n for a path segment, creating it if necessary.
 func (n *node) add(segment string) *node {
 	if child := n.child(segment); child != nil {
 		return child
@@ -50,6 +52,7 @@ func (n *node) add(segment string) *node {
 	return child
 }
 
+// insert adds the route r to the tree below n, under a path that may contain wildcards.
 func (n *node) insert(path string, r *route) {
 	for path != "" && path != "/" {
 		var segment string
@@ -78,6 +81,7 @@ func (n *node) child(segment string) *node {
 	return n.word(segment)
 }
 
+// word returns the child of n for a literal path segment, or nil.
 func (n *node) word(segment string) *node {
 	for _, child := range n.words {
 		if child.segment == segment {
@@ -121,6 +125,7 @@ func (t *table) find(method, path string) (r *route) {
 	return cmp.Or(r, t.other)
 }
 
+// byPrefix returns the route of a request under the naming of an older library version, or nil; see Routes.Prefixes.
 func (t *table) byPrefix(method, path string) *route {
 	var buf [maxName]byte
 	return t.routes[string(appendPrefix(buf[:0], method, path))]

@@ -23,8 +23,8 @@ func Prerelease(v string) bool {
 
 var buildNumber = lazy.Regexp(`^(r|rev|b|build)[-_.]?\d+$`)
 
-// Final reports whether v is known to be no pre-release: it has only numbers and perhaps build metadata, or is a build
-// number such as r57.
+// Final reports whether v is known not to be a pre-release: it has only numbers and perhaps build metadata, or is a
+// build number such as r57.
 func Final(v string) bool {
 	x, ok := parse(v)
 	if !ok {

@@ -56,6 +56,7 @@ func AtMost(a, b string) bool {
 	return ok && order <= 0
 }
 
+// parse splits a version string into its parts. ok is false if s is not in a recognized format.
 func parse(s string) (v version, ok bool) {
 	s = strings.TrimPrefix(strings.TrimPrefix(s, "v"), "V")
 	s = day().ReplaceAllString(s, "$1.$2.$3")

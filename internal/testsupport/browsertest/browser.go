@@ -235,7 +235,8 @@ func (b *Browser) Size(width, height int64, dark bool) {
 	b.call("set the size", "Resize", Window{Width: width, Height: height, Dark: dark}, nil)
 }
 
-// SaveScreenshot saves a screenshot as name.png in the directory $LEADERLAST_PICTURES. It does nothing if that is not set.
+// SaveScreenshot saves a screenshot as name.png in the directory $LEADERLAST_PICTURES. It does nothing if that is not
+// set.
 func (b *Browser) SaveScreenshot(name string) {
 	b.t.Helper()
 	if !Pictures() {

@@ -105,6 +105,7 @@ func NewLog(dir string) (*Log, error) {
 	return l, nil
 }
 
+// create logs the creation of a file, and returns its simulated inode.
 func (l *Log) create(path string) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -114,6 +115,7 @@ func (l *Log) create(path string) int {
 	return i
 }
 
+// lookup returns the simulated inode of the file at path.
 func (l *Log) lookup(path string) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -128,6 +130,7 @@ func (l *Log) info(inode int, info durable.Info) durable.Info {
 	return info
 }
 
+// add logs e, after resolving the paths of a rename, link or removal to base names and an inode.
 func (l *Log) add(e event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -142,6 +145,7 @@ func (l *Log) add(e event) {
 	l.put(e)
 }
 
+// put applies e to the current directory entries and appends it to the log. l.mu must be held.
 func (l *Log) put(e event) {
 	e.apply(l.names)
 	l.events = append(l.events, e)

@@ -15,7 +15,7 @@ import (
 // Steps is the minimum number of steps that the loop under test must take.
 const Steps = 32
 
-// A App simulates an application that receives requests while a loop occupies its only processor.
+// An App simulates an application that receives requests while a loop occupies its only processor.
 type App struct {
 	t        *testing.T
 	client   *os.File

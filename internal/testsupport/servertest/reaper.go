@@ -41,8 +41,10 @@ func startReaper(marker, dir string) (*reaper, error) {
 	return &reaper{cmd, input}, cmd.Start()
 }
 
+// setGroup sets the process group that the reaper will kill. "" means none.
 func (r *reaper) setGroup(id string) { fmt.Fprintln(r.input, id) }
 
+// finish makes the reaper clean up now, and waits for it to exit.
 func (r *reaper) finish() {
 	r.input.Close()
 	r.cmd.Wait()

@@ -39,6 +39,7 @@ func (s *Screen) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// put processes one character of output, which may be part of an escape sequence.
 func (s *Screen) put(r rune) {
 	if s.esc != "" {
 		s.esc += string(r)
@@ -80,8 +81,10 @@ func (s *Screen) down() {
 	}
 }
 
+// top returns the index of the first line that has not scrolled off the screen.
 func (s *Screen) top() int { return max(0, len(s.lines)-s.h) }
 
+// escape applies a complete escape sequence, and fails the test if it is not supported.
 func (s *Screen) escape(code string) {
 	s.Codes[code]++
 	var n int

@@ -43,8 +43,8 @@ func Saved(t testing.TB, text string) map[string]string {
 	return forms
 }
 
-// Damaged returns named variants of text with heavier damage than [Saved], such as added quotes or markup. A parser must
-// either accept each as the original, or explain what is wrong.
+// Damaged returns named variants of text with heavier damage than [Saved], such as added quotes or markup. A parser
+// must either accept each as the original, or explain what is wrong.
 func Damaged(text string) map[string]string {
 	text = strings.TrimRight(text, "\n") + "\n"
 	quoted := strings.ReplaceAll(strings.TrimSuffix(text, "\n"), `"`, `""`)

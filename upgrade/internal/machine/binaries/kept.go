@@ -134,6 +134,7 @@ func (s *Set) DeleteAll(ctx context.Context) error {
 	return s.deleteKept()
 }
 
+// deleteKept deletes all binaries that are kept under versioned file names.
 func (s *Set) deleteKept() error {
 	return swap.DropVersions(s.files, func(binfile.Version) bool { return false })
 }
@@ -209,6 +210,7 @@ func (s *Set) adoptManualInstall(version string, running archive.Digest) error {
 	return s.whileIdle(func() error { return s.setTarget(target) })
 }
 
+// setTarget records the rollback target in the journal.
 func (s *Set) setTarget(target journal.RollbackTarget) error {
 	return s.started.Journal.Edit(func(j *journal.Journal) { *j = j.WithTarget(&target) })
 }

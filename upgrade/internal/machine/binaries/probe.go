@@ -65,6 +65,7 @@ func hasAttributes(path string) bool {
 	return err != nil || len(attrs) > 0
 }
 
+// copyBlob copies src to a new executable file at path.
 func copyBlob(src io.Reader, path string) error {
 	dst, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o700)
 	if err != nil {

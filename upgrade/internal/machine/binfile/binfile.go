@@ -22,6 +22,7 @@ type Program struct {
 	Path string      // absolute, symbolic links resolved
 	Info fs.FileInfo // describes the running file; compare with os.SameFile
 
+	// Sum computes the digest for [Program.Digest].
 	Sum func(context.Context) (archive.Digest, error)
 
 	file *os.File // the open binary, which Sum reads
@@ -105,11 +106,21 @@ func siblingPath(p Program, suffix string) string {
 // is kept.
 func (p Program) NextPath() string     { return siblingPath(p, "upgrade") }
 func (p Program) PreviousPath() string { return siblingPath(p, "previous") }
-func JournalPath(p Program) string     { return statePath(p, "upgrade.json") }
-func SparePath(p Program) string       { return statePath(p, "upgrade.json.spare") }
-func ProbePath(p Program) string       { return statePath(p, "probe") }
-func OutputPath(p Program) string      { return statePath(p, "output") }
-func StartLockPath(p Program) string   { return statePath(p, "upgrade.lock") }
+
+// JournalPath returns the path of the journal, which holds this machine's upgrade state.
+func JournalPath(p Program) string { return statePath(p, "upgrade.json") }
+
+// SparePath returns the path of the file that reserves space for the journal on a full disk.
+func SparePath(p Program) string { return statePath(p, "upgrade.json.spare") }
+
+// ProbePath returns the path from which a new binary is started to query its version.
+func ProbePath(p Program) string { return statePath(p, "probe") }
+
+// OutputPath returns the path of the file that locates a new binary's log output; see package crashlog.
+func OutputPath(p Program) string { return statePath(p, "output") }
+
+// StartLockPath returns the path of the lock file with which the put-back command delays starts of the server.
+func StartLockPath(p Program) string { return statePath(p, "upgrade.lock") }
 
 // OldPath returns the path prefix of the status files written by old processes that keep running after a hand-over.
 func OldPath(p Program) string { return statePath(p, "old.") }
@@ -183,6 +194,8 @@ func (s *lazyDigest) get(ctx context.Context) (archive.Digest, error) {
 // KeptPath returns the temporary second name of the installed binary, which Commit renames to PreviousPath. Until then
 // the older previous binary stays untouched, in case of a Discard.
 func KeptPath(p Program) string { return siblingPath(p, "previous.next") }
+
+// ListPath returns the path of the list of files that are prepared for installation.
 func ListPath(p Program) string { return siblingPath(p, "upgrade.list") }
 
 // RetiredPath returns the path of the list of prepared files while the list is being written or its files are being

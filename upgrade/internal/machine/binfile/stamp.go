@@ -22,6 +22,7 @@ type Stamp struct {
 	Changed time.Time `json:"changed,omitzero"` // ctime; if zero, only reading the file shows that it is unchanged
 }
 
+// StampOf returns the Stamp of the file described by i, for detecting later changes.
 func StampOf(i durable.Info) Stamp {
 	return Stamp{Inode: i.Inode, Size: i.Size, Written: i.Written.UTC(), Changed: i.Changed.UTC()}
 }

@@ -24,7 +24,8 @@ var crashLine = lazy.Regexp(`(?m)^(panic: |fatal error: |SIG[A-Z]+: )`)
 // watchdogLine matches a message from the watchdog, which writes to the same log.
 var watchdogLine = lazy.Regexp(`(?m)^upgrade: the process \d+ that watched .*$`)
 
-// Lines returns the head of the first panic in text, or else its last lines; cleaned and bounded, and nil if there are none.
+// Lines returns the beginning of the first panic in the log text or, if there is no panic, the last lines of text. The
+// lines are cleaned and limited by [Bounded].
 func Lines(text []byte) []string {
 	text = watchdogLine().ReplaceAll(text, nil)
 	if at := crashLine().FindIndex(text); at != nil {

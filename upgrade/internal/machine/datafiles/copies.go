@@ -137,6 +137,7 @@ func (l layout) dateAll(chosen func(version string) bool) error {
 	return l.eachUndated(chosen, func(k keptCopy) error { _, err := l.addDate(k); return err })
 }
 
+// removeUndated removes the data copies of the chosen versions, except those with a date in their name.
 func (l layout) removeUndated(chosen func(version string) bool) error {
 	return l.eachUndated(chosen, func(k keptCopy) error { return remove(k.path) })
 }
@@ -179,7 +180,7 @@ func (s *Set) Prune(keptVersions []string) error {
 	})
 }
 
-// ForgetCopies removes the copies without a date.
+// ForgetCopies removes the undated data copies of all versions. Dated copies and data that was set aside stay.
 func (s *Set) ForgetCopies() error { return s.layout().removeUndated(anyVersion) }
 
 // Forget removes all copies, all data that was set aside, and this package's state files.

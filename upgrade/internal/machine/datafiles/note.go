@@ -116,6 +116,7 @@ func (n *note) mapPaths(f func(string) string) {
 // escape lets JSON carry a path that is not UTF-8.
 func escape(path string) string { return (&url.URL{Path: path}).EscapedPath() }
 
+// unescape decodes a path that escape has encoded. It returns invalid input unchanged.
 func unescape(text string) string {
 	if path, err := url.PathUnescape(text); err == nil {
 		return path

@@ -46,8 +46,8 @@ func (s *Set) Judged(version string) (judged bool, refused string) {
 }
 
 // Withhold prevents the version to from automatically restoring its outdated copy, when the operator rolls back to it
-// long after the trial of from. It also dates all copies, which older library versions would otherwise restore or
-// remove.
+// long after the trial of the version from. It also dates all copies, which older library versions would otherwise
+// restore or remove.
 func (s *Set) Withhold(from, to string) error {
 	l := s.layout()
 	n, err := l.readNote()

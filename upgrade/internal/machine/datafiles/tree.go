@@ -58,6 +58,7 @@ func createAtomically(path string, create func(next string) error) error {
 	return durable.SyncDir(filepath.Dir(path))
 }
 
+// copyDir durably copies the data directory from to the new directory to, without the excluded paths.
 func (l layout) copyDir(to, from string) error {
 	var dirs []entry
 	err := l.walk(from, func(rest string, info fs.FileInfo) error {

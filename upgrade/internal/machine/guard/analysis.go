@@ -23,8 +23,8 @@ func (t *trial) Starting() bool {
 	return !t.lastProgress.IsZero() && time.Since(t.lastProgress) < startingFor
 }
 
-// Prolong notes that canary analysis keeps a healthy binary on trial. Once that has been healthy for minHealthy, it
-// would otherwise have been accepted, so its time to become healthy begins anew.
+// Prolong notes that canary analysis keeps a healthy binary on trial. If the binary has been healthy for minHealthy, it
+// would otherwise have been accepted, so the countdown to the trial's deadline restarts.
 func (t *trial) Prolong(minHealthy time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

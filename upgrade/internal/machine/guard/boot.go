@@ -77,8 +77,8 @@ type Gate struct {
 	Used   atomic.Bool                 // the application or a load balancer consults the gate
 }
 
-// RestoreFunc restores the previous binary in place of p, using the application's custom Replacer. rollback is true if p was
-// itself installed by a rollback.
+// RestoreFunc restores the previous binary in place of p, using the application's custom Replacer. rollback is true if
+// p was itself installed by a rollback.
 type RestoreFunc func(ctx context.Context, p binfile.Program, rollback bool) error
 
 // Process mirrors upgrade.Process.
@@ -188,7 +188,8 @@ func (s *Started) BootAs(p binfile.Program) error {
 	return err
 }
 
-// MarkNotified records that the application has been notified of a rollback, so that later starts do not report it again.
+// MarkNotified records that the application has been notified of a rollback, so that later starts do not report it
+// again.
 func (s *Started) MarkNotified() error {
 	if s.Journal.Now().Tell == nil {
 		return nil
@@ -274,7 +275,7 @@ func (s *Started) customRestore() RestoreFunc {
 func (s *Started) RestoreFiles(ctx context.Context, why journal.Failure) error {
 	err := s.Journal.Seal(func(j *journal.Journal) {
 		j.Phase, j.Failure = journal.PhaseReturning, cmp.Or(j.Failure, why)
-		j.NoteReadable("") // only the command put-back gets here in spite of the hook
+		j.NoteReadable("") // only put-back gets here despite an error of the Readable hook
 	})
 	if err != nil {
 		return err

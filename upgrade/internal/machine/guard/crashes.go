@@ -10,7 +10,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// processID names this process. It stays the same through an exec. Without /proc it is only the PID.
+// processID returns a unique identifier of this process, which stays the same across an exec. Without /proc it is only
+// the PID.
 func processID() string {
 	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	began := procstat.Read("/proc/self").StartTime // a container has the same PID at each start
@@ -20,8 +21,9 @@ func processID() string {
 // continues reports whether this start is an exec of the process that the journal names.
 func (s *Started) continues(process string) bool { return process != "" && process == s.ProcessID }
 
-// countRelapse counts a crash of this binary after it was restored in place of a crashing release. Once it has crashed
-// as often as that release, the release is excused. It reports whether this start is monitored.
+// countRelapse runs at the start of a binary that was restored in place of a crashing release, and counts a crash of
+// its last process. If this binary crashes just as often, the release is no longer blamed. It reports whether this
+// start is monitored.
 func (s *Started) countRelapse() bool {
 	next := s.Journal.Now()
 	if next.Phase == journal.PhaseReturning {

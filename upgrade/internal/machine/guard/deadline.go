@@ -6,8 +6,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/journal"
 )
 
-// RollbackDeadline returns the time at which this binary will be rolled back unless it is confirmed or healthy by then. It
-// returns zero if the binary is not on trial, cannot be rolled back, or is already past that deadline.
+// RollbackDeadline returns the time at which this binary will be rolled back unless it is confirmed or healthy by then.
+// It returns zero if the binary is not on trial, cannot be rolled back, or is already past that deadline.
 func (s *Started) RollbackDeadline() time.Time {
 	select {
 	case <-s.Trial.Over:

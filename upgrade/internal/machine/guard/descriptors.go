@@ -25,8 +25,8 @@ const failedEnv = "LEADERLAST_FAILED"
 
 const whyExhausted = "has had no free file descriptor"
 
-// OutOfDescriptors reports whether this process has next to no free descriptor. A leak in a handler leaves one free,
-// since the connection takes that before the handler runs.
+// OutOfDescriptors reports whether this process has fewer than eight free file descriptors. Testing for one is not
+// enough: a leaking handler always leaves free the descriptor that its connection used.
 func (s *Started) OutOfDescriptors() bool {
 	const few = 8
 	for range few {
@@ -45,8 +45,8 @@ func (s *Started) lacksDescriptors(err error) bool {
 	return s.ProcessID != "" && durable.NoDescriptor(err)
 }
 
-// checkRollback returns an error if the previous binary cannot be restored. Unlike Returnable, it ignores a lack of
-// file descriptors, which rollBack handles.
+// checkRollback returns an error if the previous binary cannot be restored. Unlike CheckRestorable, it ignores a lack
+// of file descriptors, which rollBack handles.
 func (s *Started) checkRollback() error {
 	if err := s.CheckRestorable(context.Background()); !s.lacksDescriptors(err) {
 		return err

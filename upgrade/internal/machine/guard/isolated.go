@@ -12,8 +12,9 @@ const whyIsolated = "could not use the fleet's database at any time of its trial
 // InFleet notes that this process is a member of a fleet.
 func (s *Started) InFleet() { s.joining.Store(true) }
 
-// Isolated reports whether this binary is on trial in the upgrade of a fleet, and has not used the record in any of
-// its starts. No other member can tell it whether that is an outage, so the previous binary has to find out.
+// Isolated reports whether this binary is on trial in a fleet's upgrade, and has not reached the shared database in any
+// of its starts. It cannot ask another member whether the database is down, so the previous binary tests that after a
+// rollback.
 func (s *Started) Isolated() bool {
 	if !s.joining.Load() {
 		return false

@@ -119,6 +119,7 @@ func Ask(ctx context.Context, path string, limit time.Duration) (api.Answer, err
 	return a.Answer, err
 }
 
+// rootDir returns a neutral working directory for a probe: "/", or the current directory on Windows.
 func rootDir() string {
 	if Goos == "windows" {
 		return ""
@@ -188,8 +189,8 @@ func startProbe(ctx context.Context, path, dir string, env []string, w *os.File,
 	}
 }
 
-// CheckAnswer returns an error if the probe's answer a shows that the binary must not be installed as the given product,
-// version and variant.
+// CheckAnswer returns an error if the probe's answer a shows that the binary must not be installed as the given
+// product, version and variant.
 func CheckAnswer(a api.Answer, product, version, variant string) error {
 	return matches(a, "the binary in the archive", "its manifest says", product, version, variant)
 }

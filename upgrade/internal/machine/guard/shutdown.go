@@ -26,7 +26,7 @@ type Server struct {
 		Error(msg string, args ...any)
 	}
 	Leave       func()                                       // asks Run to stop participating in upgrades
-	AwaitParked func() bool                                  // waits for Leave to take effect, and reports whether it has
+	AwaitParked func() bool                                  // waits for Leave to take effect; false if it does not
 	Drain       func(context.Context) (undo func())          // undo is never nil
 	Stop        func(context.Context)                        // stops the application
 	Stops       bool                                         // the application cannot resume after Stop

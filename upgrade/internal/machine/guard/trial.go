@@ -285,9 +285,9 @@ func (t *trial) ShutOut(now time.Time, why string) {
 	t.shutOutWhy = why
 }
 
-// CheckRestorable returns an error if the previous binary must not be restored now. It inspects the files again, because
-// since Boot another binary may have been installed manually, or the previous one damaged. In both cases the installed
-// file stays.
+// CheckRestorable returns an error if the previous binary must not be restored now. It inspects the files again,
+// because since Boot another binary may have been installed manually, or the previous one damaged. In both cases the
+// installed file stays.
 func (s *Started) CheckRestorable(ctx context.Context) error {
 	j := s.Journal.Now()
 	p, err := binfile.At(s.Program.Path)

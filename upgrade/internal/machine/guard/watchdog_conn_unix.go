@@ -127,8 +127,8 @@ func (l *WatchdogConn) inherit() {
 	}
 }
 
-// inheritedLink parses WatchdogEnv and returns the socket and PID of the watchdog. ok is false unless the value is valid
-// and meant for this process.
+// inheritedLink parses WatchdogEnv and returns the socket and PID of the watchdog. ok is false unless the value is
+// valid and meant for this process.
 func inheritedLink() (fd, watchdog int, ok bool) {
 	var n [3]int
 	for i, s := range strings.SplitN(startup.Getenv(WatchdogEnv), ":", len(n)) {

@@ -30,8 +30,8 @@ type Bake struct {
 
 	Leader Leadership `json:"leader,omitzero"`
 
-	// NoRollback and Barred are reasons why the machine must not roll back. A starting process cannot ask the application,
-	// so the running server keeps NoRollback up to date. Barred is found at startup and is permanent.
+	// NoRollback and Barred are reasons why the machine must not roll back. A starting process cannot ask the
+	// application, so the running server keeps NoRollback up to date. Barred is found at startup and is permanent.
 	NoRollback string `json:"no_way,omitempty"`
 	Barred     string `json:"barred,omitempty"`
 
@@ -60,7 +60,7 @@ func (b Bake) Crashing() Failure {
 	return Failure{}
 }
 
-// IsWatch reports whether b lasts only until its run has ended.
+// IsWatch reports whether b only counts crashes until its run ends, rather than for a fixed bake time.
 func (b Bake) IsWatch() bool { return b.Run != "" && b.Time == 0 }
 
 // Period returns a phrase that names the monitoring period, for the end of a message.

@@ -60,14 +60,14 @@ func (s *Store) Count() error {
 	return nil
 }
 
-// precountedPath returns the path of the journal written in advance by Foresee. It is named like an unfinished write,
+// precountedPath returns the path of the journal written in advance by Precount. It is named like an unfinished write,
 // so that every library version cleans it up.
 func precountedPath(p binfile.Program) string {
 	dir, name := filepath.Split(binfile.JournalPath(p))
 	return filepath.Join(dir, "."+name+".tmp-0")
 }
 
-// isPrecounted reports whether the journal that Foresee wrote in advance for p equals j.
+// isPrecounted reports whether the journal that Precount wrote in advance for p equals j.
 func isPrecounted(p binfile.Program, j Journal) bool {
 	info, err := os.Lstat(precountedPath(p))
 	if err != nil || !info.Mode().IsRegular() {

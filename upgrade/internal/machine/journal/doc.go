@@ -39,8 +39,8 @@
 //
 // The phase "returning" is written before anything is renamed. If the process dies during a rollback, the next start
 // completes it or finds it complete. Only this write is synced: if a power failure undoes the rename, the next start
-// repeats it. An automatic rollback therefore costs two process starts and two fsyncs, which BenchmarkAutoRollback measures.
-// After a rollback for crashes, the previous binary also counts its start durably; see [Setback].
+// repeats it. An automatic rollback therefore costs two process starts and two fsyncs, which BenchmarkAutoRollback
+// measures. After a rollback for crashes, the previous binary also counts its start durably; see [Setback].
 //
 // # Files are compared by digest, but rarely read
 //

@@ -81,7 +81,8 @@ func (j *Journal) Adopt(here Fleet) {
 	f.Member = cmp.Or(f.Member, here.Member)
 }
 
-// Irreversible reports whether the binary running has called NoWayBack since the upgrade to it.
+// Irreversible reports whether the binary with the digest running has forbidden a rollback, by calling NoWayBack since
+// it was installed.
 func (j Journal) Irreversible(running archive.Digest) bool {
 	target := j.Target()
 	return j.Migrated() && j.New == running || target != nil && target.Shut && target.New == running

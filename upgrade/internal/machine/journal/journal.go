@@ -181,15 +181,17 @@ func (j Journal) Target() *RollbackTarget {
 // Migrated reports whether the new binary has made its upgrade irreversible by calling NoWayBack.
 func (j Journal) Migrated() bool { return j.NoWayBack && j.Unreadable == "" }
 
-// NoteReadable notes the answer of the Readable hook in a trial. why is its error, or "" if Old can read the data.
+// NoteReadable forbids or permits a rollback during a trial, according to the application's Readable hook. why is the
+// hook's error, or "" if the previous binary can read the data. It never overrides a call of NoWayBack.
 func (j *Journal) NoteReadable(why string) {
 	if !j.Migrated() {
 		j.NoWayBack, j.Unreadable = why != "", why
 	}
 }
 
-// ManualInstall is the default value of Trouble, stored while nothing is wrong. Older library versions lack ReplacedManually. If
-// such a binary is installed manually, it ends its turn with this message instead of overwriting itself.
+// ManualInstall is the default value of Trouble, stored while nothing is wrong. Older library versions lack
+// ReplacedManually. If such a binary is installed manually, it ends its turn with this message instead of overwriting
+// itself.
 const ManualInstall = "another program was put in place by hand while the upgrade worked, and stays"
 
 // ForRun returns the journal for a newly seen run: the last turn is closed, and planned is recorded as the running
@@ -200,17 +202,17 @@ func (j Journal) ForRun(run string, planned archive.Digest) Journal {
 	return n
 }
 
-// NoteInstalled records that a custom Replacer has installed the new binary. With the built-in Replacer it does nothing, since
-// the prepared file shows whether the rename has happened.
+// NoteInstalled records that a custom Replacer has installed the new binary. With the built-in Replacer it does
+// nothing, since the prepared file shows whether the rename has happened.
 func (j *Journal) NoteInstalled() {
 	if j.Phase == PhaseReplacing && j.NewFile == (binfile.Stamp{}) {
 		j.Phase = PhaseRunning
 	}
 }
 
-// ReplacedManually reports whether the running binary, with the digest runs, was installed manually since j.Run was first
-// seen. If it is the old binary, renamePending must report whether the prepared file still exists, meaning that the
-// rename never happened or a power failure undid it.
+// ReplacedManually reports whether the running binary, with the digest runs, was installed manually since j.Run was
+// first seen. If it is the old binary, renamePending must report whether the prepared file still exists, meaning that
+// the rename never happened or a power failure undid it.
 func (j Journal) ReplacedManually(runs archive.Digest, renamePending func() bool) bool {
 	switch {
 	case j.Phase == PhaseNone:

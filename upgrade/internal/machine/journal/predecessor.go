@@ -5,7 +5,7 @@ import "github.com/leaderlast/leaderlast/archive"
 // A Predecessor holds the old binary's own results, against which the new binary's next-upgrade check is compared; see
 // package nextupgrade.
 type Predecessor struct {
-	Passed  []string       `json:"passed"`             // the aspects that New must pass too; nil if Old has no such check
+	Passed  []string       `json:"passed"`             // aspects that New must pass too; nil if Old has no such check
 	Feed    string         `json:"feed,omitempty"`     // URL of the feed, without credentials
 	FeedDir string         `json:"feed_dir,omitempty"` // directory of the feed copy that Old verified
 	FeedSum archive.Digest `json:"feed_sum,omitempty"` // digest of that copy

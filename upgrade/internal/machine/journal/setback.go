@@ -31,8 +31,8 @@ type Setback struct {
 	Process     string `json:"process,omitempty"`      // as in Bake
 }
 
-// Excuse notes that the release of that version, which was rolled back here automatically, may not be at fault. It
-// does nothing unless that is the last automatic rollback, so a rollback by an operator is never excused.
+// Excuse records that version may not have caused the failure for which it was rolled back. It applies only to the last
+// automatic rollback on this machine, so a rollback by an operator is never excused.
 func (j *Journal) Excuse(version string) {
 	if b := &j.Setback; version != "" && b.Version == version {
 		b.Excused, b.Symptom = true, ""

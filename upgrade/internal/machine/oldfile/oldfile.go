@@ -32,7 +32,8 @@ type Entry struct {
 	Alive bool `json:"-"` // the file is locked
 }
 
-// Size is the fixed size of the file, so that a full disk cannot prevent an update. maxCut fits even if every byte is escaped.
+// Size is the fixed size of the file, so that a full disk cannot prevent an update. maxCut fits even if every byte is
+// escaped.
 const Size, maxCut = 4096, 500
 
 // Path returns the path of the status file for the process pid of the binary p.

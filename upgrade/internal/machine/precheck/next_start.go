@@ -37,7 +37,7 @@ func (p Machine) nextStart(ctx context.Context) finding {
 		return passes("its Startable hook succeeded")
 	}
 	dropped := ""
-	if p.Privileges != nil && (p.Method.InPlace || p.Method.Overlaps) { // otherwise the supervisor starts the next binary
+	if p.Privileges != nil && (p.Method.InPlace || p.Method.Overlaps) { // otherwise the supervisor restarts the server
 		dropped = droppedPrivileges(p.Privileges, startup.CurrentPrivileges())
 	}
 	if dropped == "" {
@@ -96,7 +96,7 @@ func droppedPrivileges(was, now *startup.Privileges) string {
 	return strings.Join(changes, "; ")
 }
 
-// restartEffects reports the warnings of the restart method.
+// restartEffects checks whether the restart method warns of side effects, and collects its advice for each.
 func (p Machine) restartEffects(ctx context.Context) finding {
 	if p.Method.Warnings == nil {
 		return notRun("%s cannot determine this", p.Method.Name)

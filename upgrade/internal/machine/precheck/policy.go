@@ -55,6 +55,7 @@ func (p Machine) withoutSupervisor() string {
 	return "No supervisor was detected, and no watchdog will restart the server if the new binary crashes."
 }
 
+// restartAlwaysCommand returns a shell command with which the operator can set Restart=always in the systemd unit.
 func restartAlwaysCommand(policy *restart.PolicyError) (command string) {
 	if policy.User {
 		return sysinfo.ShellLine("systemctl", "--user", "edit", policy.Unit)

@@ -61,11 +61,11 @@ type Machine struct {
 	Lock           *sysinfo.ProgramLock   // from sysinfo.Hold; nil if locking failed
 	Journal        error                  // why the journal could not be read when the server was started
 	Disabled       error                  // why the server refuses upgrades; nil if it does not
-	Rollback       bool                   // set for a rollback; Back implies it
+	Rollback       bool                   // set for a rollback; RollbackDigest implies it
 	Failed         []journal.FailedBinary // binaries that were rolled back on this machine
 	RollbackDigest archive.Digest         // digest of the previous binary, if it is installed instead of a release
 
-	Startable  func(context.Context) error // the application's hook that checks whether it could start again; may be nil
+	Startable  func(context.Context) error // checks whether the application could start again; may be nil
 	Privileges *startup.Privileges         // the privileges of the process at startup; nil if unknown
 
 	Data         func() datafiles.Needs // inspects the application's data; nil if the library does not copy it
@@ -338,4 +338,5 @@ func Refuse(checks []api.Check) error {
 // unsupported reports whether err means that this operating system does not support a query.
 func unsupported(err error) bool { return errors.Is(err, errors.ErrUnsupported) }
 
+// rollsBack reports whether the checks are for a rollback rather than an upgrade.
 func (p Machine) rollsBack() bool { return p.Rollback || p.RollbackDigest != "" }

@@ -136,7 +136,7 @@ func failingPrereqs() map[string]failing {
 			return p
 		}},
 		"no-new-privileges": {seen: "cap_net_bind_service", fix: "setcap -r", fixed: true, make: func(t *testing.T) Machine {
-			return withCaps(t) // checked in a process that has the flag; see runUnderNoNewPrivileges
+			return withCaps(t) // needs a process with the flag; see TestOrdinaryUserUnderNoNewPrivileges
 		}},
 		"dir-space": {seen: "free", fix: "df -h", make: func(t *testing.T) Machine {
 			p := healthyMachineAt(t, hosttest.Mount(t, "none", "tmpfs", 0, "size=64k"))

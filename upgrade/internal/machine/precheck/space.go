@@ -79,8 +79,8 @@ func (p Machine) storeSpace(context.Context) finding {
 	return p.CheckStoreSpace(p.Release.Size+p.Release.Unpacked, int64(len(p.Release.Files)+2))
 }
 
-// CheckStoreSpace checks that the given numbers of bytes and files fit into the archive store. If the binary is on the same
-// disk, the space for replacing it must remain free too.
+// CheckStoreSpace checks that the given numbers of bytes and files fit into the archive store. If the binary is on the
+// same disk, the space for replacing it must remain free too.
 func (p Machine) CheckStoreSpace(need, files int64) finding {
 	store, err := sysinfo.SpaceAt(p.Store)
 	if err != nil {
@@ -107,8 +107,8 @@ func (p Machine) binaryDirNeedsOn(dev uint64) (need, files int64) {
 	return need, prereqInodes(n)
 }
 
-// StoreCapacity returns the free bytes on the archive store's disk, and the largest size that CheckStoreSpace would accept
-// after reclaimable bytes have been deleted.
+// StoreCapacity returns the free bytes on the archive store's disk, and the largest size that CheckStoreSpace would
+// accept after reclaimable bytes have been deleted.
 func (p Machine) StoreCapacity(reclaimable int64) (free, most int64, err error) {
 	have, err := sysinfo.SpaceAt(p.Store)
 	if err != nil {

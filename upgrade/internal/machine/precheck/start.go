@@ -189,7 +189,7 @@ func (p Machine) newBinaryStarts(ctx context.Context) finding {
 	return passes("it started as a probe and answered")
 }
 
-// nextUpgrade refuses a binary whose probe already shows that it could not be replaced.
+// nextUpgrade checks that the new binary could itself be upgraded later, as far as its probe shows.
 func (p Machine) nextUpgrade(ctx context.Context) finding {
 	if p.DeadEnd != nil {
 		if why := p.DeadEnd(ctx); why != "" {

@@ -98,7 +98,7 @@ func (p *Plan) changeData() error {
 	if p.data == nil || !p.Accepted {
 		return nil
 	}
-	if err := p.data.Withhold(p.From, p.To); err != nil && !durable.IsNoSpace(err) { // a put-back has to work on a full disk
+	if err := p.data.Withhold(p.From, p.To); err != nil && !durable.IsNoSpace(err) { // put-back must work on a full disk
 		return fmt.Errorf("keep the copy of the data for %s: %w", p.To, err)
 	}
 	return nil

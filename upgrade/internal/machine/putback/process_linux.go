@@ -299,6 +299,7 @@ func (p *process) listens() bool {
 	return false
 }
 
+// resume sends SIGCONT to a process that stop has frozen.
 func (p *process) resume() { _ = unix.PidfdSendSignal(p.fd, unix.SIGCONT, nil, 0) }
 
 // thaw sends SIGCONT to the watchdog or standby process pid, in case it is stopped. It does nothing if pid is 0.
@@ -390,6 +391,7 @@ func (p *process) parent() int {
 	return 0
 }
 
+// proc returns a path below /proc/PID.
 func proc(pid int, name ...string) string {
 	return filepath.Join(append([]string{"/proc", strconv.Itoa(pid)}, name...)...)
 }

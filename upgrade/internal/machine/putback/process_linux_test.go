@@ -2,7 +2,7 @@ package putback
 
 import "testing"
 
-// put-back leaves the next start to a supervisor only if that watches this very process.
+// put-back leaves the next start to a supervisor only if the supervisor manages this process.
 func TestSupervisorByEnv(t *testing.T) {
 	p := &process{env: []string{"SUPERVISOR_ENABLED=1"}}
 	for _, c := range []struct {

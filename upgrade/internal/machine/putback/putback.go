@@ -271,8 +271,8 @@ func (p *Plan) StartLimit() time.Duration {
 	return startTime + 3*cmp.Or(p.guard, &journal.Guard{}).Took
 }
 
-// Acknowledged reports whether the engine of the restored binary has noted the rollback in the journal. Every version
-// does that once it accepts clients. It is false if only the data were restored.
+// Acknowledged reports whether the engine of the restored binary has noted the rollback in the journal. Every library
+// version does that once it accepts clients. It is false if only the data were restored.
 func (p *Plan) Acknowledged() bool {
 	j, err := journal.Load(binfile.Program{Path: p.Program})
 	noted := err == nil && j.Phase != journal.PhaseReturning && j.Waits == "" && j.Tell == nil

@@ -126,7 +126,7 @@ func TestExecutableCompanions(t *testing.T) {
 		if err := in.exe.Restore(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		// The tool of v2 was with the server of v2; that of v1 must not come back.
+		// The v2 server ran with the v2 tool, so the v1 tool must not be restored.
 		if got := in.read(t, "server") + "/" + in.read(t, "tool"); got != "server two, longer/tool two" {
 			t.Errorf("after Restore: %s", got)
 		}

@@ -21,7 +21,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/machine/swap/swaptest"
 )
 
-// roleKey makes a child of the test binary do something else than test.
+// roleKey makes a child of the test binary act as a helper process.
 const roleKey = "LEADERLAST_TEST_ROLE"
 
 // runRole runs a test of this binary as a child, with a role and as a user.

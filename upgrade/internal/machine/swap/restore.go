@@ -166,6 +166,7 @@ func (s *swap) clear(ps []binfile.Program) error {
 	return s.fs.SyncDir(s.binary.Dir())
 }
 
+// removePrepared removes the prepared replacement of each file in ps, and the temporary link to its old content.
 func (s *swap) removePrepared(ps []binfile.Program) error {
 	var errs []error
 	for _, p := range ps {

@@ -29,7 +29,8 @@ func (w *watchdog) bakeActive() bool {
 // is.
 func (w *watchdog) frozenLimit() time.Duration { return max(w.Confirm, 5*guard.BeatInterval) }
 
-// awaitPutBack waits for the command put-back, which freezes the server while it works, and reports whether it had to.
+// awaitPutBack waits for any running put-back command to finish, and reports whether there was one. That command
+// freezes the server, which must not count as a hang.
 func (w *watchdog) awaitPutBack() bool {
 	began := time.Now()
 	sysinfo.AwaitStart(binfile.Program{Path: w.binary})

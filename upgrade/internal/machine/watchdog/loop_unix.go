@@ -65,8 +65,8 @@ func (w *watchdog) allow(d time.Duration) {
 	}
 }
 
-// overdue counts one tick, and reports whether the time of the server is up. A ticker drops the ticks of a process that
-// is stopped, so Ctrl-Z and a suspended machine do not count. Nor does time in a debugger.
+// overdue deducts one tick from the server's remaining time, and reports whether that time has run out. A ticker drops
+// the ticks of a process that is stopped, so Ctrl-Z and a suspended machine do not count. Nor does time in a debugger.
 func (w *watchdog) overdue(tick time.Duration) bool {
 	debugged, seen := w.server.debugged()
 	if debugged || w.Bake && !(seen && w.beats) {

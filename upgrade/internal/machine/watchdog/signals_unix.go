@@ -29,6 +29,7 @@ type signalLog struct {
 	exitHangUp     time.Time // time of a SIGHUP caused by the server's exit
 }
 
+// newSignalLog subscribes to the signals that can explain the server's exit, and returns an empty log for them.
 func newSignalLog() *signalLog {
 	l := &signalLog{c: make(chan os.Signal, 16), last: map[os.Signal]time.Time{}}
 	for _, sig := range []os.Signal{unix.SIGINT, unix.SIGTERM, unix.SIGHUP, unix.SIGCONT} {
