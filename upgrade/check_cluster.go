@@ -47,6 +47,7 @@ func (o *Orchestrator) checkCluster(ctx context.Context, v *decide.View, quorum 
 	return append(checks, checkDistinct(v)...)
 }
 
+// describeDuplicates returns the phrase for messages about member IDs that several servers share.
 func describeDuplicates(ids []string) string {
 	return "several servers have the same ID (" + strings.Join(ids, " ") + ")"
 }

@@ -176,7 +176,8 @@ func TestClusterPlan(t *testing.T) {
 				if got := strings.Join(steps, " | "); got != c.steps {
 					t.Errorf("got  %s\nwant %s", got, c.steps)
 				}
-				if got := strings.Join(plan.Cost[:len(plan.Cost)-1], " | "); got != c.cost { // the last is the leader's trial
+				// The last entry describes the leader's trial.
+				if got := strings.Join(plan.Cost[:len(plan.Cost)-1], " | "); got != c.cost {
 					t.Errorf("got  %s\nwant %s", got, c.cost)
 				}
 				if plan.WayBack != "1.0.0 is kept next to the binary on every member" {

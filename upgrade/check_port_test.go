@@ -11,7 +11,7 @@ import (
 	. "github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// A member warns of its own open port, also when another member asks, and is ready all the same.
+// A member warns about its own open peer port, even if another member requests the check. That does not block upgrades.
 func TestOpenPortWarns(t *testing.T) {
 	for name, c := range map[string]struct {
 		open int // index of the member

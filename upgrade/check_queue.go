@@ -91,6 +91,7 @@ func (q *checkQueue) run(ctx context.Context, key string, c *sharedCheck, opt Ch
 	}
 }
 
+// refuseUnfinished returns the refusal for a check that ended without a result. err is the cause, and may be nil.
 func refuseUnfinished(err error) error {
 	return &Refusal{Kind: Unavailable, Reason: reasons.CheckUnfinished, Err: err,
 		Message: "the check did not finish",

@@ -32,20 +32,20 @@ func Example() {
 }
 
 func serve(ctx context.Context) error {
-	started, err := upgrade.Boot(identity) // not in commands; before anything is opened
+	started, err := upgrade.Boot(identity) // only in the server, before it opens anything
 	if err != nil {
-		log.Print(err) // it serves, but cannot upgrade itself
+		log.Print(err) // the server can still serve, but cannot upgrade itself
 	}
-	defer started.AskedToEndBy(ctx)() // ctx ends by SIGTERM: that start did not fail
+	defer started.AskedToEndBy(ctx)() // an exit after SIGTERM does not count as a crash
 	sockets, err := restart.New(restart.Config{AcceptWhenReady: true})
 	if err != nil {
 		return err
 	}
-	l, err := sockets.Listen(ctx, "tcp", "127.0.0.1:8080") // in place of net.Listen
+	l, err := sockets.Listen(ctx, "tcp", "127.0.0.1:8080") // instead of net.Listen
 	if err != nil {
 		return err
 	}
-	mux := http.NewServeMux() // with what the server does anyway
+	mux := http.NewServeMux() // add your own routes here
 	o, err := upgrades(mux, started, sockets)
 	if err != nil {
 		return err
@@ -56,10 +56,10 @@ func serve(ctx context.Context) error {
 	}
 	go server.Serve(l)
 	ended := make(chan error, 1)
-	go func() { ended <- o.Run(ctx) }() // takes this server's part in upgrades; without it nothing moves
-	sockets.Ready()                     // clients are accepted from here on
+	go func() { ended <- o.Run(ctx) }() // performs this server's part in upgrades
+	sockets.Ready()                     // start accepting clients
 	if err := <-ended; err != nil {
-		return err // it cannot go on: main ends with a status other than 0
+		return err // the server cannot continue, so exit with a nonzero status
 	}
 	last, stop := context.WithTimeout(context.Background(), 10*time.Second)
 	defer stop()

@@ -236,6 +236,7 @@ func (o *Orchestrator) runChecks(ctx context.Context, v *decide.View, r *trackin
 	return result, precheck.Refuse(checks)
 }
 
+// runID returns a new random ID for a run or a rolling restart.
 func runID() string {
 	var random [8]byte
 	rand.Read(random[:])

@@ -37,6 +37,7 @@ func (o *Orchestrator) Legacy(ctx context.Context, body io.Reader, opt StageOpti
 	return st, nil
 }
 
+// requireStandalone refuses the single-call upgrade unless the cluster has exactly one member.
 func requireStandalone(members []cluster.Member) error {
 	if len(members) == 1 {
 		return nil

@@ -79,7 +79,7 @@ func TestNoteOfCancelAndRollback(t *testing.T) {
 	}
 }
 
-// An earlier version that leads writes the history without the note, and keeps that in the run.
+// A leader with an older library version omits the note from the history, but preserves it in the run.
 func TestNoteJoinsTheHistoryOfAnEarlierVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, note := NewCluster(t, "m1"), tracking.Note{Reason: "CHG-1"}

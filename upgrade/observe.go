@@ -85,12 +85,14 @@ type timers struct {
 	t  decide.Timers
 }
 
+// observe advances the timers to now, and stores their elapsed and remaining times in v.
 func (t *timers) observe(v *decide.View) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.t.Observe(time.Now(), v)
 }
 
+// interrupt notifies the timers that a step of the loop has failed. See decide.Timers.Interrupt.
 func (t *timers) interrupt() {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -108,7 +108,8 @@ func TestTwoOperators(t *testing.T) {
 						switch removed := slices.Contains(won, "unstage"); {
 						case len(won) == 2 && one == other && ids[0] != ids[1]:
 							t.Errorf("two runs: %q", ids)
-						case len(won) == 2 && slices.Contains(won, "commit") && slices.Contains(won, "stage"): // one after the other
+						case len(won) == 2 && slices.Contains(won, "commit") && slices.Contains(won, "stage"):
+							// The two requests ran one after the other.
 						case slices.Equal(won, []string{"rollback", "stage"}) && f.Machines["m1"].Run().ID == ids[0]:
 							// The rollback came second, and has taken the place of what was staged.
 						case len(won) == 2 && one != other && !removed:

@@ -264,6 +264,7 @@ func (o *Orchestrator) awaitStaged(ctx context.Context, run string) error {
 	return full
 }
 
+// nothingStaged returns the refusal for a request that needs a staged archive or a run, when there is none.
 func nothingStaged(remedy string) *Refusal {
 	return &Refusal{Kind: NotFound, Reason: reasons.NothingStaged, Message: "nothing is staged", Remedy: remedy}
 }

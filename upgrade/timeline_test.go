@@ -9,7 +9,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/enginetest"
 )
 
-// The status has the times of all turns, also of those that the transcript has dropped, and a time left that comes true.
+// The status has the times of all turns, even those that the transcript has dropped, and an accurate estimate of the
+// remaining time.
 func TestStatusTimesTheTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := enginetest.NewClusterWith(t, func(c *upgrade.Config) { c.MinHealthy = 10 * time.Second },

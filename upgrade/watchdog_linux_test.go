@@ -188,8 +188,9 @@ func (w *watchedTest) end(version string) {
 	}
 	for _, e := range entries {
 		switch e.Name() {
-		case "kvd", "next", ".kvd.previous", ".kvd.upgrade.json", ".kvd.upgrade.json.spare": // no Run ends the turn here
-		case ".kvd.upgrade.list", "..kvd.upgrade.json.tmp-0": // and no Run of the new binary sweeps
+		case "kvd", "next", ".kvd.previous", ".kvd.upgrade.json", ".kvd.upgrade.json.spare":
+			// These files remain, because this test never calls Run to end the turn.
+		case ".kvd.upgrade.list", "..kvd.upgrade.json.tmp-0": // only Run would remove this
 			if version != "v2" {
 				w.t.Error("left over: ", e.Name())
 			}

@@ -45,7 +45,7 @@ const (
 
 	CheckMembers   = "members-healthy"      // all members respond
 	CheckServing   = "members-serving"      // warns if fleet members are out of service
-	CheckSkipped   = "member-skipped"       // warns that a fleet will skip a member that fails its checks
+	CheckSkipped   = "member-skipped"       // warns, instead of blocking, if a fleet skips a failing member
 	CheckDistinct  = "members-distinct"     // warns if several servers of a fleet share an ID
 	CheckLeader    = "leader-known"         // the cluster has a leader
 	CheckQuorum    = "quorum-without-one"   // the cluster keeps its quorum while a member restarts

@@ -236,8 +236,8 @@ type StatusRun struct {
 	// GoesBack is the rollback that starts automatically once this run has been cancelled, if one was requested.
 	GoesBack *StatusBack `json:"goes_back,omitempty"`
 
-	// FailedNextUpgrade is true if FailedMember has rolled this release back because it failed the next-upgrade check.
-	// A retry has to skip that check.
+	// FailedNextUpgrade is true if FailedMember has rolled this release back because the new binary could not have been
+	// upgraded again (the check "next-upgrade"). A retry has to skip that check.
 	FailedNextUpgrade bool `json:"failed_next_upgrade,omitempty"`
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd"
 )
 
-// A framework connects Main with Run.
+// A framework holds the channels by which Main and Run each learn that the other has ended.
 type framework struct {
 	returned chan struct{} // closed when the function that Main runs has returned
 	result   chan error    // receives the result of Run

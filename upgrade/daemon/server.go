@@ -111,6 +111,7 @@ func (s *Server) bootImplicitly() error {
 // runWithin is how long after Listen a warning is logged if Run has not been called.
 const runWithin = 30 * time.Second
 
+// warnUnlessRunning logs that clients are kept waiting, if neither Run nor Start has been called.
 func (s *Server) warnUnlessRunning() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -145,9 +146,9 @@ func (s *Server) ListenPacket(network, address string) (net.PacketConn, error) {
 func (s *Server) Peers() http.Handler { return s.service.Peers() }
 
 // ServePeers serves requests from other cluster members on the TCP address addr with mutual TLS, and sets
-// Upgrade.PeerClient. Call it once, before Run or Start. It does not block, and calls [Server.Boot] if necessary. The port
-// accepts connections before the server is ready, and stays open during a restart. Each cluster.Member.Addr must be the
-// https URL of that member's port.
+// Upgrade.PeerClient. Call it once, before Run or Start. It does not block, and calls [Server.Boot] if necessary. The
+// port accepts connections before the server is ready, and stays open during a restart. Each cluster.Member.Addr must
+// be the https URL of that member's port.
 //
 // config.RootCAs is the members' CA, which must sign only member certificates. It also verifies clients, unless
 // ClientCAs is set. This member's certificate is in Certificates, or comes from both GetCertificate and

@@ -58,7 +58,7 @@ func NewMemory(c MemoryConfig) *Memory {
 	}
 }
 
-// A Handle is one simulated process's connection to a [Memory]. It implements [upgrade.Fleet].
+// Handle returns a new connection to m, which one simulated process uses as its [upgrade.Fleet].
 func (m *Memory) Handle() *Handle { return &Handle{m: m} }
 
 // SetAway starts or ends a simulated outage of the backend for all processes. The outage does not count as missed
@@ -87,7 +87,7 @@ func (m *Memory) wake() {
 	m.changed = make(chan struct{})
 }
 
-// A Handle is the upgrade.Fleet of one process.
+// A Handle is one simulated process's connection to a [Memory]. It implements [upgrade.Fleet].
 type Handle struct {
 	m           *Memory
 	unreachable bool

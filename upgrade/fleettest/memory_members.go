@@ -86,6 +86,7 @@ func (m *Memory) beat(h *Handle) {
 	*mb = member{keys: h.keys, beating: true}
 }
 
+// remove deletes the member id and its keys in the record. m.mu must be held.
 func (m *Memory) remove(id cluster.MemberID) {
 	if mb := m.members[id]; mb != nil {
 		for _, key := range mb.keys {

@@ -185,7 +185,8 @@ func noSilence(ctx context.Context, f backend) error {
 	}
 	err = throughout(quietPeriod, func() error { return a.checkState(ctx, "c", healthy, silent) })
 	if err == nil {
-		err = until(ctx, func() error { _, err := a.position(ctx); return err }) // a pool may still hold broken connections
+		// Retry, because a pool may still hold broken connections.
+		err = until(ctx, func() error { _, err := a.position(ctx); return err })
 	}
 	if err := errors.Join(err, a.checkKeys(ctx, true, slices.Concat(keysOf("a"), keysOf("b"), keysOf("c"))...)); err != nil {
 		return fmt.Errorf("after an outage of %v: %w", outage.Round(time.Millisecond), err)

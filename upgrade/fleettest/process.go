@@ -33,7 +33,7 @@ type process struct {
 	stop context.CancelFunc // ends its heartbeats
 }
 
-// keysOf returns the keys that belong to a member.
+// keysOf returns the record keys with which the test member id joins, and which must be deleted with it.
 func keysOf(id cluster.MemberID) []string {
 	return []string{"report/" + string(id), "other/" + string(id)}
 }

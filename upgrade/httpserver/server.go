@@ -52,9 +52,9 @@ func (s *Server) settings() *service.Config {
 func (s *Server) Peers() http.Handler { return s.service.Peers() }
 
 // ServePeers serves requests from other cluster members on the TCP address addr with mutual TLS, and sets
-// Upgrade.PeerClient. Call it once, before ListenAndServe. It does not block, and calls [Server.Boot] if necessary. The port
-// accepts connections before the server is ready, and stays open during a restart. Each cluster.Member.Addr must be the
-// https URL of that member's port.
+// Upgrade.PeerClient. Call it once, before ListenAndServe. It does not block, and calls [Server.Boot] if necessary. The
+// port accepts connections before the server is ready, and stays open during a restart. Each cluster.Member.Addr must
+// be the https URL of that member's port.
 //
 // config.RootCAs is the members' CA, which must sign only member certificates. It also verifies clients, unless
 // ClientCAs is set. This member's certificate is in Certificates, or comes from both GetCertificate and

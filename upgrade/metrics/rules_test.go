@@ -95,7 +95,8 @@ func testRules(t *testing.T, text, tests string) {
 	promtool(t, "", "test", "rules", filepath.Join(dir, "test.yml"))
 }
 
-// The addition at the top of the rules mutes a single server in its turn, but neither a turn that hangs nor a paused run.
+// The addition at the top of the rules mutes a standalone server in its turn, but neither a turn that hangs nor a
+// paused run.
 func TestAdviceOnInstancesThatAreDown(t *testing.T) {
 	advice := regexp.MustCompile(`(?m)^#\s+(unless .*)`).FindStringSubmatch(read(t, rules))
 	if advice == nil {

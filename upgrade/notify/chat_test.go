@@ -16,8 +16,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade"
 )
 
-// slack answers as an incoming webhook does, and sends what a reader would see to shown. Unlike Slack it refuses a text in
-// which anything would be a mention, a link or markup.
+// slack simulates an incoming webhook, and sends the displayed text to shown. Unlike Slack, it refuses a text that
+// contains a mention, a link or markup.
 func slack(shown chan<- string) http.HandlerFunc {
 	active := regexp.MustCompile(`[<>&]|@\w|://`)
 	entities := strings.NewReplacer("&amp;", "", "&lt;", "", "&gt;", "") // the only ones that Slack decodes

@@ -87,6 +87,7 @@ func Notices(address, secret string) (func(context.Context, upgrade.Notice) erro
 	}, nil
 }
 
+// newWebhook validates address and secret, and returns a sender whose client follows no redirects.
 func newWebhook(address, secret string) (*webhook, error) {
 	u, err := url.Parse(strings.TrimSpace(address))
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
@@ -211,10 +212,11 @@ type retryableError struct {
 
 func (e *retryableError) Error() string { return e.text }
 
-// RetryAfter is the pause that the receiver has asked for: see upgrade.Config.Ended.
+// RetryAfter returns the delay that the receiver has requested before a retry: see upgrade.Config.Ended.
 func (e *retryableError) RetryAfter() time.Duration { return e.pause }
 
-// retryAfter reads seconds or a date (RFC 9110, 10.2.3); 0 if value is neither.
+// retryAfter parses a Retry-After header, which holds seconds or a date (RFC 9110, 10.2.3). It returns at most
+// maxEventAge, and 0 if value is invalid.
 func retryAfter(value string) time.Duration {
 	if seconds, err := strconv.ParseUint(value, 10, 64); err == nil {
 		return time.Duration(min(seconds, uint64(maxEventAge/time.Second))) * time.Second

@@ -115,7 +115,8 @@ func (s *Sockets) successorEnvAndFiles(path string, p predecessor, theirs int, n
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l.Manager, err = s.passFiles(&l, path, func(fd int) (int, error) {
-		fd, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, firstFD) // the application may close its own before the fork
+		// Pass a duplicate, because the application may close its descriptor before the fork.
+		fd, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, firstFD)
 		if err != nil {
 			return 0, os.NewSyscallError("dup", err)
 		}
@@ -184,6 +185,7 @@ func (c *successor) terminate() error {
 	return fmt.Errorf("process %d did not exit within %v of SIGKILL", c.process.Pid, killTimeout)
 }
 
+// diedOfHangUp reports whether SIGHUP has killed the successor.
 func (c *successor) diedOfHangUp() bool {
 	return isClosed(c.exited) && c.statusKnown && c.status.Signaled() && c.status.Signal() == syscall.SIGHUP
 }

@@ -84,7 +84,7 @@ const (
 	exempt  // a drain neither waits for it nor closes it
 )
 
-// blocks reports whether a connection fails a drain if it keeps the verdict v.
+// blocks reports whether a connection with the verdict v makes a drain fail if its state does not change.
 func (v verdict) blocks() bool { return v == serving || v == partial || v == recent || v == quiet }
 
 // quietAfterGoAway replaces Config.Quiet for an HTTP/2 connection that was sent GOAWAY. Its client opens no more

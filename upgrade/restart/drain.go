@@ -117,7 +117,7 @@ func (s *Sockets) drainSteps(ctx context.Context, d *drain, gates []*gate) error
 
 	lame := time.Now().Add(max(0, s.c.LameDuck))
 	err := s.await(ctx, lame, func() (bool, int64) {
-		// poll, because the result depends on request ages.
+		// Poll, because the result depends on request ages.
 		return s.countUnasked(existing) == 0, s.now() + int64(ageScanInterval)
 	})
 	if err != nil && !errors.Is(err, errBound) {
@@ -162,6 +162,7 @@ func (s *Sockets) drainSteps(ctx context.Context, d *drain, gates []*gate) error
 	return err
 }
 
+// errBound is returned by await if its deadline passes.
 var errBound = errors.New("bound")
 
 // await waits until done returns true. It calls done whenever a connection changes, and at the time that done last
@@ -197,7 +198,8 @@ func (s *Sockets) await(ctx context.Context, bound time.Time, done func() (bool,
 	}
 }
 
-// poll reports whether done has become true before the end of ctx. Unlike await it is cheap enough to last for hours.
+// poll calls done, with growing delays, until it returns true. It returns false if ctx ends first. Unlike await, it is
+// cheap enough to last for hours.
 func poll(ctx context.Context, done func() bool) bool {
 	for attempt := 0; !done(); attempt++ {
 		if sleepContext(ctx, backoff.Delay(attempt, minScanInterval, 250*time.Millisecond)) != nil {

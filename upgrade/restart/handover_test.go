@@ -215,7 +215,8 @@ func TestHandOverLinger(t *testing.T) {
 	io.WriteString(long, "GET /?ms=60000 HTTP/1.1\r\nHost: a\r\n\r\n")
 	io.WriteString(short, "GET /?ms=200 HTTP/1.1\r\nHost: a\r\n\r\n")
 	answeredBy(t, idle)
-	for seen := ""; seen != "cut 2 idle 1" && seen != "cut 1 idle 2"; seen = p.command("look").Open { // short may be over
+	// The short request may already have finished.
+	for seen := ""; seen != "cut 2 idle 1" && seen != "cut 1 idle 2"; seen = p.command("look").Open {
 		time.Sleep(time.Millisecond)
 	}
 	p.handOver()

@@ -191,7 +191,8 @@ func (h *handOver) stopAccepting(ctx context.Context) error {
 	return h.s.stopAccepting(ctx, d, h.gates)
 }
 
-// release calls Release. A rollback does not depend on it: the engine restarts by exec after ErrNeedsExec.
+// release calls the Release hook. In a rollback it limits the call and wraps a failure in ErrNeedsExec, so that the
+// engine restarts by exec instead.
 func (h *handOver) release(ctx context.Context) error {
 	if !cutoff.InRollback(ctx) {
 		return h.c.Release(ctx)

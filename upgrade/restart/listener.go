@@ -171,8 +171,9 @@ func (g *gate) resume() {
 	g.wakeLocked()
 }
 
-// AcceptMeanwhile lets a paused listener accept until end is called, which waits a moment for its connections. It is
-// for the socket of the operator's commands, which answers while the application stops.
+// AcceptMeanwhile lets a paused listener accept until end is called. end pauses it again, and waits up to a second for
+// its connections to close. Package service uses it to keep the command socket and the peer port responsive during a
+// restart.
 func (g *gate) AcceptMeanwhile() (end func()) {
 	g.resume()
 	return func() {

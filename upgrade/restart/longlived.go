@@ -63,12 +63,12 @@ func (s *Sockets) assess(t *tracker, now int64, leftToStop bool) (v verdict, seq
 	return v, seq, at
 }
 
-// graceEnd returns until when a drain waits for t, whose verdict is v, and whether it closes t
-// then. end is 0 if neither CloseAfter nor AttachStop applies to t.
+// graceEnd returns the end of the grace period for the long-lived connection t, whose verdict is v, and whether the
+// drain closes t at that time. end is 0 if neither CloseAfter nor AttachStop applies to t.
 func (s *Sockets) graceEnd(t *tracker, v verdict, leftToStop bool) (end int64, closes bool) {
 	grace := s.c.CloseAfter
 	end = s.long.notifiedAt.Load() + int64(grace)
-	// Time for the first request, which a graceful stop would take for an idle connection.
+	// Allow time for the first request, because a graceful stop would mistake a new connection for an idle one.
 	first := t.accepted + int64(s.c.Quiet)
 	switch {
 	case t.opaque() && grace >= 0 && leftToStop:

@@ -30,4 +30,5 @@ func sdNotify(state string) (sent bool, err error) {
 	return err == nil, err
 }
 
+// dialManager connects to the service manager's notification socket.
 func dialManager() (net.Conn, error) { return net.Dial("unixgram", startup.Getenv(notifySocket)) }

@@ -115,8 +115,8 @@ func (s *Sockets) runStop(ctx context.Context, stop func(context.Context) error)
 	return fmt.Errorf("restart: a stop function of the server has not returned, and is abandoned: %w", context.Cause(ctx))
 }
 
-// awaitClients waits until the connections for which awaited is true have ended, and returned
-// is closed unless it is nil. It reports whether that was within the grace time from begun on.
+// awaitClients waits until all connections that awaited selects have closed. If returned is not nil, it also waits for
+// that channel to close. It returns false if the grace period, which started at begun, ends first.
 func (s *Sockets) awaitClients(ctx context.Context, begun int64, returned <-chan struct{}, awaited func(*tracker) bool) bool {
 	hasReturned := func() bool { return returned == nil || isClosed(returned) }
 	if linger := s.stops.linger; linger != nil {

@@ -136,7 +136,8 @@ func supervisordFiles(args []string) (files []string) {
 // iniSections are the sections of supervisord's files, by name.
 type iniSections map[string]supervisordConfig
 
-// read adds a file, by the rules of Python's configparser. A later setting replaces an earlier one.
+// read parses the file at path by the rules of Python's configparser, and adds its sections to all. A later setting
+// replaces an earlier one.
 func (all iniSections) read(path string) error {
 	text, err := os.ReadFile(path)
 	if err != nil {

@@ -129,8 +129,8 @@ func (e evidence) isUnsupervised(pid int) bool {
 	return pid != 1 && !(e.unit != "" && e.invocation) && !isSupervisor(e.parent) && len(e.hints) == 0
 }
 
-// unitOf finds the service in the text of /proc/self/cgroup: the innermost one,
-// as a service may have control groups of its own below it.
+// unitOf returns the innermost systemd service in cgroup, the contents of /proc/self/cgroup, and whether it belongs to
+// a user's service manager. The service need not end the path, because it may have its own control groups.
 func unitOf(cgroup string) (unit string, user bool) {
 	for line := range strings.Lines(cgroup) {
 		// hierarchy:controllers:path; systemd's is 0 or called name=systemd.

@@ -115,7 +115,8 @@ func TestDroppedConnections(t *testing.T) {
 			for <-states != http.StateClosed {
 			}
 			got := s.meter.Take()
-			stalled := got.Dropped == 0 && c.server != nil && time.Since(began) >= minClientTimeout // on an overloaded machine
+			// This can happen on an overloaded machine.
+			stalled := got.Dropped == 0 && c.server != nil && time.Since(began) >= minClientTimeout
 			if got.Dropped != c.want && !stalled || got.Reached || got.Connections != 0 {
 				t.Errorf("%+v", got)
 			}

@@ -95,8 +95,8 @@ func (m *Machine) Leftovers() []string {
 	return slices.DeleteFunc(m.ExtraFiles(), func(name string) bool { return strings.HasPrefix(name, ".kvd.kept.") })
 }
 
-// ExtraFiles returns the files in the binary's directory, other than the binary, the previous binary and the journal. They
-// include additional rollback targets unless all members run one version.
+// ExtraFiles returns the files in the binary's directory, other than the binary, the previous binary and the journal.
+// They include additional rollback targets unless all members run one version.
 func (m *Machine) ExtraFiles() []string {
 	entries, err := os.ReadDir(filepath.Dir(m.Path))
 	if err != nil {
@@ -228,7 +228,8 @@ func (m *Machine) membership() cluster.Membership {
 	return cluster.Single(cluster.MemberID(m.ID), "http://"+m.ID)
 }
 
-// RunToEnd boots the machine after each exit until the run has ended. It then stops the last process and returns the run.
+// RunToEnd boots the machine after each exit until the run has ended. It then stops the last process and returns the
+// run.
 func (m *Machine) RunToEnd() tracking.Run {
 	m.T.Helper()
 	for range 20 {

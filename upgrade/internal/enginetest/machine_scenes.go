@@ -23,8 +23,8 @@ func (m *Machine) Put(version string) {
 	}
 }
 
-// UnhealthyOnTrial returns a machine and its process, whose new binary is on trial and never becomes ready. The record is
-// unreachable for it while away is true.
+// UnhealthyOnTrial returns a machine and its process, whose new binary is on trial and never becomes ready. The process
+// cannot reach the record while away is true.
 func UnhealthyOnTrial(t *testing.T, away *atomic.Bool) (*Machine, *Proc) {
 	m := NewMachine(t)
 	m.Edit = func(c *upgrade.Config) {
@@ -113,8 +113,8 @@ func (m *Machine) DiesAtEachStart() {
 	}
 }
 
-// A HandOverScenario configures and observes a simulated hand-over, in which the old process keeps serving while its successor
-// starts.
+// A HandOverScenario configures and observes a simulated hand-over, in which the old process keeps serving while its
+// successor starts.
 type HandOverScenario struct {
 	*Machine
 	Next     func(*upgrade.Config) // edits the successor's Config

@@ -21,8 +21,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/restart"
 )
 
-// A Config is a copy of the public fields of a httpserver.Server or a daemon.Server, which
-// describe them. Applications change those between calls, so each call gets a new copy.
+// A Config is a copy of the public fields of an httpserver.Server or a daemon.Server, which document them. Applications
+// change those fields between calls, so each call gets a new copy.
 type Config struct {
 	Package string // "httpserver" or "daemon"; the prefix of errors
 
@@ -168,7 +168,8 @@ func (s *Service) engineConfig(c *Config, url, dir string) (u upgrade.Config, er
 	return u, nil
 }
 
-// handOver makes u restart by hand-over. Unless the application has hooks for that, the old process calls Stop last.
+// handOver sets u.Restart to a hand-over. The old process calls u.Stop last, unless c.HandOver has its own Stop or
+// Release hook.
 func (c *Config) handOver(u *upgrade.Config) {
 	h := *c.HandOver
 	if stop := u.Stop; stop != nil && h.Stop == nil && h.Release == nil {

@@ -26,7 +26,8 @@ import (
 // peerTimeout limits connecting, the handshake, and the wait for a request.
 const peerTimeout = 10 * time.Second
 
-// ServePeers serves Peers on addr until Run returns, and sets u.PeerClient. Boot has been called.
+// ServePeers serves other members on addr with mutual TLS until Run returns, and sets u.PeerClient. Boot must have been
+// called.
 func (s *Service) ServePeers(c *Config, u *upgrade.Config, addr string, config *tls.Config) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -60,7 +60,7 @@ func (s *Service) commandSocket(config *Config, o *upgrade.Orchestrator, dir str
 	return c, config.Sockets.Attach(c.Server)
 }
 
-// A pausable is a listener of restart.Sockets.
+// A pausable is a listener of restart.Sockets, which can temporarily accept while a drain has paused it.
 type pausable interface{ AcceptMeanwhile() (end func()) }
 
 // slowStop is how long the Stop hook may run before the command socket accepts again.
@@ -130,7 +130,8 @@ func (c *commandSocket) works() bool {
 	return err == nil && c.listener != nil && os.SameFile(now, c.file)
 }
 
-// listen replaces the listener, or logs why there is none.
+// listen closes the current listener and binds the command socket again. It logs a failure, unless the previous attempt
+// failed in the same way.
 func (c *commandSocket) listen(ctx context.Context) {
 	if c.listener != nil {
 		c.listener.Close()
