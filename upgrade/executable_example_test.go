@@ -25,14 +25,14 @@ func ExampleExecutable() {
 	os.WriteFile(filepath.Join(dir, "server"), []byte("program"), 0o755)
 	os.WriteFile(filepath.Join(dir, ".server.upgrade"), []byte("half of one"), 0o600)
 
-	program, err := upgrade.ProgramAt(filepath.Join(dir, "server")) // a real server: FindProgram
+	binary, err := upgrade.ProgramAt(filepath.Join(dir, "server")) // a real server: FindProgram
 	if err != nil {
 		fmt.Println(err)
 		return
 	}
-	replacer := &upgrade.Executable{Program: program, Companions: []string{"client"}}
+	replacer := &upgrade.Executable{Program: binary, Companions: []string{"client"}}
 	fmt.Println("sweep:", replacer.Sweep(context.Background()))
-	_, err = os.Stat(program.NextPath())
+	_, err = os.Stat(binary.NextPath())
 	fmt.Println("swept:", errors.Is(err, fs.ErrNotExist))
 	fmt.Println("nothing prepared:", errors.Is(replacer.Commit(context.Background()), fs.ErrNotExist))
 	fmt.Println("no previous binary:", errors.Is(replacer.Restore(context.Background()), fs.ErrNotExist))

@@ -110,16 +110,16 @@ func fill(v reflect.Value, name string) {
 
 // A binary reads a journal that another has left in any phase, and writes it back unchanged.
 func TestFormatJournalFile(t *testing.T) {
-	const program = "program"
+	const binary = "program"
 	line, _, _ := strings.Cut(formatFile(t, "journal.json"), "\n")
-	line = strings.ReplaceAll(line, `"new":"New"`, `"new":"`+string(archive.DigestOf([]byte(program)))+`"`)
+	line = strings.ReplaceAll(line, `"new":"New"`, `"new":"`+string(archive.DigestOf([]byte(binary)))+`"`)
 	line = strings.Replace(line, `"unreadable":"Unreadable",`, "", 1) // NoWayBack would clear it
 	for _, phase := range []string{"", "claimed", "replacing", "running", "returning"} {
 		t.Run(phase, func(t *testing.T) {
 			dir := t.TempDir()
 			path, journal := filepath.Join(dir, "server"), filepath.Join(dir, ".server.upgrade.json")
 			want := strings.Replace(line, `"phase":"Phase"`, `"phase":"`+phase+`"`, 1) + "\n"
-			writeFile(t, path, program)
+			writeFile(t, path, binary)
 			writeFile(t, journal, want)
 			before, err := os.Stat(journal)
 			if err != nil {
@@ -164,11 +164,11 @@ func TestFormatListFile(t *testing.T) {
 		writeFile(t, filepath.Join(dir, name), name+" 2")
 		writeFile(t, filepath.Join(dir, "."+name+".previous"), name+" 1")
 	}
-	program, err := ProgramAt(filepath.Join(dir, "server"))
+	binary, err := ProgramAt(filepath.Join(dir, "server"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	e := &Executable{Program: program, Companions: []string{"tool", "other"}}
+	e := &Executable{Program: binary, Companions: []string{"tool", "other"}}
 	for _, tc := range []struct {
 		file    string
 		prepare func() (Prepared, error)

@@ -18,9 +18,9 @@ import (
 )
 
 // plain returns an archive as zip and sha256sum make it: without manifest.json, and so without a version or counter.
-func plain(t *testing.T, program string) []byte {
+func plain(t *testing.T, binary string) []byte {
 	t.Helper()
-	files := map[string]string{"bin/" + guard.Goos + "/" + guard.Goarch + "/kvd": program, "tools/install.sh": "#!/bin/sh\n"}
+	files := map[string]string{"bin/" + guard.Goos + "/" + guard.Goarch + "/kvd": binary, "tools/install.sh": "#!/bin/sh\n"}
 	sums := ""
 	for name, content := range files {
 		sums += fmt.Sprintf("%x  ./%s\n", sha256.Sum256([]byte(content)), name)

@@ -149,11 +149,11 @@ func (r *roll) boot(i int) *Proc {
 	p := &Proc{Ended: make(chan struct{})}
 	p.Ctx, p.Kill = context.WithCancelCause(r.ctx)
 	digest := archive.DigestOf([]byte(Script(r.version[i])))
-	program, err := ProgramAt(m.Path)
+	binary, err := ProgramAt(m.Path)
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	running := Inner(program)
+	running := Inner(binary)
 	running.Sum = func(context.Context) (archive.Digest, error) { return digest, nil }
 	own := guard.NewStarted(guard.Identity{Product: "kvd", Version: r.version[i]})
 	own.BootID = fmt.Sprintf("%s-boot%d", m.ID, m.Boots)

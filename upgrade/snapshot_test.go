@@ -114,8 +114,8 @@ func TestStillStartingExtendsRollbackDeadline(t *testing.T) {
 			t.Fatal(err)
 		}
 		own := time.Until(f.At("m2").Snapshot().PutBack)
-		if told := time.Until(*s.Members[1].PutBackAt); own < 9*time.Minute || told < own-time.Minute || told > own {
-			t.Errorf("m2 is put back in %v, and m1 says in %v", own, told)
+		if reported := time.Until(*s.Members[1].PutBackAt); own < 9*time.Minute || reported < own-time.Minute || reported > own {
+			t.Errorf("m2 is put back in %v, and m1 says in %v", own, reported)
 		}
 	})
 }

@@ -22,11 +22,11 @@ const (
 
 // A firstStart describes the first start of a new binary that must have lowPorts and rawSockets.
 type firstStart struct {
-	calls   string // the version that it reports; 1.1.0 if ""
-	rights  *guard.Privileges
-	freely  bool // without a guard
-	closed  bool // it has called NoWayBack
-	started bool // set if the installed binary was started in its place
+	calls      string // the version that it reports; 1.1.0 if ""
+	privileges *guard.Privileges
+	freely     bool // without a guard
+	closed     bool // it has called NoWayBack
+	started    bool // set if the installed binary was started in its place
 }
 
 func (c *firstStart) boot(t *testing.T, m *Machine) (*Started, error) {
@@ -50,7 +50,7 @@ func (c *firstStart) boot(t *testing.T, m *Machine) (*Started, error) {
 		c.calls = "1.1.0"
 	}
 	s := guard.NewStarted(guard.Identity{Product: "kvd", Version: c.calls})
-	s.Privileges = c.rights
+	s.Privileges = c.privileges
 	s.Process.Start = func(string) error { c.started = true; return ErrKilled }
 	return WrapStarted(s, s.BootAs(Inner(p)))
 }
@@ -62,8 +62,8 @@ func TestUnfit(t *testing.T) {
 		why string
 	}{
 		"another version":      {firstStart{calls: "1.1.0-other"}, `reports version "1.1.0-other", not "1.1.0"`},
-		"one capability less":  {firstStart{rights: &guard.Privileges{Permitted: every &^ rawSockets, Attainable: every}}, "runs without " + rawSockets.String() + ", which"},
-		"without capabilities": {firstStart{rights: &guard.Privileges{Attainable: every}}, "runs without " + (lowPorts | rawSockets).String() + ", which the previous binary had"},
+		"one capability less":  {firstStart{privileges: &guard.Privileges{Permitted: every &^ rawSockets, Attainable: every}}, "runs without " + rawSockets.String() + ", which"},
+		"without capabilities": {firstStart{privileges: &guard.Privileges{Attainable: every}}, "runs without " + (lowPorts | rawSockets).String() + ", which the previous binary had"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -114,7 +114,7 @@ func TestFit(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := Swapped(t)
-				s, err := (&firstStart{rights: r}).boot(t, m)
+				s, err := (&firstStart{privileges: r}).boot(t, m)
 				defer GuardOf(s).Trial.End()
 				if err != nil || s.UpgradedFrom != "1.0.0" || s.Stuck != "" {
 					t.Errorf("upgraded from %q, stuck %q: %v", s.UpgradedFrom, s.Stuck, err)

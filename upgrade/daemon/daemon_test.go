@@ -28,14 +28,14 @@ import (
 // booted returns a booted server whose binary is a temporary file.
 func booted(t *testing.T) *Server {
 	t.Helper()
-	program := filepath.Join(t.TempDir(), "hello")
-	if err := os.WriteFile(program, []byte("program"), 0o755); err != nil {
+	binary := filepath.Join(t.TempDir(), "hello")
+	if err := os.WriteFile(binary, []byte("program"), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	s := &Server{Config: Config{Product: "hello", Version: "1.0.0", Dir: filepath.Join(t.TempDir(), "u")}}
 	s.Upgrade = upgrade.Config{AllowUnsigned: true, Watch: upgrade.WatchNever, Logger: hclog.NewNullLogger()}
 	var err1, err2 error
-	s.Started, err1 = upgrade.BootAt(program, upgrade.Identity{Product: s.Product, Version: s.Version}, upgrade.Process{})
+	s.Started, err1 = upgrade.BootAt(binary, upgrade.Identity{Product: s.Product, Version: s.Version}, upgrade.Process{})
 	s.Sockets, err2 = restart.New(s.Restart)
 	if err := errors.Join(err1, err2); err != nil {
 		t.Fatal(err)

@@ -37,15 +37,15 @@ const socketName = "socket"
 // config returns a booted server whose binary is a temporary file.
 func config(t *testing.T) *Server {
 	t.Helper()
-	program := filepath.Join(t.TempDir(), "hello")
-	if err := os.WriteFile(program, []byte("program"), 0o755); err != nil {
+	binary := filepath.Join(t.TempDir(), "hello")
+	if err := os.WriteFile(binary, []byte("program"), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	s := &Server{Config: Config{Product: "hello", Version: "1.0.0", Dir: filepath.Join(t.TempDir(), "u")}}
 	s.Upgrade.AllowUnsigned, s.Upgrade.Watch = true, upgrade.WatchNever
 	s.Upgrade.Logger = hclog.NewNullLogger()
 	var err error
-	s.Started, err = upgrade.BootAt(program, upgrade.Identity{Product: s.Product, Version: s.Version}, upgrade.Process{})
+	s.Started, err = upgrade.BootAt(binary, upgrade.Identity{Product: s.Product, Version: s.Version}, upgrade.Process{})
 	if err != nil {
 		t.Fatal(err)
 	}

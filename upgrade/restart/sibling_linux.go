@@ -31,8 +31,8 @@ func (b *sibling) wait(pid int) (status syscall.WaitStatus, known bool) {
 	defer unix.Close(b.fd)
 	pidfd.Await(b.fd)
 	for range 20 { // the status is briefly unavailable while the process is being reaped
-		if fate := pidfd.ExitStatus(pid, b.fd); fate != pidfd.Unknown {
-			return syscall.WaitStatus(fate), true
+		if exit := pidfd.ExitStatus(pid, b.fd); exit != pidfd.Unknown {
+			return syscall.WaitStatus(exit), true
 		}
 		time.Sleep(5 * time.Millisecond)
 	}

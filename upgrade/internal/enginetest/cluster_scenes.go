@@ -33,11 +33,11 @@ func (f *Cluster) Restart() {
 // WithoutHistory is a store that refuses to load the history, to simulate an older library version that has none.
 type WithoutHistory struct{ tracking.Store }
 
-var errPastless = errors.New("an earlier program does not do this")
+var errNoHistory = errors.New("an earlier program does not do this")
 
 func (p WithoutHistory) Load(ctx context.Context, key string) ([]byte, tracking.Revision, error) {
 	if key == tracking.KeyHistory {
-		return nil, "", errPastless
+		return nil, "", errNoHistory
 	}
 	return p.Store.Load(ctx, key)
 }

@@ -148,7 +148,7 @@ func (c *Crowd) Boot(m *Member) *Member {
 	if err != nil {
 		c.T.Fatal(err)
 	}
-	face, err := httpapi.New(httpapi.Config{Upgrader: m.Orchestrator, Authorize: func(r *http.Request, right httpapi.Right) error {
+	handler, err := httpapi.New(httpapi.Config{Upgrader: m.Orchestrator, Authorize: func(r *http.Request, right httpapi.Right) error {
 		if right == httpapi.RightPeer && r.Header.Get("Authorization") != peerToken {
 			return httpapi.ErrUnauthenticated
 		}
@@ -157,7 +157,7 @@ func (c *Crowd) Boot(m *Member) *Member {
 	if err != nil {
 		c.T.Fatal(err)
 	}
-	m.Handler.Store(face)
+	m.Handler.Store(handler)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	m.done = done

@@ -132,9 +132,9 @@ func (m *Machine) Boot() *Proc {
 	own.Clock = NewClock()
 	own.Parent = os.Getpid // here the parent runs in the same process
 	own.Exit = func(int) { p.Kill(ErrKilled) }
-	program, err := upgrade.ProgramAt(m.Path)
+	binary, err := upgrade.ProgramAt(m.Path)
 	if err == nil {
-		err = own.BootAs(Inner(program))
+		err = own.BootAs(Inner(binary))
 	}
 	if errors.Is(err, ErrKilled) && !m.Damaged { // this start has rolled back
 		p.Kill(ErrKilled)

@@ -31,20 +31,20 @@ func Packed(t *testing.T, version string) []byte {
 }
 
 // PackedAs returns an unsigned archive of version whose binary has the given contents.
-func PackedAs(t *testing.T, version, program string) []byte {
+func PackedAs(t *testing.T, version, binary string) []byte {
 	t.Helper()
-	return PackedWith(t, archive.Manifest{Product: "kvd", Version: version, Counter: 1}, program)
+	return PackedWith(t, archive.Manifest{Product: "kvd", Version: version, Counter: 1}, binary)
 }
 
 // PackedWith returns an unsigned archive with the given manifest and binary.
-func PackedWith(t *testing.T, manifest archive.Manifest, program string) []byte {
+func PackedWith(t *testing.T, manifest archive.Manifest, binary string) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	_, err := archive.Pack(&b, archive.PackConfig{
 		Manifest: manifest,
 		Files: []archive.PackFile{{
 			Name: "bin/" + guard.Goos + "/" + guard.Goarch + "/kvd",
-			Open: func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(program)), nil },
+			Open: func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(binary)), nil },
 		}},
 	})
 	if err != nil {

@@ -92,9 +92,9 @@ func (c *Config) noServer(dir string, err error) error {
 		hint = "if it cannot create this directory, its log says that upgrades are disabled"
 	}
 	todo := "start the server; " + hint + "; if it logs another one as upgrades=DIR:  export " + c.dirVariable() + "=DIR"
-	if nearbyServerDirs := c.nearbyServerDirs(dir); len(nearbyServerDirs) > 0 {
+	if nearby := c.nearbyServerDirs(dir); len(nearby) > 0 {
 		todo = "set the directory of the server that runs here:  export " + c.dirVariable() + "=" +
-			strings.Join(nearbyServerDirs, "  or  "+c.dirVariable()+"=")
+			strings.Join(nearby, "  or  "+c.dirVariable()+"=")
 	}
 	return &upgrade.Refusal{Kind: upgrade.Unavailable, Reason: reasons.NoServer,
 		Message: "no server was found with " + dir + " as its upgrade directory: " + lacks, Remedy: todo}

@@ -25,14 +25,14 @@ import (
 // config returns the settings of a booted server whose binary is a temporary file.
 func config(t *testing.T) *Config {
 	t.Helper()
-	program := filepath.Join(t.TempDir(), "hello")
-	if err := os.WriteFile(program, []byte("program"), 0o755); err != nil {
+	binary := filepath.Join(t.TempDir(), "hello")
+	if err := os.WriteFile(binary, []byte("program"), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	c := &Config{Package: "test", Product: "hello", Version: "1.0.0", Dir: filepath.Join(t.TempDir(), "u")}
 	c.Upgrade = upgrade.Config{AllowUnsigned: true, Watch: upgrade.WatchNever, Logger: hclog.NewNullLogger()}
 	var err error
-	c.Started, err = upgrade.BootAt(program, c.identity(), upgrade.Process{})
+	c.Started, err = upgrade.BootAt(binary, c.identity(), upgrade.Process{})
 	if err != nil {
 		t.Fatal(err)
 	}
