@@ -63,10 +63,9 @@ func (o *Orchestrator) Stage(ctx context.Context, body io.Reader, opt StageOptio
 	if err != nil {
 		return Staged{}, record.Unavailable(err)
 	}
-	if done, err := o.admitUpload(ctx, v, upload, opt); err != nil || done != nil {
-		if err != nil {
-			return Staged{}, err
-		}
+	if done, err := o.admitUpload(ctx, v, upload, opt); err != nil {
+		return Staged{}, err
+	} else if done != nil {
 		return *done, nil
 	}
 	if err := v.CheckExcludable(opt.Forget); err != nil {

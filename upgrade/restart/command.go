@@ -93,15 +93,13 @@ func runDetached(ctx context.Context, args []string) error {
 	cmd := exec.Command(args[0], args[1:]...)
 	subprocess.OwnSession(cmd)
 	// Use a file rather than a pipe: the command must still be able to write after it has stopped this process.
-	out, err := anonymousFile()
-	if err != nil {
-		out = nil // run it anyway, and discard its output
-	}
+	out, _ := anonymousFile() // without a file, run it anyway and discard its output
 	if out != nil {
 		defer out.Close()
 		cmd.Stdout, cmd.Stderr = out, out
 	}
-	if err := cmd.Start(); err != nil {
+	err := cmd.Start()
+	if err != nil {
 		return err
 	}
 	done := make(chan error, 1)

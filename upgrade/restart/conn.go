@@ -144,9 +144,7 @@ func (t *tracker) read(p []byte) (int, error) {
 			}
 			return n, err
 		}
-		t.mu.Lock()
-		h := t.hold
-		t.mu.Unlock()
+		h := t.currentHold()
 		if h == nil {
 			return n, err
 		}
@@ -226,10 +224,7 @@ func (t *tracker) freeze(seq uint64) {
 
 // thaw undoes freeze, so that the server can read from the connection again.
 func (t *tracker) thaw() {
-	t.mu.Lock()
-	h := t.hold
-	t.mu.Unlock()
-	if h != nil {
+	if h := t.currentHold(); h != nil {
 		t.releaseHold(h)
 	}
 }

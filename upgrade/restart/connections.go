@@ -3,6 +3,7 @@ package restart
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -174,11 +175,7 @@ func (t *tracker) appendRequests(list []Request, wanted func(*request) bool) []R
 func (s *Sockets) connections() []*tracker {
 	s.connMu.Lock()
 	defer s.connMu.Unlock()
-	list := make([]*tracker, 0, len(s.conns))
-	for t := range s.conns {
-		list = append(list, t)
-	}
-	return list
+	return slices.AppendSeq(make([]*tracker, 0, len(s.conns)), maps.Keys(s.conns))
 }
 
 // settle makes one pass of a drain over all connections: it freezes idle ones, and closes those whose grace period is

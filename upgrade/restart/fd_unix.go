@@ -24,10 +24,7 @@ func adopt(fd int) *inheritedFile {
 	if fd < firstFD {
 		return nil
 	}
-	if _, err := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0); err != nil {
-		return nil
-	}
-	// Children must not inherit the descriptor, so set the flag before anything forks.
+	// Children must not inherit the descriptor, so set the flag before anything forks. This fails if fd is closed.
 	if setCloseOnExec(fd, true) != nil {
 		return nil
 	}

@@ -139,8 +139,5 @@ func (h *inheritedFile) matchesActivated(ctx context.Context, k key) bool {
 		return have.IP.IsUnspecified()
 	}
 	ips, err := net.DefaultResolver.LookupIP(ctx, "ip", host)
-	if err != nil {
-		return false
-	}
-	return slices.ContainsFunc(ips, have.IP.Equal)
+	return err == nil && slices.ContainsFunc(ips, have.IP.Equal)
 }

@@ -36,10 +36,7 @@ func (e evidence) String() string {
 	if e.unit != "" {
 		s += ", control group of " + e.unit
 	}
-	for _, h := range e.hints {
-		s += ", " + h
-	}
-	return s
+	return strings.Join(append([]string{s}, e.hints...), ", ")
 }
 
 // gatherEvidence inspects the environment, parent and control group of this process for signs of a supervisor.

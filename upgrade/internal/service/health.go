@@ -64,26 +64,13 @@ func (s *Service) warnBeforeDrain(c *Config, u *upgrade.Config) {
 		until, end := s.warning.begin(delay)
 		warned, cancel := context.WithDeadline(context.Background(), until)
 		defer cancel()
-		var undo func()
-		var err error
 		if own {
 			ctx = lameduck.Prolong(ctx, warned.Done())
-		} else {
-			err = wait.For(ctx, time.Until(until))
-		}
-		if err == nil {
-			undo, err = drain(ctx)
-		}
-		if err != nil {
+		} else if err := wait.For(ctx, time.Until(until)); err != nil {
 			end()
 			return nil, err
 		}
-		return func() {
-			if undo != nil {
-				undo()
-			}
-			end()
-		}, nil
+		return drainWithCleanup(ctx, drain, end)
 	}
 }
 

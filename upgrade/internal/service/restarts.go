@@ -28,17 +28,7 @@ func (r *restarts) track(c *upgrade.Config) {
 	drain, stop, start, overlaps := c.Drain, c.Stop, c.Restart.Restart, c.Restart.Overlaps
 	c.Drain = func(ctx context.Context) (func(), error) {
 		end := r.begin()
-		undo, err := drain(ctx)
-		if err != nil {
-			end()
-			return nil, err
-		}
-		return func() {
-			if undo != nil {
-				undo()
-			}
-			end()
-		}, nil
+		return drainWithCleanup(ctx, drain, end)
 	}
 	if stop != nil {
 		c.Stop = func(ctx context.Context) error {
@@ -58,6 +48,23 @@ func (r *restarts) track(c *upgrade.Config) {
 		}
 		return err
 	}
+}
+
+type drainFunc = func(context.Context) (undo func(), err error)
+
+// drainWithCleanup calls the Drain hook drain, and calls cleanup when the drain fails or is undone.
+func drainWithCleanup(ctx context.Context, drain drainFunc, cleanup func()) (func(), error) {
+	undo, err := drain(ctx)
+	if err != nil {
+		cleanup()
+		return nil, err
+	}
+	return func() {
+		if undo != nil {
+			undo()
+		}
+		cleanup()
+	}, nil
 }
 
 // begin records that a step of a restart has begun. Call end if the step fails or is undone.
