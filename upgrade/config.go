@@ -167,7 +167,7 @@ type Config struct {
 	// ConfirmTimeout is how long a new binary has, from its start, to complete MinHealthy before it is rolled back.
 	// Unhealthy time adds up across restarts. Once Run has been called, time in which the record is unreadable does not
 	// count, unless other members can read it. [Started.StillStarting] resets the limit. The limit still applies if the
-	// run ends first.
+	// run ends first, because the end of a run accepts no binary.
 	//
 	// If MemberTimeout is set, the default is half of it, but at least twice MinHealthy. Otherwise that value is only
 	// the upper bound, and the default is ten times as long as the running binary took to become ready, but at least

@@ -92,7 +92,7 @@ func (t *timers) observe(v *decide.View) {
 	t.t.Observe(time.Now(), v)
 }
 
-// interrupt notifies the timers that a step of the loop has failed. See decide.Timers.Interrupt.
+// interrupt notes that a step of the loop has failed, so that the time until the next observe counts toward no timeout.
 func (t *timers) interrupt() {
 	t.mu.Lock()
 	defer t.mu.Unlock()

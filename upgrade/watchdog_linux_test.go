@@ -190,7 +190,7 @@ func (w *watchedTest) end(version string) {
 		switch e.Name() {
 		case "kvd", "next", ".kvd.previous", ".kvd.upgrade.json", ".kvd.upgrade.json.spare":
 			// These files remain, because this test never calls Run to end the turn.
-		case ".kvd.upgrade.list", "..kvd.upgrade.json.tmp-0": // only Run would remove this
+		case ".kvd.upgrade.list", "..kvd.upgrade.json.tmp-0": // only the new binary's Run removes these
 			if version != "v2" {
 				w.t.Error("left over: ", e.Name())
 			}
