@@ -103,6 +103,7 @@ func (h *Handler) run(c *call) (reply, error) {
 	return h.start(c, o.ForStart())
 }
 
+// start starts the upgrade to the staged release, logs the change, and responds with the run's ID.
 func (h *Handler) start(c *call, o api.StartOptions) (reply, error) {
 	run, err := h.c.Upgrader.Start(c.r.Context(), o)
 	if err != nil {

@@ -27,7 +27,7 @@ type Error struct {
 	Reason string      `json:",omitempty"` // stable, machine-readable code in CamelCase
 	Remedy string      `json:",omitempty"` // what the operator should do next
 	Member string      `json:",omitempty"` // ID of the affected member, if any
-	Gate   string      `json:",omitempty"` // the safety gate that refused: "A" (admission), "B" (pre-restart), "C" (health)
+	Gate   string      `json:",omitempty"` // the gate that refused: "A" (admission), "B" (pre-restart), "C" (health)
 	Until  time.Time   `json:",omitzero"`  // when a retry may succeed, if known
 	Checks []api.Check `json:",omitempty"` // the prerequisite checks that failed
 }

@@ -82,10 +82,10 @@ func TestNoReply(t *testing.T) {
 	secure.StartTLS()
 	t.Cleanup(secure.Close)
 	closed := proctest.Listen(t)
-	nobody := closed.Addr().String()
+	deadAddr := closed.Addr().String()
 	freeport.Release(closed)
 	cut := serve(t, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
-	proxied := &http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(&url.URL{Scheme: "http", Host: nobody})}}
+	proxied := &http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(&url.URL{Scheme: "http", Host: deadAddr})}}
 	notFound := func(context.Context, string, string) (net.Conn, error) {
 		return nil, &net.DNSError{Err: "no such host", Name: "m9", IsNotFound: true}
 	}
@@ -98,11 +98,11 @@ func TestNoReply(t *testing.T) {
 		reason       string
 		wantText, do string
 	}{
-		"nobody listens": {"http://" + nobody, nil, httpapi.ReasonUnreachable, "connection was refused",
+		"nobody listens": {"http://" + deadAddr, nil, httpapi.ReasonUnreachable, "connection was refused",
 			"that the server runs"},
 		"the name is unknown": {"http://m9", unknown, httpapi.ReasonUnreachable, "the name m9 is not known",
 			"Check the name"},
-		"a dead proxy": {"http://m9", proxied, httpapi.ReasonUnreachable, "through the proxy " + nobody,
+		"a dead proxy": {"http://m9", proxied, httpapi.ReasonUnreachable, "through the proxy " + deadAddr,
 			"NO_PROXY"},
 		"cut off": {cut.URL, nil, httpapi.ReasonUnreachable, "closed before a reply came",
 			"that the server runs"},

@@ -156,7 +156,8 @@ func TestReleaseExamplesRun(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	more := map[string][]string{"keygen": {"--no-password"}, "publish": {"--version", "1.1.0"}} // a terminal and GoReleaser give these
+	// Normally a terminal and GoReleaser supply these.
+	more := map[string][]string{"keygen": {"--no-password"}, "publish": {"--version", "1.1.0"}}
 	for _, name := range []string{"keygen", "pack", "sign", "inspect", "publish", "feed promote", "feed pause", "feed require", "feed renew",
 		"feed withdraw", "feed mirror"} {
 		for _, line := range examples(name) {

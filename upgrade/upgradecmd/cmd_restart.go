@@ -122,7 +122,8 @@ func (s *session) watchRestart(ctx context.Context, c client, from api.Status) e
 	return &ExitError{code, &api.Refusal{Kind: api.Conflict, Reason: r.Reason, Message: r.Result, Remedy: r.Do}}
 }
 
-// awaitRestart precedes every upgrade. It waits for a restart in progress to finish, and returns the status then.
+// awaitRestart waits until no rolling restart is in progress, and returns the status at that point. It is called before
+// every upgrade.
 func (s *session) awaitRestart(ctx context.Context, c client, now api.Status) (_ api.Status, err error) {
 	for err == nil && now.RollingRestart.InProgress() {
 		s.done("waiting", "for the rolling restart; this command continues only if that finishes", nil)

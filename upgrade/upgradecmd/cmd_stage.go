@@ -258,6 +258,7 @@ func (s *session) confirmReplaceStaged(ctx context.Context, c client, file *arch
 	})
 }
 
+// notStartedText describes the staged release in s: its version, who staged it, and that it was not started.
 func notStartedText(s *api.Status) string {
 	return screen.VersionText(s.Run.To) + " was staged" + screen.ByWhom(s.Run.StartedBy) + ", and not started"
 }

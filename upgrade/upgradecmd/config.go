@@ -166,10 +166,10 @@ func (t *tree) hint(cmd *cobra.Command, words ...string) string {
 	return t.path() + " " + shellquote.Join(words...)
 }
 
-// serverFlags returns the connection flags that cmd was given, except those that are already in there.
-func serverFlags(cmd *cobra.Command, there []string) (words []string) {
+// serverFlags returns the connection flags that cmd was given, except those that the command line existing already has.
+func serverFlags(cmd *cobra.Command, existing []string) (words []string) {
 	for _, name := range []string{"endpoint", "token-file", "ca-file"} {
-		if f := cmd.Flags().Lookup(name); f != nil && !slices.Contains(there, "--"+name) {
+		if f := cmd.Flags().Lookup(name); f != nil && !slices.Contains(existing, "--"+name) {
 			words = withFlag(words, f)
 		}
 	}

@@ -252,7 +252,8 @@ func (h *fleetHistory) restart() {
 	fault := h.rng.IntN(4)
 	switch id := h.ids[h.rng.IntN(len(h.ids))]; fault {
 	case 1:
-		_ = h.fleet.At(id).Unstage(h.fleet.Ctx, upgrade.UnstageOptions{Restart: h.fleet.Run().Restart.ID}) // it may be down
+		// The member may be down.
+		_ = h.fleet.At(id).Unstage(h.fleet.Ctx, upgrade.UnstageOptions{Restart: h.fleet.Run().Restart.ID})
 	case 2, 3:
 		h.T.Logf("%s crashes in %+v", id, h.fleet.Run().Restart.Turn)
 		h.fleet.Kill(id)

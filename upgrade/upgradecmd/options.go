@@ -134,7 +134,7 @@ func (t *tree) options(cmd *cobra.Command) (options, error) {
 	return o, nil
 }
 
-// Short names for the most used helpers of package cli.
+// usageError and the functions below are short names for the most used helpers of package cli.
 type usageError = cli.UsageError
 
 func usagef(format string, args ...any) error           { return cli.Usagef(format, args...) }

@@ -22,7 +22,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
 )
 
-// A watched screen is one that a goroutine can wait for.
+// A watchedScreen is a screen whose contents a goroutine can wait for.
 type watchedScreen struct {
 	*termtest.Screen
 	mu      sync.Mutex

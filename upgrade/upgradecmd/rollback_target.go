@@ -50,7 +50,7 @@ func (s *session) nothingToAsk(before *api.Status) bool {
 	}
 	// --now is about the last upgrade. If that is undone already, it does not go further back.
 	over := !situation.IsRollback(run) && run.StartedAt != nil && run.From != run.To && !situation.Undoes(before)
-	over = over && (before.Fleet == nil || !situation.Finished(before)) // a fleet's record may have lost a later upgrade
+	over = over && (before.Fleet == nil || !situation.Finished(before)) // a fleet may have lost a later upgrade
 	return before.Rollback != nil && s.runOptions.Now && over && (to == "" || before.Versions[to] > 0)
 }
 

@@ -119,7 +119,7 @@ func (f *fakeServer) poll(r *http.Request) (*http.Response, error) {
 	for {
 		s, changed := f.status(r.URL.Host)
 		tag := fmt.Sprintf(`W/"%d"`, s.Revision)
-		// A member that went down with this very change does not tell of it.
+		// A member that went down with this very change does not report it.
 		if err := f.unreachable(r.URL.Host); err != nil {
 			return nil, fmt.Errorf("read tcp %s: %w", r.URL.Host, syscall.ECONNRESET)
 		}

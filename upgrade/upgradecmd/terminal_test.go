@@ -110,7 +110,8 @@ func TestHostileText(t *testing.T) {
 			Members: map[string]map[string]any{"m3": {"state": "failed"}}}}
 	}
 	for _, args := range [][]string{{"upgrade", "status"}, {"upgrade", "status", "--watch"}, {"upgrade", "status", "--watch", "--progress=plain"}} {
-		r := run(t, setup{script: "waiting", width: 80, change: everywhere, args: args}) // the screen fails on any strange byte
+		// The screen fails the test on any unexpected byte.
+		r := run(t, setup{script: "waiting", width: 80, change: everywhere, args: args})
 		for _, c := range r.screen.Text() {
 			if (c < ' ' || c > '~') && c != '\n' && c != '✓' && c != '✗' {
 				t.Errorf("%v: %q on the screen", args, c)

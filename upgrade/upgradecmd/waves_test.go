@@ -39,7 +39,8 @@ func TestAdviceAfterToleratedFailuresCanBePasted(t *testing.T) {
 
 func TestCountsAgree(t *testing.T) {
 	s := thirty.status("failed", 10, 0, true)
-	s.Waves.Failed, s.Waves.Rollout.MaxFailures, s.Progress.Skipped = s.Waves.Failed[:1], 1, 1 // the second has ended the run
+	// The second failure has ended the run.
+	s.Waves.Failed, s.Waves.Rollout.MaxFailures, s.Progress.Skipped = s.Waves.Failed[:1], 1, 1
 	shows(t, s, 0, "status", "done=8 skipped=0 total=30", "failed=2 rollout=", "done=8 failed=2")
 	shows(t, s, 120, "status", "1 failure allowed, 2 so far")
 

@@ -37,7 +37,7 @@ func analysisIn(r tracking.Report) *tracking.Analysis {
 	return r.Analysis
 }
 
-// analysisUnreported reports whether the report of the local member lacks its latest result.
+// analysisUnreported reports whether the report of the local member lacks its latest canary result.
 func (v *View) analysisUnreported() bool {
 	was, is := analysisIn(v.Reports[v.Self]), v.Local.Analysis
 	if is != nil && is.Run != v.Run.Chain() { // the result is for another run, and there may be no run at all

@@ -1,5 +1,6 @@
 // Package decide is the state machine of an upgrade. Every member repeatedly observes a [View], calls [Next], and
-// performs the returned [Step]. Next reads no clock and does no I/O, so tests can explore every order of events.
+// performs the returned [Step]. Next reads no clock and does no I/O, and the package imports nothing that acts, so
+// tests can explore every order of events.
 //
 // # States and transitions
 //

@@ -53,6 +53,7 @@ func (v *View) tolerates(t tracking.Turn, reason string) bool {
 	return true
 }
 
+// belowMaxFailures reports whether the run can tolerate another failed member.
 func (v *View) belowMaxFailures() bool { return len(v.wave().Failed) < v.rollout().MaxFailures }
 
 // failureLimitSuffix returns a clause for a failure message that explains why --max-failures does not cover the

@@ -17,10 +17,10 @@ const (
 	FeatureFeed          = "feed"           // it obeys the policy of the feed, if it follows one
 	FeatureBake          = "bake"           // it obeys Rules.BakeTime
 	FeatureWaves         = "waves"          // it obeys Rules.Rollout, and can have its turn beside others
-	FeatureFleetRollback = "fleet-rollback" // it rolls back by the fleet's archive, and obeys FleetState.Retracted
+	FeatureFleetRollback = "fleet-rollback" // it can roll back from an archive, and obeys FleetState.Retracted
 	FeatureRetry         = "retry"          // it obeys FeedPolicy.RetryRolledBack
 	FeatureFetchByWave   = "fetch-by-wave"  // it obeys Run.Fetch
-	FeatureWatch         = "watch"          // it reports its Standing, answers a peer.Question, and obeys Turn.LeaderTrial
+	FeatureWatch         = "watch"          // it reports Standing, answers peer.Question, and obeys Turn.LeaderTrial
 	FeatureRestart       = "restart"        // it obeys Run.Restart
 )
 

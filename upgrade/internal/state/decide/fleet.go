@@ -42,8 +42,8 @@ func (v *View) serves(m cluster.Member) bool {
 		!v.OnTrial(id) && !slices.Contains(v.Run.Fleet.CatchingUp, id)
 }
 
-// fleetSkipTimeout returns how long to wait for a fleet member that makes no progress. That is Patience, or more in a
-// large fleet, where members learn of changes later.
+// fleetSkipTimeout returns how long to wait for a fleet member that makes no progress. That is SkipTimeout, or more in
+// a large fleet, where members learn of changes later.
 func (v *View) fleetSkipTimeout() time.Duration {
 	return max(SkipTimeout, time.Duration(len(v.Members))*10*time.Millisecond)
 }

@@ -83,7 +83,7 @@ func (v *View) MayCatchUp() bool {
 }
 
 // CatchUpDelayReason returns why the local member must wait before it catches up, or "" if it need not. This is an estimate from
-// heartbeats, because followers do not read the other reports. Permit makes the exact check.
+// heartbeats, because followers do not read the other reports. PermitCatchUp makes the exact check.
 func (v *View) CatchUpDelayReason() string {
 	slots := v.slots()
 	others := memberIDsWhere(v.Members, func(id string) bool { return id != v.Self && v.Healthy(id) && !slices.Contains(slots, id) })

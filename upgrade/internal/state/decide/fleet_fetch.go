@@ -18,7 +18,7 @@ import (
 //
 //   - A member without the feature fetches at once. Under a leader without it, all members do, and slow ones are
 //     skipped.
-//   - A member that awaits admission is not timed. An admitted member is skipped [Patience] after its download
+//   - A member that awaits admission is not timed. An admitted member is skipped [SkipTimeout] after its download
 //     succeeded or failed, or once the downloads have made no progress for a quarter of MemberTimeout.
 
 // The leader admits one in fetchShare members at a time, and at least minFetchWindow. A member hears of that with its
@@ -160,8 +160,8 @@ func (v *View) downloads(id string) bool {
 	return !v.Holds(r) && (r.Lacks == nil || r.Lacks.Run != v.Run.ID)
 }
 
-// fetchLimit returns how long the run waits for a member that was admitted to fetch the release. See
-// Timers.observeFetches.
+// fetchLimit returns how long the run waits for the download and checks of a member that was admitted to fetch the
+// release. See Timers.observeFetches.
 func (v *View) fetchLimit(id string) time.Duration {
 	if v.downloads(id) {
 		return max(v.fleetSkipTimeout(), v.Plan.Rules.MemberTimeout/4)
@@ -169,7 +169,8 @@ func (v *View) fetchLimit(id string) time.Duration {
 	return v.fleetSkipTimeout()
 }
 
-// awaitsDownload reports whether a run that fetches by wave still waits for a member without checks.
+// awaitsDownload reports whether a run that downloads wave by wave is still waiting for member id to download and check
+// the release.
 func (v *View) awaitsDownload(id string) bool {
 	return v.FetchesByWave() && v.Local.WaitedFor[id] < v.fetchLimit(id)
 }

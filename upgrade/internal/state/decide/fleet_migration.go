@@ -156,6 +156,7 @@ func (v *View) retraction(version string) *tracking.Retraction {
 	return nil
 }
 
+// withoutRetraction returns a copy of all without the declaration that version left the schema unchanged.
 func withoutRetraction(all []tracking.Retraction, version string) []tracking.Retraction {
 	return slices.DeleteFunc(slices.Clone(all), func(r tracking.Retraction) bool { return r.Version == version })
 }

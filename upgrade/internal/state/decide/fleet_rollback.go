@@ -45,8 +45,8 @@ func (v *View) ranBefore(release string) string {
 	return v.latestUsableTarget()
 }
 
-// RanAtStart returns Run.Ran for an upgrade that begins now. Members of a fleet that have missed their heartbeats do
-// not count, since they may be replaced machines.
+// RanAtStart returns the history of versions that ran on all members (Run.Ran) for an upgrade that begins now. Members
+// of a fleet that have missed their heartbeats do not count, since they may be replaced machines.
 func (v *View) RanAtStart() []string {
 	if all := v.sharedVersion(v.reportingIDs()); v.Fleet && (!v.unfinished(all) || v.sharedVersion(v.participantIDs()) != "") {
 		return v.historyWith(all)
@@ -140,7 +140,7 @@ func (v *View) mayFetch(id, version string) bool {
 }
 
 // awaitsRollbackFetch reports whether a rollback is still waiting for a member to download the target's archive. In a
-// large fleet that takes longer than Patience. A member whose download fails reports a Lack.
+// large fleet that takes longer than SkipTimeout. A member whose download fails reports that in Report.Lacks.
 func (v *View) awaitsRollbackFetch(id string) bool {
 	r, lack := v.Run, v.Reports[id].Lacks
 	return r.Kind == tracking.KindRollback && v.mayFetch(id, r.Archive.Version) &&
@@ -148,8 +148,8 @@ func (v *View) awaitsRollbackFetch(id string) bool {
 		v.Local.WaitedFor[id] < v.Plan.Rules.MemberTimeout/4
 }
 
-// unattended reports whether by requests a fleet's automatic rollback during the bake time. No operator is present to
-// relax the limits of such a rollback.
+// unattended reports whether the requester name by identifies a fleet's automatic rollback during the bake time. No
+// operator is present to relax the limits of such a rollback.
 func (v *View) unattended(by string) bool { return v.Fleet && isBakeTime(by) }
 
 // exemptFromMaxDown returns how many unreachable members do not count toward Rollout.MaxDown: the one that vanished in

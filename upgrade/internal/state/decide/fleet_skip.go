@@ -34,7 +34,8 @@ func (v *View) isStranded(id string) bool {
 	return v.Reports[id].Presence.Behind != "" && !repeats && !v.BehindTarget(v.Self)
 }
 
-// cannotHold returns why a member will not get the staged release; nil if it has it, or still may.
+// cannotHold returns why a member refuses the staged release or has no space for it. It returns nil if the member has
+// the release, or may still obtain it.
 func (v *View) cannotHold(id string) *tracking.Lack {
 	l := v.Reports[id].Lacks
 	if l == nil || l.Run != v.Run.ID || !l.Refused && l.Reason != reasons.NoSpace && l.Reason != reasons.StoreFull {

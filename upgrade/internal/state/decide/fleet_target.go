@@ -51,7 +51,8 @@ func (v *View) Unreadable(to string) error {
 		Remedy:  "build a newer release instead, and install that"}
 }
 
-// Unshared reports whether the fleet does not know yet that version cannot read the data.
+// Unshared reports whether the fleet's record still lets version use the shared data, so that a local migration that
+// excludes version has yet to be announced.
 func (v *View) Unshared(version string) bool { return !v.tooOld(version) }
 
 // noteGrant updates the fleet's version history f when a turn is granted to a member that runs version from.
@@ -127,8 +128,8 @@ func (v *View) StoresOnly(version string, counter, ownFloor uint64) bool {
 	return counter < ownFloor || v.anyPeer(func(peer api.PeerReport) bool { return counter < peer.Floor })
 }
 
-// WithStored returns the run with a recorded as the archive of the fleet's target, or of the version before it. It
-// returns nil if a is neither, or its version is no longer usable.
+// WithStored returns a copy of the run in which the argument a is the stored archive of the fleet's target, or of the
+// version before it. It returns nil if a is neither, or its version is no longer usable.
 func (v *View) WithStored(a tracking.Archive) *tracking.Run {
 	r := v.Draft()
 	f := &r.Fleet

@@ -54,7 +54,7 @@ func TestTargetFromHistory(t *testing.T) {
 // back.
 func TestTargetWithUnreachableMember(t *testing.T) {
 	v := three()
-	v.Run.Status, v.Run.Archive.Version, v.Run.Ran = tracking.Failed, "2", []string{"2", "1"} // it was rolled back before
+	v.Run.Status, v.Run.Archive.Version, v.Run.Ran = tracking.Failed, "2", []string{"2", "1"} // rolled back earlier
 	v.Local.Version, v.Local.Previous = "1", "2"
 	v.report("m2", func(r *tracking.Report) { r.Version, r.Previous = "2", "1" })
 	v.report("m3", func(r *tracking.Report) { r.Version, r.Previous = "1", "2" })

@@ -11,7 +11,7 @@ import (
 )
 
 // The last voter with the old binary stays on it until a leader with the new one has passed a trial. That leader judges
-// itself (package successor). This file has what the run does meanwhile, and if the leader fails.
+// itself (package successor). This file has the run's steps during that trial, and after its failure.
 
 // leaderCrashLimit is the number of crashes of upgraded leaders, taken together, at which a run fails.
 const leaderCrashLimit = 2
@@ -21,7 +21,8 @@ func (v *View) AwaitsLeader(t tracking.Turn) bool {
 	return beforeRestart(t) && t.LeaderTrial != 0 && t.LeaderTrial == v.Run.Takeover
 }
 
-// beginLeaderTrial makes the turn that r has just granted to member wait for a leader's trial, if one is due.
+// beginLeaderTrial marks the newly granted turn of member in r, if member is the last voter, so that it keeps its old
+// binary until the new one has passed a trial as the leader.
 func (v *View) beginLeaderTrial(r *tracking.Run, member string) {
 	switch {
 	case v.Fleet || !AnalyzesCanaries(&v.Run) || !v.isLastVoter(member):

@@ -9,6 +9,7 @@ import "strings"
 // ByBakeTime is the prefix of Run.By in a rollback that was requested because a release failed in its bake time.
 const ByBakeTime = "the bake time ("
 
+// isBakeTime reports whether the requester name by identifies a rollback that post-upgrade monitoring started.
 func isBakeTime(by string) bool { return strings.HasPrefix(by, ByBakeTime) }
 
 // IsAutomatic reports whether by, the requester of a rollback or cancellation, is the engine rather than a person.

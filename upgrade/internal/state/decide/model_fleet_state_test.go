@@ -202,7 +202,7 @@ type fleetLook struct {
 	own          server
 	reports      [modelMax]uint32
 	waited       time.Duration // time for which nothing has changed
-	goodbye      bool          // call Goodbye instead of Next
+	goodbye      bool          // call LeaveFleet instead of Next
 }
 
 // look returns what member i observes of w. Only the leader reads the reports of others.

@@ -18,7 +18,7 @@ func (v *View) Automatic() bool {
 	return r.Status == tracking.Working && r.Kind != tracking.KindRollback && r.By == ByPolicy && r.Wish != tracking.Cancel
 }
 
-// Permits reports whether s grants a turn, or permits a restart.
+// Permits reports whether the step s grants a member its turn, or permits its restart.
 func (v *View) Permits(s Step) bool {
 	return slices.ContainsFunc(s.Run.Turns, func(t tracking.Turn) bool {
 		was := v.Run.Turn(t.Member)
@@ -32,7 +32,8 @@ func (v *View) Overruled(reason string) bool {
 	return slices.Contains(v.Run.Objections, v.Run.ID+" "+reason)
 }
 
-// WithoutObjection returns Run.Objections without that reason, which no longer applies.
+// WithoutObjection returns a copy of Run.Objections, the reasons for which automatic updates have paused the run,
+// without the given reason.
 func (v *View) WithoutObjection(reason string) []string {
 	return slices.DeleteFunc(slices.Clone(v.Run.Objections), func(o string) bool { return o == v.Run.ID+" "+reason })
 }
@@ -83,7 +84,8 @@ func (v *View) awaitsRestart(m cluster.Member) bool {
 	return !v.Finished(string(m.ID)) && v.failure(string(m.ID)) == nil && (m.Healthy || !v.Fleet)
 }
 
-// migrated reports whether the release of the run has called NoWayBack. Outside a fleet it needs the reports.
+// migrated reports whether the release of the run has declared an irreversible data migration (NoWayBack). Outside a
+// fleet it needs the reports.
 func (v *View) migrated() bool {
 	release := v.RunVersion()
 	return v.tooOld(v.Run.From) ||

@@ -73,7 +73,8 @@ func Outcomes(r *tracking.Run) []tracking.Outcome {
 	return MergeOutcomes(r.Fleet.Outcomes, ownOutcomes(r))
 }
 
-// NextOutcomes returns FleetState.Outcomes for next, which replaces old.
+// NextOutcomes returns the fleet's list of installations and rollbacks to store when the run next replaces old. It
+// merges the lists of both, and appends the outcomes that next itself adds.
 func NextOutcomes(old, next tracking.Run) []tracking.Outcome {
 	all, known := MergeOutcomes(next.Fleet.Outcomes, Outcomes(&old)), ownOutcomes(&old)
 	for _, o := range ownOutcomes(&next) {
@@ -164,8 +165,8 @@ func (v View) repairRecord() Step {
 	return writeRun(r)
 }
 
-// wouldUndo reports whether r, or a retry of it, would install the release of the rollback o without a person having
-// named it since.
+// wouldUndo reports whether r, or a retry of it, would reinstall the release that o rolled back, although no operator
+// has requested that release since.
 func wouldUndo(r *tracking.Run, o tracking.Outcome) bool {
 	installs := r.Archive.Version == o.Version || r.GoesBack() && r.Back.To == o.Version
 	named := r.By != ByPolicy && !IsAutomatic(r.By) && len(r.Log) > 0 && cmp.Or(r.Staged, r.Log[0].At).After(o.At)

@@ -22,7 +22,8 @@ func (v *View) standing(id string) tracking.Standing {
 	return StandingIn(v.Reports[id])
 }
 
-// StandingIn returns the standing in r, unless an earlier process has left it there.
+// StandingIn returns the replica's condition (such as stalled or damaged) from the report r, or the zero value if an
+// earlier process of the member wrote it.
 func StandingIn(r tracking.Report) tracking.Standing {
 	if r.Standing.Boot != r.Boot {
 		return tracking.Standing{}
@@ -30,7 +31,8 @@ func StandingIn(r tracking.Report) tracking.Standing {
 	return r.Standing
 }
 
-// standingUnreported reports whether the report of the local member lacks its standing, and a leader may need that.
+// standingUnreported reports whether a run is under way, and the local member's report is out of date about its
+// replica's condition.
 func (v *View) standingUnreported() bool {
 	return UnderWay(&v.Run) && StandingIn(v.Reports[v.Self]) != v.Local.Standing
 }
@@ -113,8 +115,8 @@ func restartOrRollBack(id string) string {
 	return "look at the log of " + id + "; restart it, and the upgrade continues; or roll back"
 }
 
-// byFitness orders the members that are due. One that has stalled goes first, since the others wait for it. A damaged
-// one goes last, since it cannot be compared with them.
+// byFitness sorts due, the members that await a turn, by the condition of their replicas. A stalled member goes first,
+// since the others wait for it. A damaged one goes last, since it cannot be compared with them.
 func (v *View) byFitness(due []string) []string {
 	rank := func(id string) int {
 		switch s := v.standing(id); {

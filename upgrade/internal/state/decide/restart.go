@@ -128,7 +128,8 @@ func (v View) editRestart(edit func(*tracking.Restart)) Step {
 	return Step{Do: ActRestartSwap, Run: v.Run}
 }
 
-// CancelRestart ends the restart. If a member has the permission to restart, it only prevents further turns.
+// CancelRestart returns the step that cancels the rolling restart. If a member already has permission to restart, the
+// step only prevents further turns.
 func (v View) CancelRestart(by string) Step {
 	s := v.editRestart(func(r *tracking.Restart) { r.Wish, r.CancelledBy = tracking.Cancel, by })
 	v.Run = s.Run

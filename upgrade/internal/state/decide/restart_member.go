@@ -17,7 +17,7 @@ type LocalRestart struct {
 	Replies map[string]tracking.Report // Replies holds the condition of the voters that were just queried.
 
 	Nonce      string        // Nonce identifies this process's restart request. It is "" unless clients are drained.
-	RequestAge time.Duration // Asked is the time since that request.
+	RequestAge time.Duration // RequestAge is the time since that request.
 
 	Failure   *tracking.Waiting // Failure explains why this process could not be replaced.
 	Obstacle  *tracking.Waiting // Obstacle is set while the application is busy, or the new process is not ready.
@@ -45,8 +45,8 @@ func (v *View) mustUndrain() bool {
 	return unanswered || l.RequestAge >= r.Rules.RestartLease || v.mustTransfer(v.Self)
 }
 
-// ownRestart decides the local member's step in its turn t. A request that was withdrawn stays on record until the
-// leader answers it, so clients are not drained again while no leader listens.
+// ownRestart returns the local member's next step in its turn t of a rolling restart. A request that was withdrawn
+// stays on record until the leader answers it, so clients are not drained again while no leader listens.
 func (v *View) ownRestart(t tracking.Turn) Step {
 	l, cancelled := v.Local.Restart, v.Run.Restart.Wish == tracking.Cancel
 	switch {
@@ -109,8 +109,9 @@ func (v *View) restartSuccessors() []string {
 	return slices.DeleteFunc(v.viewForRestartGates(v.Self).successors(v.Self), v.unableToRestart)
 }
 
-// AskRestart returns the run with the request of the local member, which has drained; nil if it has lost its turn in
-// the restart with that ID. limit is the time that it may take from the permission until it is done.
+// AskRestart returns the run with the drained local member's request for permission to restart. It returns nil if the
+// member has lost its turn in the rolling restart id. limit is how long the member may take from the permission until
+// it is done.
 func (v *View) AskRestart(id, nonce string, limit time.Duration) *tracking.Run {
 	r := v.Run.Restart
 	if !r.InProgress() || r.ID != id || r.Turn == nil || r.Turn.Member != v.Self || r.Turn.State != tracking.Granted {
@@ -154,7 +155,8 @@ func (v *View) GivesUpRestart() bool {
 	return v.Run.Restart.Wish == tracking.Cancel && l.Obstacle != nil && l.Elapsed >= CancelGrace
 }
 
-// reportWait records w, which may be nil, in the local member's turn t. The leader copies it into the restart.
+// reportWait returns the step that records the wait reason w, which may be nil, in the local member's turn t of a
+// rolling restart. The leader copies it into the restart.
 func (v *View) reportWait(t tracking.Turn, w *tracking.Waiting) Step {
 	if sameWait(t.Waiting, w) {
 		return Step{}

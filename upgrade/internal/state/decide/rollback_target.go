@@ -69,7 +69,7 @@ func (v *View) RollbackPlan() api.StatusRollback {
 		case v.runningVersion(id) == w.To && (!rebuilt || r.Kind == tracking.KindRollback && v.Finished(id)):
 		case v.tooOld(w.To):
 			w.Cannot = append(w.Cannot, id)
-		case slices.Contains(has, w.To), v.mayFetch(id, w.To), r.Turn(id) != nil: // a report is incomplete during a turn
+		case slices.Contains(has, w.To), v.mayFetch(id, w.To), r.Turn(id) != nil: // reports are incomplete in a turn
 			w.Members = append(w.Members, id)
 		default:
 			w.Cannot = append(w.Cannot, id)
@@ -82,8 +82,8 @@ func (v *View) RollbackPlan() api.StatusRollback {
 	return w
 }
 
-// PossibleRollback returns the result of WayBack, with members that made an irreversible migration listed as unable to
-// roll back. If no member is left, the result has no target.
+// PossibleRollback returns the result of RollbackPlan, with members that made an irreversible migration listed as
+// unable to roll back. If no member is left, the result has no target.
 func (v *View) PossibleRollback() api.StatusRollback {
 	w := v.RollbackPlan()
 	barred := slices.DeleteFunc(slices.Clone(w.Members), func(id string) bool { return !v.irreversible(id) })
@@ -94,7 +94,8 @@ func (v *View) PossibleRollback() api.StatusRollback {
 	return w
 }
 
-// irreversible reports whether the binary of a member has called NoWayBack. It is false in a fleet: see tooOld.
+// irreversible reports whether the binary of a member has forbidden a rollback by calling NoWayBack. It is false in a
+// fleet: see tooOld.
 func (v *View) irreversible(id string) bool {
 	if id == v.Self {
 		return v.Local.Irreversible
@@ -145,8 +146,8 @@ func (v *View) AllOnTarget(without []string) bool {
 	return len(rest) > 0 && !slices.ContainsFunc(rest, func(id string) bool { return v.runningVersion(id) != v.Run.Archive.Version })
 }
 
-// neverRanOnAll reports whether the history is up to date and lacks version: it is left
-// over from a release that stopped half-way.
+// neverRanOnAll reports whether version is missing from an up-to-date history of the versions that ran on all members.
+// Such a version is left over from a release that stopped half-way.
 func (v *View) neverRanOnAll(version string) bool {
 	ran := v.Run.Ran
 	return len(ran) > 0 && ran[len(ran)-1] == v.sharedVersion(v.reportingIDs()) && !slices.Contains(ran, version)

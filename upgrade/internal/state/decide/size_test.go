@@ -36,7 +36,7 @@ func TestLimitOnMembers(t *testing.T) {
 	}
 }
 
-// A leader from before waves needs all members in the plan. So they are there, or the run is refused.
+// A leader without wave support needs all members in the plan. The run is refused if they do not fit.
 func TestPlanListsMembersForOlderBinaries(t *testing.T) {
 	for name, c := range map[string]struct {
 		members, listed          int

@@ -180,7 +180,7 @@ func (l Launch) ApplyTo(p *tracking.Plan) {
 // voters, neither can.
 func (v *View) Startable(l Launch) error {
 	if l.Rollback || l.Retry && v.Run.Kind == tracking.KindRollback {
-		l.Forget = slices.DeleteFunc(slices.Clone(l.Forget), v.Healthy) // Leavable checks reachable members
+		l.Forget = slices.DeleteFunc(slices.Clone(l.Forget), v.Healthy) // CheckRollbackExclusions checks these
 	}
 	if err := cmp.Or(v.checkMemberLimit(), v.CheckExcludable(l.Forget)); err != nil {
 		return err

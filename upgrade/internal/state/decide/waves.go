@@ -35,7 +35,7 @@ func (v *View) wave() tracking.Wave {
 	return v.Run.Wave
 }
 
-// endInWave notes in r that a turn of the present wave has ended with a result.
+// endInWave counts one more accepted or failed turn in the current wave of r, if the run has waves.
 func (v *View) endInWave(r *tracking.Run) {
 	if v.wave().Number > 0 {
 		r.Wave.Ended++
@@ -267,7 +267,7 @@ func (v View) announce(r *tracking.Run, waiting []string) {
 	}
 }
 
-// ComesNext reports whether the run has announced the turn of the local member.
+// ComesNext reports whether the run lists the local member among those that will soon get a turn.
 func (v *View) ComesNext() bool {
 	return v.Run.Status == tracking.Working && v.Run.Wish == tracking.Go && slices.Contains(v.wave().Next, v.Self)
 }

@@ -144,7 +144,7 @@ func RolloutUnsupported(no *api.Refusal) bool {
 	return no.Reason == reasons.BadRequest && strings.Contains(no.Message, `unknown field "rollout"`)
 }
 
-// embeddedCommand is the form in which a remedy names a command. Released commands rely on it.
+// embeddedCommand is the form in which a remedy names a command. The commands of older library versions rely on it.
 var embeddedCommand = lazy.Regexp(`\b(?:retry|rollback|start)(?: --(?:forget|skip-check) (?:'[^']*'|[^\s,;.']+)|` +
 	` --allow-outage| --now)+|: (?:latest(?: --version \S+)?|available|start|commit|rollback|status)$`)
 
@@ -162,7 +162,8 @@ func ExpandCommands(remedy string, format func(words ...string) string) string {
 // absolutePath matches a path in a sentence, but not that of a URL.
 var absolutePath = lazy.Regexp(`(^|[\s(="])/[^\s"'(),;:/]([^\s"'(),;:]*[^\s"'(),;:.])?`)
 
-// WithoutPaths removes paths from a text in which only older members have any.
+// WithoutPaths replaces each absolute file path in text with a placeholder. It is for messages in which only older
+// library versions include paths.
 func WithoutPaths(text string) string {
 	return absolutePath().ReplaceAllString(text, "${1}a path of the server")
 }

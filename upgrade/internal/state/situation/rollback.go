@@ -25,7 +25,7 @@ func RollbackCancels(s *api.Status) bool {
 	return PendingRollback(s) != nil || s.Run != nil && !IsRollback(s.Run) && Working(s)
 }
 
-// Undoes reports whether a rollback would undo the run of s.
+// Undoes reports whether a rollback would undo the run of s: that run has started, and a member runs its version.
 func Undoes(s *api.Status) bool {
 	return s.Run != nil && s.Run.StartedAt != nil && s.Versions[s.Run.To] > 0
 }
@@ -86,7 +86,7 @@ func leftUnready(s *api.Status) bool {
 	return s.Run != nil && !IsRollback(s.Run) && s.Run.From == Target(s) && slices.Contains(s.Run.Overrides, serverReady)
 }
 
-// Irreversible reports whether NoWayBack rules out any rollback.
+// Irreversible reports whether an irreversible data migration (NoWayBack) rules out any rollback.
 func Irreversible(s *api.Status) bool {
 	return s.Rollback != nil && Target(s) == "" && len(s.Rollback.Cannot) > 0
 }

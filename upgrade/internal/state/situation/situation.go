@@ -211,6 +211,7 @@ func NeedsIntervention(s *api.Status) bool {
 // TimeLeft estimates the remaining duration of the run, or returns 0 if it cannot.
 func TimeLeft(s *api.Status) time.Duration { return at(s, s.ObservedAt).timeLeft() }
 
+// timeLeft estimates the remaining duration of the run. It returns 0 unless the run is making progress.
 func (m *moment) timeLeft() time.Duration {
 	s := m.Status
 	if !Working(&s) || HeldUp(&s) || s.Paused != nil || Cancelling(&s) || len(m.with(Overdue, Unready)) > 0 {

@@ -32,7 +32,7 @@ const (
 
 func step(text string, command ...string) Step { return Step{Text: text, Command: command} }
 
-// A plan collects the steps for a moment.
+// A plan collects the next steps to suggest to the operator for one status.
 type plan struct {
 	*moment
 	all []Step
@@ -65,7 +65,7 @@ func (m *moment) steps() []Step {
 	}
 	if RestartFailed(&s) && !DownAfterRestart(&s) {
 		p.add(true, s.RollingRestart.Do)
-		p.add(!is(&s, tracking.Failed), "dismiss the failure of the restart", "unstage") // a failed run needs its archive
+		p.add(!is(&s, tracking.Failed), "dismiss the failure of the restart", "unstage") // a retry needs the archive
 	}
 	switch version := Migration(&s); {
 	case Halted(&s):
@@ -243,7 +243,7 @@ func stuckOnRelease(s *api.Status, id string) bool {
 	})
 }
 
-// atRest adds the steps after a run that has finished or was cancelled, or without a run.
+// atRest adds the operator's next steps after a run that has finished or was cancelled, or without a run.
 func (p *plan) atRest() {
 	s, feed, mixed := p.Status, cmp.Or(p.Feed, &api.StatusFeed{}), len(p.versions()) > 1
 	unready, alarmed := p.notServing(reasons.ServerNotReady), p.with(Alarmed)

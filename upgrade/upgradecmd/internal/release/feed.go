@@ -125,6 +125,7 @@ func promoteRelease(s *Session, r *feed.Release) (string, error) {
 	return "is in " + channelsOf(*r), err
 }
 
+// withdrawRelease marks r as withdrawn, or clears that mark with --undo. It returns a description of the new state.
 func withdrawRelease(s *Session, r *feed.Release) (string, error) {
 	r.Withdrawn = strings.TrimSpace(plaintext.StripEscapes(cli.FlagText(s.Cmd, "reason")))
 	switch undo := cli.FlagBool(s.Cmd, "undo"); {

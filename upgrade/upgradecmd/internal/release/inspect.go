@@ -82,6 +82,7 @@ func runInspect(ctx context.Context, s *Session, args []string) error {
 	return nil
 }
 
+// inspectText returns the output of the inspect command: a summary of the archive, and a table of its files.
 func inspectText(s *Session, r inspectResult) []string {
 	v := s.View
 	signed := screen.SignedText(r.Signatures, false)

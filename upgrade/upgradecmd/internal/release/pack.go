@@ -115,6 +115,7 @@ func refusePack(err error) error {
 // maxPackedNames limits the file listing: a release with web assets has hundreds of files.
 const maxPackedNames = 20
 
+// packText returns the output of the pack command: the packed and excluded files, notes, warnings and the next step.
 func packText(s *Session, r packResult, platforms []string) []string {
 	v := s.View
 	text := fmt.Sprintf("%s, %s, %s, sha256 %s; NOT signed yet", humanize.Count(r.Packed, "file", "files"),

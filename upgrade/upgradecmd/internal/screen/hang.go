@@ -42,10 +42,10 @@ func localCommand(v term.View, s *api.Status, id, name string, flags ...string) 
 		}
 	}
 	line := v.Hint(append([]string{name}, flags...)...)
-	switch program, rest, _ := strings.Cut(line, " "); {
+	switch binary, rest, _ := strings.Cut(line, " "); {
 	case file == "":
 		return line
-	case path.Base(file) == path.Base(program):
+	case path.Base(file) == path.Base(binary):
 		return shellquote.Join(term.Clean(file)) + " " + rest
 	}
 	return v.Hint(slices.Concat([]string{name}, PutBackWords(file)[1:], flags)...)

@@ -119,6 +119,7 @@ func planCost(v term.View, p *api.PlanReport) (lines []string) {
 		planRows(v, "Data", plannedData(p)...), planRows(v, "Bake", p.Bake...))
 }
 
+// planStandalone formats the planned version change of a standalone server.
 func planStandalone(v term.View, p *api.PlanReport) []string {
 	if len(p.Steps) == 0 {
 		return []string{"Server     nothing to do"}
@@ -137,6 +138,7 @@ func planStandalone(v term.View, p *api.PlanReport) []string {
 	return lines
 }
 
+// planTable formats the members of a plan as a table in upgrade order. A wide terminal also gets addresses and digests.
 func planTable(v term.View, p *api.PlanReport) []string {
 	wide := v.Width >= 120
 	t := term.Table{Min: []int{1, 6, 6, 6}}

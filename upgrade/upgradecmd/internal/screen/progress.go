@@ -130,6 +130,7 @@ func Skew(observed, heard time.Time) time.Duration {
 	return 0
 }
 
+// skewText returns a notice that the clock of member differs from ours by ahead.
 func skewText(member string, ahead time.Duration) string {
 	side := "ahead of"
 	if ahead < 0 {

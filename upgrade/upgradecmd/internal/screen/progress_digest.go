@@ -52,7 +52,8 @@ func (d *Digest) Line(v term.View, l tracking.Line) (tracking.Line, bool) {
 	return l, d.troubles <= maxTroubles+1
 }
 
-// Status returns a line for each new wave and quarter of the members; if waves are not reported, for each tenth.
+// Status returns a progress line for s, and whether to print it. A line is due at each new wave and each completed
+// quarter of the members or, if waves are not reported, at each tenth.
 func (d *Digest) Status(s *api.Status) (tracking.Line, bool) {
 	if s.Status != string(tracking.Working) {
 		return tracking.Line{}, false
