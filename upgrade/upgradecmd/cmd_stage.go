@@ -200,10 +200,7 @@ func stagedText(s *api.Status, staged api.Staged, forgotten []string) string {
 	there := slices.DeleteFunc(slices.Clone(s.Members), func(m api.StatusMember) bool {
 		return s.Fleet != nil && !m.Healthy || slices.Contains(forgotten, m.ID)
 	})
-	what := term.Clean(staged.Release.Manifest.Version)
-	if what == "" {
-		what = term.ShortDigest(string(staged.Release.Archive), 6, 4)
-	}
+	what := cmp.Or(term.Clean(staged.Release.Manifest.Version), term.ShortDigest(string(staged.Release.Archive), 6, 4))
 	signed := "signature and digest checked"
 	if staged.Release.Unsigned {
 		signed = "digest checked, NOT signed"

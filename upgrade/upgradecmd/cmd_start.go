@@ -21,8 +21,7 @@ in progress has no effect.
 
 `+outageHelp)
 	cmd.Aliases = []string{"run"}
-	cmd.Flags().Bool("watch", false, "wait until the run finishes or fails")
-	addAll(cmd)
+	t.addWatchFlags(cmd)
 	cmd.RunE = t.verb(true, runStart)
 	return cmd
 }

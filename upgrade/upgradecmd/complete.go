@@ -1,6 +1,7 @@
 package upgradecmd
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"strings"
@@ -18,10 +19,7 @@ import (
 // a second for the server.
 func (t *tree) completeMembers(include func(api.StatusMember) bool) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, word string) ([]string, cobra.ShellCompDirective) {
-		parent := cmd.Context()
-		if parent == nil {
-			parent = context.Background()
-		}
+		parent := cmp.Or(cmd.Context(), context.Background())
 		ctx, cancel := context.WithTimeout(parent, time.Second)
 		defer cancel()
 		found := make(chan []string, 1)

@@ -1,6 +1,7 @@
 package upgradecmd
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"path/filepath"
@@ -73,9 +74,7 @@ type Target struct {
 // It has the persistent flags --endpoint, --token-file, --ca-file, --output (-o), --progress, --timeout, --yes and
 // --no-color. A parent must not have persistent flags with the same names.
 func New(c Config) *cobra.Command {
-	if c.Name == "" {
-		c.Name = "upgrade"
-	}
+	c.Name = cmp.Or(c.Name, "upgrade")
 	t := &tree{Config: c, Machine: term.ThisMachine()}
 	if c.machine != nil {
 		t.Machine = *c.machine
@@ -134,11 +133,7 @@ type tree struct {
 func (t *tree) path() string {
 	path := t.root.CommandPath()
 	if !t.root.HasParent() {
-		program := t.Program
-		if program == "" {
-			program = filepath.Base(os.Args[0])
-		}
-		return program
+		return cmp.Or(t.Program, filepath.Base(os.Args[0]))
 	}
 	if t.Program != "" {
 		if _, rest, ok := strings.Cut(path, " "); ok {

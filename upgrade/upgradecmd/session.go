@@ -58,10 +58,7 @@ func (t *tree) verb(watches bool, b body) func(*cobra.Command, []string) error {
 		s.out.Style.Plain = o.mode == modePlain
 		s.err.Style.Plain = o.mode == modePlain
 		s.reporter = screen.Silent{}
-		parent := cmd.Context()
-		if parent == nil {
-			parent = context.Background()
-		}
+		parent := cmp.Or(cmd.Context(), context.Background())
 		if err = cmp.Or(err, s.checkRepeated(), s.readRunFlags(args)); err != nil {
 			return s.finish(parent, err)
 		}

@@ -1,6 +1,7 @@
 package upgradecmd
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -191,9 +192,7 @@ func endError(s *api.Status) error {
 	if s.Run != nil && deref(s.Run.Reason) != "" {
 		no.Reason = *s.Run.Reason
 	}
-	if s.FinalState != nil && *s.FinalState != "" {
-		no.Message = *s.FinalState
-	}
+	no.Message = cmp.Or(deref(s.FinalState), no.Message)
 	return no
 }
 

@@ -108,12 +108,7 @@ func RollbackCommand(s *api.Status) []string {
 
 // lostRollback returns the version whose rollback the fleet's database has lost, so that an operator has to repeat it,
 // or "".
-func lostRollback(s *api.Status) string {
-	if s.Fleet == nil {
-		return ""
-	}
-	return s.Fleet.LostRollback
-}
+func lostRollback(s *api.Status) string { return cmp.Or(s.Fleet, &api.StatusFleet{}).LostRollback }
 
 // restoreCommand returns the rollback command that also restores the pre-upgrade data.
 func restoreCommand(s *api.Status) []string { return append(RollbackCommand(s), "--restore-data") }

@@ -1,6 +1,8 @@
 package screen
 
 import (
+	"slices"
+
 	"github.com/leaderlast/leaderlast/upgrade/api"
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/situation"
 	"github.com/leaderlast/leaderlast/upgrade/upgradecmd/internal/term"
@@ -51,12 +53,9 @@ func KeptOn(s *api.Status) []Keep {
 		if version == "" {
 			continue
 		}
-		i := 0
-		for i < len(list) && list[i].Version != version {
-			i++
-		}
-		if i == len(list) {
-			list = append(list, Keep{Version: version})
+		i := slices.IndexFunc(list, func(k Keep) bool { return k.Version == version })
+		if i < 0 {
+			i, list = len(list), append(list, Keep{Version: version})
 		}
 		list[i].Members = append(list[i].Members, term.Clean(m.ID))
 	}

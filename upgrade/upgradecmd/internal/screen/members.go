@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -234,8 +235,8 @@ func TurnWord(state string) string {
 
 // stepBar returns a progress bar and a label for a member's upgrade state.
 func stepBar(st term.Style, state string) string {
-	bar := ""
-	switch word := TurnWord(state); {
+	word, i := TurnWord(state), slices.Index(steps[:], tracking.State(state))
+	switch {
 	case st.Plain:
 		return word
 	case state == string(tracking.TurnFailed):
@@ -244,25 +245,14 @@ func stepBar(st term.Style, state string) string {
 		return "[<------] rolled back"
 	case state == string(tracking.Skipped):
 		return "[skipped]"
-	default:
-		for i, s := range steps {
-			if string(s) != state {
-				continue
-			}
-			switch i {
-			case 0:
-				bar = strings.Repeat("-", 7)
-			case len(steps) - 1:
-				bar = strings.Repeat("=", 7)
-			default:
-				bar = strings.Repeat("=", i) + ">" + strings.Repeat("-", 6-i)
-			}
-		}
-		if bar == "" {
-			return word
-		}
-		return "[" + bar + "] " + word
+	case i < 0:
+		return word
+	case i == 0:
+		return "[-------] " + word
+	case i == len(steps)-1:
+		return "[=======] " + word
 	}
+	return "[" + strings.Repeat("=", i) + ">" + strings.Repeat("-", 6-i) + "] " + word
 }
 
 // memberFor returns the FOR column of m: its time in the current step, or the duration of its completed upgrade.
