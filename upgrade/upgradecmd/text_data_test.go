@@ -38,7 +38,8 @@ func TestDataOnScreens(t *testing.T) {
 		{"rollback --restore-data", withData, true, CodeOK,
 			[]string{"The data on m3 is replaced by its copy /srv/db.copy.4.11.2 (2.0 kB"}},
 		{"rollback --restore-data --to 4.12.0", withData, true, CodeRefused, []string{"(RolledBack)", "put-back --restore-data"}},
-		{"rollback --restore-data --yes", nil, false, CodeRefused, []string{"has no copy of its data"}}, // an older server
+		// An older server reports no copies.
+		{"rollback --restore-data --yes", nil, false, CodeRefused, []string{"has no copy of its data"}},
 		{"rollback --restore-data --now", withData, true, CodeUsage, []string{"cannot be combined"}},
 	} {
 		t.Run(c.args, func(t *testing.T) {

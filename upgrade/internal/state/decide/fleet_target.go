@@ -51,8 +51,8 @@ func (v *View) Unreadable(to string) error {
 		Remedy:  "build a newer release instead, and install that"}
 }
 
-// Unshared reports whether the fleet's record still lets version use the shared data, so that a local migration that
-// excludes version has yet to be announced.
+// Unshared reports whether the fleet's record still lets version use the shared data, because no announced migration
+// excludes it.
 func (v *View) Unshared(version string) bool { return !v.tooOld(version) }
 
 // noteGrant updates the fleet's version history f when a turn is granted to a member that runs version from.
