@@ -220,8 +220,8 @@ func slowestWriteBeside(b *testing.B, job, dir string) time.Duration {
 	ctx, stop := context.WithCancel(b.Context())
 	defer stop()
 	var slowest time.Duration
-	var host sync.WaitGroup
-	host.Go(func() {
+	var writer sync.WaitGroup
+	writer.Go(func() {
 		for err == nil && wait.For(ctx, pauseBetween) == nil {
 			var took time.Duration
 			took, err = appendDurably(log)
@@ -230,7 +230,7 @@ func slowestWriteBeside(b *testing.B, job, dir string) time.Duration {
 	})
 	child(b, job, dir)
 	stop()
-	if host.Wait(); err != nil {
+	if writer.Wait(); err != nil {
 		b.Fatal(err)
 	}
 	return slowest

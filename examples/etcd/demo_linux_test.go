@@ -30,12 +30,12 @@ func runDemo(t *testing.T, fault string, texts ...string) *demo {
 	if testing.Short() {
 		t.Skip("runs servers")
 	}
-	program, err := linked()
+	linkedBinary, err := linked()
 	check(t, err)
 	out := showtest.NewOutput(t)
 	d := &demo{Scene: show.Scene{Out: out, Dir: t.TempDir()}, fault: fault, addr: addresses(t)}
 	d.link = func(_ context.Context, path, version, fault string) error {
-		return program.Write(path, map[string]string{"main.version": version, "main.fault": fault})
+		return linkedBinary.Write(path, map[string]string{"main.version": version, "main.fault": fault})
 	}
 	t.Cleanup(func() {
 		t.Log(out.Text())

@@ -17,11 +17,11 @@ func TestRehearse(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs servers")
 	}
-	program, err := linked()
+	linkedBinary, err := linked()
 	check(t, err)
 	binary := func(version string) string {
 		path := filepath.Join(t.TempDir(), "etcdkv")
-		check(t, program.Write(path, map[string]string{"main.version": version}))
+		check(t, linkedBinary.Write(path, map[string]string{"main.version": version}))
 		return path
 	}
 	client, acknowledged := show.Client(true, nil), load{written: map[string]string{}}

@@ -240,9 +240,9 @@ func TestDemoBroken(t *testing.T) {
 			}
 			story := map[string]string{"START": demoNew + " exited 3 times", "REJOIN": "in the same process",
 				"ERRORS": "Canary analysis", "APPLY": "checksum"}[name]
-			told := strings.Join(s.Story, "\n")
-			if story == "" && told != "" || !strings.Contains(told, story) || story != "" && len(s.Story) != 7 {
-				t.Errorf("it tells:\n%s", told)
+			printed := strings.Join(s.Story, "\n")
+			if story == "" && printed != "" || !strings.Contains(printed, story) || story != "" && len(s.Story) != 7 {
+				t.Errorf("it tells:\n%s", printed)
 			}
 			if want == "failed" && (s.FailedMember == "" || len(s.Order) != 0 && name != breakLeading) {
 				t.Errorf("failed %q, done %q", s.FailedMember, s.Order)

@@ -60,7 +60,7 @@ func faultyReleaseGroups() []*group {
 	exits := func(args []string) []string { return append([]string{"--restart", "exit"}, args...) }
 	guard := scenario{"guard killed", (*fleet).guardKilled}
 	notExecutable := scenario{"not a binary", (*fleet).notExecutable}
-	alone := func(args []string) []string { return append([]string{"--supervised=false"}, args...) }
+	unsupervised := func(args []string) []string { return append([]string{"--supervised=false"}, args...) }
 	var all []*group
 	for _, row := range []struct {
 		name string
@@ -71,8 +71,8 @@ func faultyReleaseGroups() []*group {
 		{"Exit", eachWay(soon, notExecutable), exits(soonest)},
 		{"ExecLate", eachWay(late, guard), patient},
 		{"ExitLate", eachWay(late, guard), exits(patient)},
-		{"Watched", eachWay(atOnce, notExecutable), alone(soonest)},
-		{"WatchedLate", eachWay(lateOnce, guard, scenario{"swapped", died("swapped")}, scenario{"rejoining", died("rejoining")}), alone(patient)},
+		{"Watched", eachWay(atOnce, notExecutable), unsupervised(soonest)},
+		{"WatchedLate", eachWay(lateOnce, guard, scenario{"swapped", died("swapped")}, scenario{"rejoining", died("rejoining")}), unsupervised(patient)},
 		{"Killed", killedAround, calm},
 		{"KilledExit", killedAround, exits(calm)},
 		{"Absent", absentFrom, brief},

@@ -105,7 +105,7 @@ func TestUpgrade(t *testing.T) {
 	case <-time.After(patience):
 		t.Fatal("status --watch does not end")
 	}
-	var told []tracking.Line
+	var reported []tracking.Line
 	for d := json.NewDecoder(strings.NewReader(shown.Text())); ; {
 		var object struct {
 			Type, Event, Text, Member string
@@ -118,10 +118,10 @@ func TestUpgrade(t *testing.T) {
 			t.Fatalf("status --watch: %v", err)
 		}
 		if object.Type == "line" {
-			told = append(told, tracking.Line{Seq: object.Seq, At: object.At, Type: object.Event, Text: object.Text, Member: object.Member})
+			reported = append(reported, tracking.Line{Seq: object.Seq, At: object.At, Type: object.Event, Text: object.Text, Member: object.Member})
 		}
 	}
-	if diff := cmp.Diff(lines, told); diff != "" {
+	if diff := cmp.Diff(lines, reported); diff != "" {
 		t.Errorf("status --watch shows another transcript (-written +shown):\n%s", diff)
 	}
 }

@@ -24,7 +24,7 @@ func TestPutBackCommand(t *testing.T) {
 	}
 	t.Parallel()
 	for name, c := range map[string]putBackCase{
-		"watched":        {by: "kvd", starts: startedByWatcher},
+		"watched":        {by: "kvd", starts: startedByWatchdog},
 		"nobody watches": {unwatched: true, by: "copy", starts: "this command has started it"},
 		"supervised":     {supervised: true, by: ".kvd.previous", starts: "supervisord has started it"},
 		"handed over":    {args: []string{"--restart", "hand-over"}, by: "kvd", starts: "it never stopped"},
@@ -38,12 +38,12 @@ func TestEarlierPutBackCommand(t *testing.T) {
 	tiertest.Need(t, tiertest.CI)
 	t.Parallel()
 	committest.Each(t, func(t *testing.T, commit string) {
-		t.Run("watches", putBackCase{before: commit, by: "kvd", starts: startedByWatcher}.run)
-		t.Run("hangs", putBackCase{next: commit, by: ".kvd.previous", starts: startedByWatcher}.run)
+		t.Run("watches", putBackCase{before: commit, by: "kvd", starts: startedByWatchdog}.run)
+		t.Run("hangs", putBackCase{next: commit, by: ".kvd.previous", starts: startedByWatchdog}.run)
 	})
 }
 
-const startedByWatcher = "the watchdog has started it"
+const startedByWatchdog = "the watchdog has started it"
 
 type putBackCase struct {
 	before, next string // commits of the two binaries; the current source if ""

@@ -98,16 +98,16 @@ func (s *operator) install(binary string) {
 var packing sync.Mutex
 
 // archive returns a signed release of a binary with the given minor version.
-func (s *operator) archive(program string, minor int) string {
+func (s *operator) archive(source string, minor int) string {
 	packing.Lock()
 	defer packing.Unlock()
-	binary := program + "-" + versionOf(minor)
+	binary := source + "-" + versionOf(minor)
 	if _, err := os.Stat(binary + ".zip"); err != nil {
 		text, err := os.ReadFile(filepath.Join(made, "release.key"))
 		s.Must(err)
 		key, err := archive.ParsePrivateKey(string(text), "")
 		s.Must(err)
-		s.write(binary, program, minor)
+		s.write(binary, source, minor)
 		s.Pack(binary+".zip", servertest.Release{Binary: binary, Keys: []archive.PrivateKey{key},
 			Manifest: archive.Manifest{Product: "notes", Version: versionOf(minor), Counter: uint64(minor + 1)}})
 	}

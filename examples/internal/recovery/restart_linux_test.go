@@ -78,10 +78,10 @@ func (s app) signedBy(file string) servertest.Release {
 	s.Must(err)
 	key, err := archive.ParsePrivateKey(string(text), "")
 	s.Must(err)
-	program, err := build()
+	linkedBinary, err := build()
 	s.Must(err)
 	binary := filepath.Join(s.Root, "next")
-	s.Must(program.Write(binary, map[string]string{"main.version": release}))
+	s.Must(linkedBinary.Write(binary, map[string]string{"main.version": release}))
 	return servertest.Release{Binary: binary, Keys: []archive.PrivateKey{key},
 		Manifest: archive.Manifest{Product: "app", Version: release, Counter: 2}}
 }

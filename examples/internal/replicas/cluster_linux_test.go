@@ -125,9 +125,9 @@ func (s *cluster) order(line string) string {
 }
 
 // stage packs and stages a binary that has the given version.
-func (s *cluster) stage(program, version string) {
+func (s *cluster) stage(source, version string) {
 	binary := filepath.Join(s.Root, version)
-	s.install(binary, program)
+	s.install(binary, source)
 	s.Pack(binary+".zip", servertest.Release{Binary: binary,
 		Manifest: archive.Manifest{Product: "replicas", Version: version, Counter: 1}})
 	s.order("stage ../" + version + ".zip")

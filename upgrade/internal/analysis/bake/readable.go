@@ -41,15 +41,15 @@ func (m *Monitor) pollReadable(ctx context.Context) {
 // recordReadable checks, during a trial, whether the previous binary could read the data, and writes a changed answer
 // to the journal.
 func (m *Monitor) recordReadable(ctx context.Context) {
-	ledger := m.c.Started.Journal
+	store := m.c.Started.Journal
 	why, known := m.c.Unreadable(ctx)
-	if j := ledger.Now(); !known || j.Migrated() || (why == "") == (j.Unreadable == "") {
+	if j := store.Now(); !known || j.Migrated() || (why == "") == (j.Unreadable == "") {
 		return
 	}
 	if why != "" {
 		m.c.Log.Warn("this binary is no longer rolled back automatically", "because", why)
 	}
-	err := ledger.Note(func(j *journal.Journal) {
+	err := store.Note(func(j *journal.Journal) {
 		if !j.Confirmed {
 			j.NoteReadable(why)
 		}

@@ -251,11 +251,11 @@ func (a *Analyzer) end() (act func()) {
 // store applies edit to the journal, unless the journal's analysis is no longer c. During a hand-over, even a write
 // without changes would overwrite the journal of the next process.
 func (a *Analyzer) store(c *comparison, edit func(*journal.Journal)) {
-	ledger := a.c.Started.Journal
-	if ledger.Now().Analysis.ID != c.ID {
+	store := a.c.Started.Journal
+	if store.Now().Analysis.ID != c.ID {
 		return
 	}
-	if err := ledger.Note(edit); err != nil {
+	if err := store.Note(edit); err != nil {
 		a.c.Log.Warn("cannot record the canary analysis in the journal", "error", err)
 	}
 }

@@ -104,11 +104,11 @@ func (m *Monitor) end() {
 
 // editJournal applies edit to the journal, unless this member has begun another turn. It only logs errors.
 func (m *Monitor) editJournal(edit func(*journal.Journal)) {
-	ledger := m.c.Started.Journal
-	if !ledger.Now().Idle() {
+	store := m.c.Started.Journal
+	if !store.Now().Idle() {
 		return
 	}
-	if err := ledger.Note(edit); err != nil {
+	if err := store.Note(edit); err != nil {
 		m.c.Log.Warn("cannot record the leader's trial in the journal", "error", err)
 	}
 }
