@@ -106,10 +106,10 @@ func compare(b *testing.B, what, ours, than, baseline string, prepare func(b *te
 			fmt.Sprintf("%s (%.1f MB)", than, mb(yp)), figure{took: y[3].Elapsed},
 		})
 		b.ReportMetric(float64(a[3].Elapsed.Milliseconds()), "ms")
-		b.ReportMetric(float64(y[3].Elapsed.Milliseconds()), "yardstick-ms")
+		b.ReportMetric(float64(y[3].Elapsed.Milliseconds()), "baseline-ms")
 		b.ReportMetric(a[3].Elapsed.Seconds()/y[3].Elapsed.Seconds(), "ratio")
 		b.ReportMetric(mb(ap), "peak-MB")
 		b.ReportMetric(mb(aa), "above-idle-MB")
-		b.ReportMetric(mb(yp), "yardstick-peak-MB")
+		b.ReportMetric(mb(yp), "baseline-peak-MB")
 	}
 }

@@ -96,7 +96,7 @@ func (y *baselineServer) await(ctx context.Context) error {
 		select {
 		case <-time.After(time.Millisecond):
 		case <-ctx.Done():
-			return fmt.Errorf("the yardstick's server does not answer: %w", context.Cause(ctx))
+			return fmt.Errorf("the baseline's server does not answer: %w", context.Cause(ctx))
 		}
 	}
 }

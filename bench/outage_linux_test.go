@@ -175,7 +175,7 @@ func plainTurn(b *testing.B, k *kit, s shape, job string) ([]time.Duration, *loa
 	for n := 1; n <= turn; n++ {
 		gap, err := l.during(ctx, func() error { return y.restart(ctx) })
 		if err != nil {
-			b.Fatalf("yardstick, restart %d: %v", n, err)
+			b.Fatalf("baseline, restart %d: %v", n, err)
 		}
 		gaps = append(gaps, gap)
 	}

@@ -197,8 +197,8 @@ func BenchmarkStage(b *testing.B) {
 		}
 		return release
 	}
-	const yardstick = "the same bytes written once, with their digest"
-	compare(b, "Staging of 200 MB, verified and unpacked", "stage", yardstick, "stage-copy", clean)
+	const baseline = "the same bytes written once, with their digest"
+	compare(b, "Staging of 200 MB, verified and unpacked", "stage", baseline, "stage-copy", clean)
 
 	var ours, its []time.Duration
 	for range 3 {
@@ -206,7 +206,7 @@ func BenchmarkStage(b *testing.B) {
 		its = append(its, slowestWriteBeside(b, "stage-copy", clean(b)))
 	}
 	table = append(table, line{"Staging: slowest durable write of the host meanwhile",
-		figure{took: median(ours)}, yardstick, figure{took: median(its)}})
+		figure{took: median(ours)}, baseline, figure{took: median(its)}})
 }
 
 // slowestWriteBeside appends to a log in dir, as an application would, while a job runs there. It returns the duration

@@ -41,7 +41,7 @@ func printTable(w io.Writer) {
 		return
 	}
 	fmt.Fprintf(w, "\n%s\n\n", machine())
-	fmt.Fprintln(w, "| Figure | ms | failed | yardstick | its ms | its failed | ratio |\n|---|---|---|---|---|---|---|")
+	fmt.Fprintln(w, "| Figure | ms | failed | baseline | its ms | its failed | ratio |\n|---|---|---|---|---|---|---|")
 	for _, l := range table {
 		fmt.Fprintf(w, "| %s | %.1f | %s | %s | %.1f | %s | %.2f |\n",
 			l.what, ms(l.ours.took), l.ours.requests(), l.baseline, ms(l.its.took), l.its.requests(), l.ours.took.Seconds()/l.its.took.Seconds())
