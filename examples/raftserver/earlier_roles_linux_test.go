@@ -35,7 +35,8 @@ func TestEarlierLeader(t *testing.T) {
 	}
 }
 
-// A member that keeps crashing after its acceptance rolls back to the released binary alone. The next release finishes.
+// A member that keeps crashing after its acceptance is the only one to roll back to the released binary. The next
+// release finishes.
 func testReleasedFollowers(t *testing.T, c *testCluster) {
 	before := c.infos()
 	c.stage(1, faults.None)

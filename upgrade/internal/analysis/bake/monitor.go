@@ -70,6 +70,7 @@ func (m *Monitor) Wake() {
 	wait.Signal(m.dataWakeup)
 }
 
+// bake returns the current state of the bake time from the journal.
 func (m *Monitor) bake() journal.Bake { return m.c.Started.Journal.Now().Bake }
 
 // Status returns the state of this member's bake time, or nil if none is running or has failed.

@@ -183,7 +183,8 @@ func (a *app) stop() {
 	_ = a.cmd.Wait()
 }
 
-// stopsWhileStarting stops a start that stalls at stage, which has to die of the signal as it would without a bake time.
+// stopsWhileStarting stops a start that stalls at stage, which has to die of the signal as it would without a bake
+// time.
 func (a *app) stopsWhileStarting(stage string) {
 	a.t.Helper()
 	a.must(os.WriteFile(a.path("stall-"+stage), nil, 0o600))

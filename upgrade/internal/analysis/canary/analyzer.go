@@ -69,6 +69,7 @@ func New(c Config) *Analyzer {
 	return a
 }
 
+// off reports whether the analysis is disabled, because neither traffic nor resource use is measured.
 func (a *Analyzer) off() bool { return a.c.Meter == nil && a.c.Usage == nil }
 
 // Run samples and analyzes the traffic once a second, until ctx is done.

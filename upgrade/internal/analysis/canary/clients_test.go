@@ -124,7 +124,7 @@ func (c *clients) cluster(edit func(*upgrade.Config), ids ...string) *enginetest
 	return f
 }
 
-// fleet is cluster for a fleet.
+// fleet is like cluster, but starts a fleet.
 func (c *clients) fleet(ids ...string) *enginetest.Servers {
 	f := enginetest.NewServers(c.t, c.attach, ids...)
 	rest(time.Minute)

@@ -92,6 +92,7 @@ func whyNotJudged(base rule.Baseline) string {
 	return "there was too little traffic"
 }
 
+// verdict returns the verdict of the last published result, or "" if there is none.
 func (c *comparison) verdict() string {
 	if c.result == nil {
 		return ""
@@ -99,6 +100,7 @@ func (c *comparison) verdict() string {
 	return c.result.Verdict
 }
 
+// isBad reports whether the published verdict is degraded or failed.
 func (c *comparison) isBad() bool {
 	return c.verdict() == tracking.VerdictDegraded || c.verdict() == tracking.VerdictFailed
 }

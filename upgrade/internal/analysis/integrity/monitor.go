@@ -145,6 +145,7 @@ func (m *Monitor) tick(ctx context.Context) {
 	m.postponeSnapshots()
 }
 
+// counts expresses the results of applying log entries as request counts, for canary analysis.
 func counts(succeeded, failed uint64) traffic.Counts {
 	return traffic.Counts{Begun: int64(succeeded + failed), Good: int64(succeeded), Failed: int64(failed)}
 }

@@ -197,6 +197,7 @@ func (k *Check) checkAspect(ctx context.Context, aspect string) (why string, byB
 	return "", false
 }
 
+// keys returns all keys with which the running binary verifies the feed.
 func (k *Check) keys() []archive.PublicKey { return slices.Concat(k.c.ArchiveKeys, k.c.FeedKeys) }
 
 // companionsFault describes what is wrong with names, the files that are installed along with the binary, or returns

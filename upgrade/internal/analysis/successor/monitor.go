@@ -39,7 +39,7 @@ type Config struct {
 
 	// The entries that this member has rejected; may return nil.
 	Rejections    func() *replica.Rejections
-	WhyNoRollback func(context.Context) (why string, known bool) // turn.Checker.NoWayBack
+	WhyNoRollback func(context.Context) (why string, known bool) // turn.Checker.WhyNoRollback
 
 	InFleet     bool
 	KeepsTiming bool   // the application has set MinHealthy
@@ -96,7 +96,7 @@ func (m *Monitor) begin(run, chain string) {
 	wait.Signal(m.wakeup)
 }
 
-// end forgets the trial. m.mu is held.
+// end discards the leader's trial, and stops counting traffic for it. The caller holds m.mu.
 func (m *Monitor) end() {
 	m.trial = nil
 	m.c.Meter.Watch(traffic.PreviousLeader, traffic.Routes{})
@@ -188,8 +188,8 @@ func weight(a *tracking.Analysis) int {
 	return map[string]int{tracking.VerdictPassed: 1, tracking.VerdictDegraded: 2, tracking.VerdictFailed: 3}[a.Verdict]
 }
 
-// publish replaces the result if the verdict has changed or its figures are due, and reports whether it did.
-// m.mu is held.
+// publish replaces the reported result of the leader's trial if the verdict has changed or its figures are due for a
+// refresh, and reports whether it did. m.mu is held.
 func (m *Monitor) publish() bool {
 	t := m.trial
 	after := t.after.Summary(canary.PointsAfter, t.finding.Hangs)

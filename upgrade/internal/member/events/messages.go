@@ -103,4 +103,5 @@ func noticeMessage(r *tracking.Run, kind, reason, since string, at time.Time, te
 		Reason: reason, Text: text, At: at}}
 }
 
+// stamp formats at for use in a notification ID, independently of the member's time zone.
 func stamp(at time.Time) string { return at.UTC().Format(time.RFC3339Nano) }

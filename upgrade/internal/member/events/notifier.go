@@ -67,8 +67,8 @@ func New(c Config) *Notifier {
 	return &Notifier{c: c, outbox: outbox{store: c.Store, log: c.Log}, wakeup: make(chan struct{}, 1)}
 }
 
-// Observe puts the messages of the run of v into the outbox, if this member coordinates. It returns how soon the loop has to
-// observe again; 0 if it need not.
+// Observe queues the notifications about v.Run in the outbox, if this member is the coordinator. It returns how soon
+// the loop has to observe again; 0 if it need not.
 func (n *Notifier) Observe(ctx context.Context, v *decide.View) (due time.Duration) {
 	now := observation{v.Run.ID, v.Run.Told, v.Run.Status, v.Leads(), pollPerMember * time.Duration(max(10, len(v.Members)))}
 	// A start that is refused adds a message on any member, and changes nothing in the run.
@@ -117,6 +117,7 @@ func (n *Notifier) enqueue(ctx context.Context, all ...message) {
 	}
 }
 
+// hasHook reports whether the application has set the hook that receives m.
 func (n *Notifier) hasHook(m message) bool {
 	return m.End != nil && n.c.Ended != nil || m.Notice != nil && n.c.Notify != nil
 }
@@ -246,7 +247,7 @@ func retryAfter(err error) time.Duration {
 	return min(max(asks.RetryAfter(), 0), maxRetryAfter)
 }
 
-// acknowledge writes into the run that its end was delivered, unless that run has been removed.
+// acknowledge records in the run that the application was notified of its result, unless that run has been removed.
 func (n *Notifier) acknowledge(ctx context.Context, run string) error {
 	return n.c.Record.Update(ctx, n.c.Record.ReadRun, func(v decide.View) (*tracking.Run, error) {
 		if v.Run.ID != run || v.Run.Status == tracking.None || v.Run.Told == run {

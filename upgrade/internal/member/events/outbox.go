@@ -51,8 +51,8 @@ type storedOutbox struct {
 	Seen    []string  `json:"seen"`    // IDs of recent messages, delivered or not, which are not added again
 }
 
-// An outbox holds the messages that are not delivered yet. Its changes are in memory until sync has written them. It is safe
-// for concurrent use.
+// An outbox holds the messages that are not delivered yet. Its changes are in memory until sync has written them. It is
+// safe for concurrent use.
 type outbox struct {
 	store tracking.Store
 	log   Logger

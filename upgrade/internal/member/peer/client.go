@@ -270,6 +270,7 @@ func refusalFrom(m cluster.Member, resp *http.Response) error {
 	return no
 }
 
+// noClient returns the error for a request to another member when no HTTP client is configured.
 func noClient() error {
 	return &api.Refusal{Kind: api.NotReady, Reason: reasons.NoPeerClient,
 		Message: "this member cannot ask the others: Config.PeerClient of its server is not set",

@@ -72,8 +72,8 @@ func (o *Others) reports(ctx context.Context, members []cluster.Member) []answer
 	return slices.DeleteFunc(answers, func(a answer) bool { return a.member.ID == "" })
 }
 
-// WhyUnreachable explains why the unhealthy member m did not answer the last request for its report. It returns "" if m is
-// healthy, has answered, or was not asked.
+// WhyUnreachable explains why the unhealthy member m did not answer the last request for its report. It returns "" if m
+// is healthy, has answered, or was not asked.
 func (o *Others) WhyUnreachable(m cluster.Member) string {
 	if m.Healthy || string(m.ID) == o.self {
 		return ""

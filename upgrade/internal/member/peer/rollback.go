@@ -89,7 +89,7 @@ func cannotTransferLeadership(id, to string) error {
 		Remedy: fmt.Sprintf("install %s manually on another voter and start it, then try again", to)}
 }
 
-// refusalIn returns why the member id cannot roll back, by its answer; nil if it can.
+// refusalIn returns why the member id cannot roll back, according to its check report, or nil if it can.
 func refusalIn(report api.CheckReport, id string) *api.Refusal {
 	answer := report.Rollback
 	if answer.Reason == "" {

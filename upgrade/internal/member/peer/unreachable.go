@@ -23,6 +23,7 @@ type lastErrors struct {
 	last map[cluster.MemberID]error
 }
 
+// set records the result of a request to the member id. A nil err clears its last failure.
 func (s *lastErrors) set(id cluster.MemberID, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -106,6 +107,7 @@ func isTimeout(err error) bool {
 	return errors.As(err, &late) && late.Timeout()
 }
 
+// afterLast returns the part of text after the last mark, or all of text if it contains none.
 func afterLast(text, mark string) string {
 	if i := strings.LastIndex(text, mark); i >= 0 {
 		return text[i+len(mark):]

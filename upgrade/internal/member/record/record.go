@@ -15,7 +15,7 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/member/lifecycle"
 )
 
-// A Config identifies the member and the store of a Record. All fields except Fleet and Leaving are required.
+// A Config identifies the member and the store of a Record. All fields except Fleet and BeforeReplace are required.
 type Config struct {
 	Self    string // ID of this member
 	Boot    string // ID of this process

@@ -68,7 +68,7 @@ func (r *Record) NoteRestartCut(ctx context.Context, id, text string) error {
 	})
 }
 
-// Apply writes the run of the step s, which was decided from v. It refuses a step that changes
+// Apply writes s.Run, the next state that was decided from v, to the record. It refuses a step that changes
 // only texts and times: the loop would write it for ever.
 func (r *Record) Apply(ctx context.Context, v *decide.View, s decide.Step) error {
 	if !v.Changes(s.Run) {

@@ -80,7 +80,7 @@ func TestUpdateErrors(t *testing.T) {
 		"the read fails":  {trackingtest.OpLoad, nil, down, true},
 		"the write fails": {trackingtest.OpSwap, nil, down, true},
 		"the edit fails":  {"", io.EOF, io.EOF, false},
-		// It may come from a hook of the application. Another try would never end.
+		// An error from the edit function may come from a hook of the application, so retrying it might never end.
 		"the edit has a conflict of its own": {"", tracking.ErrConflict, tracking.ErrConflict, false},
 	} {
 		store := trackingtest.NewMemory()

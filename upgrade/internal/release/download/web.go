@@ -48,6 +48,8 @@ type webClient struct {
 	busy map[string]*sourceError // the last response with Retry-After, by origin
 }
 
+// newWebClient returns a client that sends credentials only to origin. It ignores the timeout and redirect policy of
+// o.Client.
 func newWebClient(origin *url.URL, o Options) *webClient {
 	w := &webClient{busy: map[string]*sourceError{}}
 	if o.Client != nil {
@@ -130,6 +132,7 @@ func readToken(path string) (string, error) {
 	return token, err
 }
 
+// originOf returns the scheme, host and port of u in a normalized form, for comparisons.
 func originOf(u *url.URL) string {
 	return u.Scheme + " " + strings.ToLower(u.Hostname()) + " " + cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
 }

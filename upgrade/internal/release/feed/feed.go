@@ -56,8 +56,8 @@ type Release struct {
 	Withdrawn    string    `json:"withdrawn,omitempty"` // the reason for withdrawal; "" if not withdrawn
 	Archives     []Archive `json:"archives"`
 
-	// Keys are the IDs of the signing keys that the binary embeds, for the next publish to compare. They grant no trust.
-	// Empty means none, and nil that it is not known.
+	// Keys are the IDs of the signing keys that the binary embeds, for the next publish to compare. They grant no
+	// trust. Empty means none, and nil that it is not known.
 	Keys []string `json:"embedded_keys,omitzero"`
 	// SigningKeys are the IDs of the keys that publish searched the binary for; nil if that is not known.
 	SigningKeys []string `json:"signing_keys,omitzero"`

@@ -165,15 +165,18 @@ func WebPage(what string) *api.Refusal {
 		Remedy: "make sure that the address is correct, and that it needs no login or accepts the token"}
 }
 
+// invalid returns the error for a malformed feed. text continues a sentence that begins with "the feed".
 func invalid(text string) *api.Refusal {
 	return &api.Refusal{Kind: api.Invalid, Reason: reasons.FeedInvalid, Message: "the feed " + text,
 		Remedy: "make sure that it is the file that publish has written for this product"}
 }
 
+// untrusted returns the error for a feed that fails signature verification.
 func untrusted(text, remedy string) *api.Refusal {
 	return &api.Refusal{Kind: api.Untrusted, Reason: reasons.FeedUntrusted, Message: "the feed " + text, Remedy: remedy}
 }
 
+// cutOff returns the error for a truncated feed.
 func cutOff() *api.Refusal {
 	return &api.Refusal{Kind: api.Invalid, Reason: reasons.FeedCutOff,
 		Message: "the feed does not end with a complete signature: it was cut off, or is not a feed", Remedy: "upload the feed again"}

@@ -116,6 +116,7 @@ func widestChannel(r feed.Release) string {
 	return r.Channels[len(r.Channels)-1]
 }
 
+// platforms returns the sorted, distinct platforms for which r has an archive.
 func platforms(r feed.Release) (all []string) {
 	for _, a := range r.Archives {
 		all = append(all, a.Platforms...)

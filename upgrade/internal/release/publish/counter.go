@@ -48,6 +48,7 @@ func (f *Folder) Counter(v string, given uint64) (uint64, error) {
 	return counter, nil
 }
 
+// counterRefusal returns the error for a release whose anti-downgrade counter is missing or out of order.
 func counterRefusal(text, remedy string) error {
 	return &api.Refusal{Kind: api.Conflict, Reason: reasons.CounterOrder, Message: text, Remedy: remedy}
 }

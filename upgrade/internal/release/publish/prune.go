@@ -61,6 +61,7 @@ func (f *Folder) prune() string {
 	return ""
 }
 
+// offered reports whether r is neither withdrawn nor paused.
 func offered(r feed.Release) bool { return r.Withdrawn == "" && !r.Paused }
 
 // newestInChannel reports whether r has a channel in which no newer release is offered.

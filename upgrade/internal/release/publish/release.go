@@ -164,6 +164,7 @@ func (f *Folder) build(ctx context.Context, d Draft, work string) (all []feed.Ar
 	return all, nil
 }
 
+// extension returns the extension under which the archive with that file name is published.
 func extension(name string) string {
 	if strings.HasSuffix(strings.ToLower(name), "gz") {
 		return ".tar.gz"

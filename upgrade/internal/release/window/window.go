@@ -41,6 +41,7 @@ func Parse(text string) (Window, error) {
 	return w, nil
 }
 
+// parse builds a Window from the words of "[DAYS] HH:MM LENGTH [ZONE]".
 func parse(words []string) (w Window, err error) {
 	days := "daily"
 	if len(words) > 0 && !strings.Contains(words[0], ":") {
@@ -78,6 +79,8 @@ func parse(words []string) (w Window, err error) {
 	return w, nil
 }
 
+// parseDays parses "daily" or a list such as Mon-Thu,Sat into a set indexed by time.Weekday. A range may wrap around
+// the end of the week.
 func parseDays(list string) (days [7]bool, err error) {
 	if strings.EqualFold(list, "daily") {
 		list = "Sun-Sat"
@@ -98,6 +101,7 @@ func parseDays(list string) (days [7]bool, err error) {
 	return days, nil
 }
 
+// weekday returns the time.Weekday number of a full or three-letter day name, or -1 if there is no such day.
 func weekday(name string) int {
 	for d := range 7 {
 		if full := time.Weekday(d).String(); strings.EqualFold(name, full) || strings.EqualFold(name, full[:3]) {

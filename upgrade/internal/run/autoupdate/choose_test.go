@@ -16,8 +16,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/release/feed"
 )
 
-// offering returns the facts of a cluster that runs a version. Each release is "VERSION[,MARK...]", the newest first, and
-// was seen two days ago unless it is marked young.
+// offering returns the facts of a cluster that runs a version. Each release is "VERSION[,MARK...]", the newest first,
+// and was seen two days ago unless it is marked young.
 func offering(runs string, p api.FeedPolicy, releases ...string) *facts {
 	p.Mode, p.MinAge = api.AutoInstall, 24*time.Hour
 	x := &facts{now: time.Date(2026, 12, 26, 0, 0, 0, 0, time.UTC), feed: &feed.Feed{}, seen: map[string]time.Time{},

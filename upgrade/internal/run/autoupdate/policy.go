@@ -23,6 +23,7 @@ const (
 	defaultBakeTime = time.Hour
 )
 
+// minAge returns how long a release must have been offered before p updates to it. A negative MinAge means no wait.
 func minAge(p api.FeedPolicy) time.Duration { return max(p.MinAge, 0) }
 
 // autoDownloads reports whether p downloads and stages releases automatically.

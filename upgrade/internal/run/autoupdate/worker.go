@@ -51,6 +51,7 @@ func (f *Follower) reconcileWorker(ctx context.Context, j *job) {
 	}()
 }
 
+// stopWorker cancels this member's download, if there is one, and waits for its goroutine.
 func (f *Follower) stopWorker() {
 	if w := f.worker; w != nil {
 		w.cancel()
@@ -158,6 +159,7 @@ func (f *Follower) downloadAndStage(ctx context.Context, j job) (run string, err
 	}
 }
 
+// skipsSpace reports whether skip, a list of skipped checks, includes the check of the store's free space.
 func skipsSpace(skip []string) bool { return slices.Contains(skip, "store-space") }
 
 // prepareDownloadDir creates the download directory. It returns a refusal unless there is free space for the rest of a
@@ -219,6 +221,7 @@ func (f *Follower) stage(ctx context.Context, j job, path string) (run string, e
 	return staged.Run, err
 }
 
+// mismatch returns the error for a download that does not match its entry in the feed.
 func mismatch(format string, args ...any) error {
 	return &api.Refusal{Kind: api.Untrusted, Reason: reasons.DownloadMismatch, Message: fmt.Sprintf(format, args...),
 		Remedy: "report this to the maintainer"}

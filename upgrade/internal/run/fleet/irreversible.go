@@ -14,8 +14,9 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// MarkIrreversible makes an upgrade irreversible: it writes to the fleet's record that no binary older than the running one
-// can use the shared data. It works without an engine, because applications migrate their data before they start one.
+// MarkIrreversible implements NoWayBack for a fleet: it writes to the fleet's record that no binary older than the
+// running one can use the shared data. It works without an engine, because applications migrate their data before they
+// start one.
 func MarkIrreversible(ctx context.Context, backend Backend, started *guard.Started, log record.Logger) error {
 	product, version := started.Identity.Product, started.Identity.Version
 	if err := claimForProduct(ctx, backend.Record(), product); err != nil {
@@ -51,8 +52,8 @@ func MarkIrreversible(ctx context.Context, backend Backend, started *guard.Start
 	return nil
 }
 
-// BarRollback bars a rollback to the previous binary in the journal, because another member has reported that this version
-// cannot read the shared data.
+// BarRollback records in the journal that a rollback is forbidden, because another member has reported that the
+// previous binary cannot read the shared data.
 func (m *Member) BarRollback(v *decide.View) error {
 	return m.started.Journal.Edit(func(j *journal.Journal) {
 		j.Shut()
@@ -60,7 +61,8 @@ func (m *Member) BarRollback(v *decide.View) error {
 	})
 }
 
-// AllowRollback allows a rollback to the previous binary again, by recording in the journal that it can read the shared data.
+// AllowRollback allows a rollback to the previous binary again, by recording in the journal that it can read the shared
+// data.
 func (m *Member) AllowRollback() error { return m.started.Journal.Edit((*journal.Journal).Reopen) }
 
 // mustShareIrreversible reports whether this binary has forbidden rollback by calling NoWayBack, and that still has to

@@ -50,7 +50,7 @@ func (m *Member) EndBake(ctx context.Context, members []cluster.Member) map[stri
 }
 
 // ask writes q to the record, waits for the other healthy members to answer, and returns the answers by ID. It stops
-// waiting for a member that misses its heartbeats, and waits at most decide.Patience, as a run would.
+// waiting for a member that misses its heartbeats, and waits at most decide.SkipTimeout, as a run would.
 func (m *Member) ask(ctx context.Context, members []cluster.Member, q question) map[string]peer.Answer {
 	open, answers, store := m.healthyPeers(members), map[string]peer.Answer{}, m.backend.Record()
 	if len(open) == 0 {

@@ -22,7 +22,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// checked returns whether the fleet is ready for version with r, and the titles of the checks that name skipped members.
+// checked returns whether the fleet is ready for version with r, and the titles of the checks that name skipped
+// members.
 func checked(f *Servers, version string, r tracking.Rollout) (ready bool, skipped string) {
 	f.T.Helper()
 	release := f.Release(version)

@@ -16,7 +16,8 @@ import (
 	"github.com/leaderlast/leaderlast/upgrade/internal/state/decide"
 )
 
-// maxLease limits RestartLease, which grows with StopTimeout. In a restart the lease only has to last until Stop begins.
+// maxLease limits RestartLease, which grows with StopTimeout. In a restart the lease only has to last until Stop
+// begins.
 const maxLease = 30 * time.Second
 
 // Begin checks the members, and starts a rolling restart with the given ID. It returns that ID, or the ID of an

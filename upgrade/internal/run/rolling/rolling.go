@@ -1,6 +1,6 @@
 // Package rolling implements one member's part in a rolling restart, in which no binary changes. Package decide chooses
 // the steps. All shared state is in tracking.Run.Restart, and none is in the journal: a new process learns from the
-// record that it has a turn, and from the files of package oldproc that its predecessor stands by.
+// record that it has a turn, and from the status files of package oldfile that its predecessor stands by.
 package rolling
 
 import (

@@ -107,6 +107,7 @@ func (r *Restarter) drain(ctx context.Context) error {
 	return err
 }
 
+// ended reports whether no rolling restart is in progress.
 func ended(run tracking.Run) bool { return !run.Restart.InProgress() }
 
 // restart restarts this member after the coordinator has permitted it, unless a check fails or the permission has

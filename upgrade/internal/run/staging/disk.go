@@ -54,6 +54,8 @@ func (w storeWriter) ensureSpace(ctx context.Context, rel *archive.Release, byte
 	return err
 }
 
+// ensureSpaceToUnpack returns a refusal unless the store has space for the files of u. It may delete the blobs of other
+// releases to free some.
 func (w storeWriter) ensureSpaceToUnpack(ctx context.Context, u archive.Unpacking) error {
 	return w.ensureSpace(ctx, &u.Release, u.Bytes, int64(u.Files), u.Release.Blobs()...)
 }

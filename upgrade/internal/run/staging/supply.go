@@ -9,8 +9,8 @@ import (
 )
 
 // Supplies returns the release of head if the fleet would only store its archive for later, without starting a run (see
-// decide.View.Stores). It returns nil for an ordinary upload. Each member still applies AdmitOlder before it installs
-// the release. The error is an *api.Refusal.
+// decide.View.StoresOnly). It returns nil for an ordinary upload. Each member still applies AdmitOlder before it
+// installs the release. The error is an *api.Refusal.
 func (t Trust) Supplies(v *decide.View, head archive.Head) (*archive.Release, error) {
 	p := t.Policy()
 	floor := p.Floor

@@ -42,6 +42,7 @@ func (s *Stager) sweepKey(r tracking.Run) string {
 	return fmt.Sprint(r.ID, " ", r.Archive.Digest, " ", !r.Ended.IsZero(), " ", s.c.Trust.Journal.Now().Idle())
 }
 
+// setSweptFor records the sweepKey at which the store was last cleaned up. The key "" makes another sweep due.
 func (s *Stager) setSweptFor(key string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -84,8 +84,8 @@ func (t *Trial) completeBake(ctx context.Context, b journal.Bake, waived bool) j
 	return b
 }
 
-// WhyNoRollback returns why this machine must not roll back to the previous binary automatically, or "" if it may. known is
-// false if the Readable hook gave no usable answer.
+// WhyNoRollback returns why this machine must not roll back to the previous binary automatically, or "" if it may.
+// known is false if the Readable hook gave no usable answer.
 func (c *Checker) WhyNoRollback(ctx context.Context) (why string, known bool) {
 	target := c.journal().Target()
 	switch revoked := c.Trust.Revoked(); {
@@ -135,8 +135,8 @@ func (c *Checker) askReadable(ctx context.Context, version string) (why string, 
 	return why, ctx.Err() == nil && !errors.Is(err, cutoff.ErrAbandoned) && !errors.Is(err, context.DeadlineExceeded)
 }
 
-// StagedHasOlderLibrary reports whether the binary staged for r is known to have an older library version, which does not
-// manage copies of the data.
+// StagedHasOlderLibrary reports whether the binary staged for r is known to have an older library version, which does
+// not manage copies of the data.
 func (c *Checker) StagedHasOlderLibrary(ctx context.Context, r *tracking.Run) bool {
 	rel, err := c.Staging.Release(ctx, r)
 	return err == nil && hasOlderLibrary(ctx, rel, c.Trust.BinaryIn(rel.Release()).Name)

@@ -77,7 +77,8 @@ func (c *Checker) restartable(ctx context.Context, r *tracking.Run) error {
 	return m.Restartable(ctx)
 }
 
-// readable calls the hook Readable, which must be set.
+// readable asks the application's Readable hook, with a time limit, whether version can read the data. The hook must be
+// set.
 func (c *Checker) readable(ctx context.Context, version string) error {
 	return cutoff.Call(ctx, hookTimeout, func(ctx context.Context) error { return c.c.Readable(ctx, version) })
 }

@@ -57,6 +57,7 @@ func (c *Checker) ForRequest(ctx context.Context, v decide.View, opt api.CheckOp
 	return report, nil
 }
 
+// emptyReport returns a check report that identifies this server's binary, and has no results yet.
 func (c *Checker) emptyReport(v *decide.View) api.CheckReport {
 	return api.CheckReport{
 		Product: c.Started.Identity.Product, Version: v.Local.Version, Program: c.Started.Program.Base(),

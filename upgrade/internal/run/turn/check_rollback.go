@@ -102,6 +102,7 @@ func rollbackTarget(j journal.Journal, r *tracking.Run, running archive.Digest,
 	return nil, fmt.Sprintf("runs %s and keeps %s, not %s", version, target.OldVersion, to)
 }
 
+// refuse returns the error that this member cannot roll back. why continues a sentence that begins with its ID.
 func (c *Checker) refuse(reason, why, remedy string) *api.Refusal {
 	return &api.Refusal{Kind: api.NotReady, Reason: reason, Member: c.Self, Message: c.Self + " " + why, Remedy: remedy}
 }

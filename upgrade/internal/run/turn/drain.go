@@ -69,6 +69,7 @@ func (t *Turn) currentRequest() restartRequest {
 	return t.request
 }
 
+// editRequest applies edit to the state of the restart request, under the lock.
 func (t *Turn) editRequest(edit func(*restartRequest)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -81,8 +82,8 @@ func (t *Turn) leaseExpired() bool {
 	return q.expired(t.c.RestartLease)
 }
 
-// RequestRestart drains this member's clients, and asks the coordinator for permission to restart. A standalone server grants its
-// own permission, so it drains as late as possible, in Restart.
+// RequestRestart drains this member's clients, and asks the coordinator for permission to restart. A standalone server
+// grants its own permission, so it drains as late as possible, in Restart.
 func (t *Turn) RequestRestart(ctx context.Context, v decide.View) error {
 	if !v.Local.Drained {
 		// The checks of the run may be hours old, and nothing is stopped yet.

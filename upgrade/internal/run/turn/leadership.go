@@ -28,8 +28,8 @@ func (h *transferState) observe(l *decide.Local) {
 	l.TransferUnsupported, l.TransferAttempts, l.TransferError, l.TransferRetryIn = h.unsupported, h.tries, h.failure, max(0, time.Until(h.retryAt))
 }
 
-// TransferLeadership asks the backend to transfer leadership to the member named to, and records the attempt for backoff. It does
-// not rely on the result, because the next observation shows which member leads.
+// TransferLeadership asks the backend to transfer leadership to the member named to, and records the attempt for
+// backoff. It does not rely on the result, because the next observation shows which member leads.
 func (t *Turn) TransferLeadership(ctx context.Context, v *decide.View, to string) error {
 	for _, m := range v.Members {
 		if id := string(m.ID); id != t.Self && v.UnfitToLead(id) { // a backend may fall back to any healthy voter

@@ -55,6 +55,7 @@ func (s *Shutdown) Register(started *guard.Started, back guard.RestoreFunc) {
 // Requested returns a channel that is closed when the loop must finish its step and call Park.
 func (s *Shutdown) Requested() <-chan struct{} { return s.request }
 
+// requested reports whether an automatic rollback has asked the control loop to stop.
 func (s *Shutdown) requested() bool {
 	select {
 	case <-s.request:

@@ -182,8 +182,8 @@ func (j *Judge) judgePort(s traffic.Sample) (f Finding) {
 // route is no evidence, because the application's own check of readiness may be its client.
 func (j *Judge) Served() bool { return j.servedAt > 0 }
 
-// AwaitsTraffic reports whether the trial must keep waiting for the traffic that the previous binary had. If the traffic
-// returns later than usual, the trial waits a little longer, so that it sees more than one route.
+// AwaitsTraffic reports whether the trial must keep waiting for the traffic that the previous binary had. If the
+// traffic returns later than usual, the trial waits a little longer, so that it sees more than one route.
 func (j *Judge) AwaitsTraffic() bool {
 	switch {
 	case !j.base.HasTraffic():

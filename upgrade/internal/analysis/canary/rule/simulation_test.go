@@ -83,8 +83,8 @@ func TestSimulatedGoodReleases(t *testing.T) {
 	}
 }
 
-// fleetRun simulates a good release on 1,000 members in waves of 1 and then 50, with the allowance of package decide. It
-// reports whether the run fails, and how many members have rolled back.
+// fleetRun simulates a good release on 1,000 members in waves of 1 and then 50, with the allowance of package decide.
+// It reports whether the run fails, and how many members have rolled back.
 func fleetRun(w *world) (fails bool, rolledBack int) {
 	const members, allowance = 1000, 1 + 1000/100
 	now, secondTurns := 0.0, 0

@@ -51,6 +51,7 @@ func (s *failureStreak) add(now int, c traffic.Counts, expiry int) {
 	}
 }
 
+// clear discards the streak, but keeps the time of the last success.
 func (s *failureStreak) clear() { *s = failureStreak{lastGood: s.lastGood} }
 
 // refused reports whether the server has mostly rejected the requests, which it may do on purpose.

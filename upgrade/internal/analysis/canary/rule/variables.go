@@ -11,9 +11,9 @@ import (
 // This file finds the variables in the paths of routes that have no pattern.
 
 const (
-	maxValues = 32 // more values at one position make it a variable
-	fewValues = 8
-	newValues = 12 // so do this many values that were each used once, at different times
+	maxValues = 32 // a path position with more values is a variable
+	fewValues = 8  // replaces maxValues when the route table is full
+	newValues = 12 // this many values, each used once and at different times, also indicate a variable
 
 	evictAfter = 600 // seconds without a request
 )

@@ -50,6 +50,7 @@ type window struct {
 	oldFailed, oldLogLatency float64
 }
 
+// add adds the actual and expected counts of other to w. It leaves w.seconds unchanged.
 func (w *window) add(other window) {
 	w.Add(other.Counts)
 	w.oldFailed, w.oldLogLatency = w.oldFailed+other.oldFailed, w.oldLogLatency+other.oldLogLatency
