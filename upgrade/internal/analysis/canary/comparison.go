@@ -109,10 +109,7 @@ func (c *comparison) isBad() bool {
 // to run after releasing a.mu, which the caller holds. resources may be nil.
 func (a *Analyzer) compare(s traffic.Sample, resources *rule.Resources) (act func()) {
 	c, started := a.current, a.c.Started
-	if c == nil || c.judge == nil {
-		return nil
-	}
-	if a.isRollingBack() {
+	if c == nil || c.judge == nil || a.isRollingBack() {
 		return nil
 	}
 	if a.isOver() {

@@ -66,8 +66,7 @@ func (o *Others) Check(ctx context.Context, v *decide.View, opt api.CheckOptions
 func (o *Others) checkOne(ctx context.Context, m cluster.Member, opt api.CheckOptions) (api.CheckReport, error) {
 	for {
 		report, err := o.client.Check(ctx, m, opt)
-		var no *api.Refusal
-		if !errors.As(err, &no) || no.Kind != api.Busy || wait.For(ctx, busyRetry) != nil {
+		if !refusedAs(err, api.Busy) || wait.For(ctx, busyRetry) != nil {
 			return report, err
 		}
 	}

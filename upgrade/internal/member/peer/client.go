@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -101,8 +102,7 @@ func (p Client) Check(ctx context.Context, m cluster.Member, opt api.CheckOption
 		body, header = bytes.NewReader(text), http.Header{"Content-Type": {"application/json"}}
 	}
 	resp, err := p.do(ctx, http.MethodPost, m, "check?"+query.Encode(), body, header)
-	var no *api.Refusal
-	if errors.As(err, &no) && no.Kind == api.NotFound {
+	if refusedAs(err, api.NotFound) {
 		return r, errOlderLibrary
 	}
 	if err != nil {
@@ -124,8 +124,7 @@ func (p Client) hasCheckRoute(ctx context.Context, m cluster.Member) bool {
 	if err == nil {
 		_ = resp.Body.Close()
 	}
-	var no *api.Refusal
-	return !errors.As(err, &no) || no.Kind != api.NotFound
+	return !refusedAs(err, api.NotFound)
 }
 
 // Nudge makes m read the record again.
@@ -227,9 +226,7 @@ func (p Client) do(ctx context.Context, method string, m cluster.Member, route s
 	if err != nil {
 		return nil, fmt.Errorf("upgrade: ask %s: %w", nameAndAddr(m), err)
 	}
-	for k, v := range header {
-		r.Header[k] = v
-	}
+	maps.Copy(r.Header, header)
 	resp, err := p.HTTP.Do(r)
 	if err != nil {
 		return nil, fmt.Errorf("upgrade: ask %s: %w", nameAndAddr(m), err)
@@ -242,6 +239,12 @@ func (p Client) do(ctx context.Context, method string, m cluster.Member, route s
 }
 
 func nameAndAddr(m cluster.Member) string { return fmt.Sprintf("%s (%s)", m.ID, m.Addr) }
+
+// refusedAs reports whether err wraps an *api.Refusal of the given kind.
+func refusedAs(err error, kind api.Kind) bool {
+	var no *api.Refusal
+	return errors.As(err, &no) && no.Kind == kind
+}
 
 // refusalFrom converts an error response from m into an *api.Refusal.
 func refusalFrom(m cluster.Member, resp *http.Response) error {

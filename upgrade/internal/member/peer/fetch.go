@@ -266,11 +266,6 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// suspects returns the space-separated IDs of the members that contributed to the current download.
-func (p *archiveReader) suspects() string {
-	return strings.Join(slices.Sorted(maps.Keys(p.contributors)), " ")
-}
-
 // jitter returns a random duration below d.
 func (p *archiveReader) jitter(d time.Duration) time.Duration {
 	return time.Duration(p.rand.Int64N(int64(d)))
@@ -296,7 +291,8 @@ func (f Fetcher) Fetch(ctx context.Context, run *tracking.Run, note func(reason,
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case errors.Is(err, archive.ErrDigest):
-			note(reasons.WrongBytes, fmt.Sprintf("the archive from %s does not match its digest; retrying", p.suspects()))
+			senders := strings.Join(slices.Sorted(maps.Keys(p.contributors)), " ")
+			note(reasons.WrongBytes, fmt.Sprintf("the archive from %s does not match its digest; retrying", senders))
 			p.rewind(true)
 			continue
 		case errors.As(err, &no):

@@ -33,10 +33,8 @@ func (o *Others) Outputs(ctx context.Context, v decide.View, failed []cluster.Me
 			ask = append(ask, m)
 		}
 	}
-	if len(ask) > 0 {
-		for id, r := range o.Ask(ctx, ask) {
-			take(id, r.OutputOf, r.Output)
-		}
+	for id, r := range o.Ask(ctx, ask) {
+		take(id, r.OutputOf, r.Output)
 	}
 	return found
 }

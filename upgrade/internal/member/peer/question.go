@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -72,7 +71,7 @@ func (p Client) question(ctx context.Context, m cluster.Member, q Question) (r R
 	}
 	header := http.Header{"Content-Type": {"application/json"}}
 	resp, err := p.do(ctx, http.MethodPost, m, "question", bytes.NewReader(body), header)
-	if no := (*api.Refusal)(nil); errors.As(err, &no) && no.Kind == api.NotFound {
+	if refusedAs(err, api.NotFound) {
 		report, err := p.report(ctx, m)
 		return Reply{Boot: report.Boot, Version: report.Version, Unknown: true}, err
 	}

@@ -29,11 +29,10 @@ func (o *Others) RequireAnswer(ctx context.Context, v decide.View, need int64) e
 	var down, tooOld, forbidding []string
 	var why error
 	for _, a := range answers {
-		var no *api.Refusal
 		switch id := string(a.member.ID); {
-		case errors.As(a.err, &no) && no.Kind == api.NotFound:
+		case refusedAs(a.err, api.NotFound):
 			tooOld, why = append(tooOld, id), fmt.Errorf("%w below %s", a.err, o.client.Path)
-		case errors.As(a.err, &no) && no.Kind == api.Forbidden:
+		case refusedAs(a.err, api.Forbidden):
 			forbidding, why = append(forbidding, id), a.err
 		case a.err != nil:
 			down, why = append(down, id), a.err
@@ -75,11 +74,10 @@ func (o *Others) RequireReports(ctx context.Context, v *decide.View) (reports []
 	for _, a := range o.reports(ctx, v.Members) {
 		id := string(a.member.ID)
 		var invalid x509.CertificateInvalidError
-		var no *api.Refusal
 		switch {
 		case a.err == nil:
 			reports = append(reports, a.report)
-		case errors.As(a.err, &no) && no.Kind == api.NotFound: // it lacks the library, and so every feature
+		case refusedAs(a.err, api.NotFound): // it lacks the library, and so every feature
 			reports = append(reports, api.PeerReport{Member: id, Version: "an earlier version"})
 		case a.member.Healthy && errors.As(a.err, &invalid) && invalid.Reason == x509.Expired:
 		default:

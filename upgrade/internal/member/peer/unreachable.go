@@ -92,8 +92,7 @@ const minuteLayout = "2006-01-02 15:04 UTC"
 // isRejected reports whether err means that the other member is running, but rejects this member's certificate or
 // credentials.
 func isRejected(err error) bool {
-	var no *api.Refusal
-	return err != nil && (isAlert(err) || errors.As(err, &no) && no.Kind == api.Forbidden)
+	return err != nil && (isAlert(err) || refusedAs(err, api.Forbidden))
 }
 
 // isAlert reports whether the other side has refused the TLS handshake.

@@ -1,6 +1,7 @@
 package download
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -184,9 +185,7 @@ func fetchRefusal(reason, what, where string, err error) *api.Refusal {
 	var f *sourceError
 	if errors.As(err, &f) {
 		no.Until = f.retryAt
-		if f.remedy != "" {
-			no.Remedy = f.remedy
-		}
+		no.Remedy = cmp.Or(f.remedy, no.Remedy)
 	}
 	return no
 }

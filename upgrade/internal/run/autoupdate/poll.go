@@ -61,9 +61,7 @@ func (f *Follower) poll(ctx context.Context) {
 	problem := asWaiting(err)
 	// Retry early, so that one failure does not cost a whole maintenance window.
 	f.nextPoll = now.Add(jitter(backoff.Delay(f.own.Failures, firstRetry, min(f.c.Interval, 256*firstRetry))))
-	if problem.Until.After(f.nextPoll) {
-		f.nextPoll = problem.Until
-	}
+	f.nextPoll = latestOf(f.nextPoll, problem.Until)
 	problem.Until = f.nextPoll.UTC()
 	if before != nil {
 		problem.Since = before.Since

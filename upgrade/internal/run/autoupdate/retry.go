@@ -43,9 +43,7 @@ func (x *facts) addAttempt(version string, c cause, ended time.Time) {
 	a := x.attempts[version]
 	a.corrected = latestOf(a.corrected, x.clock.Correct(ended))
 	a.Cause = max(a.Cause, c)
-	if ended.After(a.Ended) {
-		a.Ended = ended.UTC()
-	}
+	a.Ended = latestOf(a.Ended, ended.UTC())
 	if len(a.Runs) == 0 {
 		a.Runs = []string{""} // the history has lost the first run
 	}

@@ -152,9 +152,7 @@ func (l *limitedReader) Read(p []byte) (int, error) {
 	if l.left < 0 {
 		return 0, errTooLong
 	}
-	if int64(len(p)) > l.left+1 {
-		p = p[:l.left+1]
-	}
+	p = p[:min(int64(len(p)), l.left+1)] // one more byte shows that the limit is exceeded
 	n, err := l.r.Read(p)
 	l.read += int64(n)
 	l.left -= int64(n)

@@ -98,9 +98,7 @@ func (d *Data) prepareCopies(v *decide.View, next string) (notes []string, err e
 func (d *Data) beforeInstall(v *decide.View, overlaps bool, stopErr error) error {
 	to := v.TargetVersion(v.Self)
 	switch {
-	case d == nil || v.Run.Kind != tracking.KindRollback:
-		return nil
-	case !v.Run.Rules.RestoreData && overlaps:
+	case d == nil, v.Run.Kind != tracking.KindRollback, !v.Run.Rules.RestoreData && overlaps:
 		return nil
 	case !v.Run.Rules.RestoreData:
 		if err := d.files.StillReadable(to); err != nil {

@@ -156,9 +156,7 @@ func (t *Turn) installAndRestart(ctx context.Context, v decide.View, next durabl
 		t.noteInJournal(outcome)
 		return nil
 	}
-	if saveErr := t.editJournal(outcome); saveErr != nil {
-		err = errors.Join(err, saveErr)
-	}
+	err = errors.Join(err, t.editJournal(outcome))
 	stopWatchdog()
 	if execErr := t.exec(ctx); execErr != nil {
 		return &FatalError{fmt.Errorf("the application was stopped, and neither binary could be started: %w", errors.Join(err, execErr))}

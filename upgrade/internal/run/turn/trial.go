@@ -153,10 +153,8 @@ func (t *Trial) observeRejoin(ctx context.Context, v decide.View) (*tracking.Rej
 	e.Trouble = problem.Why
 	if e.Trouble != "" {
 		t.healthyAt = time.Time{}
-	} else if t.healthyAt.IsZero() {
-		t.healthyAt = time.Now()
-	}
-	if e.Trouble == "" {
+	} else {
+		t.healthyAt = cmp.Or(t.healthyAt, time.Now())
 		soaked := time.Since(t.healthyAt) >= r.Rules.MinHealthy
 		e.AnalyzedUntil = t.extendForAnalysis(ctx, &v, own, soaked).UTC().Truncate(time.Second)
 		e.Soaking = !soaked && (v.Fleet || !v.Standalone()) || !e.AnalyzedUntil.IsZero()

@@ -116,17 +116,14 @@ func (t *Turn) fail(ctx context.Context, v *decide.View, reason, text string) er
 // that it is unreachable, and refer the operator to its log.
 func (t *Turn) LogInterrupted() {
 	t.mu.Lock()
-	r, restarting := t.lastSeen, t.restarting.Load()
+	r := t.lastSeen
 	t.mu.Unlock()
 	if written, _ := t.Record.Written(); written.Rev > r.Rev {
 		r = written
 	}
 	own := r.Turn(t.Self)
-	if own == nil || own.State == tracking.Granted || r.Status != tracking.Working || restarting {
-		return // a turn that is only granted has changed nothing
-	}
-	if t.c.Shutdown.requested() { // the guard logs the automatic rollback
-		return
+	if own == nil || own.State == tracking.Granted || r.Status != tracking.Working || t.Restarting() {
+		return // a turn that is only granted has changed nothing, and the guard logs an automatic rollback
 	}
 	resumes := "once this server is started again"
 	if limit := r.Rules.MemberTimeout; limit > 0 {
