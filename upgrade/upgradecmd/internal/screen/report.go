@@ -194,7 +194,7 @@ func CheckPlain(v term.View, r api.CheckReport) []string {
 			text += "  seen=" + term.Quote(c.Seen)
 		}
 		if c.Result == api.Fail {
-			text += " fix=" + term.Quote(cmp.Or(c.Fix.Command, c.Fix.Text))
+			text += "  fix=" + term.Quote(cmp.Or(c.Fix.Command, c.Fix.Text))
 		}
 		t.Add(member(c), term.Clean(word), term.Clean(c.ID), text)
 	}
