@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"io"
 	"os"
@@ -71,6 +72,9 @@ func checkFormat[T any](t *testing.T, encode func(T) ([]byte, error), decode fun
 	}
 }
 
+// storedNames maps the JSON keys of renamed fields to the names from which the values in testdata/format were made.
+var storedNames = map[string]string{"ill": "Ill", "watcher": "Watcher", "no_way": "NoWay"}
+
 // fill sets every field that v reaches. Strings get their field's name, so that swapped fields are detected.
 func fill(v reflect.Value, name string) {
 	switch v.Kind() {
@@ -91,7 +95,8 @@ func fill(v reflect.Value, name string) {
 		}
 		for i := range v.NumField() {
 			if f := v.Type().Field(i); f.IsExported() && f.Type != reflect.TypeFor[tracking.Extra]() {
-				fill(v.Field(i), f.Name)
+				key, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+				fill(v.Field(i), cmp.Or(storedNames[key], f.Name))
 			}
 		}
 	case reflect.String:
