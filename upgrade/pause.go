@@ -67,7 +67,7 @@ func (o *Orchestrator) Resume(ctx context.Context, opt PauseOptions) error {
 			return false
 		}
 		r.Wish, r.PausedBy, r.PausedAt = tracking.Go, "", time.Time{}
-		if r.Waiting != nil && r.Waiting.Gate == "A" {
+		if r.Waiting != nil && r.Waiting.Gate == decide.GateAdmission {
 			r.Waiting = nil // the time of a pause does not count
 		}
 		r.Add(v.Now, "", "run.resumed", "resumed"+decide.By(opt.By))

@@ -201,7 +201,7 @@ func (v *View) deferredLast(due []string) []string {
 // analysisWait returns the wait reason for a healthy member whose trial canary analysis has prolonged.
 func analysisWait(t tracking.Turn, e *tracking.Rejoin) *tracking.Waiting {
 	return &tracking.Waiting{
-		Gate: "C", Reason: reasons.Soaking, Member: t.Member,
+		Gate: GateHealth, Reason: reasons.Soaking, Member: t.Member,
 		Message: t.Member + " is healthy; canary analysis is comparing it with the previous binary",
 		Until:   e.AnalyzedUntil, Owner: "when it is accepted at the latest, if it stays healthy",
 		Do: "nothing",

@@ -133,7 +133,7 @@ func (v *View) grantInFleet() Step {
 			return v.failNotReady(v.Self, reasons.NoPrevious, v.checkResult(v.Self).Text, 0)
 		}
 		return v.waitForAdmission(&tracking.Waiting{
-			Gate: "A", Reason: reasons.ServerNotReady, Member: v.Self, Message: "no member can be upgraded: " + v.describeSkipped(),
+			Gate: GateAdmission, Reason: reasons.ServerNotReady, Member: v.Self, Message: "no member can be upgraded: " + v.describeSkipped(),
 			Do: "fix the cause; the upgrade then continues automatically",
 		})
 	case len(due) == 0:

@@ -119,7 +119,7 @@ func (v *View) tooManySkipped(r tracking.Rollout, skipped []string) *tracking.Wa
 		return nil
 	}
 	return &tracking.Waiting{
-		Gate: "A", Reason: reasons.TooManyDown, Member: skipped[0], Because: skipped[:min(len(skipped), maxNamed)],
+		Gate: GateAdmission, Reason: reasons.TooManyDown, Member: skipped[0], Because: skipped[:min(len(skipped), maxNamed)],
 		Message: fmt.Sprintf("an automatic upgrade skips at most %d of %d members, "+
 			"and these are unreachable, not ready or behind: %s", most, len(v.Members), list(skipped, " ")),
 		Do: "fix or replace them; or upgrade manually, or set a larger --max-down in the policy",

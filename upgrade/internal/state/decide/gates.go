@@ -10,14 +10,18 @@ import (
 	"github.com/leaderlast/leaderlast/tracking"
 )
 
-// A turn passes three gates, which the record and the gate parameters in this package identify by letter: "A" is the
-// admission gate, "B" the pre-restart gate, and "C" the health gate.
+// The three gates that a turn passes, by the letters that the record stores.
+const (
+	GateAdmission  = "A" // before the turn is granted
+	GatePreRestart = "B" // before the member may restart
+	GateHealth     = "C" // before its new binary is accepted
+)
 
 // admissionGate returns why member cannot be granted a turn now, or nil if it can. The availability limits must hold
 // without member and, outside fleets, all participants must be healthy.
 func (v *View) admissionGate(member string) *tracking.Waiting {
 	if v.Fleet {
-		return v.checkLimits("A", member)
+		return v.checkLimits(GateAdmission, member)
 	}
 	// A member that has stalled is up, whatever the membership reports. It counts as down only for the quorum.
 	mayPass := v.Run.Kind == tracking.KindRollback || v.stalled(member)
@@ -30,12 +34,12 @@ func (v *View) admissionGate(member string) *tracking.Waiting {
 	}
 	if len(unhealthy) > 0 {
 		return &tracking.Waiting{
-			Gate: "A", Reason: reasons.MemberUnhealthy, Member: member, Because: unhealthy[:min(len(unhealthy), namedAll)],
+			Gate: GateAdmission, Reason: reasons.MemberUnhealthy, Member: member, Because: unhealthy[:min(len(unhealthy), namedAll)],
 			Message: fmt.Sprintf("%s is not %s while %s does not answer", member, v.gatedVerb(), who),
 			Do:      "bring it back; the upgrade then continues automatically",
 		}
 	}
-	return v.checkLimits("A", member)
+	return v.checkLimits(GateAdmission, member)
 }
 
 // gatedVerb returns the verb for messages about a gate: "restarted" in a rolling restart, and otherwise "upgraded".
@@ -96,14 +100,14 @@ func (v *View) preRestartGate(t tracking.Turn) Step {
 		}
 		if !v.mayRestartAsLeader(t) {
 			return v.recordWait(&tracking.Waiting{
-				Gate: "B", Reason: reasons.LeaderGoesLast, Member: t.Member,
+				Gate: GatePreRestart, Reason: reasons.LeaderGoesLast, Member: t.Member,
 				Message: t.Member + " is the leader; it restarts after another member takes over",
 				Do:      "nothing; it transfers leadership automatically",
 			})
 		}
 		text += " while it is the leader: leadership cannot be transferred here"
 	}
-	if w := v.checkLimits("B", t.Member); w != nil {
+	if w := v.checkLimits(GatePreRestart, t.Member); w != nil {
 		return v.recordWait(w)
 	}
 	return v.TurnStep(t.Member, tracking.Restarting, text, func(n *tracking.Turn) {
@@ -136,7 +140,7 @@ func (v *View) healthGate(t tracking.Turn) Step {
 		return Step{Wait: v.nextTurnDeadline()}
 	case !v.Healthy(t.Member):
 		return v.recordWait(&tracking.Waiting{
-			Gate: "C", Reason: reasons.NotBackYet, Member: t.Member,
+			Gate: GateHealth, Reason: reasons.NotBackYet, Member: t.Member,
 			Message: t.Member + " restarted, and then stopped answering",
 			Do:      "look at the log of " + t.Member,
 		})
@@ -145,7 +149,7 @@ func (v *View) healthGate(t tracking.Turn) Step {
 			fmt.Sprintf("%s restarted, but is not running the binary that this run installs", t.Member))
 	case e.Trouble != "":
 		return v.recordWait(&tracking.Waiting{
-			Gate: "C", Reason: e.Reason, Member: t.Member, Message: t.Member + " " + e.Trouble,
+			Gate: GateHealth, Reason: e.Reason, Member: t.Member, Message: t.Member + " " + e.Trouble,
 			Do: "look at the log of " + t.Member,
 		})
 	case !e.AnalyzedUntil.IsZero() && (t.Canary || v.Local.HealthyFor[t.Member] >= v.Plan.Rules.MinHealthy):
@@ -154,7 +158,7 @@ func (v *View) healthGate(t tracking.Turn) Step {
 		return v.recordWait(unconfirmedWait(t.Member, "has not reported the end of its trial, and may be stuck"))
 	case v.Local.HealthyFor[t.Member] < v.Plan.Rules.MinHealthy, e.Soaking:
 		return v.recordWait(&tracking.Waiting{
-			Gate: "C", Reason: reasons.Soaking, Member: t.Member,
+			Gate: GateHealth, Reason: reasons.Soaking, Member: t.Member,
 			Message: fmt.Sprintf("%s is healthy; it must stay healthy for %s", t.Member, formatDuration(v.Plan.Rules.MinHealthy)),
 			Until:   v.Now.Add(v.Plan.Rules.MinHealthy - v.Local.HealthyFor[t.Member]), Owner: "when it is accepted, if it stays healthy",
 			Do: "nothing",

@@ -64,7 +64,7 @@ func (v *View) transferLeadership(t tracking.Turn) Step {
 			return Step{} // Coordinate skips the trial
 		}
 		// The quorum must outlast a successor that crashes, and an earlier crash must be known.
-		if w := cmp.Or(v.laggingVoterWait("B", v.Self), v.quorumWithout("B", next)); w != nil {
+		if w := cmp.Or(v.laggingVoterWait(GatePreRestart, v.Self), v.quorumWithout(GatePreRestart, next)); w != nil {
 			w.Member = v.Self
 			return v.recordWait(w)
 		}

@@ -94,7 +94,7 @@ func (v *View) judgeLeader(t tracking.Turn) (s Step, ok bool) {
 		return v.endLeaderTrial(t, v.Self, "leader.accepted", "accepted as the leader; "+own.Version+" "+own.Text), true
 	}
 	return v.recordWait(&tracking.Waiting{
-		Gate: "B", Reason: reasons.LeaderOnTrial, Member: t.Member,
+		Gate: GatePreRestart, Reason: reasons.LeaderOnTrial, Member: t.Member,
 		Message: fmt.Sprintf("%s stays on %s while %s is on trial as the leader", t.Member, t.From, v.Self),
 		Do:      "nothing",
 	}), true

@@ -62,8 +62,8 @@ func (v *View) competingTurns(gate, member string) (turns []tracking.Turn) {
 			earlier = false
 			continue
 		}
-		first := earlier && t.State == tracking.Prepared && (t.Waiting == nil || t.Waiting.Gate == "B") && !v.isLeader(t.Member)
-		if gate != "B" || isRestarting(t) || first {
+		first := earlier && t.State == tracking.Prepared && (t.Waiting == nil || t.Waiting.Gate == GatePreRestart) && !v.isLeader(t.Member)
+		if gate != GatePreRestart || isRestarting(t) || first {
 			turns = append(turns, t)
 		}
 	}
@@ -155,7 +155,7 @@ func (v *View) competingVoter(member string) string {
 	if !v.holdsQuorum(member) {
 		return ""
 	}
-	for _, t := range v.competingTurns("B", member) {
+	for _, t := range v.competingTurns(GatePreRestart, member) {
 		if v.holdsQuorum(t.Member) {
 			return t.Member
 		}

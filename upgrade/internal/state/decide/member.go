@@ -235,7 +235,7 @@ func (v *View) advanceTurn(t tracking.Turn) Step {
 // restartRefused reports whether the pre-restart gate is currently refusing the restart request in t.
 func (v *View) restartRefused(t tracking.Turn) bool {
 	w := v.waitOf(t.Member)
-	return t.Asked != "" && w != nil && w.Gate == "B"
+	return t.Asked != "" && w != nil && w.Gate == GatePreRestart
 }
 
 // ReturnPermission returns the step that gives up an unusable permission to restart. The turn returns to the prepared state, and

@@ -105,7 +105,7 @@ func (v *View) laggingVoterWait(gate, member string) *tracking.Waiting {
 // unconfirmedWait returns the wait reason at the health gate for a member that has not confirmed its progress.
 func unconfirmedWait(member, why string) *tracking.Waiting {
 	return &tracking.Waiting{
-		Gate: "C", Reason: reasons.NoProgress, Member: member, Message: member + " " + why,
+		Gate: GateHealth, Reason: reasons.NoProgress, Member: member, Message: member + " " + why,
 		Do: "look at the log of " + member,
 	}
 }

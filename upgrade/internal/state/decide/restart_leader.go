@@ -40,7 +40,7 @@ func (v *View) coordinateRestart() Step {
 	case Permitted(t):
 	case !member || v.unableToRestart(t.Member), t.State == tracking.Prepared && v.mustTransfer(t.Member):
 		return v.revokeRestart()
-	case t.State == tracking.Prepared && v.viewForRestartGates(t.Member).checkLimits("B", t.Member) != nil:
+	case t.State == tracking.Prepared && v.viewForRestartGates(t.Member).checkLimits(GatePreRestart, t.Member) != nil:
 		return v.revokeRestart() // the admission gate then reports the cause
 	case t.State == tracking.Prepared:
 		return v.moveRestart(tracking.Restarting, func(t *tracking.Turn) { t.Answer = t.Asked })

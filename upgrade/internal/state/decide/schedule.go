@@ -264,7 +264,7 @@ func (v *View) waitForCheck(m cluster.Member) Step {
 		return v.recordWait(w)
 	case !v.Healthy(id):
 		return v.recordWait(&tracking.Waiting{
-			Gate: "A", Reason: reasons.MemberUnhealthy, Member: id, Because: []string{id},
+			Gate: GateAdmission, Reason: reasons.MemberUnhealthy, Member: id, Because: []string{id},
 			Message: id + " does not answer, and has not been checked",
 			Until:   v.Now.Add(left), Owner: "the run's timeout for " + id,
 			Do: "bring it back; the upgrade then continues automatically" + orRetryWithout(id),

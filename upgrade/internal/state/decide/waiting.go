@@ -38,7 +38,7 @@ func (v *View) recordWait(w *tracking.Waiting) Step {
 	if t != nil && w.Until.IsZero() {
 		w.Until, w.Owner = v.Now.Add(t.Budget-v.Local.Spent[w.Member]), "the run's timeout for "+w.Member
 	}
-	if old != nil && old.Gate == w.Gate && (old.Reason == w.Reason || w.Gate == "A") {
+	if old != nil && old.Gate == w.Gate && (old.Reason == w.Reason || w.Gate == GateAdmission) {
 		w.Since = old.Since
 	}
 	switch {
