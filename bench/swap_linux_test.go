@@ -205,7 +205,7 @@ func BenchmarkStage(b *testing.B) {
 		ours = append(ours, slowestWriteBeside(b, "stage", clean(b)))
 		its = append(its, slowestWriteBeside(b, "stage-copy", clean(b)))
 	}
-	table = append(table, line{"Staging: slowest durable write of the host meanwhile",
+	table = append(table, line{"Staging: slowest durable write of the application meanwhile",
 		figure{took: median(ours)}, baseline, figure{took: median(its)}})
 }
 

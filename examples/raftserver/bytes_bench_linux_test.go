@@ -63,11 +63,11 @@ func BenchmarkBytes(b *testing.B) {
 	}
 	binaries := float64(len(first) * upgrades)
 	b.ReportMetric(0, "ns/op")
-	b.ReportMetric(float64(read[1]+read[2])/2/binaries, "read/program")
-	b.ReportMetric(float64(written[1]+written[2])/2/binaries, "written/program")
-	b.ReportMetric(float64(read[0])/binaries, "uploader-read/program")
-	b.ReportMetric(float64(written[0])/binaries, "uploader-written/program")
-	b.ReportMetric(float64(packed)/binaries, "archive/program")
+	b.ReportMetric(float64(read[1]+read[2])/2/binaries, "read/binary")
+	b.ReportMetric(float64(written[1]+written[2])/2/binaries, "written/binary")
+	b.ReportMetric(float64(read[0])/binaries, "uploader-read/binary")
+	b.ReportMetric(float64(written[0])/binaries, "uploader-written/binary")
+	b.ReportMetric(float64(packed)/binaries, "archive/binary")
 }
 
 // processIO returns the bytes that a process and the children it has waited for have passed to read and write.
