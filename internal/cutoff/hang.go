@@ -11,7 +11,8 @@ const stopAfterHang = 5 * time.Second
 
 type hangKey struct{}
 
-// Hang marks ctx as belonging to the automatic rollback of a binary whose requests hang.
+// Hang marks ctx as belonging to the automatic rollback of a binary whose requests hang. [ShortAfterHang] then shortens
+// the wait for the application's Stop hook.
 func Hang(ctx context.Context) context.Context { return context.WithValue(ctx, hangKey{}, true) }
 
 // ShortAfterHang wraps stop so that it is abandoned after a few seconds if its context was marked by [Hang]. It is used

@@ -26,7 +26,7 @@ func Log(to Logger) Logger {
 	return &logger{debug: to.Debug, info: to.Info, warn: to.Warn, fail: to.Error}
 }
 
-// Warnings is like [Log], but wraps a Warner.
+// Warnings wraps a Warner so that a blocked logger cannot stall its caller, as [Log] does for a Logger.
 func Warnings(to Warner) Warner {
 	if l, ok := to.(Logger); ok {
 		return Log(l)

@@ -9,7 +9,8 @@ func Restart(ctx context.Context, id string) context.Context {
 	return context.WithValue(ctx, restartKey{}, id)
 }
 
-// RestartID returns the ID that [Restart] stored in ctx, or "" if there is none.
+// RestartID returns the ID of the rolling restart (a restart without a new binary) to which ctx belongs, or "" if there
+// is none. See [Restart].
 func RestartID(ctx context.Context) string {
 	id, _ := ctx.Value(restartKey{}).(string)
 	return id

@@ -12,12 +12,13 @@ var ErrNeedsExec = errors.New("only a restart by exec is possible")
 
 type rollbackKey struct{}
 
-// Rollback marks ctx as belonging to a rollback.
+// Rollback marks ctx as belonging to a rollback. The restart code then overrides obstacles that would fail an upgrade,
+// such as unfinished requests.
 func Rollback(ctx context.Context) context.Context {
 	return context.WithValue(ctx, rollbackKey{}, new(atomic.Int64))
 }
 
-// InRollback reports whether ctx was marked by [Rollback].
+// InRollback reports whether ctx belongs to a restart that rolls back to an earlier binary; see [Rollback].
 func InRollback(ctx context.Context) bool { return ctx.Value(rollbackKey{}) != nil }
 
 // Unfinished returns the counter in which the drain of a rollback stores how many requests it has left in flight. ctx

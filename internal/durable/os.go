@@ -20,6 +20,7 @@ func (OS) Create(path string) (File, error) {
 	return &osFile{f, NewWriteBehind(f)}, nil
 }
 
+// Open opens a regular file for reading. It refuses symbolic links on Unix, and does not block on a FIFO.
 func (OS) Open(path string) (File, error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|noFollow|nonBlock, 0)
 	if err != nil {
@@ -68,4 +69,5 @@ func (f *osFile) Stat() (Info, error) {
 	return InfoOf(info), nil
 }
 
+// Close waits for any background sync, and closes the file.
 func (f *osFile) Close() error { return errors.Join(f.behind.Wait(), f.f.Close()) }

@@ -31,6 +31,8 @@ func (f *osFile) control(op string, do func(fd int) error) error {
 	return nil
 }
 
+// Allocate reserves size bytes, so that a full disk is detected before the first write. It does nothing if fallocate(2)
+// is unsupported or forbidden.
 func (f *osFile) Allocate(size int64) error {
 	if size <= 0 {
 		return nil
@@ -42,6 +44,7 @@ func (f *osFile) Allocate(size int64) error {
 	return err
 }
 
+// Share makes f a copy-on-write clone (reflink) of from, which copies the file without using more disk space.
 func (f *osFile) Share(from syscall.Conn) error {
 	raw, err := from.SyscallConn()
 	if err != nil {

@@ -7,8 +7,10 @@ import (
 	"syscall"
 )
 
+// Allocate does nothing, because reserving disk space is implemented only on Linux.
 func (f *osFile) Allocate(int64) error { return nil }
 
+// Share always fails, because copy-on-write clones of files are implemented only on Linux.
 func (f *osFile) Share(syscall.Conn) error { return errors.ErrUnsupported }
 
 func (f *osFile) Xattrs() (map[string][]byte, error) { return nil, nil }

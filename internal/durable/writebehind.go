@@ -48,7 +48,8 @@ func NewWriteBehind(f SyncWriter) *WriteBehind {
 	return &WriteBehind{f: f, step: firstStep, latency: time.Second}
 }
 
-// Write writes p to the file. If a full step is unsynced, it first waits for the previous sync and starts the next.
+// Write writes p to the file. Once b.step bytes are unsynced, it first waits for the previous background sync and
+// starts the next, so that unsynced data never piles up and delays the application's own syncs.
 func (b *WriteBehind) Write(p []byte) (int, error) {
 	if b.pending >= b.step && b.Wait() == nil {
 		b.beginSync()
@@ -72,8 +73,8 @@ func (b *WriteBehind) beginSync() {
 	}()
 }
 
-// Wait waits for the background sync, if any, and adapts the step size to its duration. It returns the first error of
-// any sync.
+// Wait waits for the background sync, if any, and adapts the number of bytes between syncs to its duration. It returns
+// the first error of any sync.
 func (b *WriteBehind) Wait() error {
 	if b.syncing != nil {
 		s := <-b.syncing

@@ -10,7 +10,8 @@ import "context"
 
 type key struct{}
 
-// With returns a connection context in which [Awaited] returns the result of awaited.
+// With returns a connection context in which [Awaited] returns the result of awaited. An HTTP server uses it to notify
+// long polls that a drain is waiting for them.
 func With(ctx context.Context, awaited func() <-chan struct{}) context.Context {
 	return context.WithValue(ctx, key{}, awaited)
 }
@@ -26,13 +27,14 @@ func Awaited(ctx context.Context) <-chan struct{} {
 
 type prolongKey struct{}
 
-// Prolong returns a context that makes the lame-duck phase of a drain last at least until end is closed.
+// Prolong returns a context that makes the lame-duck phase of a drain last at least until end is closed. In that phase
+// the server still accepts clients, which gives a load balancer time to stop sending them.
 func Prolong(ctx context.Context, end <-chan struct{}) context.Context {
 	return context.WithValue(ctx, prolongKey{}, end)
 }
 
 // AwaitEnd waits until the channel that [Prolong] stored in ctx is closed, and returns at once if there is none. If ctx
-// is done first, it returns the cause.
+// is done first, it returns the cause. A drain calls it before it stops accepting clients.
 func AwaitEnd(ctx context.Context) error {
 	end, ok := ctx.Value(prolongKey{}).(<-chan struct{})
 	if !ok {

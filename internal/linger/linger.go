@@ -48,14 +48,15 @@ type Work struct {
 
 type key struct{}
 
-// With returns ctx with its hooks changed by edit.
+// With returns a copy of ctx whose hand-over settings and callbacks are changed by edit. The restart method reads them
+// with [From].
 func With(ctx context.Context, edit func(*Hooks)) context.Context {
 	h := From(ctx)
 	edit(&h)
 	return context.WithValue(ctx, key{}, h)
 }
 
-// From returns the hooks of ctx.
+// From returns the hand-over settings and callbacks that [With] stored in ctx, or the zero Hooks.
 func From(ctx context.Context) Hooks {
 	h, _ := ctx.Value(key{}).(Hooks)
 	return h

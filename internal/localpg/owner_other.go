@@ -11,6 +11,7 @@ import (
 // An owner is the user that PostgreSQL runs as. On this system it is always the current user.
 type owner struct{}
 
+// findOwner returns the user to run PostgreSQL as, which on this system is always the current user.
 func findOwner() (owner, error) { return owner{}, nil }
 
 func (owner) makeDir(parent string) (string, error) {
@@ -21,4 +22,5 @@ func (owner) makeDir(parent string) (string, error) {
 	return filepath.Abs(dir)
 }
 
+// apply does nothing, because PostgreSQL runs as the current user on this system.
 func (owner) apply(*exec.Cmd) {}

@@ -35,7 +35,8 @@ type marker struct {
 // Checksums reports whether the state machine offers a checksum.
 func (o *Observer) Checksums() bool { return o.machine != nil }
 
-// Expect arranges for the checksum to be computed when the log entry with the marker text is applied. It replaces any
+// Expect arranges for the checksum to be computed when the log entry with the marker text is applied. The marker is a
+// random value in the log, which makes all replicas compute their checksums at the same position. It replaces any
 // marker that was expected before.
 func (o *Observer) Expect(text string) {
 	if o.Checksums() {
@@ -43,10 +44,12 @@ func (o *Observer) Expect(text string) {
 	}
 }
 
-// IsMarker reports whether the log entry is the first write of the marker passed to [Observer.Expect].
+// IsMarker reports whether the log entry is the first write of the marker passed to [Observer.Expect]. That entry is
+// the position at which the replicas compute checksums of their state, to compare them.
 func (o *Observer) IsMarker(entry []byte) bool { return o.expected(entry) != nil }
 
-// expected returns the pending checksum marker if the log entry writes it for the first time, and otherwise nil.
+// expected returns the pending checksum marker if the log entry writes it for the first time, and otherwise nil. A
+// marker identifies the log position at which the replicas compare their state.
 func (o *Observer) expected(entry []byte) *marker {
 	m := o.marker.Load()
 	if m == nil || !bytes.HasSuffix(entry, m.text) { // the value is the end of an entry
@@ -60,8 +63,8 @@ func (o *Observer) expected(entry []byte) *marker {
 	}
 }
 
-// Marked computes the state machine's checksum if the log entry writes the marker passed to [Observer.Expect]. All
-// earlier entries must be applied.
+// Marked computes the state machine's checksum if the log entry writes the marker passed to [Observer.Expect]. Each
+// replica does so at the same entry, which makes the checksums comparable. All earlier entries must be applied.
 func (o *Observer) Marked(entry []byte) {
 	m := o.expected(entry)
 	if m == nil {

@@ -82,6 +82,7 @@ func (o *Observer) Rejections() Rejections {
 	return r
 }
 
+// covers reports whether r knows the result of the log entry at index, whether applied or rejected.
 func (r Rejections) covers(index uint64) bool { return r.Since < index && index <= r.Last }
 
 // Compare looks up the entries that r has rejected in the results of other replicas. diverged is the first one that
@@ -103,19 +104,22 @@ func (r Rejections) Compare(others ...Rejections) (diverged, shared uint64) {
 	return diverged, shared
 }
 
-// Restoring notes that the state is being replaced by a snapshot.
+// Restoring notes that the state is being replaced by a snapshot. The results of earlier log entries are no longer
+// reported.
 func (o *Observer) Restoring() {
 	o.last.Store(0)
 	o.rebuilt.Store(true)
 }
 
 // Rebuilt reports whether this process has built its state from a snapshot and the log, rather than found it on disk.
+// Only a rebuild can undo the damage that a faulty binary did to the state.
 func (o *Observer) Rebuilt() bool { return o.rebuilt.Load() }
 
 // ErrPostponed is returned by [Observer.Snapshotting] while snapshots are postponed.
 var ErrPostponed = errors.New("snapshots are postponed while an upgrade is on trial, for ten minutes at most")
 
-// Postpone refuses snapshots until the given time. The zero time allows them again.
+// Postpone refuses snapshots until the given time, so that the state of an unproven binary is not made permanent. The
+// zero time allows them again.
 func (o *Observer) Postpone(until time.Time) { o.postponed.Store(&until) }
 
 // Snapshotting records that a snapshot is about to be taken, or returns [ErrPostponed] if none may be taken now.
@@ -128,4 +132,5 @@ func (o *Observer) Snapshotting() error {
 }
 
 // Snapshotted reports whether this process has begun a snapshot since its count of rejected log entries reached failed.
+// Such a snapshot may contain the damage from those rejections.
 func (o *Observer) Snapshotted(failed uint64) bool { return o.snapshot.Load() > failed }

@@ -37,6 +37,8 @@ func newReader(r io.Reader, yield func()) *reader {
 	return &reader{r: r, yield: yield, backoff: minBackoff, until: time.Now().Add(TimeSlice)}
 }
 
+// Read reads from the underlying reader, but first yields to other goroutines if its time slice is over. A slow yield
+// lengthens the next slice, so that the reader still makes progress on a busy server.
 func (r *reader) Read(p []byte) (int, error) {
 	if begun := time.Now(); !begun.Before(r.until) {
 		r.yield()

@@ -16,7 +16,8 @@ func initialEnviron() []string {
 	return strings.Split(strings.TrimSuffix(string(b), "\x00"), "\x00")
 }
 
-// Clean makes [Environ] ignore the environment variables that the application has set since the start.
+// Clean makes [Environ] ignore the environment variables that the application has set since the start. The next binary
+// then does not inherit them.
 func Clean() {
 	process.Lock()
 	defer process.Unlock()

@@ -76,7 +76,8 @@ func (s Start) WorkDir() (string, error) {
 	return s.Dir, err
 }
 
-// AddChild notes that the library has started the child process pid.
+// AddChild notes that the library has started the child process pid. [Children] then does not list it as one of the
+// application's.
 func AddChild(pid int) {
 	process.Lock()
 	defer process.Unlock()

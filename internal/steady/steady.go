@@ -43,6 +43,7 @@ func (c *Clock) wall(now time.Time) time.Time {
 // Stepped returns how far the wall clock has jumped in total since [New], relative to the monotonic clock.
 func (c *Clock) Stepped() time.Duration { return c.stepped(time.Now()) }
 
+// stepped returns how far the wall clock has jumped between New and now, relative to the monotonic clock.
 func (c *Clock) stepped(now time.Time) time.Duration {
 	return c.wall(now).Sub(c.wallStart) - now.Sub(c.start)
 }

@@ -10,7 +10,8 @@ func WithStarts(ctx context.Context, n int) context.Context {
 	return context.WithValue(ctx, startsKey{}, n)
 }
 
-// Starts returns the number of starts that [WithStarts] stored in ctx, or the default otherwise.
+// Starts returns how often a supervisor must start a crashing binary until it is rolled back, as stored by
+// [WithStarts]. If ctx has no such number, it returns otherwise.
 func Starts(ctx context.Context, otherwise int) int {
 	if n, ok := ctx.Value(startsKey{}).(int); ok {
 		return n

@@ -68,7 +68,8 @@ type process struct {
 // A table finds a process by its PID. It returns the zero process for one that is gone or hidden.
 type table func(pid int) process
 
-// of implements [Of]: it walks up from pid through scripts and init processes, looking for a supervisor. label is the
+// of implements [Of]: it walks up from pid through scripts and init processes, looking for a supervisor. It returns the
+// supervisor's name and PID, or else the parent's; first reports that a container may stop when pid exits. label is the
 // value of launchd's XPC_SERVICE_NAME.
 func (t table) of(pid int, label string) (name string, waits int, first bool) {
 	if pid == 1 {

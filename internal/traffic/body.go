@@ -24,7 +24,8 @@ type body struct {
 	brokenOff atomic.Bool    // a Read has failed because of the client
 }
 
-// callWithBody returns a call, and the request for its handler, in one allocation.
+// callWithBody returns the tracking state for r, and a copy of r for the handler, whose body detects aborted uploads
+// and exceeded size limits. Both share one allocation.
 func callWithBody(r *http.Request) (*call, *http.Request) {
 	both := new(struct {
 		c call
@@ -36,6 +37,8 @@ func callWithBody(r *http.Request) (*call, *http.Request) {
 	return &both.c, &b.request
 }
 
+// Read reads from the request body, and notes whether the client has aborted it. If the read fills a shortened buffer,
+// it also notes the caller, by which enforceLimit recognizes an http.MaxBytesReader that has exceeded its limit.
 func (b *body) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	var caller [1]uintptr

@@ -48,8 +48,8 @@ type Observer interface {
 	Observe(status int, header http.Header, flushed bool)
 }
 
-// Serve calls next and counts the request. If next leaves a hijacked connection behind, that is an open stream until
-// closed is called. Otherwise closed is nil.
+// Serve calls next, and counts the request and its result for canary analysis. A hijacked connection that outlives next
+// counts as an open stream until the caller calls closed. For other requests, closed is nil.
 func (m *Meter) Serve(next http.Handler, w http.ResponseWriter, r *http.Request) (closed func()) {
 	observer, _ := next.(Observer)
 	// PRI is the preface of HTTP/2, for a handler that hijacks the connection and serves its requests out of sight.
@@ -100,7 +100,7 @@ func (m *Meter) Serve(next http.Handler, w http.ResponseWriter, r *http.Request)
 func (c *call) streams() bool { return c.cohorts[0] != nil }
 
 // settle marks the request as counted, and records whether it used TLS. It returns false if the request was already
-// counted or withdrawn.
+// counted or excluded from the counts, so that no request gets two results.
 func (c *call) settle() bool {
 	if c.settled.Load() || c.settled.Swap(true) {
 		return false
@@ -170,7 +170,8 @@ func Ignore(ctx context.Context) { withdraw(ctx) }
 // server do not count as dropped.
 type Internal struct{ http.Handler }
 
-// HealthCheck marks the request of ctx as a health check, which sets only Sample.Reached.
+// HealthCheck excludes the request of ctx from the counts, as a health check. It then only shows that the server is
+// reachable (Sample.Reached).
 func HealthCheck(ctx context.Context) {
 	if m := withdraw(ctx); m != nil {
 		m.Reach()

@@ -81,7 +81,8 @@ func (m *Meter) Active() <-chan struct{} {
 	return m.active
 }
 
-// edit replaces the Meter's own table by a copy that change has edited.
+// edit applies change to a copy of the Meter's route table, and swaps that in atomically, so that requests need no
+// lock. It retries after a concurrent edit.
 func (m *Meter) edit(change func(routes map[string]*route)) {
 	for {
 		old := m.tables[0].Load()
@@ -194,7 +195,8 @@ func (m *Meter) Drop(p Protocol) {
 	}
 }
 
-// Reach records that a request or health check has reached the application. See Sample.Reached.
+// Reach records that a request or health check has reached the application, which proves that clients can connect. See
+// Sample.Reached.
 func (m *Meter) Reach() {
 	if !m.off() {
 		m.unjudged.begun.Add(1)
@@ -210,7 +212,7 @@ func (m *Meter) LostPort() {
 	}
 }
 
-// OpenJobs returns how many calls of Request are not done. A disabled Meter has none.
+// OpenJobs returns how many jobs were begun with [Meter.Request] and have not finished. A disabled Meter has none.
 func (m *Meter) OpenJobs() int { return int(m.jobs.Load()) }
 
 // Request counts a request or job of a protocol other than HTTP. Call done with its error; only the first call counts.

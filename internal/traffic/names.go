@@ -96,8 +96,8 @@ func endpointOf(pattern, path string) string {
 }
 
 // appendShape appends a generalized form of path to name, in printable ASCII: IDs become ":id", and an overlong tail
-// becomes "...". known is the tree of the method's existing routes, and may be nil. A segment becomes "*" where that
-// tree has a variable and no exact match.
+// becomes "...". Similar requests are thus counted under one route name. known is the tree of the method's existing
+// routes, and may be nil. A segment becomes "*" where that tree has a variable and no exact match.
 func appendShape(name []byte, known *node, path string) []byte {
 	if path == "" || path == "/" {
 		return append(name, '/')
@@ -152,7 +152,8 @@ func isWord(segment string) bool {
 }
 
 // appendPrefix appends the route name that the older library version 9f6fcb3c gives to a request: its method, and up to
-// three path segments before the first ID.
+// three path segments before the first ID. It is needed to compare traffic with a baseline that such a version has
+// recorded.
 func appendPrefix(name []byte, method, path string) []byte {
 	if len(method) > 16 || !isWord(method) {
 		method = "OTHER"

@@ -16,7 +16,8 @@ type pending struct {
 	method, path string            // without a method, path is the name of the route
 }
 
-// begin counts the start of a request on its route in each active table.
+// begin counts the start of a request, and returns the state needed to count its end. The request is counted once by
+// the Meter's own routes, and once by those of each baseline that it is compared with.
 func (m *Meter) begin(method, path string) pending {
 	p := pending{meter: m, began: time.Since(m.epoch), method: method, path: path}
 	for i := range m.tables {
@@ -57,7 +58,7 @@ func (p *pending) withdraw() {
 }
 
 // learn moves a successful request to a more specific route in the Meter's own table, and creates that route if
-// necessary. pattern is the router's pattern, or "".
+// necessary. This is how the Meter discovers the application's endpoints. pattern is the router's pattern, or "".
 func (p *pending) learn(r result, pattern string) {
 	m, from := p.meter, p.routes[0]
 	if known := from.pattern.Load(); known != nil && *known == pattern {
@@ -72,8 +73,9 @@ func (p *pending) learn(r result, pattern string) {
 	}
 }
 
-// move is the slow path of learn. It derives a route name for the request, creates the route if the table is not full,
-// and moves the request there. For an unsuccessful request it only remembers the name.
+// move recounts a request under a route of its own, which it names after the router's endpoint or the path, and creates
+// if the table is not full. An unsuccessful request creates no route, since any client can invent paths. Only its name
+// is remembered, to show later that the route failed before its first success.
 func (p *pending) move(r result, t *table, pattern, endpoint string) {
 	m, from := p.meter, p.routes[0]
 	var buf [maxName]byte
@@ -122,11 +124,13 @@ type misses struct {
 	hashes [1024]atomic.Uint64
 }
 
+// add remembers that a request failed on the route name before that route had counters. It may evict another name.
 func (m *misses) add(name []byte) {
 	hash := maphash.Bytes(m.seed, name)
 	m.hashes[hash%uint64(len(m.hashes))].Store(hash)
 }
 
+// has reports whether a request is known to have failed on the route name before that route had counters.
 func (m *misses) has(name []byte) bool {
 	hash := maphash.Bytes(m.seed, name)
 	return m.hashes[hash%uint64(len(m.hashes))].Load() == hash

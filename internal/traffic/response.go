@@ -105,7 +105,7 @@ func (c *call) late(age time.Duration) bool {
 }
 
 // byStatus classifies the request by its status code. It counts as failed if the client disconnected before the
-// response began.
+// response began. A redirect is a success only after a write, such as a POST; for a GET or HEAD it counts as rejected.
 func (c *call) byStatus() result {
 	reads := c.method == http.MethodGet || c.method == http.MethodHead
 	switch {

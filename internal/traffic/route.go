@@ -93,7 +93,8 @@ func setBits(word *atomic.Uint32, bits uint32) {
 	}
 }
 
-// note counts an unsuccessful result. For a success it only records the kind, and the caller counts it.
+// note counts a failed or rejected request. For a success it only records whether the response had a body, because the
+// caller counts successes itself.
 func (r *route) note(res result) {
 	switch res {
 	case rejected:
@@ -114,7 +115,8 @@ func (r *route) end(res result, latency time.Duration) {
 	}
 }
 
-// beginStream counts a newly opened stream, and returns its cohort for endStream.
+// beginStream counts a streaming response that has just begun. It returns the counter of the open streams that began in
+// this second, which the caller passes to endStream.
 func (r *route) beginStream(latency time.Duration) *cohort {
 	c := r.newest.Load()
 	c.open.Add(1)
@@ -122,7 +124,8 @@ func (r *route) beginStream(latency time.Duration) *cohort {
 	return c
 }
 
-// endStream removes a stream from its cohort c, and counts it as finished or aborted.
+// endStream counts a streaming response as finished or aborted, and subtracts it from c, the open streams that began in
+// the same second. Routes of an older library version judge only the status, and so count no aborts.
 func (r *route) endStream(c *cohort, res result) {
 	if c.open.Add(-1); r.byStatus {
 		res = good
@@ -151,9 +154,9 @@ func (r *route) take() Counts {
 	return n
 }
 
-// takeStreams adds the streams to n. A stream succeeds when it begins, but a release that aborts each one soon after
-// would then succeed in every second. After an abort, new streams are therefore withheld until some response on the
-// route is complete or has lasted.
+// takeStreams adds the route's streaming responses of the last second to n. A stream succeeds when it begins, but a
+// release that aborts each one soon after would then succeed in every second. After an abort, new streams are therefore
+// withheld until some response on the route is complete or has lasted.
 func (r *route) takeStreams(n *Counts) {
 	aborted, finished := r.aborted.Swap(0), r.finished.Swap(0)
 	begun, logLatency := r.streams.take()

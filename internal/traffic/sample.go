@@ -102,7 +102,8 @@ type Sample struct {
 	views [views]map[string]Counts
 }
 
-// In returns a copy of s whose Routes are the counts of view v.
+// In returns a copy of s whose requests are grouped by the routes of the previous binary or leader, as v selects, so
+// that they can be compared with that process's baseline.
 func (s Sample) In(v View) Sample {
 	s.Routes = s.views[v]
 	return s

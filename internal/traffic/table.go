@@ -112,7 +112,8 @@ func (n *node) match(path string) (r *route) {
 	return cmp.Or(r, n.rest)
 }
 
-// find returns the route of a request, or that of Other. Without a method, path is the name of the route.
+// find returns the counters for a request's route, or the catch-all counters if no route matches. For work other than
+// HTTP, method is "" and path is the name of the route.
 func (t *table) find(method, path string) (r *route) {
 	switch {
 	case method == "":
@@ -131,7 +132,7 @@ func (t *table) byPrefix(method, path string) *route {
 	return t.routes[string(appendPrefix(buf[:0], method, path))]
 }
 
-// take returns the counts of the routes that are not idle.
+// take returns and resets the request counts of all routes, by name. It omits idle routes.
 func (t *table) take() map[string]Counts {
 	all := map[string]Counts{}
 	add := func(name string, r *route) {

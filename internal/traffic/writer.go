@@ -132,6 +132,7 @@ func (w fullWrapper) SetWriteDeadline(t time.Time) error {
 
 func (w fullWrapper) Flush() { _ = w.FlushError() }
 
+// FlushError flushes the response, which from then on counts as a stream. The first flush also notifies the Observer.
 func (w fullWrapper) FlushError() error {
 	if w.c.beginStream(); w.c.watch != nil {
 		w.c.watch.Observe(int(w.c.status), w.c.header, true)
@@ -142,6 +143,7 @@ func (w fullWrapper) FlushError() error {
 	return err
 }
 
+// Hijack hands the connection to the handler, and counts it as an open stream.
 func (w http1Wrapper) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	conn, buffered, err := w.c.real.(http.Hijacker).Hijack()
 	if err == nil {
@@ -151,6 +153,7 @@ func (w http1Wrapper) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	return conn, buffered, err
 }
 
+// ReadFrom copies src to the response, and records its size and any connection failure for the request's result.
 func (w http1Wrapper) ReadFrom(src io.Reader) (int64, error) {
 	before := w.c.status
 	w.c.respond(http.StatusOK)

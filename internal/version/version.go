@@ -102,4 +102,5 @@ func at(list []uint64, i int) uint64 {
 	return 0
 }
 
+// isNumber reports whether the version suffix pre has only digits and separators.
 func isNumber(pre string) bool { return strings.Trim(pre, "-.0123456789") == "" }

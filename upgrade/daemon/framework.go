@@ -85,9 +85,10 @@ func (s *Server) Start() error {
 	return err
 }
 
-// asServer returns a serve function that blocks until the framework returns or ctx, the context of Run, is done. If a
-// signal made the framework return, the function also waits for that signal to cancel ctx. Otherwise the exit would not
-// count as requested, and a binary on trial would be charged with a crash.
+// asServer returns a serve function that blocks until the framework returns or ctx, the context of Run, is done. Run
+// thereby shuts down when the application's framework does, as it would for any server. If a signal made the framework
+// return, the function also waits for that signal to cancel ctx. Otherwise the exit would not count as requested, and a
+// binary on trial would be charged with a crash.
 func (f *framework) asServer(ctx context.Context) func() error {
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
@@ -127,8 +128,9 @@ type shutdown struct {
 	over    context.Context // done once Run has returned or called Upgrade.Stop
 }
 
-// trackShutdown records the state that AwaitDrain needs, until release is called. ctx is the context of Run. It wraps
-// *stop, the Upgrade.Stop hook, so that AwaitDrain never blocks inside that hook.
+// trackShutdown watches for SIGTERM and SIGINT, so that AwaitDrain can detect a shutdown and wait for its drain. It
+// does so until release is called. ctx is the context of Run. It wraps *stop, the Upgrade.Stop hook, so that AwaitDrain
+// never blocks inside that hook.
 func (s *Server) trackShutdown(ctx context.Context, stop *func(context.Context) error) (release func()) {
 	over, end := context.WithCancel(context.Background())
 	if hook := *stop; hook != nil {

@@ -113,7 +113,8 @@ func (s *Server) Run(ctx context.Context) error {
 	return s.run(ctx, framework)
 }
 
-// begin marks the server as running, and fails if it already is. It returns the framework of Main, or nil without one.
+// begin marks the server as running, and fails if it already is. If the application runs under Main, it returns the
+// channels by which Main and Run await each other, and otherwise nil.
 func (s *Server) begin() (*framework, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

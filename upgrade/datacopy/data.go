@@ -80,7 +80,7 @@ func New(c Config) *Data {
 	return &Data{Config: c, dir: dir}
 }
 
-// files returns the internal file set, which it creates from d.Config on first use.
+// files returns the object that copies and restores the application's data. It is created from d.Config on first use.
 func (d *Data) files() *datafiles.Set {
 	d.once.Do(func() {
 		d.set = datafiles.New(datafiles.Config{

@@ -232,7 +232,9 @@ func (m *collector) collectTurns(r tracking.Run, setTime func(*prometheus.Desc, 
 	}
 }
 
-// unhealthy reports whether the member of t has restarted, and its new binary is not known to be healthy.
+// unhealthy reports whether the member of t has restarted, and its new binary is not known to be healthy. Only then is
+// its deadline for an automatic rollback exported. Soaking means that the binary is healthy and under observation, and
+// Stopping that the old one still runs.
 func unhealthy(r tracking.Run, t tracking.Turn) bool {
 	w := t.Waiting
 	if r.Waiting != nil && r.Waiting.Member == t.Member {

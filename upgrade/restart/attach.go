@@ -192,8 +192,9 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// awaited implements lameduck.Awaited. It marks the current request as a long poll, and returns a channel that is
-// closed when a drain begins. It returns nil if the lame-duck phase will not wait for this connection.
+// awaited lets a long poll respond early when a restart is waiting for it; see lameduck.Awaited. It marks the current
+// request as a long poll, and returns a channel that is closed when a drain begins. It returns nil if the drain need
+// not wait to send Connection: close, because that header is already set or the connection uses HTTP/2.
 func (t *tracker) awaited() <-chan struct{} {
 	t.mu.Lock()
 	if t.reqs != nil {
@@ -208,7 +209,8 @@ func (t *tracker) awaited() <-chan struct{} {
 	return t.s.lameDuckBegun
 }
 
-// addRequest registers q as being served on this connection. major is the request's major HTTP version.
+// addRequest registers q as being served on this connection, so that a drain waits for it. major is the request's major
+// HTTP version.
 func (t *tracker) addRequest(q *request, major int) {
 	t.mu.Lock()
 	q.next = t.reqs

@@ -40,8 +40,8 @@ type successor struct {
 	statusKnown      bool // status is valid
 }
 
-// spawn starts the binary at path as the new process of a hand-over, and passes it the sockets, files and p. The
-// process becomes a child of this process, or of systemd.
+// spawn starts the binary at path as the new process of a hand-over, and passes it the sockets, files and p, the
+// statistics of this restart. The process becomes a child of this process, or of systemd.
 func (s *Sockets) spawn(ctx context.Context, path string, p predecessor) (*successor, error) {
 	dir, err := s.start.WorkDir()
 	if err != nil {
@@ -88,7 +88,8 @@ func (s *Sockets) spawn(ctx context.Context, path string, p predecessor) (*succe
 
 // successorEnvAndFiles returns the environment and the descriptors for the new process of a hand-over. The standard
 // streams come first, then the service manager's sockets with their original numbers, then the other files, and last
-// theirs, the successor's end of the link. The caller must call done after the fork, even if that fails.
+// theirs, the successor's end of the socket pair between both processes, which it recognizes by nonce. The caller must
+// call done after the fork, even if that fails.
 func (s *Sockets) successorEnvAndFiles(path string, p predecessor, theirs int, nonce string) (env []string, files []uintptr, done func(), err error) {
 	var dups []int
 	done = func() {
@@ -146,7 +147,8 @@ func (c *successor) wait() {
 	}
 }
 
-// readMessages reads from the link until it is closed, and closes c.ready and c.confirmed as those messages arrive.
+// readMessages reads the new process's progress messages during a hand-over, until their socket is closed. It closes
+// c.ready when that process is ready to serve, and c.confirmed when its binary is accepted.
 func (c *successor) readMessages() {
 	defer close(c.linkClosed)
 	ready := sync.OnceFunc(func() { close(c.ready) })

@@ -75,7 +75,8 @@ func (g *gate) wrapConn(c net.Conn) net.Conn {
 	}
 }
 
-// newTracker registers a connection that g has accepted. Both arguments are nil for a listener that is not from s.
+// newTracker starts tracking the connection raw, which the listener g has accepted, so that a drain can wait for it.
+// Both arguments are nil if the application opened the listener without s.
 func (s *Sockets) newTracker(raw net.Conn, g *gate) *tracker {
 	t := &tracker{s: s, raw: raw, gate: g, accepted: s.now(), closed: make(chan struct{})}
 	t.state.Store(noState)
@@ -104,6 +105,7 @@ func (t *tracker) markClosed() {
 		if t.raw != nil {
 			t.s.hijacked.Delete(t.raw.LocalAddr())
 		}
+		// Count a client that left because a drain asked it to; see Report.Retired.
 		if t.askedToClose.Load() && http.ConnState(t.state.Load()) != http.StateHijacked {
 			t.s.retired.Add(1)
 		}
@@ -124,8 +126,9 @@ func (t *tracker) afterClose(f func()) {
 	f()
 }
 
-// read implements Read for a tracked connection, and notes the client's activity. If freeze interrupts the read and the
-// connection is still idle, read blocks until the connection is thawed or closed.
+// read implements Read for a tracked connection, and notes the client's activity. A drain may interrupt the read to
+// freeze the connection, so that no request starts just before a restart. If the connection is still idle, read then
+// blocks until the drain releases it or it is closed.
 func (t *tracker) read(p []byte) (int, error) {
 	if http.ConnState(t.state.Load()) == http.StateNew {
 		t.resetSilence() // the client had to wait while the server did its part of a handshake
@@ -166,7 +169,8 @@ func (t *tracker) read(p []byte) (int, error) {
 	}
 }
 
-// noteRead records that the bytes p have arrived from the client.
+// noteRead records that the bytes p have arrived from the client, so that a drain does not take the connection for
+// idle.
 func (t *tracker) noteRead(p []byte) {
 	if t.proto.Load() == unknownProto {
 		t.proto.Store(sniffProto(p))
@@ -175,7 +179,8 @@ func (t *tracker) noteRead(p []byte) {
 	t.resetSilence()
 }
 
-// resetSilence counts the client's silence from now on.
+// resetSilence restarts the connection's idle time. Incrementing seq invalidates a drain's earlier finding that the
+// connection is idle.
 func (t *tracker) resetSilence() {
 	t.silentSince.Store(t.s.now())
 	t.seq.Add(1)
@@ -192,8 +197,8 @@ func sniffProto(p []byte) int32 {
 	return plainProto
 }
 
-// setReadDeadline sets the read deadline, and also the write deadline if both is true. While the connection is being
-// frozen, the read deadline is only stored, and releaseHold applies it.
+// setReadDeadline sets the read deadline, and also the write deadline if both is true. While a drain suspends reading,
+// which it does with a deadline of its own, the read deadline is only stored, and releaseHold applies it later.
 func (t *tracker) setReadDeadline(d time.Time, both bool) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -210,8 +215,9 @@ func (t *tracker) setReadDeadline(d time.Time, both bool) error {
 	return t.raw.SetReadDeadline(d)
 }
 
-// freeze asks the connection's reader to block until thaw, provided that nothing has happened since t.seq was seq. It
-// interrupts the pending Read with a deadline in the past, and does not wait.
+// freeze suspends reading from an idle connection until thaw, so that no request starts just before a restart. It takes
+// effect only if the activity counter t.seq still equals seq. It interrupts the pending Read with a deadline in the
+// past, and does not wait.
 func (t *tracker) freeze(seq uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -222,14 +228,15 @@ func (t *tracker) freeze(seq uint64) {
 	t.raw.SetReadDeadline(longAgo()) // fails only on a closed connection
 }
 
-// thaw undoes freeze, so that the server can read from the connection again.
+// thaw lets the server read from the connection again, if a drain has suspended that with freeze.
 func (t *tracker) thaw() {
 	if h := t.currentHold(); h != nil {
 		t.releaseHold(h)
 	}
 }
 
-// releaseHold restores the server's read deadline and wakes the blocked reader, unless h was already released.
+// releaseHold ends h, a drain's suspension of reading from the connection. It restores the server's read deadline and
+// wakes the blocked reader, unless h was already released.
 func (t *tracker) releaseHold(h *hold) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -241,14 +248,15 @@ func (t *tracker) releaseHold(h *hold) {
 	close(h.release)
 }
 
-// currentHold returns the pending or successful request to freeze the connection, or nil.
+// currentHold returns a drain's request to suspend reading from this idle connection, whether pending or in effect, or
+// nil.
 func (t *tracker) currentHold() *hold {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.hold
 }
 
-// parked reports whether the connection is frozen: its reader is blocked until thaw is called.
+// parked reports whether the connection is frozen: a drain has blocked its reader, so that no new request can start.
 func (t *tracker) parked() bool {
 	h := t.currentHold()
 	return h != nil && h.parked.Load()

@@ -85,15 +85,17 @@ const (
 	exempt  // a drain neither waits for it nor closes it
 )
 
-// blocks reports whether a connection with the verdict v makes a drain fail if its state does not change.
+// blocks reports whether a connection in the state v makes a drain fail if it stays so: it has a request in flight, or
+// could still start one because reading from it is not suspended yet.
 func (v verdict) blocks() bool { return v == serving || v == partial || v == recent || v == quiet }
 
 // quietAfterGoAway replaces Config.Quiet for an HTTP/2 connection that was sent GOAWAY. Its client opens no more
 // streams, and only needs time to receive the frame.
 const quietAfterGoAway = 100 * time.Millisecond
 
-// judge classifies the connection by its activity at the time now. It also returns the value of t.seq for which the
-// verdict is valid and, for the verdict recent, the time at which the connection may become quiet.
+// judge classifies the connection for a drain, at the time now: busy with a request, recently active, quiet (idle for
+// long enough), frozen (no longer read), or managed by the application. It also returns the value of the activity
+// counter t.seq for which that holds and, for a recently active connection, the time at which it may become quiet.
 func (t *tracker) judge(now int64) (v verdict, seq uint64, at int64) {
 	if h := t.currentHold(); h != nil && h.parked.Load() {
 		return frozen, h.seq, 0
@@ -144,7 +146,8 @@ func (t *tracker) busy() bool {
 	return t.reqs != nil
 }
 
-// onlyPolls reports whether all requests on t are long polls of package httpapi.
+// onlyPolls reports whether all requests on t are long polls of the library's own API, which do not count as the
+// application's unfinished work.
 func (t *tracker) onlyPolls() bool {
 	return t.appendRequests(nil, func(q *request) bool { return !q.poll }) == nil
 }
@@ -178,9 +181,10 @@ func (s *Sockets) connections() []*tracker {
 	return slices.AppendSeq(make([]*tracker, 0, len(s.conns)), maps.Keys(s.conns))
 }
 
-// settle makes one pass of a drain over all connections: it freezes idle ones, and closes those whose grace period is
-// over. It returns how many have a request in flight, how many others need more time, and how many the application
-// manages itself. next is the time for the next pass, or 0. If overdue is true, h2c connections are ignored.
+// settle makes one pass of a drain over all connections: it stops reading from idle ones, and closes those whose grace
+// period is over. It returns how many have a request in flight, how many others need more time, and how many the
+// application manages itself. next is the time for the next pass, or 0. overdue means that the drain's time is up; h2c
+// (cleartext HTTP/2) connections are then ignored, since they must not fail it.
 func (s *Sockets) settle(overdue bool) (busy, unsettled, owned int, next int64) {
 	now := s.now()
 	for _, t := range s.connections() {
@@ -209,9 +213,9 @@ func (s *Sockets) settle(overdue bool) (busy, unsettled, owned int, next int64) 
 	return busy, unsettled, owned, next
 }
 
-// countUnasked counts the connections in list that have not yet been sent Connection: close, and for which waiting
-// longer may help. It skips connections with a long-running request, HTTP/2 connections, which are asked later, and
-// opaque connections that will be closed in another way.
+// countUnasked counts the connections in list that have not yet been sent Connection: close. The first phase of a drain
+// waits for that to reach zero. It skips those for which waiting would not help: connections with a long-running
+// request, HTTP/2 connections, which are asked later, and hijacked or non-HTTP ones that are closed in another way.
 func (s *Sockets) countUnasked(list []*tracker) (n int) {
 	now := s.now()
 	for _, t := range list {
@@ -250,8 +254,8 @@ func (s *Sockets) countConns() (idle, cut, owned int) {
 	return idle, cut + int(s.long.cut.Load()), owned + int(s.long.closed.Load())
 }
 
-// closeFrozen closes the frozen connections that have no unread data. Their clients notice, and reconnect for their
-// next request.
+// closeFrozen closes the idle connections from which a drain has stopped reading, unless data has arrived since. Their
+// clients notice, and reconnect for their next request.
 func (s *Sockets) closeFrozen() {
 	for _, t := range s.connections() {
 		if t.parked() && !hasUnread(t.raw) {
@@ -263,8 +267,9 @@ func (s *Sockets) closeFrozen() {
 	}
 }
 
-// thawLate resumes reading on frozen connections on which a request has arrived, and reports whether there were any. If
-// so, it closes the other frozen connections, whose requests could otherwise prolong the drain indefinitely.
+// thawLate resumes reading on the connections that a drain had suspended as idle, but on which a request has arrived
+// since, and reports whether there were any. If so, it closes the other suspended connections, whose requests could
+// otherwise prolong the drain indefinitely.
 func (s *Sockets) thawLate() bool {
 	late := func(t *tracker) bool { return t.parked() && !t.sentGoAway() && hasUnread(t.raw) }
 	if !slices.ContainsFunc(s.connections(), late) {

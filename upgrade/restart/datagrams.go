@@ -4,6 +4,7 @@ package restart
 // passed on with the socket, so that the new binary can log how many were lost during the restart.
 
 // dropsBefore returns how many datagrams the kernel had dropped on h before this restart, or nil if that is unknown.
+// The next binary subtracts it, to log how many the restart has lost.
 func (h *heldFile) dropsBefore() *uint32 {
 	if h.drops != nil || h.Kind != kindPacket {
 		return h.drops

@@ -65,7 +65,9 @@ func (s *Sockets) Drain(ctx context.Context) (undo func(), err error) {
 	return s.runDrain(ctx, s.stops.attached())
 }
 
-// runDrain implements Drain. stopFollows is true if the stop functions of AttachStop will run after the drain.
+// runDrain implements Drain: it stops accepting, waits for the requests in flight, and returns a function that resumes
+// serving. A rollback proceeds even after a timeout, and records how many requests are unfinished. stopFollows is true
+// if the application's stop functions (see AttachStop) will close non-HTTP connections afterwards.
 func (s *Sockets) runDrain(ctx context.Context, stopFollows bool) (undo func(), err error) {
 	d, gates, err := s.beginDrain(stopFollows)
 	if err != nil {
@@ -91,7 +93,7 @@ func (s *Sockets) runDrain(ctx context.Context, stopFollows bool) (undo func(), 
 }
 
 // beginDrain registers a new drain, and returns it with the listeners to pause. It returns ErrDraining if another drain
-// is in effect.
+// is in effect. stopFollows is true if the application's stop functions will close non-HTTP connections afterwards.
 func (s *Sockets) beginDrain(stopFollows bool) (*drain, []*gate, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

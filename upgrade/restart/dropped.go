@@ -13,8 +13,9 @@ import (
 // has dropped it.
 const minClientTimeout = time.Second
 
-// dropped returns the possible protocols of c if the server closed it before its first request, and 0 otherwise. It
-// must be called when c is closed, before the state of t is updated.
+// dropped returns the possible protocols of c if the server closed it before its first request, and 0 otherwise. Canary
+// analysis uses this to detect a release to which clients cannot connect, as with broken TLS. It must be called when c
+// is closed, before the state of t is updated.
 //
 // A connection does not count as dropped if its client disconnects without sending, is silent until a timeout, or gets
 // an error response from net/http.

@@ -59,7 +59,8 @@ func (s *Sockets) restartCost() predecessor {
 }
 
 // beginRestart marks a restart as in progress until endRestart. It fails with ErrDraining if another one is in
-// progress, or if the old process of a hand-over still stands by. A rollback releases that process first.
+// progress, or if the old process of a hand-over still stands by to replace this one. A rollback ends that standby
+// first.
 func (s *Sockets) beginRestart(ctx context.Context, method string) error {
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("restart: %s: %w", method, context.Cause(ctx))

@@ -15,4 +15,5 @@ func (s *Sockets) checkExec(context.Context, string) error {
 
 func (s *Sockets) restartExec(ctx context.Context, path string) error { return s.checkExec(ctx, path) }
 
+// lend always fails, because this platform cannot share sockets with the watchdog process.
 func (s *Sockets) lend(int, int, func(string, []int) error) error { return errors.ErrUnsupported }

@@ -22,7 +22,8 @@ import (
 	"github.com/leaderlast/leaderlast/internal/cutoff"
 )
 
-// checkExec implements Method.Check for Exec.
+// checkExec returns an error if this process could not exec the binary at path now. Except in a rollback, it also fails
+// while the old process of a hand-over still stands by to replace this one.
 func (s *Sockets) checkExec(ctx context.Context, path string) error {
 	if err := s.checkStart(path); err != nil {
 		return fmt.Errorf("restart: exec: %w", err)
@@ -109,6 +110,7 @@ type stopSignals chan os.Signal
 // signalGrace is the time that the application gets to cancel its context after a signal.
 const signalGrace = 5 * time.Second
 
+// catchStopSignals starts catching SIGTERM and SIGINT, so that a shutdown request during a restart is not lost.
 func catchStopSignals() stopSignals {
 	e := make(stopSignals, 1)
 	signal.Notify(e, syscall.SIGTERM, syscall.SIGINT)
@@ -136,7 +138,8 @@ func (e stopSignals) err(ctx context.Context) error {
 	return nil
 }
 
-// release stops catching signals after a failed restart. It raises a caught signal again, unless ctx has ended.
+// release stops catching signals after a failed restart. It raises a caught signal again, unless ctx has ended. The
+// shutdown request is thus not lost.
 func (e stopSignals) release(ctx context.Context) {
 	signal.Stop(e)
 	if ctx.Err() == nil {

@@ -55,7 +55,8 @@ func dupFile(f *os.File, name string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), name), nil
 }
 
-// spareOf returns a file with a duplicate of c's descriptor, or nil if c is closed.
+// spareOf returns a file with a duplicate of c's descriptor, or nil if c is closed. The duplicate keeps the socket open
+// for the next binary, even if the application closes c.
 func spareOf(c syscall.Conn) (*os.File, error) {
 	fd, err := duplicate(c)
 	if err != nil || fd < 0 {

@@ -13,7 +13,8 @@ import (
 
 const h2cPackage = "golang.org/x/net/http2/h2c"
 
-// packageOf returns the import path of the type of h, or of the handler that its Unwrap method returns.
+// packageOf returns the import path of the type of h, or of the handler that its Unwrap method returns. It is used to
+// recognize an h2c handler without importing that package.
 func packageOf(h http.Handler) string {
 	if w, ok := h.(interface{ Unwrap() http.Handler }); ok && w.Unwrap() != nil {
 		h = w.Unwrap()
@@ -38,7 +39,8 @@ func (s *Sockets) hijackedTracker(c net.Conn) *tracker {
 }
 
 // detectH2C marks the connection as served by package h2c if it is hijacked after the HTTP/2 preface, or becomes active
-// or idle after being hijacked. It must be called before the state of t changes to next.
+// or idle after being hijacked. A drain then waits for its cleartext HTTP/2 requests, unlike for other hijacked
+// connections. It must be called before the state of t changes to next.
 func (t *tracker) detectH2C(next http.ConnState) {
 	switch was := http.ConnState(t.state.Load()); {
 	case t.raw == nil:

@@ -17,4 +17,5 @@ func (s *Sockets) restartHandOver(ctx context.Context, c HandOverConfig, path st
 	return s.checkHandOver(ctx, c, path)
 }
 
+// claimLink returns no connection to an old process, because this platform has no restart by hand-over.
 func claimLink(*link, int) *parentProcess { return nil }

@@ -45,7 +45,8 @@ func (s *Sockets) checkHandOver(ctx context.Context, c HandOverConfig, path stri
 	return nil
 }
 
-// checkOverlap returns an error if a second process could not take over. A rollback then restarts by exec.
+// checkOverlap returns an error if a second process could not take over from this one: both would have the data open,
+// or the supervisor would lose track of the server. A rollback then restarts by exec.
 func (c HandOverConfig) checkOverlap(ctx context.Context) error {
 	if data := linger.From(ctx).Data; data != "" && c.Release == nil {
 		return fixable{
@@ -117,8 +118,9 @@ func (s *Sockets) restartHandOver(ctx context.Context, c HandOverConfig, path st
 	return fmt.Errorf("restart: hand-over to %s: %w", path, err)
 }
 
-// attempt performs the reversible part of a hand-over. It drains and calls Release if that is set, starts the
-// successor, stops accepting, and waits for the confirmation if one is required. abort undoes these steps.
+// attempt performs the reversible part of a hand-over. It drains and frees exclusive resources if the Release hook is
+// set, starts the new process, stops accepting, and, if so configured, waits until the new binary is accepted. abort
+// undoes these steps.
 func (h *handOver) attempt(ctx context.Context, path string) (err error) {
 	s, c := h.s, h.c
 	var p predecessor
@@ -179,7 +181,8 @@ func (h *handOver) startSuccessor(ctx context.Context, path string, p predecesso
 	}
 }
 
-// stopAccepting leaves new clients to the successor, unless this process has stopped accepting before.
+// stopAccepting pauses the old process's listeners in a hand-over, so that new clients go to the new process, and
+// starts asking existing clients to disconnect. It does nothing if accepting has already stopped.
 func (h *handOver) stopAccepting(ctx context.Context) error {
 	d := h.drain
 	if d == nil {
@@ -191,8 +194,9 @@ func (h *handOver) stopAccepting(ctx context.Context) error {
 	return h.s.stopAccepting(ctx, d, h.gates)
 }
 
-// release calls the Release hook. In a rollback it limits the call and wraps a failure in ErrNeedsExec, so that the
-// engine restarts by exec instead.
+// release calls the application's Release hook, which frees resources that the new process needs, such as a locked
+// store. In a rollback it limits the call and wraps a failure in ErrNeedsExec, so that the engine restarts by exec
+// instead.
 func (h *handOver) release(ctx context.Context) error {
 	if !cutoff.InRollback(ctx) {
 		return h.c.Release(ctx)
@@ -207,8 +211,8 @@ func (h *handOver) release(ctx context.Context) error {
 // await waits up to limit for a message from the successor, whose arrival closes msg. It fails if the successor exits
 // or closes the link, or if ctx ends. before names the phase in errors.
 //
-// last is true for the confirmation. A confirmation counts even if the successor has exited since, because others may
-// have acted on it, and the earlier message then counts too.
+// The successor sends "ready" and then "confirmed"; last is true when waiting for the latter. Once it has sent
+// "confirmed", either wait succeeds even if it has exited since, because others may have acted on the confirmation.
 func (h *handOver) await(ctx context.Context, msg <-chan struct{}, last bool, limit time.Duration, before string) error {
 	timer := time.NewTimer(limit)
 	defer timer.Stop()
@@ -259,6 +263,7 @@ func (h *handOver) abort(ctx context.Context, err error) error {
 			err = fmt.Errorf("%w; %w", err, e)
 		}
 	}
+	// This process was asked to stop while it stood by, and so cannot resume serving.
 	if h.retirement != nil {
 		h.awaitRetirement()
 		h.s.long.begin(false) // so that the next binary does not report the closed connections again

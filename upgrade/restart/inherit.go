@@ -90,13 +90,14 @@ type predecessor struct {
 	known bool
 }
 
-// endPause fixes Report.Paused at its current value.
+// endPause stops measuring how long the restart has kept new clients waiting, and stores that time for Report.Paused.
 func (p *predecessor) endPause() {
 	p.Counts = p.report()
 	p.Paused = instant{}
 }
 
-// report returns the Report of the last restart. Until endPause is called, its Paused field is measured up to now.
+// report returns how the last restart affected clients. Until endPause is called, new clients are still waiting, so
+// Paused is measured up to now.
 func (p *predecessor) report() Report {
 	r := p.Counts
 	if p.known && p.Paused != (instant{}) {
@@ -183,8 +184,8 @@ func (s *Sockets) checkWatchdog() {
 	}
 }
 
-// isRecipient reports whether l was meant for this process. After a hand-over it also claims the link to the old
-// process, and sets s.parent.
+// isRecipient reports whether l, the description of inherited sockets from the environment, was meant for this process
+// rather than an ancestor. After a hand-over it also takes over the connection to the old process, and sets s.parent.
 func (s *Sockets) isRecipient(l *inheritedState) bool {
 	if l.Link == nil {
 		return l.PID == os.Getpid() && l.Started == processStart()
@@ -210,7 +211,7 @@ func takeOverVariables() {
 	}
 }
 
-// activate takes over n sockets of the service manager.
+// activate takes over the n sockets that the service manager has passed (socket activation), with the given names.
 func (s *Sockets) activate(n int, names []string) {
 	for i := range n {
 		if !isInheritedFD(firstFD + i) {

@@ -4,7 +4,8 @@ package restart
 // on even if the application closes it. Intercepting Close would not work, since the application has the plain packet
 // connection. Files are not duplicated, since closing one may be meant to release a lock.
 //
-// Frozen connections are closed first. Their clients then reconnect and wait in the queue, instead of losing a request.
+// Idle connections from which the drain has stopped reading are closed first. Their clients then reconnect and wait in
+// the queue, instead of losing a request.
 func (s *Sockets) keepSockets() {
 	s.closeFrozen()
 	s.mu.Lock()

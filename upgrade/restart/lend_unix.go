@@ -12,7 +12,8 @@ import (
 // Linux (unix(7)), and the watchdog has descriptor numbers for 128.
 const maxLent = 128
 
-// lend implements Method.Lend: it calls give with duplicates of the sockets for the watchdog process pid.
+// lend implements Method.Lend: it calls give with duplicates of the sockets for the watchdog process pid, which keeps
+// them open if the server crashes. variable is an environment entry that describes them, numbered from first on.
 //
 // A socket from the service manager is listed under the key that the application requested, since LISTEN_FDS would
 // require a fixed descriptor number. Only listeners and packet connections are lent: a lock that the watchdog held

@@ -178,8 +178,8 @@ func (s *Sockets) register(h *heldFile) {
 	}
 }
 
-// keepFile sets whether the file of a Unix listener is kept when the listener is closed. The file of a socket from the
-// service manager is always kept.
+// keepFile sets whether the file of a Unix listener is kept when the listener is closed, as it must be while another
+// process or the next binary uses the socket. The file of a socket from the service manager is always kept.
 func (h *heldFile) keepFile(on bool) {
 	if h.file != nil {
 		h.file.keep.Store(on || h.managed())

@@ -118,7 +118,7 @@ func (g *gate) expired() bool {
 	return !g.deadline.IsZero() && !time.Now().Before(g.deadline)
 }
 
-// leave undoes enter after the underlying Accept has returned.
+// leave records that a goroutine has returned from the underlying Accept, and wakes a pause that waits for that.
 func (g *gate) leave() {
 	g.mu.Lock()
 	g.accepting--

@@ -29,7 +29,8 @@ type longLived struct {
 	cut    atomic.Int64 // connections with other requests
 }
 
-// begin resets l for a new drain.
+// begin resets the counts of closed long-lived connections for a new drain. leftToStop is true if the application's
+// stop functions, rather than the drain, will close hijacked and non-HTTP connections.
 func (l *longLived) begin(leftToStop bool) {
 	l.leftToStop.Store(leftToStop)
 	l.closed.Store(0)
@@ -37,15 +38,16 @@ func (l *longLived) begin(leftToStop bool) {
 }
 
 // opaque reports whether the library cannot see where the connection's requests begin and end, because the connection
-// is hijacked or its server is not attached.
+// is hijacked or its server was not passed to Attach (as with protocols other than HTTP).
 func (t *tracker) opaque() bool {
 	state := t.state.Load()
 	return t.raw != nil && !t.h2c.Load() && (state == noState || http.ConnState(state) == http.StateHijacked)
 }
 
-// assess classifies a connection as judge does, and then applies the policy for long-lived connections. A drain, its
-// error and the warnings before it all use this verdict. leftToStop is true if the functions of AttachStop run after
-// the drain.
+// assess decides whether a drain waits for the connection t, closes it or ignores it. It adds the policy for long-lived
+// connections, such as WebSockets, to the activity that judge reports. A drain, its error and the warnings before it
+// all use this verdict. seq is t's activity counter, and at is when to check again, or 0. leftToStop is true if the
+// application's stop functions run after the drain.
 func (s *Sockets) assess(t *tracker, now int64, leftToStop bool) (v verdict, seq uint64, at int64) {
 	v, seq, at = t.judge(now)
 	switch end, closes := s.graceEnd(t, v, leftToStop); {
@@ -63,8 +65,9 @@ func (s *Sockets) assess(t *tracker, now int64, leftToStop bool) (v verdict, seq
 	return v, seq, at
 }
 
-// graceEnd returns the end of the grace period for the long-lived connection t, whose verdict is v, and whether the
-// drain closes t at that time. end is 0 if neither CloseAfter nor AttachStop applies to t.
+// graceEnd returns until when a drain waits for the long-lived connection t, whose state is v, and whether the drain
+// then closes t. With leftToStop, hijacked and non-HTTP ("opaque") connections are left for the application's stop
+// functions to close. end is 0 if neither that nor CloseAfter applies to t.
 func (s *Sockets) graceEnd(t *tracker, v verdict, leftToStop bool) (end int64, closes bool) {
 	grace := s.c.CloseAfter
 	end = s.long.notifiedAt.Load() + int64(grace)
@@ -88,6 +91,7 @@ func (s *Sockets) graceEnd(t *tracker, v verdict, leftToStop bool) (end int64, c
 }
 
 // newestOrdinary returns the start time of the newest request that is not a stream, or the zero time if there is none.
+// A drain gives such requests more time to finish than streams.
 func (t *tracker) newestOrdinary() time.Time {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -99,7 +103,8 @@ func (t *tracker) newestOrdinary() time.Time {
 	return time.Time{}
 }
 
-// closeOverdue closes a connection whose grace time is over.
+// closeOverdue closes a connection for which a restart can wait no longer. For the restart's Report, it counts as cut
+// if an ordinary HTTP request was in flight, and otherwise as a closed long-lived connection.
 func (s *Sockets) closeOverdue(t *tracker) {
 	if t.opaque() || t.newestOrdinary().IsZero() {
 		s.long.closed.Add(1)
@@ -137,8 +142,9 @@ func (s *Sockets) drainWarnings(ctx context.Context, stopFollows bool) (list []e
 	return list
 }
 
-// lastingConnections returns the opaque connections that keep a drain waiting now, and still do
-// after Quiet.
+// lastingConnections returns the hijacked or non-HTTP connections that would block a drain both now and after a wait of
+// Config.Quiet, for a warning before the upgrade. stopFollows is true if the application's stop functions would run
+// after the drain.
 func (s *Sockets) lastingConnections(ctx context.Context, stopFollows bool) []*tracker {
 	harmless := func(t *tracker) bool {
 		v, _, _ := s.assess(t, s.now(), stopFollows)
@@ -152,6 +158,8 @@ func (s *Sockets) lastingConnections(ctx context.Context, stopFollows bool) []*t
 }
 
 // lastingRequests returns the requests that are likely to block a drain: streams, and requests older than DrainBound.
+// They are listed in a warning before the upgrade. stopFollows is true if the application's stop functions would run
+// after the drain.
 func (s *Sockets) lastingRequests(stopFollows bool) (list []Request) {
 	for _, t := range s.connections() {
 		if v, _, _ := s.assess(t, s.now(), stopFollows); v.blocks() && !t.opaque() {

@@ -17,7 +17,8 @@ import (
 // child when MAINPID= named it.
 
 // nextParent returns the PID that will be the parent of a hand-over's new process. That is systemd, with other set to
-// true, if it is this process's parent and accepts notifications. Otherwise it is this process.
+// true, if it is this process's parent and accepts notifications. Otherwise it is this process. systemd notices the
+// exit of a main process only if that is its own child.
 func nextParent() (pid int, other bool) {
 	if runtime.GOOS == "linux" && gatherEvidence().parentIsSystemd(os.Getppid()) {
 		return os.Getppid(), true

@@ -16,15 +16,17 @@ import (
 // the same address as it had for the previous binary.
 const lookupTimeout = time.Second
 
-// sameSpelling reports whether the previous binary requested h with exactly the key k. JSON has replaced invalid UTF-8
-// in the stored key, and the conversion to runes does the same to k.
+// sameSpelling reports whether the previous binary requested the inherited socket h with exactly the network and
+// address strings of k. JSON has replaced invalid UTF-8 in the stored key, and the conversion to runes does the same to
+// k.
 func (h *inheritedFile) sameSpelling(k key) bool {
 	k.Addr = string([]rune(k.Addr))
 	return h.key == k
 }
 
-// matches reports whether h is bound to the address that a new socket for k would get. If the address does not decide
-// that (port 0, a file name, a failed lookup), it compares the spelling of the keys.
+// matches reports whether the inherited socket h can be reused for the Listen arguments k: it must be bound to the
+// address that a new socket for k would get. If the address does not decide that (port 0, a file name, a failed
+// lookup), it compares the spelling of the keys.
 func (h *inheritedFile) matches(ctx context.Context, k key) bool {
 	switch {
 	case k.Kind == kindFile, k.Network == FromManager, h.network == "":

@@ -21,7 +21,8 @@ func oomScore(pid int) string {
 	return strings.TrimSpace(string(text))
 }
 
-// raiseOOMScore makes process pid the first victim of the kernel's out-of-memory killer.
+// raiseOOMScore makes process pid the first victim of the kernel's out-of-memory killer. In a hand-over, this protects
+// the old process from a new binary that exhausts memory.
 func raiseOOMScore(pid int) { _ = os.WriteFile(oomScorePath(pid), []byte(maxOOMScore), 0) }
 
 // restoreOOMScore undoes raiseOOMScore: it sets the oom_score_adj of process pid to score, and does the same for the

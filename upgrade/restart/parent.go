@@ -79,8 +79,8 @@ func (s *Sockets) Confirm() {
 	}
 }
 
-// releaseParent ends the standby of the old process, so that a rollback can restart this one. It waits at most a second
-// for the reply, which older library versions do not send.
+// releaseParent notifies the old process of a hand-over that it must no longer stand by as a fallback, so that a
+// rollback can restart this one. It waits at most a second for the reply, which older library versions do not send.
 func (s *Sockets) releaseParent(ctx context.Context) {
 	s.Confirm()
 	ctx, cancel := context.WithTimeout(ctx, time.Second)

@@ -61,7 +61,8 @@ func (s *Sockets) passFiles(l *inheritedState, path string, give func(fd int) (n
 	return names, err
 }
 
-// handoff returns the description of h for the new binary, which inherits it as descriptor fd.
+// handoff returns the description of h for the new binary, which inherits it as descriptor fd. It includes the address
+// strings by which earlier binaries requested the socket, so that they find it after a rollback.
 func (h *heldFile) handoff(fd int) handoffFile {
 	f := handoffFile{FD: fd, key: h.key, File: h.file.id(), Drops: h.dropsBefore()}
 	if h.from == nil || h.managed() {

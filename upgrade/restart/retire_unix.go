@@ -23,8 +23,9 @@ type retirement struct {
 	inStop atomic.Bool
 }
 
-// retire starts to finish the old process's remaining work in the background, within Linger. Later calls return the
-// same retirement.
+// retire starts finishing the old process's connections and jobs in the background after a hand-over, and returns a
+// handle for awaiting that. Connections get the time Linger, unless the server was already drained to release its
+// resources. Later calls return the same handle.
 func (h *handOver) retire(ctx context.Context) *retirement {
 	if h.retirement != nil {
 		return h.retirement
@@ -59,8 +60,9 @@ const hurriedStop = 5 * time.Second
 // stopTimeout returns the time limit for the old process's stop functions, which is at least hookTimeout.
 func (h *handOver) stopTimeout() time.Duration { return max(hookTimeout, h.hooks.StopTimeout) }
 
-// retirementContext returns a context with the values of ctx and the deadline at. If this process is asked to stop
-// early, the context ends sooner: after the connections' grace period plus extra.
+// retirementContext returns a context that limits the old process's remaining work after a hand-over. It has the values
+// of ctx and the deadline at. If this process is asked to stop early, the context ends sooner: after the connections'
+// grace period plus extra.
 func (h *handOver) retirementContext(ctx context.Context, at time.Time, extra time.Duration) (context.Context, func()) {
 	late := fmt.Errorf("its time was up (HandOverConfig.Linger is %v)", h.c.Linger)
 	ctx, release := context.WithDeadlineCause(context.WithoutCancel(ctx), at, late)
@@ -134,7 +136,8 @@ func (h *handOver) standbyWork() linger.Work {
 	return w
 }
 
-// remainingWork returns the old process's open connections and jobs, and its deadline, for linger.Terms.Holds.
+// remainingWork returns the connections and jobs that the old process still has open after a hand-over, and its
+// deadline, for the status. Once no connection is left, the deadline is that of the stop functions.
 func (h *handOver) remainingWork() linger.Work {
 	w := linger.Work{
 		Connections: len(h.s.connections()), Jobs: h.s.meter.OpenJobs(), Until: h.retirement.until,
@@ -146,9 +149,10 @@ func (h *handOver) remainingWork() linger.Work {
 	return w
 }
 
-// awaitLingering waits until ctx ends, or no connection is left but those that only a stop function can end. With
-// closeIdle it closes idle HTTP connections. When ctx ends, busy connections are closed. Idle ones are frozen, so that
-// no request begins that this process will not answer.
+// awaitLingering waits, in the old process of a hand-over, until ctx ends or all clients have disconnected, except
+// those that only the application's stop functions can disconnect. With closeIdle it closes idle HTTP connections. When
+// ctx ends, it closes busy connections and stops reading from idle ones, so that no request begins that this process
+// will not answer.
 func (s *Sockets) awaitLingering(ctx context.Context, closeIdle bool) {
 	ownStop := s.stops.attached()
 	ended := poll(ctx, func() (none bool) {

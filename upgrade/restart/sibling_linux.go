@@ -14,7 +14,8 @@ type sibling struct {
 	fd int // its pidfd, or -1 if the kernel does not support that
 }
 
-// newSibling returns a sibling and the attributes with which to fork it. The fork fills in the sibling's pidfd.
+// newSibling returns the attributes for forking a process as a child of this process's parent, so that systemd can
+// supervise it, and a handle for awaiting its exit. The fork fills in the handle's pidfd.
 func newSibling() (*sibling, *syscall.SysProcAttr) {
 	b := &sibling{fd: -1}
 	return b, &syscall.SysProcAttr{Cloneflags: unix.CLONE_PARENT, PidFD: &b.fd}

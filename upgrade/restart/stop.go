@@ -116,7 +116,9 @@ func (s *Sockets) runStop(ctx context.Context, stop func(context.Context) error)
 }
 
 // awaitClients waits until all connections that awaited selects have closed. If returned is not nil, it also waits for
-// that channel to close. It returns false if the grace period, which started at begun, ends first.
+// that channel to close. It returns false if the grace period, which started at begun, ends first. Without CloseAfter,
+// it does not wait for idle connections. In the old process of a hand-over, it waits for all selected connections, and
+// HandOverConfig.Linger replaces the grace period.
 func (s *Sockets) awaitClients(ctx context.Context, begun int64, returned <-chan struct{}, awaited func(*tracker) bool) bool {
 	hasReturned := func() bool { return returned == nil || isClosed(returned) }
 	if linger := s.stops.linger; linger != nil {
@@ -134,7 +136,8 @@ func (s *Sockets) awaitClients(ctx context.Context, begun int64, returned <-chan
 	return err == nil
 }
 
-// stopBound returns the grace period for the connections of one stop function.
+// stopBound returns how long a server's connections may stay open after its stop function is called: CloseAfter if
+// positive, or else DrainBound, but at most half of the time left in ctx.
 func (s *Sockets) stopBound(ctx context.Context) time.Duration {
 	bound := cmp.Or(max(s.c.CloseAfter, 0), s.c.DrainBound)
 	if deadline, ok := ctx.Deadline(); ok {

@@ -53,8 +53,8 @@ type classifier struct {
 	events bool // the response has begun as an event stream
 }
 
-// classify wraps next in a classifier, which detects streaming responses. For a GET it also returns a copy of r with a
-// context that a drain can cancel.
+// classify wraps next in a classifier, which detects streaming responses, so that a drain need not wait for them to
+// end. For a GET it also returns a copy of r with a context that a drain can cancel.
 func (t *tracker) classify(
 	q *request, next http.Handler, w http.ResponseWriter, r *http.Request,
 ) (http.Handler, *http.Request) {
@@ -92,7 +92,8 @@ func (c *classifier) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // Observe implements traffic.Observer. It classifies the response as ordinary, a stream or an event stream, by its
-// headers and whether it was flushed.
+// headers and whether it was flushed. A drain waits for an ordinary response, closes a stream after CloseAfter, and
+// cancels an event stream at once.
 func (c *classifier) Observe(status int, h http.Header, flushed bool) {
 	kind, name := ordinary, mediaType(h)
 	if name == "" && c.asked && flushed {
@@ -117,8 +118,9 @@ func (c *classifier) Observe(status int, h http.Header, flushed bool) {
 	c.t.s.notify()
 }
 
-// endStreams cancels the contexts of the event streams on t, if CloseAfter is set. Other requests are not cancelled,
-// because a truncated response would look complete to its client.
+// endStreams cancels the contexts of the server-sent event streams on t during a drain, if CloseAfter is set, so that
+// their clients reconnect to the next binary. Other requests are not cancelled, because a truncated response would look
+// complete to its client.
 func (t *tracker) endStreams() {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -18,7 +18,9 @@ func (u unsupervised) Error() string { return "no supervisor was detected: " + u
 // Unsupervised is a marker method, by which the checks before an upgrade recognize this error.
 func (unsupervised) Unsupervised() {}
 
-// judge checks the restart policy of a supervisor other than systemd. Its results are those of Method.Policy.
+// judge checks the restart policy of a supervisor other than systemd. It returns nil if the server is restarted after
+// any exit, a *PolicyError if it may stay down, and another error if the policy is unknown or no supervisor is
+// detected.
 func (e evidence) judge() error {
 	switch {
 	case supervisor.Always(e.parent):

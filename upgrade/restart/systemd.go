@@ -42,9 +42,9 @@ func (e evidence) String() string {
 // gatherEvidence inspects the environment, parent and control group of this process for signs of a supervisor.
 func gatherEvidence() evidence { return evidenceOf(supervisor.Detached(os.Getpid())) }
 
-// evidenceOf implements gatherEvidence. It ignores supervisor variables that were merely inherited, by a process
-// started from a shell prompt (interactive) or by an orphan. An orphan keeps its systemd unit, whose main process it
-// may be.
+// evidenceOf collects the signs of a supervisor from this process's environment, parent and control group. It ignores
+// supervisor variables that were merely inherited, by a process started from a shell prompt (interactive) or by an
+// orphan. An orphan keeps its systemd unit, whose main process it may be.
 func evidenceOf(interactive, orphan bool) evidence {
 	e := evidence{
 		self:       fmt.Sprintf("process %d", os.Getpid()),

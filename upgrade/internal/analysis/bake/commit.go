@@ -20,8 +20,9 @@ func (m *Monitor) End() error {
 	return m.c.Started.Journal.Edit(func(j *journal.Journal) { j.Bake = journal.Bake{} })
 }
 
-// EndAll ends the bake time on all members of v, and reports whether any was still in it. answers are the other
-// members' reports. EndAll returns a refusal if a member may still be in its bake time.
+// EndAll ends the bake time on all members of v, and reports whether any was still in it. A commit calls it before
+// deleting the previous binaries, which an automatic rollback would need. answers are the other members' reports.
+// EndAll returns a refusal if a member may still be in its bake time.
 func (m *Monitor) EndAll(ctx context.Context, v *decide.View, answers map[string]api.PeerReport) (ended bool, err error) {
 	// The bake time of a member that is down expires by its own clock, which may differ from this one.
 	clock := m.c.Started.Clock

@@ -15,7 +15,8 @@ const (
 	settleTime = time.Minute      // time after a rollback in which other packages may still excuse the release
 )
 
-// Setback reports the last automatic rollback of this member.
+// Setback describes the last automatic rollback of this member, for other members. Excused means that the release may
+// not have been at fault, and Pending that this is still being determined.
 func (m *Monitor) Setback() api.PeerSetback {
 	b := m.c.Started.Journal.Now().Setback
 	pending := b.Monitors(m.c.Started.Identity.Version, journal.Unready) ||
@@ -23,9 +24,9 @@ func (m *Monitor) Setback() api.PeerSetback {
 	return api.PeerSetback{Version: b.Version, At: b.At, Excused: b.Excused, Pending: pending}
 }
 
-// recordUnready writes the readiness error to the journal once streak has reached limit, and removes it when the streak
-// ends. After a rollback run, which leaves no other trace in the journal, the previous binary uses it to detect that it
-// fails in the same way.
+// recordUnready writes the readiness error to the journal once the new binary has been unready for limit in a row, and
+// removes it when the streak ends. After a rollback run, which leaves no other trace in the journal, the previous
+// binary uses it to detect that it fails in the same way.
 func (m *Monitor) recordUnready(streak unreadyStreak, limit time.Duration) {
 	s := m.c.Started
 	noted := s.Journal.Now().Setback.Version == s.Identity.Version
@@ -42,8 +43,9 @@ func (m *Monitor) recordUnready(streak unreadyStreak, limit time.Duration) {
 }
 
 // excuseIfSameFailure runs in the previous binary after an automatic rollback. If this binary does not become ready
-// either, it marks the rolled-back release as not at fault, so that it may be retried. Crashes are counted by the next
-// start, so for those it only ends the observation period.
+// either, it marks the rolled-back release as not at fault, so that it may be retried. If the release was rolled back
+// for crashing, it only waits for the observation period to pass and then ends it, since a crash of this binary is
+// counted at its next start.
 func (m *Monitor) excuseIfSameFailure(ctx context.Context) {
 	s := m.c.Started
 	b, same := s.Journal.Now().Setback, false
@@ -73,9 +75,9 @@ func (m *Monitor) excuseIfSameFailure(ctx context.Context) {
 	}
 }
 
-// staysUnready reports whether this restored binary is not ready for longer than a slow start would explain. If its
-// error matches that of the rolled-back release in b, the limit is three times its last startup time. Otherwise it is
-// the whole time that a new binary gets.
+// staysUnready reports whether this restored binary is not ready for longer than a slow start would explain. That
+// suggests that the environment was at fault, rather than the release. If its error matches that of the rolled-back
+// release in b, the limit is three times its last startup time. Otherwise it is the whole time that a new binary gets.
 func (m *Monitor) staysUnready(ctx context.Context, b journal.Setback) bool {
 	s := m.c.Started
 	changed, unready := s.At, true // a binary that is starting is not ready

@@ -64,7 +64,7 @@ func New(c Config) *Monitor {
 	return &Monitor{c: c, wakeup: make(chan struct{}, 1), dataWakeup: make(chan struct{}, 1)}
 }
 
-// Wake signals that a bake time may have begun.
+// Wake makes the Monitor reread the journal, because a bake time (the monitoring after an upgrade) may have begun.
 func (m *Monitor) Wake() {
 	wait.Signal(m.wakeup)
 	wait.Signal(m.dataWakeup)
@@ -199,8 +199,8 @@ func (m *Monitor) watch(ctx context.Context, first journal.Bake) {
 	}
 }
 
-// extendWatch keeps moving the expiry of b forward while the server runs. b is a watch: it counts crashes until the
-// control loop sees the end of the run.
+// extendWatch keeps b from expiring while the server runs. b has no fixed length: it counts the new binary's crashes
+// until the whole cluster is upgraded. extendWatch also sets b.Running, by which the next start detects a crash.
 func (m *Monitor) extendWatch(b journal.Bake) {
 	lapses, ending := time.Now().Add(Grace).UTC(), m.c.Started.Ending()
 	m.edit(b, func(b *journal.Bake) {
@@ -211,8 +211,8 @@ func (m *Monitor) extendWatch(b journal.Bake) {
 	})
 }
 
-// adjustForClockStep postpones the expiry of the bake time by any forward step of the wall clock. It returns the sum of
-// all steps so far, which the next call takes as before.
+// adjustForClockStep postpones the expiry of the bake time by any forward step of the wall clock, so that a clock jump
+// does not end the monitoring early. It returns the sum of all steps so far, which the next call takes as before.
 func (m *Monitor) adjustForClockStep(before time.Duration) (stepped time.Duration) {
 	stepped = m.c.Started.Clock.Stepped()
 	if b := m.bake(); stepped-before > time.Second && b.Run != "" {
@@ -239,6 +239,7 @@ func (m *Monitor) countDown(b journal.Bake, elapsed time.Duration) {
 	m.mu.Unlock()
 	lapses, baking := time.Now().Add(b.Time+Grace).UTC(), m.c.Started.Baking()
 	m.edit(b, func(b *journal.Bake) {
+		// If the next start finds Running still set, it counts a crash.
 		b.Running = b.Running || baking && !m.c.Started.Ending()
 		switch {
 		case rolling && (b.Left != b.Time || lapses.Sub(b.Lapses) > time.Minute):
@@ -249,8 +250,9 @@ func (m *Monitor) countDown(b journal.Bake, elapsed time.Duration) {
 	})
 }
 
-// checkReady calls the application's Ready hook, and extends streak by elapsed on failure, or resets it on success.
-// Time up to an outage of the record is not blamed on the release.
+// checkReady calls the application's Ready hook. A failure adds elapsed to streak, the current period of unreadiness,
+// and a success resets it. If the cluster's shared record is unreadable too, the time so far is not blamed on the
+// release. The hook is skipped if the previous binary was not ready either, or after a rollback.
 func (m *Monitor) checkReady(ctx context.Context, b journal.Bake, streak *unreadyStreak, elapsed time.Duration) {
 	var err error
 	if b.WasReady && b.Failed == "" {
@@ -302,6 +304,7 @@ func (m *Monitor) notify(ctx context.Context) {
 	}
 }
 
+// noticeID returns a stable ID for the alarm notification of b, so that the application is not notified twice.
 func (m *Monitor) noticeID(b journal.Bake) string { return events.NoticeID(b.Run, m.c.Self, b.Failed) }
 
 // finish ends the bake time, and logs its result. A failure stays in the journal until the next upgrade.

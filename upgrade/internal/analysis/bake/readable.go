@@ -39,7 +39,7 @@ func (m *Monitor) pollReadable(ctx context.Context) {
 }
 
 // recordReadable checks, during a trial, whether the previous binary could read the data, and writes a changed answer
-// to the journal.
+// to the journal. An automatic rollback is ruled out while the answer is no.
 func (m *Monitor) recordReadable(ctx context.Context) {
 	store := m.c.Started.Journal
 	why, known := m.c.Unreadable(ctx)

@@ -62,8 +62,9 @@ func (m *Monitor) handleFault(ctx context.Context, fault, flapping string, outag
 	})
 }
 
-// needsArchive reports whether this member would roll back from the release of b by installing the fleet's archive,
-// rather than its previous binary. The state of that binary is then no obstacle, and the rollback has its own checks.
+// needsArchive reports whether rolling back the release of b means installing an archive from the fleet, because this
+// member has no previous binary of the required version. The caller then ignores obstacles that concern only the
+// previous binary; the rollback has its own checks.
 func (m *Monitor) needsArchive(b journal.Bake) bool {
 	fleet, previous := m.c.LastRun().Fleet, m.c.Started.Journal.Now().Target()
 	to := fleet.Target
@@ -157,7 +158,8 @@ func (m *Monitor) rollBack(ctx context.Context, b journal.Bake, fault string) st
 	}
 }
 
-// rolledBack reports whether history, the latest first, has a rollback since the run of b.
+// rolledBack reports whether history, the latest run first, has a rollback after the upgrade that began the bake time
+// b. An automatic rollback is attempted only once.
 func rolledBack(history []tracking.Ending, b journal.Bake) bool {
 	for _, e := range history {
 		if e.Kind == tracking.KindRollback || e.ID == b.Run {

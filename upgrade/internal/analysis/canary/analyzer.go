@@ -143,7 +143,8 @@ func (a *Analyzer) tick(s traffic.Sample) (act func()) {
 	return a.compare(s.In(traffic.PreviousBinary), resources)
 }
 
-// Observe updates the Analyzer from the control loop's latest view, and starts or stops the comparison as needed.
+// Observe updates the Analyzer from the control loop's latest view, and starts or stops comparing this binary's traffic
+// with the previous one's as needed.
 func (a *Analyzer) Observe(f Facts) {
 	j := a.c.Started.Journal.Now()
 	a.mu.Lock()
@@ -154,7 +155,8 @@ func (a *Analyzer) Observe(f Facts) {
 	wait.Signal(a.observed)
 }
 
-// Result returns the latest result; nil if there is none. The caller must not change it.
+// Result returns the latest result of comparing the new binary with the previous one; nil if there is none. The caller
+// must not change it.
 func (a *Analyzer) Result() *tracking.Analysis {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -164,8 +166,8 @@ func (a *Analyzer) Result() *tracking.Analysis {
 	return a.current.result
 }
 
-// Route returns the worst route of a degraded or failed result, unless the result's text already names it. The name may
-// contain secrets.
+// Route returns the request route, such as "GET /users", that regressed most. It returns "" unless the verdict is
+// degraded or failed, or if the result's text already names the route. The name may contain secrets.
 func (a *Analyzer) Route() string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -194,14 +196,16 @@ func (a *Analyzer) Baseline(next journal.Analysis) journal.Analysis {
 	return next
 }
 
-// HasTraffic reports whether this member has enough client traffic to serve as the baseline for its next binary.
+// HasTraffic reports whether this member has enough client traffic to serve as the baseline for its next binary. A
+// cluster's leader never has, because it restarts as a follower, whose traffic differs.
 func (a *Analyzer) HasTraffic() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return !a.primary() && a.history.Baseline().HasTraffic()
 }
 
-// Failing reports whether requests have begun to fail since the last call of Baseline.
+// Failing reports whether requests have begun to fail since the last call of Baseline. The caller then saves a new
+// baseline, so that the next binary is not blamed for those failures.
 func (a *Analyzer) Failing() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -147,12 +147,13 @@ func (a *Analyzer) isRollingBack() bool {
 	return a.current.verdict() == tracking.VerdictFailed && a.c.Started.OnTrial()
 }
 
-// conclude combines the findings about clients and the replica into the result for the new binary. If that has changed,
-// it returns work to run after releasing a.mu: logging and saving the verdict, and starting the rollback of a failed
-// binary.
+// conclude combines the findings about client requests and about the replicated state into the result for the new
+// binary. If that has changed, it returns work to run after releasing a.mu: logging and saving the verdict, and
+// starting the rollback of a failed binary.
 func (a *Analyzer) conclude() (act func()) {
 	c, started := a.current, a.c.Started
 	c.finding = c.replica.Worse(c.clients)
+	// A binary that cannot be rolled back automatically only raises the alarm.
 	if c.finding.Verdict == rule.Failed && !started.MayReject() {
 		c.finding.Verdict = rule.Degraded
 	}
@@ -180,9 +181,9 @@ func (a *Analyzer) conclude() (act func()) {
 	}
 }
 
-// logRoute logs the worst route of a degraded or failed result, once. The name may contain secrets, and a fleet copies
-// a failed binary's log into the record. A fleet member therefore logs it only after the binary is accepted, or from
-// the restored binary after a rollback.
+// logRoute logs the request route that regressed most in a degraded or failed result, once. The name may contain
+// secrets, and a fleet copies a failed binary's log into the record. A fleet member therefore logs it only after the
+// binary is accepted, or from the restored binary after a rollback.
 func (a *Analyzer) logRoute() {
 	var route string
 	a.mu.Lock()
@@ -220,6 +221,7 @@ func (a *Analyzer) isOver() bool {
 	if ours && r.Status == tracking.Working && !c.restored || started.OnTrial() {
 		c.lastBusy = time.Now()
 	}
+	// The alarm has paused the run, and an operator has resumed it.
 	overruled := ours && r.Analyzed().Held && r.PausedBy == ""
 	switch {
 	case !r.Committed.IsZero() && ours:
@@ -259,8 +261,9 @@ func (a *Analyzer) store(c *comparison, edit func(*journal.Journal)) {
 	}
 }
 
-// publish derives the reported result from the current finding. It replaces the old result if the verdict has changed
-// or its figures are due for a refresh, and reports whether it did. The caller holds a.mu.
+// publish turns the current comparison with the previous binary into the verdict that this member reports. It replaces
+// the old result if the verdict has changed or its figures are due for a refresh, and reports whether it did. The
+// caller holds a.mu.
 func (a *Analyzer) publish() bool {
 	c, onTrial := a.current, a.c.Started.OnTrial()
 	after := c.after.Summary(PointsAfter, c.clients.Hangs)

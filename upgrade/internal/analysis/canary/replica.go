@@ -36,7 +36,8 @@ func (a *Analyzer) AddEntries(all, counted traffic.Counts) (f rule.Finding) {
 	return f
 }
 
-// NoteReplica sets the finding about this member's replica, and acts on it at once, which may start a rollback.
+// NoteReplica passes in f, the result of checking that the new binary applies the replicated log correctly. It updates
+// the verdict at once, which may start a rollback.
 func (a *Analyzer) NoteReplica(f rule.Finding) {
 	var act func()
 	a.mu.Lock()

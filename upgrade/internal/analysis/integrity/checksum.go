@@ -70,8 +70,8 @@ func (m *Monitor) Verify(ctx context.Context, checksums bool) (until time.Time, 
 	}
 }
 
-// verify runs the final check v in the background. It compares rejected log entries, and optionally checksums, with
-// other members, and reports the finding to canary analysis.
+// verify performs v, the last check of the replicated state before a new binary is accepted. It compares rejected log
+// entries, and optionally checksums, with other members, and reports the finding to canary analysis.
 func (m *Monitor) verify(ctx context.Context, v *verification, checksums bool) {
 	defer m.c.Wake()
 	defer close(v.done)

@@ -43,7 +43,8 @@ func loadDamage(p binfile.Program) *damage {
 	return d
 }
 
-// save writes m.damage to its file, and logs any error. The caller holds m.mu.
+// save writes the note that this replica may be corrupt to disk, so that it survives a restart. It logs any error. The
+// caller holds m.mu.
 func (m *Monitor) save() {
 	data, err := json.Marshal(m.damage)
 	if err == nil {
@@ -62,7 +63,7 @@ func (m *Monitor) causedDamage() bool {
 
 // recordDamage durably marks the replica as damaged by the running binary, unless it is already marked. from is the
 // number of the first suspect log entry among those that this process has rejected, or 0 if the damage may have begun
-// at any time.
+// at any time. It determines whether a snapshot may already contain the damage.
 func (m *Monitor) recordDamage(text string, from uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -22,12 +22,16 @@ type hook struct {
 	calling chan struct{} // holds a value during a call, so that calls that hang do not pile up
 }
 
+// Checksums reports that checksums of the replicated state are available, since the application has set the hook.
 func (hook) Checksums() bool { return true }
-func (hook) Expect(string)   {}
 
-// Checksum waits until this member has applied the write of marker, and then calls the application's Checksum hook with
-// the revision of that write. It looks the marker up in this member's store, since only that store can interpret its
-// revisions.
+// Expect does nothing: the application's hook needs no advance notice of the log position to be compared.
+func (hook) Expect(string) {}
+
+// Checksum returns the checksum of this member's state, for comparison with other replicas. marker is a random value
+// whose write identifies the log position to compare. Checksum waits until this member has applied the write of marker,
+// and then calls the application's Checksum hook with the revision of that write. It looks the marker up in this
+// member's store, since only that store can interpret its revisions.
 func (h hook) Checksum(ctx context.Context, marker string) (none replica.Checksum, err error) {
 	ctx, cancel := wait.Within(ctx, compareTimeout/2) // the witnesses need the other half afterwards
 	defer cancel()

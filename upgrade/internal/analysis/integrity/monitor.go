@@ -79,7 +79,8 @@ func New(c Config) *Monitor {
 	return m
 }
 
-// Observe updates the Monitor from the control loop's latest view, and sets v.Local.Diverged.
+// Observe updates the Monitor from the control loop's latest view, and suspends or resumes snapshots accordingly. It
+// sets v.Local.Diverged if the running binary has made this replica differ from the others.
 func (m *Monitor) Observe(v *decide.View) {
 	own := v.Run.Turn(v.Self)
 	m.mu.Lock()
@@ -90,7 +91,8 @@ func (m *Monitor) Observe(v *decide.View) {
 }
 
 // postponeSnapshots suspends the replica's snapshots, for at most maxPostpone, while one could make a wrong state
-// permanent. Otherwise it allows them again.
+// permanent. That applies while this binary or a new leader is on trial, while rejected log entries await comparison
+// with other members, and after damage that no snapshot contains yet. Otherwise it allows them again.
 func (m *Monitor) postponeSnapshots() {
 	if m.observer == nil {
 		return
@@ -150,8 +152,8 @@ func counts(succeeded, failed uint64) traffic.Counts {
 	return traffic.Counts{Begun: int64(succeeded + failed), Good: int64(succeeded), Failed: int64(failed)}
 }
 
-// report passes a finding about the replica to canary analysis: the worse of vsBaseline and the result of comparing
-// with other members.
+// report passes canary analysis the worse of two findings on how this binary applies the replicated log: vsBaseline,
+// from the comparison with the previous binary, and the one from the comparison with other members.
 func (m *Monitor) report(vsBaseline rule.Finding) {
 	m.mu.Lock()
 	f := m.proven.Worse(vsBaseline)
@@ -188,6 +190,7 @@ func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
 	case shared > m.shared:
 		m.shared = shared
 	case len(witnesses) > 0 && !caughtUp:
+		// The others have not reached the entry yet, so the next call asks again.
 		return 0
 	default:
 		unwitnessed = failed - m.settled
@@ -200,6 +203,7 @@ func (m *Monitor) checkRejections(ctx context.Context) (unwitnessed uint64) {
 }
 
 // askWitnesses sends q to the other healthy voters, and returns the replies of those whose replicas are not damaged.
+// They are the reference against which this member's replica is checked.
 func (m *Monitor) askWitnesses(ctx context.Context, q peer.Question) (replies []peer.Reply) {
 	ctx, cancel := wait.Within(ctx, askTimeout)
 	defer cancel()
@@ -212,8 +216,8 @@ func (m *Monitor) askWitnesses(ctx context.Context, q peer.Question) (replies []
 	return replies
 }
 
-// recordFinding keeps the worst finding from comparisons with other members. A Failed verdict also marks the replica as
-// damaged; see recordDamage for from.
+// recordFinding keeps the worst finding from comparing this replica with those of other members. A Failed verdict also
+// marks the replica as damaged, starting at the from-th log entry that this process has rejected (0 if unknown).
 func (m *Monitor) recordFinding(verdict rule.Verdict, text string, from uint64) {
 	if verdict == rule.Failed {
 		m.recordDamage(text, from)

@@ -53,8 +53,8 @@ type Check struct {
 	feedCopy []byte // the feed as the previous binary stored it
 }
 
-// New returns the Check of the process c.Started. Call it before automatic updates start, because they may replace the
-// stored feed.
+// New returns a Check of whether the running binary could itself be upgraded later. Only a new binary on trial has
+// anything to verify. Call it before automatic updates start, because they may replace the stored feed.
 func New(c Config) *Check {
 	k, j := &Check{c: c}, c.Started.Journal.Now()
 	if !c.Started.OnTrial() || j.IsRollback() || c.BeforeStart {
@@ -73,8 +73,9 @@ func New(c Config) *Check {
 	return k
 }
 
-// Result returns the journal entry with which the binary of next compares itself: the running binary's feed, and the
-// aspects of this check that it passes. skip lists the checks that the run skips.
+// Result records which preconditions for further upgrades the running binary meets, such as a usable release feed and
+// keys. The result is stored in the journal, and the binary of next is rolled back only if it breaks one of those. skip
+// lists the checks that the run skips.
 func (k *Check) Result(next archive.Release, skip []string) journal.Predecessor {
 	address, _ := k.c.Feed()
 	p := journal.Predecessor{Passed: []string{}, Feed: address, FeedBuiltIn: k.c.FeedBuiltIn}
@@ -94,8 +95,9 @@ func (k *Check) Result(next archive.Release, skip []string) journal.Predecessor 
 	return p
 }
 
-// currentCopy returns the copy of the feed that this process has verified; nil if there is none, or if it predates
-// the running release. Such a copy may lack the signature that a key rotation has added since.
+// currentCopy returns the copy of the feed that this process has verified; nil if there is none, or if it predates the
+// running release. A new binary's keys are tested against the result, and an outdated copy may lack the signature that
+// a key rotation has added since.
 func (k *Check) currentCopy() *feed.Signed {
 	_, verified := k.c.Feed()
 	if verified == nil || !slices.ContainsFunc(verified.Releases, func(r feed.Release) bool {
@@ -107,9 +109,10 @@ func (k *Check) currentCopy() *feed.Signed {
 	return verified
 }
 
-// newerSigners returns the trusted keys that have signed next, if the stored feed was signed by a release key and does
-// not list next yet. A new binary that trusts one of them passes even if it cannot verify that old feed: the maintainer
-// can sign the feed with each, and has done so if the release rotates keys.
+// newerSigners returns the trusted keys that have signed the release next, to allow for a key rotation. A new binary
+// that trusts one of them is accepted even if it cannot verify the stored release feed, because the maintainer can sign
+// the next feed with that key. It returns nil if the stored feed already lists next, or was not signed by a release
+// key.
 func (k *Check) newerSigners(verified *feed.Signed, next archive.Release) (keys []string) {
 	if _, err := feed.Open(verified.File, "", k.c.ArchiveKeys); err != nil || verified.Find(next.Manifest.Version) != nil {
 		return nil
@@ -136,6 +139,8 @@ func (k *Check) Probed(ctx context.Context, rel archive.Release, next guard.Sett
 	if why == "" {
 		return ""
 	}
+	// The application may set keys after the probe has answered. Trust the probe only if probing the running binary
+	// yields the keys that it really uses.
 	s := k.c.Started
 	own, err := guard.AskAsServer(ctx, s.Start, s.Program.Path, k.c.ProbeTimeout)
 	if err != nil || !slices.Equal(parseKeys(own.Keys), k.keys()) {
@@ -209,8 +214,8 @@ func (k *Check) companionsFault(names []string) string {
 	return ""
 }
 
-// keysFault returns "" if keys can verify the feed in file, or include one of newerSigners. Otherwise it describes the
-// problem.
+// keysFault describes why a binary that trusts keys could get no further updates from the signed release feed in file.
+// It returns "" if keys verify that feed, or include one of newerSigners, the keys that can sign the next feed.
 func (k *Check) keysFault(file []byte, keys []archive.PublicKey, newerSigners []string) string {
 	signs := func(key archive.PublicKey) bool { return slices.Contains(newerSigners, key.String()) }
 	if _, err := feed.Open(file, k.c.Started.Identity.Product, keys); err == nil || slices.ContainsFunc(keys, signs) {

@@ -51,7 +51,7 @@ type Checker struct {
 // New returns a Checker that has not checked yet.
 func New(c Config) *Checker { return &Checker{c: c} }
 
-// Stalled returns the result of the last Check.
+// Stalled reports whether the last Check found that this member has stopped applying the replicated log.
 func (p *Checker) Stalled() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -11,7 +11,8 @@ import (
 
 // A member that is elected before it has received the old leader's baseline fetches it from the other voters.
 
-// Baseline returns the old leader's traffic in a run, as this member has sent or received it; nil if it has none.
+// Baseline returns the old leader's traffic in a run, as this member has sent or received it; nil if it has none. A
+// newly elected leader asks for it, to compare its own traffic with it.
 func (m *Monitor) Baseline(run string) *journal.LeaderBaseline {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -37,9 +37,9 @@ func (m *Monitor) updateUpcoming(v *decide.View) {
 	}
 }
 
-// guardOwnTrial makes this member step down if it is elected and hangs while its binary is still in its ordinary trial.
-// When that trial is over, it starts the leader's trial and returns, since the control loop may not read the record
-// again before an election.
+// guardOwnTrial makes this member step down if it is elected and hangs while its binary is still in the trial that
+// follows its restart. When that is over, it starts the leader's trial (a second test, of the binary as the leader) and
+// returns, since the control loop may not read the record again before an election.
 func (m *Monitor) guardOwnTrial(ctx context.Context) {
 	s := m.c.Started
 	if m.c.InFleet || !s.OnTrial() || s.Journal.Now().IsRollback() {

@@ -52,8 +52,9 @@ type poller struct {
 	logged  string     // the last route that was logged
 }
 
-// poll runs one round of the leader's trial t. It checks whether this member leads and applies the log, updates the
-// verdict, and steps down on a failure. It returns the delay until the next round.
+// poll runs one round of t, the trial of this member's new binary as the cluster's leader. It checks whether this
+// member leads and applies the log, updates the verdict, and steps down on a failure. It returns the delay until the
+// next round.
 func (m *Monitor) poll(ctx context.Context, t *trial, p *poller) (next time.Duration) {
 	asking, cancel := wait.Within(ctx, askTimeout)
 	defer cancel()
@@ -154,7 +155,8 @@ var (
 	whyHangs = "has not applied the log for " + hangTimeout.String()
 )
 
-// setMayLead notes in the journal whether the next crash counts as that of a leader. m.mu is held.
+// setMayLead notes in the journal whether the next crash counts as that of a leader. It is written in advance, because
+// a binary may crash at the moment when it wins an election. m.mu is held.
 func (m *Monitor) setMayLead(may bool) {
 	s := m.c.Started
 	if l := s.Journal.Now().Bake.Leader; l.Leads != may && l.Run == m.trial.run && s.Baking() {

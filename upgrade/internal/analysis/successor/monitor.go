@@ -70,7 +70,8 @@ type Monitor struct {
 	final  bool // sent is from just before the transfer
 }
 
-// New returns a Monitor. It resumes any trial in the journal, since the record may be unreadable.
+// New returns a Monitor, which tests a new binary as the cluster's leader. It resumes any such trial from the local
+// journal, since the shared record may be unreadable.
 func New(c Config) *Monitor {
 	m := &Monitor{c: c, wakeup: make(chan struct{}, 1)}
 	if b := c.Started.Journal.Now().Bake; b.Leader.Run != "" && c.Started.Baking() {
@@ -96,13 +97,14 @@ func (m *Monitor) begin(run, chain string) {
 	wait.Signal(m.wakeup)
 }
 
-// end discards the leader's trial, and stops counting traffic for it. The caller holds m.mu.
+// end discards the trial of this binary as the leader, and stops counting traffic for it. The caller holds m.mu.
 func (m *Monitor) end() {
 	m.trial = nil
 	m.c.Meter.Watch(traffic.PreviousLeader, traffic.Routes{})
 }
 
-// editJournal applies edit to the journal, unless this member has begun another turn. It only logs errors.
+// editJournal applies edit to the journal, unless this member has begun another upgrade or rollback. It only logs
+// errors.
 func (m *Monitor) editJournal(edit func(*journal.Journal)) {
 	store := m.c.Started.Journal
 	if !store.Now().Idle() {
@@ -113,8 +115,8 @@ func (m *Monitor) editJournal(edit func(*journal.Journal)) {
 	}
 }
 
-// blame marks the running binary as failed in the journal, so that the failed-before check refuses it from now on. The
-// caller holds m.mu.
+// blame marks the running binary as failed in the journal, so that later upgrades to it are refused (the failed-before
+// check). The caller holds m.mu.
 func (m *Monitor) blame() {
 	if m.trial.blamed {
 		return
@@ -127,8 +129,9 @@ func (m *Monitor) blame() {
 	})
 }
 
-// Observe starts, updates or ends the leader's trial according to the control loop's view. It stores the trial's result
-// in v.Local.LeaderTrial, and also in v.Local.Analysis if it is more significant than the result there.
+// Observe starts, updates or ends the leader's trial, which tests this member's new binary as the leader, according to
+// the control loop's view. It stores the trial's result in v.Local.LeaderTrial, and also in v.Local.Analysis if it is
+// more significant than the result there.
 func (m *Monitor) Observe(v *decide.View) {
 	r := v.Run
 	self, _ := v.MemberOf(v.Self)
@@ -180,7 +183,8 @@ func (m *Monitor) Observe(v *decide.View) {
 	}
 }
 
-// weight ranks analysis results by significance: failed, degraded, passed, and then all others.
+// weight ranks analysis results by significance: failed, degraded, passed, and then all others. A member that was
+// judged both as a follower and as the leader reports the higher-ranking result.
 func weight(a *tracking.Analysis) int {
 	if a == nil {
 		return 0
@@ -214,8 +218,8 @@ func (m *Monitor) Sample(s traffic.Sample, resources *rule.Resources) {
 	}
 }
 
-// Route returns the worst route of the result that this member reports, which is from either the leader's trial or
-// ordinary canary analysis.
+// Route returns the request route that regressed most, or "". It comes from the analysis whose result this member
+// reports: that of its time as the leader, or ordinary canary analysis.
 func (m *Monitor) Route() string {
 	route := m.c.Canary.Route()
 	m.mu.Lock()
@@ -226,7 +230,8 @@ func (m *Monitor) Route() string {
 	return route
 }
 
-// Report sets the fields of s that concern leadership and rollback.
+// Report adds to s, this member's status for the coordinator, how its new binary has crashed or failed as the leader,
+// and any reason why it could not be rolled back.
 func (m *Monitor) Report(s *tracking.Standing) {
 	j := m.c.Started.Journal.Now()
 	if l := j.Bake.Leader; l.Crashes > 0 || l.Failure != "" { // also after its rollback
@@ -273,7 +278,8 @@ func (m *Monitor) Question(v decide.View, transfer bool) (q peer.Question) {
 	return q
 }
 
-// Answer stores the traffic baseline and the announcement of a leadership transfer from the leader's question q.
+// Answer stores the traffic baseline and the announcement of a leadership transfer from the leader's question q. If
+// this member becomes the next leader, it is judged against that baseline.
 func (m *Monitor) Answer(q peer.Question) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -288,8 +294,9 @@ func (m *Monitor) Answer(q peer.Question) {
 	}
 }
 
-// applyReceived updates the trial and the journal with the baseline and the transfer announcement from the old leader.
-// The baseline is not replaced once this member has led. The caller holds m.mu.
+// applyReceived stores the old leader's traffic baseline in the trial and the journal, unless this member has already
+// led. If a leadership transfer was just announced, it also notes that a crash now counts as a leader's. The caller
+// holds m.mu.
 func (m *Monitor) applyReceived() {
 	t, b, stored := m.trial, m.received, m.c.Started.Journal.Now().OldLeader
 	isNew := stored.Run != b.Run || b.Baseline != nil && !bytes.Equal(b.Baseline, stored.Baseline)

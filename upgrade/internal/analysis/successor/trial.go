@@ -91,7 +91,8 @@ func (t *trial) add(s traffic.Sample, resources *rule.Resources) {
 	t.seconds++
 }
 
-// verdict returns the state of the trial, and a text that continues a sentence that begins with the version.
+// verdict returns the verdict on the new binary as the leader, given its traffic after the election. It stays pending
+// while there is doubt or too little evidence. text explains it, and continues a sentence that begins with the version.
 func (t *trial) verdict(after tracking.Traffic) (verdict, text string) {
 	var was string
 	if t.result != nil {

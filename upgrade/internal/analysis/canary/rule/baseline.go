@@ -66,6 +66,7 @@ func (b Baseline) Watched() traffic.Routes {
 }
 
 // WithoutStart returns b without the warm-up times and connection checks, which apply only to a newly started process.
+// It is used to judge a newly elected leader, which is already running.
 func (b Baseline) WithoutStart() Baseline {
 	b.Dropped, b.Port, b.WarmUp, b.Routes = Profile{}, Profile{}, 0, maps.Clone(b.Routes)
 	for name, p := range b.Routes {
@@ -81,12 +82,14 @@ func (b Baseline) HasTraffic() bool { return b.Total.established() && b.Total.Id
 // longestSilence returns the longest recent gap between requests, in seconds, including a gap that has not ended.
 func (b Baseline) longestSilence() int { return max(int(b.Silence), b.Total.Idle) }
 
-// dropped reports whether s has a failed connection that could be a client's: one in a protocol that b has served.
+// dropped reports whether a connection in s failed before its first request, in a protocol (TLS or plain) that the
+// baseline's clients used. Other failures are not from real clients. If b has had no clients, any protocol counts.
 func (b Baseline) dropped(s traffic.Sample) bool {
 	return s.Dropped&b.Served != 0 || s.Dropped != 0 && b.Served == 0
 }
 
-// Fails reports whether some route has been without a success for a while.
+// Fails reports whether some route was failing when the baseline was taken: its last minFailedSeconds seconds with
+// requests had no success.
 func (b Baseline) Fails() bool {
 	for _, p := range b.Routes {
 		if p.Streak >= minFailedSeconds {

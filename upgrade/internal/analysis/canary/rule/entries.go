@@ -9,7 +9,8 @@ import (
 // AddEntries adds one second of results from applying replicated log entries to the baseline.
 func (h *History) AddEntries(c traffic.Counts) { h.b.Entries.add(c) }
 
-// ForgetClients discards the history except for the log entries, which are the same for leaders and followers.
+// ForgetClients discards the measurements of client traffic and resource use when a leader becomes a follower, whose
+// load differs. It keeps the results of applying log entries, which are the same in both roles.
 func (h *History) ForgetClients() { *h = History{b: Baseline{Entries: h.b.Entries}} }
 
 // An entryJudge compares the results of Apply with those of the previous binary. Every second with an entry is a
@@ -25,6 +26,7 @@ type entryJudge struct {
 // rejects all entries, or more of them than the previous binary did.
 func (j *Judge) AddEntries(c traffic.Counts) Finding {
 	e, old := &j.entries, j.base.Entries
+	// There is nothing to compare with unless the previous binary mostly succeeded.
 	if !old.usable() {
 		return Finding{}
 	}

@@ -29,7 +29,8 @@ func (f Finding) Worse(other Finding) Finding {
 	return f
 }
 
-// atMost returns f with its verdict capped at v. Below Degraded, the cause is dropped.
+// atMost returns f with its verdict no worse than v, for cases in which failures may not be the release's fault. A
+// verdict milder than Degraded has no explanation, so the text and route are then dropped.
 func (f Finding) atMost(v Verdict) Finding {
 	f.Verdict = min(f.Verdict, v)
 	if f.Verdict < Degraded {
@@ -38,8 +39,9 @@ func (f Finding) atMost(v Verdict) Finding {
 	return f
 }
 
-// withRoute returns f with r as its worst route. A router's pattern is added to the text. Any other name may contain
-// secrets, and goes into f.Route. f is unchanged if it has no text, or r is nil.
+// withRoute returns f, naming r as the request route that regressed most. A name that is a router's pattern is added to
+// the text. One derived from request paths may contain secrets, and goes only into f.Route. f is unchanged if it has no
+// text, or r is nil.
 func (f Finding) withRoute(r *route) Finding {
 	switch {
 	case r == nil || f.Text == "":

@@ -25,7 +25,7 @@ func Resume(b Baseline) History {
 	return History{b: b, warmed: true}
 }
 
-// Baseline returns a copy of what was collected.
+// Baseline returns a copy of the running binary's traffic and resource statistics, by which the next binary is judged.
 func (h *History) Baseline() Baseline {
 	b := h.b
 	b.Routes = maps.Clone(b.Routes)
@@ -33,7 +33,7 @@ func (h *History) Baseline() Baseline {
 }
 
 // Add adds one second of traffic to the history. Until the binary is ready, only routes with successes count. Add
-// returns the sum over the usable routes, and the routes that it has merged or removed, in the form that
+// returns the sum over the routes that mostly succeed, and the routes that it has merged or removed, in the form that
 // traffic.Meter.Merge takes.
 func (h *History) Add(s traffic.Sample, ready bool) (total traffic.Counts, merged map[string]string) {
 	b := &h.b
@@ -85,8 +85,9 @@ func contributionToTotal(c traffic.Counts) traffic.Counts {
 	return c
 }
 
-// addTotal adds one second to the profile of all routes, and updates the longest gap between requests. Open streams
-// count as traffic in a second without requests.
+// addTotal adds one second to the profile of all routes, and updates the longest gap between requests. That gap
+// determines how long the next binary's trial waits for traffic. Open streams count as traffic in a second without
+// requests.
 func (h *History) addTotal(total traffic.Counts, openStreams int64) {
 	b := &h.b
 	if total.Begun == 0 && b.Total.Streak < alreadyFailing {
@@ -107,13 +108,14 @@ func (h *History) recordWarmUp(p *Profile, c traffic.Counts) {
 	if !h.warmed && c.Failed > 0 && c.Good == 0 {
 		h.b.WarmUp = h.age
 	}
+	// Missed means that the route has just had its first success, after earlier failures.
 	if c.Missed {
 		p.WarmUp = max(0, h.age-1)
 	}
 }
 
-// addConnections adds one second to the two pseudo-routes that detect clients that never reach a handler: dropped
-// connections, and time without requests.
+// addConnections records, for one second, whether connections failed before their first request, and whether any
+// request arrived. Knowing how common both are lets the analysis detect a next binary that clients cannot reach.
 func (h *History) addConnections(s traffic.Sample) {
 	b := &h.b
 	b.Served |= s.Served
@@ -126,7 +128,7 @@ func (h *History) addConnections(s traffic.Sample) {
 }
 
 // pseudoCounts expresses a yes-or-no observation as one second of a route: one successful request, one unsuccessful
-// request, or none.
+// request, or none. The statistics for failing routes can then also judge other signals, such as dropped connections.
 func pseudoCounts(tried, succeeded bool) (c traffic.Counts) {
 	if succeeded {
 		c.Begun, c.Good = 1, 1

@@ -48,7 +48,8 @@ type Judge struct {
 	entries entryJudge
 }
 
-// New returns a Judge that has seen nothing yet.
+// New returns a Judge that compares a new binary with b, the previous binary's traffic. It judges only the routes that
+// mostly succeeded in b, and weights each by its share of the successes or open streams.
 func New(b Baseline) *Judge {
 	j := &Judge{base: b}
 	var recent, open float32
@@ -70,8 +71,8 @@ func New(b Baseline) *Judge {
 	return j
 }
 
-// Skip advances the clock by a second in which failures prove nothing. It discards the failure streaks, unless the
-// binary was recently degraded.
+// Skip advances the clock by a second in which failures prove nothing, for example because the binary is not ready. It
+// forgets the consecutive failures so far, unless the binary was recently degraded.
 func (j *Judge) Skip() {
 	if j.recentlyDegraded() {
 		j.now, j.degradedAt = j.now+1, j.degradedAt+1
@@ -118,8 +119,9 @@ func (j *Judge) recentlyDegraded() bool {
 	return j.degradedAt > 0 && j.now-j.degradedAt <= 2*minStreakLength
 }
 
-// count adds one second of traffic to each route's failure streak and to the current window, and returns its sum over
-// the usable routes.
+// count adds one second of the new binary's traffic to the evidence: each route's consecutive failures and, unless the
+// application is starting, the batch of requests whose error rate and latency are scored next. It also notes when
+// requests and successes first occurred. It returns the sum over the judged routes.
 func (j *Judge) count(s traffic.Sample, starting bool) (sum traffic.Counts) {
 	var total traffic.Counts
 	served, servedShare := 0, 0.0
@@ -199,5 +201,6 @@ func (j *Judge) MaxSilence() time.Duration {
 	return max(minWait, silenceFactor*time.Duration(j.base.longestSilence())) * time.Second
 }
 
-// Enough reports whether a canary has been observed for long enough.
+// Enough reports whether the new binary has been observed for enough time and requests to be accepted on a canary, one
+// of the first members to upgrade.
 func (j *Judge) Enough() bool { return j.now >= canarySeconds && j.windows >= canaryWindows }

@@ -86,12 +86,13 @@ func (p Profile) merged(q Profile, seconds float32) Profile {
 // usable reports whether the route has succeeded in most of its active seconds. Only such routes are judged.
 func (p Profile) usable() bool { return p.Good > 0 && p.FailedSeconds < p.Seconds/2 }
 
-// established reports whether the route is usable, and has succeeded in at least minGoodSeconds.
+// established reports whether the route has enough history to be a reliable baseline: it has succeeded in most of its
+// active seconds, and in at least minGoodSeconds.
 func (p Profile) established() bool { return p.usable() && p.Seconds-p.FailedSeconds >= minGoodSeconds }
 
-// failureChance estimates the probability that a second with requests has no success. If streams are open, it is at
-// least the share of unsuccessful requests: the streams hide those, and they are all that remains after a restart until
-// the subscribers return.
+// failureChance estimates the probability that a second with requests has no success. It is used to test whether a new
+// binary's consecutive failures could be chance. If streams are open, it is at least the share of unsuccessful
+// requests: the streams hide those, and they are all that remains after a restart until the subscribers return.
 func (p Profile) failureChance() float64 {
 	chance := (p.FailedSeconds + 1) / (p.Seconds + 2)
 	if p.Streams > 0 {
@@ -100,7 +101,8 @@ func (p Profile) failureChance() float64 {
 	return float64(chance)
 }
 
-// bodies returns the profile of a pseudo-route on which only a response with a body is a success.
+// bodies returns a variant of p in which only a response with a body counts as a success. It is the baseline for
+// detecting a release that sends empty responses.
 func (p Profile) bodies() Profile {
 	return Profile{Seconds: p.Content + p.Empty, FailedSeconds: p.Empty, Good: p.Content}
 }

@@ -20,7 +20,8 @@ type Resources struct {
 	Rate        float32 `json:"rate"`        // requests per second, which explain the others
 }
 
-// peak returns the maximum of next and the decayed r.
+// peak updates the peak resource use r with the sample next, and returns the result. Old peaks fade a little with each
+// sample, so that the baseline reflects recent load.
 func (r Resources) peak(next Resources) Resources {
 	return Resources{
 		Heap: max(r.Heap*peakDecay, next.Heap), Goroutines: max(r.Goroutines*peakDecay, next.Goroutines),

@@ -27,7 +27,8 @@ type route struct {
 	extraFailures, extraLatency float64 // beyond the baseline, since that score was last zero
 }
 
-// add adds one second to the route's two streaks: without a success, and without a response body.
+// add updates, with the counts of the second now, how long the route has gone without a success, and without a response
+// body. Failures on a route with little history are forgotten sooner, since its next request may be days away.
 func (r *route) add(now int, c traffic.Counts) {
 	expiry := rareExpiry
 	if r.old.established() {
@@ -37,12 +38,14 @@ func (r *route) add(now int, c traffic.Counts) {
 	r.bodies.add(now, pseudoCounts(c.Empty, c.Content), expiry)
 }
 
-// warmingUp reports whether the route may still be warming up, as it did in the previous binary.
+// warmingUp reports whether failures on r are still excused: it has had no success yet, and the previous binary also
+// needed time after its start to serve it. The new binary gets warmUpFactor times as long.
 func (j *Judge) warmingUp(r *route) bool {
 	return r.successes.lastGood == 0 && j.now <= warmUpFactor*r.old.WarmUp
 }
 
-// worst returns the route with the greatest harm, or nil if none has any.
+// worst returns the route for which harm, such as its number of extra failures, is greatest, so that a finding can name
+// it. It returns nil if harm is positive for none.
 func (j *Judge) worst(harm func(*route) float64) (worst *route) {
 	most := 0.0
 	for _, r := range j.routes {
@@ -53,8 +56,9 @@ func (j *Judge) worst(harm func(*route) float64) (worst *route) {
 	return worst
 }
 
-// judgeRoute returns the finding for a failure streak of r, compared with the profile old. It ignores the catch-all
-// route, and reports at most Doubt while r may be warming up. what is the start of the finding's text.
+// judgeRoute decides whether streak, the consecutive failures on route r, is a regression from old, the previous
+// binary's statistics. It ignores the catch-all route, and reports at most Doubt while r may be warming up. what is the
+// start of the finding's text.
 func (j *Judge) judgeRoute(r *route, streak *failureStreak, old Profile, what string) Finding {
 	if r.name == traffic.Other { // any client can add failures there
 		return Finding{}
@@ -69,7 +73,8 @@ func (j *Judge) judgeRoute(r *route, streak *failureStreak, old Profile, what st
 	return f
 }
 
-// judgeRoutes looks for routes on which successful responses have stopped.
+// judgeRoutes looks for routes that the previous binary served and the new one does not, and returns the worst finding.
+// Rejections (such as 4xx) and empty bodies may be intended, and so are judged separately, by milder rules.
 func (j *Judge) judgeRoutes() (f Finding) {
 	failing := 0
 	for _, r := range j.routes {
@@ -95,8 +100,9 @@ func (j *Judge) judgeRoutes() (f Finding) {
 	return f.Worse(j.judgeRejections()).Worse(j.judgeBodies()).Worse(j.judgeSubscribers())
 }
 
-// judgeTotal finds a binary that serves no request at all. Rejections alone prove that only on two routes, because
-// one may have been removed. One of them must have no variable, because a scanner tries values that do not exist.
+// judgeTotal detects a new binary that serves no request successfully. If it only rejects requests (such as with 404),
+// that must affect two routes, because one may have been removed on purpose. One of them must have no variable path
+// segment, because a scanner tries values that do not exist.
 func (j *Judge) judgeTotal() Finding {
 	if !j.base.HasTraffic() || j.total.failedSeconds == 0 {
 		return Finding{}
@@ -114,8 +120,9 @@ func (j *Judge) judgeTotal() Finding {
 		withRoute(j.worst(func(r *route) float64 { return float64(r.successes.counts.Begun) }))
 }
 
-// isFixed reports whether the path of r has no variable segment. In baselines of the older library version 9f6fcb3c,
-// the prefix "/" covers all paths that begin with an ID, and so is not fixed.
+// isFixed reports whether the path of r has no variable segment, so that its rejections cannot be due to unknown IDs.
+// In baselines of the older library version 9f6fcb3c, the prefix "/" covers all paths that begin with an ID, and so is
+// not fixed.
 func (j *Judge) isFixed(r *route) bool {
 	return r.name != traffic.Other && !traffic.HasVariable(r.name) && !(j.base.prefixes && strings.HasSuffix(r.name, " /"))
 }
@@ -128,7 +135,8 @@ type loss struct {
 }
 
 // lossOf adds up the share of the previous binary's traffic that is affected by one kind of failure. streakOf returns a
-// route's streak of that kind and its baseline, or nil to ignore the route.
+// route's streak of that kind and its baseline, or nil to ignore the route. Routes that clearly fail and those that are
+// only suspect are summed separately.
 func (j *Judge) lossOf(streakOf func(*route) (*failureStreak, Profile)) (l loss) {
 	for _, r := range j.routes {
 		streak, old := streakOf(r)
@@ -148,9 +156,9 @@ func (j *Judge) lossOf(streakOf func(*route) (*failureStreak, Profile)) (l loss)
 	return l
 }
 
-// finding returns Degraded if the affected routes had at least alarmShare of the successes, and Doubt if developing
-// streaks would reach that share. It never returns Failed, because a release may restrict or empty an endpoint on
-// purpose.
+// finding turns the failing routes in l into a verdict whose text starts with what. It returns Degraded if they had at
+// least alarmShare of the previous binary's successes, and Doubt if that takes the merely suspect routes too. It never
+// returns Failed, because a release may restrict or empty an endpoint on purpose.
 func (l loss) finding(what string) Finding {
 	switch {
 	case l.share >= alarmShare:
@@ -162,7 +170,8 @@ func (l loss) finding(what string) Finding {
 	return Finding{}
 }
 
-// judgeRejections reports Degraded if busy routes, or most routes in use, now reject all requests.
+// judgeRejections reports Degraded if busy routes, or most routes in use, now reject all requests (such as with 4xx),
+// although the previous binary served them.
 func (j *Judge) judgeRejections() Finding {
 	l := j.lossOf(func(r *route) (*failureStreak, Profile) {
 		if !r.successes.refused() || r.old.Streak >= alreadyFailing {

@@ -31,8 +31,8 @@ type failureStreak struct {
 	conclusive    bool // once set, only a success ends the streak
 }
 
-// add updates the streak with the counts of the second now. A success ends it, and requests without a success extend
-// it. An inconclusive streak is discarded after expiry seconds without requests.
+// add updates the streak, a route's consecutive failures, with the counts of the second now. A success ends it, and
+// requests without a success extend it. An inconclusive streak is discarded after expiry seconds without requests.
 func (s *failureStreak) add(now int, c traffic.Counts, expiry int) {
 	switch {
 	case c.Works():
@@ -51,21 +51,24 @@ func (s *failureStreak) add(now int, c traffic.Counts, expiry int) {
 	}
 }
 
-// clear discards the streak, but keeps the time of the last success.
+// clear forgets the route's consecutive failures, but keeps the time of the last success.
 func (s *failureStreak) clear() { *s = failureStreak{lastGood: s.lastGood} }
 
-// refused reports whether the server has mostly rejected the requests, which it may do on purpose.
+// refused reports whether at least half of the requests since the last success were rejected (such as with 4xx), rather
+// than failed. A release may do that on purpose, so it is judged more mildly.
 func (s *failureStreak) refused() bool { return 2*s.counts.Rejected >= s.counts.Begun }
 
-// unauthorized reports whether the rejections are mostly 401, as after any restart that loses the sessions.
+// unauthorized reports whether the rejections are mostly 401, as after any restart that loses the sessions. Those do
+// not prove that the new binary is broken.
 func (s *failureStreak) unauthorized() bool { return 2*s.counts.Unauthorized >= s.counts.Rejected }
 
 // hangs reports whether a notable share of the requests is still waiting for a response.
 func (s *failureStreak) hangs() bool { return 10*(s.counts.Begun-s.counts.Ended()) > s.counts.Begun }
 
-// judge tests whether the streak is too long to be chance, given old, the previous binary's profile of the route. If
-// so, the verdict is Failed when the streak began with the restart (no success after the second onsetEnd), and
-// otherwise Degraded. A shorter streak that began with the restart is Doubt. what is the start of the finding's text.
+// judge tests whether a route's streak of consecutive failures is too long to be chance, given old, the previous
+// binary's profile of the route. If so, the verdict is Failed when the streak began with the restart (no success after
+// the second onsetEnd), and otherwise Degraded. A shorter streak that began with the restart is Doubt. what is the
+// start of the finding's text.
 func (s *failureStreak) judge(now, onsetEnd int, old Profile, what string) (f Finding) {
 	if s.failedSeconds == 0 {
 		return f

@@ -51,7 +51,8 @@ func (b *Baseline) makeSpace(full bool) (merged map[string]string) {
 	return merged
 }
 
-// positions indexes the routes that were learned from paths. It maps each path prefix to the segments that follow it.
+// positions indexes the routes that were learned from paths. It maps each path prefix to the segments that follow it. A
+// prefix with many different segments, such as /users/, reveals a variable, whose routes can be merged.
 func (b *Baseline) positions() map[string]position {
 	all := map[string]position{}
 	for name, p := range b.Routes {
@@ -101,8 +102,9 @@ func (p position) variableValues(full bool) (words []string) {
 	return words
 }
 
-// mergeVariable finds the path position with the most variable values, and merges their routes into wildcard routes. It
-// records the new names in merged, and reports whether it found such a position.
+// mergeVariable finds the path prefix that is followed by the most variable values, and merges their routes: /users/ann
+// and /users/bob become /users/*. It records the new names in merged, and reports whether it found such a prefix. full
+// means that the route table is full, which lowers the threshold.
 func (b *Baseline) mergeVariable(full bool, merged map[string]string) bool {
 	positions := b.positions()
 	var widest string

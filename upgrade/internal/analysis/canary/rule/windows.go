@@ -21,7 +21,8 @@ type score struct {
 	cause  Finding // describes the last bad window; has no verdict
 }
 
-// add raises the score by one for a bad window, and lowers it by two for a good one. It returns bad.
+// add raises the regression score by one for a measurement that is worse than the baseline allows, and otherwise lowers
+// it by two, so that only a lasting regression raises the alarm. It returns bad.
 func (s *score) add(bad bool) bool {
 	if bad {
 		s.points = min(s.points+1, maxScore)
@@ -31,7 +32,8 @@ func (s *score) add(bad bool) bool {
 	return bad
 }
 
-// finding returns Degraded from alarmScore points, Doubt for fewer, and Fine for none.
+// finding converts the score, which rises with each bad measurement, into a verdict: Degraded, with its cause, from
+// alarmScore points, Doubt for fewer, and Fine for none.
 func (s score) finding() Finding {
 	switch {
 	case s.points >= alarmScore:
@@ -50,14 +52,15 @@ type window struct {
 	oldFailed, oldLogLatency float64
 }
 
-// add adds the actual and expected counts of other to w. It leaves w.seconds unchanged.
+// add adds the request counts of other to w, along with the failures and latency that the previous binary would have
+// had for them. It leaves w.seconds unchanged.
 func (w *window) add(other window) {
 	w.Add(other.Counts)
 	w.oldFailed, w.oldLogLatency = w.oldFailed+other.oldFailed, w.oldLogLatency+other.oldLogLatency
 }
 
-// addToWindow adds one second of a route to the current window, with the failures and latency that the previous binary
-// would have had for those requests.
+// addToWindow adds one second of a route to the current window (the batch of requests that is scored next), with the
+// failures and latency that the previous binary would have had for those requests.
 func (j *Judge) addToWindow(r *route, c traffic.Counts) {
 	w := window{
 		Counts:        c,
@@ -69,8 +72,8 @@ func (j *Judge) addToWindow(r *route, c traffic.Counts) {
 	r.extraLatency += w.LogLatency - w.oldLogLatency
 }
 
-// scoreWindow is called at the end of each second. When the current window is full, it scores the error rate and
-// latency against the baseline, and starts a new window.
+// scoreWindow is called at the end of each second. When the current window (a batch of requests) has enough seconds and
+// requests, it scores the error rate and latency against the baseline, and starts a new window.
 func (j *Judge) scoreWindow() {
 	j.current.seconds++
 	if j.current.seconds < windowSeconds || j.current.Ended() < windowRequests {
@@ -108,5 +111,5 @@ func (j *Judge) scoreWindow() {
 	}
 }
 
-// Scored reports whether the error rate has been compared at least once.
+// Scored reports whether there were enough requests to compare the error rate with the previous binary's at least once.
 func (j *Judge) Scored() bool { return j.windows > 0 }
